@@ -3,7 +3,7 @@
 # and a build, on a machine with nothing else to do; `quorumbench doctor` says whether this is one.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-cargo build --release --locked
+cargo build --profile dist --locked
 out=target/reference
 rm -rf "$out"
 
@@ -11,13 +11,13 @@ take() { # NAME CONFIG [--set KEY=VALUE]...
     local name=$1 config=$2 kept=results/reference/$1
     shift 2
     mkdir -p "$out/$name" "$kept"
-    ${CARGO_TARGET_DIR:-target}/release/quorumbench run "$config" --out "$out/$name" "$@" >"$out/$name/table.txt"
+    ${CARGO_TARGET_DIR:-target}/dist/quorumbench run "$config" --out "$out/$name" "$@" >"$out/$name/table.txt"
     rm -f "$kept"/*
     cp "$out/$name"/*/{manifest.json,points.jsonl,intervals.csv} "$kept"
     # Removes the local paths.
     sed -i '/^  "folder": /d' "$kept/manifest.json"
     grep -vE '^(Results: |Report: |  \(any browser)' "$out/$name/table.txt" | sed '/./,$!d' >"$kept/table.txt"
-    ${CARGO_TARGET_DIR:-target}/release/quorumbench report "$kept" --out "$out/$name/report.html" --svg "$kept"
+    ${CARGO_TARGET_DIR:-target}/dist/quorumbench report "$kept" --out "$out/$name/report.html" --svg "$kept"
 }
 
 take quickstart quickstart

@@ -14,9 +14,9 @@ triple=$(rustc -vV | sed -n 's/^host: //p')
 # With a target named, the flags do not reach macros and build scripts, which cannot be static.
 # A static program cannot look `getrandom` up as it runs, and would need /dev/urandom without the second flag.
 RUSTFLAGS="${RUSTFLAGS-} -C target-feature=+crt-static --cfg getrandom_backend=\"linux_getrandom\"" \
-    CARGO_PROFILE_RELEASE_STRIP=debuginfo \
-    cargo build --release --locked --package quorumbench --bin quorumbench --target "$triple"
-program=$target/$triple/release/quorumbench
+    CARGO_PROFILE_DIST_STRIP=debuginfo \
+    cargo build --profile dist --locked --package quorumbench --bin quorumbench --target "$triple"
+program=$target/$triple/dist/quorumbench
 
 name=quorumbench-$("$program" -V | cut -d' ' -f2)-${triple%%-*}-linux
 dist=$target/dist

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures the tables of docs/speed.md and docs/libraries.md, and writes them into these pages.
 
-    cargo build --release --features libraries && scripts/speed.py [TABLE]...
+    cargo build --profile dist --features libraries && scripts/speed.py [TABLE]...
 
 Each turn measures every row of a table once, in a random order; rows of one size follow each other. A sample is taken again if
 the hypervisor stole over 2 % of its time. A ratio is the geometric mean of those of the turns, with its 95 % interval. The
@@ -349,7 +349,7 @@ def main() -> None:
 
 PARSER = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
 PARSER.add_argument("tables", nargs="*", metavar="TABLE", help=f"all, or some of: {', '.join(TABLES)}")
-PARSER.add_argument("--program", type=Path, default=ROOT / "target/release/quorumbench")
+PARSER.add_argument("--program", type=Path, default=ROOT / "target/dist/quorumbench")
 PARSER.add_argument("--floor", type=Path, help="the benchmark `floor`, if cargo is not to build it")
 PARSER.add_argument("--turns", type=int, choices=range(2, 100), metavar="N", default=8)
 PARSER.add_argument("--stored", action="store_true", help="measure nothing, and write the tables of the stored samples")

@@ -18,7 +18,7 @@ jobs:
         part: [units, searches, seeds, sweeps, hosts, systems, netem, figures, fuzz, stalls, release]
     steps:
       - uses: actions/checkout@v5
-      - run: rustup toolchain install 1.95.0 --profile minimal && rustup default 1.95.0
+      - run: rustup toolchain install 1.95.0 --profile minimal --component clippy && rustup default 1.95.0
       # The runners' kernel has netem in a package of its own.
       - if: matrix.part == 'netem'
         run: sudo apt-get update && sudo apt-get install --yes "linux-modules-extra-$(uname -r)"
@@ -35,9 +35,6 @@ jobs:
     timeout-minutes: 60
     permissions:
       contents: write
-    env:
-      # Otherwise an edit can change what is inlined elsewhere in its crate.
-      CARGO_PROFILE_RELEASE_CODEGEN_UNITS: 1
     steps:
       - uses: actions/checkout@v5
       - run: sudo apt-get update && sudo apt-get install --yes valgrind

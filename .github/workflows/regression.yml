@@ -15,8 +15,6 @@ jobs:
       - run: sudo apt-get update && sudo apt-get install --yes valgrind
       - env:
           BASE: ${{ github.base_ref }}
-          # Otherwise an edit can change what is inlined elsewhere in its crate.
-          CARGO_PROFILE_RELEASE_CODEGEN_UNITS: 1
         run: scripts/ci-regression.sh "origin/$BASE" instructions --metric instructions
       - if: always() && hashFiles('target/regression/comment.md') != ''
         run: cat target/regression/comment.md >> "$GITHUB_STEP_SUMMARY"

@@ -5,25 +5,24 @@ use std::ffi::OsString;
 use std::process::{self, ExitCode};
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
+use quorumbench_harness::cluster::{self, ChildError};
+use quorumbench_harness::host::doctor::cli::DoctorArgs;
+use quorumbench_harness::process::foreign;
+use quorumbench_harness::sim::cli::SimArgs;
+use quorumbench_harness::text::console::{Failure, exit, fail, note, print, shown, typed};
+use quorumbench_harness::text::program;
+use quorumbench_harness::text::terminal::width;
+use quorumbench_harness::{host, remote};
 
 use crate::analysis::compare::cli::CompareArgs;
 use crate::analysis::export::cli::ExportArgs;
 use crate::analysis::history::cli::HistoryArgs;
 use crate::analysis::report::cli::ReportArgs;
 use crate::calibrate::cli::CalibrateArgs;
-use crate::cluster::{self, ChildError};
-use crate::host;
-use crate::host::doctor::cli::DoctorArgs;
-use crate::process::foreign;
-use crate::remote;
 use crate::run::cli::RunArgs;
 use crate::run::external::cli::MeasureArgs;
 use crate::run::hosts::examine;
 use crate::schema::SchemaArgs;
-use crate::sim::cli::SimArgs;
-use crate::text::console::{Failure, exit, fail, note, print, shown, typed};
-use crate::text::program;
-use crate::text::terminal::width;
 use crate::tune::cli::TuneArgs;
 
 mod list;
@@ -138,7 +137,7 @@ impl Cli {
             Command::Man => Ok(print(&man_page(Self::definition()))),
             Command::Sim(arguments) => return arguments.execute(),
             Command::Node => return child(cluster::node()),
-            Command::Trials => return child(crate::trials::hosts::child()),
+            Command::Trials => return child(quorumbench_harness::trials::hosts::child()),
             Command::Host => return child(remote::host()),
             Command::Count => return child(cluster::counting::serve()),
             Command::Member { run, command } => return child(foreign::member(run, &command)),

@@ -2,15 +2,15 @@
 
 use std::process::ExitCode;
 
+use quorumbench_harness::registry::{self, Card, OwnSetting, SettingForm, SystemCard};
+use quorumbench_harness::sim::CheckedProtocol;
+use quorumbench_harness::spec::{is_top_level, kind_of};
+use quorumbench_harness::systems::System;
+use quorumbench_harness::text::console::{exit, fail};
+use quorumbench_harness::text::program;
 use quorumbench_protocols::Protocol;
 
 use crate::cli::Cli;
-use crate::registry::{self, Card, OwnSetting, SettingForm, SystemCard};
-use crate::sim::CheckedProtocol;
-use crate::spec::{is_top_level, kind_of};
-use crate::systems::System;
-use crate::text::console::{exit, fail};
-use crate::text::program;
 
 /// A program with all of quorumbench's subcommands, which know its protocols besides the built-in ones.
 ///
@@ -48,12 +48,12 @@ impl Program {
     /// Adds a protocol under a name for `cluster.protocol`, with one line on its purpose for `list`. The simulator judges it by
     /// what it delivers.
     pub fn protocol<P: Protocol + Send + 'static>(self, name: &'static str, purpose: &'static str) -> Self {
-        self.with(&Card { is_guest: true, ..Card::of::<P>(name, purpose) })
+        self.with(&Card::of::<P>(name, purpose).guest())
     }
 
     /// Adds a protocol as [`protocol`](Self::protocol) does. The simulator checks the properties of its paper too.
     pub fn checked_protocol<P: CheckedProtocol>(self, name: &'static str, purpose: &'static str) -> Self {
-        self.with(&Card { is_guest: true, ..Card::checked::<P>(name, purpose) })
+        self.with(&Card::checked::<P>(name, purpose).guest())
     }
 
     /// Adds a system under a name for `cluster.protocol`: a key-value service whose members are processes of their own. Its table

@@ -1,12 +1,11 @@
 //! JSON Schemas of configs and results: `quorumbench schema`.
 
 use clap::{Args, ValueEnum};
+use quorumbench_harness::results::{ConvergenceResult, DetectionLine, EpidemicLine, PointLine, TrialsLine};
+use quorumbench_harness::spec::config_schema;
 use schemars::generate::SchemaSettings;
 use schemars::{JsonSchema, Schema};
 use serde_json::Value as Json;
-
-use crate::results::{ConvergenceResult, DetectionLine, EpidemicLine, PointLine, TrialsLine};
-use crate::spec::config_schema;
 
 /// Documents that have a schema.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]

@@ -1,5 +1,6 @@
 //! The tests that can share a process, because one program is built faster than one for each file. To run those of one file,
 //! with the long ones: `cargo test -p quorumbench --test all FILE:: -- --include-ignored`.
+#![expect(clippy::disallowed_methods, reason = "only the program's own sorts are shared")]
 
 mod action;
 mod any_node;
@@ -31,6 +32,7 @@ mod history;
 mod hosts;
 mod instructions;
 mod interleave;
+mod layers;
 mod links;
 mod live;
 mod members;

@@ -1,7 +1,7 @@
 //! Gossip over emulated links: no frame arrives early, the share of lost frames is as configured, and a trial waits for
 //! frames in flight.
 //!
-//! Only minimum times are checked, because a busy machine may add any delay. `engine/src/gossip/hosts/tests` checks
+//! Only minimum times are checked, because a busy machine may add any delay. `engine/harness/src/families/gossip/hosts/tests.rs` checks
 //! exact times on a test clock.
 
 use crate::support;

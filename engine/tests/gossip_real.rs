@@ -1,6 +1,6 @@
 //! Gossip on real transports: every node is reached, every style ends, and runs can be stopped.
 //!
-//! A stall may add any number of rounds, so `engine/src/gossip/hosts/tests` counts them on a test clock.
+//! A stall may add any number of rounds, so `engine/harness/src/families/gossip/hosts/tests.rs` counts them on a test clock.
 
 use crate::support;
 

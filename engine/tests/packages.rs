@@ -4,7 +4,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The folders of the crates.
-const PACKAGES: [&str; 6] = ["protocols", "transports", "libraries", "editors", "engine", "engine/commit"];
+const PACKAGES: [&str; 8] =
+    ["protocols", "transports", "libraries", "editors", "engine", "engine/commit", "engine/node", "engine/harness"];
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the workspace").to_owned()

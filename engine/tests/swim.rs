@@ -220,7 +220,7 @@ fn a_trial_that_ends_too_early_has_a_warning_and_no_time() {
     assert!(result.warnings[0].starts_with("unfinished: 3 of 3"), "{:?}", result.warnings);
 }
 
-/// A stall may use up all periods of a trial, so `engine/src/gossip/hosts/tests` checks that nodes answer and detect crashes.
+/// A stall may use up all periods of a trial, so `engine/harness/src/families/swim/hosts/tests.rs` checks that nodes answer and detect crashes.
 #[test]
 #[ignore = "long"]
 fn over_real_transports_no_frame_is_malformed() {

@@ -1,6 +1,6 @@
 """Captures the loopback interface with tcpdump, and reads the frames and batches in the capture.
 
-The wire format is in protocols/src/wire.rs, transports/src/hello.rs, engine/src/load/request.rs and engine/src/load/batch.rs.
+The wire format is in protocols/src/wire.rs, transports/src/hello.rs, engine/node/src/load/request.rs and engine/node/src/load/batch.rs.
 """
 
 import os

@@ -70,7 +70,7 @@ pub fn load(path: &Path, overrides: &[String]) -> Result<Spec, SpecError> {
 ///
 /// # Errors
 /// If there is none with this name. The error suggests similar names.
-pub(crate) fn text(name: &Path) -> Result<&'static str, String> {
+pub fn text(name: &Path) -> Result<&'static str, String> {
     let config = BundledConfig::named(name);
     config
         .map(|config| config.text)
@@ -131,7 +131,7 @@ macro_rules! configs {
 pub(crate) use configs;
 
 /// Returns the text that `quorumbench list` prints: only names.
-pub(crate) fn overview() -> String {
+pub fn overview() -> String {
     let mut text = "Bundled configs, by subject\n".to_owned();
     let row = |title: &str, names: Vec<&str>| format!("  {title:20}  {}\n", names.join(" "));
     text.extend(

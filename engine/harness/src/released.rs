@@ -35,12 +35,12 @@ pub(crate) mod check {
 }
 
 pub(crate) mod results {
-    pub(crate) use crate::families::gossip::results::EpidemicLine;
+    pub use crate::families::gossip::results::EpidemicLine;
     pub use crate::families::gossip::results::{EPIDEMIC_SCHEMA, Epidemic, EpidemicResult, Newcomers, Theory};
     pub use crate::families::stores::results::{
         CONVERGENCE_SCHEMA, Convergence, ConvergenceResult, Parts, Remainder, Restored,
     };
-    pub(crate) use crate::families::swim::results::DetectionLine;
+    pub use crate::families::swim::results::DetectionLine;
     pub use crate::families::swim::results::{DETECTION_SCHEMA, Detection, DetectionResult};
     pub use crate::families::transactions::results::{PerUser, TransactionResult, TransactionTheory};
 }
@@ -64,7 +64,8 @@ macro_rules! protocol_names {
             /// The protocols that have a variant of their own. [`all`](Self::all) returns the others too.
             pub const ALL: &'static [Self] = &[$(Self::$variant),+];
 
-            pub(crate) const fn card(self) -> &'static Card {
+            #[doc(hidden)]
+            pub const fn card(self) -> &'static Card {
                 match self {
                     $(Self::$variant => &$card,)+
                     Self::Registered(protocol) => protocol.card,

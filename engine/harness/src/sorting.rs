@@ -7,7 +7,7 @@
 use std::cmp::Ordering;
 
 /// The stable sorts of slices, for code that is not measured.
-pub(crate) trait SharedSort<T> {
+pub trait SharedSort<T> {
     /// Sorts as [`slice::sort_by`] does.
     fn shared_sort_by(&mut self, compare: impl FnMut(&T, &T) -> Ordering);
 
@@ -47,7 +47,7 @@ impl<T> SharedSort<T> for [T] {
 /// Returns the indices below `len` in the order of their items. Those of equal items stay in ascending order.
 #[inline(never)]
 #[expect(clippy::disallowed_methods, reason = "this is the shared copy")]
-pub(crate) fn sorted_indices(len: usize, compare: &mut dyn FnMut(usize, usize) -> Ordering) -> Vec<usize> {
+pub fn sorted_indices(len: usize, compare: &mut dyn FnMut(usize, usize) -> Ordering) -> Vec<usize> {
     let mut order: Vec<usize> = (0..len).collect();
     order.sort_by(|&a, &b| compare(a, b));
     order

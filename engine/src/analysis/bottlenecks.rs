@@ -1,13 +1,13 @@
 //! The stored bottlenecks and stages of points and curves.
 
+use quorumbench_harness::cluster::Stages;
+use quorumbench_harness::results::{Bottleneck, Resource};
+use quorumbench_harness::sorting::SharedSort;
 use serde::Deserialize;
 
 use super::curves::Curve;
 use super::lists::grouped;
 use super::points::Point;
-use crate::cluster::Stages;
-use crate::results::{Bottleneck, Resource};
-use crate::sorting::SharedSort;
 
 impl Point {
     /// Returns the commonest bottleneck, if at least half of the repetitions have any.

@@ -1,12 +1,12 @@
 //! The ways to divide a point's commands into parts that have latencies of their own.
 
+use quorumbench_harness::figures::Figure;
+use quorumbench_harness::results::ByRegion;
+use quorumbench_harness::sorting::SharedSort;
+use quorumbench_harness::spec::OperationKind;
 use serde::Deserialize;
 
 use super::points::Point;
-use crate::figures::Figure;
-use crate::results::ByRegion;
-use crate::sorting::SharedSort;
-use crate::spec::OperationKind;
 
 /// A division of commands.
 #[derive(Debug)]

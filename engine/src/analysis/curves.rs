@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use quorumbench_harness::figures::Figure;
+use quorumbench_harness::results::{Coordinates, PointResult, Shortfall, setting_of};
+use quorumbench_harness::sorting::SharedSort;
 use serde_json::Value as Json;
 
 use super::lists::{grouped, median};
 use super::points::{Group, LED_BY, Point, RATE, value_text};
-use crate::figures::Figure;
-use crate::results::{Coordinates, PointResult, Shortfall, setting_of};
-use crate::sorting::SharedSort;
 
 /// A ratio of rates that two steps of the ladder exceed, and one does not.
 pub(super) const TWO_STEPS: f64 = 1.2;

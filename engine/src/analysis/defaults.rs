@@ -6,15 +6,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::LazyLock;
 
+use quorumbench_harness::results::{Coordinates, StoredRun, THREADS, setting_of};
+use quorumbench_harness::spec::keys::PRELOAD;
+use quorumbench_harness::spec::value::AUTO;
+use quorumbench_harness::spec::{Key, PreloadName, Spec};
+use quorumbench_harness::text::json_text;
 use serde_json::Value as Json;
 
 use super::lists::distinct;
 use super::subjects::add_arguments;
-use crate::results::{Coordinates, StoredRun, THREADS, setting_of};
-use crate::spec::keys::PRELOAD;
-use crate::spec::value::AUTO;
-use crate::spec::{Key, PreloadName, Spec};
-use crate::text::json_text;
 
 /// A default that differs between an older and a newer run.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

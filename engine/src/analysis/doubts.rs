@@ -1,9 +1,10 @@
 //! The doubts about the figures of a point, over its repetitions.
 
+use quorumbench_harness::figures::Figure;
+use quorumbench_harness::results::doubts::{Doubt, FLAGGED, POLLED, doubts, warned};
+use quorumbench_harness::results::warnings::GENERATOR_LIMITED;
+
 use super::points::Point;
-use crate::figures::Figure;
-use crate::results::doubts::{Doubt, FLAGGED, POLLED, doubts, warned};
-use crate::results::warnings::GENERATOR_LIMITED;
 
 impl Point {
     pub(super) fn doubts(&self, figure: Figure) -> Vec<Doubt> {

@@ -1,12 +1,12 @@
 //! A figure over the repetitions of a point: its value and its interval.
 
+use quorumbench_harness::figures::{Combine, Figure, ResultKind, Scale};
+use quorumbench_harness::results::warnings::{MIN_TAIL, commands_beyond};
 use serde_json::Value as Json;
 
 use super::compare::statistics::{Design, least_observations, median, median_interval};
 use super::lists::bounds;
 use super::points::Point;
-use crate::figures::{Combine, Figure, ResultKind, Scale};
-use crate::results::warnings::{MIN_TAIL, commands_beyond};
 
 /// A figure over the repetitions of a point.
 #[derive(Clone, Debug)]

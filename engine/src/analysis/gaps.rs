@@ -1,10 +1,11 @@
 //! The stretches of measured curves in which a top, or the highest rate within an SLO, may still lie.
 
+use quorumbench_harness::results::StoredRun;
+use quorumbench_harness::spec::curve_id;
+
 use super::curves::Step;
 use super::limits::Limits;
 use super::points::{BadLine, Group, groups};
-use crate::results::StoredRun;
-use crate::spec::curve_id;
 
 /// The stretch between the highest rate of a curve that passed, and the next that was measured.
 #[derive(Debug)]

@@ -1,5 +1,12 @@
 //! Limits on figures, such as `p99<5ms`, of which an SLO consists.
 
+use quorumbench_harness::figures::{COMMANDS, Combine, Figure, Scale};
+use quorumbench_harness::results::doubts::failing;
+use quorumbench_harness::results::warnings::commands_beyond;
+use quorumbench_harness::results::{StoredRun, WORLD};
+use quorumbench_harness::spec::{OperationKind, Spec, duration_ns, figure_help, size_bytes};
+use quorumbench_harness::text::terminal::visible;
+use quorumbench_harness::text::{folded, joined, thousands};
 use serde::Serialize;
 use serde_json::{Map, Value as Json, json};
 
@@ -7,13 +14,6 @@ use super::answer::{curve_name, described, label, stored_axes};
 use super::curves::{Curve, Step};
 use super::lists::{distinct, listed};
 use super::points::{BadLine, Group, LED_BY, Point, RATE, contenders, groups};
-use crate::figures::{COMMANDS, Combine, Figure, Scale};
-use crate::results::doubts::failing;
-use crate::results::warnings::commands_beyond;
-use crate::results::{StoredRun, WORLD};
-use crate::spec::{OperationKind, Spec, duration_ns, figure_help, size_bytes};
-use crate::text::terminal::visible;
-use crate::text::{folded, joined, thousands};
 
 /// A limit on one figure: an upper one if less is better, and otherwise a lower one.
 #[derive(Clone, Copy, Debug, PartialEq)]

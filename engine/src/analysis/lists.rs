@@ -3,8 +3,9 @@
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
+use quorumbench_harness::sorting::sorted_indices;
+
 use super::compare::statistics;
-use crate::sorting::sorted_indices;
 
 /// Groups items by a key, in the order in which the keys first occur.
 pub(crate) fn grouped<T, K: Ord>(items: impl IntoIterator<Item = T>, key: impl Fn(&T) -> K) -> Vec<(K, Vec<T>)> {

@@ -2,19 +2,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorumbench_harness::figures::{COMMANDS, RESULT_KINDS, ResultKind};
+use quorumbench_harness::results::scouted::{Probe, ScoutedCurve};
+use quorumbench_harness::results::{Coordinates, PointResult, StoredRun, WORLD, warnings_of};
+use quorumbench_harness::sorting::SharedSort;
+use quorumbench_harness::spec::value::AUTO;
+use quorumbench_harness::spec::{ProtocolName, Spec, SyncTimes, curve_id, duration_ns, fault_values, size_bytes};
+use quorumbench_harness::text::{json_text, shortened, thousands};
+use quorumbench_node::measure::Effect;
 use serde::Deserialize;
 use serde_json::Value as Json;
 
 use super::lists::distinct;
 use super::subjects::ProgramNames;
-use crate::figures::{COMMANDS, RESULT_KINDS, ResultKind};
-use crate::measure::Effect;
-use crate::results::scouted::{Probe, ScoutedCurve};
-use crate::results::{Coordinates, PointResult, StoredRun, WORLD, warnings_of};
-use crate::sorting::SharedSort;
-use crate::spec::value::AUTO;
-use crate::spec::{ProtocolName, Spec, SyncTimes, curve_id, duration_ns, fault_values, size_bytes};
-use crate::text::{json_text, shortened, thousands};
 
 /// Axis that distinguishes several runs.
 pub(super) const RUN: &str = "run";

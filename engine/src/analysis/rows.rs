@@ -1,12 +1,12 @@
 //! The rows and columns that a table of figures has for some points, in a terminal and in a report alike.
 
+use quorumbench_harness::figures::{COMMANDS, Figure, Table};
+use quorumbench_harness::results::FaultLine;
 use serde_json::Value as Json;
 
 use super::estimate::Estimate;
 use super::lists::grouped;
 use super::points::Point;
-use crate::figures::{COMMANDS, Figure, Table};
-use crate::results::FaultLine;
 
 /// A point, or one of its faults.
 #[derive(Debug)]

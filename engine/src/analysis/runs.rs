@@ -3,10 +3,10 @@
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use crate::results::{SIDES, StoredRun, may_be_run, read_manifest};
-use crate::sorting::SharedSort;
-use crate::text::console::Failure;
-use crate::text::files::is_absent;
+use quorumbench_harness::results::{SIDES, StoredRun, may_be_run, read_manifest};
+use quorumbench_harness::sorting::SharedSort;
+use quorumbench_harness::text::console::Failure;
+use quorumbench_harness::text::files::is_absent;
 
 /// Reads the runs that `paths` are or contain, sorted by start time. Copies of a run are skipped, and so are runs that cannot be
 /// read; `notes` gets a line for these.

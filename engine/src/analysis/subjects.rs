@@ -3,15 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use quorumbench_harness::results::{Coordinates, StoredRun};
+use quorumbench_harness::sorting::SharedSort;
+use quorumbench_harness::spec::Placement;
+use quorumbench_harness::spec::value::AUTO;
+use quorumbench_harness::text::terminal::visible;
+use quorumbench_harness::text::{joined, json_text, shortened};
 use serde_json::Value as Json;
 
 use super::lists::{distinct, grouped};
-use crate::results::{Coordinates, StoredRun};
-use crate::sorting::SharedSort;
-use crate::spec::Placement;
-use crate::spec::value::AUTO;
-use crate::text::terminal::visible;
-use crate::text::{joined, json_text, shortened};
 
 /// A system with its result lines in one run.
 #[derive(Debug)]

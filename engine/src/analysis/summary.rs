@@ -1,19 +1,21 @@
 //! Results as text for a terminal: tables of figures, and warnings.
 
+use quorumbench_harness::figures::{COMMANDS, Figure};
+use quorumbench_harness::results::StoredRun;
+use quorumbench_harness::spec::Question;
+use quorumbench_harness::text::terminal::wrap;
+
 use super::answer::Curves;
 use super::points::{BadLine, Point, groups};
 use super::subjects;
-use crate::figures::{COMMANDS, Figure};
-use crate::results::StoredRun;
-use crate::spec::Question;
-use crate::text::terminal::wrap;
 
 mod curves;
 pub(super) mod doubts;
+mod plot;
 mod tables;
 mod typed;
 
-pub use crate::text::{thousands, time_text};
+pub use quorumbench_harness::text::{thousands, time_text};
 use tables::Tables;
 pub use typed::{
     SummaryRow, convergence_table, epidemic_table, epidemic_warnings, fault_table, rows, table, verdict, warnings_text,

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use quorumbench_harness::figures::{Figure, Scale, more};
+use quorumbench_harness::results::scouted::SCOUTED;
+use quorumbench_harness::results::{Coordinates, StoredRun};
 use serde_json::Value as Json;
 
 use super::curves::{Curve, curve_of};
 use super::points::{Group, RATE, stored_groups};
-use crate::figures::{Figure, Scale, more};
-use crate::results::scouted::SCOUTED;
-use crate::results::{Coordinates, StoredRun};
 
 /// The figure of a whole curve. No line has it.
 pub(super) const HIGHEST_RATE: Figure =

@@ -6,15 +6,15 @@ use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 
 use clap::Args;
+use quorumbench_harness::host;
+use quorumbench_harness::sorting::SharedSort;
+use quorumbench_harness::spec::{Point, Spec, duration_text, rounded, size_text};
+use quorumbench_harness::text::console::{Failure, exit, note, print, say, stop_on_signals};
+use quorumbench_harness::text::terminal::visible;
 
 use super::disk::{DiskCosts, HELD_OUT_BYTES};
 use super::fit::{Costs, NAMES, Sample, fit};
 use super::runs::{self, FITTED, HELD_OUT, REPETITIONS, Shape};
-use crate::host;
-use crate::sorting::SharedSort;
-use crate::spec::{Point, Spec, duration_text, rounded, size_text};
-use crate::text::console::{Failure, exit, note, print, say, stop_on_signals};
-use crate::text::terminal::visible;
 
 /// Measures this machine's costs of CPU and disk within a minute, and prints them as a table for a config in virtual time.
 #[derive(Debug, Args)]

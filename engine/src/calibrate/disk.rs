@@ -5,12 +5,11 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use hdrhistogram::Histogram;
+use quorumbench_harness::host::disk::{self, Disk, Probed};
+use quorumbench_harness::spec::{Point, SyncTimes, rounded};
+use quorumbench_node::measure::histogram;
+use quorumbench_node::virtual_time::disk::{Disk as Model, Written};
 use quorumbench_protocols::{Lsn, Nanos, Prng};
-
-use crate::host::disk::{self, Disk, Probed};
-use crate::measure::histogram;
-use crate::spec::{Point, SyncTimes, rounded};
-use crate::virtual_time::disk::{Disk as Model, Written};
 
 /// The measurements of a disk.
 #[derive(Debug)]

@@ -1,6 +1,6 @@
 //! Fits the CPU costs to the work of replicas, by least squares on relative errors.
 
-use crate::cluster::Work;
+use quorumbench_harness::cluster::Work;
 
 /// The keys of the costs, in the order of all arrays here.
 pub(super) const NAMES: [&str; COSTS] = ["turn", "frame", "kib", "send", "slot", "command"];

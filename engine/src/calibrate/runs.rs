@@ -2,9 +2,10 @@
 
 use std::sync::atomic::AtomicBool;
 
+use quorumbench_harness::cluster::{self, DriveError, Extras, NodeRole};
+use quorumbench_harness::spec::{Arrival, Point, Spec, SpecError};
+
 use super::fit::Sample;
-use crate::cluster::{self, DriveError, Extras, NodeRole};
-use crate::spec::{Arrival, Point, Spec, SpecError};
 
 /// The settings in which the loops differ.
 #[derive(Clone, Copy, Debug)]

@@ -3,14 +3,13 @@
 use std::path::PathBuf;
 
 use clap::Args;
-
-use crate::bundled::{self, BundledConfig};
-use crate::figures;
-use crate::results::doubts::reference as warnings;
-use crate::spec::reference;
-use crate::text::console::{Failure, print};
-use crate::text::program;
-use crate::text::terminal::{width, wrap};
+use quorumbench_harness::bundled::{self, BundledConfig};
+use quorumbench_harness::figures;
+use quorumbench_harness::results::doubts::reference as warnings;
+use quorumbench_harness::spec::reference;
+use quorumbench_harness::text::console::{Failure, print};
+use quorumbench_harness::text::program;
+use quorumbench_harness::text::terminal::{width, wrap};
 
 /// Lists the bundled configs, protocols, keys, metrics and warnings.
 #[derive(Debug, Args)]

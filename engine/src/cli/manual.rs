@@ -6,9 +6,8 @@ use std::io;
 use clap::builder::PossibleValuesParser;
 use clap::{Command, ValueEnum};
 use clap_mangen::Man;
-
-use crate::bundled::{BundledConfig, CONFIGS};
-use crate::text::program;
+use quorumbench_harness::bundled::{BundledConfig, CONFIGS};
+use quorumbench_harness::text::program;
 
 /// A shell that has completions.
 #[derive(Clone, Copy, Debug, ValueEnum)]

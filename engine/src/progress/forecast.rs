@@ -2,10 +2,10 @@
 
 use std::time::{Duration, Instant};
 
-use crate::cluster::Phase;
-use crate::measure::live::Figures;
-use crate::runner::observer::Planned;
-use crate::text::{thousands, time_text};
+use quorumbench_harness::cluster::Phase;
+use quorumbench_harness::runner::observer::Planned;
+use quorumbench_harness::text::{thousands, time_text};
+use quorumbench_node::measure::live::Figures;
 
 /// Status of a run, as displays show it.
 #[derive(Clone, Debug, Default)]

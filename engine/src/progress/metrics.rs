@@ -14,8 +14,8 @@ use prometheus_client::encoding::text::encode;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
+use quorumbench_harness::cluster::Phase;
 
-use crate::cluster::Phase;
 use crate::progress::Status;
 
 /// HTTP server for the live figures, which runs until the process ends.

@@ -5,25 +5,24 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use quorumbench_harness::cluster::Phase;
+use quorumbench_harness::figures::{Figure, ResultKind, Unit};
+use quorumbench_harness::results::{ConvergenceResult, DetectionResult, EpidemicResult, PointResult};
+use quorumbench_harness::runner::observer::is_same_cause;
+use quorumbench_harness::text::console::{note, shown};
+use quorumbench_harness::text::terminal::{line_width, width, wrap};
+use quorumbench_harness::text::{prefix, thousands};
+use quorumbench_node::measure::live::{Gauge, Live};
 use serde::Serialize;
 use serde_json::json;
-
-use crate::cluster::Phase;
-use crate::figures::{Figure, ResultKind, Unit};
-use crate::measure::live::{Gauge, Live};
-use crate::results::{ConvergenceResult, DetectionResult, EpidemicResult, PointResult};
-use crate::runner::observer::is_same_cause;
-use crate::text::console::{note, shown};
-use crate::text::terminal::{line_width, width, wrap};
-use crate::text::{prefix, thousands};
 
 mod forecast;
 pub mod metrics;
 #[cfg(feature = "tui")]
 pub mod tui;
 
-pub use crate::runner::observer::{NoObserver, Observer, Planned};
 pub use forecast::{Forecast, Status};
+pub use quorumbench_harness::runner::observer::{NoObserver, Observer, Planned};
 
 use metrics::Metrics;
 #[cfg(feature = "tui")]
@@ -311,7 +310,7 @@ fn figures_text(result: &impl Serialize) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::measure::live::Figures;
+    use quorumbench_node::measure::live::Figures;
 
     #[test]
     fn the_bar_keeps_time_and_speed_at_80_columns() {

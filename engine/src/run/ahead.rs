@@ -7,10 +7,9 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use crossbeam::channel::{Receiver, Sender, unbounded};
-
-use crate::cluster::footprint::Footprint;
-use crate::host;
-use crate::spec::{Point, Run};
+use quorumbench_harness::cluster::footprint::Footprint;
+use quorumbench_harness::host;
+use quorumbench_harness::spec::{Point, Run};
 
 /// The results of a list of tasks, which other threads compute. `P` is the progress of a task, and `T` its result.
 pub(super) struct Ahead<'a, P, T> {

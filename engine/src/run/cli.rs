@@ -9,32 +9,28 @@ use std::sync::atomic::AtomicBool;
 use std::time::{Instant, SystemTime};
 
 use clap::Args;
+use quorumbench_harness::figures::Needs;
+use quorumbench_harness::host::doctor::Watch;
+use quorumbench_harness::remote::pass_to_children;
+use quorumbench_harness::spec::keys::RATE;
+use quorumbench_harness::spec::{CounterName, MachineName, Point, Spec};
+use quorumbench_harness::text::console::{Failure, exit, note, print, stop_on_signals, typed};
+use quorumbench_harness::text::terminal;
+use quorumbench_harness::{bundled, cluster, results, sim};
 
 use super::hosts::{HostsArgs, settle_tcp};
 use super::output::{draw, places_text, show};
 use super::plan::{details, summary};
-use super::rates;
 use super::sweep::{LOGS, Sweep, with_logs};
-use super::{Experiment, Finished, StoppedRun, notes};
+use super::{Experiment, Finished, StoppedRun, notes, rates};
 use crate::analysis::compare::cli::{FailOn, gate, metric, percent};
 use crate::analysis::compare::judgement::Request;
 use crate::analysis::compare::{
     Design, InterleaveError, Interleaving, Metric, SIDES, end_with_conductor, interleave_rates, least_observations,
 };
 use crate::analysis::limits::Limits;
-use crate::bundled;
-use crate::cluster;
-use crate::figures::Needs;
-use crate::host::doctor::Watch;
 use crate::progress::metrics::{self, Metrics};
 use crate::progress::{self, Progress};
-use crate::remote::pass_to_children;
-use crate::results;
-use crate::sim;
-use crate::spec::keys::RATE;
-use crate::spec::{CounterName, MachineName, Point, Spec};
-use crate::text::console::{Failure, exit, note, print, stop_on_signals, typed};
-use crate::text::terminal;
 
 /// Runs experiments: progress while they run, a table at the end, results on disk.
 #[derive(Debug, Args)]

@@ -3,27 +3,29 @@
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
+use quorumbench_harness::check::witness::{Claim, Trace, WitnessViolation};
+use quorumbench_harness::cluster::{self, Extras, Measured, Phase};
+use quorumbench_harness::host;
+use quorumbench_harness::host::instructions::Instructions;
+use quorumbench_harness::registry::{self, Findings};
+use quorumbench_harness::results::doubts::named;
+use quorumbench_harness::results::warnings::{
+    LIVELOCK, NOT_LINEARIZABLE, OVERLOADED, UNCHECKED, Warning, early_overload, warnings,
+};
+use quorumbench_harness::results::{
+    Bottleneck, ByOperation, ByRegion, FamilyParts, OwnCount, PointLine, PointResult, Resource, code_of,
+};
+use quorumbench_harness::runner::Runner;
+use quorumbench_harness::runner::finished::{Finished, RunError};
+use quorumbench_harness::runner::job::{Experiment, Job, PointRun};
+use quorumbench_harness::runner::references::References;
+use quorumbench_harness::spec::liar::LiarName;
+use quorumbench_harness::spec::{Placement, Point};
+use quorumbench_node::measure::live::Live;
 use quorumbench_protocols::ReadMode;
 use serde_json::Value as Json;
 
-use crate::check::witness::{Claim, Trace, WitnessViolation};
-use crate::cluster::{self, Extras, Measured, Phase};
-use crate::host;
-use crate::host::instructions::Instructions;
-use crate::measure::live::Live;
-use crate::registry::{self, Findings};
-use crate::results::doubts::named;
-use crate::results::warnings::{LIVELOCK, NOT_LINEARIZABLE, OVERLOADED, UNCHECKED, Warning, early_overload, warnings};
-use crate::results::{
-    Bottleneck, ByOperation, ByRegion, FamilyParts, OwnCount, PointLine, PointResult, Resource, code_of,
-};
 use crate::run::{figures, placed, settings, stalls};
-use crate::runner::Runner;
-use crate::runner::finished::{Finished, RunError};
-use crate::runner::job::{Experiment, Job, PointRun};
-use crate::runner::references::References;
-use crate::spec::liar::LiarName;
-use crate::spec::{Placement, Point};
 
 /// Returns the runner of a point: that of a family, or else the one with clients and a cluster.
 pub(super) fn runner_of(point: &Point) -> &'static dyn Runner {

@@ -2,19 +2,18 @@
 
 use std::time::Duration;
 
-use serde_json::{Map, Value as Json};
-
-use crate::cluster::{self, FaultReport, LinkLine, Outcome, PacketsReport, Usage};
-use crate::host::disk::Disk;
-use crate::measure::{Effect, Recording, Staleness};
-use crate::results::warnings::Warning;
-use crate::results::{
+use quorumbench_harness::cluster::{self, FaultReport, LinkLine, Outcome, PacketsReport, Usage};
+use quorumbench_harness::host::disk::Disk;
+use quorumbench_harness::results::warnings::Warning;
+use quorumbench_harness::results::{
     CommandCost, EventLine, FaultLine, Histograms, Leaders, LinkStats, POINT_SCHEMA, Packets, Percentiles, PointResult,
     Polling, StorageStats, TransactionResult, encode_histogram,
 };
-use crate::runner::job::PointRun;
-use crate::spec::keys::PRELOAD;
-use crate::spec::{Emulation, FaultKind, Mover, Point, PreloadName, Value};
+use quorumbench_harness::runner::job::PointRun;
+use quorumbench_harness::spec::keys::PRELOAD;
+use quorumbench_harness::spec::{Emulation, FaultKind, Mover, Point, PreloadName, Value};
+use quorumbench_node::measure::{Effect, Recording, Staleness};
+use serde_json::{Map, Value as Json};
 
 /// Returns a point's result line. The caller adds the reference measurements.
 pub(super) fn result(

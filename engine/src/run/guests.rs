@@ -1,9 +1,8 @@
 //! The description of protocols from elsewhere in a manifest.
 
+use quorumbench_harness::spec::{Point, ProtocolName};
+use quorumbench_harness::text::program;
 use serde_json::{Value as Json, json};
-
-use crate::spec::{Point, ProtocolName};
-use crate::text::program;
 
 /// Adds the protocols from elsewhere that these points run to a manifest.
 pub(super) fn add_guests(manifest: &mut Json, points: &[Point]) {

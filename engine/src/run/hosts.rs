@@ -1,14 +1,13 @@
 //! Option `--hosts` of the commands that measure: connects to the hosts, and picks the points that can run there.
 
 use clap::Args;
+use quorumbench_harness::cluster;
+use quorumbench_harness::host::doctor::cli::DoctorArgs;
+use quorumbench_harness::remote::{self, Connected, HostList};
+use quorumbench_harness::sorting::SharedSort;
+use quorumbench_harness::spec::{Placement, Point, Spec, TransportName};
+use quorumbench_harness::text::console::{Failure, note, print};
 use serde_json::Value as Json;
-
-use crate::cluster;
-use crate::host::doctor::cli::DoctorArgs;
-use crate::remote::{self, Connected, HostList};
-use crate::sorting::SharedSort;
-use crate::spec::{Placement, Point, Spec, TransportName};
-use crate::text::console::{Failure, note, print};
 
 const TESTING_LINKS: &str = "testing the links between the hosts";
 

@@ -6,14 +6,6 @@ use std::time::SystemTime;
 
 use serde_json::{Value as Json, json};
 
-use crate::cluster::{self, DriveError};
-use crate::host::doctor::Watch;
-use crate::host::fingerprint::{fingerprint_hash, fingerprint_of};
-use crate::results::RunDir;
-use crate::spec::{CounterName, Emulation, Mover, Point, question};
-use crate::text::shortened;
-use crate::{bundled, host};
-
 mod ahead;
 pub(crate) mod cli;
 mod commands;
@@ -37,12 +29,19 @@ mod sweep;
 #[doc(hidden)]
 pub use crate::progress::NoObserver as Silence;
 pub use crate::progress::{NoObserver, Observer};
-pub use crate::results::store::ResumeError;
-pub use crate::runner::finished::{FailedPoint, Finished, RunError};
-pub use crate::runner::job::Experiment;
-use crate::runner::references::References;
 pub(crate) use notes::notes;
 use order::plan;
+use quorumbench_harness::cluster::{self, DriveError};
+use quorumbench_harness::host::doctor::Watch;
+use quorumbench_harness::host::fingerprint::{fingerprint_hash, fingerprint_of};
+use quorumbench_harness::results::RunDir;
+pub use quorumbench_harness::results::store::ResumeError;
+pub use quorumbench_harness::runner::finished::{FailedPoint, Finished, RunError};
+pub use quorumbench_harness::runner::job::Experiment;
+use quorumbench_harness::runner::references::References;
+use quorumbench_harness::spec::{CounterName, Emulation, Mover, Point, question};
+use quorumbench_harness::text::shortened;
+use quorumbench_harness::{bundled, host};
 pub use resume::StoppedRun;
 use sweep::{Sweep, described_points, hosts_of};
 
@@ -138,9 +137,9 @@ fn manifest(experiment: &Experiment<'_>, points: &[Point], watch: &Watch) -> Jso
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::runner::job::PointRun;
-    use crate::runner::references::without_protocol;
-    use crate::spec::{ProtocolName, Spec};
+    use quorumbench_harness::runner::job::PointRun;
+    use quorumbench_harness::runner::references::without_protocol;
+    use quorumbench_harness::spec::{ProtocolName, Spec};
 
     fn spec() -> Spec {
         let text = "name = \"x\"\n[cluster]\nprotocol = [\"raft\", \"echo\", \"star\"]\n[load]\nrate = [10, 20, 30]\n[run]\nrepetitions = 4";

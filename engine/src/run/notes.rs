@@ -1,10 +1,9 @@
 //! Notes on settings that the machine decides or does not support.
 
+use quorumbench_harness::figures::Needs;
+use quorumbench_harness::registry;
+use quorumbench_harness::spec::{Placement, Point, Spec};
 use quorumbench_transports::socket;
-
-use crate::figures::Needs;
-use crate::registry;
-use crate::spec::{Placement, Point, Spec};
 
 /// Returns the notes for the manifest and the terminal, a line each.
 pub(crate) fn notes(spec: &Spec) -> Vec<String> {

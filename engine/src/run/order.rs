@@ -3,12 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use quorumbench_harness::runner::job::PointRun;
+use quorumbench_harness::runner::references::without_protocol;
+use quorumbench_harness::sorting::SharedSort;
+use quorumbench_harness::spec::{Point, ProtocolName, Run, Spec};
 use quorumbench_protocols::Prng;
-
-use crate::runner::job::PointRun;
-use crate::runner::references::without_protocol;
-use crate::sorting::SharedSort;
-use crate::spec::{Point, ProtocolName, Run, Spec};
 
 /// Returns the order of a run: repetition by repetition, so that compared points are interleaved. Within a
 /// repetition, points that differ only in their protocol are neighbours: first `echo`, then `star`, then the others,

@@ -4,6 +4,14 @@ use std::env;
 use std::fmt::Write as _;
 use std::path::Path;
 
+use quorumbench_harness::figures::Figure;
+use quorumbench_harness::remote;
+use quorumbench_harness::results::scouted::SCOUTED;
+use quorumbench_harness::results::{PointResult, RUN_SCHEMA, StoredRun, read_manifest};
+use quorumbench_harness::spec::Spec;
+use quorumbench_harness::text::console::{Failure, exit, note, print, say};
+use quorumbench_harness::text::program;
+use quorumbench_harness::text::terminal::{self, visible, wrap};
 use serde_json::{Value as Json, json};
 
 use super::{Finished, RunError};
@@ -13,14 +21,6 @@ use crate::analysis::limits::{Judgement, Limits};
 use crate::analysis::report::BadLine;
 use crate::analysis::report::cli::{report_in, write};
 use crate::analysis::summary::Summary;
-use crate::figures::Figure;
-use crate::remote;
-use crate::results::scouted::SCOUTED;
-use crate::results::{PointResult, RUN_SCHEMA, StoredRun, read_manifest};
-use crate::spec::Spec;
-use crate::text::console::{Failure, exit, note, print, say};
-use crate::text::program;
-use crate::text::terminal::{self, visible, wrap};
 
 /// Prints the results of a run: its tables, what ended it early, and last the answer and the paths, which so stay on the screen.
 /// Returns the exit code of the first failure.
@@ -159,7 +159,7 @@ fn conclude(finished: &Finished, swamped: usize) -> u8 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::check::witness::{Applied, WitnessViolation};
+    use quorumbench_harness::check::witness::{Applied, WitnessViolation};
 
     fn nothing(failure: Option<RunError>) -> Finished {
         Finished { failure, ..Finished::new(Path::new("x"), 1) }

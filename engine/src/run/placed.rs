@@ -1,16 +1,15 @@
 //! The places of the nodes of a point, and warnings about them.
 
+use quorumbench_harness::cluster::{EventKind, Outcome};
+use quorumbench_harness::remote::{HostsReport, LOOSE_NS, UNLISTED};
+use quorumbench_harness::results::HostsLine;
+use quorumbench_harness::sorting::SharedSort;
+use quorumbench_harness::spec::liar::LiarName;
+use quorumbench_harness::spec::{FaultKind, Point, ProtocolName};
+use quorumbench_harness::text::{thousands, time_text};
 use quorumbench_protocols::NodeId;
 use quorumbench_transports::quic::QuicOptions;
 use serde_json::{Map, Value as Json};
-
-use crate::cluster::{EventKind, Outcome};
-use crate::remote::{HostsReport, LOOSE_NS, UNLISTED};
-use crate::results::HostsLine;
-use crate::sorting::SharedSort;
-use crate::spec::liar::LiarName;
-use crate::spec::{FaultKind, Point, ProtocolName};
-use crate::text::{thousands, time_text};
 
 /// Share of the commands that a replica may lack at the end, and time that it may be behind besides emulated delays.
 const MAX_MISSING_SHARE: f64 = 0.1;

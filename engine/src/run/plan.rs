@@ -3,15 +3,15 @@
 use std::fmt::Write as _;
 use std::time::Duration;
 
+use quorumbench_harness::host::core_ids;
+use quorumbench_harness::spec::{Placement, Point, Run, Spec};
+use quorumbench_harness::text::joined;
+use quorumbench_harness::text::terminal::{fill, visible, wrap};
 use serde_json::{Map, Value as Json};
 
 use super::order::lasts;
 use super::rates::USUAL_RATES;
 use super::scout;
-use crate::host::core_ids;
-use crate::spec::{Placement, Point, Run, Spec};
-use crate::text::joined;
-use crate::text::terminal::{fill, visible, wrap};
 
 /// Returns a summary for one screen: the settings that are not the defaults, and where the nodes go. `on_hosts` has the places
 /// of each point, and is empty without `--hosts`.

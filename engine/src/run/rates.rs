@@ -6,17 +6,18 @@
 
 use std::sync::atomic::AtomicBool;
 
+use quorumbench_harness::cluster::DriveError;
+use quorumbench_harness::results::Shortfall;
+use quorumbench_harness::results::scouted::ScoutedCurve;
+use quorumbench_harness::runner::finished::RunError;
+use quorumbench_harness::spec::{CurveRates, Point, Run, Spec};
+use quorumbench_harness::text::three_digits;
+
 use super::ahead::{Ahead, threads_for};
 use super::ladder;
 use super::scout::{self, scout};
 use crate::analysis::gaps::Gap;
-use crate::cluster::DriveError;
 use crate::progress::Scouting;
-use crate::results::Shortfall;
-use crate::results::scouted::ScoutedCurve;
-use crate::runner::finished::RunError;
-use crate::spec::{CurveRates, Point, Run, Spec};
-use crate::text::three_digits;
 
 /// Usual number of rates of a curve.
 pub(super) const USUAL_RATES: u32 = 10;

@@ -6,6 +6,12 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 use std::time::SystemTime;
 
+use quorumbench_harness::host::doctor::{doubts, findings_of};
+use quorumbench_harness::host::fingerprint::differences_to;
+use quorumbench_harness::results::scouted::SCOUTED;
+use quorumbench_harness::results::{ReadError, RunDir, read_lines, read_manifest};
+use quorumbench_harness::runner::job::PointRun;
+use quorumbench_harness::spec::{Point, Spec};
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
 
@@ -13,12 +19,6 @@ use super::commands::runner_of;
 use super::sweep::{LOGS, Sweep, points_in};
 use super::{Experiment, Finished, Observer, References, ResumeError, described, guests, plan, watch};
 use crate::analysis::compare::INTERLEAVED;
-use crate::host::doctor::{doubts, findings_of};
-use crate::host::fingerprint::differences_to;
-use crate::results::scouted::SCOUTED;
-use crate::results::{ReadError, RunDir, read_lines, read_manifest};
-use crate::runner::job::PointRun;
-use crate::spec::{Point, Spec};
 
 /// Stored run that may be unfinished: [`open`](Self::open) it, see whether it is [finished](Self::finished), and
 /// [resume](Self::resume) it if not. It keeps the config, overrides and seeds of its manifest.

@@ -10,14 +10,15 @@ use std::io;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
+use quorumbench_harness::cluster::{self, DriveError, Outcome};
+use quorumbench_harness::results::scouted::{Probe, ScoutedCurve};
+use quorumbench_harness::results::warnings::warnings;
+use quorumbench_harness::results::{PointResult, Shortfall};
+use quorumbench_harness::runner::job::PointRun;
+use quorumbench_harness::spec::{Arrival, CurveRates, Point, Run, Spec};
+
 use super::figures;
 use super::ladder::{self, DOUBLE, Search};
-use crate::cluster::{self, DriveError, Outcome};
-use crate::results::scouted::{Probe, ScoutedCurve};
-use crate::results::warnings::warnings;
-use crate::results::{PointResult, Shortfall};
-use crate::runner::job::PointRun;
-use crate::spec::{Arrival, CurveRates, Point, Run, Spec};
 
 /// Scouts the curve that a point of `spec` stands for. `probing` receives the rate of the current probe, every few milliseconds.
 pub(super) fn scout(

@@ -1,11 +1,11 @@
 //! Warnings about a setting that decided a point's figures.
 
-use crate::cluster::{Event, EventKind, Outcome};
-use crate::measure::Outage;
-use crate::results::PointResult;
-use crate::results::warnings::LIVELOCK;
-use crate::spec::{Point, duration_text};
-use crate::text::{thousands, time_text};
+use quorumbench_harness::cluster::{Event, EventKind, Outcome};
+use quorumbench_harness::results::PointResult;
+use quorumbench_harness::results::warnings::LIVELOCK;
+use quorumbench_harness::spec::{Point, duration_text};
+use quorumbench_harness::text::{thousands, time_text};
+use quorumbench_node::measure::Outage;
 
 /// The most that a leader has in flight to one follower: the protocols' private `MAX_WINDOWS_SENT` and `MAX_SLOTS_SENT`.
 const FOLLOWER_WINDOWS: usize = 8;

@@ -1,7 +1,7 @@
 //! Warnings about stalls of nodes.
 
-use crate::cluster::{Stall, StallCause};
-use crate::text::{thousands, time_text};
+use quorumbench_harness::cluster::{Stall, StallCause};
+use quorumbench_harness::text::{thousands, time_text};
 
 /// Returns a warning for each stall that is long, or stands out from the median response time.
 pub(super) fn warnings(stalls: &[Stall], p50_ns: u64) -> impl Iterator<Item = String> {

@@ -5,6 +5,17 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use quorumbench_harness::cluster::Phase;
+use quorumbench_harness::figures::described_figures;
+use quorumbench_harness::host::doctor::Watch;
+use quorumbench_harness::remote::{self, Hosts};
+use quorumbench_harness::results::scouted::SCOUTED;
+use quorumbench_harness::results::{Ending, RunDir, StoredRun};
+use quorumbench_harness::runner::finished::{Finished, RunError};
+use quorumbench_harness::runner::job::{Experiment, Job, PointRun};
+use quorumbench_harness::runner::references::References;
+use quorumbench_harness::spec::{Placement, Point, Run, Spec};
+use quorumbench_harness::text::json_text;
 use serde_json::{Value as Json, json};
 
 use super::ahead::{Ahead, threads_for};
@@ -13,18 +24,7 @@ use super::order::{lasts, plan};
 use super::rates;
 use crate::analysis::gaps::gaps;
 use crate::analysis::limits::Limits;
-use crate::cluster::Phase;
-use crate::figures::described_figures;
-use crate::host::doctor::Watch;
 use crate::progress::{Observer, Planned, Scouting};
-use crate::remote::{self, Hosts};
-use crate::results::scouted::SCOUTED;
-use crate::results::{Ending, RunDir, StoredRun};
-use crate::runner::finished::{Finished, RunError};
-use crate::runner::job::{Experiment, Job, PointRun};
-use crate::runner::references::References;
-use crate::spec::{Placement, Point, Run, Spec};
-use crate::text::json_text;
 
 /// Open run, with the points that are left to measure. [`scout`](Self::scout) it, and then [`run`](Self::run) it.
 pub(super) struct Sweep<'a> {

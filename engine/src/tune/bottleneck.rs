@@ -2,11 +2,12 @@
 
 use std::path::Path;
 
+use quorumbench_harness::results::{Bottleneck, Resource, StoredRun, runs_in};
+use quorumbench_harness::sorting::SharedSort;
+use quorumbench_harness::text::rate_text;
+
 use super::journal::Step;
 use super::{Contender, TrialLoad, TuneConclusion, TuneOutcome};
-use crate::results::{Bottleneck, Resource, StoredRun, runs_in};
-use crate::sorting::SharedSort;
-use crate::text::rate_text;
 use crate::tune::slo::SloVerdict;
 
 /// Says what limits the recommendation, or else the default. `dir` is the folder of the search.

@@ -7,6 +7,14 @@ use std::sync::atomic::AtomicBool;
 use std::time::SystemTime;
 
 use clap::Args;
+use quorumbench_harness::host::fingerprint::differences_to;
+use quorumbench_harness::results::{self, StoreError};
+use quorumbench_harness::spec::keys::TRANSPORT;
+use quorumbench_harness::spec::{Point, Spec, Value, protocols_with_trials};
+use quorumbench_harness::text::console::{Failure, exit, note, print, say, stop_on_signals, typed};
+use quorumbench_harness::text::files::MAX_RECORD;
+use quorumbench_harness::text::{program, shortened};
+use quorumbench_harness::{bundled, cluster, sim};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 
@@ -20,21 +28,9 @@ use super::{Goal, Plan, Slo, TuneConclusion, TuneOutcome, bottleneck, text};
 use crate::analysis::compare::cli::percent;
 use crate::analysis::report::Report;
 use crate::analysis::report::cli::{report_in, store};
-use crate::bundled;
-use crate::cluster;
-use crate::host::fingerprint::differences_to;
-use crate::results::{self, StoreError};
 use crate::run::cli::check_origin;
 use crate::run::hosts::{HostsArgs, settle_tcp};
 use crate::run::{RunError, described, notes};
-use crate::sim;
-use crate::spec::keys::TRANSPORT;
-use crate::spec::protocols_with_trials;
-use crate::spec::{Point, Spec, Value};
-use crate::text::console::{Failure, exit, note, print, say, stop_on_signals, typed};
-use crate::text::files::MAX_RECORD;
-use crate::text::program;
-use crate::text::shortened;
 
 /// Version of `tune.json`, and of the output of `tune --json`.
 pub const TUNE_SCHEMA: &str = "quorumbench.tune/1";

@@ -1,5 +1,6 @@
 //! Confirmation: finalists run in turn with the default, and are compared with it.
 
+use quorumbench_harness::sorting::SharedSort;
 use quorumbench_protocols::Prng;
 use serde::{Deserialize, Serialize};
 
@@ -10,7 +11,6 @@ use super::slo::SloVerdict;
 use super::{Bench, Goal, Observation, Plan, SearchPhase, Settings, TrialLoad};
 use crate::analysis::compare::statistics::median;
 use crate::analysis::compare::{self, Design, Judged, Metric, judge};
-use crate::sorting::SharedSort;
 
 /// A finalist with the results of its confirming runs.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

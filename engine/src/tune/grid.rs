@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::spec::{Key, Kind, Value};
+use quorumbench_harness::spec::{Key, Kind, Value};
 
 /// Returns the values to try, in order, with `base` among them: eight powers of two around `base`, half of them below it, as
 /// far as the key allows. If `base` is zero, these are zero and powers of two above it; for a key with named values, all
@@ -48,7 +48,7 @@ fn whole(base: u64, least: u64, min: u64, max: u64, value: impl Fn(u64) -> Value
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::spec::Spec;
+    use quorumbench_harness::spec::Spec;
 
     fn values(key: &str) -> Result<String, String> {
         let key = Spec::keys().iter().find(|each| each.full() == key).expect("a key");

@@ -1,11 +1,12 @@
 //! Successive halving: short runs of many candidates, then longer ones of the better half, until few are left.
 
+use quorumbench_harness::sorting::SharedSort;
+
 use super::objective::{Aim, Objective};
 use super::rates::How;
 use super::search::{FINALISTS, Search};
 use super::slo::SloVerdict;
 use super::{Bench, Goal, Plan, SearchPhase, Settings};
-use crate::sorting::SharedSort;
 
 /// Returns the length of the first runs, in seconds or epidemics.
 pub(super) fn first(plan: &Plan, objective: Objective) -> f64 {

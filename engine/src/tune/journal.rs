@@ -4,11 +4,11 @@ use std::fs::{File, OpenOptions};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
+use quorumbench_harness::text::files::{MAX_RECORD, open_regular};
 use serde::{Deserialize, Serialize};
 
 use super::slo::SloVerdict;
 use super::{Bench, Observation, Slo, TuneTrial};
-use crate::text::files::{MAX_RECORD, open_regular};
 
 /// A line of `steps.jsonl`: one run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

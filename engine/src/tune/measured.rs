@@ -6,6 +6,12 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use quorumbench_harness::figures::{Figure, ResultKind};
+use quorumbench_harness::results::PointResult;
+use quorumbench_harness::results::doubts::{failing, warned};
+use quorumbench_harness::spec::SpecError;
+use quorumbench_harness::text::console::{note, shown, typed};
+use quorumbench_harness::text::{thousands, time_text};
 use serde_json::Value as Json;
 
 use super::journal::run_folder;
@@ -13,13 +19,7 @@ use super::objective::Aim;
 use super::slo::{FAILED, OWN_NAMES, Slo, SloVerdict};
 use super::space::Space;
 use super::{Bench, Observation, SearchPhase, TrialLoad, TuneTrial};
-use crate::figures::{Figure, ResultKind};
-use crate::results::PointResult;
-use crate::results::doubts::{failing, warned};
 use crate::run::{self, Experiment, NoObserver, RunError};
-use crate::spec::SpecError;
-use crate::text::console::{note, shown, typed};
-use crate::text::{thousands, time_text};
 
 /// Bench that stores its runs in the folder of a search.
 #[derive(Debug)]

@@ -2,9 +2,10 @@
 
 use std::fmt;
 
+use quorumbench_harness::figures::{COMMANDS, Figure};
+use quorumbench_harness::spec::{Key, Kind, Spec, figure_help};
+
 use super::{Goal, Observation, TrialLoad};
-use crate::figures::{COMMANDS, Figure};
-use crate::spec::{Key, Kind, Spec, figure_help};
 
 /// A value of `--goal`.
 #[derive(Clone, Copy, Debug)]

@@ -2,6 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use quorumbench_harness::host::Interference;
+use quorumbench_harness::sorting::SharedSort;
+use quorumbench_harness::text::thousands;
 use serde::{Deserialize, Serialize};
 
 use super::confirm::Contender;
@@ -11,9 +14,6 @@ use super::search::Whole;
 use super::slo::SloVerdict;
 use super::{Plan, Settings, TrialLoad};
 use crate::analysis::compare::statistics::median;
-use crate::host::Interference;
-use crate::sorting::SharedSort;
-use crate::text::thousands;
 
 /// Outcome of a search.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

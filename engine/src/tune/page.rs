@@ -1,5 +1,8 @@
 //! Page of a search: its outcome, what was tried, and how far each candidate came.
 
+use quorumbench_harness::sorting::SharedSort;
+use quorumbench_harness::text::thousands;
+
 use super::journal::Step;
 use super::objective::Aim;
 use super::slo::SloVerdict;
@@ -12,8 +15,6 @@ use crate::analysis::report::document::{
     Axis, Cell, Chart, ChartSeries, Column, Dot, LegendEntry, ReportUnit, Section, Table, TableRow,
 };
 use crate::analysis::report::{Charts, Report, SEARCH};
-use crate::sorting::SharedSort;
-use crate::text::thousands;
 
 /// A search as far as it has come.
 pub(super) struct Searched<'a> {

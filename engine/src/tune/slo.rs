@@ -2,14 +2,14 @@
 
 use std::fmt;
 
+use quorumbench_harness::figures::{COMMANDS, Figure};
+use quorumbench_harness::results::doubts::named;
+use quorumbench_harness::results::warnings::OVERLOADED;
+use quorumbench_harness::spec::Spec;
 use serde::{Deserialize, Serialize};
 
 use super::Observation;
 use crate::analysis::limits::Limit;
-use crate::figures::{COMMANDS, Figure};
-use crate::results::doubts::named;
-use crate::results::warnings::OVERLOADED;
-use crate::spec::Spec;
 
 /// Goal of a search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -3,13 +3,16 @@
 use std::error::Error;
 use std::time::Duration;
 
+use quorumbench_harness::figures::{Figure, RESULT_KINDS, Scale, less};
+use quorumbench_harness::spec::keys::{CLIENTS, COMMANDS, RATE, WINDOW};
+use quorumbench_harness::spec::{
+    Arrival, FaultName, Key, Kind, Point, Spec, SpecError, Value, duration_text, protocols_with_trials,
+};
+
 use super::grid::grid;
 use super::objective::{Aim, Objective};
 use super::slo::Slo;
 use super::{Goal, Plan, Settings, TrialLoad, TuneTrial};
-use crate::figures::{Figure, RESULT_KINDS, Scale, less};
-use crate::spec::keys::{CLIENTS, COMMANDS, RATE, WINDOW};
-use crate::spec::{Arrival, FaultName, Key, Kind, Point, Spec, SpecError, Value, duration_text, protocols_with_trials};
 
 /// A config with tuned keys.
 #[derive(Clone, Debug)]

@@ -3,13 +3,14 @@
 use std::fmt::Write as _;
 use std::path::Path;
 
+use quorumbench_harness::figures::{Figure, Scale};
+use quorumbench_harness::spec::Point;
+use quorumbench_harness::text::terminal::{self, Column, width, wrap};
+use quorumbench_harness::text::{digits, thousands};
+
 use super::space::Space;
 use super::{Contender, Goal, LoadLevel, Plan, Tradeoff, TuneConclusion, TuneOutcome};
 use crate::analysis::report::cli::report_in;
-use crate::figures::{Figure, Scale};
-use crate::spec::Point;
-use crate::text::terminal::{self, Column, width, wrap};
-use crate::text::{digits, thousands};
 
 /// Describes what the search would try.
 pub(super) fn plan(space: &Space, plan: &Plan) -> String {
@@ -234,8 +235,14 @@ mod tests {
                 "name = 'x'\ntune = ['batch.window']\n[cluster]\ntransport = '{transport}'\n[batch]\nwindow = [1, 2]"
             );
             relief_of_clients(
-                &Space::new(&config, "x.toml", &[], Aim::Goal(Goal::MaxThroughput), &crate::spec::Value::Count(0))
-                    .expect("a space"),
+                &Space::new(
+                    &config,
+                    "x.toml",
+                    &[],
+                    Aim::Goal(Goal::MaxThroughput),
+                    &quorumbench_harness::spec::Value::Count(0),
+                )
+                .expect("a space"),
             )
         };
         assert!(relief("mem").contains("cluster.pin"));

@@ -3,9 +3,8 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use quorumbench_harness::spec::Key;
 use serde::{Deserialize, Serialize};
-
-use crate::spec::Key;
 
 /// A value for each tuned key, by its full name, as `--set` takes it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

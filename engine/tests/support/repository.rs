@@ -26,3 +26,14 @@ pub fn tracked() -> Vec<(String, String)> {
 pub fn is_rust(path: &str) -> bool {
     Path::new(path).extension().is_some_and(|extension| extension == "rs")
 }
+
+/// Returns the Rust files in each `src`.
+pub fn sources() -> Vec<(String, String)> {
+    let in_src = |path: &str| is_rust(path) && path.split('/').any(|part| part == "src");
+    tracked().into_iter().filter(|(path, _)| in_src(path)).collect()
+}
+
+/// Returns a line without its comment.
+pub fn code_of(line: &str) -> &str {
+    line.split("//").next().unwrap_or_default()
+}

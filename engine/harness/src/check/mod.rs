@@ -15,6 +15,7 @@
 //! have taken effect or not, and both are accepted.
 //!
 //! A search may give up. [`Verdict::Unknown`] is not a pass: callers must treat it as a failure.
+#![expect(clippy::disallowed_methods, reason = "the checks sort all operations of a run")]
 
 pub mod history;
 pub mod linearizability;

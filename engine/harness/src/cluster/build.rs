@@ -2,6 +2,8 @@
 
 use std::io;
 
+use quorumbench_node::replica::machine::AnyMachine;
+use quorumbench_node::replica::node::{MemoryLog, Node, Shedding, SnapshotPolicy, StorageMode};
 use quorumbench_protocols::twins::{LIAR, Twins};
 use quorumbench_protocols::{Config, Malformed, Nanos, NodeId, Prng, Protocol, Record, SettingError};
 use serde::{Deserialize, Serialize};
@@ -13,8 +15,6 @@ use super::orders::AppliedSlots;
 use super::replica::{MeasuredStore, Replica};
 use super::setup::NodeSetup;
 use super::work::Prices;
-use crate::replica::machine::{Bank, Kv, Machine, Null};
-use crate::replica::node::{MemoryLog, Node, Shedding, SnapshotPolicy, StorageMode};
 use crate::spec::keys::{MAX_BURST, MAX_QUEUE, MAX_RATE, POLICY};
 use crate::spec::liar::LiarName;
 use crate::spec::shedding::Policy;
@@ -78,13 +78,11 @@ fn build_as<P: Protocol + Send + 'static>(
     if has_twin(point, id) {
         return twins(point, storage, Twins::<P>::new(&config(point, id, 0), seed));
     }
-    by_machine!(point.cluster.machine, M => {
-        let make = |group| {
-            let protocol = P::new(&config(point, id, group), seed_of(point, seed, group));
-            node::<P, M>(point, id, group, storage, protocol)
-        };
-        replica_of(point, id, point.groups_of(id).into_iter().map(make).collect())
-    })
+    let make = |group| {
+        let protocol = P::new(&config(point, id, group), seed_of(point, seed, group));
+        node(point, id, group, storage, protocol)
+    };
+    replica_of(point, id, point.groups_of(id).into_iter().map(make).collect())
 }
 
 /// Builds the next incarnation of a replica from the durable records in the memory of the `last` one. It has forgotten its
@@ -121,17 +119,15 @@ fn restart_as<P: Protocol + Send + 'static>(
         *replica.memory_logs()[0] = Some(MemoryLog::of_durable(records));
         return Ok(replica);
     }
-    by_machine!(point.cluster.machine, M => {
-        let make = |(group, log): (u16, MemoryLog)| {
-            let records = log.into_durable();
-            let protocol = P::recover(&config(point, id, group), seed_of(point, seed, group), &records)?;
-            let mut node = node::<P, M>(point, id, group, storage, protocol);
-            node.memory_log = Some(MemoryLog::of_durable(records));
-            Ok(node)
-        };
-        let nodes = point.groups_of(id).into_iter().zip(logs).map(make).collect::<Result<_, Malformed>>();
-        Ok(replica_of(point, id, nodes?))
-    })
+    let make = |(group, log): (u16, MemoryLog)| {
+        let records = log.into_durable();
+        let protocol = P::recover(&config(point, id, group), seed_of(point, seed, group), &records)?;
+        let mut node = node(point, id, group, storage, protocol);
+        node.memory_log = Some(MemoryLog::of_durable(records));
+        Ok(node)
+    };
+    let nodes = point.groups_of(id).into_iter().zip(logs).map(make).collect::<Result<_, Malformed>>();
+    Ok(replica_of(point, id, nodes?))
 }
 
 /// Writes the point's first keys into a replica that has taken no turn. Its log has only the writes after these, so each
@@ -159,18 +155,14 @@ fn has_twin(point: &Point, id: NodeId) -> bool {
 
 /// Makes the replica that lies. It has one group, and no transactions.
 fn twins<P: Protocol + Send + 'static>(point: &Point, storage: StorageMode, twins: Twins<P>) -> Box<dyn Replica> {
-    if point.cluster.machine == MachineName::Kv {
-        Box::new(node::<_, Kv>(point, LIAR, 0, storage, twins))
-    } else {
-        Box::new(node::<_, Null>(point, LIAR, 0, storage, twins))
-    }
+    Box::new(node(point, LIAR, 0, storage, twins))
 }
 
 /// Makes a replica of the nodes of its consensus groups.
-fn replica_of<P: Protocol + Send + 'static, M: Machine + 'static>(
+fn replica_of<P: Protocol + Send + 'static>(
     point: &Point,
     id: NodeId,
-    mut nodes: Vec<Node<P, M>>,
+    mut nodes: Vec<Node<P, AnyMachine>>,
 ) -> Box<dyn Replica> {
     if point.cluster.groups == 1 {
         Box::new(nodes.remove(0))
@@ -188,20 +180,18 @@ fn recover_as<P: Protocol + Send + 'static>(point: &Point, id: NodeId, seed: u64
     if has_twin(point, id) {
         return Ok(twins(point, StorageMode::Deferred, Twins::<P>::recover(&config(point, id, 0), seed, &records)?));
     }
-    by_machine!(point.cluster.machine, M => {
-        let make = |group, records: &[Record]| {
-            let protocol = P::recover(&config(point, id, group), seed_of(point, seed, group), records)?;
-            Ok(node::<P, M>(point, id, group, StorageMode::Deferred, protocol))
-        };
-        if point.cluster.groups == 1 {
-            return Ok(Box::new(make(0, &records)?));
-        }
-        let held = point.groups_of(id);
-        let split = groups::split(records, &held, P::SNAPSHOT_RECORD)?;
-        let nodes = held.iter().zip(&split.records).map(|(&group, records)| make(group, records));
-        let nodes = nodes.collect::<Result<Vec<_>, Malformed>>()?;
-        Ok(Box::new(Groups::recovered(nodes, &split).numbered(&held)))
-    })
+    let make = |group, records: &[Record]| {
+        let protocol = P::recover(&config(point, id, group), seed_of(point, seed, group), records)?;
+        Ok(node(point, id, group, StorageMode::Deferred, protocol))
+    };
+    if point.cluster.groups == 1 {
+        return Ok(Box::new(make(0, &records)?));
+    }
+    let held = point.groups_of(id);
+    let split = groups::split(records, &held, P::SNAPSHOT_RECORD)?;
+    let nodes = held.iter().zip(&split.records).map(|(&group, records)| make(group, records));
+    let nodes = nodes.collect::<Result<Vec<_>, Malformed>>()?;
+    Ok(Box::new(Groups::recovered(nodes, &split).numbered(&held)))
 }
 
 /// Returns the seed of one group's node.
@@ -209,35 +199,19 @@ fn seed_of(point: &Point, seed: u64, group: u16) -> u64 {
     if point.cluster.groups == 1 { seed } else { Prng::new(seed).fork(group.into()).next_u64() }
 }
 
-/// Evaluates `$body` for the state machine in `$name`, with `$machine` as the machine's type.
-macro_rules! by_machine {
-    ($name:expr, $machine:ident => $body:expr) => {
-        by_machine!(@ $name, $machine, $body, Null Bank Kv)
-    };
-    (@ $name:expr, $machine:ident, $body:expr, $($each:ident)+) => {
-        match $name {
-            $(MachineName::$each => {
-                type $machine = $each;
-                $body
-            })+
-            MachineName::Text => unreachable!("only stores edit a text"),
-        }
-    };
-}
-use by_machine;
-
-fn node<P: Protocol, M: Machine>(
+fn node<P: Protocol>(
     point: &Point,
     id: NodeId,
     group: u16,
     storage: StorageMode,
     mut protocol: P,
-) -> Node<P, M> {
+) -> Node<P, AnyMachine> {
     protocol.configure(&point.settings).expect("the protocol took these settings when the config was read");
     let mut node = Node::with_storage(id, protocol, storage)
         .in_group(group)
         .with_snapshots(snapshots(point, id))
         .with_forwarding(point.cluster.entry == EntryName::Forward);
+    *node.machine_mut() = machine(point.cluster.machine);
     node.shedding = shedding(point).map(Box::new);
     // With the other machines, commands take less time than a further turn. In virtual time their costs decide.
     if point.is_virtual() {
@@ -255,6 +229,15 @@ fn node<P: Protocol, M: Machine>(
 const MAX_COMMANDS_BEFORE_OUTPUT: u64 = 64;
 /// A follower's pause before it applies the rest, so that a leader on its core can answer first.
 const STEP_PAUSE_NS: u64 = 30_000;
+
+fn machine(name: MachineName) -> AnyMachine {
+    match name {
+        MachineName::Null => AnyMachine::default(),
+        MachineName::Kv => AnyMachine::Kv(Box::default()),
+        MachineName::Bank => AnyMachine::Bank(Box::default()),
+        MachineName::Text => unreachable!("only stores edit a text"),
+    }
+}
 
 /// Returns the limit of a point's leaders; `None` if they take every batch.
 fn shedding(point: &Point) -> Option<Shedding> {

@@ -5,14 +5,14 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
+use quorumbench_node::client::Client;
+use quorumbench_node::measure::live::{Live, Slot};
+use quorumbench_node::measure::{Answers, Past, Wait, Window};
 use quorumbench_protocols::{Nanos, NodeId};
 use quorumbench_transports::Clock;
 use serde::{Deserialize, Serialize};
 
 use crate::check::witness::ReplicaTrace;
-use crate::client::Client;
-use crate::measure::live::{Live, Slot};
-use crate::measure::{Answers, Past, Wait, Window};
 use crate::sorting::SharedSort;
 
 /// Phase of a point.

@@ -9,6 +9,7 @@ use std::io;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 
+use quorumbench_node::replica::node::NodeStats;
 use quorumbench_protocols::{Nanos, NodeId};
 use quorumbench_transports::cork::Cork;
 use quorumbench_transports::idle::Idle;
@@ -25,7 +26,6 @@ use super::setup::NodeSetup;
 use super::turns::{RunningClient, RunningNode, RunningReplica};
 use crate::host;
 use crate::process::error::DriveError;
-use crate::replica::node::NodeStats;
 use crate::sorting::SharedSort;
 use crate::spec::{Point, ProtocolName};
 
@@ -227,8 +227,8 @@ mod tests {
 
     use super::*;
     use crate::cluster::control::Begun;
-    use crate::measure::Window;
     use crate::spec::Spec;
+    use quorumbench_node::measure::Window;
 
     #[test]
     fn nodes_are_divided_evenly_and_the_first_cores_get_fewer() {

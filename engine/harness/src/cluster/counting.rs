@@ -41,7 +41,7 @@ struct Counted {
 }
 
 /// Counts the instructions of a point; `None` if it asks for none. Valgrind's files lie in `folder` meanwhile.
-pub(crate) fn count(
+pub fn count(
     point: &Point,
     run: Run,
     folder: &Path,
@@ -59,7 +59,7 @@ pub(crate) fn count(
 }
 
 /// The key that errors name.
-pub(crate) const KEY: &str = "`run.instructions`";
+pub const KEY: &str = "`run.instructions`";
 
 fn in_virtual_time(point: &Point, counter: CounterName) -> Point {
     let mut point = point.clone();
@@ -122,7 +122,7 @@ fn wait(mut process: Child, interrupted: &AtomicBool) -> io::Result<ExitStatus> 
 }
 
 /// Serves as the process that counts.
-pub(crate) fn serve() -> Result<(), ChildError> {
+pub fn serve() -> Result<(), ChildError> {
     let by_hand = ChildError::ByHand { subcommand: COUNT, setting: ["run.instructions", CounterName::Auto.name()] };
     let stream = child::parent()?.ok_or(by_hand)?;
     let outlet = Outlet::new(stream.try_clone()?);

@@ -6,6 +6,10 @@ use std::io;
 use std::net::{SocketAddr, TcpListener};
 
 use hdrhistogram::Histogram;
+use quorumbench_node::load::CommandStream;
+use quorumbench_node::measure::histogram;
+use quorumbench_node::replica::machine::bank::commands::{MAX_COMMAND_BYTES, max_answer_bytes};
+use quorumbench_node::replica::machine::{Kv, Version};
 use quorumbench_protocols::{Config, Head, NodeId, PeerSet};
 use quorumbench_transports::mem::{self, Mem};
 use quorumbench_transports::quic::{Authority, Credentials, Quic, QuicOptions};
@@ -16,12 +20,8 @@ use quorumbench_transports::{Clock, Counters, Mesh, Options, Role, Transport};
 use serde::{Deserialize, Serialize};
 
 use super::setup::NodeSetup;
-use crate::load::CommandStream;
-use crate::measure::histogram;
 use crate::packets::Network;
 use crate::process::ports::{ReservedPort, bind, reserve};
-use crate::replica::machine::bank::commands::{MAX_COMMAND_BYTES, max_answer_bytes};
-use crate::replica::machine::{Kv, Version};
 use crate::spec::{Arrival, Batch, Emulation, MachineName, Mover, Point, TransportName};
 
 /// Everything a node needs to join a transport. It is made before the node's thread starts, so that every address is known

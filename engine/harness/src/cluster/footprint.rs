@@ -1,13 +1,13 @@
 //! Estimates the keys that a load writes, so that replicas can take their memory before it begins.
 
+use quorumbench_node::settings::{Keys, MachineName, OperationKind};
 use serde::{Deserialize, Serialize};
 
-use crate::settings::{Keys, MachineName, OperationKind};
 use crate::spec::{Arrival, Point, Run};
 
 /// The keys that a key-value machine is expected to gain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Footprint {
+pub struct Footprint {
     /// Keys in each consensus group.
     pub(crate) keys: usize,
     /// Bytes of a key and its value.
@@ -16,7 +16,7 @@ pub(crate) struct Footprint {
 
 impl Footprint {
     /// Returns the new keys at the end of a run, within a limit on memory; `None` unless the machine is `kv`.
-    pub(crate) fn of(point: &Point, run: Run) -> Option<Self> {
+    pub fn of(point: &Point, run: Run) -> Option<Self> {
         let load = &point.load;
         let rate = match load.arrival {
             Arrival::Poisson { rate } | Arrival::Constant { rate } => rate,
@@ -32,7 +32,7 @@ impl Footprint {
     }
 
     /// Returns the memory that these keys take on all replicas of the point.
-    pub(crate) fn bytes(self, point: &Point) -> usize {
+    pub fn bytes(self, point: &Point) -> usize {
         self.keys * usize::from(point.cluster.groups) * point.cluster.replicas * (self.entry_bytes + BYTES_PER_KEY)
     }
 }
@@ -66,8 +66,8 @@ mod tests {
     use quorumbench_protocols::Prng;
 
     use super::*;
-    use crate::load::zipf::Zipf;
     use crate::spec::Spec;
+    use quorumbench_node::load::zipf::Zipf;
 
     #[test]
     fn the_estimate_is_within_three_percent_of_the_keys_drawn() {

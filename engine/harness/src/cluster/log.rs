@@ -2,11 +2,12 @@
 //! completion.
 
 use std::collections::VecDeque;
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use std::{fs, io};
 
+use quorumbench_node::measure::Window;
+use quorumbench_node::replica::wal::{Identity, Options, Recovered, Wal, WalDurability};
 use quorumbench_protocols::{Nanos, NodeId};
 use quorumbench_transports::storage::{FileWrite, FileWritten};
 use quorumbench_transports::{Clock, Counters, Transport};
@@ -15,8 +16,6 @@ use super::control::LOOK_NS;
 use super::replica::Replica;
 use super::stalls::PendingRecords;
 use crate::host;
-use crate::measure::Window;
-use crate::replica::wal::{Identity, Options, Recovered, Wal, WalDurability};
 use crate::spec::{self, Point};
 
 /// A replica's log. Records appended in a turn are on their way to the disk before the thread waits again, unless they

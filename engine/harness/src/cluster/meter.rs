@@ -3,6 +3,8 @@
 use std::fs;
 
 use hdrhistogram::Histogram;
+use quorumbench_node::measure::{Staleness, Window};
+use quorumbench_node::replica::node::NodeStats;
 use quorumbench_protocols::Nanos;
 use quorumbench_transports::Counters;
 
@@ -10,8 +12,6 @@ use super::control::LOOK_NS;
 use super::node_report::{NodeReport, Timings, Usage};
 use super::stalls::Stalls;
 use crate::host::{process_cpu_ns, thread_cpu_ns};
-use crate::measure::{Staleness, Window};
-use crate::replica::node::NodeStats;
 
 /// Measures the resources that one thread uses in the window. It stays on that thread.
 #[derive(Debug, Default)]

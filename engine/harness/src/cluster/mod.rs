@@ -10,13 +10,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, SystemTime};
 
+use quorumbench_node::measure::live::Live;
+use quorumbench_node::measure::{OperationRecording, Window};
 use quorumbench_protocols::Nanos;
 use quorumbench_transports::{Clock, socket};
 
 use crate::check::witness::Trace;
 use crate::host::{self, CoreTimes, Root};
-use crate::measure::live::Live;
-use crate::measure::{OperationRecording, Window};
 use crate::packets::Network;
 use crate::registry;
 use crate::remote::{self, HostsReport};
@@ -29,11 +29,11 @@ pub use crate::spec::{Fault, FaultKind, Target};
 mod build;
 mod control;
 mod core_thread;
-pub(crate) mod counting;
+pub mod counting;
 pub(crate) mod endpoint;
 mod event;
 mod faults;
-pub(crate) mod footprint;
+pub mod footprint;
 mod groups;
 mod log;
 pub(crate) mod loops;
@@ -66,7 +66,7 @@ pub use control::Phase;
 use control::{Begun, Control};
 pub(crate) use event::voters_up;
 pub use event::{Event, EventKind, VotersUp};
-pub(crate) use faults::OBSERVED;
+pub use faults::OBSERVED;
 use faults::{FaultPlan, Pacer, Progress};
 pub use faults::{FaultReport, Side, SplitReport};
 pub use node_report::{Memory, Usage};
@@ -77,14 +77,15 @@ pub(crate) use processes::{NodeFailure, Process};
 pub(crate) use regions::RegionTimes;
 use running::Cluster;
 use setup::{NodeSetup, RecordOptions};
-pub(crate) use stages::{StageTimes, Stages};
-pub(crate) use stalls::{Stall, StallCause};
+pub use stages::{StageTimes, Stages};
+pub use stalls::{Stall, StallCause};
 use system::SystemCluster;
-pub(crate) use system::{RecordedOperation, SystemReport, WatchEvent, WatcherReport, keeper, try_hosts};
+pub(crate) use system::{RecordedOperation, SystemReport, WatchEvent, WatcherReport};
+pub use system::{keeper, try_hosts};
 use threads::Threads;
-pub(crate) use utilisation::{NodeRole, NodeUse, Nodes};
+pub use utilisation::{NodeRole, NodeUse, Nodes};
 use virtual_time::World;
-pub(crate) use work::Work;
+pub use work::Work;
 
 /// Optional records of a run, besides its figures.
 #[derive(Clone, Debug, Default)]
@@ -96,7 +97,7 @@ pub struct Extras {
 }
 
 /// Time limit for a fresh cluster to answer its first request, and for clients to end after their own deadline.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(15);
+pub const PATIENCE: Duration = Duration::from_secs(15);
 
 /// Time between two checks whether a point has had the answers that it waits for.
 const POLL_NS: u64 = 1_000_000;
@@ -154,32 +155,33 @@ pub fn measure_with(
 }
 
 /// All results of one run of one point.
-pub(crate) struct Measured {
-    pub(crate) outcome: Outcome,
-    pub(crate) trace: Trace,
+#[doc(hidden)]
+pub struct Measured {
+    pub outcome: Outcome,
+    pub trace: Trace,
     /// `None` unless the point ran over several hosts.
-    pub(crate) hosts: Option<HostsReport>,
-    pub(crate) stalls: Vec<Stall>,
+    pub hosts: Option<HostsReport>,
+    pub stalls: Vec<Stall>,
     /// `None` if no command was due.
-    pub(crate) stages: Option<Stages>,
-    pub(crate) nodes: Nodes,
+    pub stages: Option<Stages>,
+    pub nodes: Nodes,
     /// The work of each replica, with its CPU time without polling.
-    pub(crate) work: Vec<(Work, u64)>,
-    pub(crate) regions: Vec<RegionTimes>,
+    pub work: Vec<(Work, u64)>,
+    pub regions: Vec<RegionTimes>,
     /// `None` for a load without keys.
-    pub(crate) operations: Option<OperationRecording>,
+    pub operations: Option<OperationRecording>,
     /// The longest outage that no fault began.
-    pub(crate) other_outage: Option<crate::measure::Outage>,
+    pub other_outage: Option<quorumbench_node::measure::Outage>,
     /// The measurements of each node that only its family reads.
     pub(crate) notes: Vec<Vec<u8>>,
     /// The protocol's own counters, for each node.
-    pub(crate) counts: Vec<crate::replica::node::Counts>,
+    pub counts: Vec<quorumbench_node::replica::node::Counts>,
     /// `None` unless the point's protocol is a system.
     pub(crate) system: Option<SystemReport>,
 }
 
 /// Measures like [`measure_with`], and also reports on hosts and stalls.
-pub(crate) fn measure_placed(
+pub fn measure_placed(
     point: &Point,
     run: Run,
     seed: u64,
@@ -300,7 +302,7 @@ fn begin_preloading(point: &Point, control: &Control) -> Result<(), DriveError> 
 /// Gives replica 0 one frame in each heartbeat.
 #[cfg(feature = "fuzzing")]
 pub(crate) fn feed_replica(point: &Point, frames: &[quorumbench_protocols::Frame]) {
-    let storage = crate::replica::node::StorageMode::Immediate;
+    let storage = quorumbench_node::replica::node::StorageMode::Immediate;
     let mut replica = build::build(point, quorumbench_protocols::NodeId(0), 1, storage);
     replica.turn(Nanos(1));
     for (step, frame) in (1..).zip(frames) {

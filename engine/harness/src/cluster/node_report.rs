@@ -3,15 +3,15 @@
 use std::iter::Sum;
 
 use hdrhistogram::Histogram;
+use quorumbench_node::load::samples::Samples;
+use quorumbench_node::measure::{ClientTimes, OperationRecording, Recording, Staleness, histogram};
+use quorumbench_node::replica::node::{Counts, Leading, NodeStats};
 use quorumbench_transports::Counters;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::stalls::Stalls;
 use crate::check::witness::{ClientTrace, ReplicaTrace};
-use crate::load::samples::Samples;
-use crate::measure::{ClientTimes, OperationRecording, Recording, Staleness, histogram};
-use crate::replica::node::{Counts, Leading, NodeStats};
 
 /// Resources that threads used between two moments.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -102,10 +102,10 @@ pub(super) struct NodeReport {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Timings {
     /// Durations of log writes in the window.
-    #[serde(with = "crate::measure::v2")]
+    #[serde(with = "quorumbench_node::measure::v2")]
     pub(super) log_writes: Histogram<u64>,
     /// Lateness of each frame that the node's emulated links released.
-    #[serde(with = "crate::measure::v2")]
+    #[serde(with = "quorumbench_node::measure::v2")]
     pub(super) lateness: Histogram<u64>,
     /// Staleness of a replica that merges.
     pub(super) staleness: Option<Box<Staleness>>,

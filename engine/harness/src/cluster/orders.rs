@@ -5,6 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
+use quorumbench_node::replica::reconfiguration::{Reconfiguration, WantedVoters};
+use quorumbench_node::replica::rollback::Rollback;
 use quorumbench_protocols::{LogSize, NodeId, PeerSet, Slot};
 use serde::{Deserialize, Serialize};
 
@@ -12,8 +14,6 @@ use super::control::Control;
 use super::endpoint::Shaped;
 use super::node_report::NodeReport;
 use super::setup::NodeSetup;
-use crate::replica::reconfiguration::{Reconfiguration, WantedVoters};
-use crate::replica::rollback::Rollback;
 use crate::spec::{FaultKind, Placement, Point};
 
 /// An order from the conductor to a replica's thread.

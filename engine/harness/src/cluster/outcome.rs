@@ -3,6 +3,8 @@
 use std::time::SystemTime;
 
 use hdrhistogram::Histogram;
+use quorumbench_node::measure::{Outage, Recording, Staleness, Timeline, Wait, Window};
+use quorumbench_node::replica::node::NodeStats;
 use quorumbench_protocols::NodeId;
 
 use super::control::Control;
@@ -13,11 +15,9 @@ use super::system::report::SystemReport;
 use crate::check::witness::Trace;
 use crate::cluster::event::EventKind;
 use crate::host::Interference;
-use crate::measure::{Outage, Recording, Staleness, Timeline, Wait, Window};
 use crate::packets::PacketsReport;
 use crate::registry::wait_for_blocks;
 use crate::remote::HostsReport;
-use crate::replica::node::NodeStats;
 use crate::spec::Point;
 
 /// Results of one run of one point.
@@ -67,18 +67,21 @@ pub struct Outcome {
 
 impl Outcome {
     /// Returns the number of threads that the nodes of `point` shared; `None` if each had its own.
-    pub(crate) fn shared_threads(&self, point: &Point) -> Option<usize> {
+    #[doc(hidden)]
+    pub fn shared_threads(&self, point: &Point) -> Option<usize> {
         let had_faults = self.recording.timeline.is_some();
         (!had_faults && point.shares_threads()).then(|| self.cores.min(point.nodes()))
     }
 
     /// Returns the mean rate that an open loop offered in the window.
-    pub(crate) fn offered_per_s(&self, point: &Point) -> Option<f64> {
+    #[doc(hidden)]
+    pub fn offered_per_s(&self, point: &Point) -> Option<f64> {
         Offer::of(point, &self.faults).map(|offer| offer.per_second(0..self.window_ns))
     }
 
     /// Returns the commands due in the window that a leader turned away for good. They alone have no response time.
-    pub(crate) fn shed(&self, point: &Point) -> u64 {
+    #[doc(hidden)]
+    pub fn shed(&self, point: &Point) -> u64 {
         if point.sheds() { self.recording.tally.intended - self.recording.response.len() } else { 0 }
     }
 

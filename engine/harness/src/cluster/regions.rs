@@ -1,14 +1,14 @@
 //! Response times by the region of the client.
 
 use hdrhistogram::Histogram;
+use quorumbench_node::measure::histogram;
 
 use super::node_report::NodeReport;
-use crate::measure::histogram;
 use crate::spec::Point;
 
 /// The commands of one region's clients.
 #[derive(Debug)]
-pub(crate) struct RegionTimes {
+pub struct RegionTimes {
     pub(crate) name: String,
     pub(crate) clients: Vec<usize>,
     pub(crate) errors: u64,

@@ -1,6 +1,13 @@
 //! A replica of any protocol, as its thread drives it.
 
 use bytes::BytesMut;
+use quorumbench_node::load::batch::{BatchHead, Commands};
+use quorumbench_node::measure::{Staleness, Window, histogram};
+use quorumbench_node::replica::machine::Machine;
+use quorumbench_node::replica::node::{Counts, Leading, MemoryLog, Node, NodeStats, TurnWork};
+use quorumbench_node::replica::reconfiguration::{Reconfiguration, WantedVoters};
+use quorumbench_node::replica::rollback::{Rollback, UncommittedTail};
+use quorumbench_node::replica::store::{Coordination, Store};
 use quorumbench_protocols::crdt::Stamp;
 use quorumbench_protocols::deltas::Propagation;
 use quorumbench_protocols::{Config, Frame, LogSize, Lsn, Nanos, NodeId, Payload, PeerSet, Protocol, Record, Transmit};
@@ -8,14 +15,7 @@ use quorumbench_protocols::{Config, Frame, LogSize, Lsn, Nanos, NodeId, Payload,
 use super::footprint::Footprint;
 use super::orders::{AppliedSlots, ReplicaStatus};
 use crate::check::witness::ReplicaTrace;
-use crate::load::batch::{BatchHead, Commands};
-use crate::measure::{Staleness, Window, histogram};
 use crate::registry;
-use crate::replica::machine::Machine;
-use crate::replica::node::{Counts, Leading, MemoryLog, Node, NodeStats, TurnWork};
-use crate::replica::reconfiguration::{Reconfiguration, WantedVoters};
-use crate::replica::rollback::{Rollback, UncommittedTail};
-use crate::replica::store::{Coordination, Store};
 use crate::spec::Point;
 
 /// A [`Node`] of any protocol, or one for each consensus group. The driver calls it once a turn, so that dynamic dispatch

@@ -1,12 +1,12 @@
 //! The links, cards, disks and CPUs of known speed on a batch's way, for which clients space their batches.
 
+use quorumbench_node::client::Resource;
+use quorumbench_node::virtual_time::cards::{OVERHEAD_BYTES, PACKET_BYTES};
 use quorumbench_protocols::Head;
 
 use super::work::Prices;
-use crate::client::Resource;
 use crate::sorting::SharedSort;
 use crate::spec::{Batch, Point, ProtocolName};
-use crate::virtual_time::cards::{OVERHEAD_BYTES, PACKET_BYTES};
 
 /// Returns the resources that the batches of the client with this node id need until they are committed.
 pub(super) fn resources_of(point: &Point, client: usize) -> Vec<Resource> {

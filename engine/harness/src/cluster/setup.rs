@@ -1,15 +1,15 @@
 //! Settings from which a node is made, in any thread or process.
 
+use quorumbench_node::client::{Client, ClientOptions, Pace};
+use quorumbench_node::load::keys::KeyChooser;
+use quorumbench_node::load::planner::{PlannedMix, Planner};
+use quorumbench_node::load::{Arrivals, CommandStream, Mix, Schedule};
+use quorumbench_node::replica::machine::bank::commands::MAX_COMMAND_BYTES;
 use quorumbench_protocols::{Nanos, NodeId, Prng, ReadMode};
 use serde::{Deserialize, Serialize};
 
 use super::footprint::Footprint;
 use super::resources::resources_of;
-use crate::client::{Client, ClientOptions, Pace};
-use crate::load::keys::KeyChooser;
-use crate::load::planner::{PlannedMix, Planner};
-use crate::load::{Arrivals, CommandStream, Mix, Schedule};
-use crate::replica::machine::bank::commands::MAX_COMMAND_BYTES;
 use crate::spec::{Arrival, KeyPattern, Keys, MachineName, PARTIAL_BATCHES, Point};
 use crate::{host, registry};
 

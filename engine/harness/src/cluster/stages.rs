@@ -8,29 +8,30 @@
 
 use std::collections::BTreeMap;
 
+use quorumbench_node::measure::{ClientTimes, Recording};
+use quorumbench_node::replica::node::LeaderTimes;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::node_report::NodeReport;
-use crate::measure::{ClientTimes, Recording};
-use crate::replica::node::LeaderTimes;
 use crate::sorting::SharedSort;
 
 /// The stages of the commands that were due in the window.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct Stages {
+pub struct Stages {
     /// The batches from which the stages after the client's are known.
-    pub(crate) samples: usize,
+    pub samples: usize,
     /// The means of all commands. They add up to the mean response time.
-    pub(crate) mean: StageTimes,
+    pub mean: StageTimes,
     /// The means of the slowest hundredth of the sampled commands; null without samples.
-    pub(crate) slowest: Option<StageTimes>,
+    pub slowest: Option<StageTimes>,
 }
 
 /// Mean times. Those at the leader and on the way are null unless commands go through a log of this program.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[expect(clippy::struct_field_names, reason = "the names end with their unit")]
-pub(crate) struct StageTimes {
+#[doc(hidden)]
+pub struct StageTimes {
     /// From due until sent.
     pub(crate) client_ns: f64,
     /// From the leader's turn that received a batch, until the batch entered the window.
@@ -74,7 +75,7 @@ impl Stages {
 
 impl StageTimes {
     /// Returns the times in their order, each with the words for it in a sentence.
-    pub(crate) fn named(self) -> Vec<(&'static str, f64)> {
+    pub fn named(self) -> Vec<(&'static str, f64)> {
         vec![
             ("the wait in the client", self.client_ns),
             ("the leader's queue", self.queue_ns.unwrap_or_default()),
@@ -85,7 +86,7 @@ impl StageTimes {
         ]
     }
 
-    pub(crate) fn sum(self) -> f64 {
+    pub fn sum(self) -> f64 {
         self.named().iter().map(|(_, ns)| ns).sum()
     }
 }

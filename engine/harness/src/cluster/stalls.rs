@@ -1,33 +1,34 @@
 //! Finds the times at which a replica's state machine, a snapshot, its log or its protocol held it up, and long turns of clients.
 
+use quorumbench_node::measure::Window;
+use quorumbench_node::replica::node::TurnWork;
 use quorumbench_protocols::{Lsn, Nanos};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::control::LOOK_NS;
-use crate::measure::Window;
-use crate::replica::node::TurnWork;
 
 /// The stalls of one cause in the window: turns, or waits for the disk, of 5 ms or more.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct Stall {
-    pub(crate) cause: StallCause,
+#[doc(hidden)]
+pub struct Stall {
+    pub cause: StallCause,
     /// The length of the longest.
-    pub(crate) longest_ns: u64,
+    pub longest_ns: u64,
     /// The node that had the longest. Clients count from 0 too.
-    pub(crate) replica: u32,
+    pub replica: u32,
     /// The beginning of the longest, from the start of the window.
-    pub(crate) at_ns: i64,
+    pub at_ns: i64,
     /// Commands that the state machine applied or read in the longest; 0 in a wait for the disk.
-    pub(crate) commands: u64,
+    pub commands: u64,
     /// The number of stalls, on all nodes.
-    pub(crate) count: u64,
+    pub count: u64,
 }
 
 /// The cause of a stall.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum StallCause {
+pub enum StallCause {
     /// A turn applied commands to the state machine.
     Machine,
     /// A turn took or restored a snapshot, or a part of one.
@@ -44,7 +45,7 @@ pub(crate) enum StallCause {
 
 impl StallCause {
     /// Returns the code of the warning about such a stall.
-    pub(crate) const fn code(self) -> &'static str {
+    pub const fn code(self) -> &'static str {
         match self {
             Self::Machine => "machine_stall",
             Self::Snapshot => "snapshot_stall",

@@ -4,6 +4,8 @@ use std::io;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 
+use quorumbench_node::replica::node::StorageMode;
+
 use super::build::{self, Incarnations, ReplicaWithLog};
 use super::control::{Begun, Control};
 use super::core_thread::{self, CoreThread, NodeParts};
@@ -24,7 +26,6 @@ use crate::check::witness::ReplicaTrace;
 use crate::packets::{LinkLoss, Network};
 use crate::process::error::DriveError;
 use crate::process::ports::{ReservedPort, bind_again};
-use crate::replica::node::StorageMode;
 use crate::sorting::SharedSort;
 use crate::spec::{Durability, FaultKind, Point};
 

@@ -3,6 +3,9 @@
 use std::io;
 use std::sync::Arc;
 
+use quorumbench_node::client::{Client, Pace};
+use quorumbench_node::measure::Window;
+use quorumbench_node::replica::node::{NodeStats, TurnWork};
 use quorumbench_protocols::{Frame, Nanos, NodeId};
 use quorumbench_transports::{ConnectionChange, Counters, Transport};
 
@@ -17,10 +20,7 @@ use super::replica::Replica;
 use super::setup::NodeSetup;
 use super::stalls::{StallCause, StallWatch, Turn};
 use super::work;
-use crate::client::{Client, Pace};
 use crate::host::thread_cpu_ns;
-use crate::measure::Window;
-use crate::replica::node::{NodeStats, TurnWork};
 use crate::spec::{MachineName, Point};
 
 /// A node between two turns. Its thread fills the inbox, and takes a turn then or at the deadline.

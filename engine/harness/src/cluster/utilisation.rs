@@ -8,7 +8,7 @@ use crate::spec::Point;
 
 /// The utilisation of the nodes in the window. A share is null where no node has the role, or where it is not measured.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct Nodes {
+pub struct Nodes {
     /// The highest `busy` of a leader.
     pub(crate) leader_busy: Option<f64>,
     /// The same of any other replica.
@@ -22,27 +22,28 @@ pub(crate) struct Nodes {
     /// True if polling spared the nodes so many sleeps that their CPU time would be over 15 % higher without it.
     pub(crate) polled: bool,
     /// The nodes by id, replicas first.
-    pub(crate) each: Vec<NodeUse>,
+    pub each: Vec<NodeUse>,
 }
 
 /// The utilisation of one node.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct NodeUse {
-    pub(crate) role: NodeRole,
+#[doc(hidden)]
+pub struct NodeUse {
+    pub role: NodeRole,
     /// CPU time without polling, as a share of the window: of the node's thread, or of all threads of a system's member.
-    pub(crate) busy: Option<f64>,
+    pub busy: Option<f64>,
     /// The share of the window for which its thread waited for a core.
-    pub(crate) core_wait: Option<f64>,
+    pub core_wait: Option<f64>,
     /// The share of the window for which its protocol had no room for a batch; the highest of its groups.
-    pub(crate) window_full: Option<f64>,
-    pub(crate) sent_bytes_per_s: Option<f64>,
-    pub(crate) received_bytes_per_s: Option<f64>,
+    pub window_full: Option<f64>,
+    pub sent_bytes_per_s: Option<f64>,
+    pub received_bytes_per_s: Option<f64>,
     /// The share of the window for which its card sent; absent without `network.card`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) card_sent: Option<f64>,
+    pub card_sent: Option<f64>,
     /// The same for receiving.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) card_received: Option<f64>,
+    pub card_received: Option<f64>,
     #[serde(skip)]
     pub(crate) unstored: Unstored,
 }
@@ -64,7 +65,8 @@ pub(crate) struct Unstored {
 /// The role of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum NodeRole {
+#[doc(hidden)]
+pub enum NodeRole {
     /// A replica that led a group when the window opened or closed.
     Leader,
     Follower,
@@ -74,7 +76,7 @@ pub(crate) enum NodeRole {
 }
 
 impl NodeRole {
-    pub(crate) const fn name(self) -> &'static str {
+    pub const fn name(self) -> &'static str {
         match self {
             Self::Leader => "leader",
             Self::Follower => "follower",

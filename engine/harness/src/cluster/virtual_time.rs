@@ -7,6 +7,11 @@
 //! snapshot costs only its bytes on the disk. No code here reads a clock, so the same seed gives the same result on every
 //! machine.
 
+use quorumbench_node::client::Client;
+use quorumbench_node::virtual_time::disk::Written;
+use quorumbench_node::virtual_time::network::Network;
+use quorumbench_node::virtual_time::queue::Queue;
+use quorumbench_node::virtual_time::streams::Streams;
 use quorumbench_protocols::{Frame, Head, Lsn, Nanos, NodeId, Prng, Transmit};
 use quorumbench_transports::ConnectionChange;
 
@@ -20,14 +25,9 @@ use super::roles::RoleCounter;
 use super::running::Cluster;
 use super::setup::{self, RecordOptions};
 use super::work::{self, Prices, Work};
-use crate::client::Client;
 use crate::packets::LinkLoss;
 use crate::process::error::DriveError;
 use crate::spec::{Fault, FaultKind, Point};
-use crate::virtual_time::disk::Written;
-use crate::virtual_time::network::Network;
-use crate::virtual_time::queue::Queue;
-use crate::virtual_time::streams::Streams;
 
 mod member;
 

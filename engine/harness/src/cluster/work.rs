@@ -8,14 +8,15 @@ use crate::spec::keys::{COMMAND, SEND, SLOT};
 
 /// The work of a node, in a turn or in the window.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Work {
-    pub(crate) turns: u64,
+#[doc(hidden)]
+pub struct Work {
+    pub turns: u64,
     /// Frames and bytes, received or sent.
-    pub(crate) frames: u64,
-    pub(crate) bytes: u64,
-    pub(crate) sends: u64,
-    pub(crate) slots: u64,
-    pub(crate) commands: u64,
+    pub frames: u64,
+    pub bytes: u64,
+    pub sends: u64,
+    pub slots: u64,
+    pub commands: u64,
 }
 
 /// The CPU times of `[cost]`, in nanoseconds.

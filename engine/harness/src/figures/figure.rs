@@ -21,19 +21,24 @@ pub struct Figure {
     /// Unit of the values.
     pub unit: Unit,
     /// A noun phrase that says what the figure is.
-    pub(crate) definition: &'static str,
+    #[doc(hidden)]
+    pub definition: &'static str,
     /// Place in a result line, as a JSON pointer (RFC 6901). `*` stands for the index of a fault.
     pub(crate) place: &'static str,
     /// A second place. The figure is the larger of both values.
     pub(crate) second_place: Option<&'static str>,
-    pub(crate) scale: Scale,
-    pub(crate) combine: Combine,
+    #[doc(hidden)]
+    pub scale: Scale,
+    #[doc(hidden)]
+    pub combine: Combine,
     /// Order in which narrow terminals drop the figure: the highest rank first, and never rank 0.
-    pub(crate) rank: u8,
+    #[doc(hidden)]
+    pub rank: u8,
     /// Places of the value that theory predicts. The first that a line has counts.
     theories: [Option<&'static str>; 2],
     /// Place of a number that must be above zero in some line for the terminal to show the figure.
-    pub(crate) shown_if: Option<&'static str>,
+    #[doc(hidden)]
+    pub shown_if: Option<&'static str>,
     /// Place of a flag, or of a count, that puts the figure in doubt.
     pub(crate) doubted_if: Option<&'static str>,
     /// Place of a count without which the figure is not measured.
@@ -59,7 +64,8 @@ pub enum Unit {
 
 /// The kind of a figure's values, which decides how they are written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Scale {
+#[doc(hidden)]
+pub enum Scale {
     PerSecond,
     Time,
     /// A share of 1.
@@ -74,7 +80,8 @@ pub(crate) enum Scale {
 
 /// The way in which the values of repetitions become one. Of several faults the worst counts, unless values add up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Combine {
+#[doc(hidden)]
+pub enum Combine {
     Median,
     /// For counts of harm, which a median would hide.
     Sum,
@@ -83,7 +90,7 @@ pub(crate) enum Combine {
 }
 
 /// Rank of a figure that reports show, and terminals only if it is asked for.
-pub(crate) const IN_REPORTS: u8 = 100;
+pub const IN_REPORTS: u8 = 100;
 /// Rank of a figure that tables show only if it is asked for.
 pub(crate) const ON_REQUEST: u8 = 200;
 
@@ -100,7 +107,7 @@ impl Unit {
 
 impl Scale {
     /// Returns the name of the unit in which a figure's values are given.
-    pub(crate) const fn name(self) -> &'static str {
+    pub const fn name(self) -> &'static str {
         match self {
             Self::PerSecond => "commands/s",
             Self::Time => "ns",
@@ -113,7 +120,7 @@ impl Scale {
 }
 
 impl Combine {
-    pub(crate) const fn name(self) -> &'static str {
+    pub const fn name(self) -> &'static str {
         match self {
             Self::Median => "median",
             Self::Sum => "sum",
@@ -123,7 +130,7 @@ impl Combine {
 }
 
 /// Creates a figure of which less is better.
-pub(crate) const fn less(name: &'static str, place: &'static str, scale: Scale, definition: &'static str) -> Figure {
+pub const fn less(name: &'static str, place: &'static str, scale: Scale, definition: &'static str) -> Figure {
     Figure {
         name,
         more_is_better: false,
@@ -150,12 +157,14 @@ pub(crate) const fn less(name: &'static str, place: &'static str, scale: Scale, 
 }
 
 /// Creates a figure of which more is better.
-pub(crate) const fn more(name: &'static str, place: &'static str, scale: Scale, definition: &'static str) -> Figure {
+pub const fn more(name: &'static str, place: &'static str, scale: Scale, definition: &'static str) -> Figure {
     Figure { more_is_better: true, ..less(name, place, scale, definition) }
 }
 
 impl Figure {
-    pub(crate) const fn rank(self, rank: u8) -> Self {
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn rank(self, rank: u8) -> Self {
         Self { rank, ..self }
     }
 
@@ -212,7 +221,8 @@ impl Figure {
     }
 
     /// Returns this latency, or the errors, of the clients in one region; `None` for any other figure.
-    pub(crate) fn in_region(self, region: &str) -> Option<Self> {
+    #[doc(hidden)]
+    pub fn in_region(self, region: &str) -> Option<Self> {
         let is_by_region = self.place.starts_with("/response_ns/") || self.place == "/errors";
         (is_by_region && !folded(region).is_empty() && !region.contains('@')).then(|| Self {
             name: interned(format!("{}@{region}", self.name)),
@@ -230,7 +240,8 @@ impl Figure {
     }
 
     /// Returns the figures of all counters that any of these lines has.
-    pub(crate) fn of_counters<'a>(lines: impl IntoIterator<Item = &'a Json>) -> Vec<Self> {
+    #[doc(hidden)]
+    pub fn of_counters<'a>(lines: impl IntoIterator<Item = &'a Json>) -> Vec<Self> {
         counters::names_in(lines).iter().filter_map(|name| Self::of_counter(name)).collect()
     }
 
@@ -238,12 +249,14 @@ impl Figure {
         self.place.starts_with(COUNTERS)
     }
 
-    pub(crate) fn region(self) -> Option<&'static str> {
+    #[doc(hidden)]
+    pub fn region(self) -> Option<&'static str> {
         self.name.split_once('@').map(|(_, region)| region)
     }
 
     /// Returns words such as `lost (it needs --check)`, for a figure that was not measured.
-    pub(crate) fn as_absent(self) -> String {
+    #[doc(hidden)]
+    pub fn as_absent(self) -> String {
         if self.option.is_empty() { self.name.to_owned() } else { format!("{} (it needs {})", self.name, self.option) }
     }
 
@@ -253,7 +266,8 @@ impl Figure {
     }
 
     /// Returns the value for comparisons: infinity if it is missing because the repetition never came to a result.
-    pub(crate) fn rank_value(self, line: &Json) -> Option<f64> {
+    #[doc(hidden)]
+    pub fn rank_value(self, line: &Json) -> Option<f64> {
         if self.measured_if.is_some_and(|place| self.at(line, place) == Some(0.0)) {
             return None;
         }
@@ -267,7 +281,8 @@ impl Figure {
     }
 
     /// Returns the value that a limit is held against.
-    pub(crate) fn limited_value(self, line: &Json) -> Option<f64> {
+    #[doc(hidden)]
+    pub fn limited_value(self, line: &Json) -> Option<f64> {
         // A running cluster whose timeline shows no fault had no outage of one.
         let is_spared = self.also_limited.is_some() && line["timeline"].is_object() && line["faults"][0].is_null();
         let value = self.rank_value(line).or(is_spared.then_some(0.0))?;
@@ -275,7 +290,8 @@ impl Figure {
     }
 
     /// Returns the value for comparisons after one fault of a line.
-    pub(crate) fn of_fault(self, line: &Json, fault: usize) -> Option<f64> {
+    #[doc(hidden)]
+    pub fn of_fault(self, line: &Json, fault: usize) -> Option<f64> {
         let value =
             self.places().filter_map(|place| self.at(line, &place.replace('*', &fault.to_string()))).reduce(f64::max);
         let worst = if self.more_is_better { 0.0 } else { f64::INFINITY };
@@ -285,39 +301,46 @@ impl Figure {
     }
 
     /// Returns the value that theory predicts for a result line.
-    pub(crate) fn theory_of(self, line: &Json) -> Option<f64> {
+    #[doc(hidden)]
+    pub fn theory_of(self, line: &Json) -> Option<f64> {
         self.theories.into_iter().flatten().find_map(|place| line.pointer(place)?.as_f64())
     }
 
     /// Returns true if the value leaves out cases that had not ended with their trial. It then meets no limit.
-    pub(crate) fn is_unfinished(self, line: &Json) -> bool {
+    #[doc(hidden)]
+    pub fn is_unfinished(self, line: &Json) -> bool {
         self.doubted_if.and_then(|place| line.pointer(place)?.as_u64()).is_some_and(|cases| cases > 0)
     }
 
     /// Returns the worse of two values.
-    pub(crate) fn worse(self, one: f64, other: f64) -> f64 {
+    #[doc(hidden)]
+    pub fn worse(self, one: f64, other: f64) -> f64 {
         if self.more_is_better { one.min(other) } else { one.max(other) }
     }
 
     /// Returns half of the 95 % interval, if the figure is a mean over trials.
-    pub(crate) fn half_interval(self, line: &Json) -> Option<f64> {
+    #[doc(hidden)]
+    pub fn half_interval(self, line: &Json) -> Option<f64> {
         line.pointer(self.place.strip_suffix("/mean")?)?.get("half_interval")?.as_f64()
     }
 
     /// Returns the percentile's key in a distribution, such as `p99_9`, if the figure is a response time.
-    pub(crate) fn percentile(self) -> Option<&'static str> {
+    #[doc(hidden)]
+    pub fn percentile(self) -> Option<&'static str> {
         self.place.strip_prefix("/response_ns/").filter(|key| key.starts_with('p'))
     }
 
     /// Returns the quantile, if the figure is a percentile of response times.
-    pub(crate) fn quantile(self) -> Option<f64> {
+    #[doc(hidden)]
+    pub fn quantile(self) -> Option<f64> {
         let is_of_commands = |before: &str| before.is_empty() || before.contains("/each/");
         let (_, key) = self.place.split_once("/response_ns/p").filter(|(before, _)| is_of_commands(before))?;
         format!("0.{}", key.replace('_', "")).parse().ok()
     }
 
     /// Returns the number of commands that a response time in this line is of.
-    pub(crate) fn commands(self, line: &Json) -> Option<u64> {
+    #[doc(hidden)]
+    pub fn commands(self, line: &Json) -> Option<u64> {
         line.pointer(self.place.rsplit_once('/')?.0)?.get("count")?.as_u64()
     }
 
@@ -326,32 +349,38 @@ impl Figure {
         line.pointer(self.place.rsplit_once("/response_ns/")?.0)?.get("errors")?.as_u64()
     }
 
-    pub(crate) fn is_share(self) -> bool {
+    #[doc(hidden)]
+    pub fn is_share(self) -> bool {
         matches!(self.scale, Scale::Share | Scale::Percent)
     }
 
     /// Returns true for counts of instructions, which no state of the machine changes.
-    pub(crate) fn is_counted(self) -> bool {
+    #[doc(hidden)]
+    pub fn is_counted(self) -> bool {
         self.place.starts_with("/instructions/")
     }
 
     /// Returns true for times that a few slow commands decide.
-    pub(crate) fn is_tail(self) -> bool {
+    #[doc(hidden)]
+    pub fn is_tail(self) -> bool {
         let last = self.place.rsplit('/').next().unwrap_or_default();
         self.scale == Scale::Time && (last.starts_with("p9") || ["max", "mean"].contains(&last))
     }
 
-    pub(crate) fn is_of_faults(self) -> bool {
+    #[doc(hidden)]
+    pub fn is_of_faults(self) -> bool {
         self.place.contains('*')
     }
 
     /// Returns true if this value means that a repetition has no valid result.
-    pub(crate) fn is_void(self, value: f64) -> bool {
+    #[doc(hidden)]
+    pub fn is_void(self, value: f64) -> bool {
         if self.unit == Unit::PerSecond { value == 0.0 } else { value.is_infinite() }
     }
 
     /// Returns the head of the figure's column.
-    pub(crate) fn title(self) -> String {
+    #[doc(hidden)]
+    pub fn title(self) -> String {
         if self.name == "throughput" {
             self.unit.name().to_owned()
         } else if self.name.contains('@') || self.is_of_counter() {
@@ -368,7 +397,8 @@ impl Figure {
     }
 
     /// Formats a value for a column, whose head tells that it is a rate.
-    pub(crate) fn short_text(self, value: f64) -> String {
+    #[doc(hidden)]
+    pub fn short_text(self, value: f64) -> String {
         match self.scale {
             _ if !value.is_finite() => NONE.to_owned(),
             Scale::PerSecond => rate_text(value),

@@ -14,15 +14,17 @@ mod figure;
 mod kind;
 mod operations;
 
-pub(crate) use commands::COMMANDS;
+pub use commands::COMMANDS;
 pub use commands::POINT_SCHEMA;
 pub(crate) use counters::counter_name;
-pub(crate) use figure::{Combine, IN_REPORTS, ON_REQUEST, Scale, less, more};
+pub(crate) use figure::ON_REQUEST;
+pub use figure::{Combine, IN_REPORTS, Scale, less, more};
 pub use figure::{Figure, Unit};
-pub(crate) use kind::{Curve, Growth, Needs, ResultKind, Table};
+pub(crate) use kind::{Curve, Growth};
+pub use kind::{Needs, ResultKind, Table};
 
 /// All kinds of results, in the order of their tables.
-pub(crate) const RESULT_KINDS: &[&ResultKind] = flattened!(&ResultKind, [&[&COMMANDS], registry::RESULT_KINDS]);
+pub const RESULT_KINDS: &[&ResultKind] = flattened!(&ResultKind, [&[&COMMANDS], registry::RESULT_KINDS]);
 
 /// The field's words for figures, with their own names.
 const ALIASES: [(&str, &str); 4] = [
@@ -34,12 +36,12 @@ const ALIASES: [(&str, &str); 4] = [
 
 impl ResultKind {
     /// Returns the kind of a result line.
-    pub(crate) fn of(line: &Json) -> &'static Self {
+    pub fn of(line: &Json) -> &'static Self {
         RESULT_KINDS.iter().copied().find(|kind| line.get(kind.key).is_some()).unwrap_or(&COMMANDS)
     }
 
     /// Returns whether lines of this kind can have a figure. Those of regions and counters are in no table.
-    pub(crate) fn has(&self, figure: Figure) -> bool {
+    pub fn has(&self, figure: Figure) -> bool {
         let is_open = figure.region().is_some() || figure.is_of_counter();
         is_open && self.key == COMMANDS.key || self.figures().any(|each| each == figure)
     }
@@ -72,19 +74,22 @@ impl Figure {
     }
 
     /// Returns the figure with a name that the program itself has written.
-    pub(crate) fn known(name: &str) -> Self {
+    #[doc(hidden)]
+    pub fn known(name: &str) -> Self {
         Self::all()
             .find(|figure| figure.name == name)
             .or_else(|| Self::named(name))
             .unwrap_or_else(|| panic!("{name} is no metric"))
     }
 
-    pub(crate) fn all() -> impl Iterator<Item = Self> {
+    #[doc(hidden)]
+    pub fn all() -> impl Iterator<Item = Self> {
         RESULT_KINDS.iter().copied().flat_map(ResultKind::figures)
     }
 
     /// Returns the figures, with the instructions of each role after those of all: a change in one role is small in the sum.
-    pub(crate) fn with_roles(figures: &[Self]) -> Vec<Self> {
+    #[doc(hidden)]
+    pub fn with_roles(figures: &[Self]) -> Vec<Self> {
         let mut all = figures.to_vec();
         if figures.contains(&Self::known("instructions")) {
             all.extend(Self::all().filter(|figure| figure.is_counted() && !figures.contains(figure)));
@@ -93,7 +98,8 @@ impl Figure {
     }
 
     /// Returns what a point must have for this figure.
-    pub(crate) fn needs(self) -> Needs {
+    #[doc(hidden)]
+    pub fn needs(self) -> Needs {
         if self.region().is_some() {
             return Needs::Regions;
         } else if self.is_of_counter() {
@@ -105,12 +111,12 @@ impl Figure {
 }
 
 /// Returns the reason if a line has no valid result.
-pub(crate) fn void(line: &Json) -> Option<&'static str> {
+pub fn void(line: &Json) -> Option<&'static str> {
     (ResultKind::of(line).void)(line)
 }
 
 /// Describes the figures that any of these lines has, for a manifest.
-pub(crate) fn described_figures(lines: &[Json]) -> Json {
+pub fn described_figures(lines: &[Json]) -> Json {
     let describe = |figure: Figure| {
         json!({
             "name": figure.name,
@@ -126,7 +132,7 @@ pub(crate) fn described_figures(lines: &[Json]) -> Json {
 }
 
 /// Lists all figures with their definitions, for `quorumbench list figures`.
-pub(crate) fn list() -> String {
+pub fn list() -> String {
     let width = Figure::all().map(|figure| figure.name.len()).max().unwrap_or_default() + 1;
     let mut text = String::new();
     let tables: Vec<&Table> = RESULT_KINDS.iter().copied().flat_map(|kind| kind.tables).collect();
@@ -149,7 +155,7 @@ fn aliases() -> String {
 }
 
 /// Returns the reference of figures as a page in Markdown.
-pub(crate) fn page() -> String {
+pub fn page() -> String {
     let mut text = format!("{INTRODUCTION}\n{}\n", aliases());
     let tables: Vec<&Table> = RESULT_KINDS.iter().copied().flat_map(|kind| kind.tables).collect();
     for alike in tables.chunk_by(|a, b| a.needs == b.needs) {

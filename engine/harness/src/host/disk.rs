@@ -12,13 +12,13 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use hdrhistogram::Histogram;
+use quorumbench_node::measure::histogram;
+use quorumbench_node::replica::wal::open_to_write;
 use quorumbench_transports::storage::AlignedBuffer;
 use rustix::io::ReadWriteFlags;
 use serde::{Deserialize, Serialize};
 
 use crate::host;
-use crate::measure::histogram;
-use crate::replica::wal::open_to_write;
 
 /// Properties of the disk that a folder is on.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -26,13 +26,13 @@ pub struct Disk {
     /// Name of the file system, or its magic number in hexadecimal if it is unknown.
     pub file_system: String,
     /// Nanoseconds for a write of [`Disk::BLOCK`] bytes and its sync, one at a time, while no core sleeps.
-    #[serde(with = "crate::measure::v2")]
+    #[serde(with = "quorumbench_node::measure::v2")]
     pub syncs: Histogram<u64>,
     /// The same while cores may sleep: a sleeping core notices the disk's answer late.
-    #[serde(with = "crate::measure::v2")]
+    #[serde(with = "quorumbench_node::measure::v2")]
     pub idle: Histogram<u64>,
     /// The same for simultaneous syncs, one file for each log on this disk.
-    #[serde(with = "crate::measure::v2")]
+    #[serde(with = "quorumbench_node::measure::v2")]
     pub together: Histogram<u64>,
 }
 
@@ -98,7 +98,7 @@ const IDLE_PROBE: Duration = Duration::from_millis(100);
 const TURNS: u32 = 4;
 
 /// Runs `work` while threads keep all cores of this process awake. They yield to any other at once.
-pub(crate) fn with_awake_cores<T>(work: impl FnOnce() -> T) -> T {
+pub fn with_awake_cores<T>(work: impl FnOnce() -> T) -> T {
     thread::scope(|scope| {
         let working = Arc::new(());
         for _ in 0..host::cores() {
@@ -114,7 +114,7 @@ pub(crate) fn with_awake_cores<T>(work: impl FnOnce() -> T) -> T {
 }
 
 /// Preallocated file whose blocks are overwritten in turn.
-pub(crate) struct Probed {
+pub struct Probed {
     path: PathBuf,
     file: File,
     block: AlignedBuffer,
@@ -124,7 +124,7 @@ pub(crate) struct Probed {
 
 impl Probed {
     /// Creates a file in `folder` with blocks of so many bytes.
-    pub(crate) fn create(folder: &Path, direct: bool, block_bytes: usize) -> io::Result<Self> {
+    pub fn create(folder: &Path, direct: bool, block_bytes: usize) -> io::Result<Self> {
         let path = folder.join(format!("probe-{}", host::random_name()));
         let buffered = OpenOptions::new().write(true).create_new(true).open(&path)?;
         let mut block = AlignedBuffer::default();
@@ -139,7 +139,7 @@ impl Probed {
     }
 
     /// Makes the `count`th block durable as logs do, and returns the nanoseconds it took.
-    pub(crate) fn sync(&self, count: usize) -> io::Result<u64> {
+    pub fn sync(&self, count: usize) -> io::Result<u64> {
         let offset = count as u64 % BLOCKS * self.block.len() as u64;
         let begin = Instant::now();
         if self.direct {

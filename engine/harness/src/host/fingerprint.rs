@@ -53,7 +53,7 @@ const ROUND_TRIP_TOLERANCE: f64 = 0.15;
 const ROUND_TRIP_NOISE_NS: f64 = 200e3;
 
 /// Reads a run's fingerprint from its manifest: properties by name, without unknown ones.
-pub(crate) fn fingerprint_of(manifest: &Json) -> BTreeMap<String, String> {
+pub fn fingerprint_of(manifest: &Json) -> BTreeMap<String, String> {
     let found = |pointer: &&str| {
         let value = manifest.pointer(pointer).filter(|value| !value.is_null())?;
         Some((pointer.rsplit('/').next()?.to_owned(), json_text(value)))
@@ -80,7 +80,7 @@ fn had_clients_beside_the_leader(manifest: &Json) -> bool {
 
 /// Returns a hash of twelve digits: 64-bit FNV-1a (draft-eastlake-fnv) of the properties' lines, truncated. It leaves
 /// out the memory, which changes with each boot, and what depends on the run.
-pub(crate) fn fingerprint_hash(fingerprint: &BTreeMap<String, String>) -> String {
+pub fn fingerprint_hash(fingerprint: &BTreeMap<String, String>) -> String {
     let lasting =
         fingerprint.iter().filter(|(name, _)| ![MEMORY, ROLES, PROCESSORS, ROUND_TRIPS].contains(&name.as_str()));
     let lines = lasting.map(|(name, value)| format!("{name}={value}\n"));
@@ -162,7 +162,7 @@ fn is_near(one: &str, other: &str) -> bool {
 }
 
 /// Returns a line for each property in which a host or its build differs from a manifest.
-pub(crate) fn differences_to(manifest: &Json, host: &Json) -> Vec<String> {
+pub fn differences_to(manifest: &Json, host: &Json) -> Vec<String> {
     let identity = |manifest: &Json| {
         let build = |name: &&str| Some(((*name).to_owned(), json_text(manifest.pointer("/host/build")?.get(*name)?)));
         fingerprint_of(manifest).into_iter().chain(["commit", "version"].iter().filter_map(build)).collect()

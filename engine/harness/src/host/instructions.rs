@@ -19,7 +19,7 @@ use crate::text::console::note;
 /// Instructions in user space for each answered command. They compare only where `counter`, `architecture` and `optimised`
 /// are equal.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
-pub(crate) struct Instructions {
+pub struct Instructions {
     /// `"hardware"` or `"valgrind"`.
     counter: &'static str,
     /// The processor's instruction set.
@@ -44,7 +44,7 @@ pub(crate) struct Instructions {
 
 impl Instructions {
     /// Divides a count among the commands, without roles.
-    pub(crate) fn new(counter: CounterName, count: u64, commands: u64) -> Self {
+    pub fn new(counter: CounterName, count: u64, commands: u64) -> Self {
         Self {
             counter: counter.name(),
             architecture: std::env::consts::ARCH,
@@ -62,7 +62,7 @@ impl Instructions {
 ///
 /// # Errors
 /// The counter is missing; the message names the remedy.
-pub(crate) fn available(asked: CounterName) -> io::Result<CounterName> {
+pub fn available(asked: CounterName) -> io::Result<CounterName> {
     let without_hardware = match asked {
         CounterName::Off => return Ok(asked),
         CounterName::Valgrind => String::new(),
@@ -95,7 +95,7 @@ const STARTS: [&str; 7] = ["fork", "_Fork", "vfork", "clone", "execve", "execvea
 
 /// The processor's counter of retired instructions (`perf_event_open(2)`).
 #[derive(Debug)]
-pub(crate) struct HardwareCounter(perf_event::Counter);
+pub struct HardwareCounter(perf_event::Counter);
 
 impl HardwareCounter {
     /// Counts the calling thread from now on.
@@ -106,7 +106,7 @@ impl HardwareCounter {
     }
 
     /// Counts the programs that the calling thread starts from now on, with their threads and children.
-    pub(crate) fn of_children() -> io::Result<Self> {
+    pub fn of_children() -> io::Result<Self> {
         let mut builder = Builder::new().kind(Hardware::INSTRUCTIONS);
         builder.inherit(true).enable_on_exec(true);
         builder.build().map(Self)
@@ -116,7 +116,7 @@ impl HardwareCounter {
     ///
     /// # Errors
     /// The counter has missed some instructions.
-    pub(crate) fn read(&mut self) -> io::Result<u64> {
+    pub fn read(&mut self) -> io::Result<u64> {
         let read = self.0.read_count_and_time()?;
         if read.time_running < read.time_enabled {
             return Err(io::Error::other(format!(
@@ -138,14 +138,14 @@ impl HardwareCounter {
 
 /// A run of a program and its children under Callgrind, with a folder for their profiles that is removed afterwards.
 #[derive(Debug)]
-pub(crate) struct Callgrind {
+pub struct Callgrind {
     folder: PathBuf,
     keeper: Option<DumpKeeper>,
 }
 
 impl Callgrind {
     /// Makes an empty folder for profiles inside `parent`.
-    pub(crate) fn new(parent: &Path) -> io::Result<Self> {
+    pub fn new(parent: &Path) -> io::Result<Self> {
         let folder = path::absolute(parent)?.join("callgrind");
         // A run that was killed may have left one.
         let _ = fs::remove_dir_all(&folder);
@@ -154,13 +154,13 @@ impl Callgrind {
     }
 
     /// Also counts a process that replaces its program several times.
-    pub(crate) fn keeping_dumps(mut self) -> io::Result<Self> {
+    pub fn keeping_dumps(mut self) -> io::Result<Self> {
         self.keeper = Some(DumpKeeper::start(&self.folder)?);
         Ok(self)
     }
 
     /// Returns the command that runs `program`.
-    pub(crate) fn command(&self, program: &OsStr) -> Command {
+    pub fn command(&self, program: &OsStr) -> Command {
         let parts: Vec<&[u8]> = self.folder.as_os_str().as_bytes().split(|&byte| byte == b'%').collect();
         let in_folder = |option: &str, name: &str| {
             OsString::from_vec([option.as_bytes(), &parts.join(&b"%%"[..]), name.as_bytes()].concat())
@@ -180,7 +180,7 @@ impl Callgrind {
     ///
     /// # Errors
     /// A process has left no profile.
-    pub(crate) fn count(&mut self, name: Option<&str>) -> io::Result<u64> {
+    pub fn count(&mut self, name: Option<&str>) -> io::Result<u64> {
         self.keeper.take().map_or(Ok(()), DumpKeeper::finish)?;
         let unfinished = || {
             io::Error::other(

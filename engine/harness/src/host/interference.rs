@@ -40,7 +40,7 @@ impl std::fmt::Display for Interference {
 
 /// CPU time counted by the kernel for some cores, up to one moment.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct CoreTimes {
+pub struct CoreTimes {
     at: Instant,
     cores: usize,
     /// Time used by programs, and time stolen by the host; `None` where the kernel does not count these cores.
@@ -49,7 +49,7 @@ pub(crate) struct CoreTimes {
 
 impl CoreTimes {
     /// Reads the times from `/proc/stat`.
-    pub(crate) fn read(root: &Root, cores: &[usize]) -> Self {
+    pub fn read(root: &Root, cores: &[usize]) -> Self {
         let stat = root.text("/proc/stat").unwrap_or_default();
         let of_core = |core: &usize| {
             let [user, nice, system, .., stolen] = core_ticks(&stat, &format!("cpu{core}"))?;
@@ -63,7 +63,7 @@ impl CoreTimes {
     }
 
     /// Returns the interference on these cores since `before`; `own_cpu_ns` is the time that the run itself used.
-    pub(crate) fn since(&self, before: &Self, own_cpu_ns: u64) -> Option<Interference> {
+    pub fn since(&self, before: &Self, own_cpu_ns: u64) -> Option<Interference> {
         self.used_since(before).map(|used| used.interference(own_cpu_ns))
     }
 

@@ -20,8 +20,8 @@ mod addresses;
 pub mod disk;
 pub mod doctor;
 mod dumps;
-pub(crate) mod fingerprint;
-pub(crate) mod instructions;
+pub mod fingerprint;
+pub mod instructions;
 mod interference;
 pub(crate) mod linked_folder;
 mod processor;
@@ -30,8 +30,9 @@ mod root;
 mod tuning;
 
 pub(crate) use addresses::addresses;
+pub use interference::CoreTimes;
 pub use interference::Interference;
-pub(crate) use interference::{CoreTimes, CoreUse, core_ticks};
+pub(crate) use interference::{CoreUse, core_ticks};
 use processor::Processor;
 pub(crate) use quota::{groups, quota_cores};
 pub use root::Root;
@@ -77,6 +78,7 @@ pub fn describe() -> Json {
             "version": env!("CARGO_PKG_VERSION"),
             "commit": commit(),
             "profile": if cfg!(debug_assertions) { "debug" } else { "release" },
+            "cargo_profile": env!("BUILD_PROFILE"),
         },
     });
     if let Some((name, version)) = program::guest() {
@@ -116,10 +118,10 @@ pub fn version() -> &'static str {
 }
 
 /// Environment variable with the measured commit, if this program was built from another one.
-pub(crate) const MEASURED_COMMIT: &str = "QUORUMBENCH_MEASURED_COMMIT";
+pub const MEASURED_COMMIT: &str = "QUORUMBENCH_MEASURED_COMMIT";
 
 /// Returns the value of [`MEASURED_COMMIT`], if it is set.
-pub(crate) fn measured_commit() -> Option<String> {
+pub fn measured_commit() -> Option<String> {
     std::env::var(MEASURED_COMMIT).ok().filter(|commit| !commit.is_empty())
 }
 
@@ -134,7 +136,7 @@ pub fn cores() -> usize {
 }
 
 /// Returns the cores that this process may use: never empty, and not always the first ones.
-pub(crate) fn core_ids() -> Vec<usize> {
+pub fn core_ids() -> Vec<usize> {
     let allowed = sched_getaffinity(None).unwrap_or_default();
     let cores: Vec<usize> = (0..CpuSet::MAX_CPU).filter(|&core| allowed.is_set(core)).collect();
     if cores.is_empty() { vec![0] } else { cores }

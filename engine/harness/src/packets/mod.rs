@@ -12,11 +12,11 @@ use std::io;
 use std::net::SocketAddr;
 
 use hdrhistogram::Histogram;
+use quorumbench_node::measure::{Window, histogram};
 use quorumbench_protocols::NodeId;
 use quorumbench_transports::Clock;
 use quorumbench_transports::tun::Namespace;
 
-use crate::measure::{Window, histogram};
 use crate::process::error::DriveError;
 use crate::spec::{Emulation, Mover, Point};
 

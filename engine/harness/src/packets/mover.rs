@@ -8,6 +8,8 @@ use std::net::Ipv4Addr;
 use std::os::fd::AsFd;
 
 use hdrhistogram::Histogram;
+use quorumbench_node::measure::histogram;
+use quorumbench_node::virtual_time::queue::Queue;
 use quorumbench_protocols::{Nanos, NodeId};
 use quorumbench_transports::Clock;
 use quorumbench_transports::shape::{Fate, LinkState};
@@ -17,8 +19,6 @@ use rustix::io::Errno;
 use serde::{Deserialize, Serialize};
 
 use super::LinkCounts;
-use crate::measure::histogram;
-use crate::virtual_time::queue::Queue;
 
 /// All devices, the links between them, and the packets on their way.
 pub(super) struct Mover<'a> {

@@ -7,15 +7,13 @@ use std::process::Child;
 use std::thread::{self, JoinHandle};
 
 use hdrhistogram::Histogram;
+use quorumbench_node::measure::Window;
 use quorumbench_transports::Clock;
 use quorumbench_transports::tun::{Namespace, Tun};
 
-use super::descriptors;
-use super::mover;
 use super::mover::{LinkFault, LinkLoss};
 use super::process::{self, Assignment, MoverReport, ToMover};
-use super::{Effort, LinkCounts, LinkLine, PacketsReport, failed};
-use crate::measure::Window;
+use super::{Effort, LinkCounts, LinkLine, PacketsReport, descriptors, failed, mover};
 use crate::process::channel::{Inlet, Outlet};
 use crate::process::child;
 use crate::process::error::DriveError;

@@ -2,23 +2,20 @@
 
 use std::borrow::Cow;
 use std::ffi::CString;
-use std::io;
 use std::num::NonZeroU64;
-use std::process;
 use std::sync::mpsc::{self, Receiver};
-use std::thread;
+use std::{io, process, thread};
 
 use hdrhistogram::Histogram;
+use quorumbench_node::measure::Window;
 use quorumbench_protocols::Nanos;
 use quorumbench_transports::Clock;
 use rustix::thread::set_current_timer_slack;
 use serde::{Deserialize, Serialize};
 
-use super::LinkCounts;
-use super::descriptors;
 use super::mover::{LinkFault, LinkLoss, Mover};
+use super::{LinkCounts, descriptors};
 use crate::host::thread_cpu_ns;
-use crate::measure::Window;
 use crate::process::channel::{Inlet, Outlet};
 use crate::process::child::{self, ChildError};
 use crate::spec::{Emulation, Point, Wait};
@@ -54,7 +51,7 @@ pub(super) struct MoverReport {
     /// Counts of the links from each node to each.
     pub(super) counts: Vec<LinkCounts>,
     /// Lateness of each packet.
-    #[serde(with = "crate::measure::v2")]
+    #[serde(with = "quorumbench_node::measure::v2")]
     pub(super) late: Histogram<u64>,
     /// CPU time used.
     pub(super) cpu_ns: u64,

@@ -2,8 +2,6 @@
 //!
 //! A child ends with the run, however the run ends.
 
-use std::env;
-use std::io;
 use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt;
@@ -12,12 +10,14 @@ use std::process::{Child, Command, Stdio};
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
+use std::{env, io};
 
 use rustix::net::{AddressFamily, SocketType, sockopt};
 use rustix::process::{Signal, set_parent_process_death_signal};
 
 use crate::host;
 use crate::text::console::STOPS;
+use crate::text::program::STOCK;
 
 /// Path of the program that children run.
 static PROGRAM: OnceLock<PathBuf> = OnceLock::new();
@@ -34,7 +34,7 @@ pub fn set_program(path: impl Into<PathBuf>) {
 
 /// Starts a child and returns the socket to it. The calling thread must outlive the child, or the kernel kills it.
 pub(crate) fn start(subcommand: &str) -> io::Result<(Child, UnixStream)> {
-    start_as(Command::new(program()?).arg0(env!("CARGO_PKG_NAME")), subcommand)
+    start_as(Command::new(program()?).arg0(STOCK), subcommand)
 }
 
 /// Starts a child as [`start`] does, by a command that ends with the program.
@@ -82,12 +82,12 @@ fn installed(folders: impl Iterator<Item = PathBuf>) -> Option<PathBuf> {
     if host::commit().is_empty() || host::commit().ends_with("-dirty") {
         return None;
     }
-    let expected = format!("{} {}", env!("CARGO_PKG_NAME"), host::version());
+    let expected = format!("{STOCK} {}", host::version());
     let is_same = |program: &PathBuf| {
         let said = Command::new(program).arg("--version").stdin(Stdio::null()).output();
         said.is_ok_and(|said| said.stdout.trim_ascii() == expected.as_bytes())
     };
-    folders.map(|folder| folder.join(env!("CARGO_PKG_NAME"))).find(is_same)
+    folders.map(|folder| folder.join(STOCK)).find(is_same)
 }
 
 /// Reason why a child process ended early.

@@ -1,14 +1,14 @@
 //! Errors that end the measurement of a point.
 
-use std::env;
-use std::io;
 use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
 use std::time::Duration;
+use std::{env, io};
 
 use rustix::io::Errno;
 
 use crate::spec::Mover;
+use crate::text::program::STOCK;
 
 /// An error that ended the measurement of a point.
 #[derive(Debug, thiserror::Error)]
@@ -91,7 +91,8 @@ pub enum DriveError {
 
 impl DriveError {
     /// Returns the function that blames `node` for an error.
-    pub(crate) fn at(node: &str) -> impl Fn(io::Error) -> Self + Copy {
+    #[doc(hidden)]
+    pub fn at(node: &str) -> impl Fn(io::Error) -> Self + Copy {
         move |source| Self::Transport { node: node.into(), source }
     }
 
@@ -121,7 +122,7 @@ fn remedy(mover: Mover, source: &io::Error) -> String {
         io::ErrorKind::PermissionDenied => format!(
             "this needs root, or CAP_SYS_ADMIN, CAP_NET_ADMIN{device}: use sudo, or type once `sudo setcap \
              cap_sys_admin,cap_net_admin=ep {}`; ",
-            env::current_exe().unwrap_or_else(|_| env!("CARGO_PKG_NAME").into()).display()
+            env::current_exe().unwrap_or_else(|_| STOCK.into()).display()
         ),
         _ if mover == Mover::Netem => format!("`network.mover` \"{}\" does not need netem; ", Mover::Tun),
         io::ErrorKind::NotFound => "/dev/net/tun is missing: try `modprobe tun` outside of any container; ".into(),

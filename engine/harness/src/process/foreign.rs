@@ -88,7 +88,7 @@ pub(crate) fn signal(group: u32, signal: Signal) {
 }
 
 /// Becomes the program of `command`, which the kernel kills with the process `run`. Returns only on failure.
-pub(crate) fn member(run: i32, command: &[OsString]) -> Result<(), ChildError> {
+pub fn member(run: i32, command: &[OsString]) -> Result<(), ChildError> {
     set_parent_process_death_signal(Some(Signal::KILL)).map_err(io::Error::from)?;
     let (program, arguments) =
         command.split_first().filter(|_| getppid() == Pid::from_raw(run.max(0))).ok_or(by_hand(MEMBER))?;
@@ -98,7 +98,7 @@ pub(crate) fn member(run: i32, command: &[OsString]) -> Result<(), ChildError> {
 }
 
 /// Waits for the end of the run at standard input, and clears up after it.
-pub(crate) fn sweep() -> Result<(), ChildError> {
+pub fn sweep() -> Result<(), ChildError> {
     let mut inlet = Inlet::new(child::standard_input().ok_or(by_hand(SWEEPER))?);
     let mut last = None;
     while let Ok(Some(leftovers)) = inlet.receive() {

@@ -3,5 +3,5 @@
 pub(crate) mod channel;
 pub(crate) mod child;
 pub(crate) mod error;
-pub(crate) mod foreign;
+pub mod foreign;
 pub(crate) mod ports;

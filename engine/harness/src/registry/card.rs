@@ -15,13 +15,14 @@ use crate::systems::{System, SystemSession, SystemSettings};
 
 /// The description of a protocol: its name, what it can do, and the functions that build and check it.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Card {
-    pub(crate) name: &'static str,
-    pub(crate) purpose: &'static str,
+#[doc(hidden)]
+pub struct Card {
+    pub name: &'static str,
+    pub purpose: &'static str,
     pub(crate) role: Role,
-    pub(crate) features: &'static [Feature],
+    pub features: &'static [Feature],
     /// Keys of the table that has the protocol's name.
-    pub(crate) settings: &'static [OwnSetting],
+    pub settings: &'static [OwnSetting],
     /// Functions that build replicas; `None` for a protocol that orders nothing, or is not in this build.
     pub(crate) builder: Option<Builder>,
     /// True for a store that waits for other replicas before it answers.
@@ -34,15 +35,15 @@ pub(crate) struct Card {
     pub(crate) commit_notice: Option<CommitNotice>,
     pub(crate) checker: Option<Checker>,
     /// True if the protocol's code is not this project's: a library, or that of a program.
-    pub(crate) is_guest: bool,
+    pub is_guest: bool,
     /// The crate and version of a library.
-    pub(crate) version: Option<&'static str>,
+    pub version: Option<&'static str>,
     /// The differences from the built-in protocols that a reader of its row must know.
-    pub(crate) differences: Option<&'static str>,
+    pub differences: Option<&'static str>,
     /// The number of ports of each replica. Clients use the first, and other replicas the rest, if there are more.
     pub(crate) ports: usize,
     /// True if its clients are threads of the conductor, wherever its replicas run.
-    pub(crate) has_clients_here: bool,
+    pub has_clients_here: bool,
     /// `None` unless its replicas are processes of another program.
     pub(crate) system: Option<SystemCard>,
 }
@@ -50,7 +51,8 @@ pub(crate) struct Card {
 /// The adapter of a system, and the limits and needs of its members.
 #[derive(Clone, Copy, Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "a card lists traits")]
-pub(crate) struct SystemCard {
+#[doc(hidden)]
+pub struct SystemCard {
     pub(crate) adapter: &'static dyn System,
     /// The port of an endpoint that names none.
     pub(crate) usual_port: Option<u16>,
@@ -89,7 +91,7 @@ type NewSession = fn(&SystemSettings) -> Box<dyn SystemSession>;
 type ReadVariables = fn() -> Result<Vec<(&'static str, String)>, String>;
 
 impl SystemCard {
-    pub(crate) const fn new(adapter: &'static dyn System) -> Self {
+    pub const fn new(adapter: &'static dyn System) -> Self {
         Self {
             adapter,
             usual_port: None,
@@ -145,16 +147,18 @@ pub(crate) enum Checker {
 
 /// A key that a protocol declares for itself.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct OwnSetting {
-    pub(crate) name: &'static str,
-    pub(crate) default: &'static str,
+#[doc(hidden)]
+pub struct OwnSetting {
+    pub name: &'static str,
+    pub default: &'static str,
     pub(crate) doc: &'static str,
     pub(crate) form: SettingForm,
 }
 
 /// The values of a protocol's own key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum SettingForm {
+#[doc(hidden)]
+pub enum SettingForm {
     /// An axis, with the type of its default.
     Axis,
     /// A single value, with the type of its default.
@@ -169,7 +173,7 @@ pub(crate) enum SettingForm {
 }
 
 impl OwnSetting {
-    pub(crate) const fn new(name: &'static str, form: SettingForm, default: &'static str, doc: &'static str) -> Self {
+    pub const fn new(name: &'static str, form: SettingForm, default: &'static str, doc: &'static str) -> Self {
         Self { name, default, doc, form }
     }
 }
@@ -217,7 +221,7 @@ impl Card {
     }
 
     /// Describes a system.
-    pub(crate) const fn of_system(name: &'static str, purpose: &'static str, system: SystemCard) -> Self {
+    pub const fn of_system(name: &'static str, purpose: &'static str, system: SystemCard) -> Self {
         Self {
             features: &[Feature::IndexReads, Feature::StaleReads],
             settings: &SYSTEM_SETTINGS,
@@ -236,12 +240,12 @@ impl Card {
     }
 
     /// Describes a protocol that is checked by what it delivers.
-    pub(crate) const fn of<P: Protocol + Send + 'static>(name: &'static str, purpose: &'static str) -> Self {
+    pub const fn of<P: Protocol + Send + 'static>(name: &'static str, purpose: &'static str) -> Self {
         Self { checker: Some(Checker::Log(Simulator::of::<Opaque<P>>())), ..Self::unchecked::<P>(name, purpose) }
     }
 
     /// Describes a protocol that is checked by the properties of its paper too.
-    pub(crate) const fn checked<P: CheckedProtocol>(name: &'static str, purpose: &'static str) -> Self {
+    pub const fn checked<P: CheckedProtocol>(name: &'static str, purpose: &'static str) -> Self {
         Self { checker: Some(Checker::Log(Simulator::of::<P>())), ..Self::unchecked::<P>(name, purpose) }
     }
 
@@ -252,6 +256,12 @@ impl Card {
             builder: Some(Builder::of::<P>()),
             ..Self::new(name, purpose, if P::LEADERLESS { Role::Leaderless } else { Role::Led })
         }
+    }
+
+    /// Marks a protocol that a program adds.
+    #[must_use]
+    pub const fn guest(self) -> Self {
+        Self { is_guest: true, ..self }
     }
 
     pub(crate) const fn has(&self, feature: Feature) -> bool {

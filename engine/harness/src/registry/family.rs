@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use quorumbench_node::client::Workload;
+use quorumbench_node::replica::store::Coordination;
 use quorumbench_protocols::{Config, NodeId};
 use schemars::{Schema, SchemaGenerator};
 use serde_json::Value as Json;
@@ -9,10 +11,8 @@ use serde_json::Value as Json;
 use super::Card;
 use crate::bundled::BundledConfig;
 use crate::check::witness::{Trace, WitnessViolation};
-use crate::client::Workload;
 use crate::cluster::{Measured, Outcome};
 use crate::figures::{ResultKind, Table};
-use crate::replica::store::Coordination;
 use crate::results::PointResult;
 use crate::results::doubts::Trouble;
 use crate::runner::Runner;
@@ -21,7 +21,7 @@ use crate::spec::{Key, Point, Spec};
 use crate::trials::hosts::ServeHost;
 
 /// Protocols or workloads that belong together. A family names what it has, and takes the rest from [`EMPTY`](Self::EMPTY).
-pub(crate) struct Family {
+pub struct Family {
     pub(crate) protocols: &'static [&'static Card],
     /// The sections of the config, declared by `table!`.
     pub(crate) keys: &'static [&'static Key],
@@ -30,11 +30,11 @@ pub(crate) struct Family {
     /// Says why a point cannot run with this build or on this machine. It is asked before a run, and not about stored ones.
     pub(crate) preflight: fn(&Point) -> Result<(), String>,
     /// Returns its notes about a whole run, such as all that it adds to a cluster.
-    pub(crate) run_notes: fn(&Spec) -> Vec<String>,
+    pub run_notes: fn(&Spec) -> Vec<String>,
     /// Returns a note, shown before the run, on settings that hardly work at a point.
     pub(crate) note: fn(&Point) -> Option<String>,
     /// Returns its own way to run a point; `None` where clients send commands to a cluster, or the point is not its own.
-    pub(crate) runner: fn(&Point) -> Option<&'static dyn Runner>,
+    pub runner: fn(&Point) -> Option<&'static dyn Runner>,
     pub(crate) trials: Option<Trials>,
     /// The words under which `quorumbench list` names its configs.
     pub(crate) subject: &'static str,
@@ -44,23 +44,23 @@ pub(crate) struct Family {
     /// Returns the time that its users' work may go on after the window, without a fault.
     pub(crate) settling_time: fn(&Point) -> Duration,
     /// Verifies its own properties of a run with commands, after those of the logs.
-    pub(crate) check: fn(&Point, &Outcome, &Trace) -> Result<(), WitnessViolation>,
+    pub check: fn(&Point, &Outcome, &Trace) -> Result<(), WitnessViolation>,
     /// Says what the check has shown of these runs, if any is its own.
-    pub(crate) checked: fn(&[&PointResult]) -> Option<Checked>,
+    pub checked: fn(&[&PointResult]) -> Option<Checked>,
     /// Returns its warnings about a result of commands.
-    pub(crate) warnings: fn(&Point, &PointResult) -> Vec<String>,
+    pub warnings: fn(&Point, &PointResult) -> Vec<String>,
     /// The part that it adds to the result lines of commands.
-    pub(crate) part: Option<LinePart>,
+    pub part: Option<LinePart>,
     /// Figures that it adds to the results of commands.
-    pub(crate) tables: &'static [Table],
+    pub tables: &'static [Table],
     /// The title of the report's section with these tables.
-    pub(crate) title: &'static str,
+    pub title: &'static str,
     /// Kinds of result lines that only it has, with their figures.
     pub(crate) results: &'static [&'static ResultKind],
     /// Its warnings and harms.
     pub(crate) troubles: &'static [Trouble],
     /// The figures of an answer without a question, where a point has any of its `tables`.
-    pub(crate) main: &'static [&'static str],
+    pub main: &'static [&'static str],
 }
 
 impl Family {
@@ -97,18 +97,19 @@ type NewWorkload = fn(&Point, NodeId, u64, bool) -> Option<Box<dyn Workload>>;
 type NewCoordination = fn(&Point, &Config, u64) -> Option<Box<dyn Coordination>>;
 
 /// The properties that the check of some runs has shown.
-pub(crate) struct Checked {
-    pub(crate) properties: String,
+#[doc(hidden)]
+pub struct Checked {
+    pub properties: String,
     /// True if they include linearizability.
-    pub(crate) is_linearizable: bool,
+    pub is_linearizable: bool,
     /// The part of the runs that the check had to leave out.
-    pub(crate) gap: Option<String>,
+    pub gap: Option<String>,
 }
 
 /// A key of a result line, with a family's own figures below it.
-pub(crate) struct LinePart {
-    pub(crate) key: &'static str,
-    pub(crate) of: Examine,
+pub struct LinePart {
+    pub key: &'static str,
+    pub of: Examine,
     pub(crate) schema: fn(&mut SchemaGenerator) -> Schema,
 }
 
@@ -117,14 +118,15 @@ type Examine = fn(&Point, &Measured, bool) -> Result<Option<Findings>, WitnessVi
 
 /// A family's own results of a run.
 #[derive(Default)]
-pub(crate) struct Findings {
+#[doc(hidden)]
+pub struct Findings {
     /// The value of its part of the line.
-    pub(crate) value: Json,
-    pub(crate) warnings: Vec<String>,
+    pub value: Json,
+    pub warnings: Vec<String>,
     /// The commands that it has checked in place of a log.
-    pub(crate) checked_commands: Option<u64>,
+    pub checked_commands: Option<u64>,
     /// True if the run's settings do not promise linearizability. A violation is then a warning, and no failure.
-    pub(crate) excuses: bool,
+    pub excuses: bool,
 }
 
 /// The trials of those protocols of a family that order no commands.
@@ -143,7 +145,7 @@ pub(crate) struct Trials {
 
 /// A protocol or setting that a point needs to have a family's figures.
 #[derive(Debug)]
-pub(crate) struct Requirement {
+pub struct Requirement {
     /// The words after "needs", in terms of the config.
     pub(crate) text: &'static str,
     pub(crate) is_met: fn(&Point) -> bool,

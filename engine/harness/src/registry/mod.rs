@@ -10,8 +10,10 @@ mod card;
 mod family;
 pub(crate) mod lists;
 
-pub(crate) use card::{Card, Checker, OwnSetting, Role, SYSTEM_SETTINGS, SettingForm, SystemCard};
-pub(crate) use family::{Checked, Family, Findings, LinePart, Requirement, Trials};
+pub use card::{Card, OwnSetting, SettingForm, SystemCard};
+pub(crate) use card::{Checker, Role, SYSTEM_SETTINGS};
+pub use family::{Checked, Family, Findings};
+pub(crate) use family::{LinePart, Requirement, Trials};
 pub(crate) use lists::flattened;
 
 use crate::bundled::BundledConfig;
@@ -27,7 +29,7 @@ pub(crate) const RESULT_KINDS: &[&ResultKind] = gathered!(&ResultKind, FAMILIES.
 pub(crate) const CONFIGS: &[BundledConfig] = gathered!(BundledConfig, LISTED.configs);
 
 /// Returns the built-in families.
-pub(crate) fn families() -> impl Iterator<Item = &'static Family> {
+pub fn families() -> impl Iterator<Item = &'static Family> {
     FAMILIES.iter().copied()
 }
 
@@ -61,11 +63,11 @@ pub(crate) fn cards() -> &'static [&'static Card] {
 }
 
 /// Returns the cards of the built-in families.
-pub(crate) fn built_in() -> impl Iterator<Item = &'static Card> {
+pub fn built_in() -> impl Iterator<Item = &'static Card> {
     LISTED.iter().flat_map(|family| family.protocols).copied()
 }
 
 /// Adds the cards of a program. Returns `false` if the registry is in use already.
-pub(crate) fn add(cards: &[&'static Card]) -> bool {
+pub fn add(cards: &[&'static Card]) -> bool {
     cards.is_empty() || CARDS.set(built_in().chain(cards.iter().copied()).collect()).is_ok()
 }

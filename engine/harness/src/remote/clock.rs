@@ -4,7 +4,7 @@ use quorumbench_protocols::Nanos;
 use quorumbench_transports::Clock;
 
 /// Error of a clock from which faults and `--check` are noticeably less exact.
-pub(crate) const LOOSE_NS: u64 = 5_000_000;
+pub const LOOSE_NS: u64 = 5_000_000;
 
 /// Offset of another host's monotonic clock from this one's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -17,7 +17,8 @@ const CLIENTS: &str = "clients";
 
 impl Hosts {
     /// Describes the hosts for the manifest, in their order.
-    pub(crate) fn descriptions(&self) -> Vec<Json> {
+    #[doc(hidden)]
+    pub fn descriptions(&self) -> Vec<Json> {
         let roles = self.roles.lock().clone();
         let describe = |&index: &usize| {
             let host = &self.all[index];
@@ -35,7 +36,8 @@ impl Hosts {
     }
 
     /// Gives the hosts the roles that a manifest of as many hosts has stored.
-    pub(crate) fn restore_roles(&self, manifest: &Json) {
+    #[doc(hidden)]
+    pub fn restore_roles(&self, manifest: &Json) {
         let Some(stored) = manifest["hosts"].as_array().filter(|stored| stored.len() == self.all.len()) else { return };
         let [replicas, clients] = [REPLICAS, CLIENTS].map(|role| {
             let has_role = |host: &usize| stored[*host]["for"].as_array().is_some_and(|all| all.contains(&role.into()));
@@ -46,7 +48,8 @@ impl Hosts {
 
     /// Describes all hosts as one: a property in which they differ lists each value with the number of hosts that have it.
     /// Once they have roles, it adds these, and what depends on the hosts' order, which is that of [`Roles::in_order`].
-    pub(crate) fn description(&self) -> Json {
+    #[doc(hidden)]
+    pub fn description(&self) -> Json {
         let each: Vec<Json> = self.all.iter().map(description).collect();
         let mut description = merged(&each);
         description["hosts"] = self.all.len().into();

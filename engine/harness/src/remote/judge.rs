@@ -25,20 +25,22 @@ const SLOW_BYTES_PER_S: f64 = 130e6;
 
 /// Findings on the clocks of hosts, and on the links between them.
 #[derive(Debug)]
-pub(crate) struct Judgement {
-    pub(crate) findings: Vec<Finding>,
+pub struct Judgement {
+    pub findings: Vec<Finding>,
     /// True if a link blocks TCP, so that a run cannot begin.
-    pub(crate) is_blocked: bool,
+    pub is_blocked: bool,
 }
 
 impl Hosts {
     /// Returns the findings of `doctor` on all hosts; those that several hosts share name all of them.
-    pub(crate) fn examine(&self, point: &Point, quick: bool) -> Vec<Finding> {
+    #[doc(hidden)]
+    pub fn examine(&self, point: &Point, quick: bool) -> Vec<Finding> {
         self.examine_with(self.folder(point), quick)
     }
 
     /// Returns the findings of `doctor` on all hosts, with this folder for logs.
-    pub(crate) fn examine_with(&self, logs: PathBuf, quick: bool) -> Vec<Finding> {
+    #[doc(hidden)]
+    pub fn examine_with(&self, logs: PathBuf, quick: bool) -> Vec<Finding> {
         let mut findings = self.findings(&Question::Examine { logs, quick });
         // The folder in a file of hosts takes the place of `storage.path`.
         for finding in findings.iter_mut().filter(|_| self.list.folder.is_some()) {
@@ -48,7 +50,8 @@ impl Hosts {
     }
 
     /// Returns findings about events on the hosts since the last call.
-    pub(crate) fn watched(&self) -> Vec<Finding> {
+    #[doc(hidden)]
+    pub fn watched(&self) -> Vec<Finding> {
         self.findings(&Question::Watched)
     }
 
@@ -79,7 +82,8 @@ impl Hosts {
     }
 
     /// Judges the clocks of all hosts, and the links that `point` would use between them.
-    pub(crate) fn judge(&self, point: &Point) -> Judgement {
+    #[doc(hidden)]
+    pub fn judge(&self, point: &Point) -> Judgement {
         let offsets = in_parallel(&self.all, |host| host.connection.offset());
         let names: Vec<&str> = self.all.iter().map(|host| host.connection.name()).collect();
         let clocks = names.iter().zip(offsets).map(|(name, offset)| match offset {

@@ -72,12 +72,12 @@ const SRUN: &str = "srun --unbuffered --overlap --input=0 -N1 -n1 -w {host} sh";
 static PASSED: OnceLock<String> = OnceLock::new();
 
 /// Makes programs that measure for this one, such as interleaved builds, use the hosts of this list.
-pub(crate) fn pass_to_children(list: &HostList) {
+pub fn pass_to_children(list: &HostList) {
     let _ = PASSED.set(list.text.clone());
 }
 
 /// Returns the value of `--hosts` for programs that measure for this one, if they need it.
-pub(crate) fn passed_to_children() -> Option<&'static str> {
+pub fn passed_to_children() -> Option<&'static str> {
     PASSED.get().map(String::as_str)
 }
 

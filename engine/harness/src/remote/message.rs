@@ -4,9 +4,8 @@ use std::borrow::Cow;
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 
+use quorumbench_node::measure::Window;
 use serde::{Deserialize, Serialize};
-
-use crate::measure::Window;
 
 /// A message to an agent.
 #[derive(Debug, Serialize, Deserialize)]

@@ -46,16 +46,17 @@ mod route;
 mod shell;
 
 pub use agent::host;
-pub(crate) use clock::LOOSE_NS;
+pub use clock::LOOSE_NS;
 use connection::Connection;
 pub(crate) use connection::{HeldMessages, RemoteChild};
 use list::{HERE, HostEntry};
 pub use list::{HostList, HostListError};
-pub(crate) use list::{pass_to_children, passed_to_children};
+pub use list::{pass_to_children, passed_to_children};
 use message::Question;
 use places::Roles;
-pub(crate) use places::UNLISTED;
-pub(crate) use point::{HostsReport, PointHosts, Stamp};
+pub use places::UNLISTED;
+pub use point::HostsReport;
+pub(crate) use point::{PointHosts, Stamp};
 use shell::Program;
 
 /// The hosts of a run, with a connection to the agent on each.
@@ -112,19 +113,19 @@ pub fn connect(list: &HostList) -> Result<Connected, HostsError> {
 }
 
 /// Connects as [`connect`] does, and tells of each copy of the program unless `quiet`.
-pub(crate) fn connect_and_tell(list: &HostList, quiet: bool) -> Result<Connected, HostsError> {
+pub fn connect_and_tell(list: &HostList, quiet: bool) -> Result<Connected, HostsError> {
     let hosts = Hosts::connect(list, quiet)?;
     *CONNECTED.lock() = Some(Arc::new(hosts));
     Ok(Connected(()))
 }
 
 /// Returns the connected hosts, if there are any.
-pub(crate) fn connected() -> Option<Arc<Hosts>> {
+pub fn connected() -> Option<Arc<Hosts>> {
     CONNECTED.lock().clone()
 }
 
 /// Returns the connected hosts if `point` runs on them.
-pub(crate) fn of(point: &Point) -> Option<Arc<Hosts>> {
+pub fn of(point: &Point) -> Option<Arc<Hosts>> {
     connected().filter(|_| point.cluster.placement == Placement::Hosts)
 }
 
@@ -191,7 +192,8 @@ impl Hosts {
     }
 
     /// Returns the folder for a point's logs on each host.
-    pub(crate) fn folder(&self, point: &Point) -> PathBuf {
+    #[doc(hidden)]
+    pub fn folder(&self, point: &Point) -> PathBuf {
         self.list.folder.clone().or_else(|| point.storage.path.clone()).unwrap_or_else(|| FOLDER.into())
     }
 
@@ -212,7 +214,8 @@ impl Hosts {
     }
 
     /// Returns the value of `--hosts`.
-    pub(crate) fn typed(&self) -> &str {
+    #[doc(hidden)]
+    pub fn typed(&self) -> &str {
         &self.list.text
     }
 

@@ -5,11 +5,11 @@ use std::sync::mpsc::{self, Receiver, Sender};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
+use quorumbench_node::measure::Window;
 use quorumbench_protocols::Nanos;
 
 use super::clock::now;
 use crate::host::{self, CoreTimes, CoreUse, Root};
-use crate::measure::Window;
 
 /// A thread that reads the times of the cores when the window opens, and when it closes.
 #[derive(Debug)]

@@ -24,7 +24,8 @@ impl Hosts {
     ///
     /// # Errors
     /// [`HostsError`] with each link that is blocked.
-    pub(crate) fn overview(&self, points: &[Point]) -> Result<String, HostsError> {
+    #[doc(hidden)]
+    pub fn overview(&self, points: &[Point]) -> Result<String, HostsError> {
         let points = &points.iter().map(|point| self.as_cluster(point)).collect::<Vec<_>>();
         let mut line = format!("hosts: {}", self.list.roles_text(&self.roles_for(points), points));
         let mut needs: Vec<_> = points.iter().map(|point| (self.needs(point), point)).collect();

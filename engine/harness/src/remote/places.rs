@@ -12,7 +12,7 @@ use crate::spec::Point;
 use crate::text::joined;
 
 /// The place of the conductor's machine, apart from the hosts of the list.
-pub(crate) const UNLISTED: usize = usize::MAX;
+pub const UNLISTED: usize = usize::MAX;
 
 /// The hosts for replicas and for clients, by their indices. Where hosts are too few, one has both roles.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -116,7 +116,8 @@ impl Hosts {
     }
 
     /// Gives the hosts their roles for all points that will be compared with each other.
-    pub(crate) fn assign(&self, points: &[Point]) {
+    #[doc(hidden)]
+    pub fn assign(&self, points: &[Point]) {
         self.roles_for(points);
     }
 
@@ -147,7 +148,8 @@ impl Hosts {
     }
 
     /// Returns the number of hosts that replicas may run on.
-    pub(crate) fn for_replicas(&self) -> usize {
+    #[doc(hidden)]
+    pub fn for_replicas(&self) -> usize {
         self.list.for_trials().len().max(1)
     }
 }
@@ -170,7 +172,8 @@ impl HostList {
     }
 
     /// Says for each of `points` which host each node runs on, without connecting. The roles are those for `all` points.
-    pub(crate) fn placement_texts(&self, points: &[Point], all: &[Point]) -> Vec<String> {
+    #[doc(hidden)]
+    pub fn placement_texts(&self, points: &[Point], all: &[Point]) -> Vec<String> {
         let roles = Roles::of(&self.reserved(), all);
         let text = |point: &Point| {
             if !point.cluster.protocol.orders() {

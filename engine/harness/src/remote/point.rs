@@ -6,6 +6,7 @@ use std::os::unix::net::UnixStream;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use quorumbench_node::measure::Window;
 use quorumbench_protocols::Nanos;
 use quorumbench_transports::Clock;
 
@@ -14,7 +15,6 @@ use super::message::Question;
 use super::places::ports_of;
 use super::{Host, Hosts, RemoteChild, connected, in_parallel};
 use crate::host::{CoreUse, Interference};
-use crate::measure::Window;
 use crate::spec::{Durability, Point, TransportName};
 
 /// The hosts of one point. Dropping it gives back ports and removes logs.
@@ -31,11 +31,12 @@ pub(crate) struct PointHosts {
 
 /// Observations on the hosts of a point.
 #[derive(Clone, Debug)]
-pub(crate) struct HostsReport {
+#[doc(hidden)]
+pub struct HostsReport {
     /// Index and name of each node's host, replicas first. Several hosts may be called `here`, and so is this machine
     /// where it is [`UNLISTED`](super::UNLISTED).
-    pub(crate) places: Vec<usize>,
-    pub(crate) names: Vec<String>,
+    pub places: Vec<usize>,
+    pub names: Vec<String>,
     /// The worst interference of any host.
     pub(crate) interference: Option<Interference>,
     /// Cores of the machine that has fewest for each of its nodes, times the number of all nodes.
@@ -43,9 +44,9 @@ pub(crate) struct HostsReport {
     /// Largest error between times of clients on different hosts; 0 if one host runs all clients.
     pub(crate) client_clock_error_ns: u64,
     /// Largest error of any host's clock, drift included.
-    pub(crate) clock_error_ns: u64,
+    pub clock_error_ns: u64,
     /// Size that datagrams reached on all connections; `None` unless the transport has datagrams.
-    pub(crate) datagram_bytes: Option<u16>,
+    pub datagram_bytes: Option<u16>,
 }
 
 /// A moment that a host has noted on its own clock.

@@ -23,6 +23,7 @@ use crate::host;
 use crate::process::channel::Inlet;
 use crate::process::child;
 use crate::text::console::note;
+use crate::text::program::STOCK;
 
 /// An agent that has just been started.
 #[derive(Debug)]
@@ -81,7 +82,7 @@ fn spawn(list: &HostList, name: &str) -> io::Result<(UnixStream, Child)> {
     ours.set_write_timeout(Some(SILENCE))?;
     let mut command = if name == HERE {
         let mut command = Command::new(child::program()?);
-        command.arg0(env!("CARGO_PKG_NAME")).arg(SUBCOMMAND);
+        command.arg0(STOCK).arg(SUBCOMMAND);
         command
     } else {
         let mut command = Command::new("sh");

@@ -8,20 +8,22 @@ mod rules;
 
 /// The resource that limited an overloaded point or a closed loop.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct Bottleneck {
-    pub(crate) resource: Resource,
+#[doc(hidden)]
+pub struct Bottleneck {
+    pub resource: Resource,
     /// A few words for it, such as `batch.window`.
-    pub(crate) name: String,
+    pub name: String,
     /// The measurements that show it.
-    pub(crate) evidence: String,
+    pub evidence: String,
     /// The change that would raise the throughput; empty if there is no single limit.
-    pub(crate) remedy: String,
+    pub remedy: String,
 }
 
 /// A kind of limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Resource {
+#[doc(hidden)]
+pub enum Resource {
     /// The clients, or the packet forwarder of emulated links.
     Generator,
     /// The cores that nodes share.
@@ -40,12 +42,12 @@ pub(crate) enum Resource {
 }
 
 impl Bottleneck {
-    pub(crate) fn in_line(line: &Json) -> Option<Self> {
+    pub fn in_line(line: &Json) -> Option<Self> {
         Self::deserialize(line.get("limit")?).ok()
     }
 
     /// Returns the first words of a sentence about it.
-    pub(crate) fn head(&self) -> String {
+    pub fn head(&self) -> String {
         match self.resource {
             Resource::Unknown => "No single limit was found".into(),
             _ => format!("The limit is {}", self.name),
@@ -53,7 +55,7 @@ impl Bottleneck {
     }
 
     /// Returns its sentences, with words such as ` at replicas=5`.
-    pub(crate) fn text(&self, place: &str) -> String {
+    pub fn text(&self, place: &str) -> String {
         let remedy = if self.remedy.is_empty() { String::new() } else { format!(" {}.", self.remedy) };
         format!("{}{place}: {}.{remedy}", self.head(), self.evidence)
     }

@@ -2,15 +2,15 @@
 
 use std::collections::BTreeMap;
 
+use quorumbench_node::replica::node::Counts;
 use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::figures::counter_name;
-use crate::replica::node::Counts;
 
 /// The increase of one counter in the window, over all replicas.
 #[derive(Debug, Default, Serialize, JsonSchema)]
-pub(crate) struct OwnCount {
+pub struct OwnCount {
     count: u64,
     /// The count for each command answered in the window; null without any.
     per_command: Option<f64>,
@@ -18,7 +18,7 @@ pub(crate) struct OwnCount {
 
 impl OwnCount {
     /// Adds up the counts of all nodes, in a window with so many answered commands.
-    pub(crate) fn all(nodes: &[Counts], commands: u64) -> BTreeMap<String, Self> {
+    pub fn all(nodes: &[Counts], commands: u64) -> BTreeMap<String, Self> {
         let mut all = BTreeMap::<String, Self>::new();
         for (name, &count) in nodes.iter().flatten() {
             let sum = all.entry(counter_name(name)).or_default();

@@ -23,7 +23,7 @@ pub fn decode_histogram(text: &str) -> Option<Histogram<u64>> {
 
 /// Returns the head of a histogram log that begins at `start`. Readers in other languages need the version line and
 /// both times.
-pub(crate) fn log_head(start: SystemTime) -> Vec<u8> {
+pub fn log_head(start: SystemTime) -> Vec<u8> {
     let mut text = Vec::new();
     IntervalLogWriterBuilder::new()
         .add_comment("[Histogram log format version 1.3]")
@@ -38,7 +38,7 @@ pub(crate) fn log_head(start: SystemTime) -> Vec<u8> {
 }
 
 /// Returns a histogram log's line for `histogram`, an interval of `length` that began `since_start` into the run.
-pub(crate) fn log_line(histogram: &Histogram<u64>, since_start: Duration, length: Duration, tag: &str) -> Vec<u8> {
+pub fn log_line(histogram: &Histogram<u64>, since_start: Duration, length: Duration, tag: &str) -> Vec<u8> {
     let tag: String = tag.chars().map(|c| if matches!(c, ',' | ' ' | '\r' | '\n') { '_' } else { c }).collect();
     let mut text = Vec::new();
     IntervalLogWriterBuilder::new()
@@ -55,7 +55,7 @@ mod tests {
 
     #[test]
     fn histograms_survive_their_text() {
-        let mut histogram = crate::measure::histogram();
+        let mut histogram = quorumbench_node::measure::histogram();
         (1..1000).for_each(|value| histogram.record(value * value).expect("in range"));
         assert_eq!(decode_histogram(&encode_histogram(&histogram)), Some(histogram));
         assert_eq!(decode_histogram("not base64!"), None);

@@ -7,18 +7,18 @@ use super::stored::{read_manifest, runs_in};
 use crate::sorting::SharedSort;
 
 /// The folder in which runs are stored by default.
-pub(crate) const RESULTS: &str = "results";
+pub const RESULTS: &str = "results";
 
 /// A run with at least one point, or two that took turns.
 #[derive(Debug)]
-pub(crate) struct LatestRun {
-    pub(crate) path: PathBuf,
-    pub(crate) name: String,
-    pub(crate) is_pair: bool,
+pub struct LatestRun {
+    pub path: PathBuf,
+    pub name: String,
+    pub is_pair: bool,
 }
 
 /// Returns the runs in `folder`, the latest first.
-pub(crate) fn latest_runs(folder: &Path) -> impl Iterator<Item = LatestRun> {
+pub fn latest_runs(folder: &Path) -> impl Iterator<Item = LatestRun> {
     let mut stamped: Vec<_> =
         fs::read_dir(folder).into_iter().flatten().flatten().filter_map(|entry| start(&entry)).collect();
     stamped.shared_sort();

@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorumbench_node::measure::{BIN_NS, Effect, INTERVAL_NS, Outage, Recording, SLICE_NS, Timeline};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json};
@@ -14,13 +15,13 @@ use super::operations::ByOperation;
 use super::regions::ByRegion;
 use crate::cluster::{Nodes, Stages, Stall};
 use crate::host::instructions::Instructions;
-use crate::measure::{BIN_NS, Effect, INTERVAL_NS, Outage, Recording, SLICE_NS, Timeline};
 use crate::registry;
 
 /// A line of `points.jsonl`: one repetition of one point.
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "PointResult")]
-pub(crate) struct PointLine<'a> {
+#[doc(hidden)]
+pub struct PointLine<'a> {
     #[serde(flatten)]
     pub(super) result: &'a PointResult,
     /// The service after each of the `faults`, in their order.
@@ -28,75 +29,76 @@ pub(crate) struct PointLine<'a> {
     effects: Vec<Effect>,
     /// The longest outage that no fault began; absent without any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) other_outage: Option<Outage>,
+    pub other_outage: Option<Outage>,
     /// Answers over time; absent without faults.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     timeline: Option<Steps>,
     /// Instructions for a command, counted once for all repetitions; absent without `run.instructions`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) instructions: Option<Instructions>,
+    pub instructions: Option<Instructions>,
     /// Stalls of replicas, by cause; absent without any.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) stalls: Vec<Stall>,
+    pub stalls: Vec<Stall>,
     /// The stages of the response times; absent if no command was due.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) stages: Option<Stages>,
+    pub stages: Option<Stages>,
     /// The utilisation of the nodes; absent in older lines.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) nodes: Option<Nodes>,
+    pub nodes: Option<Nodes>,
     /// Response times by region; absent unless clients are in several.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) regions: Option<ByRegion>,
+    pub regions: Option<ByRegion>,
     /// Response times and outcomes by the kind of operation; absent for a load without keys.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) operations: Option<ByOperation>,
+    pub operations: Option<ByOperation>,
     /// The protocol's own counters, by name; absent without any.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub(crate) counters: BTreeMap<String, OwnCount>,
+    pub counters: BTreeMap<String, OwnCount>,
     /// The bottleneck; absent with faults, and for an open loop that kept up.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) limit: Option<Bottleneck>,
+    pub limit: Option<Bottleneck>,
     /// A resource that is saturated in an open loop that kept up. It names the limit of a curve whose top was found by a probe.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) saturated: Option<Bottleneck>,
+    pub saturated: Option<Bottleneck>,
     /// The hosts of the nodes; absent on one machine.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     hosts: Option<HostsLine>,
     #[serde(flatten)]
-    pub(crate) parts: FamilyParts,
+    pub parts: FamilyParts,
 }
 
 /// The parts that families add to a line, by their keys.
 #[derive(Default, Serialize)]
-pub(crate) struct FamilyParts(Map<String, Json>);
+#[doc(hidden)]
+pub struct FamilyParts(Map<String, Json>);
 
 /// The hosts that a point ran on.
 #[derive(Debug, Serialize, JsonSchema)]
-pub(crate) struct HostsLine {
+pub struct HostsLine {
     /// The name of each replica's host.
-    pub(crate) replicas: Vec<String>,
+    pub replicas: Vec<String>,
     /// The name of each client's host.
-    pub(crate) clients: Vec<String>,
+    pub clients: Vec<String>,
     /// The largest error of any host's clock during the point, drift included. Response times do not depend on it.
-    pub(crate) clock_error_ns: u64,
+    pub clock_error_ns: u64,
     /// The size that QUIC's datagrams reached on all connections; absent with other transports.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) datagram_bytes: Option<u16>,
+    pub datagram_bytes: Option<u16>,
 }
 
 /// Answers over the window, in steps of a second, and of 50 ms within two seconds of an event or of an outage's end.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct Steps {
+pub struct Steps {
     /// The end of each step, in nanoseconds from the start of the window.
-    pub(crate) until_ns: Vec<u64>,
+    pub until_ns: Vec<u64>,
     /// Commands answered in each step.
-    pub(crate) completed: Vec<u64>,
+    pub completed: Vec<u64>,
     /// The p99 of their response times, to two digits; null without any.
-    pub(crate) p99_ns: Vec<Option<u64>>,
+    pub p99_ns: Vec<Option<u64>>,
 }
 
 impl<'a> PointLine<'a> {
-    pub(crate) fn of(result: &'a PointResult, recording: &Recording, hosts: Option<HostsLine>) -> Self {
+    pub fn of(result: &'a PointResult, recording: &Recording, hosts: Option<HostsLine>) -> Self {
         let timeline = recording.timeline.as_deref();
         Self {
             result,
@@ -119,7 +121,7 @@ impl<'a> PointLine<'a> {
 }
 
 impl FamilyParts {
-    pub(crate) fn add(&mut self, key: &str, value: Json) {
+    pub fn add(&mut self, key: &str, value: Json) {
         self.0.insert(key.into(), value);
     }
 }

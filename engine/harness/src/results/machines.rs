@@ -7,7 +7,7 @@ use crate::host::fingerprint::{KERNEL, differences};
 
 /// Kinds of machines, in the order in which runs had them. A kernel update does not make a new kind.
 #[derive(Default)]
-pub(crate) struct Machines {
+pub struct Machines {
     /// Name and fingerprint of each kind.
     known: Vec<(String, BTreeMap<String, String>)>,
 }
@@ -15,7 +15,7 @@ pub(crate) struct Machines {
 impl Machines {
     /// Returns the name of the kind of machine that measured a run: its processor and cores, with a number if another
     /// kind has the same.
-    pub(crate) fn name(&mut self, run: &StoredRun) -> String {
+    pub fn name(&mut self, run: &StoredRun) -> String {
         if run.is_computed() {
             return "computed".to_owned();
         }

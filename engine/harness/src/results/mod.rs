@@ -5,7 +5,7 @@
 
 mod bottleneck;
 mod counters;
-pub(crate) mod doubts;
+pub mod doubts;
 mod encode;
 mod latest;
 mod line;
@@ -14,39 +14,41 @@ mod operations;
 mod percentiles;
 mod point;
 mod regions;
-pub(crate) mod scouted;
+pub mod scouted;
 mod shortfall;
-pub(crate) mod store;
+pub mod store;
 mod stored;
 mod trials;
 pub mod warnings;
 
-pub(crate) use bottleneck::{Bottleneck, Resource};
-pub(crate) use counters::OwnCount;
+pub use bottleneck::{Bottleneck, Resource};
+pub use counters::OwnCount;
 pub use encode::{decode_histogram, encode_histogram};
-pub(crate) use encode::{log_head, log_line};
-pub(crate) use latest::{RESULTS, latest_runs};
-pub(crate) use line::{FamilyParts, HostsLine, PointLine, Steps};
-pub(crate) use machines::Machines;
-pub(crate) use operations::ByOperation;
+pub use encode::{log_head, log_line};
+pub use latest::{RESULTS, latest_runs};
+pub use line::{FamilyParts, HostsLine, PointLine, Steps};
+pub use machines::Machines;
+pub use operations::ByOperation;
 pub use percentiles::Percentiles;
 pub(crate) use percentiles::number_or_nan;
+pub(crate) use point::axis_text;
 pub use point::{
     CommandCost, EventLine, FaultLine, Floor, Histograms, Leaders, LinkStats, Packets, PointResult, Polling,
     StorageStats,
 };
 #[doc(hidden)]
 pub use point::{CommandCost as Cost, LinkStats as Link, StorageStats as Storage};
-pub(crate) use point::{axis_text, code_of, setting_of, warning_of, warnings_of};
-pub(crate) use regions::ByRegion;
-pub(crate) use shortfall::Shortfall;
+pub use point::{code_of, setting_of, warning_of, warnings_of};
+pub use regions::ByRegion;
+pub use shortfall::Shortfall;
 pub use store::{Ending, RunDir, StoreError};
-pub(crate) use store::{replace, replace_record, stamped_folder, write_manifest};
+pub use store::{replace, replace_record, stamped_folder, write_manifest};
 pub use stored::{Coordinates, ReadError, SIDES, StoredRun};
-pub(crate) use stored::{
+pub use stored::{
     THREADS, WORLD, counter_of, default_of, may_be_run, named, read_lines, read_manifest, runs_in, shared_unasked,
 };
-pub(crate) use trials::{NodeHosts, TrialsLine};
+pub(crate) use trials::NodeHosts;
+pub use trials::TrialsLine;
 pub use trials::{NodeLinks, Real, Spread};
 
 pub use crate::figures::POINT_SCHEMA;

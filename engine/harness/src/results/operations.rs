@@ -2,16 +2,17 @@
 
 use std::collections::BTreeMap;
 
+use quorumbench_node::measure::{KindTimes, OperationRecording, OutcomeCounts, Recording};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Percentiles, encode_histogram};
-use crate::measure::{KindTimes, OperationRecording, OutcomeCounts, Recording};
 use crate::spec::Point;
 
 /// The operations on a key-value store.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct ByOperation {
+#[doc(hidden)]
+pub struct ByOperation {
     /// True if the load has several kinds of operation.
     mixed: bool,
     /// The kinds by their names: `read`, `write`, `insert`, `cas` and `rmw`.
@@ -40,7 +41,7 @@ struct KindLine {
 }
 
 impl ByOperation {
-    pub(crate) fn of(point: &Point, operations: &OperationRecording, all: &Recording) -> Self {
+    pub fn of(point: &Point, operations: &OperationRecording, all: &Recording) -> Self {
         let kinds = operations.kinds(&all.response, all.tally.unanswered);
         let mixed = kinds.len() > 1;
         let line = |KindTimes { kind, errors, response }: &KindTimes| {

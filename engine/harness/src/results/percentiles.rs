@@ -102,7 +102,7 @@ mod tests {
 
     #[test]
     fn without_samples_there_is_no_percentile() {
-        let none = Percentiles::from(&crate::measure::histogram());
+        let none = Percentiles::from(&quorumbench_node::measure::histogram());
         let stored = serde_json::to_value(none).expect("a value");
         let expected = json!({
             "mean": null, "p50": null, "p90": null, "p99": null, "p99_9": null, "p99_99": null, "max": null, "count": 0,

@@ -293,7 +293,8 @@ impl Leaders {
 
     /// Returns the names of the leaders if figures depend on them. With faults these are the first leaders, because their
     /// successors are part of what is measured.
-    pub(crate) fn that_matter(&self, has_faults: bool) -> Option<String> {
+    #[doc(hidden)]
+    pub fn that_matter(&self, has_faults: bool) -> Option<String> {
         let end = if has_faults { &self.start } else { &self.end };
         self.uneven.then(|| Self { end: end.clone(), ..self.clone() }.names())
     }
@@ -434,22 +435,22 @@ impl PointResult {
 }
 
 /// Returns the part of a warning before its colon.
-pub(crate) fn code_of(warning: &str) -> &str {
+pub fn code_of(warning: &str) -> &str {
     warning.split(':').next().unwrap_or(warning)
 }
 
 /// Returns the value of a key in a stored line, be it set or chosen by the program.
-pub(crate) fn setting_of<'a>(line: &'a Json, name: &str) -> Option<&'a Json> {
+pub fn setting_of<'a>(line: &'a Json, name: &str) -> Option<&'a Json> {
     ["axes", "chosen"].iter().find_map(|part| line[part].get(name).filter(|value| !value.is_null()))
 }
 
 /// Returns the warnings of a stored line.
-pub(crate) fn warnings_of(line: &Json) -> impl Iterator<Item = &str> {
+pub fn warnings_of(line: &Json) -> impl Iterator<Item = &str> {
     line["warnings"].as_array().into_iter().flatten().filter_map(Json::as_str)
 }
 
 /// Returns the text of a stored line's warning after its code.
-pub(crate) fn warning_of<'a>(line: &'a Json, code: &str) -> Option<&'a str> {
+pub fn warning_of<'a>(line: &'a Json, code: &str) -> Option<&'a str> {
     warnings_of(line).find_map(|warning| warning.strip_prefix(code)?.strip_prefix(": "))
 }
 

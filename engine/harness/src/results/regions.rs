@@ -12,10 +12,11 @@ use crate::text::folded;
 
 /// Response times by the region of the client.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct ByRegion {
+#[doc(hidden)]
+pub struct ByRegion {
     worst: Worst,
     /// The regions by the letters and digits of their names, in lower case.
-    pub(crate) each: BTreeMap<String, RegionLine>,
+    pub each: BTreeMap<String, RegionLine>,
 }
 
 /// The highest percentiles of any region, in nanoseconds.
@@ -27,17 +28,17 @@ struct Worst {
 
 /// The commands of one region's clients.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct RegionLine {
-    pub(crate) name: String,
+pub struct RegionLine {
+    pub name: String,
     /// The indices of its clients.
-    pub(crate) clients: Vec<usize>,
+    pub clients: Vec<usize>,
     /// Commands that were never answered. Their times count until they were given up.
     errors: u64,
     response_ns: Percentiles,
 }
 
 impl ByRegion {
-    pub(crate) fn of(regions: &[RegionTimes]) -> Option<Self> {
+    pub fn of(regions: &[RegionTimes]) -> Option<Self> {
         let worst = |quantile| {
             let measured = regions.iter().map(|region| &region.response).filter(|times| !times.is_empty());
             measured.map(|times: &Histogram<u64>| times.value_at_quantile(quantile)).max()

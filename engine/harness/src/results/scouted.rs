@@ -6,32 +6,34 @@ use serde_json::{Map, Value as Json};
 use super::shortfall::Shortfall;
 
 /// Key of the [curves](ScoutedCurve) in a manifest.
-pub(crate) const SCOUTED: &str = "scouted";
+pub const SCOUTED: &str = "scouted";
 
 /// The search for the top of one curve.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct ScoutedCurve {
+#[doc(hidden)]
+pub struct ScoutedCurve {
     /// The axes of its points, with the rate `auto`.
-    pub(crate) axes: Map<String, Json>,
-    pub(crate) probes: Vec<Probe>,
+    pub axes: Map<String, Json>,
+    pub probes: Vec<Probe>,
     /// The highest rate that held.
-    pub(crate) top: Option<f64>,
+    pub top: Option<f64>,
     /// The probe above the top; `None` if the search ended before a rate failed.
-    pub(crate) end: Option<Probe>,
+    pub end: Option<Probe>,
 }
 
 /// A short open loop without faults.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub(crate) struct Probe {
-    pub(crate) rate: f64,
-    pub(crate) window_ns: u64,
+#[doc(hidden)]
+pub struct Probe {
+    pub rate: f64,
+    pub window_ns: u64,
     /// `None` if the rate held.
-    pub(crate) shortfall: Option<Shortfall>,
+    pub shortfall: Option<Shortfall>,
 }
 
 impl ScoutedCurve {
     /// Returns the curves in a manifest; `None` if the config listed its rates.
-    pub(crate) fn all_in(manifest: &Json) -> Option<Vec<Self>> {
+    pub fn all_in(manifest: &Json) -> Option<Vec<Self>> {
         Vec::deserialize(manifest.get(SCOUTED)?).ok()
     }
 }

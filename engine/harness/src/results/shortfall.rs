@@ -9,7 +9,8 @@ use super::warnings::OVERLOADED;
 /// The cause for which a rate did not hold. Only the first says anything about the protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Shortfall {
+#[doc(hidden)]
+pub enum Shortfall {
     Cluster,
     Generator,
     /// `load.in_flight_limit`. An overloaded cluster reaches it too, so it takes a second result to tell them apart.
@@ -20,7 +21,8 @@ pub(crate) enum Shortfall {
 
 impl PointResult {
     /// Returns why an open loop did not hold its rate; `None` if it did.
-    pub(crate) fn shortfall(&self) -> Option<Shortfall> {
+    #[doc(hidden)]
+    pub fn shortfall(&self) -> Option<Shortfall> {
         let is_behind = self.is_behind();
         match () {
             () if !is_behind && self.errors == 0 => None,
@@ -31,17 +33,20 @@ impl PointResult {
     }
 
     /// Returns whether a queue grew through the window.
-    pub(crate) fn is_behind(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_behind(&self) -> bool {
         let lacks_answers = self.is_overloaded() || self.commands >= MANY_COMMANDS && self.missing_share() > 0.01;
         self.completed_per_s == 0.0 || lacks_answers && self.has_growing_queue()
     }
 
     /// Returns whether fewer commands were answered in the window than were due in it, beyond chance.
-    pub(crate) fn is_overloaded(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_overloaded(&self) -> bool {
         self.is_warned(OVERLOADED) || falls_behind(self)
     }
 
-    pub(crate) fn is_warned(&self, code: &str) -> bool {
+    #[doc(hidden)]
+    pub fn is_warned(&self, code: &str) -> bool {
         self.warnings.iter().any(|warning| code_of(warning) == code)
     }
 

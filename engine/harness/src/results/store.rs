@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant, SystemTime};
 
+use quorumbench_node::measure::{INTERVAL_NS, Recording};
 use rustix::io::Errno;
 use serde::Serialize;
 use serde_json::{Value as Json, json};
@@ -16,7 +17,6 @@ use super::stored::{ReadError, read_lines, read_manifest};
 use super::{
     ConvergenceResult, DetectionResult, EpidemicResult, Percentiles, PointLine, PointResult, TrialsLine, encode,
 };
-use crate::measure::{INTERVAL_NS, Recording};
 use crate::spec::SpecError;
 use crate::text::files::MAX_RECORD;
 use crate::text::terminal::harmless;
@@ -51,7 +51,8 @@ pub enum Ending {
 }
 
 impl Ending {
-    pub(crate) const fn name(self) -> &'static str {
+    #[doc(hidden)]
+    pub const fn name(self) -> &'static str {
         match self {
             Self::Complete => "complete",
             Self::Interrupted => "interrupted",
@@ -102,7 +103,8 @@ impl RunDir {
 
     /// Reopens the folder of an unfinished run to resume it, and returns the lines of its finished points. Lines of a
     /// point that was being stored when the run ended are removed.
-    pub(crate) fn reopen(path: &Path) -> Result<(Self, Vec<Json>), ResumeError> {
+    #[doc(hidden)]
+    pub fn reopen(path: &Path) -> Result<(Self, Vec<Json>), ResumeError> {
         let mut points = Appended::reopen(path.join("points.jsonl"))?;
         if let Err(TryLockError::WouldBlock) = points.file.try_lock() {
             return Err(ResumeError::Busy(path.to_owned()));
@@ -148,7 +150,8 @@ impl RunDir {
         &self.path
     }
 
-    pub(crate) const fn manifest(&self) -> &Json {
+    #[doc(hidden)]
+    pub const fn manifest(&self) -> &Json {
         &self.manifest
     }
 
@@ -171,7 +174,8 @@ impl RunDir {
     }
 
     /// Appends like [`append`](Self::append), with all that the stored line has besides the result.
-    pub(crate) fn append_point(
+    #[doc(hidden)]
+    pub fn append_point(
         &mut self,
         index: usize,
         stored: &PointLine<'_>,
@@ -250,14 +254,14 @@ impl RunDir {
 }
 
 /// Replaces the manifest in the folder of a run, after setting its state and its number of finished points.
-pub(crate) fn write_manifest(run: &Path, manifest: &mut Json, state: &str, finished: usize) -> io::Result<()> {
+pub fn write_manifest(run: &Path, manifest: &mut Json, state: &str, finished: usize) -> io::Result<()> {
     manifest["state"] = state.into();
     manifest["finished_points"] = finished.into();
     replace_record(&run.join("manifest.json"), manifest)
 }
 
 /// Replaces a file of JSON, unless it would be too long to be read again.
-pub(crate) fn replace_record(path: &Path, document: &Json) -> io::Result<()> {
+pub fn replace_record(path: &Path, document: &Json) -> io::Result<()> {
     let text = format!("{document:#}\n").into_bytes();
     MAX_RECORD.admit(&text).and_then(|()| replace(path, &text))
 }
@@ -389,7 +393,7 @@ impl Appended {
 }
 
 /// Replaces the file at `path`, or the target of a link, by `text` atomically. Pipes and devices are written into instead.
-pub(crate) fn replace(path: &Path, text: &[u8]) -> io::Result<()> {
+pub fn replace(path: &Path, text: &[u8]) -> io::Result<()> {
     match fs::metadata(path) {
         Ok(there) if !there.is_file() => return write_into(path, text),
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
@@ -440,7 +444,7 @@ fn behind(path: &Path) -> PathBuf {
 }
 
 /// Creates the folder `out/<UTC time>-<name>`, with `-2` and so on if it exists: two runs may start in the same second.
-pub(crate) fn stamped_folder(out: &Path, name: &str, started: SystemTime) -> Result<PathBuf, StoreError> {
+pub fn stamped_folder(out: &Path, name: &str, started: SystemTime) -> Result<PathBuf, StoreError> {
     let stamp = humantime::format_rfc3339_seconds(started).to_string();
     let name = format!("{}-{name}", stamp.replace(['-', ':'], ""));
     fs::create_dir_all(out).map_err(|source| StoreError { path: out.to_owned(), source })?;

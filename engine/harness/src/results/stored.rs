@@ -78,7 +78,8 @@ impl StoredRun {
     }
 
     /// Creates a run from lines in memory. Lines without coordinates are left out.
-    pub(crate) fn of_lines(path: &Path, manifest: Json, lines: impl IntoIterator<Item = Json>) -> Self {
+    #[doc(hidden)]
+    pub fn of_lines(path: &Path, manifest: Json, lines: impl IntoIterator<Item = Json>) -> Self {
         let mut points: BTreeMap<_, Vec<Json>> = BTreeMap::new();
         for (at, line) in lines.into_iter().filter_map(|line| Some((coordinates(&line).ok()?, line))) {
             points.entry(at).or_default().push(line);
@@ -86,7 +87,8 @@ impl StoredRun {
         Self { path: path.to_owned(), manifest, points, fingerprint: BTreeMap::new(), commit: String::new() }
     }
 
-    pub(crate) fn read_all(paths: &[PathBuf]) -> Result<Vec<Self>, ReadError> {
+    #[doc(hidden)]
+    pub fn read_all(paths: &[PathBuf]) -> Result<Vec<Self>, ReadError> {
         paths.iter().map(|path| Self::read(path)).collect()
     }
 
@@ -96,7 +98,8 @@ impl StoredRun {
     }
 
     /// Returns the state of a run that is not complete: `interrupted`, `failed`, or still `running` after a crash.
-    pub(crate) fn unfinished(&self) -> Option<&str> {
+    #[doc(hidden)]
+    pub fn unfinished(&self) -> Option<&str> {
         self.manifest.get("state").and_then(Json::as_str).filter(|&state| state != "complete")
     }
 
@@ -116,25 +119,29 @@ impl StoredRun {
     }
 
     /// Returns true if all figures were computed, and none measured on a wall clock.
-    pub(crate) fn is_computed(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_computed(&self) -> bool {
         let is_computed = |point: &Coordinates| point.get(WORLD).is_some_and(|world| world != "real");
         !self.points.is_empty() && self.points.keys().all(is_computed)
     }
 
     /// Returns true if both are the same run, read from different folders.
-    pub(crate) fn is_copy_of(&self, other: &Self) -> bool {
+    #[doc(hidden)]
+    pub fn is_copy_of(&self, other: &Self) -> bool {
         let origin = |run: &Self| ["started", "host"].map(|key| run.manifest.get(key).cloned());
         origin(self) == origin(other) && self.points == other.points
     }
 
     /// Returns the kernel of the run's host, if it matters to the figures.
-    pub(crate) fn kernel(&self) -> Option<&str> {
+    #[doc(hidden)]
+    pub fn kernel(&self) -> Option<&str> {
         self.fingerprint.get(KERNEL).filter(|_| !self.is_computed()).map(String::as_str)
     }
 
     /// Returns the settings that define an experiment besides its axes, with null for unset ones; `None` if the
     /// manifest has no spec. Keys that an older version did not know have their defaults.
-    pub(crate) fn conditions(&self) -> Option<BTreeMap<&'static str, Json>> {
+    #[doc(hidden)]
+    pub fn conditions(&self) -> Option<BTreeMap<&'static str, Json>> {
         let stored = self.manifest.get("spec")?;
         let resolved = Spec::from_resolved(stored, "manifest.json").map(|spec| spec.resolved());
         let spec = resolved.as_ref().unwrap_or(stored);
@@ -168,7 +175,7 @@ const CONDITIONS: [(&str, &str); 5] = [
 ];
 
 /// Returns the default value of an axis, for configs that leave it out; `None` without a default, or for an unknown axis.
-pub(crate) fn default_of(axis: &str) -> Option<String> {
+pub fn default_of(axis: &str) -> Option<String> {
     let key = Spec::keys().iter().find(|key| key.axis && key.coordinate == axis)?;
     key.default_value().map(|value| json_text(&value.to_json()))
 }
@@ -204,7 +211,7 @@ fn commit_of(manifest: &Json) -> String {
 }
 
 /// Replaces the folder of two interleaved builds by the folders of its two runs, and one of `--out` by its only run.
-pub(crate) fn runs_in(paths: &[PathBuf]) -> Vec<PathBuf> {
+pub fn runs_in(paths: &[PathBuf]) -> Vec<PathBuf> {
     let runs = |path: &PathBuf| {
         let sides = SIDES.map(|side| path.join(side));
         if may_be_run(path) {
@@ -221,7 +228,7 @@ pub(crate) fn runs_in(paths: &[PathBuf]) -> Vec<PathBuf> {
 }
 
 /// Returns true if a folder has a file of a run, or may not be looked into. Reading the run then names what is wrong.
-pub(crate) fn may_be_run(folder: &Path) -> bool {
+pub fn may_be_run(folder: &Path) -> bool {
     ["manifest.json", "points.jsonl"].iter().any(|name| !is_absent(&folder.join(name)))
 }
 
@@ -294,7 +301,7 @@ const FIGURES: [&str; 9] = [
 const MAX_FIGURE: f64 = 1e18;
 
 /// Coordinate that separates measured from computed figures, which never compare.
-pub(crate) const WORLD: &str = "world";
+pub const WORLD: &str = "world";
 
 fn coordinates(line: &Json) -> Result<Coordinates, String> {
     let schema = line.get("schema").and_then(Json::as_str).unwrap_or("none");
@@ -314,27 +321,27 @@ fn coordinates(line: &Json) -> Result<Coordinates, String> {
 }
 
 /// Coordinate that says whether nodes shared threads.
-pub(crate) const THREADS: &str = "threads";
+pub const THREADS: &str = "threads";
 
 /// Returns true if a line is of a release without the key `cluster.threads`, which chose to share them.
-pub(crate) fn shared_unasked(line: &Json) -> bool {
+pub fn shared_unasked(line: &Json) -> bool {
     line["chosen"].get(THREADS).is_some() && line["axes"].get(THREADS).is_none()
 }
 
 /// Returns the source of a line's counts of instructions, if it has any. Counts compare only within one source.
-pub(crate) fn counter_of(line: &Json) -> Option<String> {
+pub fn counter_of(line: &Json) -> Option<String> {
     let counts = line.get("instructions")?;
     let build = if counts["optimised"] == false { ", unoptimised" } else { "" };
     Some(format!("{} on {}{build}", json_text(&counts["counter"]), json_text(&counts["architecture"])))
 }
 
 /// Returns the axes that apply, with their values as text.
-pub(crate) fn named(axes: &Map<String, Json>) -> impl Iterator<Item = (String, String)> {
+pub fn named(axes: &Map<String, Json>) -> impl Iterator<Item = (String, String)> {
     axes.iter().filter(|(_, value)| !value.is_null()).map(|(name, value)| (name.clone(), json_text(value)))
 }
 
 /// Reads the manifest of the run in the folder `run`.
-pub(crate) fn read_manifest(run: &Path) -> Result<Json, ReadError> {
+pub fn read_manifest(run: &Path) -> Result<Json, ReadError> {
     let path = run.join("manifest.json");
     let text = open_regular(&path).and_then(|_| MAX_RECORD.read(&path));
     let text = text.map_err(|source| ReadError::File { path: path.clone(), source })?;
@@ -350,8 +357,8 @@ fn no_json(error: &serde_json::Error) -> String {
 
 /// Content of a `points.jsonl`, without a last line that a crash has cut short.
 #[derive(Debug, Default)]
-pub(crate) struct StoredLines {
-    pub(crate) lines: Vec<Json>,
+pub struct StoredLines {
+    pub lines: Vec<Json>,
     /// Length of the lines in bytes.
     pub(super) len: u64,
     /// True if a cut line follows them.
@@ -361,7 +368,7 @@ pub(crate) struct StoredLines {
 }
 
 /// Reads a `points.jsonl`.
-pub(crate) fn read_lines(path: &Path) -> Result<StoredLines, ReadError> {
+pub fn read_lines(path: &Path) -> Result<StoredLines, ReadError> {
     let unreadable = |source| ReadError::File { path: path.to_owned(), source };
     let mut stored = StoredLines::default();
     for (index, text) in MAX_RECORD.lines(open_regular(path).map_err(unreadable)?).enumerate() {

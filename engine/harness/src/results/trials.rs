@@ -14,7 +14,7 @@ use crate::text::time_text;
 /// A line of `points.jsonl` for a point with trials: one run of all of them.
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "{R}")]
-pub(crate) struct TrialsLine<R> {
+pub struct TrialsLine<R> {
     #[serde(flatten)]
     pub(crate) result: R,
     /// The machines of `--hosts`; absent on one machine.

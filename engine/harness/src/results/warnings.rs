@@ -1,23 +1,29 @@
 //! Warnings: reasons to doubt a figure, stored next to it.
 
 use hdrhistogram::Histogram;
+use quorumbench_node::measure::{BIN_NS, Effect, INTERVAL_NS, Tally};
 
 use crate::cluster::{Event, EventKind, FaultReport, Outcome, voters_up};
 use crate::host::Interference;
 use crate::host::disk::Disk;
-use crate::measure::{BIN_NS, Effect, INTERVAL_NS, Tally};
 use crate::registry::{self, usual_wait_ns};
 use crate::results::Real;
 use crate::spec::{Point, ProtocolName, Wait, size_text};
 use crate::text::{rate_text, thousands, time_or_none, time_text};
 
 // The codes that several files name. `analysis::doubts` has the table of all.
-pub(crate) const BUSY_MACHINE: &str = "busy_machine";
-pub(crate) const GENERATOR_LIMITED: &str = "generator_limited";
-pub(crate) const LIVELOCK: &str = "livelock";
-pub(crate) const NOT_LINEARIZABLE: &str = "not_linearizable";
-pub(crate) const OVERLOADED: &str = "overloaded";
-pub(crate) const UNCHECKED: &str = "unchecked";
+#[doc(hidden)]
+pub const BUSY_MACHINE: &str = "busy_machine";
+#[doc(hidden)]
+pub const GENERATOR_LIMITED: &str = "generator_limited";
+#[doc(hidden)]
+pub const LIVELOCK: &str = "livelock";
+#[doc(hidden)]
+pub const NOT_LINEARIZABLE: &str = "not_linearizable";
+#[doc(hidden)]
+pub const OVERLOADED: &str = "overloaded";
+#[doc(hidden)]
+pub const UNCHECKED: &str = "unchecked";
 
 /// Reason to doubt a result. Results store its `Display`: a code, a colon, and an explanation. Shares are between 0 and
 /// 1.
@@ -221,12 +227,12 @@ pub fn samples_needed(quantile: f64) -> u64 {
 }
 
 /// Returns the commands of which so many lie beyond a quantile.
-pub(crate) fn commands_beyond(quantile: f64, beyond: u64) -> u64 {
+pub fn commands_beyond(quantile: f64, beyond: u64) -> u64 {
     (beyond as f64 / (1.0 - quantile)).round() as u64
 }
 
 /// The fewest commands beyond a percentile that is not marked. Their number then varies by a third.
-pub(crate) const MIN_TAIL: u64 = 10;
+pub const MIN_TAIL: u64 = 10;
 
 /// Percentiles that results carry, by name.
 pub const PERCENTILES: [(&str, f64); 4] = [("p90", 0.90), ("p99", 0.99), ("p99.9", 0.999), ("p99.99", 0.9999)];
@@ -284,7 +290,7 @@ fn is_short(count: f64, due: f64) -> bool {
 }
 
 /// Warns if an open loop lacked answers in both halves of the time before its first fault.
-pub(crate) fn early_overload(point: &Point, outcome: &Outcome) -> Option<String> {
+pub fn early_overload(point: &Point, outcome: &Outcome) -> Option<String> {
     let timeline =
         outcome.recording.timeline.as_ref().filter(|_| point.load.arrival.is_open() && usual_wait_ns(point) == 0)?;
     let first_ns =

@@ -47,7 +47,8 @@ pub struct FailedPoint {
 }
 
 impl Finished {
-    pub(crate) fn new(dir: &Path, planned: usize) -> Self {
+    #[doc(hidden)]
+    pub fn new(dir: &Path, planned: usize) -> Self {
         Self { dir: dir.to_owned(), planned, ..Self::default() }
     }
 
@@ -57,7 +58,8 @@ impl Finished {
     }
 
     /// Returns the lines of `points.jsonl`. If they cannot be read, the results stand in, which lack the effects of faults.
-    pub(crate) fn lines(&self) -> Vec<Json> {
+    #[doc(hidden)]
+    pub fn lines(&self) -> Vec<Json> {
         if let Ok(stored) = read_lines(&self.dir.join("points.jsonl"))
             && stored.lines.len() == self.count()
         {
@@ -76,7 +78,8 @@ impl Finished {
     }
 
     /// Returns the reason why points are missing.
-    pub(crate) fn error(&self) -> Option<String> {
+    #[doc(hidden)]
+    pub fn error(&self) -> Option<String> {
         let failure = self.failure.as_ref()?;
         Some(if failure.is_of_a_point() { self.causes().join("; ") } else { failure.to_string() })
     }
@@ -104,7 +107,8 @@ impl Finished {
         causes.into_iter().map(text).collect()
     }
 
-    pub(crate) fn add_failed(&mut self, label: String, repetition: usize, error: String) {
+    #[doc(hidden)]
+    pub fn add_failed(&mut self, label: String, repetition: usize, error: String) {
         match self.failed.iter_mut().find(|failed| failed.label == label && is_same_cause(&failed.error, &error)) {
             Some(failed) => failed.repetitions.push(repetition),
             None => self.failed.push(FailedPoint { label, repetitions: vec![repetition], error }),
@@ -112,7 +116,8 @@ impl Finished {
     }
 
     /// Returns true if a point has failed too often to be tried again, and then adds the repetition to its failures.
-    pub(crate) fn gives_up(&mut self, label: &str, repetition: usize) -> bool {
+    #[doc(hidden)]
+    pub fn gives_up(&mut self, label: &str, repetition: usize) -> bool {
         let failures = self.failed.iter().filter(|failed| failed.label == label);
         let gives_up = failures.map(|failed| failed.repetitions.len()).sum::<usize>() >= MAX_FAILURES;
         if gives_up && let Some(last) = self.failed.iter_mut().rfind(|failed| failed.label == label) {
@@ -153,7 +158,8 @@ pub enum RunError {
 }
 
 impl RunError {
-    pub(crate) fn of_point(label: &str, source: DriveError) -> Self {
+    #[doc(hidden)]
+    pub fn of_point(label: &str, source: DriveError) -> Self {
         match source {
             DriveError::Interrupted => Self::Interrupted,
             source => Self::Drive { label: label.into(), source },
@@ -161,12 +167,14 @@ impl RunError {
     }
 
     /// Returns true if the error concerns one point, so that other points can still be measured.
-    pub(crate) fn is_of_a_point(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_of_a_point(&self) -> bool {
         matches!(self, Self::Drive { .. } | Self::Disk { .. })
     }
 
     /// Returns the message without the point's label.
-    pub(crate) fn cause(&self) -> String {
+    #[doc(hidden)]
+    pub fn cause(&self) -> String {
         match self {
             Self::Drive { source, .. } => source.to_string(),
             error => error.to_string(),

@@ -26,21 +26,23 @@ pub struct Experiment<'a> {
 
 /// Repetition of a point, with its seed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct PointRun {
-    pub(crate) point: usize,
-    pub(crate) repetition: usize,
-    pub(crate) seed: u64,
+#[doc(hidden)]
+pub struct PointRun {
+    pub point: usize,
+    pub repetition: usize,
+    pub seed: u64,
 }
 
 /// Repetition of a point, with all that is needed to measure and store it.
-pub(crate) struct Job<'a> {
-    pub(crate) experiment: &'a Experiment<'a>,
-    pub(crate) point: &'a Point,
-    pub(crate) point_run: PointRun,
-    pub(crate) label: &'a str,
-    pub(crate) interrupted: &'a AtomicBool,
-    pub(crate) observer: &'a mut dyn Observer,
-    pub(crate) dir: &'a mut RunDir,
-    pub(crate) finished: &'a mut Finished,
-    pub(crate) references: &'a mut References,
+#[doc(hidden)]
+pub struct Job<'a> {
+    pub experiment: &'a Experiment<'a>,
+    pub point: &'a Point,
+    pub point_run: PointRun,
+    pub label: &'a str,
+    pub interrupted: &'a AtomicBool,
+    pub observer: &'a mut dyn Observer,
+    pub dir: &'a mut RunDir,
+    pub finished: &'a mut Finished,
+    pub references: &'a mut References,
 }

@@ -7,13 +7,13 @@ use self::job::Job;
 use self::references::References;
 use crate::spec::Point;
 
-pub(crate) mod finished;
-pub(crate) mod job;
-pub(crate) mod observer;
-pub(crate) mod references;
+pub mod finished;
+pub mod job;
+pub mod observer;
+pub mod references;
 
 /// A kind of experiment: how its points are measured and stored.
-pub(crate) trait Runner: Sync {
+pub trait Runner: Sync {
     /// Measures a repetition of a point, stores the result, and reports it to the observer.
     fn run(&self, job: Job<'_>) -> Result<(), RunError>;
 

@@ -3,8 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorumbench_node::measure::live::Live;
+
 use crate::cluster::Phase;
-use crate::measure::live::Live;
 use crate::results::{ConvergenceResult, DetectionResult, EpidemicResult, PointResult};
 
 /// Receives the progress of a run.
@@ -53,7 +54,7 @@ pub struct NoObserver;
 impl Observer for NoObserver {}
 
 /// Returns true if two messages differ only in numbers: which replica met the cause first is chance.
-pub(crate) fn is_same_cause(one: &str, other: &str) -> bool {
+pub fn is_same_cause(one: &str, other: &str) -> bool {
     let without_digits = |text: &str| text.chars().filter(|c| !c.is_ascii_digit()).collect::<String>();
     without_digits(one) == without_digits(other)
 }

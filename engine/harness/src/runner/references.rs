@@ -17,14 +17,14 @@ use crate::spec::{Durability, FirstLeader, Point, ProtocolName, Spec};
 
 /// Reference measurements, made once and stored with each point.
 #[derive(Debug, Default)]
-pub(crate) struct References {
+pub struct References {
     /// Floors by protocol, repetition, and the coordinates they share with the points that are compared with them; with
     /// the first leader of each.
     floors: BTreeMap<(ProtocolName, usize, String), Vec<(FirstLeader, Figures)>>,
     /// Disks by folder, whether writes bypass the page cache, and number of logs.
-    pub(crate) disks: BTreeMap<(PathBuf, bool, usize), Disk>,
+    pub disks: BTreeMap<(PathBuf, bool, usize), Disk>,
     /// Instructions by the index of the point, which all its repetitions share.
-    pub(crate) instructions: BTreeMap<usize, Option<Instructions>>,
+    pub instructions: BTreeMap<usize, Option<Instructions>>,
 }
 
 /// Throughput and response times of a floor, or of a point above it.
@@ -46,7 +46,7 @@ struct Ratios {
 impl References {
     /// Returns the properties of the disk under a point's logs, measured while nothing else runs; `None` without logs
     /// on a disk.
-    pub(crate) fn disk_under(&mut self, point: &Point) -> Result<Option<Disk>, RunError> {
+    pub fn disk_under(&mut self, point: &Point) -> Result<Option<Disk>, RunError> {
         let storage = &point.storage;
         let hosts = remote::of(point);
         let folder = hosts.as_ref().map(|hosts| hosts.folder(point)).or_else(|| storage.path.clone());
@@ -66,7 +66,7 @@ impl References {
     }
 
     /// Keeps `result` for the points above it, if it is a floor.
-    pub(crate) fn remember(&mut self, point: &Point, result: &PointResult) {
+    pub fn remember(&mut self, point: &Point, result: &PointResult) {
         let protocol = point.cluster.protocol;
         if protocol.is_floor() {
             let alike = self.floors.entry((protocol, result.repetition, without_protocol(point))).or_default();
@@ -76,7 +76,7 @@ impl References {
 
     /// Adds the ratios to its floors to `result`, with a warning for each slower floor. Keeps `result` if it is a
     /// floor itself.
-    pub(crate) fn compare(&mut self, point: &Point, result: &mut PointResult) {
+    pub fn compare(&mut self, point: &Point, result: &mut PointResult) {
         self.remember(point, result);
         let (protocol, shared, own) = (point.cluster.protocol, without_protocol(point), Figures::of(result));
         let floor = |name: ProtocolName| {
@@ -149,7 +149,7 @@ fn noise(commands: u64) -> f64 {
 
 /// Returns the coordinates that a point shares with its floors, the baselines `echo` and `star`: all but the protocol
 /// and those that only some protocols have.
-pub(crate) fn without_protocol(point: &Point) -> String {
+pub fn without_protocol(point: &Point) -> String {
     let mut axes = point.axes();
     axes.remove("protocol");
     for key in Spec::keys().iter().filter(|key| key.asks_the_protocol()) {

@@ -7,18 +7,18 @@
 use std::ops::Range;
 use std::time::Duration;
 
+use quorumbench_node::client::{self, Pace};
+use quorumbench_node::load::batch::{BatchHead, Commands};
+use quorumbench_node::load::keys::KeyChooser;
+use quorumbench_node::load::kv::{Status, Swap};
+use quorumbench_node::load::outcomes::outcomes;
+use quorumbench_node::load::planner::{PlannedMix, Planner};
+use quorumbench_node::load::request::Request;
+use quorumbench_node::load::{CommandStream, KvCommand, Mix};
+use quorumbench_node::measure::Window;
 use quorumbench_protocols::{Frame, Nanos, NodeId, Payload, Prng, Recipients, Transmit};
 
 use super::checks::{Checks, Read, Violation};
-use crate::client::{self, Pace};
-use crate::load::batch::{BatchHead, Commands};
-use crate::load::keys::KeyChooser;
-use crate::load::kv::{Status, Swap};
-use crate::load::outcomes::outcomes;
-use crate::load::planner::{PlannedMix, Planner};
-use crate::load::request::Request;
-use crate::load::{CommandStream, KvCommand, Mix};
-use crate::measure::Window;
 use crate::spec::{KeyPattern, Keys, OnConflict, Payloads, ReadsMode, Shares};
 
 // Former names.

@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorumbench_node::load::batch::BatchHead;
 use quorumbench_protocols::{
     Config, Delivery, DeliveryKind, Feature, Head, Input, Lsn, NodeId, Outbox, Payload, PeerSet, Record, SettingError,
     Slot, Transmit,
 };
 
 use super::checks::{Violation, property, same};
-use crate::load::batch::BatchHead;
 use crate::spec::Batch;
 
 /// The state of the checks at a node since its last start.

@@ -3,11 +3,11 @@
 use std::task::Poll;
 
 use bytes::BytesMut;
+use quorumbench_node::load::batch::{BatchHead, Commands};
+use quorumbench_node::replica::machine::{Kv, Machine};
 use quorumbench_protocols::Payload;
 
 use super::checks::{AppliedBatch, Given};
-use crate::load::batch::{BatchHead, Commands};
-use crate::replica::machine::{Kv, Machine};
 
 /// A [`Kv`] that records its input.
 #[derive(Debug, Default)]

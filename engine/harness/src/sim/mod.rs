@@ -1,6 +1,6 @@
 //! Simulator, which checks the same code that is measured.
 //!
-//! A [`World`] runs the measured [`Node`](crate::replica::node::Node) and [`Client`](crate::client::Client) in virtual time,
+//! A [`World`] runs the measured [`Node`](quorumbench_node::replica::node::Node) and [`Client`](quorumbench_node::client::Client) in virtual time,
 //! under faults drawn from a seed, and checks every published safety property after each event ([`checks`]). The same seed
 //! gives the same bytes of output on every machine.
 //!
@@ -18,6 +18,7 @@
 //! may leave torn) and virtual links. Its code is the real one.
 //!
 //! ```
+//! # use quorumbench_harness as quorumbench;
 //! use quorumbench::sim::{Wishes, protocols};
 //! use quorumbench::spec::ProtocolName;
 //!
@@ -25,6 +26,8 @@
 //! assert_eq!(outcome.failure, None);
 //! assert_eq!(Some(outcome), protocols::run(ProtocolName::Raft, 1, &Wishes::default(), None));
 //! ```
+
+use quorumbench_node::virtual_time::fault;
 
 pub mod checks;
 pub mod cli;
@@ -74,13 +77,12 @@ pub use swarm::Cluster;
 #[doc(hidden)]
 pub use swarm::ScenarioOverrides as Wishes;
 pub use swarm::{Scenario, ScenarioOverrides, SimCluster};
-pub(crate) use trial::{lacks, try_out};
+pub use trial::{lacks, try_out};
 pub use world::{PerMode, Stats, World};
 
 pub use crate::released::sim::*;
-pub use crate::virtual_time::disk::DiskOptions;
-use crate::virtual_time::fault;
+pub use quorumbench_node::virtual_time::disk::DiskOptions;
 #[doc(hidden)]
-pub use crate::virtual_time::fault::Fault;
-pub use crate::virtual_time::fault::{Injected, PerFault, SimFault, Strength};
-pub use crate::virtual_time::network::LinkOptions;
+pub use quorumbench_node::virtual_time::fault::Fault;
+pub use quorumbench_node::virtual_time::fault::{Injected, PerFault, SimFault, Strength};
+pub use quorumbench_node::virtual_time::network::LinkOptions;

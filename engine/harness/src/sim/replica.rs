@@ -1,5 +1,7 @@
 //! Simulated replica: the [`Node`] that is measured, with a virtual clock and disk. It can crash and restart.
 
+use quorumbench_node::replica::node::{Node, SnapshotPolicy, StorageMode};
+use quorumbench_node::virtual_time::disk::{Disk, Rotten};
 use quorumbench_protocols::{CommitNotice, Config, Lsn, Malformed, Nanos, NodeId, Prng, Protocol, Settings, Slot};
 
 use super::checked_protocol::{CheckedProtocol, Membership, NodeView, Paper};
@@ -8,8 +10,6 @@ use super::contract::Contract;
 use super::machine::Watched;
 use super::swarm::Scenario;
 use super::tap::Tap;
-use crate::replica::node::{Node, SnapshotPolicy, StorageMode};
-use crate::virtual_time::disk::{Disk, Rotten};
 
 pub(super) type Machinery<P> = Node<Tap<P>, Watched>;
 

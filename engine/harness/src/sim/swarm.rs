@@ -3,6 +3,8 @@
 //! Each seed leaves most faults out (Groce et al., *Swarm Testing*, ISSTA 2012), because faults hide each other's bugs if
 //! all are enabled at once. Every choice has its own random stream, so that switching one fault off changes no other choice.
 
+use quorumbench_node::virtual_time::disk::DiskOptions;
+use quorumbench_node::virtual_time::network::LinkOptions;
 use quorumbench_protocols::mutant::Switch;
 use quorumbench_protocols::quorum::Quorums;
 use quorumbench_protocols::{NodeId, Prng};
@@ -11,8 +13,6 @@ use super::checked_protocol::Abilities;
 use super::client::SimClientOptions;
 use super::fault::{PerFault, SimFault, Strength};
 use crate::spec::{Point, ReadsMode};
-use crate::virtual_time::disk::DiskOptions;
-use crate::virtual_time::network::LinkOptions;
 
 // Former name.
 #[doc(hidden)]

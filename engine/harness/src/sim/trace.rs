@@ -2,12 +2,12 @@
 
 use std::fmt::Write as _;
 
+use quorumbench_node::load::request::Request;
 use quorumbench_protocols::{Head, Lsn, Nanos, NodeId};
 
 use super::checked_protocol::{CheckedProtocol, NodeView, Paper};
 use super::fault::SimFault;
 use super::runner::Print;
-use crate::load::request::Request;
 
 /// An event in the trace.
 #[derive(Clone, Copy, Debug)]

@@ -4,6 +4,10 @@
 //! most one turn of one node, after which every property is checked. Nothing here depends on hash order, threads, a real
 //! clock or the machine's floating-point arithmetic, so a seed gives the same world on every machine.
 
+use quorumbench_node::load::batch::BatchHead;
+use quorumbench_node::load::request::Request;
+use quorumbench_node::virtual_time::network::Network;
+use quorumbench_node::virtual_time::queue::Queue;
 use quorumbench_protocols::mutant::Mutant;
 use quorumbench_protocols::{
     Feature, Frame, Head, Lsn, Nanos, NodeId, Payload, PeerSet, Prng, Protocol, Settings, Transmit,
@@ -20,11 +24,7 @@ use super::replica::{Lost, MAX_WAITING, Replica};
 use super::runner::Print;
 use super::swarm::Scenario;
 use super::trace::{Line, Trace, What, state};
-use crate::load::batch::BatchHead;
-use crate::load::request::Request;
 use crate::spec::ReadsMode;
-use crate::virtual_time::network::Network;
-use crate::virtual_time::queue::Queue;
 
 /// A simulated cluster, with its clients and faults.
 #[derive(Debug)]

@@ -12,10 +12,10 @@ use super::point::Point;
 use super::value::{AUTO, Value};
 
 /// The rates of each curve, by its [identity](curve_id).
-pub(crate) type CurveRates = BTreeMap<String, Vec<f64>>;
+pub type CurveRates = BTreeMap<String, Vec<f64>>;
 
 /// Returns a text that the axes of all points of a curve have in common.
-pub(crate) fn curve_id(axes: &Map<String, Json>) -> String {
+pub fn curve_id(axes: &Map<String, Json>) -> String {
     let mut axes = axes.clone();
     axes.remove(RATE.coordinate);
     Json::Object(axes).to_string()
@@ -23,11 +23,13 @@ pub(crate) fn curve_id(axes: &Map<String, Json>) -> String {
 
 impl Point {
     /// Returns whether the rate is left to the run. The point then has the default rate.
-    pub(crate) fn has_auto_rate(&self) -> bool {
+    #[doc(hidden)]
+    pub fn has_auto_rate(&self) -> bool {
         self.coordinate(&RATE) == Some(&Value::Auto)
     }
 
-    pub(crate) fn curve_id(&self) -> String {
+    #[doc(hidden)]
+    pub fn curve_id(&self) -> String {
         curve_id(&self.axes())
     }
 }
@@ -40,7 +42,7 @@ pub(super) fn union(rates: &CurveRates) -> Vec<Value> {
 }
 
 /// Returns a config with the default rate in place of `auto`, for releases that do not know it.
-pub(crate) fn without_auto_rate(config: &str) -> String {
+pub fn without_auto_rate(config: &str) -> String {
     let root = DeTable::parse(config).ok();
     let rate = root.as_ref().and_then(|root| root.get_ref().get(RATE.section)?.get_ref().get(RATE.name));
     let mut text = config.to_owned();
@@ -51,7 +53,7 @@ pub(crate) fn without_auto_rate(config: &str) -> String {
 }
 
 /// Returns whether an override sets the rate to `auto`.
-pub(crate) fn sets_auto_rate(set: &str) -> bool {
+pub fn sets_auto_rate(set: &str) -> bool {
     let is_rate = |key: &str| [RATE.name, &RATE.full()].iter().any(|name| key.trim().eq_ignore_ascii_case(name));
     set.split_once('=').is_some_and(|(key, value)| is_rate(key) && is_auto(value))
 }

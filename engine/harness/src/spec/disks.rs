@@ -1,15 +1,17 @@
 //! `[[disks]]`: virtual disks of single replicas, in place of that of `[cost]`.
 
+use quorumbench_node::settings::{SyncTimes, VirtualDisk};
+
 use super::error::{Complaint, SpecError};
 use super::key::{Draft, Key, count};
 use super::keys::{self, PROTOCOL, REPLICAS, TRANSPORT};
 use super::point::Point;
 use super::tables::{Given, List, keys_of_list};
-use crate::settings::{SyncTimes, VirtualDisk};
 
 impl Point {
     /// Returns a replica's disk in virtual time.
-    pub(crate) fn disk_of(&self, replica: usize) -> VirtualDisk {
+    #[doc(hidden)]
+    pub fn disk_of(&self, replica: usize) -> VirtualDisk {
         self.disks.iter().find(|(id, _)| *id == replica).map_or_else(|| self.usual_disk(), |(_, disk)| disk.clone())
     }
 

@@ -1,5 +1,6 @@
 //! The keys that a TOML document writes, with their places, and complaints about unknown ones.
 
+use quorumbench_node::settings::quoting::brief;
 use toml::de::{DeTable, DeValue};
 
 use super::error::{Complaint, Mistakes, Source, SpecError, nearest};
@@ -8,7 +9,6 @@ use super::keys::{self, point_keys};
 use super::scalar::described;
 use super::tables::{self, List, Written};
 use super::{disks, fault, links};
-use crate::settings::quoting::brief;
 use crate::sorting::SharedSort;
 
 /// Settings of a document in their order, and its lists of tables.

@@ -4,7 +4,8 @@ use std::error::Error;
 use std::fmt;
 use std::ops::Range;
 
-use crate::settings::quoting::{WORD_CHARS, kind_of_invisible, printable};
+use quorumbench_node::settings::quoting::{WORD_CHARS, kind_of_invisible, printable};
+
 use crate::sorting::SharedSort;
 
 /// A mistake in a config or an override, with its place and a suggested correction.
@@ -238,7 +239,7 @@ const LINE_CHARS: usize = 100;
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::settings::quoting::brief;
+    use quorumbench_node::settings::quoting::brief;
 
     fn shown(text: &str, at: Range<usize>) -> String {
         Source { file: "x".into(), text }.error(&at, None, Complaint::new("wrong").help("right")).to_string()

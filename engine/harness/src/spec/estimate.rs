@@ -9,14 +9,15 @@ use crate::registry;
 use crate::text::joined;
 
 /// Lists the protocols that run trials instead of commands.
-pub(crate) fn protocols_with_trials() -> String {
+pub fn protocols_with_trials() -> String {
     let protocols = ProtocolName::all().iter().filter(|protocol| !protocol.orders());
     joined(&protocols.map(|protocol| protocol.name()).collect::<Vec<_>>(), "and")
 }
 
 impl Point {
     /// Returns the key for the number of trials, and its value. The protocol must run trials.
-    pub(crate) fn trials(&self) -> (&'static Key, usize) {
+    #[doc(hidden)]
+    pub fn trials(&self) -> (&'static Key, usize) {
         let key = registry::trials_of(self.cluster.protocol).expect("the protocol runs trials").count;
         (key, self.get(key))
     }

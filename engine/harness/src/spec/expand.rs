@@ -3,6 +3,7 @@
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
+use quorumbench_node::settings::units::{duration_text, size_text};
 use quorumbench_protocols::{Feature, Head, SettingError};
 use quorumbench_transports::peers::HELLO_PATIENCE_NS;
 
@@ -21,7 +22,6 @@ use super::rules::listed;
 use super::value::Value;
 use super::{copies, leader, load, netem, places, systems, tcp, workloads};
 use crate::registry;
-use crate::settings::units::{duration_text, size_text};
 use crate::text::joined;
 
 /// Expands the settings (parallel to the table) into all combinations, with later keys varying fastest.

@@ -12,7 +12,7 @@ mod setting;
 mod shards;
 mod systems;
 
-pub(crate) use axes::fault_values;
+pub use axes::fault_values;
 pub(super) use axes::{assume_targets, axis_named, key_named, set, varied};
 pub(super) use check::lay;
 pub(crate) use members::fewest_voters;

@@ -2,8 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
+use quorumbench_node::settings::quoting::brief;
+
 use super::error::{Complaint, Source};
-use crate::settings::quoting::brief;
 use crate::text::files::MAX_TABLE;
 
 /// Returns the file that a text names, if there is one or the text looks like a path. It lies beside the config, or else in the

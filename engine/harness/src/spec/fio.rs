@@ -1,8 +1,7 @@
 //! Sync times from the output of `fio --output-format=json`.
 
+use quorumbench_node::settings::SyncTimes;
 use serde_json::{Deserializer, Value as Json};
-
-use crate::settings::SyncTimes;
 
 /// Returns the times of the one job that synced. The error completes "cannot read FILE: ".
 pub(super) fn sync_times(text: &str) -> Result<SyncTimes, String> {

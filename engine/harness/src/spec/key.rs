@@ -37,7 +37,8 @@ pub struct Key {
     /// True if the protocol that its section is named after has declared it.
     pub(crate) is_own: bool,
     /// True if a list of words is one value, which has spaces between them.
-    pub(crate) takes_words: bool,
+    #[doc(hidden)]
+    pub takes_words: bool,
     /// True if `auto` may stand for a list of values that the run finds.
     pub(crate) takes_auto: bool,
     /// True if a family has declared it, so that [`Point::get`] finds its value.
@@ -72,7 +73,8 @@ impl Key {
     }
 
     /// Returns the type of the values. Unlike the field, it has the protocols that were registered as choices.
-    pub(crate) fn values(&self) -> Kind {
+    #[doc(hidden)]
+    pub fn values(&self) -> Kind {
         if self.kind == Kind::Choice(ProtocolName::CHOICES) { Kind::Choice(ProtocolName::choices()) } else { self.kind }
     }
 
@@ -263,7 +265,7 @@ pub(crate) const fn size(min: u64, max: u64) -> Kind {
 /// has the description for users, the key, and the point's field if it has one.
 macro_rules! table {
     ($mark:path; $($section:literal { $(#[doc = $doc:literal] $id:ident = $key:expr $(=> $($field:ident).+)?;)+ })+) => {
-        $($(pub(crate) static $id: Key = Key {
+        $($(#[doc(hidden)] #[allow(unreachable_pub, reason = "the crate above reads only some tables")] pub static $id: Key = Key {
             section: $section,
             doc: $doc.trim_ascii_start(),
             $(apply: |to, value| to.point.$($field).+ = value.get(),)?

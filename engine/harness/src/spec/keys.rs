@@ -6,6 +6,7 @@
 use std::sync::LazyLock;
 use std::time::Duration;
 
+use quorumbench_node::settings::{OnConflict, Payloads, SyncTimes};
 use serde_json::{Map, Value as Json};
 
 use super::condition::Allows::{Name, Names};
@@ -33,7 +34,6 @@ use super::value::{Kind, Value};
 use super::window::MAX_SLOTS;
 use crate::figures::Figure;
 use crate::registry;
-use crate::settings::{OnConflict, Payloads, SyncTimes};
 
 impl Point {
     /// All coordinates, varied or not, by coordinate name and in the shortest form of a config: `"64B"`, `64`, `"poisson"`.
@@ -439,7 +439,7 @@ const OTHER_COORDINATES: &[&str] = &[
 ];
 
 /// Returns whether a config has a key or table of this name, whatever its protocols.
-pub(crate) fn is_top_level(name: &str) -> bool {
+pub fn is_top_level(name: &str) -> bool {
     let is_named = |key: &&Key| if key.section.is_empty() { key.name == name } else { key.section == name };
     built_in().iter().chain(&[&TUNE, &FIGURES]).any(is_named) || ["faults", "links", "disks"].contains(&name)
 }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use quorumbench_node::settings::units::duration_text;
 use quorumbench_protocols::ReadMode;
 use quorumbench_protocols::quorum::Quorums;
 
@@ -10,7 +11,6 @@ use super::keys::{CLIENT_REGIONS, DELAY, ELECTION_TIMEOUT, LEADER, NEAREST, PROP
 use super::names::{EntryName, ProtocolName};
 use super::point::{FirstLeader, Point};
 use super::value::Value;
-use crate::settings::units::duration_text;
 
 impl Point {
     /// Number of voters, which are the first replicas.
@@ -19,7 +19,8 @@ impl Point {
     }
 
     /// Quorum sizes among the voters of a group.
-    pub(crate) fn quorums(&self) -> Quorums {
+    #[doc(hidden)]
+    pub fn quorums(&self) -> Quorums {
         self.quorum.of(self.copies()).unwrap_or(Quorums::majorities(self.copies()))
     }
 
@@ -48,7 +49,8 @@ impl Point {
     }
 
     /// Round-trip time from a leader to a quorum, if each direction takes its delay plus `jitters` times its mean jitter.
-    pub(crate) fn quorum_round_trip(&self, leader: usize, jitters: u32) -> Duration {
+    #[doc(hidden)]
+    pub fn quorum_round_trip(&self, leader: usize, jitters: u32) -> Duration {
         let others = (0..self.voters()).filter(|&other| other != leader);
         let mut round_trips: Vec<_> = others.map(|other| self.round_trip(leader, other, jitters)).collect();
         round_trips.sort_unstable();
@@ -73,7 +75,8 @@ impl Point {
     }
 
     /// Returns the number of replicas over which clients are spread, where none leads.
-    pub(crate) fn homes(&self) -> usize {
+    #[doc(hidden)]
+    pub fn homes(&self) -> usize {
         let protocol = self.cluster.protocol;
         match self.coordinate(&PROPOSERS) {
             _ if protocol.merges() || protocol.is_chain() => self.cluster.replicas,
@@ -88,12 +91,14 @@ impl Point {
     }
 
     /// Returns the mode that clients ask for if they send reads in batches of their own.
-    pub(crate) fn reads_apart(&self) -> Option<ReadMode> {
+    #[doc(hidden)]
+    pub fn reads_apart(&self) -> Option<ReadMode> {
         self.reads.mode.beside_the_log().or(self.cluster.protocol.is_coordinated().then_some(ReadMode::Stale))
     }
 
     /// Returns whether some client sends its batches to this replica, whichever leads.
-    pub(crate) fn is_entry(&self, replica: usize) -> bool {
+    #[doc(hidden)]
+    pub fn is_entry(&self, replica: usize) -> bool {
         (0..self.load.clients).any(|client| self.entry_of(client).or(self.home_of(client)) == Some(replica))
     }
 

@@ -17,7 +17,8 @@ quorumbench_protocols::names! {
 choices!(LiarName);
 
 impl Point {
-    pub(crate) fn liar(&self) -> LiarName {
+    #[doc(hidden)]
+    pub fn liar(&self) -> LiarName {
         self.get(&LIAR)
     }
 }

@@ -1,5 +1,8 @@
 //! Properties of a point's load that follow from several keys, and loads that are refused.
 
+use quorumbench_node::load::preload::Preload;
+use quorumbench_node::settings::{KeyPattern, OnConflict, OperationKind};
+
 use super::conflict::Conflict;
 use super::key::Key;
 use super::keys::{
@@ -10,8 +13,6 @@ use super::names::MachineName;
 use super::operations::PreloadName;
 use super::point::Point;
 use super::shedding::{OnRejection, Policy};
-use crate::load::preload::Preload;
-use crate::settings::{KeyPattern, OnConflict, OperationKind};
 use crate::text::joined;
 
 impl Point {
@@ -20,7 +21,8 @@ impl Point {
     }
 
     /// Returns the share of commands that begin with a read.
-    pub(crate) fn read_share(&self) -> f64 {
+    #[doc(hidden)]
+    pub fn read_share(&self) -> f64 {
         self.load.reads + self.operations.rmw
     }
 
@@ -30,17 +32,20 @@ impl Point {
         self.shares().kinds().all(is_plain) && self.operations.payloads.is_none()
     }
 
-    pub(crate) fn limits_load(&self) -> bool {
+    #[doc(hidden)]
+    pub fn limits_load(&self) -> bool {
         self.get::<Policy>(&POLICY) != Policy::None
     }
 
     /// Returns whether the commands fail that a leader turns away.
-    pub(crate) fn sheds(&self) -> bool {
+    #[doc(hidden)]
+    pub fn sheds(&self) -> bool {
         self.limits_load() && self.get::<OnRejection>(&ON_REJECTION) == OnRejection::Fail
     }
 
     /// Returns whether the keys are written before the load begins.
-    pub(crate) fn preloads(&self) -> bool {
+    #[doc(hidden)]
+    pub fn preloads(&self) -> bool {
         match self.operations.preload {
             PreloadName::Auto => self.read_share() + self.operations.cas > 0.0,
             PreloadName::On => true,
@@ -54,7 +59,8 @@ impl Point {
     }
 
     /// Returns the number of keys that are written before the load begins: the first ones. A system gets all, or fails.
-    pub(crate) fn preloaded_keys(&self) -> u64 {
+    #[doc(hidden)]
+    pub fn preloaded_keys(&self) -> u64 {
         let fit = (self.preload_limit().unwrap_or(MAX_PRELOAD_BYTES) / self.bytes_per_preloaded_key()) as u64;
         match () {
             () if !self.preloads() => 0,
@@ -70,7 +76,8 @@ impl Point {
     }
 
     /// Estimates the memory of a key and its value in all replicas that have it.
-    pub(crate) fn bytes_per_preloaded_key(&self) -> usize {
+    #[doc(hidden)]
+    pub fn bytes_per_preloaded_key(&self) -> usize {
         self.holders() * (ENTRY_BYTES + self.payloads().mean())
     }
 

@@ -5,9 +5,10 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::time::Duration;
 
+use quorumbench_node::settings::quoting::brief;
+
 use super::error::nearest;
 use super::regions::{Regions, name_of};
-use crate::settings::quoting::brief;
 use crate::text::{folded, joined};
 
 mod cells;

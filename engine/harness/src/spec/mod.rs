@@ -24,6 +24,7 @@
 //! - Equal settings compare equal however they are written: coordinates and [`Spec::to_toml`] use the shortest exact form.
 //!
 //! ```
+//! # use quorumbench_harness as quorumbench;
 //! use quorumbench::spec::{Arrival, Spec};
 //!
 //! let text = r#"
@@ -65,10 +66,10 @@ mod operations;
 mod point;
 mod properties;
 mod protocol;
-pub(crate) mod reference;
+pub mod reference;
 mod regions;
 pub(crate) mod shedding;
-pub(crate) mod value;
+pub mod value;
 mod ycsb;
 
 // The type of a key, and the parsing of its values.
@@ -82,7 +83,7 @@ mod window;
 
 // The table of keys, and the rules under which each has an effect.
 pub(crate) mod conditions;
-pub(crate) mod keys;
+pub mod keys;
 mod rules;
 mod tcp;
 
@@ -94,7 +95,7 @@ mod disks;
 mod estimate;
 mod fault;
 mod leader;
-pub(crate) mod liar;
+pub mod liar;
 mod links;
 mod load;
 mod netem;
@@ -126,35 +127,38 @@ use error::{Complaint, Source};
 use keys::point_keys;
 use tables::{List, Row};
 
-pub use crate::settings::Keys;
-pub(crate) use crate::settings::units::{duration_ns, size_bytes};
-pub use crate::settings::units::{duration_text, size_text};
-pub(crate) use crate::settings::{KeyPattern, OnConflict, OperationKind, Payloads, Shares, SyncTimes, rounded};
-pub(crate) use auto_rate::{CurveRates, curve_id, sets_auto_rate, without_auto_rate};
+pub use auto_rate::{CurveRates, curve_id, sets_auto_rate, without_auto_rate};
 pub use error::SpecError;
 pub(crate) use error::nearest;
-pub(crate) use estimate::protocols_with_trials;
-pub(crate) use fault::{fault_values, fewest_voters};
+pub use estimate::protocols_with_trials;
+pub use fault::fault_values;
+pub(crate) use fault::fewest_voters;
 pub use fault_kinds::{Fault, FaultKind, FaultName, Nodes, Ratio, Target};
 pub use key::Key;
-pub(crate) use keys::is_top_level;
+pub use keys::is_top_level;
+pub(crate) use names::TRANSPORTS;
 pub use names::{
     ArrivalName, Choice, Cipher, Durability, Emulation, EntryName, ExperimentKind, JitterDistribution, MachineName,
     Mover, Pin, Placement, ProtocolName, QuicCongestion, QuicStreams, ReadsMode, Rounds, SnapshotBasis, TransportName,
     Wait,
 };
-pub(crate) use names::{CounterName, TRANSPORTS, ThreadsName};
+pub use names::{CounterName, ThreadsName};
 pub use network::{Link, LinkEnd, Network, Way};
-pub(crate) use operations::PreloadName;
-pub(crate) use own_keys::kind_of;
+pub use operations::PreloadName;
+pub use own_keys::kind_of;
 pub use point::{Arrival, Batch, Cluster, Cost, FirstLeader, Load, Point, Reads, Run, Storage, TransportOptions};
 pub use protocol::RegisteredProtocol;
-pub(crate) use question::{MAX_FIGURES, Question, figure_help, is_of_question, without_question};
+pub use question::{MAX_FIGURES, Question, figure_help, is_of_question, without_question};
+pub use quorumbench_node::settings::Keys;
+pub use quorumbench_node::settings::units::{duration_ns, size_bytes};
+pub use quorumbench_node::settings::units::{duration_text, size_text};
+pub(crate) use quorumbench_node::settings::{KeyPattern, OnConflict, Payloads, Shares};
+pub use quorumbench_node::settings::{OperationKind, SyncTimes, rounded};
 pub use regions::Regions;
 pub use schema::config_schema;
 pub use value::{Kind, Value};
 pub(crate) use window::PARTIAL_BATCHES;
-pub(crate) use ycsb::is_ycsb_property;
+pub use ycsb::is_ycsb_property;
 
 pub use crate::released::spec::*;
 
@@ -235,7 +239,9 @@ impl Spec {
     }
 
     /// Returns the config with all its points, including those that [`only`](Self::only) left out.
-    pub(crate) fn whole(&self) -> Self {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn whole(&self) -> Self {
         if self.chosen.is_none() { self.clone() } else { self.expanded_anew() }
     }
 
@@ -246,12 +252,14 @@ impl Spec {
     }
 
     /// Returns whether the rates of some points are still to be found.
-    pub(crate) fn has_auto_rate(&self) -> bool {
+    #[doc(hidden)]
+    pub fn has_auto_rate(&self) -> bool {
         self.points.iter().any(Point::has_auto_rate)
     }
 
     /// Returns the config with the rates of all curves as its list, and only each curve's own as points. Closed loops stay.
-    pub(crate) fn with_rates(&self, rates: &CurveRates) -> Result<Self, SpecError> {
+    #[doc(hidden)]
+    pub fn with_rates(&self, rates: &CurveRates) -> Result<Self, SpecError> {
         let mut spec = Self { chosen: None, ..self.clone() };
         spec.settings[keys::position(&keys::RATE)] = auto_rate::union(rates);
         spec.points = Self::from_resolved(&spec.resolved(), &self.name)?.points;
@@ -290,7 +298,8 @@ impl Spec {
     }
 
     /// Returns whether the config gives this key a list, even one of a single value.
-    pub(crate) fn is_list(&self, key: &Key) -> bool {
+    #[doc(hidden)]
+    pub fn is_list(&self, key: &Key) -> bool {
         self.lists.contains(&key.coordinate)
     }
 
@@ -302,14 +311,16 @@ impl Spec {
     }
 
     /// Returns a point's coordinates on the axes that vary, such as `protocol=raft/rate=1000`.
-    pub(crate) fn label(&self, point: &Point) -> String {
+    #[doc(hidden)]
+    pub fn label(&self, point: &Point) -> String {
         let coordinate = |axis| point.coordinates.iter().find(|(name, _)| *name == axis);
         let coordinates = self.varied().into_iter().filter_map(coordinate);
         coordinates.map(|(axis, value)| format!("{axis}={}", json_text(&value.to_json()))).collect::<Vec<_>>().join("/")
     }
 
     /// Returns whether any point has what the figures of a table need.
-    pub(crate) fn has(&self, needs: Needs) -> bool {
+    #[doc(hidden)]
+    pub fn has(&self, needs: Needs) -> bool {
         self.points.iter().any(|point| {
             let (kind, faults) = (point.cluster.protocol.experiment(), point.faults());
             match needs {
@@ -384,12 +395,15 @@ impl Spec {
     }
 
     /// Returns whether the config leaves the choice between `uring` and `tokio-tcp` to the program.
-    pub(crate) fn lists_tcp(&self) -> bool {
+    #[doc(hidden)]
+    pub fn lists_tcp(&self) -> bool {
         tcp::is_among(self.values(&keys::TRANSPORT))
     }
 
     /// Returns the config for other machines, with `tcp` replaced by what it is where they have rings, or lack them.
-    pub(crate) fn with_rings(&self, has_rings: bool) -> Self {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_rings(&self, has_rings: bool) -> Self {
         let here = tcp::transport(&self.settings, || tcp::missing(&self.settings).is_none());
         let there = tcp::transport(&self.settings, || has_rings);
         let spec = Self { settings: tcp::settled_as(&self.settings, there), ..self.clone() }.expanded_anew();
@@ -414,7 +428,8 @@ impl Spec {
     }
 
     /// Returns the override that sets a key to the config's values.
-    pub(crate) fn override_of(&self, key: &Key) -> String {
+    #[doc(hidden)]
+    pub fn override_of(&self, key: &Key) -> String {
         let values = self.values(key);
         let text = toml_texts(key, values).join(",");
         if self.is_list(key) || values.len() > 1 {
@@ -425,7 +440,8 @@ impl Spec {
     }
 
     /// Returns whether the key has an effect at some point.
-    pub(crate) fn uses(&self, key: &Key) -> bool {
+    #[doc(hidden)]
+    pub fn uses(&self, key: &Key) -> bool {
         let is_open = |point: &&Point| !systems::is_decided(key, point.cluster.protocol, &self.settings);
         self.points.iter().filter(is_open).any(|point| key.applies_to(point))
     }
@@ -453,7 +469,8 @@ impl Spec {
     }
 
     /// Returns the defaults of the keys in [`resolved`](Self::resolved), nested alike.
-    pub(crate) fn defaults(&self) -> Json {
+    #[doc(hidden)]
+    pub fn defaults(&self) -> Json {
         let mut root = Json::Null;
         for (key, default) in self.written().filter_map(|(key, _)| Some((key, key.default_value()?))) {
             root[key.section][key.name] = default.to_json();
@@ -492,7 +509,8 @@ impl Spec {
     }
 
     /// Returns a line for each table with the keys that differ from their defaults, and for each fault and link.
-    pub(crate) fn changes(&self) -> Vec<String> {
+    #[doc(hidden)]
+    pub fn changes(&self) -> Vec<String> {
         let is_changed =
             |(key, values): &(&Key, &Vec<Value>)| key.default_value().is_some_and(|usual| **values != [usual]);
         let changed: Vec<_> = self.written().filter(is_changed).collect();

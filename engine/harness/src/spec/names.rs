@@ -1,5 +1,6 @@
 //! Names that a config chooses between, each with one line on its purpose.
 
+use quorumbench_node::settings::OnConflict;
 pub use quorumbench_protocols::names::Choice;
 use quorumbench_protocols::{Feature, ReadMode};
 pub use quorumbench_transports::Wait;
@@ -7,8 +8,7 @@ pub use quorumbench_transports::quic::{Cipher, Congestion as QuicCongestion, Str
 pub use quorumbench_transports::shape::Distribution as JitterDistribution;
 
 pub use super::protocol::{ExperimentKind, ProtocolName};
-use crate::settings::OnConflict;
-pub use crate::settings::{MachineName, SnapshotBasis};
+pub use quorumbench_node::settings::{MachineName, SnapshotBasis};
 
 /// Lets keys choose the variants of these enums by name.
 macro_rules! choices {
@@ -109,7 +109,6 @@ names! {
 
 names! {
     /// Source of the counts of instructions.
-    #[non_exhaustive]
     CounterName {
         Off = "off": "nothing is counted",
         Auto = "auto": "hardware where the kernel has such counters, and otherwise valgrind",

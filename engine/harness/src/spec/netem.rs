@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use quorumbench_node::settings::units::{duration_text, size_text};
+
 use super::conflict::Conflict;
 use super::key::Key;
 use super::keys::{
@@ -10,7 +12,6 @@ use super::keys::{
 use super::names::{Emulation, JitterDistribution, Mover};
 use super::network::{Network, Way};
 use super::point::Point;
-use crate::settings::units::{duration_text, size_text};
 
 /// Longest jitter that `netem` draws evenly. It reduces a 32-bit random number modulo the jitter's range in nanoseconds; up
 /// to this limit the mean is within 1.2 % of the configured one.

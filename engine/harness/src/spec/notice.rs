@@ -16,7 +16,8 @@ names! {
 
 impl Point {
     /// Returns when followers hear of a commit; `None` if the protocol has no such step, or does not say.
-    pub(crate) fn commit_notice(&self) -> Option<CommitNotice> {
+    #[doc(hidden)]
+    pub fn commit_notice(&self) -> Option<CommitNotice> {
         self.cluster.protocol.card().commit_notice.or(self.settings.commit_notice())
     }
 

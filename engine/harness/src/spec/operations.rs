@@ -1,9 +1,9 @@
 //! The parts of a load that `Load`, which is released, has no field for.
 
+use quorumbench_node::settings::{KeyPattern, OnConflict, Payloads};
 use serde::{Deserialize, Serialize};
 
 use super::names::names;
-use crate::settings::{KeyPattern, OnConflict, Payloads};
 
 /// The operations of a load besides reads and writes, and the keys and values of all.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

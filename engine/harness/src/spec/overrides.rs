@@ -9,6 +9,7 @@ use std::borrow::Cow;
 use std::ops::Range;
 use std::path::Path;
 
+use quorumbench_node::settings::quoting::brief;
 use toml::de::DeValue;
 
 use super::document::{keys_of, syntax, unknown_key};
@@ -18,7 +19,6 @@ use super::scalar::scalar;
 use super::tables::Written;
 use super::value::{AUTO, Kind};
 use super::{fault, keys};
-use crate::settings::quoting::brief;
 
 /// Wraps an override as a source; errors name it as it was typed.
 pub(super) fn source(text: &str) -> Source<'_> {

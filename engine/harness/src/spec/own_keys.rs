@@ -31,7 +31,7 @@ pub(super) fn own_key(protocol: &'static str, setting: &OwnSetting, is_free: boo
 }
 
 /// Returns the type that a default stands for; `None` if it has none that a key can take.
-pub(crate) fn kind_of(default: &'static str) -> Option<Kind> {
+pub fn kind_of(default: &'static str) -> Option<Kind> {
     let written = scalar(default);
     let kinds: &[Kind] = match written {
         DeValue::Boolean(_) => &[Kind::Switch],

@@ -22,18 +22,21 @@ impl Point {
     }
 
     /// Returns the name of each replica's region, and then of each client's; none without regions.
-    pub(crate) fn region_names(&self) -> Vec<&str> {
+    #[doc(hidden)]
+    pub fn region_names(&self) -> Vec<&str> {
         let regions = self.network.round_trips.iter();
         regions.flat_map(|regions| (0..self.nodes()).map(|node| &*regions.names()[self.region_of(node)])).collect()
     }
 
     /// Returns the number of replicas, or of nodes that gossip, after which their regions repeat.
-    pub(crate) fn places(&self) -> usize {
+    #[doc(hidden)]
+    pub fn places(&self) -> usize {
         self.network.round_trips.as_ref().map_or(1, |regions| regions.places()[0])
     }
 
     /// Returns the number of clients after which their regions repeat.
-    pub(crate) fn client_places(&self) -> usize {
+    #[doc(hidden)]
+    pub fn client_places(&self) -> usize {
         self.network.round_trips.as_ref().map_or(1, |regions| regions.places()[1].max(1))
     }
 
@@ -66,7 +69,8 @@ impl Point {
     }
 
     /// Round-trip time between two nodes; replicas are numbered before clients.
-    pub(crate) fn round_trip(&self, a: usize, b: usize, jitters: u32) -> Duration {
+    #[doc(hidden)]
+    pub fn round_trip(&self, a: usize, b: usize, jitters: u32) -> Duration {
         [self.way(a, b), self.way(b, a)].iter().map(|way| way.delay + jitters * way.jitter).sum()
     }
 }

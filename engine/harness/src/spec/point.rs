@@ -4,6 +4,9 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use quorumbench_node::load::CommandStream;
+use quorumbench_node::load::batch::BatchHead;
+use quorumbench_node::settings::{Keys, OnConflict, Payloads, Shares, SyncTimes, VirtualDisk};
 use quorumbench_protocols::Settings;
 use quorumbench_protocols::quorum::{self, Quorums};
 use serde::de::DeserializeOwned;
@@ -17,10 +20,7 @@ use super::names::{
 use super::network::Network;
 use super::operations::Operations;
 use super::value::{FromValue, Value};
-use crate::load::CommandStream;
-use crate::load::batch::BatchHead;
 use crate::released::spec::{Crdt, Database, Gossip, Replication, Swim, Transactions};
-use crate::settings::{Keys, OnConflict, Payloads, Shares, SyncTimes, VirtualDisk};
 
 /// A combination of the values that a config lists.
 ///
@@ -60,16 +60,19 @@ pub struct Point {
     pub replication: Replication,
     /// Answers after which the window closes and faults go on; `None` if only the clock counts.
     #[serde(default)]
-    pub(crate) until_answered: Option<u64>,
+    #[doc(hidden)]
+    pub until_answered: Option<u64>,
     /// Assignment of nodes to threads.
     #[serde(default = "blank")]
     pub(crate) threads: ThreadsName,
     /// Source of the counts of instructions.
     #[serde(default = "blank")]
-    pub(crate) counter: CounterName,
+    #[doc(hidden)]
+    pub counter: CounterName,
     /// True if the program chose `batch.window`.
     #[serde(default)]
-    pub(crate) has_auto_window: bool,
+    #[doc(hidden)]
+    pub has_auto_window: bool,
     /// Values of the protocol's own keys, and the notice of commits.
     #[serde(default)]
     pub(crate) settings: Settings,
@@ -117,11 +120,13 @@ impl Point {
         self.cluster.machine == MachineName::Bank
     }
 
-    pub(crate) fn shares(&self) -> Shares {
+    #[doc(hidden)]
+    pub fn shares(&self) -> Shares {
         Shares::new(self.load.reads, self.operations.inserts, self.operations.cas, self.operations.rmw)
     }
 
-    pub(crate) fn payloads(&self) -> Payloads {
+    #[doc(hidden)]
+    pub fn payloads(&self) -> Payloads {
         self.operations.payloads.clone().unwrap_or_else(|| Payloads::constant(self.load.payload))
     }
 
@@ -162,7 +167,9 @@ impl Point {
 
     /// Returns a point of trials as a cluster without clients, whose replicas are the hosts that share its nodes. By default,
     /// each of so many `machines` has one for each of its `cores`.
-    pub(crate) fn on_cores(&self, machines: usize, cores: usize) -> Self {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn on_cores(&self, machines: usize, cores: usize) -> Self {
         let most = self.cluster.nodes.min(MAX_HOSTS);
         let mut point = self.clone();
         point.cluster.replicas = match self.cluster.hosts {
@@ -174,13 +181,15 @@ impl Point {
     }
 
     /// Returns the core that node `index` of `nodes` on a machine with these cores is pinned to, if it is.
-    pub(crate) fn pinned(&self, cores: &[usize], nodes: usize, index: usize) -> Option<usize> {
+    #[doc(hidden)]
+    pub fn pinned(&self, cores: &[usize], nodes: usize, index: usize) -> Option<usize> {
         (self.pin_on(cores.len(), nodes) == Pin::Spread).then(|| cores[index % cores.len()])
     }
 
     /// Returns how threads are pinned on a machine: as configured, or what [`Pin::Auto`] means there. On one machine that is
     /// the same for all points of a config.
-    pub(crate) fn pin_on(&self, cores: usize, nodes: usize) -> Pin {
+    #[doc(hidden)]
+    pub fn pin_on(&self, cores: usize, nodes: usize) -> Pin {
         let most = if self.cluster.placement == Placement::Hosts { nodes } else { usize::MAX };
         match self.cluster.pin {
             Pin::Auto if self.most_uneven_nodes.min(most) > cores => Pin::Off,

@@ -83,12 +83,14 @@ impl ProtocolName {
     }
 
     /// Returns whether the protocol's code is not this project's: a library, or that of a program.
-    pub(crate) const fn is_guest(self) -> bool {
+    #[doc(hidden)]
+    pub const fn is_guest(self) -> bool {
         self.card().is_guest
     }
 
     /// Returns whether the protocol is a whole service, whose members are processes of another program.
-    pub(crate) const fn is_system(self) -> bool {
+    #[doc(hidden)]
+    pub const fn is_system(self) -> bool {
         self.card().system.is_some()
     }
 
@@ -114,7 +116,8 @@ impl ProtocolName {
     }
 
     /// Returns whether the protocol's nodes send each other messages, over a transport or in virtual time.
-    pub(crate) const fn sends_messages(self) -> bool {
+    #[doc(hidden)]
+    pub const fn sends_messages(self) -> bool {
         self.orders() || self.shares_hosts()
     }
 
@@ -135,7 +138,8 @@ impl ProtocolName {
     }
 
     /// Returns whether this is a store that waits for other replicas before it answers.
-    pub(crate) const fn is_coordinated(self) -> bool {
+    #[doc(hidden)]
+    pub const fn is_coordinated(self) -> bool {
         self.card().is_coordinated
     }
 
@@ -155,7 +159,8 @@ impl ProtocolName {
     }
 
     /// Returns whether one replica leads the others.
-    pub(crate) const fn has_leader(self) -> bool {
+    #[doc(hidden)]
+    pub const fn has_leader(self) -> bool {
         self.orders() && !self.is_leaderless()
     }
 

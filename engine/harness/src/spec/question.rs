@@ -1,5 +1,7 @@
 //! The table `[question]`: the figures that a config asks for, and the axes by which it compares them.
 
+use quorumbench_node::settings::quoting::brief;
+use quorumbench_node::settings::units::duration_ns;
 use serde_json::{Map, Value as Json};
 use toml::de::DeTable;
 
@@ -10,28 +12,27 @@ use super::tune::axis;
 use super::value::Value;
 use super::{fault, keys};
 use crate::figures::Figure;
-use crate::settings::quoting::brief;
-use crate::settings::units::duration_ns;
 
 /// Most figures of a question.
-pub(crate) const MAX_FIGURES: usize = 3;
+pub const MAX_FIGURES: usize = 3;
 
 /// The question of a config. An empty list leaves that part to the program.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) struct Question {
-    pub(crate) figures: Vec<Figure>,
+#[doc(hidden)]
+pub struct Question {
+    pub figures: Vec<Figure>,
     /// Coordinates: first those that are compared, then those that make the rows of the answer.
-    pub(crate) by: Vec<Vec<String>>,
-    pub(crate) reference: Vec<Reference>,
+    pub by: Vec<Vec<String>>,
+    pub reference: Vec<Reference>,
 }
 
 /// A value from elsewhere, for the points with some coordinates.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Reference {
+pub struct Reference {
     text: String,
-    pub(crate) at: Vec<(&'static str, String)>,
+    pub at: Vec<(&'static str, String)>,
     /// A time is in nanoseconds.
-    pub(crate) value: f64,
+    pub value: f64,
 }
 
 impl Reference {
@@ -55,7 +56,7 @@ impl Reference {
 
 impl Question {
     /// Returns the question in a resolved spec.
-    pub(crate) fn in_resolved(spec: &Json) -> Self {
+    pub fn in_resolved(spec: &Json) -> Self {
         let words =
             |key: &str| spec[keys::FIGURES.section][key].as_array().into_iter().flatten().filter_map(Json::as_str);
         Self {
@@ -138,7 +139,7 @@ fn twice(name: &str) -> Complaint {
 }
 
 /// Suggests a figure for an unknown name.
-pub(crate) fn figure_help(name: &str) -> String {
+pub fn figure_help(name: &str) -> String {
     let near = nearest(name, Figure::all().map(|figure| figure.name).chain(["downtime"]))
         .map(|near| format!("did you mean `{near}`? "));
     let near = if name.to_lowercase().contains("latency") {
@@ -150,13 +151,13 @@ pub(crate) fn figure_help(name: &str) -> String {
 }
 
 /// Returns whether an override sets a key of the question.
-pub(crate) fn is_of_question(set: &str) -> bool {
+pub fn is_of_question(set: &str) -> bool {
     let name = set.split('=').next().unwrap_or_default().trim();
     [&keys::FIGURES, &keys::BY, &keys::REFERENCE].iter().any(|key| key.full() == name || key.coordinate == name)
 }
 
 /// Returns a config without its question, for builds that do not know the table.
-pub(crate) fn without_question(config: &str) -> String {
+pub fn without_question(config: &str) -> String {
     let Ok(document) = DeTable::parse(config) else { return config.to_owned() };
     let Some((name, table)) = document.get_ref().get_key_value(keys::FIGURES.section) else { return config.to_owned() };
     let entries = table.get_ref().as_table().into_iter().flatten();

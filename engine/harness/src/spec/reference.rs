@@ -11,7 +11,7 @@ use super::value::{Kind, Value};
 use crate::text::{joined, table_cell};
 
 /// Explains the key with this full name, in two columns. The error suggests a similar name.
-pub(crate) fn explanation(name: &str) -> Result<String, String> {
+pub fn explanation(name: &str) -> Result<String, String> {
     let folded = name.trim().to_lowercase();
     let key = all().find(|key| key.full() == folded).ok_or_else(|| unknown(&folded))?;
     let mut text = format!("{}: {}\n", key.full(), key.doc);
@@ -27,7 +27,7 @@ pub(crate) fn explanation(name: &str) -> Result<String, String> {
 }
 
 /// Lists all keys with their meanings, table by table.
-pub(crate) fn list() -> String {
+pub fn list() -> String {
     let mut text = String::new();
     for (section, keys) in tables() {
         let width = keys.iter().map(|key| key.name.len()).max().unwrap_or_default();
@@ -39,7 +39,7 @@ pub(crate) fn list() -> String {
 }
 
 /// Returns the reference as a page in Markdown.
-pub(crate) fn page() -> String {
+pub fn page() -> String {
     let keys = super::document::ALIASES.map(|(section, alias, own)| format!("`{section}.{alias}` for `{own}`"));
     let kinds = super::scalar::ALIASES.map(|(alias, own)| format!("the fault `{alias}` for `{own}`"));
     let mut text = format!("{INTRODUCTION}\nOther names: {}, {}.\n", keys.join(", "), kinds.join(", "));

@@ -5,9 +5,9 @@ use std::convert::Infallible;
 use std::fmt;
 use std::time::Duration;
 
+use quorumbench_node::settings::units::{self, DURATIONS, duration_text};
 use serde::{Deserialize, Serialize};
 
-use crate::settings::units::{self, DURATIONS, duration_text};
 use crate::text::folded;
 
 /// Regions and the round-trip times between them, written `virginia-ireland 68ms, virginia-tokyo 145ms, ireland-tokyo

@@ -6,6 +6,9 @@ use std::fmt;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use quorumbench_node::settings::quoting::brief;
+use quorumbench_node::settings::units::{self, BadAmount, Unit};
+use quorumbench_node::settings::{KeyPattern, Payloads, SyncTimes};
 use quorumbench_protocols::PeerSet;
 use quorumbench_protocols::names::Choice;
 use toml::de::DeValue;
@@ -16,9 +19,6 @@ use super::point::Point;
 use super::regions::{EVERY_REGION, MAX_PLACES, Regions, name_of, typed_name};
 use super::value::{AUTO, EXACT, FromValue, Kind, MAJORITY, MAX_PATH, OFF, UNLIMITED, Value};
 use super::ycsb::YcsbWorkload;
-use crate::settings::quoting::brief;
-use crate::settings::units::{self, BadAmount, Unit};
-use crate::settings::{KeyPattern, Payloads, SyncTimes};
 
 impl Key {
     /// Returns the default; `None` for a required key.

@@ -56,7 +56,8 @@ impl Point {
     }
 
     /// Returns whether the point measures a user's own cluster.
-    pub(crate) fn is_attached(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_attached(&self) -> bool {
         self.system_text(ENDPOINTS).is_some()
     }
 }

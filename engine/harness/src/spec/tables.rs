@@ -3,6 +3,8 @@
 use std::collections::HashSet;
 use std::ops::Range;
 
+use quorumbench_node::settings::SyncTimes;
+use quorumbench_node::settings::quoting::brief;
 use serde_json::{Map, Value as Json};
 use toml::de::{DeTable, DeValue};
 
@@ -14,8 +16,6 @@ use super::scalar::described;
 use super::value::{AUTO, FromValue, Kind, Value};
 use super::ycsb::YcsbWorkload;
 use super::{files, fio};
-use crate::settings::SyncTimes;
-use crate::settings::quoting::brief;
 use crate::sorting::SharedSort;
 
 /// Value of a key as written: a scalar, or a list of scalars.

@@ -6,13 +6,13 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use quorumbench_node::settings::units::{duration_text, limit_text, size_text};
+use quorumbench_node::settings::{KeyPattern, Keys, Payloads, SyncTimes};
 use quorumbench_protocols::Setting;
 use quorumbench_protocols::names::Choice;
 use serde_json::Value as Json;
 
 use super::regions::Regions;
-use crate::settings::units::{duration_text, limit_text, size_text};
-use crate::settings::{KeyPattern, Keys, Payloads, SyncTimes};
 
 /// Type and range of a key's values. Its text completes "must be ...".
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -305,7 +305,7 @@ pub(super) const MAJORITY: &str = "majority";
 pub(super) const UNLIMITED: &str = "unlimited";
 
 /// The value that leaves a [`Kind::Folder`] or [`Kind::Leader`] to the program.
-pub(crate) const AUTO: &str = "auto";
+pub const AUTO: &str = "auto";
 
 /// Longest path, in bytes.
 pub(super) const MAX_PATH: usize = 1024;

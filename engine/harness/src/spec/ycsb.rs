@@ -5,11 +5,12 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use quorumbench_node::settings::distribution::{EXPONENT, MAX_KEYS};
+use quorumbench_node::settings::quoting::brief;
+use quorumbench_node::settings::{KeyPattern, Keys};
+
 use super::error::nearest;
 use super::properties::{self, Property};
-use crate::settings::distribution::{EXPONENT, MAX_KEYS};
-use crate::settings::quoting::brief;
-use crate::settings::{KeyPattern, Keys};
 use crate::sorting::SharedSort;
 
 /// The properties that decide a load. It is written as the nearest built-in workload, and the properties that differ from it:
@@ -90,7 +91,7 @@ const MAX_RECORD_BYTES: u64 = 63 << 20;
 const MAX_WEIGHT: f64 = 1e9;
 
 /// Returns true for the name of a property of YCSB.
-pub(crate) fn is_ycsb_property(name: &str) -> bool {
+pub fn is_ycsb_property(name: &str) -> bool {
     RULES.iter().any(|(known, _)| *known == name)
 }
 

@@ -74,6 +74,7 @@ impl MemberConnection {
         self.wait_until(Self::is_ready, gives_up)?;
         (0..).zip(requests).for_each(|(id, &request)| self.request(id, request));
         self.wait_until(|connection| connection.buffers.replies.len() >= requests.len(), gives_up)?;
+        #[expect(clippy::disallowed_methods, reason = "each reply of a measured system passes here")]
         self.buffers.replies.sort_by_key(|&(id, _)| id);
         Ok(self.buffers.replies.drain(..).map(|(_, reply)| reply).collect())
     }

@@ -12,33 +12,35 @@ use super::terminal::{harmless, width, wrap};
 use super::without_middle;
 
 /// Exit codes for failures. Users' scripts depend on them.
-pub(crate) mod exit {
-    pub(crate) const FAILED: u8 = 1;
-    pub(crate) const USAGE: u8 = 2;
-    pub(crate) const REGRESSION: u8 = 3;
-    pub(crate) const SLO_MISSED: u8 = 4;
-    pub(crate) const INVALID: u8 = 5;
-    pub(crate) const INCONCLUSIVE: u8 = 6;
+#[doc(hidden)]
+pub mod exit {
+    pub const FAILED: u8 = 1;
+    pub const USAGE: u8 = 2;
+    pub const REGRESSION: u8 = 3;
+    pub const SLO_MISSED: u8 = 4;
+    pub const INVALID: u8 = 5;
+    pub const INCONCLUSIVE: u8 = 6;
 }
 
 /// Early end of a subcommand. `?` turns any error into one with [`exit::FAILED`].
 #[derive(Debug)]
-pub(crate) struct Failure {
-    pub(crate) code: u8,
-    pub(crate) message: String,
+#[doc(hidden)]
+pub struct Failure {
+    pub code: u8,
+    pub message: String,
 }
 
 impl Failure {
-    pub(crate) fn usage(message: impl Display) -> Self {
+    pub fn usage(message: impl Display) -> Self {
         Self { code: exit::USAGE, message: message.to_string() }
     }
 
-    pub(crate) fn failed(message: impl Display) -> Self {
+    pub fn failed(message: impl Display) -> Self {
         Self { code: exit::FAILED, message: message.to_string() }
     }
 
     /// Prints the message, and returns the exit code.
-    pub(crate) fn report(self) -> u8 {
+    pub fn report(self) -> u8 {
         say(&self.message);
         self.code
     }
@@ -51,17 +53,17 @@ impl<E: std::error::Error> From<E> for Failure {
 }
 
 /// Returns the command line as typed, for manifests.
-pub(crate) fn typed() -> Vec<String> {
+pub fn typed() -> Vec<String> {
     std::env::args_os().map(|argument| argument.to_string_lossy().into_owned()).collect()
 }
 
 /// Writes `text` to standard output, and returns the exit code. A reader that closes the pipe early is no failure.
-pub(crate) fn print(text: &str) -> u8 {
+pub fn print(text: &str) -> u8 {
     write_out(&harmless(text))
 }
 
 /// Like [`print`], but a file or a pipe gets the text unchanged.
-pub(crate) fn print_data(text: &str) -> u8 {
+pub fn print_data(text: &str) -> u8 {
     if io::stdout().is_terminal() { print(text) } else { write_out(text) }
 }
 
@@ -81,7 +83,7 @@ pub(crate) const STOPS: [i32; 3] =
     [signal_hook::consts::SIGINT, signal_hook::consts::SIGTERM, signal_hook::consts::SIGHUP];
 
 /// Returns a flag that any of [`STOPS`] sets. A second signal ends the program at once.
-pub(crate) fn stop_on_signals() -> Result<Arc<AtomicBool>, Failure> {
+pub fn stop_on_signals() -> Result<Arc<AtomicBool>, Failure> {
     let flag = Arc::new(AtomicBool::new(false));
     let ignored = hangup_is_ignored().then_some(signal_hook::consts::SIGHUP);
     for signal in STOPS.into_iter().filter(|&signal| Some(signal) != ignored) {
@@ -101,18 +103,20 @@ fn hangup_is_ignored() -> bool {
     mask >> (signal_hook::consts::SIGHUP - 1) & 1 == 1
 }
 
-pub(crate) fn fail(code: u8, message: &dyn Display) -> ExitCode {
+#[doc(hidden)]
+pub fn fail(code: u8, message: &dyn Display) -> ExitCode {
     say(message);
     code.into()
 }
 
-pub(crate) fn say(message: &dyn Display) {
+#[doc(hidden)]
+pub fn say(message: &dyn Display) {
     note(&format!("error: {message}"));
 }
 
 /// Writes a line to standard error, wrapped if that is a terminal. Write errors are ignored, because the measurement matters
 /// even if nobody reads the notes.
-pub(crate) fn note(line: &str) {
+pub fn note(line: &str) {
     let is_terminal = io::stderr().is_terminal();
     let wrapped = |line: &str| if is_terminal { wrap(line, width(), "  ") } else { line.to_owned() };
     let text = line.lines().map(|line| wrapped(&shown(line))).collect::<Vec<_>>().join("\n");
@@ -120,7 +124,7 @@ pub(crate) fn note(line: &str) {
 }
 
 /// Returns a line of a note as it is shown: harmless, and of bounded length.
-pub(crate) fn shown(line: &str) -> String {
+pub fn shown(line: &str) -> String {
     harmless(&without_middle(line, MAX_NOTE))
 }
 

@@ -7,7 +7,7 @@ use std::path::Path;
 
 /// Largest size of a text that is held in memory at once.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Limit {
+pub struct Limit {
     mib: u64,
     /// Name of the limited input, for messages.
     subject: &'static str,
@@ -18,10 +18,10 @@ pub(crate) struct Limit {
 pub(crate) const MAX_CONFIG: Limit = Limit { mib: 16, subject: "a config", remedy: "is this the right file?" };
 /// Limit of a manifest, of `tune.json`, and of each line in the other files of a run or a search. The timeline of a day full
 /// of faults fits.
-pub(crate) const MAX_RECORD: Limit =
+pub const MAX_RECORD: Limit =
     Limit { mib: 64, subject: "a manifest or a line of results", remedy: "was the file overwritten?" };
 /// Limit of what a measured program prints in one repetition.
-pub(crate) const MAX_OUTPUT: Limit = Limit {
+pub const MAX_OUTPUT: Limit = Limit {
     mib: 512,
     subject: "a program's output",
     remedy: "send logs to standard error, and print many times as response_histogram",
@@ -34,7 +34,7 @@ pub(crate) const MAX_TRACE: Limit = Limit { mib: 256, subject: "a trace", remedy
 
 impl Limit {
     /// Reads a whole file.
-    pub(crate) fn read(self, path: &Path) -> io::Result<Vec<u8>> {
+    pub fn read(self, path: &Path) -> io::Result<Vec<u8>> {
         let file = File::open(path)?;
         // Pipes and devices have a length of zero.
         let len = file.metadata()?.len();
@@ -45,13 +45,13 @@ impl Limit {
     }
 
     /// Reads a whole file of UTF-8.
-    pub(crate) fn read_to_string(self, path: &Path) -> io::Result<String> {
+    pub fn read_to_string(self, path: &Path) -> io::Result<String> {
         let no_text = |_| io::Error::new(ErrorKind::InvalidData, "it is not valid UTF-8; save it in that encoding");
         String::from_utf8(self.read(path)?).map_err(no_text)
     }
 
     /// Reads a whole text in UTF-8, UTF-16 or Latin-1, and ends its lines with line feeds.
-    pub(crate) fn read_any_encoding(self, path: &Path) -> io::Result<String> {
+    pub fn read_any_encoding(self, path: &Path) -> io::Result<String> {
         let bytes = self.read(path)?;
         let utf16 = |unit: fn([u8; 2]) -> u16| {
             String::from_utf16_lossy(&bytes.as_chunks().0.iter().copied().map(unit).collect::<Vec<_>>())
@@ -68,7 +68,7 @@ impl Limit {
     }
 
     /// Returns the lines of a file of any length, each within the limit and with its line feed, if it has one.
-    pub(crate) fn lines(self, file: impl Read) -> impl Iterator<Item = io::Result<Vec<u8>>> {
+    pub fn lines(self, file: impl Read) -> impl Iterator<Item = io::Result<Vec<u8>>> {
         let mut reader = BufReader::new(file);
         std::iter::from_fn(move || {
             let mut line = Vec::new();
@@ -80,12 +80,12 @@ impl Limit {
     }
 
     /// Refuses to store a text that could not be read again.
-    pub(crate) fn admit(self, text: &[u8]) -> io::Result<()> {
+    pub fn admit(self, text: &[u8]) -> io::Result<()> {
         Self { remedy: "measure a shorter time, or with fewer faults and settings", ..self }.check(text.len() as u64)
     }
 
     /// Fails with [`ErrorKind::FileTooLarge`] if `len` bytes exceed the limit.
-    pub(crate) fn check(self, len: u64) -> io::Result<()> {
+    pub fn check(self, len: u64) -> io::Result<()> {
         if len <= self.bytes() {
             return Ok(());
         }
@@ -99,7 +99,7 @@ impl Limit {
 }
 
 /// Opens a file of stored results. A pipe in its place would wait for a writer for ever.
-pub(crate) fn open_regular(path: &Path) -> io::Result<File> {
+pub fn open_regular(path: &Path) -> io::Result<File> {
     if fs::metadata(path)?.file_type().is_fifo() {
         return Err(io::Error::new(ErrorKind::InvalidInput, "it is a pipe; copy its content to a file"));
     }
@@ -107,7 +107,7 @@ pub(crate) fn open_regular(path: &Path) -> io::Result<File> {
 }
 
 /// Returns true if there is certainly nothing at `path`. [`Path::exists`] is also false for what may not be looked at.
-pub(crate) fn is_absent(path: &Path) -> bool {
+pub fn is_absent(path: &Path) -> bool {
     fs::metadata(path).is_err_and(|error| matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory))
 }
 

@@ -1,10 +1,9 @@
 //! Readable numbers and durations, and their output to a terminal.
 
-pub(crate) mod console;
-pub(crate) mod files;
-pub(crate) mod plot;
-pub(crate) mod program;
-pub(crate) mod terminal;
+pub mod console;
+pub mod files;
+pub mod program;
+pub mod terminal;
 
 use serde_json::Value as Json;
 
@@ -27,13 +26,13 @@ pub fn thousands(value: f64) -> String {
 }
 
 /// Formats a rate with three significant digits, such as `1,230,000`.
-pub(crate) fn rate_text(per_s: f64) -> String {
+pub fn rate_text(per_s: f64) -> String {
     let unit = 10.0_f64.powf((per_s.log10().floor() - 2.0).max(0.0));
     thousands(if unit > 1.0 { (per_s / unit).round() * unit } else { per_s })
 }
 
 /// Placeholder in tables for a missing figure.
-pub(crate) const NONE: &str = "-";
+pub const NONE: &str = "-";
 
 /// Formats nanoseconds like [`time_text`], or a placeholder if there are none.
 pub(crate) fn time_or_none(ns: Option<f64>) -> String {
@@ -56,13 +55,13 @@ pub fn time_text(ns: f64) -> String {
 }
 
 /// Formats nanoseconds like [`time_text`], without trailing zeros in the fraction.
-pub(crate) fn short_time_text(ns: f64) -> String {
+pub fn short_time_text(ns: f64) -> String {
     let text = time_text(ns);
     text.split_once(' ').map_or_else(|| text.clone(), |(number, unit)| format!("{} {unit}", trimmed(number)))
 }
 
 /// Removes trailing zeros from the fraction of a number.
-pub(crate) fn trimmed(number: &str) -> String {
+pub fn trimmed(number: &str) -> String {
     if number.contains('.') && !number.contains('e') {
         number.trim_end_matches('0').trim_end_matches('.').to_owned()
     } else {
@@ -71,7 +70,7 @@ pub(crate) fn trimmed(number: &str) -> String {
 }
 
 /// Formats a number with four significant digits; very small ones as a power of ten.
-pub(crate) fn digits(value: f64) -> String {
+pub fn digits(value: f64) -> String {
     match value.abs() {
         size if !size.is_finite() => NONE.to_owned(),
         size if size == 0.0 || size >= 999.5 => format!("{value:.0}"),
@@ -83,7 +82,7 @@ pub(crate) fn digits(value: f64) -> String {
 }
 
 /// Formats a number with three significant digits, without trailing zeros; large ones whole, with separators.
-pub(crate) fn three_digits(value: f64) -> String {
+pub fn three_digits(value: f64) -> String {
     match value.abs() {
         size if size == 0.0 || size >= 99.95 => thousands(value),
         size if size >= 0.000_1 => trimmed(&format!("{value:.*}", (2.0 - size.log10().floor()) as usize)),
@@ -92,7 +91,7 @@ pub(crate) fn three_digits(value: f64) -> String {
 }
 
 /// Formats a share of 1 as a percentage that is 0 only for none, and 100 only for all. A tiny one is a power of ten.
-pub(crate) fn share_text(share: f64) -> String {
+pub fn share_text(share: f64) -> String {
     match share {
         0.9..=1.0 => nines_text(share),
         f64::MIN_POSITIVE..0.000_001 => three_digits(share),
@@ -101,7 +100,7 @@ pub(crate) fn share_text(share: f64) -> String {
 }
 
 /// Joins words, such as `raft, zab and echo`.
-pub(crate) fn joined(words: &[impl AsRef<str>], conjunction: &str) -> String {
+pub fn joined(words: &[impl AsRef<str>], conjunction: &str) -> String {
     let words: Vec<&str> = words.iter().map(AsRef::as_ref).collect();
     match &words[..] {
         [most @ .., last] if !most.is_empty() => format!("{} {conjunction} {last}", most.join(", ")),
@@ -110,7 +109,7 @@ pub(crate) fn joined(words: &[impl AsRef<str>], conjunction: &str) -> String {
 }
 
 /// Formats a number with two significant digits.
-pub(crate) fn two_digits(value: f64) -> String {
+pub fn two_digits(value: f64) -> String {
     match value.abs() {
         size if size >= 9.95 => format!("{value:.0}"),
         size if size >= 0.995 => format!("{value:.1}"),
@@ -122,12 +121,12 @@ pub(crate) fn two_digits(value: f64) -> String {
 }
 
 /// Returns `label: ` for the start of a message; nothing if the label is empty.
-pub(crate) fn prefix(label: &str) -> String {
+pub fn prefix(label: &str) -> String {
     if label.is_empty() { String::new() } else { format!("{label}: ") }
 }
 
 /// Shortens a reason that may quote a value of any length.
-pub(crate) fn shortened(why: &impl ToString) -> String {
+pub fn shortened(why: &impl ToString) -> String {
     without_middle(&why.to_string(), MAX_REASON)
 }
 
@@ -145,7 +144,7 @@ fn without_middle(text: &str, most: usize) -> String {
 }
 
 /// Formats a JSON value, with strings unquoted.
-pub(crate) fn json_text(value: &Json) -> String {
+pub fn json_text(value: &Json) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 
@@ -156,7 +155,7 @@ pub(crate) fn nines_text(share: f64) -> String {
 }
 
 /// Formats a number of bytes with a decimal prefix.
-pub(crate) fn bytes_text(bytes: f64) -> String {
+pub fn bytes_text(bytes: f64) -> String {
     match bytes {
         _ if bytes < 999.5 => format!("{} B", three_digits(bytes)),
         _ if bytes < 999_500.0 => format!("{} kB", three_digits(bytes / 1e3)),
@@ -170,7 +169,7 @@ pub(crate) fn table_cell(text: &str) -> String {
 }
 
 /// Returns the letters and digits of a name, in lower case and without the accents of Latin-1.
-pub(crate) fn folded(name: &str) -> String {
+pub fn folded(name: &str) -> String {
     /// The letters from `à` to `ÿ` without their accents.
     const PLAIN: &str = "aaaaaaæceeeeiiiiðnooooo÷ouuuuyþy";
     let plain = |c: char| (c as usize).checked_sub('à' as usize).and_then(|at| PLAIN.chars().nth(at)).unwrap_or(c);

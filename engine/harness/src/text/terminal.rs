@@ -6,25 +6,25 @@ use std::fmt::Write as _;
 use comfy_table::{Cell, CellAlignment, ContentArrangement, LineStyle, Table, TableStyle};
 
 /// Assumed width without a terminal, as in a CI log.
-pub(crate) const USUAL_WIDTH: usize = 80;
+pub const USUAL_WIDTH: usize = 80;
 /// Smallest width that text is fitted to.
 const MIN_WIDTH: usize = 40;
 
 /// Returns the width for text: the variable `COLUMNS` if set, else the terminal's width.
-pub(crate) fn width() -> usize {
+pub fn width() -> usize {
     let set = env::var("COLUMNS").ok().and_then(|columns| columns.trim().parse().ok());
     let of_terminal = || terminal_size::terminal_size().map(|(width, _)| usize::from(width.0));
     set.or_else(of_terminal).filter(|&width| width > 0).unwrap_or(USUAL_WIDTH).max(MIN_WIDTH)
 }
 
 /// Returns the width for lines that programs may read, too. Without a terminal they stay whole, unless `COLUMNS` is set.
-pub(crate) fn line_width(is_terminal: bool) -> usize {
+pub fn line_width(is_terminal: bool) -> usize {
     if is_terminal || env::var_os("COLUMNS").is_some() { width() } else { usize::MAX }
 }
 
 /// Wraps `text` between words into lines of at most `width` columns. Lines after the first begin with `indent`. Longer
 /// words, such as paths, stay whole.
-pub(crate) fn wrap(text: &str, width: usize, indent: &str) -> String {
+pub fn wrap(text: &str, width: usize, indent: &str) -> String {
     // Leading spaces are the indentation of the first line.
     let (begin, text) = text.split_at(text.len() - text.trim_start().len());
     begin.to_owned() + &fill(text.split(' '), " ", begin.len(), width, indent)
@@ -32,7 +32,7 @@ pub(crate) fn wrap(text: &str, width: usize, indent: &str) -> String {
 
 /// Joins pieces with `between` into lines of at most `width` columns, of which the first line has already used `used`. Later
 /// lines begin with `indent`. Pieces are never broken.
-pub(crate) fn fill<'a>(
+pub fn fill<'a>(
     pieces: impl IntoIterator<Item = &'a str>,
     between: &str,
     mut used: usize,
@@ -58,27 +58,28 @@ pub(crate) fn fill<'a>(
 
 /// A column of a table.
 #[derive(Clone, Debug)]
-pub(crate) struct Column {
-    pub(crate) title: String,
-    pub(crate) cells: Vec<String>,
+#[doc(hidden)]
+pub struct Column {
+    pub title: String,
+    pub cells: Vec<String>,
     /// Aligns the column to the right, as is usual for figures.
-    pub(crate) is_figure: bool,
+    pub is_figure: bool,
     /// Order in which columns are dropped when space is short: the highest rank first, and never rank 0.
-    pub(crate) rank: u8,
+    pub rank: u8,
 }
 
 impl Column {
     /// Creates a column that names the rows, and is never dropped.
-    pub(crate) fn names(title: &str, cells: impl IntoIterator<Item = String>) -> Self {
+    pub fn names(title: &str, cells: impl IntoIterator<Item = String>) -> Self {
         Self { is_figure: false, ..Self::figures(title, 0, cells) }
     }
 
-    pub(crate) fn figures(title: &str, rank: u8, cells: impl IntoIterator<Item = String>) -> Self {
+    pub fn figures(title: &str, rank: u8, cells: impl IntoIterator<Item = String>) -> Self {
         Self { title: title.to_owned(), cells: cells.into_iter().collect(), is_figure: true, rank }
     }
 
     /// Returns whether every cell is empty.
-    pub(crate) fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         self.cells.iter().all(String::is_empty)
     }
 
@@ -106,7 +107,7 @@ impl Column {
 }
 
 /// Draws a table. Columns of the highest ranks are dropped if it exceeds `width`, and their titles are listed below it.
-pub(crate) fn table(mut columns: Vec<Column>, width: usize) -> String {
+pub fn table(mut columns: Vec<Column>, width: usize) -> String {
     let mut left_out = Vec::new();
     loop {
         let table = drawn(&columns, Column::title);
@@ -130,7 +131,7 @@ pub(crate) fn table(mut columns: Vec<Column>, width: usize) -> String {
 }
 
 /// Returns whether the columns that are never dropped fit into `width`.
-pub(crate) fn fits(columns: &[Column], width: usize) -> bool {
+pub fn fits(columns: &[Column], width: usize) -> bool {
     let kept: Vec<Column> = columns.iter().filter(|column| column.rank == 0).cloned().collect();
     width_of(&drawn(&kept, Column::title)) <= width
 }
@@ -174,7 +175,7 @@ fn drawn(columns: &[Column], title: fn(&Column) -> String) -> Table {
 }
 
 /// Escapes control characters as Rust does, because paths may contain them.
-pub(crate) fn visible(text: &str) -> String {
+pub fn visible(text: &str) -> String {
     text.chars().map(|c| if c.is_control() { c.escape_default().to_string() } else { c.to_string() }).collect()
 }
 

@@ -4,6 +4,8 @@
 //! while it carries something: a new one behaves like one at rest.
 
 use hdrhistogram::Histogram;
+use quorumbench_node::virtual_time::cards::{RECEIVING, SENDING, card_ns};
+use quorumbench_node::virtual_time::queue::Queue;
 use quorumbench_protocols::gossip::message::Message;
 use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Prng};
 use quorumbench_transports::shape::{Fate, LinkModel, LinkState};
@@ -11,8 +13,6 @@ use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 
 use crate::spec::{Emulation, Point};
-use crate::virtual_time::cards::{RECEIVING, SENDING, card_ns};
-use crate::virtual_time::queue::Queue;
 
 /// Links from a host's nodes to all nodes.
 #[derive(Debug)]

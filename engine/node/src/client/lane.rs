@@ -32,7 +32,7 @@ use planned::Planned;
 
 /// A client's session with one consensus group. Batches are numbered from 0.
 #[derive(Debug)]
-pub(crate) struct Lane {
+pub struct Lane {
     group: u16,
     commands: CommandStream,
     pub(super) route: Route,
@@ -239,18 +239,13 @@ impl Lane {
     }
 
     /// The sequence of the next batch; `None` while as many are in flight as allowed.
-    pub(crate) fn next_sequence(&self) -> Option<u64> {
+    pub fn next_sequence(&self) -> Option<u64> {
         ((self.flights.len() as u64) < BatchHead::MAX_AHEAD - 1).then(|| self.flights.next_sequence())
     }
 
     /// Begins the next batch, which must be sent before another is begun.
     #[inline]
-    pub(crate) fn begin_batch<'a>(
-        &mut self,
-        chunk: &'a mut BytesMut,
-        reads: bool,
-        options: &ClientOptions,
-    ) -> Writer<'a> {
+    pub fn begin_batch<'a>(&mut self, chunk: &'a mut BytesMut, reads: bool, options: &ClientOptions) -> Writer<'a> {
         let sequence = self.flights.next_sequence();
         let head = BatchHead::next(options.id.0, sequence, self.flights.settled(), self.ordered);
         if !reads {
@@ -260,12 +255,7 @@ impl Lane {
     }
 
     /// Sends a batch whose commands are a workload's. They are traced, but neither counted nor timed.
-    pub(crate) fn send_unmeasured(
-        &mut self,
-        now: Nanos,
-        (body, commands, reads): (Payload, u32, bool),
-        shared: &mut Shared,
-    ) {
+    pub fn send_unmeasured(&mut self, now: Nanos, (body, commands, reads): (Payload, u32, bool), shared: &mut Shared) {
         self.send(now, (body, 0, reads), shared);
         if let Some(asked) = self.trace.as_mut().and_then(|trace| trace.asked.last_mut()) {
             asked.commands = commands;

@@ -31,14 +31,14 @@ mod route;
 mod sending;
 mod shared;
 mod spacing;
-pub(crate) mod trace;
+pub mod trace;
 mod workload;
 
-pub(crate) use lane::Lane;
-pub(crate) use shared::{Setback, Shared, Stage};
+pub use lane::Lane;
+pub use shared::{Setback, Shared, Stage};
 use spacing::Limits;
-pub(crate) use spacing::Resource;
-pub(crate) use workload::{Health, Workload};
+pub use spacing::Resource;
+pub use workload::{Health, Workload};
 
 /// A client. It searches for the leader until it is [`ready`](Self::ready). After [`start`](Self::start) it puts load on the
 /// cluster until the window ends and every command is answered or given up.
@@ -119,11 +119,12 @@ const MAX_REDIRECTS: u8 = 3;
 /// The most commands, or one batch if larger, that a client sends in one turn. They share the turn's time as their time of
 /// sending, so a client that is behind must read the clock often: otherwise its own delay would count as service time
 /// instead of send lag.
-pub(crate) const TURN_COMMANDS: usize = 1024;
+pub const TURN_COMMANDS: usize = 1024;
 /// The number of chunks to build batches in. Chunks are held by batches in flight, up to [`BatchHead::MAX_AHEAD`], and by
 /// the replicas' logs if they run in the same process.
 const CHUNKS: usize = 16_384;
-pub(crate) const CHUNK_BYTES: usize = 64 << 10;
+#[doc(hidden)]
+pub const CHUNK_BYTES: usize = 64 << 10;
 
 impl Client {
     /// Creates a client that has not found its cluster yet.
@@ -164,7 +165,9 @@ impl Client {
     }
 
     /// Spaces batches for these resources as well as for the window. Call it after [`with_window`](Self::with_window).
-    pub(crate) fn with_resources(mut self, resources: Vec<Resource>) -> Self {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_resources(mut self, resources: Vec<Resource>) -> Self {
         self.limits = self.limits.map(|limits| limits.with(resources));
         self
     }
@@ -178,7 +181,8 @@ impl Client {
     }
 
     /// Searches at replica 0 instead of the home, so that proposers begin to compete only under load.
-    pub(crate) fn search_at_first(&mut self) {
+    #[doc(hidden)]
+    pub fn search_at_first(&mut self) {
         self.lanes.iter_mut().for_each(|lane| lane.route.target = NodeId(0));
     }
 
@@ -191,13 +195,15 @@ impl Client {
     }
 
     /// Takes all commands from a planner, whose batches are full with `full_batch` of them.
-    pub(crate) fn plan_with(&mut self, planner: Planner, full_batch: usize) {
+    #[doc(hidden)]
+    pub fn plan_with(&mut self, planner: Planner, full_batch: usize) {
         self.shared.full_batch = full_batch;
         self.shared.planner = Some(Box::new(planner));
     }
 
     /// Records each kind of operation apart. Without a planner, all values have `value_bytes`.
-    pub(crate) fn record_kinds(&mut self, shares: Shares, value_bytes: usize) {
+    #[doc(hidden)]
+    pub fn record_kinds(&mut self, shares: Shares, value_bytes: usize) {
         let groups = self.shared.options.groups;
         self.operations = Some(Box::new(OperationRecording::new(shares, groups, &histogram())));
         self.shared.value_bytes = Some(value_bytes).filter(|_| groups > 1 || shares.of(OperationKind::Read) > 0.0);
@@ -205,43 +211,51 @@ impl Client {
 
     /// Probes for a new leader when an answer takes longer than these round trips explain, whatever `resend` is.
     /// `bandwidth` is that of the client's slowest link.
-    pub(crate) fn probe_after(&mut self, round_trips: Duration, bandwidth: Option<usize>) {
+    #[doc(hidden)]
+    pub fn probe_after(&mut self, round_trips: Duration, bandwidth: Option<usize>) {
         self.shared.bandwidth = bandwidth;
         self.shared.usual_wait_ns = Some(PROBE_PAUSE_NS + round_trips.as_nanos() as u64);
     }
 
     /// Prefers near replicas where any may serve a batch, by the round trip to each. Call it before [`at_home_at`](Self::at_home_at).
-    pub(crate) fn prefer_near(&mut self, distances: &[Duration]) {
+    #[doc(hidden)]
+    pub fn prefer_near(&mut self, distances: &[Duration]) {
         self.lanes.iter_mut().for_each(|lane| lane.route.prefer_near(distances));
     }
 
     /// Lets a batch fail that its leader turns away, instead of sending it again.
-    pub(crate) fn fail_when_busy(&mut self) {
+    #[doc(hidden)]
+    pub fn fail_when_busy(&mut self) {
         self.shared.sheds = true;
     }
 
     /// Adds the fate of each batch to the timeline.
-    pub(crate) fn keep_fates(&mut self) {
+    #[doc(hidden)]
+    pub fn keep_fates(&mut self) {
         self.shared.keeps_fates = true;
     }
 
     /// Takes all commands from a workload. The client's own commands only determine how many fit into a batch.
-    pub(crate) fn run(&mut self, workload: Box<dyn Workload>) {
+    #[doc(hidden)]
+    pub fn run(&mut self, workload: Box<dyn Workload>) {
         self.workload = Some(workload);
     }
 
     /// Sends a group's batches only to these replicas, and first to `leader`.
-    pub(crate) fn place(&mut self, group: u16, replicas: PeerSet, leader: NodeId) {
+    #[doc(hidden)]
+    pub fn place(&mut self, group: u16, replicas: PeerSet, leader: NodeId) {
         self.lanes[usize::from(group)].route.place(replicas, leader);
     }
 
     /// Takes the news that the connection to a replica has opened (`up`) or closed. This may add transmits.
-    pub(crate) fn connection(&mut self, now: Nanos, peer: NodeId, up: bool) {
+    #[doc(hidden)]
+    pub fn connection(&mut self, now: Nanos, peer: NodeId, up: bool) {
         self.lanes.iter_mut().for_each(|lane| lane.on_connection(now, peer, up, &mut self.shared));
     }
 
     /// Begins or ends a change of an open loop's rate.
-    pub(crate) fn set_surge(&mut self, surge: Surge, on: bool) {
+    #[doc(hidden)]
+    pub fn set_surge(&mut self, surge: Surge, on: bool) {
         if let Stage::Loading { pace: Pace::Open(arrivals), .. } = &mut self.shared.stage {
             arrivals.set_surge(surge, on);
             self.keep_distance();
@@ -249,7 +263,8 @@ impl Client {
     }
 
     /// Begins or ends the pause of a client with a workload, or else its crash. Returns whether the client stopped or went on.
-    pub(crate) fn set_stopped(&mut self, now: Nanos, is_pause: bool, on: bool) -> bool {
+    #[doc(hidden)]
+    pub fn set_stopped(&mut self, now: Nanos, is_pause: bool, on: bool) -> bool {
         let Some(workload) = &mut self.workload else { return false };
         let health = workload.health();
         let state = if is_pause { &mut health.is_paused } else { &mut health.is_down };
@@ -353,7 +368,8 @@ impl Client {
         &mut self.shared.transmits
     }
 
-    pub(crate) fn id(&self) -> NodeId {
+    #[doc(hidden)]
+    pub fn id(&self) -> NodeId {
         self.shared.options.id
     }
 
@@ -374,7 +390,8 @@ impl Client {
     }
 
     /// Ends the load earlier than [`start`](Self::start) said.
-    pub(crate) fn shorten(&mut self, shorter: Window, sooner: Nanos) {
+    #[doc(hidden)]
+    pub fn shorten(&mut self, shorter: Window, sooner: Nanos) {
         if let Stage::Loading { recorder, window, give_up_at, .. } = &mut self.shared.stage {
             recorder.shorten(shorter);
             *window = shorter;
@@ -389,17 +406,20 @@ impl Client {
     }
 
     /// The number of batches in flight, including answered ones after the first that is not.
-    pub(crate) fn batches_in_flight(&self) -> usize {
+    #[doc(hidden)]
+    pub fn batches_in_flight(&self) -> usize {
         self.lanes.iter().map(|lane| lane.flights.len()).sum()
     }
 
     /// Takes the completed intervals, if any ended since the last call.
-    pub(crate) fn take_past(&mut self) -> Option<Past> {
+    #[doc(hidden)]
+    pub fn take_past(&mut self) -> Option<Past> {
         if let Stage::Loading { recorder, .. } = &mut self.shared.stage { recorder.take_past() } else { None }
     }
 
     /// Takes the answers in the window since the last call, if there were any.
-    pub(crate) fn take_answers(&mut self) -> Option<Answers> {
+    #[doc(hidden)]
+    pub fn take_answers(&mut self) -> Option<Answers> {
         if let Stage::Loading { recorder, .. } = &mut self.shared.stage { recorder.take_answers() } else { None }
     }
 
@@ -424,7 +444,8 @@ impl Client {
     }
 
     /// Ends the load and gives up all unanswered commands. Returns the recorder, if the load ever started.
-    pub(crate) fn end(mut self, now: Nanos) -> Option<Recorder> {
+    #[doc(hidden)]
+    pub fn end(mut self, now: Nanos) -> Option<Recorder> {
         if let Some(workload) = self.workload.take() {
             workload.end(now, &mut self.shared);
         }

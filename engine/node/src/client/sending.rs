@@ -62,7 +62,8 @@ impl Client {
 
     /// Sends a batch of at most `commands` commands to the next group in turn.
     #[inline(always)]
-    pub(crate) fn send_next(&mut self, now: Nanos, commands: usize) -> bool {
+    #[doc(hidden)]
+    pub fn send_next(&mut self, now: Nanos, commands: usize) -> bool {
         if self.shared.planner.is_some() {
             return self.plan(now, commands).is_some_and(|lane| self.send_planned(now, lane));
         }

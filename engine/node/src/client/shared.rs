@@ -11,18 +11,19 @@ use crate::measure::{Recorder, Window};
 
 /// The state that all consensus groups share.
 #[derive(Debug)]
-pub(crate) struct Shared {
-    pub(crate) options: ClientOptions,
+#[doc(hidden)]
+pub struct Shared {
+    pub options: ClientOptions,
     /// Commands that fill a batch, by count or by bytes.
-    pub(crate) full_batch: usize,
-    pub(crate) stage: Stage,
+    pub full_batch: usize,
+    pub stage: Stage,
     pub(super) transmits: Vec<Transmit>,
     /// Commands in flight, including due ones that are assigned to a group.
-    pub(crate) in_flight: usize,
+    pub in_flight: usize,
     /// The earliest time at which a batch may have to be sent again.
     pub(super) retry_at: Nanos,
     /// Record the fate of each batch in the timeline.
-    pub(crate) keeps_fates: bool,
+    pub keeps_fates: bool,
     /// The longest wait for an answer that needs no explanation; `None` if the client sends no probes.
     pub(super) usual_wait_ns: Option<u64>,
     /// Bytes a second on the client's slowest link, if the config states them.
@@ -30,7 +31,7 @@ pub(crate) struct Shared {
     /// The time at which to look for groups that need a probe.
     pub(super) probe_at: Nanos,
     /// Batches of a workload that met a setback since the last turn.
-    pub(crate) setbacks: Vec<(Setback, Payload)>,
+    pub setbacks: Vec<(Setback, Payload)>,
     /// The time after which a command is given up, if there is a limit.
     pub(super) timeout: Option<Duration>,
     /// True if a batch fails that its leader turns away. Otherwise it is sent again.
@@ -42,14 +43,16 @@ pub(crate) struct Shared {
 }
 
 #[derive(Debug)]
-pub(crate) enum Stage {
+#[doc(hidden)]
+pub enum Stage {
     Searching,
     Loading { pace: Pace, recorder: Box<Recorder>, window: Window, give_up_at: Nanos },
 }
 
 /// An event that delays a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Setback {
+#[doc(hidden)]
+pub enum Setback {
     Refused,
     Resent,
 }

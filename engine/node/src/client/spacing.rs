@@ -18,13 +18,13 @@ pub(super) struct Limits {
 
 /// A link, disk or CPU whose speed the config states. Its times include those of the other clients, which send as much.
 #[derive(Clone, Copy, Debug)]
-#[expect(clippy::struct_field_names, reason = "the names end with their unit")]
-pub(crate) struct Resource {
+#[doc(hidden)]
+pub struct Resource {
     /// The time for a batch without its commands.
-    pub(crate) batch_ns: f64,
-    pub(crate) command_ns: f64,
+    pub batch_ns: f64,
+    pub command_ns: f64,
     /// The time for each sync or turn, which serves all batches that have waited.
-    pub(crate) round_ns: f64,
+    pub round_ns: f64,
 }
 
 /// The distance between one client's batches to one consensus group.

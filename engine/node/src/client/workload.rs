@@ -8,7 +8,8 @@ use super::lane::Lane;
 use super::shared::Shared;
 
 /// The source of all of a client's commands. It admits and measures users, and the client's sessions carry its batches.
-pub(crate) trait Workload: Debug + Send + Sync {
+#[doc(hidden)]
+pub trait Workload: Debug + Send + Sync {
     /// Reads the results in these frames. Returns `false` if a fault keeps the client from its turn.
     fn receive(&mut self, now: Nanos, inbox: &mut Vec<Frame>) -> bool;
 
@@ -32,7 +33,8 @@ pub(crate) trait Workload: Debug + Send + Sync {
 
 /// The faults in progress on a client.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Health {
-    pub(crate) is_down: bool,
+#[doc(hidden)]
+pub struct Health {
+    pub is_down: bool,
     pub(crate) is_paused: bool,
 }

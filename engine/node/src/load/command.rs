@@ -7,16 +7,18 @@ use super::kv::{KvCommand, Swap};
 
 /// A command on a key. A value is its version followed by filler, so these few bytes determine all of the command's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct DrawnCommand {
-    pub(crate) verb: Verb,
-    pub(crate) key: u64,
-    pub(crate) value_bytes: u32,
+#[doc(hidden)]
+pub struct DrawnCommand {
+    pub verb: Verb,
+    pub key: u64,
+    pub value_bytes: u32,
     /// The first eight bytes of the value, which no other write has.
-    pub(crate) version: u64,
+    pub version: u64,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Verb {
+#[doc(hidden)]
+pub enum Verb {
     Get,
     Put,
     /// A put on the condition that the key has this version.
@@ -37,7 +39,7 @@ impl DrawnCommand {
     }
 
     /// Appends the command's bytes.
-    pub(crate) fn write(&self, chunk: &mut BytesMut) {
+    pub fn write(&self, chunk: &mut BytesMut) {
         let key = self.key.to_le_bytes();
         match self.verb {
             Verb::Get => KvCommand::Get(&key).write(chunk),
@@ -50,7 +52,7 @@ impl DrawnCommand {
         }
     }
 
-    pub(crate) fn write_value(&self, chunk: &mut BytesMut) {
+    pub fn write_value(&self, chunk: &mut BytesMut) {
         let version = self.version.to_le_bytes();
         let version = &version[..version.len().min(self.value_bytes as usize)];
         chunk.put_slice(version);

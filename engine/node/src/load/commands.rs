@@ -49,9 +49,11 @@ pub struct CommandStream {
     /// A full batch of large opaque commands with their prefixes, which all batches share; otherwise empty.
     shared: Bytes,
     /// Commands that [`write`](Self::write) gives first. A trace keeps those of a planner here, since no seed repeats them.
-    pub(crate) script: VecDeque<DrawnCommand>,
+    #[doc(hidden)]
+    pub script: VecDeque<DrawnCommand>,
     /// The contents of the store before the first command.
-    pub(crate) preload: Option<Preload>,
+    #[doc(hidden)]
+    pub preload: Option<Preload>,
 }
 
 impl CommandStream {

@@ -7,7 +7,8 @@ use crate::settings::{KeyPattern, Keys};
 
 /// The keys of a client. Like a process of YCSB, it knows only its own inserts, and only once they are answered.
 #[derive(Debug)]
-pub(crate) struct KeyChooser {
+#[doc(hidden)]
+pub struct KeyChooser {
     pattern: KeyPattern,
     zipf: Option<Zipf>,
     /// The number of items that `zipf` has.
@@ -23,7 +24,7 @@ pub(crate) struct KeyChooser {
 }
 
 impl KeyChooser {
-    pub(crate) fn new(pattern: KeyPattern, client: usize, clients: usize, groups: u16) -> Self {
+    pub fn new(pattern: KeyPattern, client: usize, clients: usize, groups: u16) -> Self {
         let (ranks, exponent) = match pattern {
             KeyPattern::Plain(Keys::Zipf { count, exponent }) | KeyPattern::Latest { count, exponent } => {
                 (count, exponent)

@@ -16,16 +16,17 @@ pub enum KvCommand<'a> {
 /// A compare-and-swap, which [`KvCommand`] has no variant for: an opcode, the key's length, the key, the expected version and the
 /// value. The version of a value is its first eight bytes, and 0 for an absent key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Swap<'a> {
-    pub(crate) key: &'a [u8],
-    pub(crate) expected: u64,
-    pub(crate) value: &'a [u8],
+#[doc(hidden)]
+pub struct Swap<'a> {
+    pub key: &'a [u8],
+    pub expected: u64,
+    pub value: &'a [u8],
 }
 
 /// Status of one command. Its result is the status, the value's length and the value.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[repr(u8)]
-pub(crate) enum Status {
+pub enum Status {
     /// Done; for a get, the key exists.
     #[default]
     Found = 0,
@@ -43,7 +44,7 @@ pub(crate) const RESULT_OVERHEAD: usize = 5;
 impl Status {
     /// Returns the bytes of a result before its value.
     #[inline(always)]
-    pub(crate) fn head(self, value_bytes: usize) -> [u8; RESULT_OVERHEAD] {
+    pub fn head(self, value_bytes: usize) -> [u8; RESULT_OVERHEAD] {
         let mut head = [self as u8; RESULT_OVERHEAD];
         head[1..].copy_from_slice(&(value_bytes as u32).to_le_bytes());
         head
@@ -60,7 +61,7 @@ impl<'a> Swap<'a> {
     }
 
     /// Parses a swap; `None` if `bytes` is not a valid one.
-    pub(crate) fn read(bytes: &'a [u8]) -> Option<Self> {
+    pub fn read(bytes: &'a [u8]) -> Option<Self> {
         let (&[Self::OP, low, high], rest) = bytes.split_first_chunk::<3>()? else { return None };
         let (key, rest) = rest.split_at_checked(u16::from_le_bytes([low, high]).into())?;
         let (expected, value) = rest.split_first_chunk()?;
@@ -129,7 +130,8 @@ impl<'a> KvCommand<'a> {
 
     /// Returns the key in the bytes of a command, and any bytes if that is not valid.
     #[inline(always)]
-    pub(crate) fn key_in(bytes: &[u8]) -> &[u8] {
+    #[doc(hidden)]
+    pub fn key_in(bytes: &[u8]) -> &[u8] {
         let Some((&[_, low, high], rest)) = bytes.split_first_chunk() else { return bytes };
         rest.get(..u16::from_le_bytes([low, high]).into()).unwrap_or(rest)
     }

@@ -5,18 +5,18 @@
 
 mod arrivals;
 pub mod batch;
-pub(crate) mod command;
+pub mod command;
 mod commands;
-pub(crate) mod keys;
-pub(crate) mod kv;
-pub(crate) mod outcomes;
-pub(crate) mod planner;
-pub(crate) mod preload;
-pub(crate) mod probe;
+pub mod keys;
+pub mod kv;
+pub mod outcomes;
+pub mod planner;
+pub mod preload;
+pub mod probe;
 pub mod request;
-pub(crate) mod samples;
-pub(crate) mod surge;
-pub(crate) mod zipf;
+pub mod samples;
+pub mod surge;
+pub mod zipf;
 
 pub use arrivals::{Arrivals, Schedule};
 pub use commands::{CommandStream, Mix};

@@ -7,14 +7,15 @@ use super::kv::{RESULT_OVERHEAD, Status};
 
 /// The result of a command, without the rest of its value.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Outcome {
-    pub(crate) status: Status,
+#[doc(hidden)]
+pub struct Outcome {
+    pub status: Status,
     /// The first eight bytes of the value, if it has so many.
-    pub(crate) version: Option<u64>,
+    pub version: Option<u64>,
 }
 
 /// Lists the outcomes in the body of an answer.
-pub(crate) fn outcomes(results: &Payload) -> impl Iterator<Item = Outcome> {
+pub fn outcomes(results: &Payload) -> impl Iterator<Item = Outcome> {
     let mut reader = Reader::new(results);
     std::iter::from_fn(move || {
         let [status, len @ ..] = take::<RESULT_OVERHEAD>(&mut reader)?;

@@ -16,7 +16,8 @@ use crate::settings::{OnConflict, OperationKind, Payloads, Shares};
 /// A source of operations. They wait in a queue for each consensus group until one queue has a batch. So batches are as full as
 /// with one group, and each group gets the share of its keys.
 #[derive(Debug)]
-pub(crate) struct Planner {
+#[doc(hidden)]
+pub struct Planner {
     mix: PlannedMix,
     keys: KeyChooser,
     prng: Prng,
@@ -28,17 +29,18 @@ pub(crate) struct Planner {
 
 /// The operations of a [`Planner`], and the batches that they go into.
 #[derive(Clone, Debug)]
-pub(crate) struct PlannedMix {
-    pub(crate) shares: Shares,
-    pub(crate) payloads: Payloads,
-    pub(crate) on_conflict: OnConflict,
+#[doc(hidden)]
+pub struct PlannedMix {
+    pub shares: Shares,
+    pub payloads: Payloads,
+    pub on_conflict: OnConflict,
     /// False for a state machine that ignores its commands.
-    pub(crate) has_keys: bool,
-    pub(crate) preloaded_keys: u64,
-    pub(crate) groups: u16,
+    pub has_keys: bool,
+    pub preloaded_keys: u64,
+    pub groups: u16,
     /// True if a batch has only reads or none.
-    pub(crate) reads_apart: bool,
-    pub(crate) batch_bytes: usize,
+    pub reads_apart: bool,
+    pub batch_bytes: usize,
 }
 
 /// An operation of a user, with its next command.
@@ -56,7 +58,7 @@ struct Queue {
 }
 
 impl Planner {
-    pub(crate) fn new(mix: PlannedMix, keys: KeyChooser, seed: u64) -> Self {
+    pub fn new(mix: PlannedMix, keys: KeyChooser, seed: u64) -> Self {
         let queues = (0..mix.groups).map(|_| Default::default()).collect();
         let versions = (mix.shares.of(OperationKind::Cas) > 0.0).then(FxHashMap::default);
         Self { mix, keys, prng: Prng::new(seed), queues, versions }

@@ -10,20 +10,21 @@ use crate::settings::Payloads;
 /// The keys from 0 on, each with a value that follows from the key alone. So every replica, and the check, can write them
 /// without a message.
 #[derive(Clone, Debug)]
-pub(crate) struct Preload {
-    pub(crate) keys: u64,
-    pub(crate) payloads: Payloads,
-    pub(crate) groups: u16,
+#[doc(hidden)]
+pub struct Preload {
+    pub keys: u64,
+    pub payloads: Payloads,
+    pub groups: u16,
 }
 
 impl Preload {
     /// Returns the version of a key's first value.
-    pub(crate) fn version_of(key: u64) -> u64 {
+    pub fn version_of(key: u64) -> u64 {
         (key + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15)
     }
 
     /// Returns the write of a key.
-    pub(crate) fn command(&self, key: u64) -> DrawnCommand {
+    pub fn command(&self, key: u64) -> DrawnCommand {
         // Multiples of the golden ratio spread evenly, so even a few keys have each size in its share.
         let quantile = Self::version_of(key) as f64 / u64::MAX as f64;
         DrawnCommand {
@@ -35,7 +36,7 @@ impl Preload {
     }
 
     /// Passes the writes of a consensus group's keys to `apply` in batches, until it returns `false`.
-    pub(crate) fn each_batch(&self, group: u16, mut apply: impl FnMut(&BatchHead, &Payload) -> bool) {
+    pub fn each_batch(&self, group: u16, mut apply: impl FnMut(&BatchHead, &Payload) -> bool) {
         let mut keys = (u64::from(group)..self.keys).step_by(self.groups.into()).peekable();
         let mut chunk = BytesMut::new();
         while keys.peek().is_some() {

@@ -6,13 +6,14 @@
 use quorumbench_protocols::{Head, Nanos, NodeId, Slot};
 
 /// Kind of a frame from a client that any replica echoes at once.
-pub(crate) const PING: u8 = LeaderProbe::CLAIM + 1;
+pub const PING: u8 = LeaderProbe::CLAIM + 1;
 
 /// A client's question, which the claim repeats.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct LeaderProbe {
+#[doc(hidden)]
+pub struct LeaderProbe {
     /// Sequence of the oldest batch that waits.
-    pub(crate) sequence: u64,
+    pub sequence: u64,
     pub(crate) sent: Nanos,
     /// A slot that the replica must have delivered; in a claim, the last that it has.
     pub(crate) least: Slot,
@@ -20,16 +21,16 @@ pub(crate) struct LeaderProbe {
 
 impl LeaderProbe {
     /// Kind of the frame from a client. Those of [`Request`](super::request::Request) come before it.
-    pub(crate) const QUESTION: u8 = Head::FIRST_FOREIGN_KIND + 6;
+    pub const QUESTION: u8 = Head::FIRST_FOREIGN_KIND + 6;
     /// Kind of the frame from a leader.
-    pub(crate) const CLAIM: u8 = Self::QUESTION + 1;
+    pub const CLAIM: u8 = Self::QUESTION + 1;
 
-    pub(crate) fn head(self, kind: u8, from: NodeId, group: u16) -> Head {
+    pub fn head(self, kind: u8, from: NodeId, group: u16) -> Head {
         Head { kind, from, group, words: [self.sequence, self.sent.0, self.least.0, 0, 0, 0], ..Head::default() }
     }
 
     /// Decodes a head; `None` if it is of another kind.
-    pub(crate) fn read(kind: u8, head: &Head) -> Option<Self> {
+    pub fn read(kind: u8, head: &Head) -> Option<Self> {
         let [sequence, sent, least, ..] = head.words;
         (head.kind == kind).then_some(Self { sequence, sent: Nanos(sent), least: Slot(least) })
     }

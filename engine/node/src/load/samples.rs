@@ -9,7 +9,8 @@ use serde::{Deserialize, Serialize};
 
 /// The identity of a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct BatchId {
+#[doc(hidden)]
+pub struct BatchId {
     pub(crate) group: u16,
     pub(crate) client: u32,
     pub(crate) sequence: u64,
@@ -17,9 +18,10 @@ pub(crate) struct BatchId {
 
 /// The samples of one node.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Samples<T> {
-    pub(crate) all: Vec<(BatchId, T)>,
-    pub(crate) max_hash: u32,
+#[doc(hidden)]
+pub struct Samples<T> {
+    pub all: Vec<(BatchId, T)>,
+    pub max_hash: u32,
     /// The time of the first batch of the load.
     began: Nanos,
     /// The number of consensus groups whose samples share the node's limits.
@@ -28,7 +30,7 @@ pub(crate) struct Samples<T> {
 
 impl BatchId {
     #[inline(always)]
-    pub(crate) fn hash(self) -> u32 {
+    pub fn hash(self) -> u32 {
         (self.sequence as u32).wrapping_add(self.client << 20).wrapping_mul(0x9e37_79b9)
     }
 }

@@ -4,18 +4,19 @@ use quorumbench_protocols::Nanos;
 
 /// A time in which the rate is multiplied.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) struct Surge {
-    pub(crate) from: Nanos,
+#[doc(hidden)]
+pub struct Surge {
+    pub from: Nanos,
     /// [`Nanos::NEVER`] while the end is unknown.
-    pub(crate) until: Nanos,
-    pub(crate) factor: f64,
+    pub until: Nanos,
+    pub factor: f64,
     /// Time in which the factor is reached, in a straight line.
-    pub(crate) ramp_ns: u64,
+    pub ramp_ns: u64,
 }
 
 impl Surge {
     /// Returns the product of the factors that these surges have at a time.
-    pub(crate) fn factor_at(surges: &[Self], at: Nanos) -> f64 {
+    pub fn factor_at(surges: &[Self], at: Nanos) -> f64 {
         let factor = |surge: &Self| {
             let risen = ((at.saturating_since(surge.from) + 1) as f64 / (surge.ramp_ns + 1) as f64).min(1.0);
             1.0 + (surge.factor - 1.0) * risen

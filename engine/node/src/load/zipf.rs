@@ -9,7 +9,7 @@ use quorumbench_protocols::Prng;
 /// Keys are grouped in narrow bands. A draw picks a band by the alias method (Vose 1991) and a key in it, and rejects that key by
 /// as much as it is less likely than the band's first. That rarely takes a power, which the load generator could not afford.
 #[derive(Clone, Debug)]
-pub(crate) struct Zipf {
+pub struct Zipf {
     exponent: f64,
     bands: Arc<[Band]>,
 }
@@ -32,7 +32,7 @@ impl Zipf {
     ///
     /// # Panics
     /// If there are no keys, or the exponent is negative or no number.
-    pub(crate) fn new(count: u64, exponent: f64) -> Self {
+    pub fn new(count: u64, exponent: f64) -> Self {
         assert!(
             count > 0 && exponent >= 0.0 && exponent.is_finite(),
             "Zipf needs at least one key, and a finite exponent of at least zero"
@@ -57,7 +57,7 @@ impl Zipf {
 
     /// Draws a key; 0 is the most likely.
     #[inline]
-    pub(crate) fn draw(&self, prng: &mut Prng) -> u64 {
+    pub fn draw(&self, prng: &mut Prng) -> u64 {
         loop {
             let (picked, chance) = below(prng, self.bands.len() as u64);
             let Band { kept, alias, .. } = self.bands[picked as usize];

@@ -5,10 +5,11 @@ use serde::{Deserialize, Serialize};
 
 /// Commands that were answered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Answers {
-    pub(crate) commands: u64,
+#[doc(hidden)]
+pub struct Answers {
+    pub commands: u64,
     /// A time before which none of them was sent.
-    pub(crate) first_sent: Nanos,
+    pub first_sent: Nanos,
 }
 
 impl Answers {

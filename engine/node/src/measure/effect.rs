@@ -5,56 +5,56 @@ use serde::{Deserialize, Serialize};
 
 /// The service that clients got after a fault. See `docs/faults.md`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct Effect {
+pub struct Effect {
     /// The longest outage that the fault began, whatever other faults happened in it; null without any.
-    pub(crate) outage: Option<Outage>,
+    pub outage: Option<Outage>,
     /// The longest outage of the clients on the small side of a split, which `outage` leaves out; null without any.
-    pub(crate) cut_off: Option<Outage>,
+    pub cut_off: Option<Outage>,
     /// Commands a second before the first fault, or those that an open loop offers; null without either.
-    pub(crate) expected_per_s: Option<f64>,
+    pub expected_per_s: Option<f64>,
     /// The p99 of response times before the first fault; null without any, and then nothing says when p99 is back.
     #[serde(default)]
-    pub(crate) usual_p99_ns: Option<u64>,
+    pub usual_p99_ns: Option<u64>,
     /// Commands a second outside of outages, while the fault lasted or after it, whichever is less; at most what an open
     /// loop offers. Null if an outage or the next fault left no time to tell.
-    pub(crate) completed_per_s: Option<f64>,
+    pub completed_per_s: Option<f64>,
     /// True if `completed_per_s` is over a tenth below `expected_per_s`, by more than chance explains.
-    pub(crate) fell: bool,
+    pub fell: bool,
     /// The consensus group that the fault's `voters` are of; null if all groups have the same voters.
-    pub(crate) group: Option<u16>,
+    pub group: Option<u16>,
     /// The number of such groups without a majority.
     #[serde(default)]
-    pub(crate) groups_without_quorum: usize,
+    pub groups_without_quorum: usize,
     /// The voters that were up and all voters, if they were a majority but no quorum of the protocol.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) no_quorum: Option<[usize; 2]>,
+    pub no_quorum: Option<[usize; 2]>,
     /// The longest wait that is no outage, because blocks come at random; zero for other protocols.
     #[serde(default)]
-    pub(crate) usual_wait_ns: u64,
+    pub usual_wait_ns: u64,
     /// The links or the several replicas that the fault hit, in words; absent for other faults.
     #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub(crate) subject: String,
+    pub subject: String,
     /// Acknowledged writes that no surviving replica of a store has. The fault's own result stores it.
     #[serde(skip)]
-    pub(crate) lost: Option<u64>,
+    pub lost: Option<u64>,
 }
 
 impl Effect {
     /// Returns whether an outage outlasted the window.
-    pub(crate) fn has_lasted(&self) -> bool {
+    pub fn has_lasted(&self) -> bool {
         self.outage.iter().chain(&self.cut_off).any(|outage| outage.lasted)
     }
 }
 
 /// An unusually long time in which a client waited in vain for its writes, or for its reads, of one consensus group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct Outage {
+pub struct Outage {
     /// The start, in nanoseconds from that of the window.
-    pub(crate) at_ns: u64,
+    pub at_ns: u64,
     /// The length within the window.
-    pub(crate) length_ns: u64,
+    pub length_ns: u64,
     /// True if the window ended first.
-    pub(crate) lasted: bool,
+    pub lasted: bool,
     /// The commands that waited, such as `writes of group 1`; empty if nothing at all was answered.
-    pub(crate) of: String,
+    pub of: String,
 }

@@ -4,29 +4,30 @@ use serde::{Deserialize, Serialize};
 
 /// Commands of one client that were sent in the same millisecond, and ended alike in the same millisecond.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Fate {
+#[doc(hidden)]
+pub struct Fate {
     /// The client's node id.
-    pub(crate) client: u8,
-    pub(crate) ending: Ending,
+    pub client: u8,
+    pub ending: Ending,
     /// Milliseconds from the start of the window to the first send.
-    pub(crate) sent_ms: u32,
+    pub sent_ms: u32,
     /// Milliseconds from the start of the window to the end.
-    pub(crate) ended_ms: u32,
-    pub(crate) commands: u32,
+    pub ended_ms: u32,
+    pub commands: u32,
 }
 
 /// The way in which a batch ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[expect(clippy::struct_excessive_bools, reason = "independent facts")]
-pub(crate) struct Ending {
+pub struct Ending {
     /// False if the batch was given up.
-    pub(crate) answered: bool,
+    pub answered: bool,
     /// A replica turned the batch away before.
-    pub(crate) refused: bool,
+    pub refused: bool,
     /// The batch has a command that is no read.
-    pub(crate) writes: bool,
+    pub writes: bool,
     /// The batch has a read.
-    pub(crate) reads: bool,
+    pub reads: bool,
 }
 
 impl Fate {

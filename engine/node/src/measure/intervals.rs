@@ -17,18 +17,18 @@ pub struct Interval {
 /// Completed intervals and the timeline of the same period, of one client or of all. Merging them during the run keeps
 /// memory independent of the number of clients.
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Past {
+pub struct Past {
     /// The index of the first interval.
     pub(super) first: usize,
     pub(super) intervals: Vec<Interval>,
     pub(super) timeline: Option<Box<Timeline>>,
     /// The longest wait, if there is no timeline with all of them.
-    pub(crate) longest_wait: Option<Wait>,
+    pub longest_wait: Option<Wait>,
 }
 
 impl Past {
     /// Adds a part of a client's intervals to the sum since the start of the window.
-    pub(crate) fn merge(&mut self, part: &Self) {
+    pub fn merge(&mut self, part: &Self) {
         merge_intervals(&mut self.intervals, part.first, &part.intervals);
         part.longest_wait.iter().for_each(|wait| self.waited(wait.clone()));
         if let Some(part) = &part.timeline {
@@ -43,7 +43,8 @@ impl Past {
 
     /// Fits the sum to a window that may have closed early. What a client recorded before it learned of that goes to the
     /// last interval.
-    pub(crate) fn within(mut self, window: Window) -> Self {
+    #[must_use]
+    pub fn within(mut self, window: Window) -> Self {
         let beyond = self.intervals.split_off(window.intervals().min(self.intervals.len()));
         for interval in beyond {
             merge_intervals(&mut self.intervals, window.intervals() - 1, &[interval]);

@@ -34,17 +34,20 @@ impl Live {
         slots.iter().fold(Snapshot::default(), |sum, slot| sum.plus(&slot.read()))
     }
 
-    pub(crate) fn begin_preloading(&self, keys: u64) {
+    #[doc(hidden)]
+    pub fn begin_preloading(&self, keys: u64) {
         self.preloaded.store(0, Ordering::Relaxed);
         self.to_preload.store(keys, Ordering::Relaxed);
     }
 
-    pub(crate) fn preloaded(&self, keys: u64) {
+    #[doc(hidden)]
+    pub fn preloaded(&self, keys: u64) {
         self.preloaded.fetch_add(keys, Ordering::Relaxed);
     }
 
     /// Returns the share of keys that are written, while any are not.
-    pub(crate) fn preloaded_share(&self) -> Option<f64> {
+    #[doc(hidden)]
+    pub fn preloaded_share(&self) -> Option<f64> {
         let [done, all] = [&self.preloaded, &self.to_preload].map(|keys| keys.load(Ordering::Relaxed));
         (done < all).then(|| done as f64 / all as f64)
     }
@@ -317,6 +320,7 @@ mod tests {
         let live = Arc::new(Live::default());
         let mut gauge = Gauge::new(Arc::clone(&live));
         let slot = live.slot();
+        #[expect(clippy::disallowed_methods, reason = "an `Instant` has no other constructor")]
         let begin = Instant::now();
         let at = |tenths: u64| begin + Duration::from_millis(100 * tenths);
         assert_eq!(gauge.look(at(0), false), Figures::default());

@@ -21,23 +21,24 @@ mod packed;
 mod samples;
 mod staleness;
 mod timeline;
-pub(crate) mod transactions;
-pub(crate) mod v2;
+pub mod transactions;
+pub mod v2;
 mod waits;
 
-pub(crate) use answers::Answers;
-pub(crate) use effect::{Effect, Outage};
-pub(crate) use fates::{Ending, Fate};
+pub use answers::Answers;
+pub use effect::{Effect, Outage};
+pub use fates::{Ending, Fate};
 pub use intervals::Interval;
-pub(crate) use intervals::Past;
+pub use intervals::Past;
 use intervals::merge_intervals;
-pub(crate) use operations::{KindTimes, OperationRecording, OutcomeCounts};
+pub use operations::{KindTimes, OperationRecording, OutcomeCounts};
 pub use packed::Packed;
-pub(crate) use samples::ClientTimes;
+pub use samples::ClientTimes;
 pub use staleness::Staleness;
 pub use timeline::{BIN_NS, Bin, SLICE_NS, Timeline};
 pub use transactions::{TransactionCounts, TransactionRecording};
-pub(crate) use waits::{MIN_WAIT_NS, Stream, Wait, WaitTimer};
+pub(crate) use waits::WaitTimer;
+pub use waits::{MIN_WAIT_NS, Stream, Wait};
 
 /// The measurements of one client at a point.
 ///
@@ -69,10 +70,13 @@ pub struct Recorder {
     /// Live counters, which also cover the time outside the window.
     slot: Option<Arc<Slot>>,
     /// Measurements of transactions, which the client adds at its end.
-    pub(crate) transactions: Option<Box<TransactionRecording>>,
-    pub(crate) samples: Samples<ClientTimes>,
+    #[doc(hidden)]
+    pub transactions: Option<Box<TransactionRecording>>,
+    #[doc(hidden)]
+    pub samples: Samples<ClientTimes>,
     /// `None` for a load without keys.
-    pub(crate) operations: Option<Box<OperationRecording>>,
+    #[doc(hidden)]
+    pub operations: Option<Box<OperationRecording>>,
 }
 
 /// The measured period of a point.
@@ -107,7 +111,8 @@ pub struct Tally {
 
 impl Tally {
     /// Returns whether no command intended in the window was answered.
-    pub(crate) fn is_void(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_void(&self) -> bool {
         self.unanswered >= self.intended
     }
 }
@@ -116,7 +121,7 @@ impl Tally {
 pub const INTERVAL_NS: u64 = 1_000_000_000;
 
 /// The longest recorded time: one hour. Longer times count as one hour.
-pub(crate) const LONGEST_NS: u64 = 3_600_000_000_000;
+pub const LONGEST_NS: u64 = 3_600_000_000_000;
 
 /// Returns an empty histogram of nanoseconds: 3 significant digits, up to an hour.
 ///
@@ -149,7 +154,8 @@ impl Window {
     }
 
     /// The part of `[begin, end)` inside the window.
-    pub(crate) fn overlap_ns(self, begin: Nanos, end: Nanos) -> u64 {
+    #[doc(hidden)]
+    pub fn overlap_ns(self, begin: Nanos, end: Nanos) -> u64 {
         end.min(self.until).saturating_since(begin.max(self.from))
     }
 }
@@ -296,7 +302,8 @@ impl Recorder {
     }
 
     /// Records that commands in flight are no longer awaited.
-    pub(crate) fn abandoned(&mut self, now: Nanos, commands: u64) {
+    #[doc(hidden)]
+    pub fn abandoned(&mut self, now: Nanos, commands: u64) {
         self.account_in_flight(now);
         self.in_flight -= commands;
     }
@@ -335,7 +342,8 @@ impl Recorder {
     }
 
     /// Records in the timeline that commands were sent again for the first time.
-    pub(crate) fn resent_commands(&mut self, now: Nanos, commands: u32) {
+    #[doc(hidden)]
+    pub fn resent_commands(&mut self, now: Nanos, commands: u32) {
         if let Some(timeline) = &mut self.past.timeline {
             timeline.resent(now, commands);
         }
@@ -349,7 +357,8 @@ impl Recorder {
     }
 
     /// Records in the timeline how a batch of `client` ended that was first sent at `sent`.
-    pub(crate) fn ended(&mut self, now: Nanos, client: NodeId, sent: Nanos, commands: u32, ending: Ending) {
+    #[doc(hidden)]
+    pub fn ended(&mut self, now: Nanos, client: NodeId, sent: Nanos, commands: u32, ending: Ending) {
         if let Some(timeline) = self.past.timeline.as_mut().filter(|_| self.window.contains(sent)) {
             let [sent_ms, ended_ms] = [sent, now].map(|at| (at.saturating_since(self.window.from) / BIN_NS) as u32);
             Fate { client: client.0 as u8, ending, sent_ms, ended_ms, commands }.add_to(&mut timeline.fates);
@@ -406,7 +415,8 @@ impl Recorder {
     }
 
     /// Ends the recording. Returns the totals, and the intervals that were not taken before.
-    pub(crate) fn end(mut self) -> (Recording, Past) {
+    #[doc(hidden)]
+    pub fn end(mut self) -> (Recording, Past) {
         self.account_in_flight(self.window.until);
         self.push_interval();
         while self.closed() < self.window.intervals() {
@@ -486,7 +496,9 @@ pub struct Recording {
 
 impl Recording {
     /// Adds the intervals and the timeline of all clients.
-    pub(crate) fn with(self, past: Past) -> Self {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with(self, past: Past) -> Self {
         Self { intervals: past.intervals, timeline: past.timeline, ..self }
     }
 

@@ -8,33 +8,36 @@ use crate::settings::{OperationKind, Shares};
 
 /// The operations of one or more clients. The most frequent kind is not recorded: it is the rest of all response times.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct OperationRecording {
+#[doc(hidden)]
+pub struct OperationRecording {
     shares: Shares,
     usual: OperationKind,
     others: Vec<KindTimes>,
-    pub(crate) outcomes: OutcomeCounts,
+    pub outcomes: OutcomeCounts,
     /// The operations that each consensus group has answered.
-    pub(crate) groups: Vec<u64>,
+    pub groups: Vec<u64>,
     /// Commands that were given up before their kind was drawn.
     undrawn: u64,
 }
 
 /// The response times of one kind, including those of the `errors`, which were given up.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct KindTimes {
-    pub(crate) kind: OperationKind,
-    pub(crate) errors: u64,
+#[doc(hidden)]
+pub struct KindTimes {
+    pub kind: OperationKind,
+    pub errors: u64,
     #[serde(with = "v2")]
-    pub(crate) response: Histogram<u64>,
+    pub response: Histogram<u64>,
 }
 
 /// Counts of answered commands. A read-modify-write has several.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct OutcomeCounts {
-    pub(crate) reads: u64,
-    pub(crate) empty_reads: u64,
-    pub(crate) swaps: u64,
-    pub(crate) conflicts: u64,
+#[doc(hidden)]
+pub struct OutcomeCounts {
+    pub reads: u64,
+    pub empty_reads: u64,
+    pub swaps: u64,
+    pub conflicts: u64,
 }
 
 impl OperationRecording {
@@ -74,7 +77,7 @@ impl OperationRecording {
         }
     }
 
-    pub(crate) fn merge(&mut self, other: &Self) {
+    pub fn merge(&mut self, other: &Self) {
         for (mine, theirs) in self.others.iter_mut().zip(&other.others) {
             mine.errors += theirs.errors;
             mine.response += &theirs.response;
@@ -84,7 +87,7 @@ impl OperationRecording {
     }
 
     /// Returns the times of each kind, given the response times and errors of all operations.
-    pub(crate) fn kinds(&self, all: &Histogram<u64>, errors: u64) -> Vec<KindTimes> {
+    pub fn kinds(&self, all: &Histogram<u64>, errors: u64) -> Vec<KindTimes> {
         let mut usual = KindTimes { kind: self.usual, errors, response: all.clone() };
         for times in &self.others {
             usual.errors -= times.errors;

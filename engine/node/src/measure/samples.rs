@@ -8,15 +8,16 @@ use crate::load::samples::{BatchId, Samples};
 
 /// The times of a batch, on the client's clock.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub(crate) struct ClientTimes {
-    pub(crate) commands: u32,
+#[doc(hidden)]
+pub struct ClientTimes {
+    pub commands: u32,
     /// The mean time from when its commands were due until it was first sent.
-    pub(crate) lag_ns: u64,
+    pub lag_ns: u64,
     /// The time from then until it was answered or given up.
-    pub(crate) service_ns: u64,
+    pub service_ns: u64,
     /// False for reads beside the log.
-    pub(crate) is_logged: bool,
-    pub(crate) is_resent: bool,
+    pub is_logged: bool,
+    pub is_resent: bool,
 }
 
 impl Samples<ClientTimes> {

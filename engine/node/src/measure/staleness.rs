@@ -15,7 +15,8 @@ pub struct Staleness {
 
 impl Staleness {
     /// Adds the samples of another replica, or of another incarnation, to `sum`.
-    pub(crate) fn add_to(&self, sum: &mut Option<Box<Self>>) {
+    #[doc(hidden)]
+    pub fn add_to(&self, sum: &mut Option<Box<Self>>) {
         match sum {
             Some(sum) => {
                 sum.times.add(&self.times).expect("all histograms have the same bounds");

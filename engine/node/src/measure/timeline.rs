@@ -32,14 +32,18 @@ pub struct Timeline {
     unknown: Vec<(Nanos, u32)>,
     /// Times at which a batch was first sent again, with the number of its commands.
     resent: Vec<(Nanos, u32)>,
-    pub(crate) fates: Vec<Fate>,
-    pub(crate) waits: Vec<Wait>,
+    #[doc(hidden)]
+    pub fates: Vec<Fate>,
+    #[doc(hidden)]
+    pub waits: Vec<Wait>,
     /// The service after each fault, once the timelines of all clients are merged.
     #[serde(skip)]
-    pub(crate) effects: Vec<Effect>,
+    #[doc(hidden)]
+    pub effects: Vec<Effect>,
     /// The outages that no fault began, likewise.
     #[serde(skip)]
-    pub(crate) other_outages: Vec<Outage>,
+    #[doc(hidden)]
+    pub other_outages: Vec<Outage>,
 }
 
 /// Completions in one millisecond of the window.
@@ -193,18 +197,21 @@ impl Timeline {
     }
 
     /// Returns the commands that were due in a millisecond of the window.
-    pub(crate) fn due(&self, bin: usize) -> u32 {
+    #[doc(hidden)]
+    pub fn due(&self, bin: usize) -> u32 {
         bin.checked_sub(self.first_due).and_then(|index| self.due.get(index)).copied().unwrap_or_default()
     }
 
     /// Counts the commands that ended in a slice of a whole timeline: those that took longer than `limit_ns`, and all.
-    pub(crate) fn slower_than(&self, slice: usize, limit_ns: u64) -> (u64, u64) {
+    #[doc(hidden)]
+    pub fn slower_than(&self, slice: usize, limit_ns: u64) -> (u64, u64) {
         let buckets = self.slices.get(&slice).into_iter().flat_map(Buckets::iter);
         buckets.fold((0, 0), |(slow, all), (ns, count)| (slow + if ns > limit_ns { count } else { 0 }, all + count))
     }
 
     /// Returns the time from the last answer before a millisecond without any to the next, or to the edges of the window.
-    pub(crate) fn gap_around(&self, at_ns: u64) -> Range<u64> {
+    #[doc(hidden)]
+    pub fn gap_around(&self, at_ns: u64) -> Range<u64> {
         let (before, after) = self.bins.split_at((at_ns / BIN_NS) as usize);
         let last = before.iter().enumerate().rfind(|(_, bin)| bin.completed > 0);
         let next = (before.len()..).zip(after).find(|(_, bin)| bin.completed > 0);

@@ -16,28 +16,38 @@ use crate::measure::{Window, add, histogram};
 /// Measurements of the transactions of one or more clients.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct TransactionRecording {
-    pub(crate) counts: TransactionCounts,
-    pub(crate) calls: CallCounts,
+    #[doc(hidden)]
+    pub counts: TransactionCounts,
+    #[doc(hidden)]
+    pub calls: CallCounts,
     /// The calls of transactions that were old enough for recovery, which `calls` leaves out.
     shared_fates: BTreeMap<TxnId, CallFates>,
-    pub(crate) backlog: Backlog,
+    #[doc(hidden)]
+    pub backlog: Backlog,
     /// Times from a user's intended start until the last change of a balance by the last attempt.
     #[serde(with = "crate::measure::v2")]
-    pub(crate) settled: Histogram<u64>,
+    #[doc(hidden)]
+    pub settled: Histogram<u64>,
     /// Times from the reply with which a branch took its locks to the reply with which it released them.
     #[serde(with = "crate::measure::v2")]
-    pub(crate) held: Histogram<u64>,
+    #[doc(hidden)]
+    pub held: Histogram<u64>,
     /// Transactions that another client found undecided after `recheck`, each with the highest age at which it was not settled.
-    pub(crate) in_doubt: BTreeMap<TxnId, u64>,
+    #[doc(hidden)]
+    pub in_doubt: BTreeMap<TxnId, u64>,
     /// The outcomes that recoveries saw.
-    pub(crate) recovered: BTreeMap<TxnId, Outcome>,
+    #[doc(hidden)]
+    pub recovered: BTreeMap<TxnId, Outcome>,
     /// Transactions that committed at one participant and aborted at another.
-    pub(crate) split: BTreeSet<TxnId>,
+    #[doc(hidden)]
+    pub split: BTreeSet<TxnId>,
     /// Transactions that were not settled when the run ended.
-    pub(crate) unsettled: BTreeSet<TxnId>,
+    #[doc(hidden)]
+    pub unsettled: BTreeSet<TxnId>,
     /// The encoded notes for the check; empty unless the run is checked.
     #[serde(skip)]
-    pub(crate) transcript: BytesMut,
+    #[doc(hidden)]
+    pub transcript: BytesMut,
 }
 
 /// Counts over the users who were to begin in the window. A user tries again after a conflict, a timeout or a recovery.
@@ -81,44 +91,49 @@ pub struct TransactionCounts {
 /// Counts of calls, over the transactions that were to begin in the window.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, FromBytes, IntoBytes, Immutable)]
 #[repr(C)]
-pub(crate) struct CallCounts {
-    pub(crate) compensated: u64,
-    pub(crate) repeated: u64,
-    pub(crate) manual: u64,
-    pub(crate) given_up: u64,
-    pub(crate) reconciled: u64,
-    pub(crate) lost: u64,
+#[doc(hidden)]
+pub struct CallCounts {
+    pub compensated: u64,
+    pub repeated: u64,
+    pub manual: u64,
+    pub given_up: u64,
+    pub reconciled: u64,
+    pub lost: u64,
 }
 
 /// The participants of one transaction, by what became of the calls to them. Several clients may work on an old transaction,
 /// and the union of their sets counts each call once.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, FromBytes, IntoBytes, Immutable)]
 #[repr(C)]
-pub(crate) struct CallFates {
-    pub(crate) manual: u64,
-    pub(crate) given_up: u64,
-    pub(crate) reconciled: u64,
+#[doc(hidden)]
+pub struct CallFates {
+    pub manual: u64,
+    pub given_up: u64,
+    pub reconciled: u64,
     /// Given up for good, by one client. Another may still deliver.
-    pub(crate) dropped: u64,
-    pub(crate) delivered: u64,
+    pub dropped: u64,
+    pub delivered: u64,
 }
 
 /// The change in the number of rows, in each of some equal parts of the window. Unlike their peaks, those of clients add up.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Backlog(Vec<i64>);
+#[doc(hidden)]
+pub struct Backlog(Vec<i64>);
 
 const BACKLOG_PARTS: usize = 1024;
 
 impl TransactionRecording {
     /// Records that a transaction in doubt was not settled at this age.
-    pub(crate) fn doubted(&mut self, txn: TxnId, age_ns: u64) {
+    #[doc(hidden)]
+    pub fn doubted(&mut self, txn: TxnId, age_ns: u64) {
         let longest = self.in_doubt.entry(txn).or_default();
         *longest = age_ns.max(*longest);
     }
 
     /// Counts the calls of a transaction that this client is done with. Others may work on it if it `is_shared`.
     #[inline]
-    pub(crate) fn add_fates(&mut self, txn: TxnId, fates: CallFates, is_shared: bool) {
+    #[doc(hidden)]
+    pub fn add_fates(&mut self, txn: TxnId, fates: CallFates, is_shared: bool) {
         if is_shared && fates != CallFates::default() {
             let known = self.shared_fates.entry(txn).or_default();
             *known = combine(*known, &fates, |a, b| a | b);
@@ -128,7 +143,8 @@ impl TransactionRecording {
     }
 
     /// Returns the counts of all calls.
-    pub(crate) fn call_counts(&self) -> CallCounts {
+    #[doc(hidden)]
+    pub fn call_counts(&self) -> CallCounts {
         let mut counts = self.calls;
         self.shared_fates.values().for_each(|&fates| counts.add(fates));
         counts
@@ -180,7 +196,7 @@ impl CallCounts {
 impl Backlog {
     /// Counts a row that was opened (1) or closed (-1). One before the window counts in its first part.
     #[inline]
-    pub(crate) fn add(&mut self, now: Nanos, window: Window, rows: i64) {
+    pub fn add(&mut self, now: Nanos, window: Window, rows: i64) {
         self.0.resize(BACKLOG_PARTS, 0);
         let part = now.saturating_since(window.from) / window.length_ns().div_ceil(BACKLOG_PARTS as u64).max(1);
         if let Some(change) = self.0.get_mut(part as usize) {
@@ -188,7 +204,7 @@ impl Backlog {
         }
     }
 
-    pub(crate) fn peak(&self) -> u64 {
+    pub fn peak(&self) -> u64 {
         let levels = self.0.iter().scan(0, |rows, change| {
             *rows += change;
             Some(*rows)
@@ -204,7 +220,8 @@ impl Backlog {
 
 impl TransactionCounts {
     /// The counter of attempts with this verdict.
-    pub(crate) fn of(&mut self, verdict: Verdict) -> &mut u64 {
+    #[doc(hidden)]
+    pub fn of(&mut self, verdict: Verdict) -> &mut u64 {
         match verdict {
             Verdict::Committed => &mut self.committed,
             Verdict::Aborted(Reason::Conflict) => &mut self.conflicts,

@@ -7,22 +7,24 @@ use quorumbench_protocols::Nanos;
 use serde::{Deserialize, Serialize};
 
 /// The shortest wait that is recorded.
-pub(crate) const MIN_WAIT_NS: u64 = 25_000_000;
+pub const MIN_WAIT_NS: u64 = 25_000_000;
 
 /// Identity of a stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Stream {
+#[doc(hidden)]
+pub struct Stream {
     /// The client's node id.
-    pub(crate) client: u32,
-    pub(crate) group: u16,
-    pub(crate) reads: bool,
+    pub client: u32,
+    pub group: u16,
+    pub reads: bool,
 }
 
 /// A time in which a stream had batches in flight, and got no answer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Wait {
-    pub(crate) stream: Stream,
-    pub(crate) during: Range<Nanos>,
+#[doc(hidden)]
+pub struct Wait {
+    pub stream: Stream,
+    pub during: Range<Nanos>,
 }
 
 /// Finds the long waits of a stream. A pause in its load is no wait, however long.

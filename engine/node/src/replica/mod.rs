@@ -2,9 +2,9 @@
 
 pub mod machine;
 pub mod node;
-pub(crate) mod reconfiguration;
-pub(crate) mod rollback;
+pub mod reconfiguration;
+pub mod rollback;
 pub mod session;
 pub mod store;
-pub(crate) mod trace;
+pub mod trace;
 pub mod wal;

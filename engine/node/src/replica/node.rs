@@ -39,17 +39,17 @@ mod stages;
 mod trace;
 mod work;
 
-pub(crate) use counters::Counts;
+pub use counters::Counts;
 use counters::OwnCounters;
 use forwarding::Forwarding;
-pub(crate) use memory_log::MemoryLog;
+pub use memory_log::MemoryLog;
 use reads::ReadQueue;
 use service::{Applier, Service};
-pub(crate) use shedding::Shedding;
+pub use shedding::Shedding;
 pub use snapshots::SnapshotPolicy;
 use stages::StageTimer;
-pub(crate) use stages::{LeaderTimes, Leading};
-pub(crate) use work::TurnWork;
+pub use stages::{LeaderTimes, Leading};
+pub use work::TurnWork;
 
 // Former name.
 #[doc(hidden)]
@@ -71,16 +71,19 @@ pub struct Node<P, M> {
     /// `None` if followers redirect clients.
     forwarding: Option<Forwarding>,
     /// `None` if a leader takes every batch.
-    pub(crate) shedding: Option<Box<Shedding>>,
+    #[doc(hidden)]
+    pub shedding: Option<Box<Shedding>>,
     /// The node that an operator wants as the leader.
     transfer_to: Option<NodeId>,
     /// The membership change that an operator wants.
     change: Option<Change>,
-    pub(crate) reconfiguration: Reconfiguration,
+    #[doc(hidden)]
+    pub reconfiguration: Reconfiguration,
     /// The last question of each client that looks for a leader.
     probes: BTreeMap<NodeId, LeaderProbe>,
     /// A copy of the records, if the node is to restart from its memory.
-    pub(crate) memory_log: Option<MemoryLog>,
+    #[doc(hidden)]
+    pub memory_log: Option<MemoryLog>,
     storage: StorageMode,
     /// The last record reported durable since the last turn.
     durable: Option<Lsn>,
@@ -88,14 +91,17 @@ pub struct Node<P, M> {
     /// Set when a snapshot was requested.
     wants_snapshot: bool,
     /// The time from the start of a turn to the next step of a snapshot or a backlog, unless input comes sooner.
-    pub(crate) step_pause_ns: u64,
+    #[doc(hidden)]
+    pub step_pause_ns: u64,
     /// The commands that a turn applies before its frames and records leave. The next turn applies the rest, while peers and the
     /// disk work too.
-    pub(crate) max_commands_before_output: Option<u64>,
+    #[doc(hidden)]
+    pub max_commands_before_output: Option<u64>,
     stats: NodeStats,
     /// The time of the last turn, and the [commands handled](Self::handled) before it.
     turn_start: (Nanos, u64),
-    pub(crate) tail: UncommittedTail,
+    #[doc(hidden)]
+    pub tail: UncommittedTail,
     timer: StageTimer,
     counters: OwnCounters,
 }
@@ -231,13 +237,15 @@ impl<P: Protocol, M: Machine> Node<P, M> {
 
     /// Plants a bug.
     #[must_use]
-    pub(crate) fn with_mutant(mut self, mutant: Switch) -> Self {
+    #[doc(hidden)]
+    pub fn with_mutant(mut self, mutant: Switch) -> Self {
         self.service.mutant = mutant;
         self
     }
 
     /// Leaves slots up to `slot` out of the counters: they were counted before a restart.
-    pub(crate) fn count_from(&mut self, slot: Slot) {
+    #[doc(hidden)]
+    pub fn count_from(&mut self, slot: Slot) {
         self.service.counted = slot;
     }
 
@@ -308,7 +316,8 @@ impl<P: Protocol, M: Machine> Node<P, M> {
     }
 
     /// Tells the protocol that the connection to a node has opened (`up`) or closed. Take a turn next.
-    pub(crate) fn connection(&mut self, now: Nanos, peer: NodeId, up: bool) {
+    #[doc(hidden)]
+    pub fn connection(&mut self, now: Nanos, peer: NodeId, up: bool) {
         self.protocol.connection(now, peer, up, &mut self.outbox);
     }
 
@@ -394,21 +403,25 @@ impl<P: Protocol, M: Machine> Node<P, M> {
     }
 
     /// The protocol, for a wrapper that records its input and output.
-    pub(crate) fn protocol_mut(&mut self) -> &mut P {
+    #[doc(hidden)]
+    pub fn protocol_mut(&mut self) -> &mut P {
         &mut self.protocol
     }
 
     /// The state machine, to prepare it, or for a wrapper that records its input.
-    pub(crate) fn machine_mut(&mut self) -> &mut M {
+    #[doc(hidden)]
+    pub fn machine_mut(&mut self) -> &mut M {
         &mut self.service.machine
     }
 
     /// Drops all client sessions: a planted bug, triggered where a clock is available.
-    pub(crate) fn forget_sessions(&mut self) {
+    #[doc(hidden)]
+    pub fn forget_sessions(&mut self) {
         self.service.sessions = Sessions::default();
     }
 
-    pub(crate) fn last_turn(&self) -> TurnWork {
+    #[doc(hidden)]
+    pub fn last_turn(&self) -> TurnWork {
         let (began, handled) = self.turn_start;
         let has_snapshot = self.service.last_snapshot_turn == self.stats.turns;
         TurnWork { began, commands: self.handled() - handled, has_snapshot }

@@ -5,15 +5,17 @@ use serde::{Deserialize, Serialize};
 
 /// The voters that a cluster is to have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct WantedVoters {
-    pub(crate) voters: PeerSet,
+#[doc(hidden)]
+pub struct WantedVoters {
+    pub voters: PeerSet,
     /// Changes all voters at once (Ongaro's thesis, section 4.3) instead of one at a time (section 4.1).
-    pub(crate) joint: bool,
+    pub joint: bool,
 }
 
 /// A change of membership, as one node follows it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Reconfiguration {
+#[doc(hidden)]
+pub enum Reconfiguration {
     #[default]
     None,
     Wanted(WantedVoters),

@@ -9,21 +9,23 @@ use crate::load::batch::BatchHead;
 
 /// Follows the uncommitted batches of one moment until their slots are delivered.
 #[derive(Debug, Default)]
-pub(crate) struct UncommittedTail {
+#[doc(hidden)]
+pub struct UncommittedTail {
     batches: VecDeque<(Slot, BatchHead)>,
-    pub(crate) counts: Rollback,
+    pub counts: Rollback,
 }
 
 /// Numbers of commands in an [`UncommittedTail`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Rollback {
-    pub(crate) uncommitted: u64,
+#[doc(hidden)]
+pub struct Rollback {
+    pub uncommitted: u64,
     /// Commands whose slots were delivered with other contents, or in a snapshot.
-    pub(crate) rolled_back: u64,
+    pub rolled_back: u64,
 }
 
 impl UncommittedTail {
-    pub(crate) fn new(slots: &[(Slot, Payload)]) -> Self {
+    pub fn new(slots: &[(Slot, Payload)]) -> Self {
         let batches: VecDeque<_> =
             slots.iter().filter_map(|(slot, body)| Some((*slot, BatchHead::read(body)?))).collect();
         let uncommitted = batches.iter().map(|(_, head)| u64::from(head.commands)).sum();

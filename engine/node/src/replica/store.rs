@@ -24,29 +24,35 @@ pub struct Store {
     /// Frames received since the last turn, which empties the list.
     pub inbox: Vec<Frame>,
     id: NodeId,
-    pub(crate) exchange: DeltaExchange,
-    pub(crate) contents: Contents,
+    #[doc(hidden)]
+    pub exchange: DeltaExchange,
+    #[doc(hidden)]
+    pub contents: Contents,
     /// Batches that clients sent to this replica. One that is resent to another replica is written again there.
-    pub(crate) sessions: Sessions,
+    #[doc(hidden)]
+    pub sessions: Sessions,
     /// Size of the deltas kept for peers at which clients are told "busy".
     limit: LogSize,
-    pub(crate) outbox: Outbox,
+    #[doc(hidden)]
+    pub outbox: Outbox,
 }
 
 /// The data of a store, and the counts of its work on them.
 #[derive(Debug, Default)]
-pub(crate) struct Contents {
+#[doc(hidden)]
+pub struct Contents {
     /// `None` for the null machine, whose commands all count as writes.
-    pub(crate) registers: Option<Registers>,
+    pub registers: Option<Registers>,
     /// Scratch space for results and deltas.
-    pub(crate) buffer: BytesMut,
+    pub buffer: BytesMut,
     merges: Vec<Merge>,
-    pub(crate) stats: NodeStats,
-    pub(crate) work: TurnWork,
+    pub stats: NodeStats,
+    pub work: TurnWork,
 }
 
 /// A family's own way for a store to handle batches and peers' frames.
-pub(crate) trait Coordination: Send {
+#[doc(hidden)]
+pub trait Coordination: Send {
     /// Takes a batch of writes that is not answered yet. It may be a copy of an earlier one.
     fn on_write(&mut self, store: &mut Store, now: Nanos, head: &BatchHead, body: &Payload);
     /// Handles a peer's frame; `None` if it is malformed.
@@ -106,7 +112,8 @@ impl Store {
     }
 
     /// Takes a turn in which `coordination`, if there is one, handles the batches and the peers' frames.
-    pub(crate) fn coordinated_turn(&mut self, now: Nanos, mut coordination: Option<&mut (dyn Coordination + 'static)>) {
+    #[doc(hidden)]
+    pub fn coordinated_turn(&mut self, now: Nanos, mut coordination: Option<&mut (dyn Coordination + 'static)>) {
         self.contents.stats.turns += 1;
         self.contents.work = TurnWork { began: now, ..TurnWork::default() };
         self.contents.merges.clear();
@@ -150,24 +157,28 @@ impl Store {
     }
 
     /// Begins to count the writes that the merge after a split drops. `side` has the replicas that this one reaches.
-    pub(crate) fn begin_split(&mut self, now: Nanos, side: PeerSet) {
+    #[doc(hidden)]
+    pub fn begin_split(&mut self, now: Nanos, side: PeerSet) {
         if let Some(registers) = &mut self.contents.registers {
             registers.split = Some(SplitWrites { side, during: now.0..u64::MAX, dropped: 0 });
         }
     }
 
-    pub(crate) fn end_split(&mut self, now: Nanos) {
+    #[doc(hidden)]
+    pub fn end_split(&mut self, now: Nanos) {
         if let Some(split) = self.contents.registers.as_mut().and_then(|registers| registers.split.as_mut()) {
             split.during.end = now.0;
         }
     }
 
     /// Returns the number of keys whose last write on this side of the last split was dropped.
-    pub(crate) fn dropped_writes(&self) -> u64 {
+    #[doc(hidden)]
+    pub fn dropped_writes(&self) -> u64 {
         self.contents.registers.as_ref().and_then(|registers| registers.split.as_ref()).map_or(0, |split| split.dropped)
     }
 
-    pub(crate) fn answer(&mut self, batch: &BatchHead, answer: Request, results: Bytes) {
+    #[doc(hidden)]
+    pub fn answer(&mut self, batch: &BatchHead, answer: Request, results: Bytes) {
         self.outbox.transmit(Recipients::One(NodeId(batch.client)), answer.head(self.id), results.into());
     }
 
@@ -265,14 +276,14 @@ impl Store {
 
 impl Contents {
     /// Applies a batch, and returns its results.
-    pub(crate) fn apply(&mut self, stamp: Option<Stamp>, head: &BatchHead, body: &Payload) -> Bytes {
+    pub fn apply(&mut self, stamp: Option<Stamp>, head: &BatchHead, body: &Payload) -> Bytes {
         self.work.commands += u64::from(head.commands);
         let Some(registers) = &mut self.registers else { return Bytes::new() };
         registers.apply(stamp, head, body, &mut self.buffer);
         self.buffer.split().freeze()
     }
 
-    pub(crate) fn count(&mut self, merge: Merge) {
+    pub fn count(&mut self, merge: Merge) {
         self.stats.slots += 1;
         self.stats.commands += u64::from(merge.writes);
         self.stats.applied += u64::from(merge.writes);

@@ -1,5 +1,6 @@
 //! Records of a replica's log and state machine, to verify a run afterwards.
 
+use std::fmt;
 use std::hash::Hasher;
 
 use quorumbench_protocols::Payload;
@@ -21,6 +22,13 @@ pub struct Applied {
     pub commands: u32,
     /// The [`content`] hash of the applied bytes.
     pub content: u64,
+}
+
+impl fmt::Display for Applied {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { slot, sequence, client, commands, .. } = self;
+        write!(f, "batch {sequence} of client {client} ({commands} commands, slot {slot})")
+    }
 }
 
 /// A batch that is durable in a replica's log, committed or not.
@@ -58,7 +66,8 @@ pub struct Skipped {
 
 impl ReplicaTrace {
     /// Returns the trace of this group in `traces`, adding an empty one if there is none.
-    pub(crate) fn of_group(traces: &mut Vec<Self>, group: u16) -> &mut Self {
+    #[doc(hidden)]
+    pub fn of_group(traces: &mut Vec<Self>, group: u16) -> &mut Self {
         let index = traces.iter().position(|trace| trace.group == group).unwrap_or_else(|| {
             traces.push(Self { group, ..Self::default() });
             traces.len() - 1
@@ -67,7 +76,8 @@ impl ReplicaTrace {
     }
 
     /// Returns whether a snapshot covers this slot.
-    pub(crate) fn skips(&self, slot: u64) -> bool {
+    #[doc(hidden)]
+    pub fn skips(&self, slot: u64) -> bool {
         self.skipped.iter().any(|skipped| skipped.after < slot && slot <= skipped.upto)
     }
 }

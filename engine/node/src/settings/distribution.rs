@@ -32,7 +32,8 @@ impl Keys {
 
 /// Any distribution of keys, including those that [`Keys`], which is released, has no variant for.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) enum KeyPattern {
+#[doc(hidden)]
+pub enum KeyPattern {
     Plain(Keys),
     /// Zipf's distribution over the age of keys: the last one that was inserted is the most likely.
     Latest {
@@ -54,7 +55,7 @@ pub(crate) enum KeyPattern {
 
 impl KeyPattern {
     /// Parses a distribution. The error completes "cannot be ...: ".
-    pub(crate) fn parse(text: &str) -> Result<Self, BadKeys> {
+    pub fn parse(text: &str) -> Result<Self, BadKeys> {
         let text = text.to_lowercase();
         let mut parts = text.split(':').map(str::trim);
         let name = parts.next().unwrap_or_default();
@@ -77,7 +78,7 @@ impl KeyPattern {
     }
 
     /// Returns the nearest distribution that has the same number of keys, and is uniform only if this one is.
-    pub(crate) fn nearest(self) -> Keys {
+    pub fn nearest(self) -> Keys {
         match self {
             Self::Plain(keys) => keys,
             Self::Latest { count, exponent } => Keys::Zipf { count, exponent },
@@ -110,7 +111,8 @@ impl fmt::Display for Keys {
 
 /// Errors in a distribution of keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum BadKeys {
+#[doc(hidden)]
+pub enum BadKeys {
     #[error("no such distribution")]
     Name,
     #[error("the number of keys must be a whole number from 1 to {}", whole_text(MAX_KEYS))]
@@ -154,7 +156,7 @@ fn whole_text(number: u64) -> String {
 }
 
 /// The defaults of YCSB.
-pub(crate) const EXPONENT: f64 = 0.99;
+pub const EXPONENT: f64 = 0.99;
 const HOT_KEYS: f64 = 0.2;
 const HOT_COMMANDS: f64 = 0.8;
 
@@ -162,7 +164,7 @@ const HOT_COMMANDS: f64 = 0.8;
 const EXPONENTS: std::ops::RangeInclusive<f64> = 0.01..=10.0;
 
 /// Ids of 32 bits suffice for so many keys.
-pub(crate) const MAX_KEYS: u64 = 1_000_000_000;
+pub const MAX_KEYS: u64 = 1_000_000_000;
 
 #[cfg(test)]
 mod tests {

@@ -28,21 +28,22 @@ names! {
 
 /// The share of each [`OperationKind`] in a load.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Shares([f64; OperationKind::ALL.len()]);
+#[doc(hidden)]
+pub struct Shares([f64; OperationKind::ALL.len()]);
 
 impl Shares {
     /// Creates shares in which writes are the rest.
-    pub(crate) fn new(reads: f64, inserts: f64, cas: f64, rmw: f64) -> Self {
+    pub fn new(reads: f64, inserts: f64, cas: f64, rmw: f64) -> Self {
         let writes = Some(1.0 - reads - inserts - cas - rmw).filter(|&rest| rest > ROUNDING);
         Self([reads, writes.unwrap_or(0.0), inserts, cas, rmw])
     }
 
-    pub(crate) fn of(self, kind: OperationKind) -> f64 {
+    pub fn of(self, kind: OperationKind) -> f64 {
         self.0[kind as usize]
     }
 
     /// Lists the kinds that occur.
-    pub(crate) fn kinds(self) -> impl Iterator<Item = OperationKind> {
+    pub fn kinds(self) -> impl Iterator<Item = OperationKind> {
         OperationKind::ALL.iter().copied().filter(move |&kind| self.of(kind) > 0.0)
     }
 
@@ -60,7 +61,7 @@ impl Shares {
         last
     }
 
-    pub(crate) fn exceed_one(self) -> bool {
+    pub fn exceed_one(self) -> bool {
         self.0.iter().sum::<f64>() > 1.0 + ROUNDING
     }
 }

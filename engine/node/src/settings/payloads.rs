@@ -9,7 +9,8 @@ use super::units::{size_bytes, size_text};
 
 /// A mix of sizes, written `99% 200B + 1% 1MB`. The smallest comes first.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Payloads(Vec<Part>);
+#[doc(hidden)]
+pub struct Payloads(Vec<Part>);
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 struct Part {
@@ -18,12 +19,12 @@ struct Part {
 }
 
 impl Payloads {
-    pub(crate) fn constant(bytes: usize) -> Self {
+    pub fn constant(bytes: usize) -> Self {
         Self(vec![Part { percent: 100.0, bytes }])
     }
 
     /// Parses a mix whose sizes are at most `max_bytes`. The error completes "cannot be ...: ".
-    pub(crate) fn parse(text: &str, max_bytes: u64) -> Result<Self, String> {
+    pub fn parse(text: &str, max_bytes: u64) -> Result<Self, String> {
         let text = text.to_lowercase().replace(" and ", "+");
         let parts = text.split([',', '+', ';']).map(str::trim).filter(|part| !part.is_empty());
         let mut parts: Vec<Part> = parts.map(|part| Part::parse(part, max_bytes)).collect::<Result<_, _>>()?;
@@ -40,19 +41,19 @@ impl Payloads {
         }
     }
 
-    pub(crate) fn is_constant(&self) -> bool {
+    pub fn is_constant(&self) -> bool {
         self.0.len() == 1
     }
 
-    pub(crate) fn smallest(&self) -> usize {
+    pub fn smallest(&self) -> usize {
         self.0[0].bytes
     }
 
-    pub(crate) fn largest(&self) -> usize {
+    pub fn largest(&self) -> usize {
         self.0[self.0.len() - 1].bytes
     }
 
-    pub(crate) fn mean(&self) -> usize {
+    pub fn mean(&self) -> usize {
         (self.0.iter().map(|part| part.percent * part.bytes as f64).sum::<f64>() / self.total()).round() as usize
     }
 

@@ -1,7 +1,7 @@
 //! A user's text, as a message repeats it.
 
 /// Shortens `text` for a message, and keeps it on one line.
-pub(crate) fn brief(text: &str) -> String {
+pub fn brief(text: &str) -> String {
     let mut brief: String = text.chars().take(WORD_CHARS).map(printable).collect();
     if text.chars().nth(WORD_CHARS).is_some() {
         brief.push_str("...");
@@ -10,7 +10,7 @@ pub(crate) fn brief(text: &str) -> String {
 }
 
 /// Replaces control characters, which a terminal would obey, and tabs, which would misplace the carets.
-pub(crate) fn printable(c: char) -> char {
+pub fn printable(c: char) -> char {
     match c {
         '\t' => ' ',
         c if c.is_control() || kind_of_invisible(c).is_some() => char::REPLACEMENT_CHARACTER,
@@ -19,7 +19,7 @@ pub(crate) fn printable(c: char) -> char {
 }
 
 /// Names a character that editors do not show, or show as an ordinary space.
-pub(crate) fn kind_of_invisible(c: char) -> Option<&'static str> {
+pub fn kind_of_invisible(c: char) -> Option<&'static str> {
     match c {
         '\u{a0}' | '\u{2007}' | '\u{202f}' => Some("a no-break space"),
         '\u{ad}' => Some("a soft hyphen"),
@@ -33,4 +33,4 @@ pub(crate) fn kind_of_invisible(c: char) -> Option<&'static str> {
 }
 
 /// Characters of a user's word that a message repeats.
-pub(crate) const WORD_CHARS: usize = 60;
+pub const WORD_CHARS: usize = 60;

@@ -9,17 +9,19 @@ use super::units::{duration_ns, duration_text};
 
 /// The disk of one replica in virtual time.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct VirtualDisk {
-    pub(crate) sync: SyncTimes,
+#[doc(hidden)]
+pub struct VirtualDisk {
+    pub sync: SyncTimes,
     /// Bytes a second; `None` for unlimited.
-    pub(crate) bandwidth: Option<usize>,
+    pub bandwidth: Option<usize>,
 }
 
 /// A distribution of sync times, written `p50 1ms, p99 8ms, max 40ms`.
 ///
 /// The tail falls exponentially between two percentiles. No sync is faster than the first, or slower than the last.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct SyncTimes(Vec<Percentile>);
+#[doc(hidden)]
+pub struct SyncTimes(Vec<Percentile>);
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 struct Percentile {
@@ -29,22 +31,22 @@ struct Percentile {
 }
 
 impl SyncTimes {
-    pub(crate) fn constant(time: Duration) -> Self {
+    pub fn constant(time: Duration) -> Self {
         Self(vec![Percentile { percent: 50.0, ns: time.as_nanos() as u64 }])
     }
 
     /// Creates a distribution from measured nanoseconds by percent, to three digits.
-    pub(crate) fn measured(percentiles: impl IntoIterator<Item = (f64, u64)>) -> Result<Self, String> {
+    pub fn measured(percentiles: impl IntoIterator<Item = (f64, u64)>) -> Result<Self, String> {
         Self::checked(percentiles.into_iter().map(|(percent, ns)| Percentile { percent, ns: rounded(ns) }).collect())
     }
 
     /// Returns whether a text begins like percentiles.
-    pub(crate) fn is_meant(text: &str) -> bool {
+    pub fn is_meant(text: &str) -> bool {
         text.trim().split(SEPARATORS).next().is_some_and(|name| percent(name).is_some())
     }
 
     /// Parses percentiles. The error completes "cannot be ...: ".
-    pub(crate) fn parse(text: &str) -> Result<Self, String> {
+    pub fn parse(text: &str) -> Result<Self, String> {
         let parts = text.split([',', ';', '\n']).map(str::trim).filter(|part| !part.is_empty());
         let percentile = |part: &str| {
             let unfit = || format!("`{part:.40}` does not have the form `p99 8ms`");
@@ -76,7 +78,7 @@ impl SyncTimes {
     }
 
     /// Returns the nanoseconds that this share of the syncs does not exceed.
-    pub(crate) fn quantile_ns(&self, share: f64) -> u64 {
+    pub fn quantile_ns(&self, share: f64) -> u64 {
         let above = self.0.partition_point(|each| each.percent <= 100.0 * share);
         let low = self.0[above.saturating_sub(1)];
         let Some(high) = self.0.get(above).filter(|_| above > 0) else { return low.ns };
@@ -86,20 +88,20 @@ impl SyncTimes {
         low.ns + ((high.ns - low.ns) as f64 * part.clamp(0.0, 1.0)) as u64
     }
 
-    pub(crate) fn median(&self) -> Duration {
+    pub fn median(&self) -> Duration {
         Duration::from_nanos(self.quantile_ns(0.5))
     }
 
-    pub(crate) fn is_zero(&self) -> bool {
+    pub fn is_zero(&self) -> bool {
         self.0.iter().all(|each| each.ns == 0)
     }
 
-    pub(crate) fn is_constant(&self) -> bool {
+    pub fn is_constant(&self) -> bool {
         self.0.len() == 1
     }
 
     /// Shortens the text of many percentiles to two; `None` for any other text.
-    pub(crate) fn abridged(text: &str) -> Option<String> {
+    pub fn abridged(text: &str) -> Option<String> {
         let all = Some(text).filter(|text| Self::is_meant(text)).and_then(|text| Self::parse(text).ok())?;
         let [p50, p99] =
             [50.0, 99.0].map(|percent| Percentile { percent, ns: rounded(all.quantile_ns(percent / 100.0)) });
@@ -148,7 +150,7 @@ fn percent(name: &str) -> Option<f64> {
 }
 
 /// Rounds to three digits.
-pub(crate) fn rounded(number: u64) -> u64 {
+pub fn rounded(number: u64) -> u64 {
     let step = 10_u64.pow(number.max(1).ilog10().saturating_sub(2));
     number.saturating_add(step / 2) / step * step
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 /// A unit, and its value in base units.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Unit {
+pub struct Unit {
     name: &'static str,
     worth: u64,
     /// Allows amounts to be written out in this unit; other units are only read.
@@ -22,7 +22,7 @@ const fn unwritten(name: &'static str, worth: u64, synonyms: &'static [&'static 
 }
 
 /// Durations, in nanoseconds.
-pub(crate) const DURATIONS: &[Unit] = &[
+pub const DURATIONS: &[Unit] = &[
     unwritten("d", 86_400_000_000_000, &["day", "days"]),
     unwritten("h", 3_600_000_000_000, &["hr", "hrs", "hour", "hours"]),
     unit("m", 60_000_000_000, &["min", "mins", "minute", "minutes"]),
@@ -33,7 +33,7 @@ pub(crate) const DURATIONS: &[Unit] = &[
 ];
 
 /// Sizes, in bytes. Powers of two precede powers of ten, and so are preferred when both are equally short.
-pub(crate) const SIZES: &[Unit] = &[
+pub const SIZES: &[Unit] = &[
     unwritten("TiB", 1 << 40, &["ti"]),
     unwritten("TB", 1_000_000_000_000, &[]),
     unit("GiB", 1 << 30, &["gi"]),
@@ -46,7 +46,7 @@ pub(crate) const SIZES: &[Unit] = &[
 ];
 
 /// Bandwidths, in bytes a second: all sizes, and units of bits.
-pub(crate) const BANDWIDTHS: &[Unit] = &{
+pub const BANDWIDTHS: &[Unit] = &{
     let bits = [
         unwritten("Gbit", 125_000_000, &["gbit/s", "gbps"]),
         unwritten("Mbit", 125_000, &["mbit/s", "mbps"]),
@@ -76,7 +76,7 @@ impl Unit {
 
 /// Errors in an amount.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum BadAmount<'a> {
+pub enum BadAmount<'a> {
     /// No number at the start, or a malformed one.
     NoNumber,
     /// A number without a unit.
@@ -95,7 +95,7 @@ pub fn duration_text(duration: Duration) -> String {
 }
 
 /// Formats a maximum for messages: in hours, if it is a whole number of them.
-pub(crate) fn limit_text(duration: Duration) -> String {
+pub fn limit_text(duration: Duration) -> String {
     let seconds = duration.as_secs();
     let is_hours = seconds > 0 && seconds.is_multiple_of(3600) && duration.subsec_nanos() == 0;
     if is_hours { format!("{}h", seconds / 3600) } else { duration_text(duration) }
@@ -116,7 +116,7 @@ fn amount_text(amount: u128, of_zero: &str, units: &[Unit]) -> String {
 }
 
 /// Parses an amount into base units: one number with its unit, or several that add up, such as `1m30s`.
-pub(crate) fn parse<'a>(text: &'a str, units: &[Unit]) -> Result<u64, BadAmount<'a>> {
+pub fn parse<'a>(text: &'a str, units: &[Unit]) -> Result<u64, BadAmount<'a>> {
     let mut rest = text.trim();
     let mut sum = 0_u64;
     loop {
@@ -150,7 +150,7 @@ fn parse_first<'a>(text: &'a str, units: &[Unit]) -> Result<(u64, &'a str), BadA
 }
 
 /// Parses a duration outside a config into nanoseconds. The error suggests a correction.
-pub(crate) fn duration_ns(text: &str) -> Result<u64, String> {
+pub fn duration_ns(text: &str) -> Result<u64, String> {
     parse(text, DURATIONS).map_err(|bad| match bad {
         BadAmount::NoUnit => format!("a time needs a unit: {}", names(DURATIONS).join(", ")),
         BadAmount::UnknownUnit(unit) => format!("unknown unit `{unit}`; units are {}", names(DURATIONS).join(", ")),
@@ -159,7 +159,7 @@ pub(crate) fn duration_ns(text: &str) -> Result<u64, String> {
 }
 
 /// Parses a size outside a config into bytes; `None` if it is none.
-pub(crate) fn size_bytes(text: &str) -> Option<u64> {
+pub fn size_bytes(text: &str) -> Option<u64> {
     parse(text, SIZES).ok()
 }
 
@@ -181,7 +181,7 @@ fn scale<'a>(whole: &str, fraction: &str, worth: u64) -> Result<u64, BadAmount<'
 }
 
 /// Names of the units, the smallest first.
-pub(crate) fn names(units: &[Unit]) -> Vec<&'static str> {
+pub fn names(units: &[Unit]) -> Vec<&'static str> {
     let mut units: Vec<_> = units.iter().collect();
     units.sort_by_key(|unit| unit.worth);
     units.iter().map(|unit| unit.name).collect()

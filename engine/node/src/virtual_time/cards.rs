@@ -82,18 +82,19 @@ pub(super) fn burst_bytes(to_frame_end: u64, bytes_per_s: usize) -> u64 {
 }
 
 /// Returns the time that a card of `bytes_per_s` takes for so many bytes, with the headers of their packets.
-pub(crate) fn card_ns(bytes: u64, bytes_per_s: usize) -> u64 {
+pub fn card_ns(bytes: u64, bytes_per_s: usize) -> u64 {
     let on_wire = bytes + bytes.div_ceil(PACKET_BYTES) * OVERHEAD_BYTES;
     (u128::from(on_wire) * 1_000_000_000).div_ceil(bytes_per_s as u128) as u64
 }
 
 /// The indices of a card's two ports.
-pub(crate) const SENDING: usize = 0;
-pub(crate) const RECEIVING: usize = 1;
+pub const SENDING: usize = 0;
+#[doc(hidden)]
+pub const RECEIVING: usize = 1;
 /// The payload of a full packet of TCP over Ethernet.
-pub(crate) const PACKET_BYTES: u64 = 1448;
+pub const PACKET_BYTES: u64 = 1448;
 /// The headers of TCP, IPv4 and Ethernet, with the preamble and the gap between two packets.
-pub(crate) const OVERHEAD_BYTES: u64 = 90;
+pub const OVERHEAD_BYTES: u64 = 90;
 /// The bytes after which a connection's turn ends.
 const TURN_BYTES: u64 = 10 * PACKET_BYTES;
 const MAX_INTERRUPTS_PER_S: u64 = 50_000;

@@ -17,7 +17,7 @@ use crate::settings::{SyncTimes, VirtualDisk};
 
 mod journal;
 
-pub(crate) use journal::Rotten;
+pub use journal::Rotten;
 
 /// Behaviour of a disk. Chances are in parts of 65,536.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -39,7 +39,8 @@ pub struct DiskOptions {
 }
 
 #[derive(Debug)]
-pub(crate) struct Disk {
+#[doc(hidden)]
+pub struct Disk {
     options: DiskOptions,
     /// The times of a disk with group commit, which add to those of the options.
     group_commit: Option<SyncTimes>,
@@ -61,12 +62,13 @@ pub(crate) struct Disk {
     rotten: bool,
     prng: Prng,
     mutant: Switch,
-    pub(crate) injected: Injected,
+    pub injected: Injected,
 }
 
 /// Consecutive records.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Written {
+#[doc(hidden)]
+pub struct Written {
     /// Position of the last record.
     last: Lsn,
     bytes: u64,
@@ -74,22 +76,23 @@ pub(crate) struct Written {
 
 /// A sync that has begun.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Sync {
+#[doc(hidden)]
+pub struct Sync {
     /// Position of the last record that it makes durable.
-    pub(crate) last: Lsn,
-    pub(crate) ends: Nanos,
+    pub last: Lsn,
+    pub ends: Nanos,
     /// The part of its time that its bytes take.
-    pub(crate) writing_ns: u64,
-    pub(crate) fails: bool,
+    pub writing_ns: u64,
+    pub fails: bool,
 }
 
 impl Written {
-    pub(crate) fn new(last: Lsn, bytes: u64) -> Self {
+    pub fn new(last: Lsn, bytes: u64) -> Self {
         Self { last, bytes }
     }
 
     /// Sums up a turn's records; `None` if there are none.
-    pub(crate) fn of(records: &[Record]) -> Option<Self> {
+    pub fn of(records: &[Record]) -> Option<Self> {
         let bytes = records.iter().map(|record| (Head::BYTES + record.body.len()) as u64).sum();
         records.last().map(|record| Self { last: record.lsn, bytes })
     }
@@ -97,7 +100,7 @@ impl Written {
 
 impl Disk {
     /// Creates an empty disk whose syncs overlap. Their times and faults are drawn from `prng`.
-    pub(crate) fn new(options: DiskOptions, prng: Prng) -> Self {
+    pub fn new(options: DiskOptions, prng: Prng) -> Self {
         Self {
             options,
             group_commit: None,
@@ -116,22 +119,23 @@ impl Disk {
     }
 
     /// Creates a disk with group commit. Each sync takes a time that is drawn from `prng`, and the time for its bytes.
-    pub(crate) fn with_group_commit(VirtualDisk { sync, bandwidth }: VirtualDisk, prng: Prng) -> Self {
+    pub fn with_group_commit(VirtualDisk { sync, bandwidth }: VirtualDisk, prng: Prng) -> Self {
         Self { group_commit: Some(sync), bandwidth, ..Self::new(DiskOptions::default(), prng) }
     }
 
     /// Plants a bug in the disk.
-    pub(crate) fn with_mutant(self, mutant: Switch) -> Self {
+    #[must_use]
+    pub fn with_mutant(self, mutant: Switch) -> Self {
         Self { mutant, ..self }
     }
 
     /// Writes records, which wait for the next sync.
-    pub(crate) fn write(&mut self, written: Written) {
+    pub fn write(&mut self, written: Written) {
         self.waiting = Written { last: written.last, bytes: self.waiting.bytes + written.bytes };
     }
 
     /// Begins a sync of all records that wait, unless there are none or group commit lets them wait.
-    pub(crate) fn sync(&mut self, now: Nanos) -> Option<Sync> {
+    pub fn sync(&mut self, now: Nanos) -> Option<Sync> {
         if self.waiting.bytes == 0 || self.group_commit.is_some() && !self.syncs.is_empty() {
             return None;
         }
@@ -160,7 +164,7 @@ impl Disk {
     }
 
     /// Completes the sync of the records up to `last`. Returns the last durable record if it has advanced.
-    pub(crate) fn synced(&mut self, last: Lsn) -> Option<Lsn> {
+    pub fn synced(&mut self, last: Lsn) -> Option<Lsn> {
         self.syncs.iter_mut().find(|sync| sync.0 == last)?.1 = true;
         let before = self.durable;
         while let Some(&(lsn, true)) = self.syncs.front() {
@@ -174,23 +178,23 @@ impl Disk {
     }
 
     /// Sets the time that is added to all later syncs.
-    pub(crate) fn slow_down(&mut self, time: Duration) {
+    pub fn slow_down(&mut self, time: Duration) {
         self.options.sync_min_ns = time.as_nanos() as u64;
     }
 
     /// Stalls the disk: later writes become durable only `nanos` after all earlier ones.
-    pub(crate) fn stall(&mut self, now: Nanos, nanos: u64) {
+    pub fn stall(&mut self, now: Nanos, nanos: u64) {
         self.stalled_until = now.max(self.stalled_until).max(self.last_end) + nanos;
     }
 
     /// Ends the disk's faults: syncs complete in order and in their usual time, and do not fail.
-    pub(crate) fn stop_faults(&mut self) {
+    pub fn stop_faults(&mut self) {
         (self.options.failure, self.options.slow_chance, self.options.any_order) = (0, 0, false);
         self.stalled_until = Nanos::ZERO;
     }
 
     /// Returns whether everything written is durable.
-    pub(crate) fn is_idle(&self) -> bool {
+    pub fn is_idle(&self) -> bool {
         self.syncs.is_empty() && self.waiting.bytes == 0
     }
 }

@@ -53,7 +53,8 @@ impl SimFault {
     /// Number of faults.
     pub const COUNT: usize = Self::ALL.len();
     /// Faults that change the membership.
-    pub(crate) const MEMBERSHIP: [Self; 4] = [Self::AddLearner, Self::Promote, Self::Remove, Self::Replace];
+    #[doc(hidden)]
+    pub const MEMBERSHIP: [Self; 4] = [Self::AddLearner, Self::Promote, Self::Remove, Self::Replace];
 }
 
 /// A number for each fault, such as its strength in a scenario.

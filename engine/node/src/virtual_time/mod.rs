@@ -1,10 +1,10 @@
 //! Tools for simulations: a queue of events in virtual time, and the network and disks that cause them.
 
-pub(crate) mod cards;
+pub mod cards;
 mod congestion;
-pub(crate) mod disk;
-pub(crate) mod fault;
-pub(crate) mod network;
-pub(crate) mod queue;
+pub mod disk;
+pub mod fault;
+pub mod network;
+pub mod queue;
 mod sender;
-pub(crate) mod streams;
+pub mod streams;

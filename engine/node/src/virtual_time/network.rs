@@ -66,35 +66,36 @@ struct Link {
 
 /// Links between all nodes.
 #[derive(Debug)]
-pub(crate) struct Network {
+#[doc(hidden)]
+pub struct Network {
     nodes: usize,
     options: LinkOptions,
     /// Links by sender, then by receiver.
     links: Vec<Link>,
     prng: Prng,
-    pub(crate) injected: Injected,
+    pub injected: Injected,
 }
 
 /// Arrival times of a frame and of its duplicate; [`Nanos::NEVER`] for none.
-pub(crate) type Arrivals = [Nanos; 2];
+pub type Arrivals = [Nanos; 2];
 const LOST: Arrivals = [Nanos::NEVER; 2];
 
 impl Network {
     /// Creates a network whose faults are drawn from `prng`.
-    pub(crate) fn new(nodes: usize, options: LinkOptions, prng: Prng) -> Self {
+    pub fn new(nodes: usize, options: LinkOptions, prng: Prng) -> Self {
         let links = (0..nodes * nodes).map(|_| Link::default()).collect();
         Self { nodes, options, links, prng, injected: Injected::default() }
     }
 
     /// Creates a network of emulated links without faults. They are in the order of their senders, then of their receivers.
-    pub(crate) fn emulated(nodes: usize, emulated: Vec<LinkState>) -> Self {
+    pub fn emulated(nodes: usize, emulated: Vec<LinkState>) -> Self {
         let mut network = Self::new(nodes, LinkOptions::calm(0, 0), Prng::new(0));
         network.links.iter_mut().zip(emulated).for_each(|(link, state)| link.emulated = Some(state));
         network
     }
 
     /// Sends a frame of `bytes` from one node to another. Returns its arrival times.
-    pub(crate) fn send(&mut self, departs: Nanos, from: NodeId, to: NodeId, bytes: usize) -> Arrivals {
+    pub fn send(&mut self, departs: Nanos, from: NodeId, to: NodeId, bytes: usize) -> Arrivals {
         let link = &mut self.links[from.0 as usize * self.nodes + to.0 as usize];
         let fate = link.emulated.as_mut().map_or(Fate::Arrives(departs), |state| state.pass(departs, bytes));
         let (mut arrives, keeps_order) = match fate {
@@ -143,7 +144,7 @@ impl Network {
     }
 
     /// Takes a frame at the end of its link. Returns `None` if the link holds it, or was cut in the meantime.
-    pub(crate) fn arrive(&mut self, to: NodeId, frame: Frame) -> Option<Frame> {
+    pub fn arrive(&mut self, to: NodeId, frame: Frame) -> Option<Frame> {
         let link = self.link(frame.head.from, to);
         if link.cut {
             return None;
@@ -160,29 +161,29 @@ impl Network {
     }
 
     /// Cuts the link from one node to another.
-    pub(crate) fn cut(&mut self, from: NodeId, to: NodeId) {
+    pub fn cut(&mut self, from: NodeId, to: NodeId) {
         self.link(from, to).cut = true;
     }
 
     /// Restores all cut links. Clogged ones still hold their frames.
-    pub(crate) fn join_all(&mut self) {
+    pub fn join_all(&mut self) {
         self.links.iter_mut().for_each(|link| link.cut = false);
     }
 
     /// Clogs a link: it holds arriving frames.
-    pub(crate) fn clog(&mut self, from: NodeId, to: NodeId) {
+    pub fn clog(&mut self, from: NodeId, to: NodeId) {
         self.link(from, to).clogged = true;
     }
 
     /// Unclogs a link, and returns the frames that it held, in order.
-    pub(crate) fn unclog(&mut self, from: NodeId, to: NodeId) -> Vec<Frame> {
+    pub fn unclog(&mut self, from: NodeId, to: NodeId) -> Vec<Frame> {
         let link = self.link(from, to);
         link.clogged = false;
         std::mem::take(&mut link.held)
     }
 
     /// Ends the faults of all links. Only their usual delay remains.
-    pub(crate) fn stop_faults(&mut self) {
+    pub fn stop_faults(&mut self) {
         self.options = LinkOptions::calm(self.options.delay_min_ns, self.options.delay_spread_ns);
     }
 }

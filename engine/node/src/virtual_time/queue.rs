@@ -8,7 +8,8 @@ use quorumbench_protocols::Nanos;
 /// A queue of events. The heap has a single number for each event (its time, its place in the order of planning, and its
 /// index in `events`), so sifting moves 16 bytes and compares once.
 #[derive(Debug)]
-pub(crate) struct Queue<E> {
+#[doc(hidden)]
+pub struct Queue<E> {
     heap: BinaryHeap<Reverse<u128>>,
     events: Vec<Option<E>>,
     free: Vec<u32>,
@@ -18,12 +19,18 @@ pub(crate) struct Queue<E> {
 /// Bits of a key for the index of the event. They limit the number of events that can be planned at once.
 const PLACE_BITS: u32 = 24;
 
+impl<E> Default for Queue<E> {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
 impl<E> Queue<E> {
-    pub(crate) fn new() -> Self {
+    pub fn new() -> Self {
         Self { heap: BinaryHeap::with_capacity(1024), events: Vec::new(), free: Vec::new(), planned: 0 }
     }
 
-    pub(crate) fn push(&mut self, at: Nanos, event: E) {
+    pub fn push(&mut self, at: Nanos, event: E) {
         let place = if let Some(place) = self.free.pop() {
             self.events[place as usize] = Some(event);
             place
@@ -38,16 +45,16 @@ impl<E> Queue<E> {
     }
 
     /// Returns the time of the next event, if any is planned.
-    pub(crate) fn next_at(&self) -> Option<Nanos> {
+    pub fn next_at(&self) -> Option<Nanos> {
         self.heap.peek().map(|Reverse(key)| Nanos((key >> 64) as u64))
     }
 
     /// Takes the next event if its time has come by `now`.
-    pub(crate) fn pop_due(&mut self, now: Nanos) -> Option<(Nanos, E)> {
+    pub fn pop_due(&mut self, now: Nanos) -> Option<(Nanos, E)> {
         if self.next_at()? <= now { self.pop() } else { None }
     }
 
-    pub(crate) fn pop(&mut self) -> Option<(Nanos, E)> {
+    pub fn pop(&mut self) -> Option<(Nanos, E)> {
         let Reverse(key) = self.heap.pop()?;
         let place = key as u32 & ((1 << PLACE_BITS) - 1);
         self.free.push(place);

@@ -15,7 +15,8 @@ use super::sender::{Packet, Segment, Sender};
 
 /// A stream of items from each node to each. Call [`step`](Self::step) whenever [`next_at`](Self::next_at) has come.
 #[derive(Debug)]
-pub(crate) struct Streams<T> {
+#[doc(hidden)]
+pub struct Streams<T> {
     nodes: usize,
     /// The most bytes in a packet.
     segment_bytes: u64,
@@ -67,7 +68,7 @@ const HEADER_BYTES: usize = 52;
 
 impl<T> Streams<T> {
     /// Creates idle streams over `links`, which are ordered like them, each with its round trip.
-    pub(crate) fn new(nodes: usize, links: impl Iterator<Item = (LinkState, u64)>, mtu: usize) -> Self {
+    pub fn new(nodes: usize, links: impl Iterator<Item = (LinkState, u64)>, mtu: usize) -> Self {
         let stream = |(link, round_trip_ns)| Stream {
             link,
             sender: Sender::new(round_trip_ns),
@@ -91,12 +92,13 @@ impl<T> Streams<T> {
     }
 
     /// Gives each node a card of so many bytes a second.
-    pub(crate) fn with_cards(self, card: usize, is_steady: bool) -> Self {
+    #[must_use]
+    pub fn with_cards(self, card: usize, is_steady: bool) -> Self {
         Self { card, is_steady, ports: vec![[Port::new(self.nodes), Port::new(self.nodes)]; self.nodes], ..self }
     }
 
     /// Writes an item of `bytes` at the time `departs`. Items of one time share their packets.
-    pub(crate) fn send(&mut self, departs: Nanos, from: usize, to: usize, bytes: usize, item: T) {
+    pub fn send(&mut self, departs: Nanos, from: usize, to: usize, bytes: usize, item: T) {
         let index = from * self.nodes + to;
         let stream = &mut self.all[index];
         stream.end += bytes.max(1) as u64;
@@ -112,7 +114,7 @@ impl<T> Streams<T> {
     }
 
     /// Handles the next event, and passes the items that arrive with it to `deliver`.
-    pub(crate) fn step(&mut self, deliver: impl FnMut(T)) {
+    pub fn step(&mut self, deliver: impl FnMut(T)) {
         let Some((now, (index, event))) = self.queue.pop() else { return };
         let (from, to) = (index / self.nodes, index % self.nodes);
         let stream = &mut self.all[index];
@@ -157,7 +159,7 @@ impl<T> Streams<T> {
     }
 
     /// Forgets all that has not left its sender's card yet, from a node and to it.
-    pub(crate) fn discard(&mut self, node: usize) {
+    pub fn discard(&mut self, node: usize) {
         for peer in 0..self.ports.len() {
             for index in [node * self.nodes + peer, peer * self.nodes + node] {
                 let stream = &mut self.all[index];
@@ -168,16 +170,16 @@ impl<T> Streams<T> {
         }
     }
 
-    pub(crate) fn link(&mut self, from: usize, to: usize) -> &mut LinkState {
+    pub fn link(&mut self, from: usize, to: usize) -> &mut LinkState {
         &mut self.all[from * self.nodes + to].link
     }
 
-    pub(crate) fn next_at(&self) -> Option<Nanos> {
+    pub fn next_at(&self) -> Option<Nanos> {
         self.queue.next_at()
     }
 
     /// Returns the time for which a node's card has sent so far, and received.
-    pub(crate) fn card_ns(&self, node: usize) -> [u64; 2] {
+    pub fn card_ns(&self, node: usize) -> [u64; 2] {
         self.ports.get(node).map_or([0; 2], |ports| ports.each_ref().map(|port| port.busy_ns))
     }
 

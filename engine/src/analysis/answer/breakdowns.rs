@@ -1,13 +1,14 @@
 //! The sentences about latency by region and by operation.
 
+use quorumbench_harness::figures::Figure;
+use quorumbench_harness::results::WORLD;
+use quorumbench_harness::results::doubts::LOWER_BOUNDS;
+use quorumbench_harness::text::joined;
+
 use super::curves::Curves;
 use super::words::{at, label};
 use crate::analysis::breakdowns::{BREAKDOWNS, Breakdown};
 use crate::analysis::points::{Group, Point, contenders};
-use crate::figures::Figure;
-use crate::results::WORLD;
-use crate::results::doubts::LOWER_BOUNDS;
-use crate::text::joined;
 
 /// Returns a sentence for each of the first points with several parts, and of a curve for its lightest load.
 pub(super) fn sentences(group: &Group, curves: &Curves<'_>, asked: &[Figure]) -> Vec<String> {

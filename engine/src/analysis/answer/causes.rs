@@ -1,14 +1,15 @@
 //! The sentences about why points were no faster: their bottlenecks, and the stages of their response times.
 
+use quorumbench_harness::cluster::StageTimes;
+use quorumbench_harness::results::{Bottleneck, Coordinates, WORLD};
+use quorumbench_harness::sorting::SharedSort;
+use quorumbench_harness::text::{joined, time_text};
+
 use super::curves::Curves;
 use super::troubles::Told;
 use super::words::{at, described, label};
 use crate::analysis::lists::grouped;
 use crate::analysis::points::{Group, Point, Varied, contenders};
-use crate::cluster::StageTimes;
-use crate::results::{Bottleneck, Coordinates, WORLD};
-use crate::sorting::SharedSort;
-use crate::text::{joined, time_text};
 
 /// Returns the bottlenecks of the open or of the closed loops that are on none of the `curves`.
 pub(super) fn of_points(group: &Group, curves: &Curves<'_>, is_closed: bool) -> Vec<Told> {

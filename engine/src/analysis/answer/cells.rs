@@ -2,18 +2,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorumbench_harness::figures::{Figure, ResultKind};
+use quorumbench_harness::registry;
+use quorumbench_harness::results::doubts::{Doubt, LOWER_BOUNDS, Severity};
+use quorumbench_harness::results::{Coordinates, WORLD};
+use quorumbench_harness::sorting::SharedSort;
+use quorumbench_harness::spec::{MAX_FIGURES, Question};
+use quorumbench_harness::text::joined;
+
 use super::troubles::has_outage;
 use super::words::{capitalized, coordinate};
 use crate::analysis::estimate::Estimate;
 use crate::analysis::lists::{bounds, distinct, grouped};
 use crate::analysis::points::{Group, LED_BY, LOAD, Point, Varied, contenders, value_text};
-use crate::figures::{Figure, ResultKind};
-use crate::registry;
-use crate::results::doubts::{Doubt, LOWER_BOUNDS, Severity};
-use crate::results::{Coordinates, WORLD};
-use crate::sorting::SharedSort;
-use crate::spec::{MAX_FIGURES, Question};
-use crate::text::joined;
 
 /// The cells of one figure.
 pub(in crate::analysis) struct Cells<'a> {

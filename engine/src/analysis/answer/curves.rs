@@ -1,5 +1,11 @@
 //! The answer to a sweep of rates: the highest that each curve holds.
 
+use quorumbench_harness::figures::Figure;
+use quorumbench_harness::results::doubts::Severity;
+use quorumbench_harness::results::{Coordinates, Shortfall, WORLD, setting_of};
+use quorumbench_harness::sorting::SharedSort;
+use quorumbench_harness::spec::Question;
+use quorumbench_harness::text::rate_text;
 use serde_json::{Map, Value as Json, json};
 
 use super::cells::quantity;
@@ -8,12 +14,6 @@ use super::words::{at, capitalized, described, label};
 use crate::analysis::curves::{Curve, TWO_STEPS};
 use crate::analysis::lists::{distinct, grouped, listed};
 use crate::analysis::points::{Group, LED_BY, Point, RATE, Varied, contenders, value_text};
-use crate::figures::Figure;
-use crate::results::doubts::Severity;
-use crate::results::{Coordinates, Shortfall, WORLD, setting_of};
-use crate::sorting::SharedSort;
-use crate::spec::Question;
-use crate::text::rate_text;
 
 /// The curves that an answer tells of.
 #[derive(Debug)]

@@ -1,11 +1,12 @@
 //! The difference between two cells, and the evidence for it by `compare`'s test.
 
+use quorumbench_harness::figures::{Combine, Figure, ResultKind};
+use quorumbench_harness::text::three_digits;
+
 use super::cells::Cell;
 use crate::analysis::compare::statistics::{observations_needed, ratio};
 use crate::analysis::compare::{ComparisonVerdict, Design, judge};
 use crate::analysis::estimate::{Estimate, fewest_repetitions};
-use crate::figures::{Combine, Figure, ResultKind};
-use crate::text::three_digits;
 
 /// Smallest difference that counts, as in `compare`. Computed figures have no noise of the machine.
 const MEASURED_THRESHOLD: f64 = 0.05;

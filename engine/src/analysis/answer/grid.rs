@@ -1,16 +1,17 @@
 //! The grid of an answer: rivals side by side, as multiples of the best, in a row for each figure and condition.
 
+use quorumbench_harness::results::doubts::Severity;
+use quorumbench_harness::sorting::SharedSort;
+use quorumbench_harness::spec::is_ycsb_property;
+use quorumbench_harness::text::terminal::{Column, fits, table, visible, wrap};
+use quorumbench_harness::text::{NONE, joined};
+
 use super::cells::{Cell, Cells, Row};
 use super::difference::{Evidence, ratio_text};
 use super::growth;
 use super::winner::{Ranked, Ranking};
 use crate::analysis::lists::distinct;
 use crate::analysis::points::value_text;
-use crate::results::doubts::Severity;
-use crate::sorting::SharedSort;
-use crate::spec::is_ycsb_property;
-use crate::text::terminal::{Column, fits, table, visible, wrap};
-use crate::text::{NONE, joined};
 
 /// A row of a figure.
 type Line<'a> = (&'a Cells<'a>, &'a Row<'a>);

@@ -1,14 +1,15 @@
 //! The growth of a figure over a quantity, such as nodes or batch size, and the value at which the quantity stops paying.
 
+use quorumbench_harness::figures::Figure;
+use quorumbench_harness::results::doubts::Severity;
+use quorumbench_harness::spec::duration_ns;
+use quorumbench_harness::text::{bytes_text, joined, short_time_text, three_digits};
+
 use super::cells::{Cell, Cells, Row};
 use super::difference::{Difference, Evidence};
 use super::words::at;
 use crate::analysis::lists::{bounds, distinct};
 use crate::analysis::points::{amount, contenders};
-use crate::figures::Figure;
-use crate::results::doubts::Severity;
-use crate::spec::duration_ns;
-use crate::text::{bytes_text, joined, short_time_text, three_digits};
 
 /// Smallest change that counts as a gain.
 const MIN_GAIN: f64 = 0.05;

@@ -10,16 +10,16 @@
 //! Without a grid, each figure has a sentence. The bottleneck of an overloaded point that is no curve's top follows
 //! what went wrong.
 
+use quorumbench_harness::figures::{COMMANDS, Figure};
+use quorumbench_harness::results::StoredRun;
+use quorumbench_harness::spec::Question;
+use quorumbench_harness::text::joined;
+use quorumbench_harness::text::terminal::USUAL_WIDTH;
 use serde_json::{Value as Json, json};
 
 use super::lists::grouped;
 use super::points::{BadLine, Group, LED_BY, Point, groups};
 use super::subjects;
-use crate::figures::{COMMANDS, Figure};
-use crate::results::StoredRun;
-use crate::spec::Question;
-use crate::text::joined;
-use crate::text::terminal::USUAL_WIDTH;
 
 mod breakdowns;
 mod causes;

@@ -1,10 +1,11 @@
 //! The sentence that holds a run against values from elsewhere.
 
+use quorumbench_harness::spec::Question;
+use quorumbench_harness::text::joined;
+
 use super::cells::Cells;
 use super::words::{at, label};
 use crate::analysis::points::{Point, contenders};
-use crate::spec::Question;
-use crate::text::joined;
 
 /// Returns the first figure of each point that the question has a reference for.
 pub(super) fn sentence(cells: &Cells<'_>, question: &Question) -> Option<String> {

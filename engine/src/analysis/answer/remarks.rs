@@ -1,13 +1,14 @@
 //! The last sentences of an answer: what did not go wrong, the distance to the floor, and settings that mislead.
 
+use quorumbench_harness::figures::Figure;
+use quorumbench_harness::results::doubts::{Telling, troubles};
+use quorumbench_harness::results::{Resource, warning_of};
+
 use super::cells::Cells;
 use super::troubles::is_served;
 use super::words::capitalized;
 use crate::analysis::lists::bounds;
 use crate::analysis::points::{Group, Point, RATE, value_text};
-use crate::figures::Figure;
-use crate::results::doubts::{Telling, troubles};
-use crate::results::{Resource, warning_of};
 
 pub(super) fn sentences(group: &Group, parts: &[Vec<Cells<'_>>]) -> Vec<String> {
     let mut said: Vec<String> = without_cards(group).into_iter().chain(certainty(group)).collect();

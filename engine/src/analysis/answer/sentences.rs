@@ -1,11 +1,12 @@
 //! The parts of an answer, cut to fit a screen.
 
+use quorumbench_harness::text::terminal::{visible, wrap};
+
 use super::cells::Cells;
 use super::difference::ratio_text;
 use super::troubles::Told;
 use super::words::at;
 use super::{grid, growth, winner};
-use crate::text::terminal::{visible, wrap};
 
 /// Most lines of an answer.
 const MAX_LINES: usize = 12;

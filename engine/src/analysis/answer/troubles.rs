@@ -2,13 +2,14 @@
 
 use std::collections::BTreeSet;
 
+use quorumbench_harness::figures::{Combine, Figure};
+use quorumbench_harness::results::doubts::{Found, Source, Telling, Trouble, named, stored_stall, troubles};
+use quorumbench_harness::results::warnings::NOT_LINEARIZABLE;
+use quorumbench_harness::results::{Coordinates, PointResult, WORLD};
+
 use super::words::{self, at, capitalized, described, label};
 use crate::analysis::curves::{Curve, Step};
 use crate::analysis::points::{Group, Point};
-use crate::figures::{Combine, Figure};
-use crate::results::doubts::{Found, Source, Telling, Trouble, named, stored_stall, troubles};
-use crate::results::warnings::NOT_LINEARIZABLE;
-use crate::results::{Coordinates, PointResult, WORLD};
 
 /// The sentence about a trouble, and a form of it for a full screen.
 #[derive(Clone)]

@@ -1,14 +1,15 @@
 //! The winner of a row of rivals, with its lead.
 
+use quorumbench_harness::figures::{Figure, Unit};
+use quorumbench_harness::results::doubts::Severity;
+use quorumbench_harness::sorting::SharedSort;
+use quorumbench_harness::text::joined;
+
 use super::cells::{Cell, Cells, Row};
 use super::difference::{Difference, Evidence};
 use super::words::{self, described, label};
 use crate::analysis::lists::{distinct, grouped};
 use crate::analysis::points::contenders;
-use crate::figures::{Figure, Unit};
-use crate::results::doubts::Severity;
-use crate::sorting::SharedSort;
-use crate::text::joined;
 
 /// The result of a row.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

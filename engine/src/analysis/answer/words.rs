@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use quorumbench_harness::results::Coordinates;
+use quorumbench_harness::text::joined;
+
 use crate::analysis::lists::distinct;
 use crate::analysis::points::{LED_BY, Varied, value_text};
-use crate::results::Coordinates;
-use crate::text::joined;
 
 /// Returns a text with a capital first letter, unless it begins with a percentile.
 pub(super) fn capitalized(text: &str) -> String {

@@ -4,6 +4,10 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
+use quorumbench_harness::results::{Coordinates, RESULTS, SIDES, StoredRun, latest_runs, runs_in};
+use quorumbench_harness::spec::figure_help;
+use quorumbench_harness::text::console::{Failure, exit, note, print};
+use quorumbench_harness::text::terminal::{self, Column, visible, width, wrap};
 use serde_json::json;
 
 use super::judgement::{AcrossSettings, Judgement, Request};
@@ -13,10 +17,6 @@ use super::words::{FIGURES, axes, by_importance, commits, figures_of, needs, rat
 use super::{CHANGED_DEFAULT, Comparison, ComparisonRow, ComparisonVerdict, Design, Metric};
 use crate::analysis::lists::{grouped, listed};
 use crate::analysis::runs;
-use crate::results::{Coordinates, RESULTS, SIDES, StoredRun, latest_runs, runs_in};
-use crate::spec::figure_help;
-use crate::text::console::{Failure, exit, note, print};
-use crate::text::terminal::{self, Column, visible, width, wrap};
 
 /// The version of `compare --json`.
 pub const COMPARE_SCHEMA: &str = "quorumbench.compare/1";

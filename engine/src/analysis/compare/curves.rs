@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorumbench_harness::results::{Coordinates, StoredRun};
+
 use super::matching::{Axes, Pair, Sample};
 use super::statistics::ratio;
 use crate::analysis::curves::curve_of;
 use crate::analysis::tops::{HIGHEST_RATE, Top, Tops};
-use crate::results::{Coordinates, StoredRun};
 
 /// The tops of a curve in the base run and in the new one.
 pub(super) struct CurvePair<'a> {

@@ -3,14 +3,14 @@
 
 use std::collections::BTreeSet;
 
+use quorumbench_harness::figures::{Scale, void};
+use quorumbench_harness::results::{Coordinates, StoredRun};
+use quorumbench_harness::text::share_text;
 use serde_json::Value as Json;
 
 use super::matching::Pair;
 use super::statistics::ratio;
 use super::{ComparisonRow, ComparisonVerdict, Design, Metric, Terms, judge};
-use crate::figures::{Scale, void};
-use crate::results::{Coordinates, StoredRun};
-use crate::text::share_text;
 
 /// Key in the manifest of a program that ended with a failure, which stored no line for that repetition.
 pub(crate) const CRASHED: &str = "crashed";

@@ -9,20 +9,20 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 use std::{env, thread};
 
+use quorumbench_harness::bundled;
+use quorumbench_harness::host::MEASURED_COMMIT;
+use quorumbench_harness::remote::passed_to_children;
+use quorumbench_harness::results::{Ending, StoredRun, shared_unasked};
+use quorumbench_harness::runner::observer::is_same_cause;
+use quorumbench_harness::spec::{is_of_question, sets_auto_rate, without_auto_rate, without_question};
+use quorumbench_harness::text::console::exit::{INVALID, USAGE};
+use quorumbench_harness::text::console::note;
 use rustix::fs::{StatVfsMountFlags, getxattr, statvfs};
 use rustix::io::Errno;
 use rustix::process::{Pid, Signal, kill_process, set_parent_process_death_signal, test_kill_process};
 use side::Side;
 
-use crate::bundled;
-use crate::host::MEASURED_COMMIT;
-use crate::remote::passed_to_children;
-pub use crate::results::SIDES;
-use crate::results::{Ending, StoredRun, shared_unasked};
-use crate::runner::observer::is_same_cause;
-use crate::spec::{is_of_question, sets_auto_rate, without_auto_rate, without_question};
-use crate::text::console::exit::{INVALID, USAGE};
-use crate::text::console::note;
+pub use quorumbench_harness::results::SIDES;
 
 mod side;
 

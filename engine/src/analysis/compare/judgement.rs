@@ -1,11 +1,12 @@
 //! Compares two runs as a command asks: with the usual metrics, and across a change of settings.
 
+use quorumbench_harness::figures::Combine;
+use quorumbench_harness::results::StoredRun;
+use quorumbench_harness::spec::Question;
+
 use super::settings::{Difference, differences, set_aside};
 use super::{COUNTED_THRESHOLD, Comparison, Incomparable, Metric, THRESHOLD, Terms};
 use crate::analysis::subjects::{self, ProgramNames};
-use crate::figures::Combine;
-use crate::results::StoredRun;
-use crate::spec::Question;
 
 /// Options of a comparison.
 #[derive(Clone, Debug, Default)]

@@ -2,10 +2,11 @@
 
 use std::fmt::Write as _;
 
+use quorumbench_harness::results::StoredRun;
+
 use super::judgement::Judgement;
 use super::words::{FIGURES, axes, by_importance, caveats, figures_of, sentence, unseen};
 use crate::analysis::markdown::escaped;
-use crate::results::StoredRun;
 
 /// Formats the comment: a summary, a table with regressions first, and the notes.
 pub(super) fn markdown(judgement: &Judgement, base: &StoredRun, new: &StoredRun) -> String {

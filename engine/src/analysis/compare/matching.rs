@@ -2,6 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorumbench_harness::figures::void;
+use quorumbench_harness::results::doubts::doubts;
+use quorumbench_harness::results::warnings::BUSY_MACHINE;
+use quorumbench_harness::results::{Coordinates, Leaders, StoredRun, THREADS, WORLD, counter_of, default_of};
+use quorumbench_harness::spec::ThreadsName;
+use quorumbench_harness::text::time_text;
 use serde::Deserialize;
 use serde_json::Value as Json;
 
@@ -10,12 +16,6 @@ use super::settings::disjoint;
 use super::{Design, Disturbance, DisturbanceKind, Incomparable, Judged, Metric, Unit};
 use crate::analysis::defaults::ChangedDefault;
 use crate::analysis::lists::{grouped, median};
-use crate::figures::void;
-use crate::results::doubts::doubts;
-use crate::results::warnings::BUSY_MACHINE;
-use crate::results::{Coordinates, Leaders, StoredRun, THREADS, WORLD, counter_of, default_of};
-use crate::spec::ThreadsName;
-use crate::text::time_text;
 
 /// Repetitions of a point in both runs.
 pub(super) struct Pair<'a> {

@@ -26,13 +26,14 @@
 
 use std::collections::BTreeSet;
 
+use quorumbench_harness::results::{Coordinates, StoredRun, THREADS, WORLD};
+use quorumbench_harness::sorting::SharedSort;
+
 use crate::analysis::curves::TWO_STEPS;
 use crate::analysis::defaults::Defaults;
 use crate::analysis::lists::{bounds, listed};
 use crate::analysis::points::amount;
 use crate::analysis::tops::Tops;
-use crate::results::{Coordinates, StoredRun, THREADS, WORLD};
-use crate::sorting::SharedSort;
 
 pub mod cli;
 mod curves;
@@ -46,13 +47,13 @@ mod settings;
 pub mod statistics;
 pub(super) mod words;
 
-pub use crate::figures::{Figure as Metric, Unit};
 use curves::{CurvePair, at_shared_rates};
 pub use disturbance::{Disturbance, DisturbanceKind};
 pub(crate) use failures::{CRASHED, failed_share};
 pub(crate) use interleave::{INTERLEAVED, interleave_rates, wait};
 pub use interleave::{InterleaveError, Interleaving, SIDES, end_with_conductor, interleave};
 use matching::{Axes, Sample, apart, circumstances, design, lost, only, other_defaults, other_leaders, pairs, voids};
+pub use quorumbench_harness::figures::{Figure as Metric, Unit};
 use settings::{Difference, disjoint};
 use statistics::{ALPHA, benjamini_hochberg, detectable_change, median, observations_needed};
 pub use statistics::{Design, least_observations};

@@ -3,15 +3,15 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
+use quorumbench_harness::results::{Coordinates, StoredRun, THREADS, WORLD};
+use quorumbench_harness::spec::{Key, Spec};
+use quorumbench_harness::text::{json_text, shortened};
 use serde::Serialize;
 use serde_json::Value as Json;
 
 use crate::analysis::defaults::default_in;
 use crate::analysis::lists::listed;
 use crate::analysis::subjects::Subject;
-use crate::results::{Coordinates, StoredRun, THREADS, WORLD};
-use crate::spec::{Key, Spec};
-use crate::text::{json_text, shortened};
 
 /// A setting with its value in the base run and in the new one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]

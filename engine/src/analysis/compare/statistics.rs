@@ -2,8 +2,9 @@
 //!
 //! An observation is a run, not a request: a run's percentile is one number. Observations are few, often five or ten,
 //! and not normally distributed, so all methods use ranks or resampling.
+#![expect(clippy::disallowed_methods, reason = "the bootstrap sorts thousands of samples")]
 
-use crate::sorting::SharedSort;
+use quorumbench_harness::sorting::SharedSort;
 
 /// Returns the two-sided p-value of the Mann-Whitney test (Mann and Whitney, *On a test of whether one of two random
 /// variables is stochastically larger than the other*, 1947): the chance that the ranks of two samples from one

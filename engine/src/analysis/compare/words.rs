@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use quorumbench_harness::results::StoredRun;
+use quorumbench_harness::sorting::SharedSort;
+use quorumbench_harness::text::NONE;
+
 use super::{Comparison, ComparisonRow, ComparisonVerdict, Judged};
 use crate::analysis::lists::grouped;
-use crate::results::StoredRun;
-use crate::sorting::SharedSort;
-use crate::text::NONE;
 
 /// Returns a line with the repetitions that would decide the inconclusive rows.
 pub(crate) fn needs(comparison: &Comparison) -> Option<String> {

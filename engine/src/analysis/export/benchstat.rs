@@ -2,10 +2,11 @@
 
 use std::fmt::Write as _;
 
+use quorumbench_harness::figures::ResultKind;
+use quorumbench_harness::results::StoredRun;
+
 use super::document::{ExportFile, Labels, percent_encoded};
 use crate::analysis::compare::{Metric, Unit};
-use crate::figures::ResultKind;
-use crate::results::StoredRun;
 
 /// Returns a line for each point and repetition, after the properties of the host by which benchstat groups.
 pub(super) fn benchstat(run: &StoredRun, metrics: &[Metric]) -> Vec<ExportFile> {

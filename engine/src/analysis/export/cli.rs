@@ -5,15 +5,15 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use quorumbench_harness::figures::Figure;
+use quorumbench_harness::results::{self, StoredRun, replace};
+use quorumbench_harness::sorting::SharedSort;
+use quorumbench_harness::text::console::{Failure, note, print_data};
 
 use super::document::ExportFile;
 use super::tables::wide_of;
 use super::{Format, export_of, notes};
 use crate::analysis::compare::cli::metric;
-use crate::figures::Figure;
-use crate::results::{self, StoredRun, replace};
-use crate::sorting::SharedSort;
-use crate::text::console::{Failure, note, print_data};
 
 /// Writes a run in the format of another tool.
 #[derive(Debug, Args)]

@@ -1,10 +1,10 @@
 //! Formats of services that draw charts: Bencher and github-action-benchmark.
 
+use quorumbench_harness::results::StoredRun;
 use serde_json::{Map, Value as Json, json};
 
 use super::document::{ExportFile, Labels, Summary, percent_encoded, summaries};
 use crate::analysis::compare::Metric;
-use crate::results::StoredRun;
 
 /// Returns Bencher's metric format. Names begin with the experiment's, because a project has a single list of benchmarks.
 pub(super) fn bencher(run: &StoredRun, metrics: &[Metric]) -> Vec<ExportFile> {

@@ -2,14 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorumbench_harness::figures::Combine;
+use quorumbench_harness::results::{Coordinates, StoredRun};
 use serde_json::Value as Json;
 
 use crate::analysis::compare::Metric;
 use crate::analysis::defaults::open_axes;
 use crate::analysis::estimate::Estimate;
 use crate::analysis::lists::{bounds, listed};
-use crate::figures::Combine;
-use crate::results::{Coordinates, StoredRun};
 
 /// File in an export format.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -5,10 +5,10 @@ use std::fmt::Write as _;
 use std::time::{Duration, SystemTime};
 
 use hdrhistogram::Histogram;
+use quorumbench_harness::results::{StoredRun, decode_histogram, log_head, log_line};
 use serde_json::Value as Json;
 
 use super::document::{ExportFile, Labels};
-use crate::results::{StoredRun, decode_histogram, log_head, log_line};
 
 /// Returns a log with the three histograms of each point and repetition, tagged with their names. Their times follow
 /// one another.

@@ -23,10 +23,9 @@
 //! # Ok::<(), quorumbench::results::ReadError>(())
 //! ```
 
+use quorumbench_harness::figures::Figure;
+use quorumbench_harness::results::StoredRun;
 use serde_json::{Value as Json, json};
-
-use crate::figures::Figure;
-use crate::results::StoredRun;
 
 mod benchstat;
 pub mod cli;

@@ -3,12 +3,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorumbench_harness::figures::{Figure, void};
+use quorumbench_harness::results::{Machines, StoredRun};
 use serde_json::Value as Json;
 
 use super::document::{ExportFile, Labels, summaries};
 use super::tables::{as_text, csv_text};
-use crate::figures::{Figure, void};
-use crate::results::{Machines, StoredRun};
 
 /// Median of each metric at each point of a run, by column.
 type Figures = BTreeMap<String, f64>;

@@ -3,11 +3,11 @@
 
 use std::fmt::Write as _;
 
+use quorumbench_harness::results::StoredRun;
 use serde_json::Value as Json;
 
 use super::document::{ExportFile, Labels};
 use crate::analysis::compare::{Metric, Unit};
-use crate::results::StoredRun;
 
 /// Returns a gauge for each metric, with a sample for each point and repetition, labelled with the axes that vary.
 pub(super) fn prometheus(run: &StoredRun, metrics: &[Metric]) -> Vec<ExportFile> {

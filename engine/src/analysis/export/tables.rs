@@ -1,10 +1,10 @@
 //! Export as comma-separated values (RFC 4180).
 
+use quorumbench_harness::results::{Coordinates, StoredRun};
 use serde_json::Value as Json;
 
 use super::document::{ExportFile, Labels, Summary, summaries};
 use crate::analysis::compare::{Metric, Unit};
-use crate::results::{Coordinates, StoredRun};
 
 /// Returns the long form: a line for each point, repetition and metric, with a column for each axis that varies in
 /// any run.

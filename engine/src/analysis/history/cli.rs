@@ -4,6 +4,10 @@ use std::fmt::Write as _;
 use std::path::PathBuf;
 
 use clap::Args;
+use quorumbench_harness::figures::RESULT_KINDS;
+use quorumbench_harness::results::{RESULTS, StoredRun};
+use quorumbench_harness::text::console::{Failure, exit, print};
+use quorumbench_harness::text::{joined, shortened};
 use serde_json::{Value as Json, json};
 
 use super::markdown::markdown;
@@ -16,10 +20,6 @@ use crate::analysis::compare::judgement::is_harm;
 use crate::analysis::compare::statistics::median;
 use crate::analysis::lists::{bounds, listed};
 use crate::analysis::runs;
-use crate::figures::RESULT_KINDS;
-use crate::results::{RESULTS, StoredRun};
-use crate::text::console::{Failure, exit, print};
-use crate::text::{joined, shortened};
 
 /// The version of `history --json`.
 pub const HISTORY_SCHEMA: &str = "quorumbench.history/1";

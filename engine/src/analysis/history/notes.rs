@@ -2,15 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorumbench_harness::figures::void;
+use quorumbench_harness::results::StoredRun;
+use quorumbench_harness::results::doubts::warned;
+
 use super::changes::clusters;
 use super::readings::Reading;
 use super::series::RunValue;
 use super::verdict::Tracked;
 use crate::analysis::compare::statistics::median;
 use crate::analysis::defaults::ChangedDefault;
-use crate::figures::void;
-use crate::results::StoredRun;
-use crate::results::doubts::warned;
 
 /// Removes the changes for the better after which more commands failed, since failing is quick. Returns a note for each.
 pub(super) fn drop_gains_by_failing(tracked: &mut Tracked, readings: &[Reading<'_>]) -> Vec<String> {

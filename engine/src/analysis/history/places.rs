@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::results::{Coordinates, Machines, StoredRun, default_of};
+use quorumbench_harness::results::{Coordinates, Machines, StoredRun, default_of};
 
 /// Traits that separate the series of each experiment.
 pub(super) struct Places<'a> {

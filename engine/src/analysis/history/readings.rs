@@ -1,5 +1,8 @@
 //! Reads one value for each point of a run.
 
+use quorumbench_harness::host::Interference;
+use quorumbench_harness::results::warnings::BUSY_MACHINE;
+use quorumbench_harness::results::{Coordinates, StoredRun, WORLD, counter_of, warning_of};
 use serde::Deserialize;
 use serde_json::Value as Json;
 
@@ -10,9 +13,6 @@ use crate::analysis::estimate::Estimate;
 use crate::analysis::lists::grouped;
 use crate::analysis::points::RATE;
 use crate::analysis::tops::{HIGHEST_RATE, Tops};
-use crate::host::Interference;
-use crate::results::warnings::BUSY_MACHINE;
-use crate::results::{Coordinates, StoredRun, WORLD, counter_of, warning_of};
 
 /// Returns the values of a metric in a run, each with its point. The throughput of a scouted curve is its highest rate.
 pub(super) fn readings<'a>(

@@ -1,9 +1,10 @@
 //! Values of one metric at one point, over many runs.
 
+use quorumbench_harness::results::Coordinates;
+
 use super::changes;
 use crate::analysis::compare::Metric;
 use crate::analysis::compare::statistics::median;
-use crate::results::Coordinates;
 
 /// Values of one metric at one point.
 #[derive(Clone, Debug)]

@@ -2,6 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorumbench_harness::results::scouted::SCOUTED;
+use quorumbench_harness::results::{Coordinates, StoredRun, counter_of};
+use quorumbench_harness::sorting::SharedSort;
+
 use super::changes::{clusters, steps};
 use super::levels::{Levels, Samples, levels};
 use super::notes;
@@ -14,9 +18,6 @@ use crate::analysis::curves::TWO_STEPS;
 use crate::analysis::defaults::Defaults;
 use crate::analysis::lists::grouped;
 use crate::analysis::tops::{HIGHEST_RATE, Tops};
-use crate::results::scouted::SCOUTED;
-use crate::results::{Coordinates, StoredRun, counter_of};
-use crate::sorting::SharedSort;
 
 /// Metrics to track, and the strictness of the verdicts.
 #[derive(Clone, Debug)]

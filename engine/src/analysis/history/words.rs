@@ -1,10 +1,11 @@
 //! Sentences about series, which the terminal, Markdown and the page share.
 
+use quorumbench_harness::sorting::SharedSort;
+
 use super::series::{RunValue, Series};
 use super::tracking::Tracking;
 use super::verdict::{Change, Tracked, Verdict};
 use crate::analysis::lists::{grouped, listed};
-use crate::sorting::SharedSort;
 
 impl Tracking {
     /// Summarises the verdicts on the newest run.

@@ -2,6 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use quorumbench_harness::results::doubts::warned;
+use quorumbench_harness::results::{PointResult, StoredRun, WORLD};
+use quorumbench_harness::text::joined;
 use serde_json::Value as Json;
 
 use super::document::{Badge, BadgeLevel, REPORT_SCHEMA, ReportDocument, Section};
@@ -9,9 +12,6 @@ use super::layout::PageLayout;
 use crate::analysis::answer::Answer;
 use crate::analysis::points::{BadLine, Group, run_names};
 use crate::analysis::summary::doubts::checked;
-use crate::results::doubts::warned;
-use crate::results::{PointResult, StoredRun, WORLD};
-use crate::text::joined;
 
 /// Creates the document of these runs from its sections.
 pub(super) fn document(

@@ -1,10 +1,11 @@
 //! Ranges and ticks of axes.
 
+use quorumbench_harness::figures::{Figure, Scale};
+use quorumbench_harness::sorting::SharedSort;
+use quorumbench_harness::text::{digits, short_time_text, thousands, time_text, trimmed};
+
 use super::document::{Axis, ReportUnit};
 use crate::analysis::lists::bounds;
-use crate::figures::{Figure, Scale};
-use crate::sorting::SharedSort;
-use crate::text::{digits, short_time_text, thousands, time_text, trimmed};
 
 /// Ratio of the largest value to the lower quartile from which an axis is logarithmic.
 const WIDE: f64 = 20.0;

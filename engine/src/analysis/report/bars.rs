@@ -1,5 +1,7 @@
 //! The cells of the answer, as bars.
 
+use quorumbench_harness::figures::Figure;
+
 use super::document::{Bar, BarGroup, Bars, LegendEntry, ReportUnit, Section};
 use super::doubts::Overloads;
 use super::extent::{self, Spread};
@@ -7,7 +9,6 @@ use super::style::COLOURS;
 use crate::analysis::answer::Cells;
 use crate::analysis::lists::distinct;
 use crate::analysis::points::Point;
-use crate::figures::Figure;
 
 /// Returns a chart for each figure of the answer.
 pub(super) fn section(cells: &[Cells<'_>], overloads: &Overloads<'_>) -> Option<Section> {

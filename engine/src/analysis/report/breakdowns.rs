@@ -1,5 +1,7 @@
 //! Latency by region and by operation, as bars and as a table.
 
+use quorumbench_harness::figures::Figure;
+
 use super::document::{Bar, BarGroup, Bars, Cell, Column, LegendEntry, ReportUnit, Section, Table, TableRow};
 use super::doubts::Overloads;
 use super::extent::{self, Spread};
@@ -9,7 +11,6 @@ use super::tables::{heads, names};
 use crate::analysis::breakdowns::Breakdown;
 use crate::analysis::lists::distinct;
 use crate::analysis::points::{Group, Point, Varied};
-use crate::figures::Figure;
 
 /// Returns a chart of p50 and one of p99 for each curve, with a row for each load. Without several loads, each point is a row.
 pub(super) fn section(breakdown: &Breakdown, group: &Group) -> Option<Section> {

@@ -2,6 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use quorumbench_harness::results::{Coordinates, Shortfall};
+use quorumbench_harness::sorting::SharedSort;
+
 use super::document::{Axis, Dot, ReportUnit, Section};
 use super::doubts::cause;
 use super::layout::PageLayout;
@@ -10,8 +13,6 @@ use super::plot::{Content, Plot, dots};
 use super::quantity::Quantity;
 use crate::analysis::curves::Curve;
 use crate::analysis::points::{Group, LED_BY, LOAD, RATE};
-use crate::results::{Coordinates, Shortfall};
-use crate::sorting::SharedSort;
 
 /// Curves by the coordinates of their lightest points.
 type Curves<'a> = BTreeMap<&'a Coordinates, Curve<'a>>;

@@ -2,15 +2,16 @@
 
 use std::path::PathBuf;
 
+use quorumbench_harness::results::{StoredRun, runs_in};
+use quorumbench_harness::sorting::SharedSort;
+use quorumbench_harness::text::console::Failure;
+
 use super::Report;
 use crate::analysis::compare::judgement::Request;
 use crate::analysis::history::Tracking;
 use crate::analysis::history::cli::TrackingArgs;
 use crate::analysis::lists::{distinct, listed};
 use crate::analysis::runs;
-use crate::results::{StoredRun, runs_in};
-use crate::sorting::SharedSort;
-use crate::text::console::Failure;
 
 /// Returns the page of the runs in some folders. Runs that neither compare nor form a series stand side by side.
 pub(super) fn report(paths: &[PathBuf], request: &Request, options: &TrackingArgs) -> Result<Report, Failure> {

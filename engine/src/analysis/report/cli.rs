@@ -5,6 +5,9 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use clap::Args;
+use quorumbench_harness::results::{self, RESULTS, StoredRun, latest_runs, runs_in};
+use quorumbench_harness::sorting::SharedSort;
+use quorumbench_harness::text::console::{Failure, note, print};
 use serde_json::json;
 
 use super::{Report, choice};
@@ -12,9 +15,6 @@ use crate::analysis::compare::Metric;
 use crate::analysis::compare::cli::{metric, percent};
 use crate::analysis::compare::judgement::{AcrossSettings, Request};
 use crate::analysis::history::cli::TrackingArgs;
-use crate::results::{self, RESULTS, StoredRun, latest_runs, runs_in};
-use crate::sorting::SharedSort;
-use crate::text::console::{Failure, note, print};
 
 /// The version of `report --json`.
 pub const REPORT_FILES_SCHEMA: &str = "quorumbench.report-files/1";

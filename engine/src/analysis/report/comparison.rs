@@ -1,5 +1,7 @@
 //! Top of the page of two runs: the verdict, and the ratios with their intervals.
 
+use quorumbench_harness::results::{SIDES, StoredRun};
+
 use super::Report;
 use super::document::{Badge, BadgeLevel, Cell, Column, ReportUnit, Section, Table, TableRow};
 use crate::analysis::compare::judgement::Judgement;
@@ -8,7 +10,6 @@ use crate::analysis::compare::words::{
 };
 use crate::analysis::compare::{Comparison, ComparisonRow, ComparisonVerdict};
 use crate::analysis::lists::listed;
-use crate::results::{SIDES, StoredRun};
 
 const ID: &str = "comparison";
 

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use quorumbench_harness::figures::Figure;
+use quorumbench_harness::results::{Coordinates, PointResult, Shortfall, code_of};
+
 use super::document::Dot;
 use crate::analysis::points::{Group, Point};
-use crate::figures::Figure;
-pub(super) use crate::results::warnings::OVERLOADED;
-use crate::results::{Coordinates, PointResult, Shortfall, code_of};
+pub(super) use quorumbench_harness::results::warnings::OVERLOADED;
 
 /// The points of a group that do not hold their rates.
 pub(super) struct Overloads<'a> {

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use quorumbench_harness::results::{EventLine, FaultLine, PointResult};
+
 use super::document::Mark;
 use crate::analysis::lists::listed;
-use crate::results::{EventLine, FaultLine, PointResult};
 
 /// Longest time between events of one kind that share a label.
 const MAX_GAP_NS: u64 = 50_000_000;

@@ -1,12 +1,13 @@
 //! Tables with shaded cells: protocols side by side, and sweeps over two axes.
 
+use quorumbench_harness::figures::{COMMANDS, Figure};
+use quorumbench_harness::results::WORLD;
+use quorumbench_harness::sorting::SharedSort;
+
 use super::document::{Cell, Column, ReportUnit, Section, Table, TableRow};
 use super::material::Facet;
 use crate::analysis::lists::bounds;
 use crate::analysis::points::{Group, Point, Varied};
-use crate::figures::{COMMANDS, Figure};
-use crate::results::WORLD;
-use crate::sorting::SharedSort;
 
 /// Open loops are compared by response time, since they answer the offered rate; closed loops by throughput first.
 const OPEN: [&str; 2] = ["p50", "p99"];

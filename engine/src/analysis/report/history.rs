@@ -1,5 +1,7 @@
 //! Page of many runs: the verdict on the newest, and a line over commits for each series, with its changes marked.
 
+use quorumbench_harness::text::joined;
+
 use super::Report;
 use super::document::{
     Axis, Badge, BadgeLevel, Cell, Chart, ChartSeries, Column, Dot, LegendEntry, Mark, ReportUnit, Section, Table,
@@ -9,7 +11,6 @@ use super::material::ChartCoordinate;
 use super::plot::{Charts, heading_of, label_of};
 use crate::analysis::history::{Change, RunValue, Tracked, Tracking, Verdict, percent_text};
 use crate::analysis::lists::{distinct, grouped};
-use crate::text::joined;
 
 const HISTORY: &str = "history";
 

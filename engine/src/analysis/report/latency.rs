@@ -1,5 +1,8 @@
 //! Charts of latency over throughput: response times under each load, and the load that is too much.
 
+use quorumbench_harness::figures::Figure;
+use quorumbench_harness::sorting::SharedSort;
+
 use super::document::{Axis, ChartSeries, Dot, LegendEntry, ReportUnit, Section, range};
 use super::doubts::Overloads;
 use super::extent::{self, Spread};
@@ -9,8 +12,6 @@ use super::plot::{Content, Plot, dots, heading_of, label_of};
 use crate::analysis::curves::curve_of;
 use crate::analysis::lists::{grouped, median};
 use crate::analysis::points::{Group, LED_BY, LOAD, Point};
-use crate::figures::Figure;
-use crate::sorting::SharedSort;
 
 /// Figures on the vertical axes.
 pub(super) const RESPONSE: [&str; 2] = ["p50", "p99"];

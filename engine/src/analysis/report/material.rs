@@ -2,6 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorumbench_harness::figures::Figure;
+use quorumbench_harness::results::WORLD;
+use quorumbench_harness::sorting::SharedSort;
 use serde::Serialize;
 
 use super::document::LegendEntry;
@@ -9,9 +12,6 @@ use super::doubts::Overloads;
 use super::style::COLOURS;
 use crate::analysis::lists::grouped;
 use crate::analysis::points::{Group, LED_BY, LOAD, Point, RUN, Varied, value_text};
-use crate::figures::Figure;
-use crate::results::WORLD;
-use crate::sorting::SharedSort;
 
 /// Points with the same values on some axes.
 pub(super) struct Facet<'a> {

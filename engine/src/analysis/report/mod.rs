@@ -9,8 +9,8 @@
 use std::io;
 use std::path::Path;
 
-use crate::results::{self, StoredRun};
-use crate::spec::Question;
+use quorumbench_harness::results::{self, StoredRun};
+use quorumbench_harness::spec::Question;
 
 mod answer;
 mod axis;

@@ -1,6 +1,9 @@
 //! Charts of percentiles from the stored histograms, to as many nines as the samples support.
 
 use hdrhistogram::Histogram;
+use quorumbench_harness::results::decode_histogram;
+use quorumbench_harness::results::warnings::{MIN_TAIL, PERCENTILES, commands_beyond};
+use quorumbench_harness::sorting::SharedSort;
 
 use super::document::{Axis, ChartSeries, Dot, ReportUnit, Section};
 use super::doubts::OVERLOADED;
@@ -9,9 +12,6 @@ use super::layout::PageLayout;
 use super::material::{Arrangement, Direction, Line, Panel};
 use super::plot::{Content, Plot, dots};
 use crate::analysis::points::Group;
-use crate::results::decode_histogram;
-use crate::results::warnings::{MIN_TAIL, PERCENTILES, commands_beyond};
-use crate::sorting::SharedSort;
 
 /// Returns the section, if any point answered commands.
 pub(super) fn section(group: &Group, layout: &mut PageLayout) -> Option<Section> {

@@ -1,8 +1,9 @@
 //! A plot: one figure in each panel of an arrangement, on shared scales.
 
+use quorumbench_harness::figures::Figure;
+
 use super::document::{Axis, Chart, ChartSeries, Dot, LegendEntry, Mark};
 use super::material::ChartCoordinate;
-use crate::figures::Figure;
 
 /// Charts that are zoomed and saved together.
 pub(super) struct Plot {

@@ -1,13 +1,14 @@
 //! Axes of a run whose values are numbers, and lines along them.
 
+use quorumbench_harness::sorting::SharedSort;
+use quorumbench_harness::spec::duration_ns;
+use quorumbench_harness::spec::value::AUTO;
+
 use super::document::{Axis, ChartSeries, Dot, LegendEntry, ReportUnit};
 use super::material::{Arrangement, ChartCoordinate, Direction, Line};
 use super::plot::Content;
 use crate::analysis::lists::grouped;
 use crate::analysis::points::{Group, LED_BY, Point, RUN, Varied, amount};
-use crate::sorting::SharedSort;
-use crate::spec::duration_ns;
-use crate::spec::value::AUTO;
 
 /// Axis with at least two numbers, times or sizes.
 pub(super) struct Quantity<'a> {

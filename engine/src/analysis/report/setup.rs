@@ -1,13 +1,13 @@
 //! Conditions of the runs: warnings, the config with its defaults, the host, and the doctor's findings.
 
+use quorumbench_harness::results::{StoredRun, code_of};
+use quorumbench_harness::spec::Spec;
 use serde_json::Value as Json;
 
 use super::document::{Cell, Column, ReportUnit, Section, Table, TableRow};
 use super::tables;
 use crate::analysis::lists::{distinct, grouped};
 use crate::analysis::points::{Group, Point, run_names};
-use crate::results::{StoredRun, code_of};
-use crate::spec::Spec;
 
 /// Prefixes of the host's keys, the doctor's checks and the kernel's counters that concern sockets.
 const OF_SOCKETS: [&str; 6] = ["network.", "nic.", "io_uring.", "tcp_", "udp_", "softnet_"];

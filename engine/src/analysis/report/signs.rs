@@ -1,11 +1,12 @@
 //! The note below a plot: what its signs mean, and which lines cover each other.
 
+use quorumbench_harness::results::code_of;
+use quorumbench_harness::text::joined;
+
 use super::document::{Chart, Dot, LegendEntry};
 use super::doubts::OVERLOADED;
 use super::plot::Plot;
 use crate::analysis::lists::{distinct, listed};
-use crate::results::code_of;
-use crate::text::joined;
 
 /// Greatest distance between dots that cover each other, as a share of the axes.
 const MAX_DISTANCE: f64 = 0.005;

@@ -1,5 +1,6 @@
 //! The stages of response times as stacked bars, and tables of the bottlenecks and the nodes.
 
+use quorumbench_harness::cluster::{NodeUse, Nodes, StageTimes, Stages};
 use serde::Deserialize;
 
 use super::document::{Bar, BarGroup, Bars, Cell, Column, LegendEntry, ReportUnit, Section, Table, TableRow};
@@ -8,7 +9,6 @@ use super::material::{Facet, label, with_detail};
 use super::style::COLOURS;
 use super::tables::{heads, names};
 use crate::analysis::points::{Group, Point};
-use crate::cluster::{NodeUse, Nodes, StageTimes, Stages};
 
 /// The id of the section whose bars are stacked.
 pub(super) const STAGES: &str = "stages";

@@ -2,6 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use quorumbench_harness::figures::Figure;
+use quorumbench_harness::results::Coordinates;
+use quorumbench_harness::sorting::SharedSort;
+use quorumbench_harness::spec::Question;
+
 use super::document::{Axis, Dot, LegendEntry, ReportUnit, Section};
 use super::doubts::{OVERLOADED, Overloads};
 use super::layout::PageLayout;
@@ -11,10 +16,6 @@ use super::quantity::{Quantity, key_of};
 use super::{extent, latency};
 use crate::analysis::answer::{Cells, parts};
 use crate::analysis::points::{Group, LED_BY, LOAD, Point};
-use crate::figures::Figure;
-use crate::results::Coordinates;
-use crate::sorting::SharedSort;
-use crate::spec::Question;
 
 /// Axis for the number of nodes.
 const NODES: &str = "nodes";

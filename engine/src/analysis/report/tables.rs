@@ -1,12 +1,13 @@
 //! Tables of figures, with a row for each point or fault.
 
+use quorumbench_harness::figures::{self, Figure, IN_REPORTS};
+use quorumbench_harness::registry;
+use quorumbench_harness::sorting::SharedSort;
+use quorumbench_harness::text::joined;
+
 use super::document::{Cell, Column, ReportUnit, Section, Table, TableRow};
 use crate::analysis::points::{Group, Point};
 use crate::analysis::rows::{self, columns, rows};
-use crate::figures::{self, Figure, IN_REPORTS};
-use crate::registry;
-use crate::sorting::SharedSort;
-use crate::text::joined;
 
 /// Section that the tables of faults name. The charts over time have this id, so the tables get one of their own.
 const OF_FAULTS: &str = "timeline";

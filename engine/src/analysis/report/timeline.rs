@@ -8,6 +8,9 @@ use std::fs::File;
 use std::io;
 use std::path::Path;
 
+use quorumbench_harness::results::{PointResult, Steps, StoredRun};
+use quorumbench_harness::text::files::{MAX_RECORD, is_absent};
+use quorumbench_node::measure::INTERVAL_NS;
 use serde::Deserialize;
 use serde_json::Value as Json;
 
@@ -19,9 +22,6 @@ use super::material::{Arrangement, Direction};
 use super::plot::{Content, Plot};
 use crate::analysis::lists::{grouped, median};
 use crate::analysis::points::{Group, LOAD, Point};
-use crate::measure::INTERVAL_NS;
-use crate::results::{PointResult, Steps, StoredRun};
-use crate::text::files::{MAX_RECORD, is_absent};
 
 /// Fewest intervals that make a chart.
 const FEWEST: usize = 3;

@@ -1,5 +1,6 @@
 //! Charts of trials: a share of the nodes step by step.
 
+use quorumbench_harness::figures::RESULT_KINDS;
 use serde_json::Value as Json;
 
 use super::document::{Axis, ChartSeries, Dot, ReportUnit, Section};
@@ -7,7 +8,6 @@ use super::layout::PageLayout;
 use super::material::{Direction, Panel};
 use super::plot::{Content, Plot, dots};
 use crate::analysis::points::{Group, Point};
-use crate::figures::RESULT_KINDS;
 
 /// Returns whether some kind of result has a chart with this id.
 pub(super) fn is_chart(id: &str) -> bool {

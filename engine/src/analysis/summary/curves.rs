@@ -1,14 +1,15 @@
 //! Curves for a terminal: plots of latency over throughput, and a row for each curve.
 
+use quorumbench_harness::figures::Figure;
+use quorumbench_harness::text::terminal::{self, Column, visible, wrap};
+use quorumbench_harness::text::{NONE, joined};
+
 use super::doubts::in_brief;
+use super::plot::{Line, MAX_LINES, plot};
 use crate::analysis::answer::{Curves, curve_name, label};
 use crate::analysis::curves::{Curve, Step};
 use crate::analysis::lists::{distinct, grouped};
 use crate::analysis::points::{Point, value_text};
-use crate::figures::Figure;
-use crate::text::plot::{Line, MAX_LINES, plot};
-use crate::text::terminal::{self, Column, visible, wrap};
-use crate::text::{NONE, joined};
 
 /// Returns the plots and the table. The first percentile that is `asked` for is drawn, and other figures get a column.
 pub(super) fn texts(curves: &Curves<'_>, asked: &[Figure], width: usize) -> Vec<String> {

@@ -2,14 +2,15 @@
 
 use std::fmt::Write as _;
 
+use quorumbench_harness::figures::Figure;
+use quorumbench_harness::registry::{self, Checked};
+use quorumbench_harness::results::warnings::{GENERATOR_LIMITED, NOT_LINEARIZABLE, UNCHECKED};
+use quorumbench_harness::results::{Percentiles, PointResult, WORLD, code_of};
+use quorumbench_harness::text::prefix;
+use quorumbench_harness::text::terminal::wrap;
+
 use crate::analysis::lists::{grouped, listed};
 use crate::analysis::points::{Group, Point};
-use crate::figures::Figure;
-use crate::registry::{self, Checked};
-use crate::results::warnings::{GENERATOR_LIMITED, NOT_LINEARIZABLE, UNCHECKED};
-use crate::results::{Percentiles, PointResult, WORLD, code_of};
-use crate::text::prefix;
-use crate::text::terminal::wrap;
 
 /// Warnings of a table's repetitions, by kind.
 pub(super) struct Doubts<'a> {

@@ -2,16 +2,17 @@
 
 use std::collections::BTreeSet;
 
+use quorumbench_harness::figures::{Figure, IN_REPORTS, Needs, Scale, Table};
+use quorumbench_harness::results::{Leaders, WORLD};
+use quorumbench_harness::sorting::SharedSort;
+use quorumbench_harness::text::terminal::{self, Column, wrap};
+use quorumbench_harness::text::{NONE, two_digits};
+
 use super::doubts::Doubts;
 use crate::analysis::estimate::Estimate;
 use crate::analysis::lists::distinct;
 use crate::analysis::points::{Group, LED_BY, Point, Varied, value_text};
 use crate::analysis::rows::{Row, columns, rows};
-use crate::figures::{Figure, IN_REPORTS, Needs, Scale, Table};
-use crate::results::{Leaders, WORLD};
-use crate::sorting::SharedSort;
-use crate::text::terminal::{self, Column, wrap};
-use crate::text::{NONE, two_digits};
 
 /// Tables of some points of a group.
 pub(super) struct Tables<'a> {

@@ -2,6 +2,9 @@
 
 use std::path::Path;
 
+use quorumbench_harness::results::{ConvergenceResult, EpidemicResult, PointResult, StoredRun, code_of, named};
+use quorumbench_harness::sorting::SharedSort;
+use quorumbench_harness::spec::Spec;
 use serde::Serialize;
 use serde_json::{Value as Json, json};
 
@@ -10,9 +13,6 @@ use super::tables::Tables;
 use crate::analysis::answer::Answer;
 use crate::analysis::lists::{grouped, listed, median};
 use crate::analysis::points::{Group, groups};
-use crate::results::{ConvergenceResult, EpidemicResult, PointResult, StoredRun, code_of, named};
-use crate::sorting::SharedSort;
-use crate::spec::Spec;
 
 /// Point with all of its repetitions, or those with the same leader if figures depend on the leader.
 #[derive(Debug)]

@@ -3,6 +3,9 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
+use quorumbench_harness::results::PointResult;
+use quorumbench_harness::sorting::SharedSort;
+use quorumbench_harness::text::{thousands, time_text};
 use ratatui::Frame;
 use ratatui::layout::{Constraint, Layout, Rect};
 use ratatui::style::{Color, Modifier, Style};
@@ -11,9 +14,6 @@ use ratatui::text::{Line, Span};
 use ratatui::widgets::{Axis, Block, Chart, Dataset, Gauge, GraphType, LegendPosition, Paragraph};
 
 use crate::progress::Status;
-use crate::results::PointResult;
-use crate::sorting::SharedSort;
-use crate::text::{thousands, time_text};
 
 /// State of the display.
 #[derive(Debug, Default)]
@@ -163,9 +163,9 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::cluster::Phase;
-    use crate::measure::live::Figures;
-    use crate::results::{POINT_SCHEMA, Percentiles};
+    use quorumbench_harness::cluster::Phase;
+    use quorumbench_harness::results::{POINT_SCHEMA, Percentiles};
+    use quorumbench_node::measure::live::Figures;
 
     fn point(protocol: &str, rate: f64, p99_us: u64) -> PointResult {
         let times = Percentiles { p50: p99_us * 500, p99: p99_us * 1000, count: 1, ..Percentiles::default() };
@@ -174,7 +174,7 @@ mod tests {
             "axes": {"protocol": protocol, "rate": rate}, "offered_per_s": rate, "completed_per_s": rate,
             "commands": 1, "errors": 0, "shed": 0, "late": 0, "resent": 0, "window_ns": 1,
             "response_ns": times, "service_ns": times, "send_lag_ns": times,
-            "cost": crate::results::CommandCost::default(), "floor": null, "warnings": [], "events": [],
+            "cost": quorumbench_harness::results::CommandCost::default(), "floor": null, "warnings": [], "events": [],
             "core_round_trip_ns": [0.0, 0.0],
             "histograms": {"response": "", "service": "", "send_lag": ""},
         });

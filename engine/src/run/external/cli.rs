@@ -5,6 +5,11 @@ use std::sync::atomic::AtomicBool;
 use std::time::{Instant, SystemTime};
 
 use clap::Args;
+use quorumbench_harness::host::{self, instructions};
+use quorumbench_harness::results::{Ending, StoredRun, stamped_folder};
+use quorumbench_harness::spec::CounterName;
+use quorumbench_harness::text::console::{Failure, exit, note, print, stop_on_signals, typed};
+use quorumbench_harness::text::terminal::width;
 use serde_json::json;
 
 use super::{ExternalError, MeasuredProgram};
@@ -13,13 +18,8 @@ use crate::analysis::compare::cli::{FailOn, gate, metric, percent};
 use crate::analysis::compare::judgement::Request;
 use crate::analysis::compare::{INTERLEAVED, Metric, SIDES};
 use crate::analysis::report::BadLine;
-use crate::host::{self, instructions};
 use crate::progress::turn_text;
-use crate::results::{Ending, StoredRun, stamped_folder};
 use crate::run::output::{answer_text, draw, places_text, tables_text};
-use crate::spec::CounterName;
-use crate::text::console::{Failure, exit, note, print, stop_on_signals, typed};
-use crate::text::terminal::width;
 
 /// Measures a program of your own, alone or in turn with an older build of it.
 #[derive(Debug, Args)]

@@ -16,19 +16,19 @@ use std::process::{Command, ExitStatus, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::SystemTime;
 
+use quorumbench_harness::host::fingerprint::{fingerprint_hash, fingerprint_of};
+use quorumbench_harness::host::instructions::{Callgrind, HardwareCounter, Instructions};
+use quorumbench_harness::host::{self, CoreTimes, Interference, Root};
+use quorumbench_harness::results::{Ending, POINT_SCHEMA, Percentiles, encode_histogram, write_manifest};
+use quorumbench_harness::spec::CounterName;
+use quorumbench_harness::text::console::note;
+use quorumbench_harness::text::files::{MAX_OUTPUT, MAX_RECORD};
+use quorumbench_harness::text::shortened;
+use quorumbench_node::measure::histogram;
 use quorumbench_transports::usage::children_cpu_ns;
 use serde_json::{Value as Json, json};
 
 use crate::analysis::compare::CRASHED;
-use crate::host::fingerprint::{fingerprint_hash, fingerprint_of};
-use crate::host::instructions::{Callgrind, HardwareCounter, Instructions};
-use crate::host::{self, CoreTimes, Interference, Root};
-use crate::measure::histogram;
-use crate::results::{Ending, POINT_SCHEMA, Percentiles, encode_histogram, write_manifest};
-use crate::spec::CounterName;
-use crate::text::console::note;
-use crate::text::files::{MAX_OUTPUT, MAX_RECORD};
-use crate::text::shortened;
 
 pub(crate) mod cli;
 mod output;

@@ -6,11 +6,11 @@ use std::process::{Child, ChildStdout, ExitStatus};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 
+use quorumbench_harness::text::files::MAX_OUTPUT;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::retry_on_intr;
 
 use crate::analysis::compare::wait;
-use crate::text::files::MAX_OUTPUT;
 
 /// Waits for a program whose standard output is a pipe, and copies that into `file`. Beyond the limit the pipe is closed,
 /// which also stops those children of the program that write to it.

@@ -4,13 +4,12 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use hdrhistogram::Histogram;
+use quorumbench_harness::results::{decode_histogram, named};
+use quorumbench_harness::spec::duration_ns;
+use quorumbench_harness::text::files::MAX_OUTPUT;
+use quorumbench_node::measure::{LONGEST_NS, histogram};
 use serde::Deserialize;
 use serde_json::{Map, Value as Json};
-
-use crate::measure::{LONGEST_NS, histogram};
-use crate::results::{decode_histogram, named};
-use crate::spec::duration_ns;
-use crate::text::files::MAX_OUTPUT;
 
 /// Sum of a program's lines about one point.
 #[derive(Debug)]
@@ -200,7 +199,7 @@ mod tests {
     fn encoded(value: u64) -> String {
         let mut times = histogram();
         times.saturating_record_n(value, 10);
-        crate::results::encode_histogram(&times)
+        quorumbench_harness::results::encode_histogram(&times)
     }
 
     #[test]

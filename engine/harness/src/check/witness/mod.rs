@@ -39,18 +39,18 @@
 //! and applied commands are kept as 64-bit digests.
 
 use bytes::BytesMut;
+use quorumbench_node::load::CommandStream;
+use quorumbench_node::load::batch::{BatchHead, Commands, Writer};
+use quorumbench_node::replica::machine::{Kv, Machine, Null};
 use quorumbench_protocols::{Feature, NodeId, Payload, PeerSet, quorum};
 use std::collections::BTreeMap;
 
-use crate::load::CommandStream;
-use crate::load::batch::{BatchHead, Commands, Writer};
-use crate::replica::machine::{Kv, Machine, Null};
 use crate::spec::{Fault, MachineName, Point, ProtocolName, fewest_voters};
 
 mod violation;
 
-pub use crate::client::trace::{Asked, ClientTrace, Served};
-pub use crate::replica::trace::{Applied, ReplicaTrace, Skipped, Stored, content, digest};
+pub use quorumbench_node::client::trace::{Asked, ClientTrace, Served};
+pub use quorumbench_node::replica::trace::{Applied, ReplicaTrace, Skipped, Stored, content, digest};
 pub use violation::WitnessViolation;
 #[doc(hidden)]
 #[deprecated(note = "renamed to WitnessViolation")]

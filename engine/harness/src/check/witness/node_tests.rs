@@ -2,14 +2,14 @@
 #![expect(clippy::disallowed_types, reason = "a baseline is the smallest protocol to test with")]
 
 use bytes::{Bytes, BytesMut};
+use quorumbench_node::load::batch::{BatchHead, Writer};
+use quorumbench_node::load::request::Request;
+use quorumbench_node::replica::machine::Null;
+use quorumbench_node::replica::node::Node;
 use quorumbench_protocols::floors::Star;
 use quorumbench_protocols::{Config, Frame, Head, Nanos, NodeId, Payload, Protocol, Transmit};
 
 use super::{Trace, WitnessViolation};
-use crate::load::batch::{BatchHead, Writer};
-use crate::load::request::Request;
-use crate::replica::machine::Null;
-use crate::replica::node::Node;
 use crate::spec::MachineName;
 
 fn node(id: NodeId) -> Node<Star, Null> {

@@ -1,11 +1,11 @@
 //! Correct traces pass, and each mutation of one violates the expected property.
 
 use super::*;
-use crate::load::Mix;
-use crate::load::command::{DrawnCommand, Verb};
-use crate::load::kv::Status;
 use crate::spec::Keys;
 use bytes::Bytes;
+use quorumbench_node::load::Mix;
+use quorumbench_node::load::command::{DrawnCommand, Verb};
+use quorumbench_node::load::kv::Status;
 use quorumbench_protocols::Prng;
 
 const KV: Mix = Mix::Kv { payload: 8, reads: 0.5, keys: Keys::Uniform { count: 20 } };

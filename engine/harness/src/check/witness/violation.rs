@@ -60,13 +60,6 @@ impl WitnessViolation {
     }
 }
 
-impl fmt::Display for Applied {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { slot, sequence, client, commands, .. } = self;
-        write!(f, "batch {sequence} of client {client} ({commands} commands, slot {slot})")
-    }
-}
-
 impl fmt::Display for WitnessViolation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} is violated: ", self.property())?;

@@ -1,10 +1,10 @@
 //! The record of a fault: whom it hit, when, and how far these replicas fell behind.
 
+use quorumbench_node::replica::rollback::Rollback;
 use quorumbench_protocols::{Nanos, NodeId, PeerSet};
 
 use super::roster::Hit;
 use crate::cluster::orders::{NodeSet, Sides};
-use crate::replica::rollback::Rollback;
 use crate::spec::{Fault, Nodes, Point, Target};
 use crate::text::joined;
 

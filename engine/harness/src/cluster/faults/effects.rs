@@ -8,6 +8,7 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
+use quorumbench_node::measure::{BIN_NS, Effect, MIN_WAIT_NS, Outage, SLICE_NS, Stream, Timeline, Window};
 use quorumbench_protocols::{NodeId, PeerSet};
 
 use super::done::Done;
@@ -15,7 +16,6 @@ use super::offer::Offer;
 use super::recovery::{Aftermath, Demand};
 use super::report::{FaultReport, gap_ns};
 use crate::cluster::event::{Event, EventKind, voters_up};
-use crate::measure::{BIN_NS, Effect, MIN_WAIT_NS, Outage, SLICE_NS, Stream, Timeline, Window};
 use crate::registry::usual_wait_ns;
 use crate::sorting::SharedSort;
 use crate::spec::{Arrival, Fault, FaultKind, Point};

@@ -15,7 +15,7 @@ mod roster;
 pub(super) use clients::set_client_fault;
 pub(super) use effects::Evidence;
 pub(super) use inject::{ActiveFaults, FaultInjector};
-pub(crate) use observed::OBSERVED;
+pub use observed::OBSERVED;
 pub(super) use offer::Offer;
 pub(super) use pacing::{Pacer, Progress};
 pub(super) use plan::{FaultPlan, FaultTarget};

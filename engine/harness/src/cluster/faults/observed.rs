@@ -1,15 +1,15 @@
 //! Faults that the run only observes: elections and lost members of a user's own cluster, with the outages around them.
 
+use quorumbench_node::measure::{Effect, Outage, Timeline, Window};
 use quorumbench_protocols::{Nanos, NodeId};
 
 use super::report::{FaultReport, gap_ns};
 use crate::cluster::system::report::SystemReport;
-use crate::measure::{Effect, Outage, Timeline, Window};
 use crate::sorting::SharedSort;
 use crate::spec::FaultKind;
 
 /// The kind of such a fault in results.
-pub(crate) const OBSERVED: &str = "observed";
+pub const OBSERVED: &str = "observed";
 
 /// News of a cluster, at the time when the run learned of them.
 struct Sighting {

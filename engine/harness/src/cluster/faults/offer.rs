@@ -2,12 +2,12 @@
 
 use std::ops::Range;
 
+use quorumbench_node::load::surge::Surge;
+use quorumbench_node::measure::BIN_NS;
 use quorumbench_protocols::Nanos;
 
 use super::clients::surge_of;
 use super::report::FaultReport;
-use crate::load::surge::Surge;
-use crate::measure::BIN_NS;
 use crate::spec::Point;
 
 /// The rate of an open loop over the window.

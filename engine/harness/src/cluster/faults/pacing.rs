@@ -9,6 +9,7 @@
 //! Otherwise clients wait for their last answers as long as they would after the whole `run.duration`, unless
 //! `load.timeout` is set.
 
+use quorumbench_node::measure::Window;
 use quorumbench_protocols::quorum::majority;
 use quorumbench_protocols::{Nanos, NodeId};
 
@@ -16,7 +17,6 @@ use super::done::Done;
 use super::plan::FaultPlan;
 use crate::cluster::control::Control;
 use crate::cluster::event::{Event, EventKind, voters_up};
-use crate::measure::Window;
 use crate::spec::{Fault, FaultKind, Nodes, Point, Target};
 
 /// Decides when a point may take its next step.

@@ -3,6 +3,8 @@
 use std::cmp::Reverse;
 use std::mem::discriminant;
 
+use quorumbench_node::measure::Window;
+use quorumbench_node::replica::reconfiguration::{Reconfiguration, WantedVoters};
 use quorumbench_protocols::{Nanos, NodeId, PeerSet};
 
 use super::done::{Done, SAMPLE_NS, Sample};
@@ -10,10 +12,8 @@ use super::roster::{Hit, Roster, both, only};
 use crate::cluster::control::Control;
 use crate::cluster::event::EventKind;
 use crate::cluster::orders::{Links, Order, ReplicaStatus, Sides};
-use crate::measure::Window;
 use crate::packets::LinkLoss;
 use crate::process::error::DriveError;
-use crate::replica::reconfiguration::{Reconfiguration, WantedVoters};
 use crate::sorting::SharedSort;
 use crate::spec::{Fault, FaultKind, Nodes, Point, Target};
 

@@ -6,7 +6,7 @@
 
 use std::ops::Range;
 
-use crate::measure::{BIN_NS, MIN_WAIT_NS, Outage, SLICE_NS, Timeline};
+use quorumbench_node::measure::{BIN_NS, MIN_WAIT_NS, Outage, SLICE_NS, Timeline};
 
 /// The time after one fault. Times are nanoseconds from the start of the window.
 pub(super) struct Aftermath<'a> {

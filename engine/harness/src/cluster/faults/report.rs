@@ -5,6 +5,7 @@
 
 use std::ops::Range;
 
+use quorumbench_node::measure::{BIN_NS, Fate, MIN_WAIT_NS, Timeline, Window};
 use quorumbench_protocols::{Nanos, NodeId};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -12,7 +13,6 @@ use serde::{Deserialize, Serialize};
 use super::done::{Done, Sample};
 use crate::cluster::event::{Event, EventKind, VotersUp, voters_up};
 use crate::cluster::orders::Sides;
-use crate::measure::{BIN_NS, Fate, MIN_WAIT_NS, Timeline, Window};
 use crate::sorting::SharedSort;
 use crate::spec::{Fault, FaultKind, Point};
 

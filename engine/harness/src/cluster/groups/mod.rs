@@ -4,16 +4,16 @@
 //! a turn, and combines their output: one `send` carries the frames of all groups, and one sync makes the records of all
 //! groups durable. An idle group costs only a check of its deadline.
 
+use quorumbench_node::load::batch::BatchHead;
+use quorumbench_node::measure::Window;
+use quorumbench_node::replica::machine::Machine;
+use quorumbench_node::replica::node::{Counts, Leading, MemoryLog, Node, NodeStats, TurnWork};
 use quorumbench_protocols::{Frame, Lsn, Nanos, NodeId, Payload, Protocol, Record, Transmit};
 
 use super::footprint::Footprint;
 use super::orders::{AppliedSlots, ReplicaStatus};
 use super::replica::Replica;
 use crate::check::witness::ReplicaTrace;
-use crate::load::batch::BatchHead;
-use crate::measure::Window;
-use crate::replica::machine::Machine;
-use crate::replica::node::{Counts, Leading, MemoryLog, Node, NodeStats, TurnWork};
 
 mod journal;
 
@@ -233,12 +233,12 @@ impl<P: Protocol + Send, M: Machine> Replica for Groups<P, M> {
 #[expect(clippy::disallowed_types, reason = "small protocols to test with")]
 mod tests {
     use super::*;
-    use crate::load::batch::{BatchHead, Writer};
-    use crate::load::request::Request;
-    use crate::replica::machine::Null;
-    use crate::replica::node::{SnapshotPolicy, StorageMode};
     use crate::spec::SnapshotBasis;
     use bytes::BytesMut;
+    use quorumbench_node::load::batch::{BatchHead, Writer};
+    use quorumbench_node::load::request::Request;
+    use quorumbench_node::replica::machine::Null;
+    use quorumbench_node::replica::node::{SnapshotPolicy, StorageMode};
     use quorumbench_protocols::floors::Echo;
     use quorumbench_protocols::raft::Raft;
     use quorumbench_protocols::{Config, Head, Payload};

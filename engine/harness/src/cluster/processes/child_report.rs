@@ -7,6 +7,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::BytesMut;
 use parking_lot::Mutex;
+use quorumbench_node::load::command::DrawnCommand;
+use quorumbench_node::measure::live::Slot;
 
 use super::message::{Failure, ToConductor};
 use crate::check::witness::{Asked, ReplicaTrace, Served};
@@ -14,8 +16,6 @@ use crate::cluster::control::Control;
 use crate::cluster::node_report::NodeReport;
 use crate::cluster::orders::{AppliedSlots, ReplicaStatus};
 use crate::cluster::setup::NodeSetup;
-use crate::load::command::DrawnCommand;
-use crate::measure::live::Slot;
 use crate::process::channel::Inlet;
 use crate::remote::HeldMessages;
 use crate::spec::Point;
@@ -147,8 +147,8 @@ mod tests {
     use super::super::super::{RecordOptions, Usage};
     use super::*;
     use crate::cluster::orders::PartialStats;
-    use crate::replica::node::NodeStats;
     use crate::spec::Spec;
+    use quorumbench_node::replica::node::NodeStats;
 
     /// Returns a report in which each figure follows from `much`.
     fn report(much: u64, groups_led: [u32; 2]) -> NodeReport {

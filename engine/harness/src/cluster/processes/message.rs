@@ -4,6 +4,9 @@ use std::borrow::Cow;
 use std::io;
 use std::net::SocketAddr;
 
+use quorumbench_node::load::command::DrawnCommand;
+use quorumbench_node::measure::Past;
+use quorumbench_node::measure::live::Snapshot;
 use serde::{Deserialize, Serialize};
 
 use crate::check::witness::{Applied, Asked, ReplicaTrace, Served, Skipped, Stored};
@@ -13,9 +16,6 @@ use crate::cluster::endpoint::EndpointConfig;
 use crate::cluster::node_report::NodeReport;
 use crate::cluster::orders::{Order, PartialStats, ReplicaStatus};
 use crate::cluster::setup::NodeSetup;
-use crate::load::command::DrawnCommand;
-use crate::measure::Past;
-use crate::measure::live::Snapshot;
 use crate::process::channel::Outlet;
 use crate::process::error::DriveError;
 use crate::spec::Point;

@@ -8,6 +8,12 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
+use quorumbench_node::load::KvCommand;
+use quorumbench_node::load::batch::{BatchHead, Commands};
+use quorumbench_node::load::kv::{Status, Swap};
+use quorumbench_node::load::preload::Preload;
+use quorumbench_node::load::probe::{LeaderProbe, PING};
+use quorumbench_node::load::request::Request;
 use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Payload, ReadMode, Recipients, Slot, Transmit};
 use quorumbench_transports::storage::{FileWrite, FileWritten};
 use quorumbench_transports::{Clock, ConnectionChange, Counters, Transport};
@@ -15,12 +21,6 @@ use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::report::{RecordedOperation, RequestCounts, hash_of};
 use super::service::Service;
-use crate::load::KvCommand;
-use crate::load::batch::{BatchHead, Commands};
-use crate::load::kv::{Status, Swap};
-use crate::load::preload::Preload;
-use crate::load::probe::{LeaderProbe, PING};
-use crate::load::request::Request;
 use crate::spec::EntryName;
 use crate::systems::connection::{MemberConnection, wait};
 use crate::systems::growth::{NODE_BYTES, write_bytes};

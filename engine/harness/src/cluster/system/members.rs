@@ -4,6 +4,7 @@ use std::fmt::Debug;
 use std::io;
 use std::net::SocketAddr;
 
+use quorumbench_node::measure::Window;
 use quorumbench_protocols::NodeId;
 use quorumbench_transports::Clock;
 use rustix::process::Signal;
@@ -11,7 +12,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::cluster::endpoint::fresh_run;
 use crate::cluster::node_report::NodeReport;
-use crate::measure::Window;
 use crate::packets::Network;
 use crate::process::ports::{ReservedPort, reserve};
 use crate::remote::{HostsReport, PointHosts};
@@ -25,7 +25,7 @@ mod last_words;
 mod local;
 
 use hosted::HostedMembers;
-pub(crate) use keeper::keeper;
+pub use keeper::keeper;
 use local::LocalMembers;
 
 /// The members of a system, each with a folder and ports. Dropping them ends all processes, and removes all files.
@@ -163,7 +163,7 @@ impl StartedMembers {
 ///
 /// # Errors
 /// A host lacks the program, the address or a port. The message names each host that lacks the program.
-pub(crate) fn try_hosts(points: &[Point]) -> io::Result<()> {
+pub fn try_hosts(points: &[Point]) -> io::Result<()> {
     let mut tried = Vec::new();
     for point in points.iter().filter(|point| point.cluster.placement == Placement::Hosts) {
         let Some(card) = point.cluster.protocol.card().system else { continue };

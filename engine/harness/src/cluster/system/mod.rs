@@ -41,7 +41,8 @@ mod watchers;
 
 use gateway::Gateway;
 use members::StartedMembers;
-pub(crate) use members::{keeper, try_hosts};
+pub use members::keeper;
+pub use members::try_hosts;
 pub(crate) use report::{RecordedOperation, SystemReport, WatchEvent, WatcherReport};
 use service::Service;
 use upkeep::Upkeep;

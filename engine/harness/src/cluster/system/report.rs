@@ -3,10 +3,9 @@
 use std::collections::BTreeSet;
 
 use bytes::BytesMut;
+use quorumbench_node::load::preload::Preload;
+use quorumbench_node::measure::Window;
 use quorumbench_protocols::Nanos;
-
-use crate::load::preload::Preload;
-use crate::measure::Window;
 
 /// The results of a run of a system, besides its outcome.
 #[derive(Clone, Debug, Default)]

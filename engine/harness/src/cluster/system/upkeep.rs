@@ -7,11 +7,11 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use bytes::BytesMut;
+use quorumbench_node::load::preload::Preload;
 use quorumbench_protocols::NodeId;
 
 use super::report::{RecordedOperation, hash_of};
 use super::service::Service;
-use crate::load::preload::Preload;
 use crate::packets::Network;
 use crate::systems::connection::MemberConnection;
 use crate::systems::growth::{NODE_BYTES, write_bytes};

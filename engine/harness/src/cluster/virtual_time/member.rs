@@ -2,20 +2,20 @@
 
 use std::io;
 
+use quorumbench_node::client::Client;
+use quorumbench_node::replica::node::{NodeStats, StorageMode};
+use quorumbench_node::virtual_time::disk::{Disk, Written};
 use quorumbench_protocols::{Frame, Nanos, NodeId, Prng, Transmit};
 use quorumbench_transports::ConnectionChange;
 
 use crate::check::witness::ReplicaTrace;
-use crate::client::Client;
 use crate::cluster::build::{self, Incarnations};
 use crate::cluster::faults::ActiveFaults;
 use crate::cluster::meter::CounterSnapshot;
 use crate::cluster::replica::Replica;
 use crate::cluster::roles::{Role, RoleCounter};
 use crate::cluster::setup::{self, RecordOptions};
-use crate::replica::node::{NodeStats, StorageMode};
 use crate::spec::Point;
-use crate::virtual_time::disk::{Disk, Written};
 
 /// A node with its disk and its faults.
 pub(super) struct Member {

@@ -151,7 +151,7 @@ fn no_changed_byte_makes_the_reader_of_traces_panic() {
 /// Prints each editor's time to type a trace, with an update encoded for every edit, and that update's mean size:
 ///
 /// ```text
-/// cargo test --profile optimised -p quorumbench --features editors --lib public_traces -- --ignored --nocapture
+/// cargo test --release -p quorumbench-harness --features yrs,loro,automerge --lib public_traces -- --ignored --nocapture
 /// ```
 ///
 /// On a virtual machine with two cores of an AMD EPYC:

@@ -9,6 +9,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use quorumbench_node::load::batch::BatchHead;
+use quorumbench_node::load::request::Request;
+use quorumbench_node::replica::store::{Coordination, Merge, Store};
 use quorumbench_protocols::crdt::Editor;
 use quorumbench_protocols::deltas::Delta;
 use quorumbench_protocols::{Config, Frame, Nanos, NodeId, Payload, Slot};
@@ -18,9 +21,6 @@ use super::editors::EditorName;
 use super::edits::{Edit, Edits, PlainText};
 use super::keys::{EDITOR, TRACE, is_editing};
 use super::trace;
-use crate::load::batch::BatchHead;
-use crate::load::request::Request;
-use crate::replica::store::{Coordination, Merge, Store};
 use crate::spec::Point;
 
 pub(super) struct Typing {

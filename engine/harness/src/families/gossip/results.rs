@@ -46,7 +46,7 @@ impl EpidemicResult {
 /// A stored line of gossip.
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "EpidemicResult")]
-pub(crate) struct EpidemicLine {
+pub struct EpidemicLine {
     #[serde(flatten)]
     pub(super) result: EpidemicResult,
     /// Absent in lines of older versions.

@@ -4,18 +4,18 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;
 
 use bytes::{Bytes, BytesMut};
+use quorumbench_node::load::KvCommand;
+use quorumbench_node::load::batch::{BatchHead, Commands};
+use quorumbench_node::load::request::Request;
+use quorumbench_node::replica::machine::Version;
+use quorumbench_node::replica::session::Seen;
+use quorumbench_node::replica::store::{Contents, Coordination, Merge, Store};
 use quorumbench_protocols::deltas::Delta;
 use quorumbench_protocols::nwr::{Confirm, LocalCopy, Nwr, NwrRules, NwrStep};
 use quorumbench_protocols::{Config, Frame, Nanos, NodeId, Payload, Slot};
 
 use super::keys;
 use super::sample::{Batch, Sample};
-use crate::load::KvCommand;
-use crate::load::batch::{BatchHead, Commands};
-use crate::load::request::Request;
-use crate::replica::machine::Version;
-use crate::replica::session::Seen;
-use crate::replica::store::{Contents, Coordination, Merge, Store};
 use crate::spec::{Keys, Point};
 
 #[derive(Debug)]

@@ -133,6 +133,7 @@ impl Samples {
         let mut counts = ReadCounts::default();
         for commands in self.commands.chunk_by(|a, b| a.key == b.key) {
             let mut by_end: Vec<&Answered> = commands.iter().collect();
+            #[expect(clippy::disallowed_methods, reason = "these are all commands of a run")]
             by_end.sort_unstable_by_key(|command| command.ended_ns);
             let mut by_end = by_end.into_iter().peekable();
             let (mut last_written, mut last_read) = (None, None);

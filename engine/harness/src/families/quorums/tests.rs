@@ -4,6 +4,10 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use bytes::BytesMut;
+use quorumbench_node::load::KvCommand;
+use quorumbench_node::load::batch::{BatchHead, Writer};
+use quorumbench_node::load::request::Request;
+use quorumbench_node::replica::store::{Coordination, Store};
 use quorumbench_protocols::deltas::Propagation;
 use quorumbench_protocols::nwr::{Confirm, NwrRules};
 use quorumbench_protocols::{Config, Frame, Head, LogSize, Nanos, NodeId, Payload, Prng, ReadMode, Slot};
@@ -12,10 +16,6 @@ use super::coordinator::Coordinator;
 use super::results::Samples;
 use super::sample::{Batch, Sample};
 use crate::check::linearizability::Verdict;
-use crate::load::KvCommand;
-use crate::load::batch::{BatchHead, Writer};
-use crate::load::request::Request;
-use crate::replica::store::{Coordination, Store};
 use crate::spec::{Keys, MachineName};
 
 const MS: u64 = 1_000_000;

@@ -1,6 +1,7 @@
 //! A host's nodes in one trial, with their timers, links and faults. Time comes in as an argument.
 
 use hdrhistogram::Histogram;
+use quorumbench_node::virtual_time::queue::Queue;
 use quorumbench_protocols::gossip::message::Message;
 use quorumbench_protocols::mutant::Switch;
 use quorumbench_protocols::swim::{Swim as Node, SwimConfig};
@@ -11,7 +12,6 @@ use super::observed::Observed;
 use super::scenario::Scenario;
 use crate::spec::{Point, Rounds};
 use crate::trials::links::Links;
-use crate::virtual_time::queue::Queue;
 
 /// A host's share of a trial: node i lives on host i mod `hosts`.
 #[derive(Clone, Copy, Debug)]

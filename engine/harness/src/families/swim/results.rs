@@ -37,7 +37,7 @@ pub struct DetectionResult {
 /// A result, with the figures that its stored line has besides.
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "DetectionResult")]
-pub(crate) struct DetectionLine {
+pub struct DetectionLine {
     #[serde(flatten)]
     pub(super) result: DetectionResult,
     /// Times and load in terms of the clock, which compare between periods of different lengths.

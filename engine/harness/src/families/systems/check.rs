@@ -1,4 +1,5 @@
 //! The check of a system's history: lost writes, lost updates, stale reads, and linearizability.
+#![expect(clippy::disallowed_methods, reason = "the check sorts all operations of a run")]
 
 use bytes::Bytes;
 

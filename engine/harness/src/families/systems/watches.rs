@@ -1,12 +1,12 @@
 //! The events of watchers, held against the writes: their delays, and the promises of etcd's API guarantees for watches.
 
 use hdrhistogram::Histogram;
+use quorumbench_node::measure::histogram;
 use rustc_hash::FxHashMap;
 
 use crate::cluster::{RecordedOperation, WatchEvent, WatcherReport};
 use crate::figures::Scale::Time;
 use crate::figures::{Figure, Needs, Table, less};
-use crate::measure::histogram;
 use crate::registry::Requirement;
 
 pub(super) const TABLES: &[Table] = &[Table {

@@ -6,17 +6,17 @@
 use std::collections::BTreeMap;
 
 use bytes::{Bytes, BytesMut};
+use quorumbench_node::load::batch::{BatchHead, Commands};
+use quorumbench_node::measure::transactions::TransactionRecording;
+use quorumbench_node::replica::machine::Machine;
+use quorumbench_node::replica::machine::bank::commands::{BankCommand, BankResult, decode};
 use quorumbench_protocols::Payload;
 use quorumbench_protocols::commit::{Bank, History, Participant, Scheme, Span, TxnId, Verdict};
 use serde::{Deserialize, Serialize};
 
 use crate::check::witness::{Applied, Asked, Trace, WitnessViolation, content, digest};
 use crate::cluster::Outcome;
-use crate::load::batch::{BatchHead, Commands};
-use crate::measure::transactions::TransactionRecording;
 use crate::registry::Checked;
-use crate::replica::machine::Machine;
-use crate::replica::machine::bank::commands::{BankCommand, BankResult, decode};
 use crate::results::PointResult;
 use crate::spec::Point;
 use crate::text::joined;

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
+use quorumbench_node::replica::machine::bank::commands::MAX_COMMAND_BYTES;
 use quorumbench_protocols::commit::{Members, Scheme};
 
 use super::keys::{ACCOUNTS, CROSS, FAILING_STEP, PARTICIPANTS, READ_ONLY, RECHECK, ROLLBACK, VOTE_TIMEOUT};
 use super::settings::Transactions;
 use super::timing::{Transfer, Trips};
-use crate::replica::machine::bank::commands::MAX_COMMAND_BYTES;
 use crate::spec::conflict::{Conflict, excluded};
 use crate::spec::keys::{BYTES, COPIES, ENTRY, GROUPS, LINGER, MACHINE, PAYLOAD, POLICY, PROTOCOL};
 use crate::spec::{Batch, Key, MachineName, Point, duration_text};

@@ -1,11 +1,11 @@
 //! Results of transactions, and the figures that theory predicts.
 
+use quorumbench_node::measure::transactions::{TransactionCounts, TransactionRecording};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::keys::READ_ONLY;
 use super::timing::{Transfer, Trips};
-use crate::measure::transactions::{TransactionCounts, TransactionRecording};
 use crate::results::Percentiles;
 use crate::spec::Point;
 

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use quorumbench_node::measure::transactions::{CallCounts, TransactionRecording};
 use quorumbench_protocols::NodeId;
 use quorumbench_protocols::commit::{self, Scheme};
 use schemars::{JsonSchema, SchemaGenerator};
@@ -10,7 +11,6 @@ use serde_json::json;
 
 use super::timing::{Timing, Transfer, Trips};
 use crate::cluster::{Fault, FaultKind, Measured, Target};
-use crate::measure::transactions::{CallCounts, TransactionRecording};
 use crate::registry::{Findings, LinePart};
 use crate::spec::Point;
 

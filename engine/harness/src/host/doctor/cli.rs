@@ -18,23 +18,23 @@ pub const DOCTOR_SCHEMA: &str = "quorumbench.doctor/1";
 /// Checks whether this machine is fit for measuring, and prints each problem with its effect and its fix.
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
-pub(crate) struct DoctorArgs {
+pub struct DoctorArgs {
     /// The folder for durable logs [default: this folder; with --hosts, the one that a run uses there]
     #[arg(long, value_name = "DIR")]
-    pub(crate) path: Option<PathBuf>,
+    pub path: Option<PathBuf>,
     /// Only reads the machine's settings, in a few milliseconds; skips the tests of disk syncs, `io_uring` and cores
     #[arg(long)]
-    pub(crate) quick: bool,
+    pub quick: bool,
     /// Prints one JSON document instead of the list
     #[arg(long)]
     json: bool,
     /// Examines these hosts and the links between them, as `run --hosts` uses them
     #[arg(long, value_name = "LIST")]
-    pub(crate) hosts: Option<String>,
+    pub hosts: Option<String>,
     /// With --hosts: the first port that replicas will listen on, `cluster.base_port`, to find out whether a firewall lets it
     /// pass
     #[arg(long, value_name = "PORT", default_value_t = 0, requires = "hosts")]
-    pub(crate) port: u16,
+    pub port: u16,
 }
 
 const EXAMPLES: &str = "\
@@ -50,7 +50,7 @@ Exit codes: 0 checked (with or without problems), 1 a host cannot be used or a l
 
 impl DoctorArgs {
     /// Runs the checks and formats the findings as requested.
-    pub(crate) fn examine(&self) -> String {
+    pub fn examine(&self) -> String {
         let root = Root::default();
         let path = self.path.as_deref().unwrap_or(Path::new("."));
         let mut findings = examine(&root, path);
@@ -61,7 +61,7 @@ impl DoctorArgs {
     }
 
     /// Formats findings on a host, or on several that `host` describes as one.
-    pub(crate) fn shown(&self, findings: &[Finding], host: &Json) -> String {
+    pub fn shown(&self, findings: &[Finding], host: &Json) -> String {
         let fingerprint = fingerprint_of(&json!({ "host": host }));
         if self.json {
             format!("{}\n", document(findings, host, &fingerprint))

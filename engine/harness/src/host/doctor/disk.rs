@@ -143,7 +143,7 @@ fn speed(disk: &Disk) -> Finding {
 mod tests {
     use super::super::Severity;
     use super::*;
-    use crate::measure::histogram;
+    use quorumbench_node::measure::histogram;
 
     #[test]
     fn syncs_too_fast_to_be_real_are_found() {

@@ -55,7 +55,7 @@ fn available(root: &Root) -> Finding {
 }
 
 /// Returns the memory that this process can still take, if the kernel tells.
-pub(crate) fn available_bytes() -> Option<u64> {
+pub fn available_bytes() -> Option<u64> {
     let root = Root::default();
     let left = limits(&root).into_iter().map(|(_, left)| left);
     left.chain(root.kib(MEMINFO, "MemAvailable")).min().map(|kib| kib << 10)

@@ -9,7 +9,7 @@ use std::path::Path;
 use crate::host::Root;
 
 mod build;
-pub(crate) mod cli;
+pub mod cli;
 mod cloud;
 mod cpu;
 mod deltas;
@@ -28,8 +28,8 @@ pub use cli::DOCTOR_SCHEMA;
 pub use deltas::{Counts, Deltas};
 pub(crate) use disk::OTHER_FOLDER;
 pub use finding::{Finding, Severity, Touches};
-pub(crate) use memory::available_bytes;
-pub(crate) use watch::{Watch, doubts, findings_of};
+pub use memory::available_bytes;
+pub use watch::{Watch, doubts, findings_of};
 
 // Former name.
 #[doc(hidden)]

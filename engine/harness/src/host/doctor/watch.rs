@@ -15,7 +15,7 @@ use crate::spec::Point;
 
 /// Observes the machine from the start of a run to its end.
 #[derive(Debug)]
-pub(crate) struct Watch {
+pub struct Watch {
     root: Root,
     findings: Vec<Finding>,
     /// Findings from before the run was resumed.
@@ -27,40 +27,40 @@ pub(crate) struct Watch {
 impl Watch {
     /// Runs the quick checks and begins to count. Logs are in `folder`, unless a point names another one. Slow checks
     /// are left out: the run itself will try what it needs.
-    pub(crate) fn begin(points: &[Point], folder: &Path) -> Self {
+    pub fn begin(points: &[Point], folder: &Path) -> Self {
         let root = Root::default();
         let logs = points.iter().find_map(|point| point.storage.path.as_deref()).unwrap_or(folder);
         Self { before: Some(Counts::read(&root)), ..Self::elsewhere(examine(&root, &at_home(logs))) }
     }
 
     /// Begins with findings from other hosts, which count for themselves.
-    pub(crate) fn elsewhere(findings: Vec<Finding>) -> Self {
+    pub fn elsewhere(findings: Vec<Finding>) -> Self {
         Self { findings, earlier: Vec::new(), before: None, root: Root::default() }
     }
 
     /// Adds findings that were made elsewhere meanwhile.
-    pub(crate) fn add(&mut self, findings: Vec<Finding>) {
+    pub fn add(&mut self, findings: Vec<Finding>) {
         self.findings.extend(findings);
     }
 
     /// Keeps the findings in the manifest of a resumed run.
-    pub(crate) fn resume(&mut self, manifest: &Json) {
+    pub fn resume(&mut self, manifest: &Json) {
         self.earlier = findings_of(manifest);
     }
 
     /// Returns the findings so far, for the manifest.
-    pub(crate) fn findings(&self) -> Json {
+    pub fn findings(&self) -> Json {
         json!({ "findings": self.findings })
     }
 
     /// Returns a line for each finding that affects any of `points`.
-    pub(crate) fn lines(&self, points: &[Point]) -> Vec<String> {
+    pub fn lines(&self, points: &[Point]) -> Vec<String> {
         cli::lines(of_concern(&self.findings, points))
     }
 
     /// Ends the observation. Returns all findings and counter changes for the manifest, among them findings from the
     /// run's own measurements; and for people, a line for each event that casts doubt on `points`.
-    pub(crate) fn end<'a>(
+    pub fn end<'a>(
         mut self,
         points: &[Point],
         disks: impl Iterator<Item = &'a Disk>,
@@ -77,12 +77,12 @@ impl Watch {
 }
 
 /// Reads the findings from a manifest.
-pub(crate) fn findings_of(manifest: &Json) -> Vec<Finding> {
+pub fn findings_of(manifest: &Json) -> Vec<Finding> {
     Vec::deserialize(&manifest["doctor"]["findings"]).unwrap_or_default()
 }
 
 /// Returns a line for each event during a run that casts doubt on `points`.
-pub(crate) fn doubts(findings: &[Finding], points: &[Point]) -> Vec<String> {
+pub fn doubts(findings: &[Finding], points: &[Point]) -> Vec<String> {
     cli::lines(of_concern(findings, points).filter(|finding| finding.check.starts_with("during.")))
 }
 

@@ -67,7 +67,7 @@ struct Used {
 
 impl Bottleneck {
     /// Returns the resource that would limit a point, even if it kept up; `None` with faults.
-    pub(crate) fn find(point: &Point, measured: &Measured, result: &PointResult, disk: Option<&Disk>) -> Option<Self> {
+    pub fn find(point: &Point, measured: &Measured, result: &PointResult, disk: Option<&Disk>) -> Option<Self> {
         result.faults.is_empty().then(|| Evidence { point, measured, result, disk }.bottleneck())
     }
 }

@@ -1,12 +1,12 @@
 //! The troubles that faults cause: a lost majority, an outage, less throughput.
 
+use quorumbench_node::measure::{Effect, MIN_WAIT_NS, Outage};
 use serde::Deserialize;
 use serde_json::Value as Json;
 
 use super::trouble::Found;
 use crate::cluster::OBSERVED;
 use crate::figures::Figure;
-use crate::measure::{Effect, MIN_WAIT_NS, Outage};
 use crate::results::{FaultLine, PointResult};
 use crate::sorting::SharedSort;
 use crate::spec::FaultName;

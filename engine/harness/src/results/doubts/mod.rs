@@ -7,22 +7,24 @@ use crate::results::warnings::{GENERATOR_LIMITED, UNCHECKED, is_mostly_lag};
 use crate::results::{Percentiles, PointResult, code_of};
 
 mod faults;
-pub(crate) mod reference;
+pub mod reference;
 mod table;
 mod trouble;
 
-pub(crate) use table::{FLAGGED, LOWER_BOUNDS, POLLED, named, troubles};
-pub(crate) use trouble::{Found, Severity, Source, Telling, Trouble, found, harm, stored_stall, warning};
+pub use table::{FLAGGED, LOWER_BOUNDS, POLLED, named, troubles};
+pub use trouble::{Found, Severity, Source, Telling, Trouble, stored_stall};
+pub(crate) use trouble::{found, harm, warning};
 
 /// A trouble that reaches a figure.
-pub(crate) struct Doubt {
-    pub(crate) trouble: &'static Trouble,
+#[doc(hidden)]
+pub struct Doubt {
+    pub trouble: &'static Trouble,
     /// Its worst case.
-    pub(crate) found: Found,
+    pub found: Found,
 }
 
 /// Returns the doubts about a figure in the repetitions of a point, the gravest first; without a figure, those about any.
-pub(crate) fn doubts(lines: &[Json], figure: Option<Figure>) -> Vec<Doubt> {
+pub fn doubts(lines: &[Json], figure: Option<Figure>) -> Vec<Doubt> {
     // Counts have a run of their own, which no trouble of the measured one reaches.
     if figure.is_some_and(Figure::is_counted) {
         return Vec::new();
@@ -42,12 +44,12 @@ pub(crate) fn doubts(lines: &[Json], figure: Option<Figure>) -> Vec<Doubt> {
 }
 
 /// Returns the doubts that come from warnings. A harm is a result, and no doubt about the measurement.
-pub(crate) fn warned(lines: &[Json], figure: Option<Figure>) -> Vec<Doubt> {
+pub fn warned(lines: &[Json], figure: Option<Figure>) -> Vec<Doubt> {
     doubts(lines, figure).into_iter().filter(|doubt| doubt.trouble.is_warning()).collect()
 }
 
 /// Returns the first doubt for which a figure keeps no limit, in an SLO that limits these figures.
-pub(crate) fn failing(lines: &[Json], figure: Figure, limited: &[Figure]) -> Option<Doubt> {
+pub fn failing(lines: &[Json], figure: Figure, limited: &[Figure]) -> Option<Doubt> {
     doubts(lines, Some(figure)).into_iter().find(|Doubt { trouble, .. }| {
         let is_allowed = limited.iter().any(|limited| trouble.measured_by.contains(&limited.name));
         // The figures of a fault measure just the service that it cost.
@@ -58,7 +60,7 @@ pub(crate) fn failing(lines: &[Json], figure: Figure, limited: &[Figure]) -> Opt
 
 impl Doubt {
     /// Returns whether these other doubts have at least half as much of the same trouble, and so still compare.
-    pub(crate) fn is_shared_by(&self, others: &[Self]) -> bool {
+    pub fn is_shared_by(&self, others: &[Self]) -> bool {
         let is_like =
             |other: &Self| other.trouble.code == self.trouble.code && 2.0 * other.found.weight() >= self.found.weight();
         self.trouble.compares_if_shared && others.iter().any(is_like)
@@ -72,23 +74,27 @@ impl PointResult {
     }
 
     /// Returns true if the commands were verified to be linearizable. Older versions did not count them.
-    pub(crate) fn is_verified(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_verified(&self) -> bool {
         self.checked && (self.checked_commands > 0 || self.completed_per_s > 0.0) && !self.is_warned(UNCHECKED)
     }
 
     /// Returns the warnings that the run's configured faults do not explain.
-    pub(crate) fn doubts(&self) -> impl Iterator<Item = &String> {
+    #[doc(hidden)]
+    pub fn doubts(&self) -> impl Iterator<Item = &String> {
         let is_expected = |trouble: &Trouble| self.faults.iter().any(trouble.follows_from);
         self.warnings.iter().filter(move |warning| !named(code_of(warning)).is_some_and(is_expected))
     }
 
     /// Returns true if the generator's own delay makes up most of a response time, at the percentile that `of` takes.
-    pub(crate) fn is_mostly_lag(&self, of: fn(Percentiles) -> u64) -> bool {
+    #[doc(hidden)]
+    pub fn is_mostly_lag(&self, of: fn(Percentiles) -> u64) -> bool {
         self.has_lag() && is_mostly_lag(of(self.response_ns), of(self.send_lag_ns))
     }
 
     /// Returns true if the generator could send late unintentionally: commands had a schedule, and batches do not linger.
-    pub(crate) fn has_lag(&self) -> bool {
+    #[doc(hidden)]
+    pub fn has_lag(&self) -> bool {
         !self.is_virtual() && self.axis("arrival") != "closed" && ["", "0s"].contains(&&*self.axis("linger"))
     }
 }

@@ -9,7 +9,7 @@ use crate::sorting::SharedSort;
 use crate::text::{joined, table_cell};
 
 /// Lists all warnings with their meanings.
-pub(crate) fn list() -> String {
+pub fn list() -> String {
     let mut text = "Warnings:\n".to_owned();
     let width = warnings().iter().map(|trouble| trouble.code.len()).max().unwrap_or_default();
     for Trouble { code, meaning, .. } in warnings() {
@@ -19,7 +19,7 @@ pub(crate) fn list() -> String {
 }
 
 /// Explains a warning or a harm; `None` for any other name.
-pub(crate) fn explanation(name: &str) -> Option<String> {
+pub fn explanation(name: &str) -> Option<String> {
     let name = name.to_lowercase().replace('-', "_");
     let is_listed = |trouble: &&Trouble| trouble.is_warning() || matches!(trouble.source, Source::Harm(_));
     let trouble = troubles().filter(is_listed).find(|trouble| trouble.code.replace('-', "_") == name)?;
@@ -33,7 +33,7 @@ pub(crate) fn explanation(name: &str) -> Option<String> {
 }
 
 /// Returns the reference as a page in Markdown.
-pub(crate) fn page() -> String {
+pub fn page() -> String {
     let mut text = INTRODUCTION.to_owned();
     for severity in [Severity::Note, Severity::Doubtful, Severity::Disturbing, Severity::Failing] {
         let _ = writeln!(text, "| {} | {} |", name(severity), consequence(severity));

@@ -1,5 +1,6 @@
 //! The table of troubles. Families add their own rows.
 
+use quorumbench_node::measure::Effect;
 use serde_json::Value as Json;
 
 use super::faults;
@@ -8,7 +9,6 @@ use super::trouble::Source::{self, Commands, Line};
 use super::trouble::{Found, Trouble, found, harm, warning};
 use crate::cluster::StallCause;
 use crate::figures::{Figure, void};
-use crate::measure::Effect;
 use crate::registry;
 use crate::results::warnings::{
     BUSY_MACHINE, GENERATOR_LIMITED, LIVELOCK, NOT_LINEARIZABLE, OVERLOADED, UNCHECKED, commands_beyond, is_mostly_lag,
@@ -18,21 +18,22 @@ use crate::spec::FaultName;
 use crate::text::rate_text;
 
 /// Returns all kinds of trouble, the gravest first.
-pub(crate) fn troubles() -> impl Iterator<Item = &'static Trouble> {
+pub fn troubles() -> impl Iterator<Item = &'static Trouble> {
     SERVICE.iter().chain(registry::families().flat_map(|family| family.troubles)).chain(MEASUREMENT).chain(NOTES)
 }
 
-pub(crate) fn named(code: &str) -> Option<&'static Trouble> {
+#[doc(hidden)]
+pub fn named(code: &str) -> Option<&'static Trouble> {
     troubles().find(|trouble| trouble.code == code)
 }
 
 /// The code of a figure that stands over a doubtful floor, or leaves out the slowest cases.
-pub(crate) const FLAGGED: &str = "flagged";
+pub const FLAGGED: &str = "flagged";
 /// The code of a CPU time that lacks the cost of many sleeps.
-pub(crate) const POLLED: &str = "polled";
+pub const POLLED: &str = "polled";
 
 /// The codes of figures that are only lower bounds, because the run or the client gave up first.
-pub(crate) const LOWER_BOUNDS: [&str; 2] = [ENDLESS, GIVEN_UP];
+pub const LOWER_BOUNDS: [&str; 2] = [ENDLESS, GIVEN_UP];
 const ENDLESS: &str = "endless";
 const GIVEN_UP: &str = "given_up";
 

@@ -1,41 +1,43 @@
 //! A row of the table of troubles: a warning or a harm, and what it does to the figures of its point.
 
+use quorumbench_node::measure::Effect;
 use serde::Deserialize;
 use serde_json::Value as Json;
 
 use crate::cluster::{Stall, StallCause};
 use crate::figures::Figure;
-use crate::measure::Effect;
 use crate::results::{FaultLine, PointResult, warning_of};
 use crate::text::thousands;
 
 /// A kind of trouble.
-pub(crate) struct Trouble {
+#[doc(hidden)]
+pub struct Trouble {
     /// The code of the warning, or the name of the harm's figure.
-    pub(crate) code: &'static str,
-    pub(crate) source: Source,
+    pub code: &'static str,
+    pub source: Source,
     pub(super) meaning: &'static str,
     pub(super) remedy: &'static str,
-    pub(crate) severity: Severity,
+    pub severity: Severity,
     /// A few words for the figures that it reaches.
-    pub(crate) mark: &'static str,
+    pub mark: &'static str,
     /// True if rivals still compare when each has at least half as much of it.
-    pub(crate) compares_if_shared: bool,
+    pub compares_if_shared: bool,
     /// The figures that measure it. It does not reach them, and a limit on one of them allows it.
-    pub(crate) measured_by: &'static [&'static str],
+    pub measured_by: &'static [&'static str],
     pub(super) reaches: fn(&Json, Figure) -> bool,
-    pub(crate) telling: Telling,
+    pub telling: Telling,
     /// True if overload brings it about, so that it is no news past the top of a curve.
-    pub(crate) is_of_overload: bool,
+    pub is_of_overload: bool,
     /// True if the load could not be offered, so that the run says nothing about the cluster's limit.
-    pub(crate) is_of_generator: bool,
+    pub is_of_generator: bool,
     /// Tells whether a fault brings it about, so that it is no news below a table.
     pub(crate) follows_from: fn(&FaultLine) -> bool,
 }
 
 /// The place where a trouble shows.
 #[derive(Clone, Copy)]
-pub(crate) enum Source {
+#[doc(hidden)]
+pub enum Source {
     Warning,
     /// A warning about a stall, which is the worse the longer it was.
     Stall(StallCause),
@@ -50,7 +52,8 @@ pub(crate) enum Source {
 
 /// The effect of a trouble on a figure. Reports, `compare` and `history` mark all but the first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Severity {
+#[doc(hidden)]
+pub enum Severity {
     Note,
     /// The figure does not win.
     Doubtful,
@@ -62,7 +65,8 @@ pub(crate) enum Severity {
 
 /// The sentence of a trouble in an answer.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Telling {
+#[doc(hidden)]
+pub enum Telling {
     Never,
     /// At the beginning, after these words.
     First(&'static str),
@@ -71,10 +75,11 @@ pub(crate) enum Telling {
 }
 
 /// A trouble in one repetition.
-pub(crate) struct Found {
+#[doc(hidden)]
+pub struct Found {
     /// A measure by which the worst is chosen; `None` if there is none.
-    pub(crate) size: Option<f64>,
-    pub(crate) text: String,
+    pub size: Option<f64>,
+    pub text: String,
 }
 
 pub(crate) const fn warning(code: &'static str, meaning: &'static str, remedy: &'static str) -> Trouble {
@@ -142,12 +147,12 @@ impl Trouble {
         Self { is_of_overload: true, ..self }
     }
 
-    pub(crate) fn is_warning(&self) -> bool {
+    pub fn is_warning(&self) -> bool {
         matches!(self.source, Source::Warning | Source::Stall(_))
     }
 
     /// Finds the trouble in a line. The text of a warning is that after its code.
-    pub(crate) fn find(&self, line: &Json) -> Option<Found> {
+    pub fn find(&self, line: &Json) -> Option<Found> {
         let warned = |size| Some(Found { size, text: warning_of(line, self.code)?.into() });
         match self.source {
             Source::Warning => warned(None),
@@ -160,7 +165,7 @@ impl Trouble {
     }
 
     /// Returns the sum of a harm in these lines.
-    pub(crate) fn counted(&self, lines: &[Json]) -> Option<Found> {
+    pub fn counted(&self, lines: &[Json]) -> Option<Found> {
         let Source::Harm(whole) = self.source else { return None };
         let figure = Figure::known(self.code);
         let size = Some(lines.iter().filter_map(|line| figure.of(line)).sum::<f64>()).filter(|&sum| sum > 0.0)?;
@@ -171,11 +176,12 @@ impl Trouble {
 }
 
 impl Found {
-    pub(crate) fn weight(&self) -> f64 {
+    pub fn weight(&self) -> f64 {
         self.size.unwrap_or_default()
     }
 }
 
-pub(crate) fn stored_stall(line: &Json, cause: StallCause) -> Option<Stall> {
+#[doc(hidden)]
+pub fn stored_stall(line: &Json, cause: StallCause) -> Option<Stall> {
     Vec::<Stall>::deserialize(&line["stalls"]).ok()?.into_iter().find(|stall| stall.cause == cause)
 }

@@ -2,15 +2,14 @@
 
 use std::hash::Hasher;
 
+use quorumbench_node::load::batch::{BatchHead, Commands};
 use quorumbench_protocols::{Nanos, NodeId, Payload, PeerSet, ReadMode, Slot};
 use rustc_hash::FxHasher;
 
 use super::model::Model;
 use super::property;
 use super::violation::Violation;
-use crate::load::batch::{BatchHead, Commands};
-use crate::sim::checked_protocol::Membership;
-use crate::sim::checked_protocol::has_majority;
+use crate::sim::checked_protocol::{Membership, has_majority};
 
 // Former name.
 #[doc(hidden)]
@@ -331,9 +330,9 @@ impl Ledger {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::load::batch::Writer;
-    use crate::replica::machine::KvCommand;
     use bytes::BytesMut;
+    use quorumbench_node::load::batch::Writer;
+    use quorumbench_node::replica::machine::KvCommand;
 
     const NOW: Nanos = Nanos(1);
 

@@ -47,12 +47,12 @@
 
 use std::collections::VecDeque;
 
+use quorumbench_node::load::batch::BatchHead;
 use quorumbench_protocols::{
     Delivery, DeliveryKind, Feature, Frame, Lsn, Nanos, NodeId, PeerSet, Record, Slot, Transmit,
 };
 
 use super::checked_protocol::{CheckedProtocol, Membership, NodeView, Paper};
-use crate::load::batch::BatchHead;
 
 pub mod acceptors;
 pub mod agreement;
@@ -315,8 +315,8 @@ fn learners_only_learn(node: usize, view: &NodeView, members: Option<Membership>
 #[expect(clippy::disallowed_types, reason = "an acceptance is some protocol's record")]
 mod tests {
     use super::*;
-    use crate::load::batch::Writer;
     use bytes::BytesMut;
+    use quorumbench_node::load::batch::Writer;
     use quorumbench_protocols::paxos::message::{Message, Proposal};
     use quorumbench_protocols::paxos::{Ballot, Paxos};
     use quorumbench_protocols::{Head, Payload};

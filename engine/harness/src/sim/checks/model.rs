@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::load::batch::Commands;
-use crate::load::kv::Swap;
-use crate::replica::machine::KvCommand;
+use quorumbench_node::load::batch::Commands;
+use quorumbench_node::load::kv::Swap;
+use quorumbench_node::replica::machine::KvCommand;
 
 #[derive(Debug, Default)]
 pub(super) struct Model {

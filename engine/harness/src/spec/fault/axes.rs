@@ -67,7 +67,7 @@ pub(in crate::spec) fn varied(rows: &[Row]) -> Vec<&'static str> {
 }
 
 /// Returns the values that a resolved spec lists for an axis of its faults; none for another axis.
-pub(crate) fn fault_values<'a>(spec: &'a Json, axis: &str) -> Vec<&'a Json> {
+pub fn fault_values<'a>(spec: &'a Json, axis: &str) -> Vec<&'a Json> {
     let Some((number, key)) = key_named(axis) else { return Vec::new() };
     let faults = spec[LIST.name].as_array().into_iter().flatten().zip(1..);
     let lists = faults

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use quorumbench_node::settings::units::duration_text;
+
 use super::axes::{Scenario, scenarios};
 use super::setting::{
     AT, CASE, EVERY, EXTRA, FACTOR, FOR, FROM, JOINT, KIND, LEADER, LOSS, ONE_WAY, RAMP, REPLICAS, Setting, TARGET,
@@ -9,7 +11,6 @@ use super::setting::{
 };
 use super::{members, network, nodes, shards, systems};
 use crate::registry;
-use crate::settings::units::duration_text;
 use crate::spec::error::{Complaint, Mistakes, SpecError};
 use crate::spec::fault_kinds::{Fault, FaultName, Target};
 use crate::spec::key::{Draft, Key, MAX_POINTS};

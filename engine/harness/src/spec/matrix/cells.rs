@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use crate::settings::quoting::brief;
-use crate::settings::units::{self, DURATIONS};
+use quorumbench_node::settings::quoting::brief;
+use quorumbench_node::settings::units::{self, DURATIONS};
 
 /// A cell with its place, both counted from 1.
 #[derive(Debug)]

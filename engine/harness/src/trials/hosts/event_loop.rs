@@ -5,6 +5,7 @@ use std::io;
 use std::sync::mpsc::{Receiver, TryRecvError};
 
 use hdrhistogram::Histogram;
+use quorumbench_node::measure::histogram;
 use quorumbench_protocols::{Frame, Nanos};
 use quorumbench_transports::{Clock, Counters, Transport};
 
@@ -13,7 +14,6 @@ use super::family::{Checkpoint, Handler, HostOutput, Hosted};
 use super::greeting::{GREETING, Greetings};
 use super::message::{FromHost, HostSummary, Plan, Record, ToHost};
 use crate::host::process_cpu_ns;
-use crate::measure::histogram;
 use crate::spec::Point;
 
 /// Longest time, in nanoseconds, until a host looks for the conductor's messages again.

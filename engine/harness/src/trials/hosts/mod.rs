@@ -21,11 +21,11 @@ mod trial;
 use std::sync::atomic::AtomicBool;
 
 use hdrhistogram::Histogram;
+use quorumbench_node::measure::{Window, histogram};
 use quorumbench_protocols::Nanos;
 
 use crate::cluster::{DriveError, tcp_congestion};
 use crate::host::{CoreTimes, Root, core_ids, process_cpu_ns};
-use crate::measure::{Window, histogram};
 use crate::remote::{self, HostsReport};
 use crate::results::{NodeHosts, NodeLinks, Percentiles, Real, Spread, encode_histogram};
 use crate::spec::key::DAY;
@@ -37,8 +37,9 @@ pub(crate) use event_loop::LOOK_NS;
 pub(crate) use family::{Checkpoint, Handler, HostOutput, Hosted};
 use message::HostSummary;
 pub(crate) use message::{Plan, Record};
+pub use processes::child;
 use processes::lost_machine;
-pub(crate) use processes::{ServeHost, child, serve};
+pub(crate) use processes::{ServeHost, serve};
 
 /// The costs of a point's trials, and the machines of `--hosts` if it ran there.
 #[derive(Debug)]

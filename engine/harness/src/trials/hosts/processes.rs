@@ -162,7 +162,7 @@ pub(super) fn lost_machine(source: io::Error) -> DriveError {
 }
 
 /// Runs the host that the run at the other end of standard input assigns.
-pub(crate) fn child() -> Result<(), ChildError> {
+pub fn child() -> Result<(), ChildError> {
     let setting = ["cluster.placement", Placement::Processes.name()];
     let by_hand = || ChildError::ByHand { subcommand: SUBCOMMAND, setting };
     let stream = child::parent()?.ok_or_else(by_hand)?;

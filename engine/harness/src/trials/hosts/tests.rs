@@ -5,6 +5,7 @@ use std::cell::Cell;
 use std::io;
 use std::ops::Range;
 
+use quorumbench_node::virtual_time::queue::Queue;
 use quorumbench_protocols::{Frame, Head, Nanos, Recipients, Transmit};
 use quorumbench_transports::storage::{FileWrite, FileWritten};
 use quorumbench_transports::{Counters, Transport};
@@ -15,7 +16,6 @@ use super::trial::{ConductedTrial, lead_ns};
 use super::{Hosted, Plan, Record, as_cluster, lateness, real};
 use crate::results::Real;
 use crate::spec::{Point, Spec};
-use crate::virtual_time::queue::Queue;
 
 pub(crate) const MS: u64 = 1_000_000;
 pub(crate) const SEED: u64 = 1;

@@ -7,7 +7,8 @@ use quorumbench_protocols::Payload;
 
 use crate::load::batch::{BatchHead, Commands};
 
-pub(crate) mod bank;
+mod any;
+pub mod bank;
 mod kv;
 mod lookahead;
 mod null;
@@ -15,10 +16,12 @@ mod registers;
 mod table;
 
 pub use crate::load::KvCommand;
+pub use any::AnyMachine;
 pub use kv::Kv;
 pub use null::Null;
 pub use quorumbench_protocols::commit::Bank;
-pub(crate) use registers::{Registers, SplitWrites, Version};
+pub use registers::Version;
+pub(crate) use registers::{Registers, SplitWrites};
 
 /// A deterministic state machine: the same batches in the same order leave the same state.
 pub trait Machine: Default + Send + 'static {

@@ -18,7 +18,7 @@ use crate::load::kv::Status;
 /// A last-writer-wins register for each key (Shapiro et al. 2011, section 3.2): the same batches leave the same state in any
 /// order. It has the table of [`Kv`](super::Kv), so that a comparison of the two measures replication and not maps.
 #[derive(Debug, Default)]
-pub(crate) struct Registers {
+pub struct Registers {
     table: Table,
     pub(crate) split: Option<SplitWrites>,
 }
@@ -52,10 +52,11 @@ struct Header {
 
 /// A register as replicas tell each other of it: the lengths of key and value, the key, the header and the value.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Version<'a> {
-    pub(crate) key: &'a [u8],
+#[doc(hidden)]
+pub struct Version<'a> {
+    pub key: &'a [u8],
     /// Zero for a key without a write.
-    pub(crate) stamp: Stamp,
+    pub stamp: Stamp,
     value: Option<&'a [u8]>,
 }
 
@@ -69,10 +70,10 @@ impl Header {
 
 impl<'a> Version<'a> {
     /// The bytes besides key and value.
-    pub(crate) const OVERHEAD: usize = 2 * size_of::<u32>() + size_of::<Header>();
+    pub const OVERHEAD: usize = 2 * size_of::<u32>() + size_of::<Header>();
 
     /// Passes each version in a payload to `visit`. Returns `false` if the rest is malformed.
-    pub(crate) fn each(versions: &Payload, mut visit: impl FnMut(Version<'_>)) -> bool {
+    pub fn each(versions: &Payload, mut visit: impl FnMut(Version<'_>)) -> bool {
         let bytes = contiguous(versions);
         let mut rest = &bytes[..];
         while let Some(version) = Version::take(&mut rest) {
@@ -82,7 +83,7 @@ impl<'a> Version<'a> {
     }
 
     /// Appends the result of a get that finds this version.
-    pub(crate) fn push_result(&self, results: &mut BytesMut) {
+    pub fn push_result(&self, results: &mut BytesMut) {
         push_value(results, self.value);
     }
 
@@ -100,12 +101,12 @@ impl<'a> Version<'a> {
 
 impl Registers {
     /// Takes memory like [`Machine::reserve`](super::Machine::reserve).
-    pub(crate) fn reserve(&mut self, keys: usize, entry_bytes: usize) {
+    pub fn reserve(&mut self, keys: usize, entry_bytes: usize) {
         self.table.reserve(keys, size_of::<Header>() + entry_bytes);
     }
 
     /// Applies a batch's commands and appends their results. Without a timestamp, writes are refused.
-    pub(crate) fn apply(&mut self, stamp: Option<Stamp>, head: &BatchHead, body: &Payload, results: &mut BytesMut) {
+    pub fn apply(&mut self, stamp: Option<Stamp>, head: &BatchHead, body: &Payload, results: &mut BytesMut) {
         make_room(results, head);
         let commands = Commands::new(head, body);
         lookahead::for_each(
@@ -128,7 +129,7 @@ impl Registers {
     }
 
     /// Keeps those of these versions that are later than its own. Returns `false` if they are malformed.
-    pub(crate) fn merge(&mut self, versions: &Payload) -> bool {
+    pub fn merge(&mut self, versions: &Payload) -> bool {
         Version::each(versions, |Version { key, stamp, value }| {
             let lookup = self.table.fetch_slot(key);
             if stamp > stamp_of(&self.table, key, lookup) && u16::try_from(key.len()).is_ok() {
@@ -138,7 +139,7 @@ impl Registers {
     }
 
     /// Appends the [`Version`] of the key of each get in a batch.
-    pub(crate) fn versions(&self, head: &BatchHead, body: &Payload, out: &mut BytesMut) {
+    pub fn versions(&self, head: &BatchHead, body: &Payload, out: &mut BytesMut) {
         make_room(out, head);
         lookahead::for_each(&self.table, Commands::new(head, body), |table, command, lookup| {
             let Some(KvCommand::Get(key)) = KvCommand::read(command) else { return };
@@ -152,7 +153,7 @@ impl Registers {
     }
 
     /// Returns the timestamp of a key's last write; zero without one.
-    pub(crate) fn stamp(&self, key: &[u8]) -> Stamp {
+    pub fn stamp(&self, key: &[u8]) -> Stamp {
         stamp_of(&self.table, key, self.table.fetch_slot(key))
     }
 }

@@ -6,7 +6,7 @@ use std::ops::Range;
 use quorumbench_protocols::{Nanos, Protocol};
 
 /// The increase of counters in the window, by their names.
-pub(crate) type Counts = BTreeMap<String, u64>;
+pub type Counts = BTreeMap<String, u64>;
 
 /// The readings of one node.
 #[derive(Debug)]

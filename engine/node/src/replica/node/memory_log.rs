@@ -5,7 +5,7 @@ use quorumbench_protocols::{Lsn, Record};
 
 /// The records from the last snapshot on.
 #[derive(Debug, Default)]
-pub(crate) struct MemoryLog {
+pub struct MemoryLog {
     records: ChunkedQueue<Record>,
     durable: Lsn,
 }
@@ -27,13 +27,13 @@ impl MemoryLog {
     }
 
     /// Returns the records that survive a crash.
-    pub(crate) fn into_durable(self) -> Vec<Record> {
+    pub fn into_durable(self) -> Vec<Record> {
         let durable = self.records.partition_point(|record| record.lsn <= self.durable);
         self.records.runs(0..durable).flatten().cloned().collect()
     }
 
     /// Continues after the records that a node was recovered from.
-    pub(crate) fn of_durable(records: Vec<Record>) -> Self {
+    pub fn of_durable(records: Vec<Record>) -> Self {
         let mut log = Self { durable: records.last().map_or(Lsn::ZERO, |last| last.lsn), ..Self::default() };
         records.into_iter().for_each(|record| log.records.push(record));
         log

@@ -11,7 +11,8 @@ use crate::replica::session::Sessions;
 
 /// A leader's limit. The batch that crosses it is still taken, so that no batch is too large for good.
 #[derive(Debug)]
-pub(crate) enum Shedding {
+#[doc(hidden)]
+pub enum Shedding {
     Queue {
         max_commands: u64,
         /// The batches taken and not known to be applied, the oldest first.
@@ -29,12 +30,12 @@ pub(crate) enum Shedding {
 
 impl Shedding {
     /// Limits the commands that wait.
-    pub(crate) fn by_queue(max_commands: u64) -> Self {
+    pub fn by_queue(max_commands: u64) -> Self {
         Self::Queue { max_commands, batches: VecDeque::new(), commands: 0 }
     }
 
     /// Limits the commands per second, with a bucket that holds those of `burst`.
-    pub(crate) fn by_rate(max_rate: f64, burst: Duration) -> Self {
+    pub fn by_rate(max_rate: f64, burst: Duration) -> Self {
         Self::Rate { command_ns: 1e9 / max_rate, burst_ns: burst.as_nanos() as f64, full_at_ns: 0.0 }
     }
 

@@ -9,28 +9,29 @@ use crate::load::samples::{BatchId, Samples};
 
 /// The measurements of a replica while it led one consensus group.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Leading {
+pub struct Leading {
     /// Samples in the order of the queue.
-    pub(crate) samples: Samples<LeaderTimes>,
+    pub samples: Samples<LeaderTimes>,
     /// The time in the measured window for which the protocol had no room.
-    pub(crate) full_ns: u64,
+    pub full_ns: u64,
     /// The mean commit of the samples that were applied, or else of the last batches.
-    pub(crate) commit_ns: Option<u64>,
+    pub commit_ns: Option<u64>,
     /// The shortest commit of a batch with commands, those of the warm-up included.
-    pub(crate) min_commit_ns: Option<u64>,
+    pub min_commit_ns: Option<u64>,
 }
 
 /// The moments of a batch, on the leader's clock.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub(crate) struct LeaderTimes {
+#[doc(hidden)]
+pub struct LeaderTimes {
     /// The number of batches that leave the queue before this one.
-    pub(crate) place: u64,
+    pub place: u64,
     /// The beginnings of the turns that received it, gave it to the protocol, and applied it.
-    pub(crate) received: Nanos,
-    pub(crate) admitted: Nanos,
-    pub(crate) applied: Nanos,
+    pub received: Nanos,
+    pub admitted: Nanos,
+    pub applied: Nanos,
     /// The end of the last of these turns.
-    pub(crate) answered: Nanos,
+    pub answered: Nanos,
 }
 
 /// Follows the samples through their stages.

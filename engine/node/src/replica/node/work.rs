@@ -4,17 +4,19 @@ use quorumbench_protocols::Nanos;
 
 /// The work of a replica's last turn.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct TurnWork {
-    pub(crate) began: Nanos,
+#[doc(hidden)]
+pub struct TurnWork {
+    pub began: Nanos,
     /// Commands that the state machine applied or read.
-    pub(crate) commands: u64,
+    pub commands: u64,
     /// True if a snapshot was taken or restored, wholly or in part.
-    pub(crate) has_snapshot: bool,
+    pub has_snapshot: bool,
 }
 
 impl TurnWork {
     /// Returns the work of two nodes in the later of their last turns.
-    pub(crate) fn plus(self, other: Self) -> Self {
+    #[must_use]
+    pub fn plus(self, other: Self) -> Self {
         if self.began != other.began {
             return if self.began > other.began { self } else { other };
         }

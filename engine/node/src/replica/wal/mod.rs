@@ -54,7 +54,7 @@ mod tests;
 mod writer;
 
 pub use directory::Image;
-pub(crate) use directory::open_to_write;
+pub use directory::open_to_write;
 pub use error::{Problem, WalError};
 pub use options::{Identity, Options, WalDurability};
 pub use recovery::{Cut, Recovered, read};

@@ -265,11 +265,13 @@ impl Wal {
     }
 
     /// Returns whether a record is not durable yet.
-    pub(crate) fn has_pending(&self) -> bool {
+    #[doc(hidden)]
+    pub fn has_pending(&self) -> bool {
         self.durable < self.last
     }
 
-    pub(crate) fn is_writing_snapshot(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_writing_snapshot(&self) -> bool {
         !self.aside.is_empty()
     }
 

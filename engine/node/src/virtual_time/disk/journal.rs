@@ -14,11 +14,11 @@ use crate::virtual_time::fault::SimFault;
 
 /// Error for a damaged durable record. The node that owns it must no longer take part.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Rotten;
+pub struct Rotten;
 
 impl Disk {
     /// Writes the records of a turn, and keeps them.
-    pub(crate) fn append(&mut self, records: &mut Vec<Record>) {
+    pub fn append(&mut self, records: &mut Vec<Record>) {
         if let Some(written) = Written::of(records) {
             self.write(written);
         }
@@ -26,13 +26,13 @@ impl Disk {
     }
 
     /// Removes all records before `begin`.
-    pub(crate) fn release(&mut self, begin: Lsn) {
+    pub fn release(&mut self, begin: Lsn) {
         let gone = self.records.partition_point(|record| record.lsn < begin);
         self.records.drain(..gone);
     }
 
     /// Simulates a power failure. Each write in progress is lost, kept, or kept in part.
-    pub(crate) fn crash(&mut self) {
+    pub fn crash(&mut self) {
         let mut image = Vec::new();
         let durable = up_to(&self.records, self.durable);
         let mut rest = &self.records[durable..];
@@ -65,7 +65,7 @@ impl Disk {
     }
 
     /// Flips a bit of a durable record. Returns whether the journal is damaged.
-    pub(crate) fn rot(&mut self) -> bool {
+    pub fn rot(&mut self) -> bool {
         let durable = up_to(&self.records, self.durable);
         if durable == 0 {
             return false;
@@ -86,7 +86,7 @@ impl Disk {
 
     /// Returns the records that a restarted node finds. A damaged durable record is an error, not a torn tail: if the node
     /// cut it off, it would forget its promises.
-    pub(crate) fn read(&self) -> Result<&[Record], Rotten> {
+    pub fn read(&self) -> Result<&[Record], Rotten> {
         debug_assert!(self.is_idle(), "no write may be pending while a node is down");
         if self.rotten { Err(Rotten) } else { Ok(&self.records) }
     }

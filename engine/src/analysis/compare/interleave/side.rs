@@ -6,12 +6,12 @@ use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use quorumbench_harness::results::scouted::SCOUTED;
+use quorumbench_harness::results::{Ending, write_manifest};
+use quorumbench_harness::text::files::MAX_RECORD;
 use serde_json::{Value as Json, json};
 
 use super::{INTERLEAVED, Interleaving};
-use crate::results::scouted::SCOUTED;
-use crate::results::{Ending, write_manifest};
-use crate::text::files::MAX_RECORD;
 
 /// Merged run, which grows by a run of one point and repetition at a time.
 #[derive(Debug)]

@@ -1,9 +1,10 @@
 //! Labels that do not collide: those of ticks, and those above a panel.
 
+use quorumbench_harness::sorting::SharedSort;
+
 use super::sheet::SMALL;
 use crate::analysis::lists::{bounds, distinct};
 use crate::analysis::report::document::{Axis, Chart};
-use crate::sorting::SharedSort;
 
 /// Label of an event, or of the values beyond the axis.
 pub(super) struct Label {

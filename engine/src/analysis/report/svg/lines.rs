@@ -1,10 +1,11 @@
 //! The content of a panel: events, ranges, lines and markers.
 
+use quorumbench_harness::sorting::SharedSort;
+
 use super::labels::{self, LANE_HEIGHT};
 use super::sheet::{PALETTE, PAPER, Pen, Place, SMALL, SOFT, Sheet};
 use crate::analysis::report::document::{Chart, ChartSeries, Dot, LegendEntry};
 use crate::analysis::report::style::Style;
-use crate::sorting::SharedSort;
 
 /// A chart, and the area between its axes.
 pub(super) struct Plane<'a> {

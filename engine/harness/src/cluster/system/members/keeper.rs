@@ -50,7 +50,7 @@ pub(super) enum Request {
 }
 
 /// Keeps the member that the run at the other end of standard input assigns, until the run closes that.
-pub(crate) fn keeper() -> Result<(), ChildError> {
+pub fn keeper() -> Result<(), ChildError> {
     let setting = ["cluster.placement", Placement::Hosts.name()];
     let by_hand = || ChildError::ByHand { subcommand: SUBCOMMAND, setting };
     let stream = child::parent()?.ok_or_else(by_hand)?;

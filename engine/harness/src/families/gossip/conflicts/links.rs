@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use quorumbench_node::virtual_time::cards::card_ns;
 use quorumbench_protocols::Head;
 
 use crate::families::gossip::keys::{BROADCASTS, CONNECTION_LIMIT, GOSSIP_LOSS, INTERVAL, LATENCY, STYLE};
@@ -10,7 +11,6 @@ use crate::spec::conflict::Conflict;
 use crate::spec::keys::{DELAY, JITTER, LOSS, REORDER};
 use crate::spec::{Emulation, Point, duration_text};
 use crate::trials::limits::between_nodes;
-use crate::virtual_time::cards::card_ns;
 
 /// Trips of an exchange, each one-way: a digest, a request for the missing updates, and the updates.
 const TRIPS: u32 = 3;

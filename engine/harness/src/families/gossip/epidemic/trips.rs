@@ -1,12 +1,11 @@
 //! Frames under way in virtual time.
 //!
-//! Gossip has no [`Network`](crate::virtual_time::network): millions of pairs of nodes would each need a link, although trips
+//! Gossip has no [`Network`](quorumbench_node::virtual_time::network): millions of pairs of nodes would each need a link, although trips
 //! do not depend on earlier ones.
 
+use quorumbench_node::virtual_time::queue::Queue;
 use quorumbench_protocols::gossip::message::Message;
 use quorumbench_protocols::{Frame, Nanos, NodeId, Prng};
-
-use crate::virtual_time::queue::Queue;
 
 /// Frames under way. All trips take equally long, or each takes a random time, uniform between 0 and twice the mean.
 #[derive(Debug)]

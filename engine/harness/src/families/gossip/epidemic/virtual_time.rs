@@ -1,6 +1,7 @@
 //! Nodes that gossip in virtual time: a queue of turns, and frames with travel times.
 
 use bytes::Bytes;
+use quorumbench_node::virtual_time::queue::Queue;
 use quorumbench_protocols::gossip::Gossip as Node;
 use quorumbench_protocols::gossip::message::Message;
 use quorumbench_protocols::{Frame, Head, Input, Nanos, NodeId, Outbox, Payload, Prng, Transmit};
@@ -8,7 +9,6 @@ use quorumbench_protocols::{Frame, Head, Input, Nanos, NodeId, Outbox, Payload, 
 use super::{Rules, Trips, Updates};
 use crate::families::gossip::population::{EpidemicTrial, Members};
 use crate::spec::{Gossip, Style};
-use crate::virtual_time::queue::Queue;
 
 /// Nodes that run one epidemic after the other in virtual time.
 ///

@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 
 use bytes::Bytes;
+use quorumbench_node::virtual_time::queue::Queue;
 use quorumbench_protocols::gossip::message::Message;
 use quorumbench_protocols::gossip::{Gossip as Node, GossipConfig};
 use quorumbench_protocols::{Frame, Head, Input, Nanos, NodeId, Outbox, Payload, Prng, Recipients, Transmit};
@@ -13,7 +14,6 @@ use crate::families::gossip::population::{EpidemicTrial, Members};
 use crate::spec::Point;
 use crate::trials::hosts::{Checkpoint, Handler, HostOutput, LOOK_NS, Plan, Record};
 use crate::trials::links::Links;
-use crate::virtual_time::queue::Queue;
 
 /// The nodes of a host. The end of each cycle is a checkpoint.
 pub(crate) struct Host<'a> {

@@ -6,6 +6,7 @@
 //! only, so the results are the same on any machine.
 //!
 //! ```
+//! # use quorumbench_harness as quorumbench;
 //! use quorumbench::gossip::population::Population;
 //! use quorumbench::spec::Spec;
 //! use quorumbench_protocols::Prng;

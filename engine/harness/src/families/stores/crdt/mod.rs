@@ -4,6 +4,7 @@
 //! rules. Rounds are the only clock, so results follow from the seed and are the same on any machine.
 //!
 //! ```
+//! # use quorumbench_harness as quorumbench;
 //! use std::sync::atomic::AtomicBool;
 //!
 //! use quorumbench::crdt::converge;

@@ -2,6 +2,9 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
+use quorumbench_node::measure::Window;
+use quorumbench_node::measure::transactions::{CallFates, TransactionCounts, TransactionRecording};
+use quorumbench_node::replica::machine::bank::commands::{CommandQueue, encode};
 use quorumbench_protocols::commit::{
     Call, Command, Coordinator, Members, Outcome, Participant, Plan, Reason, Reply, Row, Scheme, Scope, TxnId, Verdict,
 };
@@ -13,9 +16,6 @@ use super::courier::{Courier, Held};
 use super::locked::LockedBranches;
 use super::unsettled::Unsettled;
 use super::users::{User, Users};
-use crate::measure::Window;
-use crate::measure::transactions::{CallFates, TransactionCounts, TransactionRecording};
-use crate::replica::machine::bank::commands::{CommandQueue, encode};
 use crate::spec::Point;
 
 /// Runs and measures transactions. The caller sends `outgoing` and takes `dismissed` in each turn.

@@ -6,11 +6,11 @@ use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 use std::time::Duration;
 
+use quorumbench_node::measure::transactions::CallFates;
 use quorumbench_protocols::commit::{Command, Members, Participant, Reply, Scheme, TxnId};
 use quorumbench_protocols::{Nanos, Prng};
 
 use super::super::settings::CallSettings;
-use crate::measure::transactions::CallFates;
 
 /// Holds back commands and replies until their time.
 #[derive(Debug)]

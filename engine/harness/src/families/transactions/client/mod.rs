@@ -7,15 +7,15 @@
 use std::collections::BTreeSet;
 
 use bytes::BytesMut;
+use quorumbench_node::client::{CHUNK_BYTES, Health, Lane, Pace, Setback, Shared, Stage, TURN_COMMANDS, Workload};
+use quorumbench_node::load::batch::{BatchHead, Commands};
+use quorumbench_node::load::request::Request;
+use quorumbench_node::measure::Ending;
+use quorumbench_node::replica::machine::bank::commands::{BankResult, MAX_COMMAND_BYTES, read_call, take_reply};
 use quorumbench_protocols::commit::{Members, Scheme, TxnId};
 use quorumbench_protocols::{Frame, Nanos, NodeId, Prng};
 
 use super::check::Note;
-use crate::client::{CHUNK_BYTES, Health, Lane, Pace, Setback, Shared, Stage, TURN_COMMANDS, Workload};
-use crate::load::batch::{BatchHead, Commands};
-use crate::load::request::Request;
-use crate::measure::Ending;
-use crate::replica::machine::bank::commands::{BankResult, MAX_COMMAND_BYTES, read_call, take_reply};
 use crate::spec::Point;
 
 mod coordinators;
@@ -268,7 +268,7 @@ impl TransactionManager {
         let Group { awaited, silent_since, .. } = &mut self.groups[usize::from(to)];
         let command_bytes = BatchHead::PREFIX + MAX_COMMAND_BYTES;
         while let queue = self.coordinators.outgoing[usize::from(to)].queue(reads)
-            && queue.len() > 0
+            && !queue.is_empty()
             && (reads || awaited.len() < self.window || queue.len() >= shared.full_batch)
             && let Some(sequence) = lane.next_sequence()
         {

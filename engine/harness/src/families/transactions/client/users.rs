@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use quorumbench_node::measure::TransactionCounts;
 use quorumbench_protocols::commit::{Coordinator, Plan, Reason, Verdict};
 use quorumbench_protocols::{Nanos, Prng};
 
 use super::transfers::Transfers;
-use crate::measure::TransactionCounts;
 use crate::spec::Transactions;
 
 /// A user who waits for an answer.

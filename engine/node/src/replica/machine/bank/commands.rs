@@ -8,12 +8,14 @@ use serde::{Deserialize, Serialize};
 mod calls;
 mod queue;
 
-pub(crate) use calls::{read_call, take_reply, write_reply};
-pub(crate) use queue::CommandQueue;
+pub(crate) use calls::write_reply;
+pub use calls::{read_call, take_reply};
+pub use queue::CommandQueue;
 
 /// A command in a batch for a bank.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub(crate) enum BankCommand {
+#[doc(hidden)]
+pub enum BankCommand {
     Call(Call),
     /// Asks for the undecided transactions, or the rows, that began before this time.
     Undecided {
@@ -23,14 +25,15 @@ pub(crate) enum BankCommand {
 
 /// The result of a [`BankCommand`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) enum BankResult {
+#[doc(hidden)]
+pub enum BankResult {
     Reply(TxnId, Reply),
     Undecided(Vec<(TxnId, Scope)>),
     Rows(Vec<(TxnId, Row)>),
 }
 
 /// The most bytes of a command to a participant.
-pub(crate) const MAX_COMMAND_BYTES: usize = 72;
+pub const MAX_COMMAND_BYTES: usize = 72;
 /// The most bytes of a reply, or of one undecided transaction.
 const MAX_RESULT_BYTES: usize = 40;
 /// The most transactions in a list of undecided ones. The next list has the others.
@@ -39,12 +42,12 @@ pub(super) const MAX_UNDECIDED: usize = 4096;
 pub(super) const MAX_ROWS: usize = MAX_UNDECIDED / 2;
 
 /// Returns the most bytes in the answers to a batch of so many commands.
-pub(crate) const fn max_answer_bytes(commands: usize) -> usize {
+pub const fn max_answer_bytes(commands: usize) -> usize {
     (commands + MAX_UNDECIDED) * MAX_RESULT_BYTES
 }
 
 /// Appends a value's bytes. Short ones need no allocation.
-pub(crate) fn encode(value: &impl Serialize, out: &mut BytesMut) {
+pub fn encode(value: &impl Serialize, out: &mut BytesMut) {
     match postcard::to_slice(value, &mut [0; MAX_COMMAND_BYTES]) {
         Ok(bytes) => out.extend_from_slice(bytes),
         Err(_) => out.extend_from_slice(&postcard::to_allocvec(value).expect("serializing to a Vec cannot fail")),
@@ -52,7 +55,7 @@ pub(crate) fn encode(value: &impl Serialize, out: &mut BytesMut) {
 }
 
 /// Reads consecutive values, up to the first that is malformed.
-pub(crate) fn decode<T: DeserializeOwned>(mut bytes: &[u8]) -> impl Iterator<Item = T> {
+pub fn decode<T: DeserializeOwned>(mut bytes: &[u8]) -> impl Iterator<Item = T> {
     std::iter::from_fn(move || {
         let (value, rest) = postcard::take_from_bytes(bytes).ok()?;
         bytes = rest;

@@ -9,7 +9,7 @@ use self::commands::{BankCommand, BankResult, MAX_ROWS, MAX_UNDECIDED, decode, e
 use crate::load::batch::{BatchHead, Commands};
 use crate::replica::machine::Machine;
 
-pub(crate) mod commands;
+pub mod commands;
 
 impl Machine for Bank {
     fn apply(&mut self, head: &BatchHead, commands: Commands<'_>, results: &mut BytesMut) {

@@ -36,7 +36,7 @@ pub(super) fn write_call(call: &Call, out: &mut BytesMut) {
 
 /// Reads a [`BankCommand::Call`](super::BankCommand::Call); `None` for any other bytes.
 #[inline(always)]
-pub(crate) fn read_call(bytes: &[u8]) -> Option<Call> {
+pub fn read_call(bytes: &[u8]) -> Option<Call> {
     let mut decoder = Decoder(bytes.strip_prefix(&[CALL])?);
     let txn = decoder.txn()?;
     let settled = decoder.unsigned()?;
@@ -86,7 +86,7 @@ pub(crate) fn write_reply(txn: TxnId, reply: Reply, out: &mut BytesMut) {
 
 /// Takes a [`BankResult::Reply`](super::BankResult::Reply) from the front of `bytes`. Leaves any other bytes as they are.
 #[inline(always)]
-pub(crate) fn take_reply(bytes: &mut &[u8]) -> Option<(TxnId, Reply)> {
+pub fn take_reply(bytes: &mut &[u8]) -> Option<(TxnId, Reply)> {
     let mut decoder = Decoder(bytes.strip_prefix(&[REPLY])?);
     let txn = decoder.txn()?;
     let reply = match decoder.byte()? {

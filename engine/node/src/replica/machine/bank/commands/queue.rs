@@ -9,24 +9,25 @@ use crate::load::batch::{BatchHead, Writer};
 
 /// Unsent commands to one bank, in the bytes that they have in a batch.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct CommandQueue {
+#[doc(hidden)]
+pub struct CommandQueue {
     bytes: BytesMut,
     len: usize,
 }
 
 impl CommandQueue {
     #[inline]
-    pub(crate) fn push_call(&mut self, call: &Call) {
+    pub fn push_call(&mut self, call: &Call) {
         self.push(|bytes| write_call(call, bytes));
     }
 
     /// Adds a [`BankCommand::Undecided`].
-    pub(crate) fn push_poll(&mut self, before_ns: u64) {
+    pub fn push_poll(&mut self, before_ns: u64) {
         self.push(|bytes| encode(&BankCommand::Undecided { before_ns }, bytes));
     }
 
     /// Moves the first `count` commands into a batch.
-    pub(crate) fn move_to(&mut self, writer: &mut Writer<'_>, count: usize) {
+    pub fn move_to(&mut self, writer: &mut Writer<'_>, count: usize) {
         let mut rest = &self.bytes[..];
         for _ in 0..count {
             let len = rest.get_u32_le();
@@ -38,8 +39,12 @@ impl CommandQueue {
         self.len -= count;
     }
 
-    pub(crate) fn len(&self) -> usize {
+    pub fn len(&self) -> usize {
         self.len
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.len == 0
     }
 
     #[inline(always)]

@@ -8,24 +8,23 @@ use plotters::coord::ranged1d::{DefaultFormatting, KeyPointHint, Ranged};
 use plotters::prelude::{ChartBuilder, IntoDrawingArea, LineSeries, RGBColor};
 use plotters_backend::text_anchor::HPos;
 use plotters_backend::{BackendColor, BackendCoord, BackendStyle, BackendTextStyle, DrawingBackend, DrawingErrorKind};
-
-use super::terminal::fill;
-use super::{short_time_text, three_digits};
+use quorumbench_harness::text::terminal::fill;
+use quorumbench_harness::text::{short_time_text, three_digits};
 
 /// Most lines of a plot.
-pub(crate) const MAX_LINES: usize = 6;
+pub(super) const MAX_LINES: usize = 6;
 
 #[derive(Debug)]
-pub(crate) struct Line {
-    pub(crate) name: String,
+pub(super) struct Line {
+    pub(super) name: String,
     /// Rates, each with a time in nanoseconds.
-    pub(crate) dots: Vec<(f64, f64)>,
+    pub(super) dots: Vec<(f64, f64)>,
     /// The rate at which the line goes on to the upper edge, because its time has no bound.
-    pub(crate) leaves_at: Option<f64>,
+    pub(super) leaves_at: Option<f64>,
 }
 
 /// Draws the lines and their legend; `None` without any dot.
-pub(crate) fn plot(lines: &[Line], width: usize) -> Option<String> {
+pub(super) fn plot(lines: &[Line], width: usize) -> Option<String> {
     let width = width.min(MAX_WIDTH);
     let (rates, times) = (Scale::of_rates(lines, width / TICK_COLUMNS)?, Scale::of_times(lines)?);
     let marks = marks(lines);

@@ -1,0 +1,60 @@
+//! The harness of quorumbench: it reads a config, runs the code of `quorumbench-node` under it, and records the results.
+//!
+//! **This crate is internal, and any release may change it.** Programs use the crate `quorumbench`, which exports the stable part.
+//!
+//! Each folder imports only from folders above it in this table:
+//!
+//! | folder | content |
+//! |---|---|
+//! | [`sorting`] | sorts that are cheap to compile |
+//! | [`text`] | numbers and durations as text, limits of files, and output to a terminal |
+//! | [`figures`] | the table of figures: name, definition, unit and stored place of each |
+//! | [`spec`] | a config: keys, parsing, points |
+//! | [`bundled`] | the configs that come with the program |
+//! | [`check`] | linearizability of the clients' observations |
+//! | [`host`] | the machine: description, disk, doctor |
+//! | [`process`] | child processes of a run: start, messages, ports, failures |
+//! | `packets` | emulated links that carry real packets |
+//! | [`remote`] | other machines: reaching them, and the agent on each |
+//! | [`systems`] | services with processes of their own, such as etcd: the contract of an adapter, and connections |
+//! | [`cluster`] | one point, run: threads, processes, virtual time, links, faults |
+//! | [`results`] | stored results, and the warnings and doubts about them |
+//! | [`runner`] | the interface between a run and a kind of experiment |
+//! | [`trials`] | parts that trials among many nodes share: hosts on real transports, links, limits, threads |
+//! | [`sim`] | the simulator: seeded faults, and checks of every safety property |
+//! | `families` | a folder for each family, with its protocols, keys, figures, runs and configs; [`gossip`] and [`crdt`] are parts |
+//!
+//! The exceptions are [`registry`], from which every folder reads the families and the protocols that a program adds, and
+//! `released`, which keeps the public names of their types.
+
+pub mod sorting;
+pub mod text;
+
+pub mod figures;
+
+pub mod spec;
+
+pub mod bundled;
+pub mod check;
+pub mod host;
+
+mod packets;
+pub mod process;
+pub mod remote;
+pub mod systems;
+
+pub mod cluster;
+pub mod results;
+pub mod runner;
+
+pub mod sim;
+pub mod trials;
+
+mod families;
+pub mod registry;
+mod released;
+
+#[cfg(feature = "fuzzing")]
+#[doc(hidden)]
+pub use families::fuzzing;
+pub use released::{crdt, gossip};
