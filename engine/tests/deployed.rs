@@ -10,6 +10,7 @@ use std::net::TcpStream;
 use std::process::{Command, Stdio};
 
 use quorumbench::spec::Spec;
+use quorumbench_protocols::Prng;
 use serde_json::Value as Json;
 use support::desk::{Desk, Said, fails};
 use support::mock_etcd::{self, Flaw, SPOILT_REVISION};
@@ -62,6 +63,15 @@ impl Ran {
         assert!(self.said.code == Some(1) && self.said.err.contains(cause), "no {cause:?} in {:?}", self.said);
     }
 
+    /// Asserts that the point was measured, or that the guard refused or stopped it. Returns whether it was admitted.
+    #[track_caller]
+    fn was_admitted(&self) -> bool {
+        let has = |words| self.said.err.split_whitespace().collect::<Vec<_>>().join(" ").contains(words);
+        let is_refused = has("so none was written") || has("so nothing was written");
+        assert!(self.said.code == Some(0) || is_refused || has("the run stops before it fills"), "{:?}", self.said);
+        !is_refused
+    }
+
     /// Returns the number of elections after the first.
     fn elections(&self) -> u64 {
         self.line["events"].as_array().expect("events").iter().filter(|event| event["kind"] == "leader").count() as u64
@@ -92,6 +102,16 @@ fn a_dry_run_says_what_a_run_may_add_and_how_to_remove_it() {
     {
         assert!(said.contains(words), "no {words:?} in {said}");
     }
+}
+
+#[test]
+fn commands_beyond_the_limit_on_open_requests_wait_and_are_all_answered() {
+    let endpoints = format!("etcd.endpoints={}", mock_etcd::start(Flaw::None));
+    let desk = Desk::new(CONFIG);
+    let closed_loop = [&endpoints, "arrival=closed", "outstanding=16", "reads=0.5", "keys=uniform:200"];
+    let ran = run(&desk, &[&closed_loop[..], &["etcd.max_open_bytes=256KiB"]].concat());
+    assert!(ran.warning("throttled").is_some() && ran.line["errors"] == 0, "{}", ran.line);
+    run(&desk, &[&endpoints, "etcd.max_open_bytes=1KiB"]).ends_with("`etcd.max_open_bytes`");
 }
 
 #[test]
@@ -301,7 +321,7 @@ fn a_shared_zookeeper_with_a_small_heap_lives_and_keeps_no_node() {
     if !are_installed() {
         return;
     }
-    let server = ZooKeeper::start(CONFIG, "maxClientCnxns=10\n4lw.commands.whitelist=srvr,conf");
+    let server = ZooKeeper::start(CONFIG, 96, "maxClientCnxns=10\n4lw.commands.whitelist=srvr,conf");
     server.client(&["create /team", "create /closed", "create /closed/quorumbench", "setAcl /closed world:anyone:r"]);
     let run_below = |path: &str, set: &[&str]| {
         let endpoints = format!("zookeeper.endpoints={}{path}", server.address);
@@ -311,10 +331,10 @@ fn a_shared_zookeeper_with_a_small_heap_lives_and_keeps_no_node() {
     assert!(run_below("/closed", &[]).warning("endpoint_lost").is_none());
     run_below("/none", &[]).ends_with("the node /none does not exist");
     run_below("", &["clients=10"]).ends_with("maxClientCnxns");
-    run_below("", &["keys=uniform:100", "payload=1MB", "reads=0.5"]).ends_with("only 15 of 100 keys fit");
+    run_below("", &["keys=uniform:100", "payload=1MB", "reads=0.5"]).ends_with("only 2 of 100 keys fit");
     run_below("", &["keys=uniform:10000", "payload=256KiB", "until_answered=10000"]).ends_with("`zookeeper.max_bytes`");
-    // Five such runs write more than the heap holds.
-    for _ in 0..5 {
+    // Seven such runs write more than the heap holds.
+    for _ in 0..7 {
         let large = ["keys=uniform:2", "payload=1MB", "arrival=closed", "outstanding=1", "until_answered=1000"];
         run_below("", &[&large[..], &["zookeeper.max_bytes=48MiB"]].concat()).ends_with("the 48MiB of");
     }
@@ -322,4 +342,99 @@ fn a_shared_zookeeper_with_a_small_heap_lives_and_keeps_no_node() {
     let nodes: Vec<&str> =
         listed.lines().filter(|line| line.starts_with('/') && !line.starts_with("/zookeeper")).collect();
     assert_eq!(nodes, ["/", "/closed", "/team", "/closed/quorumbench"], "{listed}");
+}
+
+/// Draws a load with values of this size, which ends after writing several times `room_bytes` or after 3,000 commands.
+fn random_load(prng: &mut Prng, value_bytes: u64, room_bytes: u64) -> Vec<String> {
+    // The most keys have values of an eighth of the room, which is near the limit.
+    let keys = (room_bytes / (8 << prng.below(4)) / value_bytes).clamp(1, 3000);
+    let commands = (2 * room_bytes / value_bytes).clamp(1, 3000);
+    let operations = ["reads=0", "reads=0.5", "reads=1", "inserts=0.5", "cas=0.5"][prng.below(5) as usize];
+    vec![
+        format!("seed={}", prng.below(1000)),
+        format!("payload={value_bytes}B"),
+        format!("keys=uniform:{keys}"),
+        format!("until_answered={commands}"),
+        format!("clients={}", 1 + prng.below(2)),
+        format!("outstanding={}", commands.clamp(2, 1024)),
+        "arrival=closed".into(),
+        operations.into(),
+    ]
+}
+
+/// Runs a load without the check, for which too many commands would overlap on its few keys.
+fn run_unchecked(desk: &Desk, target: &[&str], load: &[String]) -> Ran {
+    let _ = std::fs::remove_dir_all(desk.path("results"));
+    let mut command = desk.command(&["run", "x.toml", "--quiet"]);
+    command.args(set_arguments(target)).args(load.iter().flat_map(|set| ["--set", set]));
+    Ran::of(desk, command.stdout(Stdio::piped()).stderr(Stdio::piped()), || ())
+}
+
+/// Sizes from the smallest to the largest that both systems take. 520 KiB is just above half a region of the JVM's heap.
+const VALUE_BYTES: [u64; 5] = [100, 10 << 10, 100 << 10, 520 << 10, 1023 << 10];
+
+/// The limit is as large as the heap, so the server lives only if the estimate has a margin.
+#[test]
+#[ignore = "long"]
+fn no_admitted_run_fills_a_small_heap_of_zookeeper() {
+    if !are_installed() {
+        return;
+    }
+    let server = ZooKeeper::start(CONFIG, 48, "");
+    let endpoints = format!("zookeeper.endpoints={}", server.address);
+    let target = ["protocol=zookeeper", &endpoints, "zookeeper.max_bytes=48MiB"];
+    let mut prng = Prng::new(1);
+    let mut admitted = 0;
+    for value_bytes in VALUE_BYTES.repeat(2) {
+        let load = random_load(&mut prng, value_bytes, 32 << 20);
+        admitted += u32::from(run_unchecked(&server.desk, &target, &load).was_admitted());
+        quorumbench_testing::wait_until(&format!("it serves after {load:?}"), || server.serves());
+    }
+    assert!(admitted >= 7, "{admitted}");
+}
+
+#[test]
+#[ignore = "long"]
+fn the_responses_that_zookeeper_caches_do_not_add_up_over_runs() {
+    if !are_installed() {
+        return;
+    }
+    let server = ZooKeeper::start(CONFIG, 32, "");
+    let endpoints = format!("zookeeper.endpoints={}", server.address);
+    let target = ["protocol=zookeeper", &endpoints, "zookeeper.max_bytes=48MiB"];
+    // Each run has three responses of a region each cached.
+    let load = ["keys=uniform:3", "payload=520KiB", "reads=1", "until_answered=20"].map(String::from);
+    for _ in 0..8 {
+        let ran = run_unchecked(&server.desk, &target, &load);
+        assert_eq!(ran.said.code, Some(0), "{:?}", ran.said);
+    }
+}
+
+#[test]
+#[ignore = "long"]
+fn no_admitted_run_fills_a_small_quota_of_etcd() {
+    if !are_installed() {
+        return;
+    }
+    let mut prng = Prng::new(1);
+    for value_bytes in VALUE_BYTES {
+        let cluster = Etcd::plain(CONFIG, 1, &["--quota-backend-bytes=16777216"]);
+        let load = random_load(&mut prng, value_bytes, 16 << 20);
+        assert!(run_unchecked(&cluster.desk, &[&cluster.setting()], &load).was_admitted(), "{load:?}");
+        assert!(cluster.etcdctl("put other 2").is_some(), "{load:?}");
+    }
+}
+
+#[test]
+#[ignore = "long"]
+fn open_reads_of_large_values_stay_within_their_limit_on_the_memory_of_etcd() {
+    if !are_installed() {
+        return;
+    }
+    let cluster = Etcd::plain(CONFIG, 1, &[]);
+    let before = cluster.peak_rss_bytes(0);
+    let load = ["keys=uniform:2", "payload=512KiB", "reads=1", "arrival=closed", "outstanding=400"].map(String::from);
+    assert!(run_unchecked(&cluster.desk, &[&cluster.setting()], &load).warning("throttled").is_some());
+    let growth = cluster.peak_rss_bytes(0) - before;
+    assert!(growth < 128 << 20, "{growth}");
 }

@@ -120,6 +120,14 @@ impl Etcd {
         self.members.borrow_mut()[id] = None;
     }
 
+    /// Returns the most memory that a member has had resident.
+    pub fn peak_rss_bytes(&self, id: usize) -> u64 {
+        let process = self.members.borrow()[id].as_ref().expect("it runs").0.id();
+        let status = fs::read_to_string(format!("/proc/{process}/status")).expect("it runs");
+        let kib = status.lines().find_map(|line| line.strip_prefix("VmHWM:")?.strip_suffix("kB")).expect("a peak");
+        kib.trim().parse::<u64>().expect("a number") << 10
+    }
+
     /// Returns a member's `HOST:PORT`.
     pub fn address(&self, id: usize) -> &str {
         self.endpoints[id].rsplit('/').next().expect("an address")
@@ -166,24 +174,29 @@ impl Etcd {
 }
 
 impl ZooKeeper {
-    /// Starts it with a heap of 96 MB, and with further lines in its `zoo.cfg`.
-    pub fn start(config: &str, lines: &str) -> Self {
+    /// Starts it with a heap of this size, and with further lines in its `zoo.cfg`. It ends if the heap is full.
+    pub fn start(config: &str, heap_mib: u64, lines: &str) -> Self {
         let (desk, address) = (Desk::new(config), free_address());
         let (host, port) = address.split_once(':').expect("a port");
         let usual = format!("dataDir=data\nclientPortAddress={host}\nclientPort={port}\nadmin.enableServer=false");
         fs::write(desk.path("zoo.cfg"), format!("{usual}\nforceSync=no\n{lines}")).expect("written");
         let mut command = Command::new("java");
-        command.args(["-Xmx96m", "-XX:-UsePerfData", "-XX:+ExitOnOutOfMemoryError", "-cp", &zookeeper_jar()]);
+        // On a small machine, the JVM would choose a collector that wastes less.
+        command.arg(format!("-Xmx{heap_mib}m")).arg("-XX:+UseG1GC");
+        command.args(["-XX:-UsePerfData", "-XX:+ExitOnOutOfMemoryError", "-cp", &zookeeper_jar()]);
         command.args(["org.apache.zookeeper.server.quorum.QuorumPeerMain", "./zoo.cfg"]);
         let server = Server::start(&desk, &mut command, &address);
-        let status = || {
-            let (mut socket, mut text) = (TcpStream::connect(&address).ok()?, String::new());
-            // A server that is still starting may neither answer nor close the connection.
-            socket.set_read_timeout(Some(Duration::from_secs(1))).ok()?;
-            socket.write_all(b"srvr").and_then(|()| socket.read_to_string(&mut text)).ok().map(|_| text)
-        };
-        wait_until("it serves", || status().is_some_and(|text| text.contains("Mode")));
-        Self { desk, address, _server: server }
+        let zookeeper = Self { desk, address, _server: server };
+        wait_until("it serves", || zookeeper.serves());
+        zookeeper
+    }
+
+    pub fn serves(&self) -> bool {
+        let Ok(mut socket) = TcpStream::connect(&self.address) else { return false };
+        let mut text = String::new();
+        // A server that is still starting may neither answer nor close the connection.
+        socket.set_read_timeout(Some(Duration::from_secs(1))).expect("an option");
+        socket.write_all(b"srvr").and_then(|()| socket.read_to_string(&mut text)).is_ok() && text.contains("Mode")
     }
 
     /// Returns all that its own client prints for these commands.

@@ -11,6 +11,7 @@ use crate::cluster::Builder;
 use crate::sim::cli::SimArgs;
 use crate::sim::{CheckedProtocol, Opaque, Simulator};
 use crate::spec::{ExperimentKind, Point};
+use crate::systems::memory::MemoryModel;
 use crate::systems::{System, SystemSession, SystemSettings};
 
 /// The description of a protocol: its name, what it can do, and the functions that build and check it.
@@ -67,10 +68,9 @@ pub struct SystemCard {
     pub(crate) warm_up_writes: usize,
     /// The document that lets a deposed leader answer reads with old values.
     pub(crate) stale_reads: Option<&'static str>,
-    /// True if removing a key may not free the room of its writes.
+    /// True if removing a key may not free the room of its writes. Limits then count its database, and otherwise its memory.
     pub(crate) keeps_versions: bool,
-    /// The number of its last writes that a member keeps in memory, even after their keys are removed.
-    pub(crate) recent_writes: usize,
+    pub(crate) memory: MemoryModel,
     /// True if it takes [`Watch`](crate::systems::SystemRequest::Watch), and has the keys `watchers` and `prefixes`.
     pub(crate) has_watches: bool,
     /// True if a member can take more than `max_value_bytes`, and says so if it does not.
@@ -102,7 +102,7 @@ impl SystemCard {
             warm_up_writes: 0,
             stale_reads: None,
             keeps_versions: true,
-            recent_writes: 0,
+            memory: MemoryModel::GUESS,
             has_watches: false,
             tells_value_limit: false,
             limit_questions: &[],
@@ -179,7 +179,7 @@ impl OwnSetting {
 }
 
 /// The keys that each system has.
-pub(crate) const SYSTEM_SETTINGS: [OwnSetting; 4] = [
+pub(crate) const SYSTEM_SETTINGS: [OwnSetting; 5] = [
     OwnSetting::new("program", SettingForm::Paths, "auto", "the program of the members; auto for the installed one"),
     OwnSetting::new("args", SettingForm::WordLists, "auto", "further arguments of each member; auto for none"),
     OwnSetting::new(
@@ -193,6 +193,12 @@ pub(crate) const SYSTEM_SETTINGS: [OwnSetting; 4] = [
         SettingForm::Single,
         "0B",
         "the most that a run adds to a member; 0B for half of a known quota, or else 32MiB in a running cluster",
+    ),
+    OwnSetting::new(
+        "max_open_bytes",
+        SettingForm::Single,
+        "0B",
+        "the most memory that open requests take in a member, while further ones wait in the client; 0B for 128MiB in a running cluster",
     ),
 ];
 

@@ -19,12 +19,17 @@ pub(crate) struct KeyLayout {
 pub(crate) struct Growth {
     /// Keys at the end of the point.
     pub(crate) keys: u64,
-    /// Writes before the load, and their bytes.
-    pub(crate) first_writes: u64,
-    pub(crate) first_bytes: u64,
-    /// Writes of the load, and their bytes; `None` if only the cluster's speed decides them.
-    pub(crate) load: Option<(u64, u64)>,
+    /// `None` if only the cluster's speed decides the number of the load's writes.
+    pub(crate) total: Option<TotalGrowth>,
     pub(crate) connections: usize,
+}
+
+/// The writes of a whole point, and their estimated size in a member.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct TotalGrowth {
+    pub(crate) writes: u64,
+    pub(crate) disk_bytes: u64,
+    pub(crate) memory_bytes: u64,
 }
 
 impl KeyLayout {
@@ -60,33 +65,37 @@ impl KeyLayout {
 
 impl Growth {
     pub(crate) fn of(point: &Point, card: SystemCard, run: Run) -> Self {
-        let (count, each) = (point.load.keys.count(), write_bytes(point, point.payloads().mean()));
-        let node_bytes = if card.needs_keys { NODE_BYTES } else { 0 };
-        let (created, preloaded) = (if card.needs_keys { count } else { 0 }, point.preloaded_keys());
+        let count = point.load.keys.count();
+        let created = if card.needs_keys { count } else { 0 };
+        let preloaded = point.preloaded_keys();
         let rate = point.load.arrival.rate().filter(|_| point.until_answered.is_none());
         let commands = rate.map(|rate| rate * (run.warmup + run.duration).as_secs_f64());
         let of_kind = |share: f64| commands.map(|commands| (commands * share).ceil() as u64);
-        let writes = of_kind(1.0 - point.shares().of(OperationKind::Read));
+        let write_share = 1.0 - point.shares().of(OperationKind::Read);
+        let writes = if write_share > 0.0 { of_kind(write_share) } else { Some(0) };
         let inserts = of_kind(point.shares().of(OperationKind::Insert)).unwrap_or_default();
-        let load_bytes = |writes: u64| writes.saturating_mul(each).saturating_add(inserts.saturating_mul(node_bytes));
-        Self {
-            keys: count.min(writes.unwrap_or(count)).max(created).max(preloaded).saturating_add(inserts),
-            first_writes: created + preloaded,
-            first_bytes: (created * node_bytes).saturating_add(preloaded.saturating_mul(each)),
-            load: writes.map(|writes| (writes, load_bytes(writes))),
-            connections: point.load.clients + point.watchers() + OWN_CONNECTIONS,
-        }
+        let keys = count.min(writes.unwrap_or(count)).max(created).max(preloaded).saturating_add(inserts);
+        let value_bytes = point.payloads().mean();
+        let total = writes.map(|writes| writes.saturating_add(preloaded)).map(|writes| TotalGrowth {
+            writes: writes.saturating_add(created),
+            disk_bytes: writes
+                .saturating_mul(write_bytes(point, value_bytes))
+                .saturating_add(created * write_bytes(point, 0)),
+            memory_bytes: card.memory.estimate(keys, writes, value_bytes),
+        });
+        Self { keys, total, connections: point.load.clients + point.watchers() + OWN_CONNECTIONS }
     }
 }
 
-/// Estimates the growth of a member by a write. Key and value count twice: pages may be half empty, and a member keeps its last
-/// requests.
+/// Estimates the growth of a member's disk by a write. Key and value count twice, because pages may be half empty.
 pub(crate) fn write_bytes(point: &Point, value_bytes: usize) -> u64 {
     RECORD_BYTES + 2 * (point.chroot().len() + KEY_BYTES + value_bytes) as u64
 }
 
 /// Bytes that a member keeps in memory for a key, besides its value.
 pub(crate) const NODE_BYTES: u64 = 512;
+/// The most memory that open requests take in a member of a user's cluster, unless `max_open_bytes` is set.
+pub(crate) const USUAL_OPEN_BYTES: u64 = 128 << 20;
 /// The most that a run adds to a member of a user's cluster that tells no limit.
 pub(crate) const GUESSED_BYTES: u64 = 32 << 20;
 /// Bytes that a database takes for a write, besides key and value.

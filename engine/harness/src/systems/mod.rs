@@ -19,6 +19,7 @@ use crate::spec::Point;
 pub(crate) mod address;
 pub(crate) mod connection;
 pub(crate) mod growth;
+pub(crate) mod memory;
 
 /// The adapter of a system.
 pub trait System: Debug + Send + Sync + 'static {

@@ -11,6 +11,7 @@ use super::service::Service;
 use crate::registry::SystemCard;
 use crate::spec::Point;
 use crate::systems::address::{MemberAddress, WrittenEndpoint, tls_of};
+use crate::systems::growth::{Growth, write_bytes};
 use crate::text::console::note;
 
 /// Finds the members that a user's `endpoints` name. Some of them may be down.
@@ -69,12 +70,23 @@ fn failure(service: &Service, address: &MemberAddress, error: Option<&io::Error>
 }
 
 /// Prints the limit that a point has found, unless an earlier point had the same.
-pub(super) fn tell_limit(service: &Service) {
+pub(super) fn tell_limit(service: &Service, growth: Growth) {
     static TOLD: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
     let Some((bytes, limit)) = service.guard.allowance() else { return };
     if TOLD.lock().insert(limit.clone()) {
-        let (system, bytes) = (service.point.cluster.protocol, mib_text(bytes));
-        let who = if service.card.keeps_versions { "the run" } else { "a point" };
-        note(&format!("note: {who} may add {bytes} to each member of {system}, which keeps it within {limit}"));
+        let Service { point, card, .. } = service;
+        let system = point.cluster.protocol;
+        let who = if card.keeps_versions { "the run" } else { "a point" };
+        let added = mib_text(bytes);
+        note(&format!("note: {who} may add {added} to each member of {system}, which keeps it within {limit}"));
+        if card.keeps_versions && growth.total.is_none() {
+            let value_bytes = point.payloads().mean();
+            // A database that tells its size may take twice as many writes as their estimate allows.
+            let writes = 2 * bytes / write_bytes(point, value_bytes);
+            let memory = mib_text(card.memory.estimate(growth.keys.min(writes), writes, value_bytes));
+            note(&format!(
+                "note: that many writes take up to {memory} of a member's memory; if it has less to spare, set `{system}.max_bytes`"
+            ));
+        }
     }
 }

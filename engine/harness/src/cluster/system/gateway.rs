@@ -2,6 +2,7 @@
 //!
 //! Members forward writes and never redirect, so the gateway answers in their place, from their status.
 
+use std::collections::VecDeque;
 use std::io::{self, ErrorKind};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -23,7 +24,6 @@ use super::report::{RecordedOperation, RequestCounts, hash_of};
 use super::service::Service;
 use crate::spec::EntryName;
 use crate::systems::connection::{MemberConnection, wait};
-use crate::systems::growth::{NODE_BYTES, write_bytes};
 use crate::systems::{SystemReply, SystemRequest};
 
 /// A client's connections to all members.
@@ -60,8 +60,18 @@ struct MemberLink {
     /// The last time of a dial, a failure or a request.
     used_at: Nanos,
     open: FxHashMap<u64, OpenRequest>,
-    /// The sequences of open batches, each with the number of elections before it was sent.
+    /// Batches that wait because the guard allows no further request, oldest first.
+    waiting: VecDeque<WaitingBatch>,
+    /// The sequences of open and waiting batches, each with the number of elections before it was sent.
     batches: FxHashMap<u64, u64>,
+}
+
+struct WaitingBatch {
+    sequence: u64,
+    /// The number of elections before the client sent it.
+    elections: u64,
+    head: Head,
+    body: Payload,
 }
 
 struct OpenRequest {
@@ -125,7 +135,7 @@ impl Gateway {
         }
         let is_open = |sequence| self.links[member].batches.get(&sequence) == Some(&elections);
         if head.kind == PING {
-            return self.request(member, RequestPurpose::Ping, 0, Access::StaleGet);
+            return self.request(member, RequestPurpose::Ping, ABSENT_KEY, Access::StaleGet);
         }
         if let Some(probe) = LeaderProbe::read(LeaderProbe::QUESTION, head) {
             self.service.hurry();
@@ -159,8 +169,34 @@ impl Gateway {
             }
         };
         self.links[member].batches.insert(sequence, elections);
+        if !self.has_room(member) {
+            let link = &mut self.links[member];
+            link.forget_settled(sequence.saturating_sub(batch.unsettled.into()));
+            link.waiting.push_back(WaitingBatch { sequence, elections, head: *head, body: body.clone() });
+            self.counts.throttled += 1;
+            return Ok(());
+        }
         let key = key.first_chunk().copied().map_or(0, u64::from_le_bytes);
         self.request(member, RequestPurpose::Batch(sequence), key, access)
+    }
+
+    /// Returns whether the guard allows another request on a link.
+    fn has_room(&self, index: usize) -> bool {
+        self.links[index].open.len() < self.service.guard.max_open() && self.service.poll_queue_room()
+    }
+
+    /// Sends the batches that wait for a link, as far as it has room.
+    fn send_waiting(&mut self, index: usize) -> io::Result<()> {
+        while !self.links[index].waiting.is_empty() && self.has_room(index) {
+            let link = &mut self.links[index];
+            let Some(WaitingBatch { sequence, elections, head, body }) = link.waiting.pop_front() else { break };
+            // After an election, another copy may have been answered or have taken its place.
+            if link.batches.get(&sequence) == Some(&elections) {
+                link.batches.remove(&sequence);
+                self.take(index, &head, &body)?;
+            }
+        }
+        Ok(())
     }
 
     /// Answers the client's search for the cluster, once the connections to all members that serve are open. The others count as
@@ -192,9 +228,7 @@ impl Gateway {
             Access::Put(value, expected) => (Some(value), expected.map(|expected| self.version(key, expected))),
             Access::Get | Access::StaleGet => (None, None),
         };
-        let node_bytes = if self.must_create(key) { NODE_BYTES } else { 0 };
-        let bytes = value.map_or(0, |value| node_bytes + write_bytes(&self.service.point, value.len()));
-        value.map_or(Ok(()), |_| self.service.guard.reserve(bytes))?;
+        let bytes = value.map_or(Ok(0), |value| self.service.guard.reserve_write(key, value.len()))?;
         let is_stale = matches!(access, Access::StaleGet);
         let request = match (value, expected) {
             (Some(value), Some(version)) => SystemRequest::Swap(&self.path, value, version),
@@ -349,7 +383,7 @@ impl Gateway {
             let link = &mut self.links[index];
             let idle_ns = now.saturating_since(link.used_at);
             if link.is_up && link.open.is_empty() && idle_ns > KEEP_ALIVE_NS {
-                self.request(index, RequestPurpose::Own, 0, Access::StaleGet)?;
+                self.request(index, RequestPurpose::Own, ABSENT_KEY, Access::StaleGet)?;
             } else if !link.is_up && idle_ns > if link.connection.is_some() { DIAL_PATIENCE_NS } else { DIAL_PAUSE_NS }
             {
                 let is_wanted = !self.service.board.lock().members[link.member].is_passed_over();
@@ -373,6 +407,16 @@ impl Gateway {
     }
 }
 
+impl MemberLink {
+    /// Drops the oldest waiting batches if they are below `settled`, since the client no longer awaits those.
+    fn forget_settled(&mut self, settled: u64) {
+        let count = self.waiting.iter().take_while(|batch| batch.sequence < settled).count();
+        for batch in self.waiting.drain(..count) {
+            self.batches.remove(&batch.sequence);
+        }
+    }
+}
+
 impl Transport for Gateway {
     fn send(&mut self, transmits: &mut Vec<Transmit>) -> io::Result<()> {
         for Transmit { to, head, body } in transmits.drain(..) {
@@ -388,6 +432,8 @@ impl Transport for Gateway {
         self.tend(now)?;
         let has_news = !self.frames.is_empty() || !self.changes.is_empty();
         self.serve(if has_news { 0 } else { deadline.saturating_since(now).min(DIAL_PAUSE_NS) })?;
+        (0..self.links.len()).try_for_each(|index| self.send_waiting(index))?;
+        self.flush()?;
         inbox.append(&mut self.frames);
         Ok(())
     }
@@ -449,6 +495,8 @@ fn result(service: &Service, reply: &SystemReply, version: Option<u64>) -> Paylo
     [status.head(value.len()).to_vec().into(), value].into_iter().collect()
 }
 
+/// The key for reads that only show that a member lives. A key of the load might have a large value.
+const ABSENT_KEY: u64 = u64::MAX;
 const WITNESSED_WRITES: usize = 8;
 const DIAL_PAUSE_NS: u64 = 20_000_000;
 const DIAL_PATIENCE_NS: u64 = 5_000_000_000;

@@ -2,21 +2,31 @@
 
 use std::collections::BTreeMap;
 use std::io;
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
+use quorumbench_protocols::Nanos;
 
+use super::followers::{Checkpoint, FollowerProgress};
 use crate::registry::SystemCard;
 use crate::spec::{Point, size_text};
 use crate::systems::MemberStatus;
-use crate::systems::growth::{GUESSED_BYTES, Growth, NODE_BYTES};
+use crate::systems::growth::{GUESSED_BYTES, Growth, NODE_BYTES, USUAL_OPEN_BYTES, write_bytes};
+use crate::systems::memory::MemoryAccount;
 use crate::text::{bytes_text, thousands, three_digits};
 
-/// Counts the estimated bytes of a point's writes against the tightest limit of any member.
+/// Counts the estimated bytes of a point's writes against the tightest limit of any member, and bounds its open requests.
 #[derive(Debug)]
 pub(super) struct Guard {
     point: Point,
     card: SystemCard,
+    is_attached: bool,
+    /// `None` if limits count the system's database.
+    memory: Option<Mutex<MemoryAccount>>,
+    followers: Mutex<FollowerProgress>,
+    /// Set when the point is admitted, if open requests have a limit.
+    open_limit: OnceLock<OpenLimit>,
     /// Bytes of all writes that were sent, and of those that are over.
     sent_bytes: AtomicU64,
     settled_bytes: AtomicU64,
@@ -25,6 +35,14 @@ pub(super) struct Guard {
     /// By endpoint, and by the id of the member that answered there.
     allowances: Mutex<BTreeMap<(usize, u64), Allowance>>,
     max_connections: Mutex<Option<usize>>,
+}
+
+/// The bound on the requests that a member has not answered yet.
+#[derive(Clone, Copy, Debug)]
+struct OpenLimit {
+    requests_per_client: usize,
+    /// The estimated memory of those of all clients.
+    bytes: u64,
 }
 
 /// The most bytes that a point may send, and the reason.
@@ -50,9 +68,14 @@ static SENT_BYTES: Mutex<BTreeMap<String, u64>> = Mutex::new(BTreeMap::new());
 
 impl Guard {
     pub(super) fn new(point: &Point, card: SystemCard) -> Self {
+        let created_keys = if card.needs_keys { point.load.keys.count() } else { 0 };
         Self {
             point: point.clone(),
             card,
+            is_attached: point.is_attached(),
+            memory: (!card.keeps_versions).then(|| Mutex::new(MemoryAccount::new(card.memory, created_keys))),
+            followers: Mutex::default(),
+            open_limit: OnceLock::new(),
             sent_bytes: AtomicU64::new(0),
             settled_bytes: AtomicU64::new(0),
             earlier_bytes: SENT_BYTES.lock().get(&cluster_name(point)).copied().unwrap_or_default(),
@@ -63,10 +86,8 @@ impl Guard {
 
     /// Takes a member's status, whose size includes `settled_bytes` of this point, and the limits that it `told` before the point.
     pub(super) fn note(&self, endpoint: usize, status: &MemberStatus, told: &MemberStatus, settled_bytes: u64) {
-        let setting = |name| self.point.settings.count(name).ok().filter(|&bytes| bytes > 0);
-        let is_attached = self.point.is_attached();
-        let quota = [status.quota_bytes, told.quota_bytes, setting("quota")].into_iter().flatten().min();
-        let quota = quota.or(self.card.usual_quota.filter(|_| !is_attached));
+        let quota = [status.quota_bytes, told.quota_bytes, self.setting("quota")].into_iter().flatten().min();
+        let quota = quota.or(self.card.usual_quota.filter(|_| !self.is_attached));
         let size =
             status.database_bytes.map(|size| (size, settled_bytes)).or(told.database_bytes.map(|size| (size, 0)));
         let of_run = |bytes: u64, limit| Allowance { bytes: bytes.saturating_sub(self.earlier_bytes), limit };
@@ -76,8 +97,8 @@ impl Guard {
             }
             None => of_run(quota / 2, Limit::Quota(quota)),
         });
-        let must_guess = is_attached && quota.zip(size).is_none();
-        let by_key = setting("max_bytes").map(|bytes| of_run(bytes, Limit::Key(bytes)));
+        let must_guess = self.is_attached && quota.zip(size).is_none();
+        let by_key = self.setting("max_bytes").map(|bytes| of_run(bytes, Limit::Key(bytes)));
         let by_key = by_key.or(must_guess.then(|| of_run(GUESSED_BYTES, Limit::Guess)));
         let by_heap = told.heap_bytes.map(|heap| of_run(heap / 4, Limit::Heap(heap)));
         let tightest = [by_quota, by_key, by_heap].into_iter().flatten().min();
@@ -86,26 +107,51 @@ impl Guard {
         *max_connections = max_connections.iter().copied().chain(told.max_connections).min();
     }
 
+    /// Returns the state of the load, to be [noted](Self::note_progress) with the status that is asked for next.
+    pub(super) fn checkpoint(&self, now: Nanos) -> Checkpoint {
+        let sent_bytes = self.memory.as_ref().map_or(0, |memory| memory.lock().sent_bytes());
+        self.followers.lock().checkpoint(now, sent_bytes)
+    }
+
+    pub(super) fn note_progress(&self, endpoint: usize, checkpoint: Checkpoint, status: &io::Result<MemberStatus>) {
+        self.followers.lock().note(endpoint, checkpoint, status);
+    }
+
+    /// Returns the share of the spare memory that the leader's queue for its slowest follower may have taken.
+    pub(super) fn queue_share(&self, now: Nanos) -> f64 {
+        let Some(memory) = &self.memory else { return 0.0 };
+        let Some(sent_bytes) = self.followers.lock().slowest(now) else { return 0.0 };
+        let Some(allowance) = self.tightest() else { return 0.0 };
+        let memory = memory.lock();
+        let spare_bytes = allowance.bytes.saturating_sub(memory.estimate() + self.open_bytes());
+        memory.estimate_queue(sent_bytes) as f64 / spare_bytes.max(1) as f64
+    }
+
     /// Refuses, before the first write, a point that cannot fit.
     pub(super) fn admit(&self, growth: Growth) -> io::Result<()> {
         self.admit_connections(growth.connections)?;
         self.admit_preload()?;
+        self.admit_open_requests()?;
         let Some(Allowance { bytes, limit }) = self.tightest() else { return Ok(()) };
         let (limit_text, remedy) = self.texts(limit);
+        let keys = self.point.load.keys.count();
+        let first_bytes = self.first_bytes(keys);
         // The first writes leave a tenth to the load.
-        if growth.first_bytes > bytes / 10 * 9 {
-            let keys = self.point.load.keys.count() as f64;
-            let [fit, keys] =
-                [(keys * (bytes / 10 * 9) as f64 / growth.first_bytes as f64).floor(), keys].map(thousands);
+        let first_room = bytes / 10 * 9;
+        if first_bytes > first_room && (self.card.needs_keys || self.point.preloaded_keys() > 0) {
+            let [fit, keys] = [self.keys_within(first_room), keys].map(|count| thousands(count as f64));
             return Err(io::Error::other(format!(
                 "only {fit} of {keys} keys fit within {limit_text}, so none was written; use fewer keys or smaller values, or \
                  {remedy}"
             )));
         }
-        // A database that tells its size gives back the half of the estimate that it does not take.
-        let load_bytes =
-            growth.load.map_or(0, |(_, bytes)| if matches!(limit, Limit::Quota(_)) { bytes / 2 } else { bytes });
-        let needed = growth.first_bytes.saturating_add(load_bytes);
+        let needed = match (growth.total, limit) {
+            (None, _) => first_bytes,
+            (Some(total), _) if self.memory.is_some() => total.memory_bytes.saturating_add(self.open_bytes()),
+            // A database that tells its size gives back the half of the estimate that it does not take.
+            (Some(total), Limit::Quota(_)) => first_bytes.midpoint(total.disk_bytes),
+            (Some(total), _) => total.disk_bytes,
+        };
         if needed < bytes {
             return Ok(());
         }
@@ -114,6 +160,60 @@ impl Guard {
         Err(io::Error::other(format!(
             "{needed}, and {left} are left within {limit_text}, so nothing was written; write less, or {remedy}"
         )))
+    }
+
+    /// Returns the bytes that count against the limit before the load, if the point has this number of keys.
+    fn first_bytes(&self, keys: u64) -> u64 {
+        let preloaded = self.point.preloaded_keys().min(keys);
+        let value_bytes = self.point.payloads().mean();
+        if self.memory.is_none() {
+            return preloaded.saturating_mul(write_bytes(&self.point, value_bytes));
+        }
+        let keys = if self.card.needs_keys { keys } else { preloaded };
+        self.card.memory.estimate(keys, preloaded, value_bytes).saturating_add(self.open_bytes())
+    }
+
+    /// Returns the most keys that take no more than `bytes` before the load, given that all keys take more.
+    fn keys_within(&self, bytes: u64) -> u64 {
+        // A member keeps further copies of only its last writes, so the bytes are not proportional to the keys.
+        let mut fit = 0;
+        let mut too_many = self.point.load.keys.count();
+        while too_many - fit > 1 {
+            let keys = fit.midpoint(too_many);
+            if self.first_bytes(keys) <= bytes {
+                fit = keys;
+            } else {
+                too_many = keys;
+            }
+        }
+        fit
+    }
+
+    /// Divides the memory for open requests among the clients, each of which needs one request.
+    fn admit_open_requests(&self) -> io::Result<()> {
+        let usual_bytes = self.is_attached.then_some(USUAL_OPEN_BYTES);
+        let Some(max_bytes) = self.setting("max_open_bytes").or(usual_bytes) else { return Ok(()) };
+        let clients = self.point.load.clients as u64;
+        let min_bytes =
+            clients * self.card.memory.estimate_open(self.point.payloads().largest(), self.point.watchers());
+        if min_bytes > max_bytes {
+            return Err(io::Error::other(format!(
+                "one open request of each client takes {} of a member's memory, above the {} of `{}.max_open_bytes`, so nothing \
+                 was written; use fewer clients or smaller values, or raise that",
+                mib_text(min_bytes),
+                size_text(max_bytes),
+                self.point.cluster.protocol
+            )));
+        }
+        let room = match self.tightest() {
+            // Open requests share a limit on memory with the keys, which keep three quarters of it.
+            Some(allowance) if self.memory.is_some() => max_bytes.min(allowance.bytes / 4),
+            _ => max_bytes,
+        };
+        let requests = (room / min_bytes).max(1);
+        self.open_limit
+            .get_or_init(|| OpenLimit { requests_per_client: requests as usize, bytes: requests * min_bytes });
+        Ok(())
     }
 
     fn admit_connections(&self, connections: usize) -> io::Result<()> {
@@ -143,13 +243,29 @@ impl Guard {
         )))
     }
 
-    /// Counts a write that is about to be sent.
+    /// Counts a write that is about to be sent. Returns the bytes to [settle](Self::settle) when it is over.
     ///
     /// # Errors
     /// It might pass a limit.
-    pub(super) fn reserve(&self, bytes: u64) -> io::Result<()> {
-        let sent_bytes = self.sent_bytes.fetch_add(bytes, Ordering::Relaxed) + bytes;
-        let Some(Allowance { limit, .. }) = self.tightest().filter(|allowance| sent_bytes > allowance.bytes) else {
+    pub(super) fn reserve_write(&self, key: u64, value_bytes: usize) -> io::Result<u64> {
+        let bytes = write_bytes(&self.point, value_bytes);
+        if let Some(memory) = &self.memory {
+            let mut memory = memory.lock();
+            memory.write(key, value_bytes);
+            self.check(memory.estimate() + self.open_bytes())?;
+        } else {
+            self.reserve(bytes)?;
+        }
+        Ok(bytes)
+    }
+
+    fn reserve(&self, bytes: u64) -> io::Result<()> {
+        self.check(self.sent_bytes.fetch_add(bytes, Ordering::Relaxed) + bytes)
+    }
+
+    /// Fails if these bytes pass the tightest limit.
+    fn check(&self, bytes: u64) -> io::Result<()> {
+        let Some(Allowance { limit, .. }) = self.tightest().filter(|allowance| bytes > allowance.bytes) else {
             return Ok(());
         };
         let (limit, remedy) = self.texts(limit);
@@ -168,6 +284,20 @@ impl Guard {
     /// Returns the bytes that the point may write, and their limit in words.
     pub(super) fn allowance(&self) -> Option<(u64, String)> {
         self.tightest().map(|Allowance { bytes, limit }| (bytes, self.texts(limit).0))
+    }
+
+    /// Returns the most requests that a client may have open at one member.
+    pub(super) fn max_open(&self) -> usize {
+        self.open_limit.get().map_or(usize::MAX, |limit| limit.requests_per_client)
+    }
+
+    fn open_bytes(&self) -> u64 {
+        self.open_limit.get().map_or(0, |limit| limit.bytes)
+    }
+
+    /// Returns a size of the system's table, unless it is left at 0.
+    fn setting(&self, name: &str) -> Option<u64> {
+        self.point.settings.count(name).ok().filter(|&bytes| bytes > 0)
     }
 
     fn tightest(&self) -> Option<Allowance> {
@@ -194,7 +324,7 @@ impl Guard {
 
 impl Drop for Guard {
     fn drop(&mut self) {
-        if self.point.is_attached() && self.card.keeps_versions {
+        if self.is_attached && self.card.keeps_versions {
             *SENT_BYTES.lock().entry(cluster_name(&self.point)).or_default() += self.settled_bytes();
         }
     }
@@ -257,6 +387,58 @@ mod tests {
             next.note(0, &MemberStatus::default(), &MemberStatus::default(), 0);
             assert_eq!(next.allowance().map(|(bytes, _)| bytes), Some(left), "{system}");
         }
+    }
+
+    /// Returns the guard of a user's cluster that tells no limit, and its decision on a point of five minutes.
+    fn admitted(system: &str, set: &[&str]) -> (Guard, io::Result<()>) {
+        let own = [format!("protocol={system}"), format!("{system}.endpoints=admitting:1")];
+        let guard = guard_of(&[&[own[0].as_str(), own[1].as_str()], set].concat());
+        guard.note(0, &MemberStatus::default(), &MemberStatus::default(), 0);
+        let spec = Spec::parse("name = 'x'\nrun.duration = '5m'", "x.toml", &[]).expect("a config");
+        let decision = guard.admit(Growth::of(&guard.point, guard.card, spec.run()));
+        (guard, decision)
+    }
+
+    #[test]
+    fn overwrites_never_reach_a_limit_on_memory_and_inserts_do() {
+        let (guard, decision) = admitted("zookeeper", &["rate=200", "payload=256B"]);
+        decision.expect("the point fits");
+        assert!((0..200_000).all(|write| guard.reserve_write(write % 10_000, 256).is_ok()));
+        assert!((10_000..200_000).any(|key| guard.reserve_write(key, 256).is_err()));
+    }
+
+    #[test]
+    fn overwrites_fill_the_queue_for_a_silent_follower_until_it_responds() {
+        let (guard, decision) = admitted("zookeeper", &["arrival=closed", "keys=uniform:1"]);
+        decision.expect("the point fits");
+        let follows = Ok(MemberStatus { serves: true, ..MemberStatus::default() });
+        guard.note_progress(1, guard.checkpoint(Nanos::ZERO), &follows);
+        assert!((0..2000).all(|_| guard.reserve_write(0, 4 << 10).is_ok()));
+        assert!(guard.queue_share(Nanos::ZERO) > 1.0);
+        guard.note_progress(1, guard.checkpoint(Nanos::ZERO), &follows);
+        assert!(guard.queue_share(Nanos::ZERO) < f64::EPSILON);
+    }
+
+    #[test]
+    fn the_number_of_keys_that_a_refusal_names_is_the_most_that_fit() {
+        let decide = |keys: u64| {
+            admitted("zookeeper", &["arrival=closed", "reads=1", "payload=10KiB", &format!("keys=uniform:{keys}")]).1
+        };
+        let refusal = decide(10_000).expect_err("too many keys").to_string();
+        let fit: u64 = refusal.split(' ').nth(1).and_then(|word| word.parse().ok()).expect("a number");
+        assert!(decide(fit).is_ok() && decide(fit + 1).is_err(), "{refusal}");
+    }
+
+    #[test]
+    fn only_large_values_get_fewer_open_requests_than_a_closed_loop_has() {
+        for system in ["etcd", "zookeeper"] {
+            let max_open = |payload| admitted(system, &["arrival=closed", payload]).0.max_open();
+            assert!(max_open("payload=256B") >= 1024 && max_open("payload=1MB") <= 16, "{system}");
+        }
+        let many_clients = ["arrival=closed", "payload=1MB", "clients=32"];
+        let refusal = admitted("etcd", &many_clients).1.expect_err("too many clients");
+        assert!(refusal.to_string().contains("`etcd.max_open_bytes`"), "{refusal}");
+        assert!(admitted("etcd", &[&many_clients[..], &["etcd.max_open_bytes=1GiB"]].concat()).1.is_ok());
     }
 
     #[test]

@@ -31,6 +31,7 @@ use crate::text::console::note;
 
 mod attach;
 mod board;
+mod followers;
 mod gateway;
 mod guard;
 mod members;
@@ -133,7 +134,7 @@ impl SystemCluster {
         service.guard.admit(growth)?;
         self.allowance = service.guard.allowance();
         if self.members.is_none() {
-            attach::tell_limit(&service);
+            attach::tell_limit(&service, growth);
         }
         let Self { members, network, has_root, .. } = self;
         let look = &mut || look(members, goes_on);

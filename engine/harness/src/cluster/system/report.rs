@@ -63,6 +63,8 @@ pub(crate) struct RequestCounts {
     /// Requests that waited because their connection had `max_open` others.
     pub(crate) held: u64,
     pub(crate) max_open: usize,
+    /// Commands that waited in the client because the guard allowed no further request.
+    pub(crate) throttled: u64,
     /// Requests that were refused because the login had expired.
     pub(crate) expired: u64,
     /// Writes that a member had not answered when their client ended.
@@ -108,6 +110,7 @@ impl RequestCounts {
         (self.all, self.held, self.expired) =
             (self.all + other.all, self.held + other.held, self.expired + other.expired);
         self.abandoned += other.abandoned;
+        self.throttled += other.throttled;
         self.max_open = self.max_open.max(other.max_open);
     }
 }

@@ -99,6 +99,16 @@ impl Service {
         }
     }
 
+    /// Returns whether the leader has room to queue further writes for its followers. If that runs short, it asks them more often,
+    /// since they may only seem to be behind.
+    pub(super) fn poll_queue_room(&self) -> bool {
+        let share = self.guard.queue_share(self.control.clock().now());
+        if share > HURRY_QUEUE_SHARE {
+            self.hurry();
+        }
+        share < 1.0
+    }
+
     pub(super) fn hand_over(&self, from: usize, to: usize) {
         self.board.lock().members[from].successor = Some(to);
         self.hurry();
@@ -132,7 +142,9 @@ impl Service {
             // A balancer shows its members only to new connections.
             connection.take_if(|_| self.point.is_attached() && asked < FIRST_QUESTIONS);
             self.board.lock().members[member].asked_at = Some(self.control.clock().now());
+            let checkpoint = self.guard.checkpoint(self.control.clock().now());
             let mut status = self.ask(member, &mut connection);
+            self.guard.note_progress(member, checkpoint, &status);
             if let Some(status) = status.as_mut().ok().filter(|status| !status.is_learner) {
                 let told = told.get_or_insert_with(|| self.ask_limits(member));
                 self.guard.note(member, status, told, readings[0].1);
@@ -223,4 +235,5 @@ const SIZE_DELAY: Duration = Duration::from_millis(250);
 const FAST_PAUSE: Duration = Duration::from_millis(10);
 const REFUSED_PAUSE: Duration = Duration::from_secs(5);
 const HURRY: Duration = Duration::from_millis(100);
+const HURRY_QUEUE_SHARE: f64 = 0.5;
 const STATUS_PATIENCE: Duration = Duration::from_secs(5);

@@ -14,7 +14,6 @@ use super::report::{RecordedOperation, hash_of};
 use super::service::Service;
 use crate::packets::Network;
 use crate::systems::connection::MemberConnection;
-use crate::systems::growth::{NODE_BYTES, write_bytes};
 use crate::systems::{SystemReply, SystemRequest};
 
 /// A connection to whichever member takes writes.
@@ -53,15 +52,15 @@ impl<'a> Upkeep<'a> {
 
     /// Creates the keys if the system needs that, and warms started members up, and preloads the keys.
     pub(super) fn prepare(&mut self) -> io::Result<()> {
-        let Service { point, card, layout, guard, has_keys, .. } = self.service;
+        let Service { point, card, layout, has_keys, .. } = self.service;
         if card.needs_keys {
-            guard.reserve(point.load.keys.count() * NODE_BYTES)?;
             has_keys.store(true, Ordering::Relaxed);
             self.ask(&layout.parents().iter().map(|path| SystemRequest::Create(path)).collect::<Vec<_>>())?;
-            self.for_keys(0..point.load.keys.count(), |key| SystemRequest::Create(key))?;
+            self.for_keys(0..point.load.keys.count(), MAX_OPEN, |key| SystemRequest::Create(key))?;
         }
         let warm_up_writes = if point.is_attached() { 0 } else { card.warm_up_writes };
-        self.for_keys((0..point.load.keys.count()).cycle().take(warm_up_writes), |key| SystemRequest::Put(key, &[]))?;
+        let warm_up_keys = (0..point.load.keys.count()).cycle().take(warm_up_writes);
+        self.for_keys(warm_up_keys, MAX_OPEN, |key| SystemRequest::Put(key, &[]))?;
         point.preload().map_or(Ok(()), |preload| self.preload(&preload))
     }
 
@@ -76,13 +75,17 @@ impl<'a> Upkeep<'a> {
                 (service.layout.path(key), chunk.split())
             };
             let writes: Vec<_> = keys.iter().map(write).collect();
-            let bytes = writes.iter().map(|(_, value)| write_bytes(&service.point, value.len())).sum();
-            service.guard.reserve(bytes)?;
+            let mut bytes = 0;
+            for (&key, (_, value)) in keys.iter().zip(&writes) {
+                bytes += service.guard.reserve_write(key, value.len())?;
+            }
             self.ask_for(
                 &keys,
                 &writes.iter().map(|(path, value)| SystemRequest::Put(path, value)).collect::<Vec<_>>(),
             )?;
             service.guard.settle(bytes);
+            // Otherwise the load would begin by waiting for the followers' status.
+            service.poll_queue_room();
             service.control.preloaded(keys.len() as u64);
         }
         Ok(())
@@ -95,7 +98,7 @@ impl<'a> Upkeep<'a> {
         keys.dedup();
         let clock = self.service.control.clock();
         let sent_ns = clock.now().0;
-        let replies = self.for_keys(keys.iter().copied(), |key| SystemRequest::Get(key))?;
+        let replies = self.for_keys(keys.iter().copied(), self.at_once(), |key| SystemRequest::Get(key))?;
         let (client, answered_ns) = (self.service.point.nodes() as u32, Some(clock.now().0));
         let member = self.service.entry().0.unwrap_or_default() as u32;
         let read = |(key, value)| RecordedOperation {
@@ -118,8 +121,11 @@ impl<'a> Upkeep<'a> {
         match has_keys.swap(false, Ordering::Relaxed) {
             true if card.needs_keys => {
                 let end = point.load.keys.count().max(self.service.inserted_until.load(Ordering::Relaxed));
-                self.for_keys(0..end, |key| SystemRequest::Delete(key))?;
-                self.displace_recent_writes();
+                self.for_keys(0..end, MAX_OPEN, |key| SystemRequest::Delete(key))?;
+                if point.payloads().largest() > MAX_KEPT_VALUE_BYTES {
+                    self.displace_cached_reads(end)?;
+                    self.displace_recent_writes();
+                }
                 self.ask(&layout.parents().iter().rev().map(|path| SystemRequest::Delete(path)).collect::<Vec<_>>())?;
             }
             true => drop(self.ask(&[SystemRequest::DeleteAll(&layout.prefix)])?),
@@ -132,25 +138,45 @@ impl<'a> Upkeep<'a> {
         Ok(())
     }
 
-    /// Frees the memory of the last large values by as many empty writes. Otherwise those of several runs would add up.
-    fn displace_recent_writes(&mut self) {
-        let Service { point, card, layout, .. } = self.service;
-        if point.payloads().largest() > MAX_KEPT_VALUE_BYTES {
-            // This fails if the point has ended before it created the node, and then it has written nothing.
-            let _ = self.ask(&vec![SystemRequest::Put(layout.prefix.trim_end_matches('/'), &[]); card.recent_writes]);
+    /// Frees the responses that members have cached for the removed keys below `end`, by reading empty keys in their place.
+    /// Otherwise those of several runs would add up.
+    fn displace_cached_reads(&mut self, end: u64) -> io::Result<()> {
+        let Service { card, layout, board, .. } = self.service;
+        let keys = 0..end.min(card.memory.cached_reads);
+        // This fails if the point has ended before it created their parent, and then it has read nothing.
+        if self.for_keys(keys.clone(), MAX_OPEN, |key| SystemRequest::Create(key)).is_ok() {
+            let paths: Vec<String> = keys.clone().map(|key| layout.path(key)).collect();
+            let reads: Vec<_> = paths.iter().map(|path| SystemRequest::Get(path)).collect();
+            let members: Vec<usize> = board.lock().serving().collect();
+            for member in members {
+                self.connection = None;
+                // A member that fails now must not keep the keys from being removed.
+                let _ = self.ask_member(member, &reads);
+            }
+            self.connection = None;
         }
+        self.for_keys(keys, MAX_OPEN, |key| SystemRequest::Delete(key)).map(drop)
     }
 
-    /// Sends a request for each key. Returns the hash of each value that was read.
+    /// Frees the memory of the last large values by as many empty writes. Otherwise those of several runs would add up.
+    fn displace_recent_writes(&mut self) {
+        let Service { card, layout, .. } = self.service;
+        let write = SystemRequest::Put(layout.prefix.trim_end_matches('/'), &[]);
+        // This fails if the point has ended before it created the node, and then it has written nothing.
+        let _ = self.ask(&vec![write; card.memory.kept_writes.unwrap_or(0)]);
+    }
+
+    /// Sends a request for each key, `at_once` at a time. Returns the hash of each value that was read.
     fn for_keys(
         &mut self,
         keys: impl Iterator<Item = u64>,
+        at_once: usize,
         request: fn(&str) -> SystemRequest<'_>,
     ) -> io::Result<Vec<Option<u64>>> {
         let mut keys = keys.peekable();
         let mut values = Vec::new();
         while keys.peek().is_some() {
-            let keys: Vec<u64> = keys.by_ref().take(self.at_once()).collect();
+            let keys: Vec<u64> = keys.by_ref().take(at_once).collect();
             let paths: Vec<String> = keys.iter().map(|&key| self.service.layout.path(key)).collect();
             values.extend(self.ask_for(&keys, &paths.iter().map(|path| request(path)).collect::<Vec<_>>())?);
         }
@@ -170,8 +196,11 @@ impl<'a> Upkeep<'a> {
         Ok(values)
     }
 
+    /// Returns the most requests with values that may be open.
     fn at_once(&self) -> usize {
-        (MAX_OPEN_BYTES / self.service.point.payloads().mean().max(1)).clamp(1, MAX_OPEN)
+        let Service { point, guard, .. } = self.service;
+        let admitted = guard.max_open().saturating_mul(point.load.clients);
+        (MAX_OPEN_BYTES / point.payloads().mean().max(1)).clamp(1, MAX_OPEN).min(admitted)
     }
 
     /// Sends requests that may be repeated, until all of them succeed together.
@@ -192,9 +221,14 @@ impl<'a> Upkeep<'a> {
     }
 
     fn ask_once(&mut self, requests: &[SystemRequest<'_>]) -> io::Result<Vec<SystemReply>> {
+        let entry = self.service.entry().0.ok_or_else(|| io::Error::other("no member leads"))?;
+        self.ask_member(entry, requests)
+    }
+
+    /// Sends requests over the open connection, or else over a new one to `member`.
+    fn ask_member(&mut self, member: usize, requests: &[SystemRequest<'_>]) -> io::Result<Vec<SystemReply>> {
         let Self { service, network, look, .. } = self;
-        let entry = service.entry().0.ok_or_else(|| io::Error::other("no member leads"))?;
-        let dial = || network.at(NodeId(entry as u32), || service.connect(entry))?;
+        let dial = || network.at(NodeId(member as u32), || service.connect(member))?;
         let mut connection = self.connection.take().map_or_else(dial, Ok)?;
         let began = Instant::now();
         let replies = connection.ask(requests, &mut || began.elapsed() > PATIENCE / 2 || look().is_err())?;

@@ -3,56 +3,88 @@
 use std::env;
 
 use super::etcd;
+use crate::registry::SystemCard;
 use crate::sorting::SharedSort;
-use crate::spec::{OperationKind, Point, Spec, size_text};
-use crate::systems::growth::{GUESSED_BYTES, Growth};
+use crate::spec::{OperationKind, Point, Run, Spec, size_text};
+use crate::systems::growth::{GUESSED_BYTES, Growth, TotalGrowth, USUAL_OPEN_BYTES};
 use crate::text::{bytes_text, thousands};
 
+/// Describes the writes of some points, given their growths, as the end of a sentence.
+type DescribeWrites = fn(SystemCard, Run, &[Growth]) -> String;
+
 pub(super) fn notes(spec: &Spec) -> Vec<String> {
-    let points = spec.points();
+    notes_on(&spec.points(), spec.run(), writes_of_run)
+}
+
+fn notes_on(points: &[Point], run: Run, writes: DescribeWrites) -> Vec<String> {
     let mut systems: Vec<&Point> = points.iter().filter(|point| point.is_attached()).collect();
     systems.shared_sort_by_key(|point| point.cluster.protocol);
     let growths = systems.chunk_by(|one, next| one.cluster.protocol == next.cluster.protocol);
-    growths.filter_map(|points| growth(spec, points)).chain(unused_variable(&points)).collect()
+    growths.filter_map(|points| growth(points, run, writes)).chain(unused_variable(points)).collect()
 }
 
-/// Describes the load of all points on one cluster, and its limit.
-fn growth(spec: &Spec, points: &[&Point]) -> Option<String> {
-    let (first, run) = (points[0], spec.run());
+/// Describes the load of all points on one cluster, and its limits.
+fn growth(points: &[&Point], run: Run, writes: DescribeWrites) -> Option<String> {
+    let first = points[0];
     let (system, card) = (first.cluster.protocol, first.cluster.protocol.card().system?);
     let growths: Vec<Growth> = points.iter().map(|point| Growth::of(point, card, run)).collect();
     let keys = thousands(growths.iter().map(|growth| growth.keys).max()? as f64);
     let has_inserts =
-        |(point, growth): (&&Point, &Growth)| growth.load.is_none() && point.shares().of(OperationKind::Insert) > 0.0;
+        |(point, growth): (&&Point, &Growth)| growth.total.is_none() && point.shares().of(OperationKind::Insert) > 0.0;
     let inserted = if points.iter().zip(&growths).any(has_inserts) { " and all that it inserts" } else { "" };
     let connections = growths.iter().map(|growth| growth.connections).max()?;
-    let of_point = |growth: &Growth| {
-        let (writes, bytes) = growth.load?;
-        Some([growth.first_writes as f64 + writes as f64, growth.first_bytes as f64 + bytes as f64])
-    };
-    let all: Option<Vec<[f64; 2]>> = growths.iter().map(of_point).collect();
-    let total = |all: &[[f64; 2]], at: usize| run.repetitions as f64 * all.iter().map(|each| each[at]).sum::<f64>();
-    let revisions = if card.keeps_versions && card.has_versions { ", each a revision," } else { "" };
-    let writes = all.map_or_else(
-        || format!("as many writes{revisions} as its speed allows"),
-        |all| format!("about {} writes{revisions} of {} in all", thousands(total(&all, 0)), bytes_text(total(&all, 1))),
-    );
+    let writes = writes(card, run, &growths);
     let whose = if card.keeps_versions { "The run" } else { "A point" };
-    let limit = match first.settings.count("max_bytes").ok().filter(|&bytes| bytes > 0) {
+    let setting = |name| first.settings.count(name).ok().filter(|&bytes| bytes > 0);
+    let limit = match setting("max_bytes") {
         Some(bytes) => format!("{}, or sooner at a limit that the cluster tells", size_text(bytes)),
         None if card.usual_quota.is_some() => {
             format!("half of the quota, or at {} if quota or size are unknown", size_text(GUESSED_BYTES))
         }
         None => format!("{}, or sooner at a limit that the cluster tells", size_text(GUESSED_BYTES)),
     };
+    let open = if card.keeps_versions {
+        let bytes = size_text(setting("max_open_bytes").unwrap_or(USUAL_OPEN_BYTES));
+        format!("Open requests take up to {bytes} of a member's memory (`{system}.max_open_bytes`).")
+    } else {
+        "That limit counts memory, also that of open requests, but not the log on disk.".into()
+    };
     let root = first.root();
     let removal = card.removal_below(&root).map(|command| format!(" After a crash, `{command}` removes the keys."));
     Some(format!(
         "{system} at {} gets up to {keys} keys{inserted} below {root}, {connections} connections to each member, and {writes}. {whose} stops \
-         at {limit} (`{system}.max_bytes`).{}",
+         at {limit} (`{system}.max_bytes`). {open}{}",
         first.endpoints().collect::<Vec<_>>().join(", "),
         removal.unwrap_or_default()
     ))
+}
+
+fn writes_of_run(card: SystemCard, run: Run, growths: &[Growth]) -> String {
+    let revisions = revisions(card);
+    let Some(totals) = totals(growths) else { return format!("as many writes{revisions} as its speed allows") };
+    let sum = |part: fn(&TotalGrowth) -> u64| {
+        run.repetitions as f64 * totals.iter().map(|total| part(total) as f64).sum::<f64>()
+    };
+    let memory_bytes = if card.keeps_versions {
+        sum(|total| total.memory_bytes)
+    } else {
+        totals.iter().map(|total| total.memory_bytes).max().unwrap_or(0) as f64
+    };
+    format!(
+        "about {} writes{revisions} of {} in all, which take up to {} of a member's memory",
+        thousands(sum(|total| total.writes)),
+        bytes_text(sum(|total| total.disk_bytes)),
+        bytes_text(memory_bytes)
+    )
+}
+
+/// Returns the totals of all points; `None` if the cluster's speed decides one.
+fn totals(growths: &[Growth]) -> Option<Vec<TotalGrowth>> {
+    growths.iter().map(|growth| growth.total).collect()
+}
+
+fn revisions(card: SystemCard) -> &'static str {
+    if card.keeps_versions && card.has_versions { ", each a revision," } else { "" }
 }
 
 fn unused_variable(points: &[Point]) -> Option<String> {

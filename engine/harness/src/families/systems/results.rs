@@ -34,6 +34,9 @@ pub(super) const TROUBLES: &[Trouble] = &[
         .told(""),
     warning("keys_left", "a silent member has writes that it may still commit, after the keys were removed",
         "remove the keys once it is back").told(""),
+    warning("throttled", "commands waited in the client, so that open requests, or writes for a follower that is behind, do not fill a \
+        member's memory; their wait counts as latency and downtime",
+        "if the members have memory to spare, raise `max_open_bytes` and `max_bytes`").told(""),
     warning("events_missing", "watchers never got some writes, which their metrics leave out; a compaction may have removed them",
         "run with --check, which allows only that cause").told(""),
     warning("forwarded", "the leader was not among the endpoints, so writes took one more round trip", "name all members").told(""),
@@ -88,6 +91,7 @@ fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Fi
     let Some(report) = &measured.system else { return Ok(None) };
     let mut warnings = warnings(report);
     warnings.extend(keys_left(point, report));
+    warnings.extend(throttled(point, report));
     let watch = (point.watchers() > 0).then(|| watch_line(point, report, check)).transpose()?;
     let missing = watch.as_ref().map(|watch| watch.missing).filter(|&missing| missing > 0);
     warnings.extend(
@@ -123,6 +127,23 @@ fn keys_left(point: &Point, report: &SystemReport) -> Option<String> {
     let removal = point.cluster.protocol.card().system?.removal_below(&root);
     let remedy = removal.map(|command| format!("; `{command}` removes them")).unwrap_or_default();
     Some(format!("keys_left: a silent member has {writes} writes, whose keys may yet appear below {root}{remedy}"))
+}
+
+fn throttled(point: &Point, report: &SystemReport) -> Option<String> {
+    if report.counts.throttled == 0 {
+        return None;
+    }
+    let system = point.cluster.protocol;
+    let commands = thousands(report.counts.throttled as f64);
+    let keys = if system.card().system?.keeps_versions {
+        format!("`{system}.max_open_bytes`")
+    } else {
+        format!("`{system}.max_bytes` and `{system}.max_open_bytes`")
+    };
+    Some(format!(
+        "throttled: {commands} commands waited in the client to protect the members' memory, which counts as latency and downtime; \
+         if they have more to spare, raise {keys}"
+    ))
 }
 
 fn watch_line(point: &Point, report: &SystemReport, check: bool) -> Result<WatchLine, WitnessViolation> {

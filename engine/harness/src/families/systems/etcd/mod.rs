@@ -14,6 +14,7 @@ use std::process::Command;
 use quorumbench_protocols::{Feature, SettingError};
 
 use crate::registry::{Card, OwnSetting, SYSTEM_SETTINGS, SettingForm, SystemCard, flattened};
+use crate::systems::memory::{MemoryCost, MemoryModel};
 use crate::systems::{MemberPlan, System, SystemSession, SystemSettings};
 use login::NOBODY;
 pub(super) use login::{ENDPOINTS, login, user};
@@ -34,12 +35,22 @@ pub(super) static CARD: Card = Card {
             tells_value_limit: true,
             has_versions: true,
             has_watches: true,
+            memory: MEMORY,
             limit_questions: &[metrics::question],
             removal: Some("etcdctl del --prefix ROOT/"),
             variables: Some(login::variables),
             ..SystemCard::new(&Etcd)
         },
     )
+};
+
+/// Resident memory. It includes the pages of the database, and the garbage by which Go lets a heap double.
+const MEMORY: MemoryModel = MemoryModel {
+    key_bytes: 512,
+    // Raft's log stays in memory until a snapshot, by default for 100,000 writes, and the index has each revision.
+    write: MemoryCost { bytes: 2048, copies: 4 },
+    open_request: MemoryCost { bytes: 32 << 10, copies: 6 },
+    ..MemoryModel::GUESS
 };
 
 const SETTINGS: [OwnSetting; 7] = [

@@ -1,6 +1,7 @@
 //! `ZooKeeper` 3.5 and later: its card and its adapter.
 
 mod member;
+mod memory;
 mod session;
 mod status;
 
@@ -29,8 +30,7 @@ pub(super) static CARD: Card = Card {
             // The JVM compiles the path of a write meanwhile.
             warm_up_writes: 20_000,
             keeps_versions: false,
-            // The default of `zookeeper.commitLogCount`.
-            recent_writes: 500,
+            memory: memory::MODEL,
             limit_questions: &[status::heap_question, status::connections_question],
             connection_limit: Some("the members' maxClientCnxns (60 by default)"),
             // Each question is a line in the member's log.
