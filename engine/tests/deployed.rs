@@ -105,6 +105,22 @@ fn a_dry_run_says_what_a_run_may_add_and_how_to_remove_it() {
 }
 
 #[test]
+fn a_search_announces_the_load_of_its_own_runs() {
+    let desk = Desk::new(CONFIG);
+    let announced = |goal, set: &[&str]| {
+        let usual = ["etcd.endpoints=a:1", "until_answered=0", "duration=9990ms"];
+        let tune = vec!["tune", "x.toml", "--dry-run", "--slo", "p99<1s", "--goal", goal];
+        let said = desk.run(&[tune, set_arguments(&usual), set_arguments(set)].concat());
+        said.err.split_whitespace().collect::<Vec<_>>().join(" ")
+    };
+    let said = announced("max-throughput", &[]);
+    assert!(said.contains("as its speed allows, because the search overloads it") && !said.contains("2,000"), "{said}");
+    let said = announced("min-p99", &["tune=[load.clients]", "clients=[1,8]"]);
+    assert!(said.contains("10 connections to each member, and up to 2,000 writes"), "{said}");
+    assert!(said.contains("in each run of the search"), "{said}");
+}
+
+#[test]
 fn commands_beyond_the_limit_on_open_requests_wait_and_are_all_answered() {
     let endpoints = format!("etcd.endpoints={}", mock_etcd::start(Flaw::None));
     let desk = Desk::new(CONFIG);

@@ -4,6 +4,14 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 use std::time::SystemTime;
 
+use quorumbench_harness::cluster::{self, DriveError};
+use quorumbench_harness::host::doctor::Watch;
+use quorumbench_harness::host::fingerprint::{fingerprint_hash, fingerprint_of};
+use quorumbench_harness::results::RunDir;
+use quorumbench_harness::runner::references::References;
+use quorumbench_harness::spec::{CounterName, Emulation, Mover, Point, question};
+use quorumbench_harness::text::shortened;
+use quorumbench_harness::{bundled, host};
 use serde_json::{Value as Json, json};
 
 mod ahead;
@@ -29,19 +37,11 @@ mod sweep;
 #[doc(hidden)]
 pub use crate::progress::NoObserver as Silence;
 pub use crate::progress::{NoObserver, Observer};
-pub(crate) use notes::notes;
+pub(crate) use notes::{notes, search_notes};
 use order::plan;
-use quorumbench_harness::cluster::{self, DriveError};
-use quorumbench_harness::host::doctor::Watch;
-use quorumbench_harness::host::fingerprint::{fingerprint_hash, fingerprint_of};
-use quorumbench_harness::results::RunDir;
 pub use quorumbench_harness::results::store::ResumeError;
 pub use quorumbench_harness::runner::finished::{FailedPoint, Finished, RunError};
 pub use quorumbench_harness::runner::job::Experiment;
-use quorumbench_harness::runner::references::References;
-use quorumbench_harness::spec::{CounterName, Emulation, Mover, Point, question};
-use quorumbench_harness::text::shortened;
-use quorumbench_harness::{bundled, host};
 pub use resume::StoppedRun;
 use sweep::{Sweep, described_points, hosts_of};
 

@@ -7,8 +7,16 @@ use quorumbench_transports::socket;
 
 /// Returns the notes for the manifest and the terminal, a line each.
 pub(crate) fn notes(spec: &Spec) -> Vec<String> {
-    let shared = [spec.note(), spec.fallback(), congestion(&spec.points()), uncounted(spec)];
-    shared.into_iter().flatten().chain(registry::families().flat_map(|family| (family.run_notes)(spec))).collect()
+    shared_notes(spec).chain(registry::families().flat_map(|family| (family.run_notes)(spec))).collect()
+}
+
+/// Returns the notes before a search over a config, given the heaviest run of each candidate.
+pub(crate) fn search_notes(spec: &Spec, candidates: &[Spec]) -> Vec<String> {
+    shared_notes(spec).chain(registry::families().flat_map(|family| (family.search_notes)(candidates))).collect()
+}
+
+fn shared_notes(spec: &Spec) -> impl Iterator<Item = String> {
+    [spec.note(), spec.fallback(), congestion(&spec.points()), uncounted(spec)].into_iter().flatten()
 }
 
 /// Says that counts of instructions leave out the faults, if a config has both.

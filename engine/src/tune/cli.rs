@@ -30,7 +30,7 @@ use crate::analysis::report::Report;
 use crate::analysis::report::cli::{report_in, store};
 use crate::run::cli::check_origin;
 use crate::run::hosts::{HostsArgs, settle_tcp};
-use crate::run::{RunError, described, notes};
+use crate::run::{RunError, described, search_notes};
 
 /// Version of `tune.json`, and of the output of `tune --json`.
 pub const TUNE_SCHEMA: &str = "quorumbench.tune/1";
@@ -162,6 +162,7 @@ impl TuneArgs {
         }
         let mut plan = space.plan(slo.clone(), request.tolerance);
         if self.dry_run {
+            announce(&space);
             return Ok(print(&text::plan(&space, &plan)));
         }
         if let Some(folder) = before.as_ref().filter(|folder| folder.document["state"] == "complete") {
@@ -189,9 +190,7 @@ impl TuneArgs {
             let differences = differences_to(document, &described(&spec.points()));
             check_origin(path, &differences, spec.points().iter().all(Point::is_computed), "begin a new search")?;
         }
-        for line in notes(spec) {
-            note(&format!("note: {line}"));
-        }
+        announce(&space);
         let interrupted = stop_on_signals()?;
         let mut folder = before.map_or_else(|| Folder::create(&self.out, &request, &space, &plan), Ok)?;
         let _lock = folder.lock()?;
@@ -274,6 +273,13 @@ impl TuneArgs {
             TuneConclusion::NotFound { .. } => exit::SLO_MISSED,
             TuneConclusion::GeneratorLimited { .. } => exit::INVALID,
         }
+    }
+}
+
+/// Prints the notes on all that the search will run.
+fn announce(space: &Space) {
+    for line in search_notes(&space.spec, &space.heaviest_runs()) {
+        note(&format!("note: {line}"));
     }
 }
 

@@ -12,7 +12,7 @@ use quorumbench_harness::spec::{
 use super::grid::grid;
 use super::objective::{Aim, Objective};
 use super::slo::Slo;
-use super::{Goal, Plan, Settings, TrialLoad, TuneTrial};
+use super::{Goal, Plan, SearchPhase, Settings, TrialLoad, TuneTrial};
 
 /// A config with tuned keys.
 #[derive(Clone, Debug)]
@@ -153,6 +153,24 @@ impl Space {
             sets.extend([format!("run.duration={}", length(trial.seconds)), format!("run.warmup={}", length(warmup))]);
         }
         self.with(sets.into_iter())
+    }
+
+    /// Returns a run of full length for each candidate that takes commands. A search for the highest rate has no bound on its
+    /// load, so a closed loop stands for it.
+    pub(super) fn heaviest_runs(&self) -> Vec<Spec> {
+        if self.objective.aim.kind(&self.spec) == Goal::MinTraffic {
+            return Vec::new();
+        }
+        let load = self.objective.rate.map_or(TrialLoad::Closed, |rate| TrialLoad::Open { rate });
+        let trial = |settings: &Settings| TuneTrial {
+            phase: SearchPhase::Confirming,
+            settings: settings.clone(),
+            load,
+            seconds: 0.0,
+            seed: 0,
+        };
+        // A run that is no valid config sends nothing, and the search reports it.
+        self.candidates.iter().filter_map(|settings| self.experiment(&trial(settings)).ok()).collect()
     }
 
     /// Returns the overrides that keep faults from changing the load, which a closed loop cannot do.
@@ -336,7 +354,6 @@ fn thin(axes: &mut [(&'static Key, Vec<Value>, Value)]) {
 
 #[cfg(test)]
 mod tests {
-    use super::super::SearchPhase;
     use super::*;
 
     fn space(text: &str, set: &[&str]) -> Result<Space, String> {

@@ -31,6 +31,8 @@ pub struct Family {
     pub(crate) preflight: fn(&Point) -> Result<(), String>,
     /// Returns its notes about a whole run, such as all that it adds to a cluster.
     pub run_notes: fn(&Spec) -> Vec<String>,
+    /// Returns its notes about a search in place of those, from the heaviest run of each candidate.
+    pub search_notes: fn(&[Spec]) -> Vec<String>,
     /// Returns a note, shown before the run, on settings that hardly work at a point.
     pub(crate) note: fn(&Point) -> Option<String>,
     /// Returns its own way to run a point; `None` where clients send commands to a cluster, or the point is not its own.
@@ -70,6 +72,7 @@ impl Family {
         conflict: |_| None,
         preflight: |_| Ok(()),
         run_notes: |_| Vec::new(),
+        search_notes: |_| Vec::new(),
         note: |_| None,
         runner: |_| None,
         trials: None,

@@ -16,6 +16,7 @@ pub(super) static FAMILY: Family = Family {
     conflict: conflicts::conflict,
     preflight: conflicts::preflight,
     run_notes: notes::notes,
+    search_notes: notes::search_notes,
     subject: "etcd, ZooKeeper",
     configs: configs!("my-etcd" "kubernetes" "systems"),
     part: Some(results::PART),

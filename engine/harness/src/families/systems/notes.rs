@@ -16,6 +16,12 @@ pub(super) fn notes(spec: &Spec) -> Vec<String> {
     notes_on(&spec.points(), spec.run(), writes_of_run)
 }
 
+/// Returns the notes on a search, from the heaviest run of each of its candidates.
+pub(super) fn search_notes(candidates: &[Spec]) -> Vec<String> {
+    let points: Vec<Point> = candidates.iter().flat_map(Spec::points).collect();
+    candidates.first().map(|first| notes_on(&points, first.run(), writes_of_search)).unwrap_or_default()
+}
+
 fn notes_on(points: &[Point], run: Run, writes: DescribeWrites) -> Vec<String> {
     let mut systems: Vec<&Point> = points.iter().filter(|point| point.is_attached()).collect();
     systems.shared_sort_by_key(|point| point.cluster.protocol);
@@ -75,6 +81,23 @@ fn writes_of_run(card: SystemCard, run: Run, growths: &[Growth]) -> String {
         thousands(sum(|total| total.writes)),
         bytes_text(sum(|total| total.disk_bytes)),
         bytes_text(memory_bytes)
+    )
+}
+
+fn writes_of_search(card: SystemCard, _: Run, growths: &[Growth]) -> String {
+    let revisions = revisions(card);
+    let Some(totals) = totals(growths) else {
+        return format!(
+            "as many writes{revisions} as its speed allows, because the search overloads it again and again"
+        );
+    };
+    let most = |part: fn(&TotalGrowth) -> u64| totals.iter().map(part).max().unwrap_or(0) as f64;
+    format!(
+        "up to {} writes{revisions} of {} in each run of the search, whose results decide the number of runs. Those of one run take \
+         up to {} of a member's memory",
+        thousands(most(|total| total.writes)),
+        bytes_text(most(|total| total.disk_bytes)),
+        bytes_text(most(|total| total.memory_bytes))
     )
 }
 
