@@ -8,6 +8,7 @@
 //! |---|---|
 //! | [`sorting`] | sorts that are cheap to compile |
 //! | [`text`] | numbers and durations as text, limits of files, and output to a terminal |
+//! | `threading` | threads that are cheap to compile |
 //! | [`figures`] | the table of figures: name, definition, unit and stored place of each |
 //! | [`spec`] | a config: keys, parsing, points |
 //! | [`bundled`] | the configs that come with the program |
@@ -29,6 +30,7 @@
 
 pub mod sorting;
 pub mod text;
+mod threading;
 
 pub mod figures;
 

@@ -44,6 +44,18 @@ impl<T> SharedSort<T> for [T] {
     }
 }
 
+/// Collects into a map without a sort. `collect` into a `BTreeMap` sorts first, with a copy of the sort for each call.
+pub trait InsertAll: Iterator + Sized {
+    /// Inserts the entries into an empty map. Of equal keys the last value stays, as with `collect`.
+    fn insert_all<M: Default + Extend<Self::Item>>(self) -> M {
+        let mut map = M::default();
+        map.extend(self);
+        map
+    }
+}
+
+impl<I: Iterator> InsertAll for I {}
+
 /// Returns the indices below `len` in the order of their items. Those of equal items stay in ascending order.
 #[inline(never)]
 #[expect(clippy::disallowed_methods, reason = "this is the shared copy")]

@@ -7,6 +7,7 @@ use std::fmt;
 use std::sync::LazyLock;
 
 use quorumbench_harness::results::{Coordinates, StoredRun, THREADS, setting_of};
+use quorumbench_harness::sorting::InsertAll;
 use quorumbench_harness::spec::keys::PRELOAD;
 use quorumbench_harness::spec::value::AUTO;
 use quorumbench_harness::spec::{Key, PreloadName, Spec};
@@ -47,7 +48,7 @@ impl Defaults {
             .for_each(|run| open.entry(run.name().into()).or_default().extend(open_axes(run).map(str::to_owned)));
         for run in runs {
             let defaults: BTreeMap<_, _> =
-                keys.iter().filter_map(|key| Some((key.coordinate, default_in(run, key)?))).collect();
+                keys.iter().filter_map(|key| Some((key.coordinate, default_in(run, key)?))).insert_all();
             let open = &open[run.name()];
             let aligned = |(mut at, lines): (Coordinates, Vec<Json>)| {
                 at.retain(|axis, value| defaults.get(axis.as_str()) != Some(value));
@@ -56,7 +57,7 @@ impl Defaults {
                 );
                 (at, lines)
             };
-            run.points = std::mem::take(&mut run.points).into_iter().map(aligned).collect();
+            run.points = std::mem::take(&mut run.points).into_iter().map(aligned).insert_all();
         }
         Self(keys)
     }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorumbench_harness::figures::{COMMANDS, RESULT_KINDS, ResultKind};
 use quorumbench_harness::results::scouted::{Probe, ScoutedCurve};
 use quorumbench_harness::results::{Coordinates, PointResult, StoredRun, WORLD, warnings_of};
-use quorumbench_harness::sorting::SharedSort;
+use quorumbench_harness::sorting::{InsertAll, SharedSort};
 use quorumbench_harness::spec::value::AUTO;
 use quorumbench_harness::spec::{ProtocolName, Spec, SyncTimes, curve_id, duration_ns, fault_values, size_bytes};
 use quorumbench_harness::text::{json_text, shortened, thousands};
@@ -229,7 +229,7 @@ pub(super) fn contenders<T>(items: impl IntoIterator<Item = T>, point: impl Fn(&
 fn mark_scouted(points: &mut [Point], run: &StoredRun) {
     let Some(curves) = ScoutedCurve::all_in(&run.manifest) else { return };
     let ends: BTreeMap<String, Probe> =
-        curves.iter().filter_map(|curve| Some((curve_id(&curve.axes), curve.end?))).collect();
+        curves.iter().filter_map(|curve| Some((curve_id(&curve.axes), curve.end?))).insert_all();
     for point in points.iter_mut().filter(|point| point.at.contains_key(RATE)) {
         point.is_scouted = true;
         point.scouted_end = point.results.first().and_then(|result| ends.get(&curve_id(&result.axes))).copied();
@@ -277,7 +277,7 @@ fn varied(points: &[Point], runs: &[StoredRun]) -> Vec<Varied> {
     let mut axes: Vec<Varied> = Vec::new();
     for (name, values) in values {
         let mut values = distinct(values);
-        let configured: BTreeMap<String, usize> = distinct(configured(name, runs)).into_iter().zip(0..).collect();
+        let configured: BTreeMap<String, usize> = distinct(configured(name, runs)).into_iter().zip(0..).insert_all();
         if values.len() < 2 && configured.len() < 2 && name != LED_BY {
             continue;
         }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use quorumbench_harness::results::{Coordinates, StoredRun};
-use quorumbench_harness::sorting::SharedSort;
+use quorumbench_harness::sorting::{InsertAll, SharedSort};
 use quorumbench_harness::spec::Placement;
 use quorumbench_harness::spec::value::AUTO;
 use quorumbench_harness::text::terminal::visible;
@@ -83,7 +83,7 @@ pub(super) fn add_arguments(run: &mut StoredRun) {
         }
         (at, lines)
     };
-    run.points = std::mem::take(&mut run.points).into_iter().map(completed).collect();
+    run.points = std::mem::take(&mut run.points).into_iter().map(completed).insert_all();
 }
 
 /// The names under which people see the programs of systems: their versions, in place of their paths.

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use quorumbench_harness::figures::{Figure, Scale, more};
 use quorumbench_harness::results::scouted::SCOUTED;
 use quorumbench_harness::results::{Coordinates, StoredRun};
+use quorumbench_harness::sorting::InsertAll;
 use serde_json::Value as Json;
 
 use super::curves::{Curve, curve_of};
@@ -37,7 +38,7 @@ impl Tops {
             return Self::default();
         }
         let groups = stored_groups(std::slice::from_ref(run)).unwrap_or_default();
-        Self(groups.iter().flat_map(Group::curves).map(|curve| (curve.at.clone(), Top::of(&curve))).collect())
+        Self(groups.iter().flat_map(Group::curves).map(|curve| (curve.at.clone(), Top::of(&curve))).insert_all())
     }
 
     /// Returns whether a point is past the top of its curve. Its figures then tell how long it ran.

@@ -11,6 +11,7 @@ use quorumbench_harness::host::fingerprint::differences_to;
 use quorumbench_harness::results::scouted::SCOUTED;
 use quorumbench_harness::results::{ReadError, RunDir, read_lines, read_manifest};
 use quorumbench_harness::runner::job::PointRun;
+use quorumbench_harness::sorting::InsertAll;
 use quorumbench_harness::spec::{Point, Spec};
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
@@ -133,7 +134,8 @@ impl StoppedRun {
     fn restore(&self, lines: Vec<Json>) -> Result<Restored, ReadError> {
         let (path, points) = (self.dir.join("points.jsonl"), self.spec.points());
         let mut plan = plan(&points, &self.spec, self.manifest.get(SCOUTED).is_some());
-        let mut missing: BTreeMap<u64, PointRun> = plan.iter().map(|&point_run| (point_run.seed, point_run)).collect();
+        let mut missing: BTreeMap<u64, PointRun> =
+            plan.iter().map(|&point_run| (point_run.seed, point_run)).insert_all();
         let (mut finished, mut references) = (Finished::new(&self.dir, plan.len()), References::default());
         for (index, line) in lines.into_iter().enumerate() {
             let wrong = |why: String| ReadError::Content { path: path.clone(), line: index + 1, why };

@@ -9,6 +9,7 @@ use std::time::SystemTime;
 use clap::Args;
 use quorumbench_harness::host::fingerprint::differences_to;
 use quorumbench_harness::results::{self, StoreError};
+use quorumbench_harness::sorting::InsertAll;
 use quorumbench_harness::spec::keys::TRANSPORT;
 use quorumbench_harness::spec::{Point, Spec, Value, protocols_with_trials};
 use quorumbench_harness::text::console::{Failure, exit, note, print, say, stop_on_signals, typed};
@@ -293,8 +294,11 @@ impl Folder {
     fn create(out: &Path, request: &Request, space: &Space, plan: &Plan) -> Result<Self, StoreError> {
         let (name, started) = (space.spec.name(), SystemTime::now());
         let path = results::stamped_folder(out, &format!("{name}-tune"), started)?;
-        let axes: serde_json::Map<_, _> =
-            space.axes.iter().map(|(key, values)| (key.full(), values.iter().map(Value::to_json).collect())).collect();
+        let axes: serde_json::Map<_, _> = space
+            .axes
+            .iter()
+            .map(|(key, values)| (key.full(), values.iter().map(Value::to_json).collect()))
+            .insert_all();
         let document = json!({
             "schema": TUNE_SCHEMA,
             "name": name,

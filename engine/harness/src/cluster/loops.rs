@@ -3,7 +3,7 @@
 use std::io;
 use std::num::NonZeroU64;
 use std::sync::Arc;
-use std::thread::{self, JoinHandle};
+use std::thread::JoinHandle;
 
 use quorumbench_protocols::NodeId;
 use quorumbench_transports::{Counters, Transport};
@@ -18,6 +18,7 @@ use super::setup::NodeSetup;
 use super::turns::{RunningClient, RunningNode, RunningReplica};
 use crate::process::error::DriveError;
 use crate::spec::Point;
+use crate::threading::spawn_named;
 
 /// State of a replica that outlives the thread that ran it.
 pub(super) struct ReplicaEnd {
@@ -125,7 +126,7 @@ pub(crate) fn spawn<T: Send + 'static>(
         }
         body()
     };
-    thread::Builder::new().name(name).spawn(prepared).expect("the system can start another thread")
+    spawn_named(name, prepared).expect("the system can start another thread")
 }
 
 /// Waits for the thread of one node and returns its result.

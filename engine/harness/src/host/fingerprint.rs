@@ -6,7 +6,7 @@ use std::num::NonZeroU8;
 use serde::Deserialize as _;
 use serde_json::{Value as Json, json};
 
-use crate::sorting::SharedSort;
+use crate::sorting::{InsertAll, SharedSort};
 use crate::text::{json_text, time_text};
 
 /// Properties in a manifest that must be equal, as JSON pointers (RFC 6901). The host's name is not among them: cloud
@@ -58,7 +58,7 @@ pub fn fingerprint_of(manifest: &Json) -> BTreeMap<String, String> {
         let value = manifest.pointer(pointer).filter(|value| !value.is_null())?;
         Some((pointer.rsplit('/').next()?.to_owned(), json_text(value)))
     };
-    let mut fingerprint: BTreeMap<String, String> = FINGERPRINT.iter().filter_map(found).collect();
+    let mut fingerprint: BTreeMap<String, String> = FINGERPRINT.iter().filter_map(found).insert_all();
     if !fingerprint.contains_key("cpu") {
         // Older versions that could not name a processor reported virtual machines as real ones.
         fingerprint.retain(|name, value| name != "virtual_machine" || value == "true");
@@ -165,7 +165,7 @@ fn is_near(one: &str, other: &str) -> bool {
 pub fn differences_to(manifest: &Json, host: &Json) -> Vec<String> {
     let identity = |manifest: &Json| {
         let build = |name: &&str| Some(((*name).to_owned(), json_text(manifest.pointer("/host/build")?.get(*name)?)));
-        fingerprint_of(manifest).into_iter().chain(["commit", "version"].iter().filter_map(build)).collect()
+        fingerprint_of(manifest).into_iter().chain(["commit", "version"].iter().filter_map(build)).insert_all()
     };
     let mut found = differences(&identity(manifest), &identity(&json!({ "host": host })));
     found.extend(other_order(&manifest["host"], host));

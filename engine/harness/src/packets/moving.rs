@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::fs::read_to_string;
 use std::io;
 use std::process::Child;
-use std::thread::{self, JoinHandle};
+use std::thread::JoinHandle;
 
 use hdrhistogram::Histogram;
 use quorumbench_node::measure::Window;
@@ -18,6 +18,7 @@ use crate::process::channel::{Inlet, Outlet};
 use crate::process::child;
 use crate::process::error::DriveError;
 use crate::spec::{Mover, Point};
+use crate::threading::spawn_named;
 
 /// A process that moves packets between the devices of all nodes.
 #[derive(Debug)]
@@ -52,8 +53,7 @@ impl Moving {
         let assignment = Assignment { point: Cow::Borrowed(point), seed, epoch_ns: clock.epoch_ns() };
         moving.outlet.send(&ToMover::Assignment(Box::new(assignment)))?;
         let mut inlet = Inlet::new(stream);
-        moving.reader =
-            Some(thread::Builder::new().name("reader for the packet forwarder".into()).spawn(move || inlet.receive())?);
+        moving.reader = Some(spawn_named("reader for the packet forwarder", move || inlet.receive())?);
         Ok((namespaces, moving))
     }
 

@@ -20,6 +20,7 @@ use crate::process::channel::{Inlet, Outlet};
 use crate::process::child::{self, ChildError};
 use crate::spec::{Emulation, Point, Wait};
 use crate::text::console::{exit, note};
+use crate::threading::spawn_named;
 
 /// A message to the mover. They follow the devices, in this order.
 #[derive(Debug, Serialize, Deserialize)]
@@ -120,7 +121,7 @@ fn serve(mut mover: Mover<'_>, wait: Wait, clock: Clock, messages: &Receiver<ToM
 /// Starts a thread that passes on the run's messages. The process ends if the connection does.
 fn listen(mut inlet: Inlet) -> io::Result<Receiver<ToMover<'static>>> {
     let (sender, messages) = mpsc::channel();
-    thread::Builder::new().name("control".into()).spawn(move || {
+    spawn_named("control", move || {
         while let Ok(Some(message)) = inlet.receive() {
             let _ = sender.send(message);
         }

@@ -3,17 +3,15 @@
 //! The end of its connection ends it, whatever the cause, and with it every process, port and file of the run.
 
 use std::collections::BTreeMap;
-use std::env;
 use std::io::{self, IsTerminal as _, Write as _};
-use std::mem;
 use std::os::fd::AsFd as _;
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::{self, Child};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::thread;
 use std::time::Duration;
+use std::{env, mem, thread};
 
 use parking_lot::Mutex;
 use quorumbench_transports::uring;
@@ -37,6 +35,7 @@ use crate::process::child::{self, ChildError};
 use crate::process::ports::{self, ReservedPort};
 use crate::spec::Placement;
 use crate::text::console::{STOPS, exit};
+use crate::threading::spawn_named;
 
 /// Subcommand that starts an agent.
 pub(super) const SUBCOMMAND: &str = "host";
@@ -57,7 +56,7 @@ pub fn host() -> Result<(), ChildError> {
     outlet.send(&FromAgent::Hello(Box::new(hello())))?;
     let agent = Arc::new(Agent::new(outlet));
     let watching = Arc::clone(&agent);
-    thread::Builder::new().name("watch".into()).spawn(move || watching.watch())?;
+    spawn_named("watch", move || watching.watch())?;
     // This thread starts all children: the kernel kills them when it ends.
     while let Ok(Some(message)) = inlet.receive() {
         agent.heard.store(now().0, Ordering::Relaxed);
@@ -291,7 +290,7 @@ impl Agent {
             Running { process: Arc::clone(&process), socket: Arc::new(socket.try_clone()?), peak_rss_bytes: 0 };
         self.children.lock().insert(number, running);
         let (agent, held) = (Arc::clone(self), Arc::clone(self.point.lock().held.entry(number).or_default()));
-        thread::Builder::new().name("relay".into()).spawn(move || agent.relay(number, &socket, &held, &process))?;
+        spawn_named("relay", move || agent.relay(number, &socket, &held, &process))?;
         Ok(id)
     }
 

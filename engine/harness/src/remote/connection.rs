@@ -22,6 +22,7 @@ use super::message::{FromAgent, Hello, Question, ToAgent};
 use super::obstacle::stream_remedy;
 use super::reach::{self, NewAgent};
 use crate::process::channel::{Inlet, Outlet};
+use crate::threading::spawn_named;
 
 /// Connection to the agent on a host. Dropping it ends the agent, and with it everything that the agent started.
 #[derive(Debug)]
@@ -71,8 +72,8 @@ impl Connection {
         let shared = Arc::<Shared>::default();
         let outlet = Outlet::new(stream);
         let (listening, beating, to_agent) = (Arc::clone(&shared), Arc::clone(&shared), outlet.clone());
-        thread::Builder::new().name(format!("reader for {name}")).spawn(move || listening.listen(inlet))?;
-        thread::Builder::new().name("heartbeat".into()).spawn(move || beating.beat(&to_agent))?;
+        spawn_named(format!("reader for {name}"), move || listening.listen(inlet))?;
+        spawn_named("heartbeat", move || beating.beat(&to_agent))?;
         Ok(Arc::new(Self { name, outlet, shared, process: Mutex::new(process), hello }))
     }
 
@@ -166,7 +167,7 @@ impl Connection {
     pub(super) fn start(self: &Arc<Self>, subcommand: &str) -> io::Result<(RemoteChild, UnixStream)> {
         let (child, ours, relayed) = self.open(|child| Question::Start { child, subcommand: subcommand.into() })?;
         let outlet = self.outlet.clone();
-        thread::Builder::new().name("relay".into()).spawn(move || relay(child, relayed, &outlet))?;
+        spawn_named("relay", move || relay(child, relayed, &outlet))?;
         Ok((RemoteChild { connection: Arc::clone(self), child, started: None }, ours))
     }
 

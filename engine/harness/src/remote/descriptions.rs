@@ -8,6 +8,7 @@ use serde_json::{Value as Json, json};
 use super::list::HERE;
 use super::places::{Roles, UNLISTED};
 use super::{Host, Hosts, in_parallel};
+use crate::sorting::InsertAll;
 use crate::spec::Point;
 use crate::text::json_text;
 
@@ -69,7 +70,8 @@ impl Hosts {
             }
             Some((format!("{}-{}", one.min(other)?, one.max(other)?), ns.into()))
         };
-        description["round_trips_ns"] = Json::Object(self.round_trips.lock().iter().filter_map(round_trip).collect());
+        description["round_trips_ns"] =
+            Json::Object(self.round_trips.lock().iter().filter_map(round_trip).insert_all());
         description
     }
 
@@ -89,7 +91,7 @@ fn merged(all: &[Json]) -> Json {
     match all {
         [Json::Object(first), ..] => {
             let of = |key: &String| all.iter().map(|each| each[key.as_str()].clone()).collect::<Vec<_>>();
-            Json::Object(first.keys().map(|key| (key.clone(), merged(&of(key)))).collect())
+            Json::Object(first.keys().map(|key| (key.clone(), merged(&of(key)))).insert_all())
         }
         [first, rest @ ..] if rest.iter().all(|other| other == first) => first.clone(),
         _ => {

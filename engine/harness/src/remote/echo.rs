@@ -11,6 +11,7 @@ use rustix::net::{RecvFlags, SendFlags, Shutdown, recv, recvfrom, sendto, shutdo
 use super::address::any;
 use super::message::Link;
 use crate::process::ports::explained;
+use crate::threading::spawn_named;
 
 /// A port that sends back what arrives. Dropping it closes the port.
 #[derive(Debug)]
@@ -42,13 +43,13 @@ impl Echo {
         if datagrams {
             let socket = UdpSocket::bind(at).map_err(|error| explained(at, &error))?;
             let serving = socket.try_clone()?;
-            thread::Builder::new().name("echo".into()).spawn(move || return_datagrams(&serving))?;
+            spawn_named("echo", move || return_datagrams(&serving))?;
             return Ok(Self::Datagrams(socket));
         }
         let listener = TcpListener::bind(at).map_err(|error| explained(at, &error))?;
         let accepting = listener.try_clone()?;
         // The thread ends when the listener is shut down.
-        thread::Builder::new().name("echo".into()).spawn(move || {
+        spawn_named("echo", move || {
             for stream in accepting.incoming().map_while(Result::ok) {
                 thread::spawn(move || serve(stream));
             }

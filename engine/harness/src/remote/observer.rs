@@ -10,6 +10,7 @@ use quorumbench_protocols::Nanos;
 
 use super::clock::now;
 use crate::host::{self, CoreTimes, CoreUse, Root};
+use crate::threading::spawn_named;
 
 /// A thread that reads the times of the cores when the window opens, and when it closes.
 #[derive(Debug)]
@@ -21,7 +22,7 @@ pub(super) struct Observer {
 impl Observer {
     pub(super) fn start(window: Window) -> io::Result<Self> {
         let (earlier_end, receiver) = mpsc::channel();
-        let thread = thread::Builder::new().name("cores".into()).spawn(move || observe(window, &receiver))?;
+        let thread = spawn_named("cores", move || observe(window, &receiver))?;
         Ok(Self { earlier_end, thread })
     }
 

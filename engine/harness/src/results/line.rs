@@ -16,6 +16,7 @@ use super::regions::ByRegion;
 use crate::cluster::{Nodes, Stages, Stall};
 use crate::host::instructions::Instructions;
 use crate::registry;
+use crate::sorting::InsertAll;
 
 /// A line of `points.jsonl`: one repetition of one point.
 #[derive(Serialize, JsonSchema)]
@@ -133,7 +134,7 @@ impl JsonSchema for FamilyParts {
 
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
         let parts = registry::families().flat_map(|family| &family.part);
-        let properties: Map<_, _> = parts.map(|part| (part.key.into(), (part.schema)(generator).into())).collect();
+        let properties: Map<_, _> = parts.map(|part| (part.key.into(), (part.schema)(generator).into())).insert_all();
         json_schema!({ "type": "object", "properties": properties })
     }
 }

@@ -7,6 +7,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Percentiles, encode_histogram};
+use crate::sorting::InsertAll;
 use crate::spec::Point;
 
 /// The operations on a key-value store.
@@ -59,7 +60,7 @@ impl ByOperation {
         let groups: Vec<f64> = operations.groups.iter().filter_map(|&count| share(count, answered)).collect();
         Self {
             mixed,
-            each: kinds.iter().map(line).collect(),
+            each: kinds.iter().map(line).insert_all(),
             preloaded_keys: point.preloaded_keys(),
             empty_reads: share(empty_reads, reads),
             conflicts: share(conflicts, swaps),

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Percentiles;
 use crate::cluster::RegionTimes;
+use crate::sorting::InsertAll;
 use crate::text::folded;
 
 /// Response times by the region of the client.
@@ -47,7 +48,7 @@ impl ByRegion {
             let response_ns = Percentiles::from(response);
             (folded(name), RegionLine { name: name.clone(), clients: clients.clone(), errors: *errors, response_ns })
         };
-        let each = regions.iter().map(line).collect();
+        let each = regions.iter().map(line).insert_all();
         (regions.len() > 1).then(|| Self { worst: Worst { p50: worst(0.5), p99: worst(0.99) }, each })
     }
 }

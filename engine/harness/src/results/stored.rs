@@ -8,7 +8,7 @@ use serde_json::{Map, Value as Json};
 
 use crate::figures::{POINT_SCHEMA, RESULT_KINDS};
 use crate::host::fingerprint::{KERNEL, differences, fingerprint_of};
-use crate::sorting::SharedSort;
+use crate::sorting::{InsertAll, SharedSort};
 use crate::spec::{Spec, ThreadsName};
 use crate::text::files::{MAX_RECORD, is_absent, open_regular};
 use crate::text::{json_text, shortened};
@@ -149,7 +149,7 @@ impl StoredRun {
             let is_unset = |value: &&Json| value.as_array().is_some_and(Vec::is_empty) || value.as_u64() == Some(0);
             (name, spec.pointer(pointer).filter(|value| !is_unset(value)).cloned().unwrap_or_default())
         };
-        Some(CONDITIONS.into_iter().map(condition).collect())
+        Some(CONDITIONS.into_iter().map(condition).insert_all())
     }
 
     /// Returns the axes of all points.
@@ -191,7 +191,7 @@ fn without_folder(points: BTreeMap<Coordinates, Vec<Json>>) -> BTreeMap<Coordina
         point.remove(FOLDER);
         (point, lines)
     };
-    points.into_iter().map(without).collect()
+    points.into_iter().map(without).insert_all()
 }
 
 /// Axis for the folder of the logs.
@@ -312,7 +312,7 @@ fn coordinates(line: &Json) -> Result<Coordinates, String> {
     let (Some(Json::Object(axes)), Some(world)) = (line.get("axes"), line.get(WORLD)) else {
         return Err("a result without its axes or its world".into());
     };
-    let mut coordinates: Coordinates = named(axes).chain([(WORLD.to_owned(), json_text(world))]).collect();
+    let mut coordinates: Coordinates = named(axes).chain([(WORLD.to_owned(), json_text(world))]).insert_all();
     if schema == POINT_SCHEMA && ["protocol", "wait"].iter().all(|&axis| axes.contains_key(axis)) {
         let threads = if shared_unasked(line) { ThreadsName::Shared } else { ThreadsName::Own };
         coordinates.entry(THREADS.to_owned()).or_insert_with(|| threads.name().to_owned());

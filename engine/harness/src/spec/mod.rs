@@ -121,6 +121,7 @@ use std::path::Path;
 use serde_json::{Map, Value as Json};
 
 use crate::figures::Needs;
+use crate::sorting::InsertAll;
 use crate::text::files::MAX_CONFIG;
 use crate::text::json_text;
 use error::{Complaint, Source};
@@ -138,22 +139,19 @@ pub use key::Key;
 pub use keys::is_top_level;
 pub(crate) use names::TRANSPORTS;
 pub use names::{
-    ArrivalName, Choice, Cipher, Durability, Emulation, EntryName, ExperimentKind, JitterDistribution, MachineName,
-    Mover, Pin, Placement, ProtocolName, QuicCongestion, QuicStreams, ReadsMode, Rounds, SnapshotBasis, TransportName,
-    Wait,
+    ArrivalName, Choice, Cipher, CounterName, Durability, Emulation, EntryName, ExperimentKind, JitterDistribution,
+    MachineName, Mover, Pin, Placement, ProtocolName, QuicCongestion, QuicStreams, ReadsMode, Rounds, SnapshotBasis,
+    ThreadsName, TransportName, Wait,
 };
-pub use names::{CounterName, ThreadsName};
 pub use network::{Link, LinkEnd, Network, Way};
 pub use operations::PreloadName;
 pub use own_keys::kind_of;
 pub use point::{Arrival, Batch, Cluster, Cost, FirstLeader, Load, Point, Reads, Run, Storage, TransportOptions};
 pub use protocol::RegisteredProtocol;
 pub use question::{MAX_FIGURES, Question, figure_help, is_of_question, without_question};
-pub use quorumbench_node::settings::Keys;
-pub use quorumbench_node::settings::units::{duration_ns, size_bytes};
-pub use quorumbench_node::settings::units::{duration_text, size_text};
+pub use quorumbench_node::settings::units::{duration_ns, duration_text, size_bytes, size_text};
 pub(crate) use quorumbench_node::settings::{KeyPattern, OnConflict, Payloads, Shares};
-pub use quorumbench_node::settings::{OperationKind, SyncTimes, rounded};
+pub use quorumbench_node::settings::{Keys, OperationKind, SyncTimes, rounded};
 pub use regions::Regions;
 pub use schema::config_schema;
 pub use value::{Kind, Value};
@@ -454,7 +452,7 @@ impl Spec {
         };
         let table = |section: &str| -> Map<String, Json> {
             let keys = self.written().filter(|(key, _)| key.section == section);
-            keys.map(|(key, values)| (key.name.to_owned(), json(key, values))).collect()
+            keys.map(|(key, values)| (key.name.to_owned(), json(key, values))).insert_all()
         };
         let mut root = table("");
         if !self.tuned.is_empty() {

@@ -18,7 +18,7 @@ use super::{
     Spec, auto_rate, disks, environment, expand, fault, files, links, load, overrides, placing, systems, threads, tune,
     workloads,
 };
-use crate::sorting::SharedSort;
+use crate::sorting::{InsertAll, SharedSort};
 
 /// Valid values of a key, with the place of each.
 #[derive(Debug)]
@@ -147,7 +147,7 @@ fn read_overrides<'a>(written: &[Written<'_>], sources: &'a [Source<'a>]) -> Vec
         read.iter().for_each(|written| note(written, &mut settings));
         (index, read)
     };
-    sources.into_iter().map(read).collect::<BTreeMap<_, _>>().into_values().collect()
+    sources.into_iter().map(read).collect::<BTreeMap<_, _>>().into_values().insert_all()
 }
 
 /// Puts the values of a point's key into the settings, if they are valid.

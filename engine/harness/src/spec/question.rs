@@ -12,6 +12,7 @@ use super::tune::axis;
 use super::value::Value;
 use super::{fault, keys};
 use crate::figures::Figure;
+use crate::sorting::InsertAll;
 
 /// Most figures of a question.
 pub const MAX_FIGURES: usize = 3;
@@ -106,7 +107,7 @@ impl Question {
         let reference = self.reference.iter().map(|reference| reference.text.as_str()).collect();
         let lists =
             [(keys::FIGURES.name, Json::from(figures)), (keys::BY.name, by.into()), (keys::REFERENCE.name, reference)];
-        lists.into_iter().filter(|(_, list)| list[0].is_string()).map(|(key, list)| (key.to_owned(), list)).collect()
+        lists.into_iter().filter(|(_, list)| list[0].is_string()).map(|(key, list)| (key.to_owned(), list)).insert_all()
     }
 
     fn add_figure(&mut self, name: &str) -> Result<(), Complaint> {

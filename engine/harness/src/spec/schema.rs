@@ -7,6 +7,7 @@ use super::key::{Key, Syntax};
 use super::keys::{self, point_keys};
 use super::value::{AUTO, Kind};
 use crate::figures::Figure;
+use crate::sorting::InsertAll;
 
 /// Returns a JSON Schema of a config with every key's documentation, default and allowed values. It is draft 7, which TOML
 /// editors support. Rules that involve several keys are left to the program.
@@ -38,7 +39,7 @@ pub fn config_schema() -> Json {
 /// The schema of a section.
 fn table(section: &str, keys: &[&Key]) -> Json {
     let own = || keys.iter().filter(|key| key.section == section);
-    let properties: Map<String, Json> = own().map(|key| (key.name.to_owned(), property(key))).collect();
+    let properties: Map<String, Json> = own().map(|key| (key.name.to_owned(), property(key))).insert_all();
     let required: Vec<&str> = own().filter(|key| key.default.is_none()).map(|key| key.name).collect();
     json!({"type": "object", "additionalProperties": false, "properties": properties, "required": required})
 }

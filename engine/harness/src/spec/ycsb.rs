@@ -11,7 +11,7 @@ use quorumbench_node::settings::{KeyPattern, Keys};
 
 use super::error::nearest;
 use super::properties::{self, Property};
-use crate::sorting::SharedSort;
+use crate::sorting::{InsertAll, SharedSort};
 
 /// The properties that decide a load. It is written as the nearest built-in workload, and the properties that differ from it:
 /// `workloada recordcount=5000`.
@@ -116,11 +116,11 @@ impl YcsbWorkload {
         let further = further.split('=').map(str::trim).collect::<Vec<_>>().join("=").replace(' ', "\n");
         let further = properties::parse(&further).into_iter().map(|property| Property { line: 0, ..property });
         let last: BTreeMap<String, Property> =
-            properties::parse(file).into_iter().chain(further).map(|it| (it.name.clone(), it)).collect();
+            properties::parse(file).into_iter().chain(further).map(|it| (it.name.clone(), it)).insert_all();
         let mut given: Vec<Property> = last.into_values().collect();
         given.shared_sort_by_key(|property| property.line);
         let mut workload =
-            Self(RULES.iter().filter_map(|&(name, rule)| Some((name, rule.default()?.into()))).collect());
+            Self(RULES.iter().filter_map(|&(name, rule)| Some((name, rule.default()?.into()))).insert_all());
         for property in &given {
             workload.set(property)?;
         }

@@ -6,7 +6,7 @@ use quorumbench_harness::figures::{Figure, ResultKind};
 use quorumbench_harness::registry;
 use quorumbench_harness::results::doubts::{Doubt, LOWER_BOUNDS, Severity};
 use quorumbench_harness::results::{Coordinates, WORLD};
-use quorumbench_harness::sorting::SharedSort;
+use quorumbench_harness::sorting::{InsertAll, SharedSort};
 use quorumbench_harness::spec::{MAX_FIGURES, Question};
 use quorumbench_harness::text::joined;
 
@@ -223,7 +223,8 @@ impl<'a> Layout<'a> {
         let ranks = |point: &Point| -> Vec<Option<usize>> {
             conditions.iter().map(|axis| point.at.contains_key(&axis.name).then(|| axis.rank(point))).collect()
         };
-        let by_ranks: BTreeMap<_, _> = grouped(self.points.iter().copied(), |point| ranks(point)).into_iter().collect();
+        let by_ranks: BTreeMap<_, _> =
+            grouped(self.points.iter().copied(), |point| ranks(point)).into_iter().insert_all();
         // A point to which a condition does not apply stands in the rows of all its values.
         let applying = |ranks: &Vec<Option<usize>>| ranks.iter().map(Option::is_some).collect();
         let shapes: BTreeSet<Vec<bool>> = by_ranks.keys().map(applying).collect();

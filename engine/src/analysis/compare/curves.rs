@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorumbench_harness::results::{Coordinates, StoredRun};
+use quorumbench_harness::sorting::InsertAll;
 
 use super::matching::{Axes, Pair, Sample};
 use super::statistics::ratio;
@@ -18,7 +19,7 @@ pub(super) struct CurvePair<'a> {
 impl<'a> CurvePair<'a> {
     /// Returns the curves that both runs have.
     pub(super) fn all([base, new]: &'a [Tops; 2], axes: &Axes<'_>) -> Vec<Self> {
-        let theirs: BTreeMap<_, _> = new.0.iter().filter_map(|(at, top)| Some((axes.place(at)?, top))).collect();
+        let theirs: BTreeMap<_, _> = new.0.iter().filter_map(|(at, top)| Some((axes.place(at)?, top))).insert_all();
         let pair = |(point, base): (&'a Coordinates, &'a Top)| {
             let new = *theirs.get(&axes.place(point)?)?;
             Some(Self { pair: Pair { point, base: &base.lines, new: &new.lines }, tops: [base, new] })

@@ -6,6 +6,7 @@ use quorumbench_harness::figures::void;
 use quorumbench_harness::results::doubts::doubts;
 use quorumbench_harness::results::warnings::BUSY_MACHINE;
 use quorumbench_harness::results::{Coordinates, Leaders, StoredRun, THREADS, WORLD, counter_of, default_of};
+use quorumbench_harness::sorting::InsertAll;
 use quorumbench_harness::spec::ThreadsName;
 use quorumbench_harness::text::time_text;
 use serde::Deserialize;
@@ -80,7 +81,7 @@ impl<'a> Pair<'a> {
     /// Returns the lines of repetitions that both runs have, side by side.
     fn matched(&self) -> impl Iterator<Item = (&Json, &Json)> {
         let repetition = |line: &Json| line["repetition"].as_u64();
-        let new: BTreeMap<_, _> = self.new.iter().rev().map(|line| (repetition(line), line)).collect();
+        let new: BTreeMap<_, _> = self.new.iter().rev().map(|line| (repetition(line), line)).insert_all();
         self.base.iter().filter_map(move |base| Some((base, *new.get(&repetition(base))?)))
     }
 
@@ -120,7 +121,7 @@ pub(super) fn pairs<'a>(
     notes: &mut Vec<String>,
 ) -> Vec<Pair<'a>> {
     let theirs: BTreeMap<Coordinates, &Vec<Json>> =
-        new.points.iter().filter_map(|(point, lines)| Some((axes.place(point)?, lines))).collect();
+        new.points.iter().filter_map(|(point, lines)| Some((axes.place(point)?, lines))).insert_all();
     let pair = |(point, base): (&'a Coordinates, &'a Vec<Json>)| {
         theirs.get(&axes.place(point)?).map(|new| Pair { point, base, new })
     };
@@ -294,5 +295,5 @@ const MAX_VALUES: usize = 4;
 /// Returns a point's coordinates on these axes.
 pub(super) fn only(point: &Coordinates, axes: &BTreeSet<&str>) -> Coordinates {
     let kept = point.iter().filter(|(axis, _)| axes.contains(axis.as_str()));
-    kept.map(|(axis, value)| (axis.clone(), value.clone())).collect()
+    kept.map(|(axis, value)| (axis.clone(), value.clone())).insert_all()
 }

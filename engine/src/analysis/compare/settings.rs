@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use quorumbench_harness::results::{Coordinates, StoredRun, THREADS, WORLD};
+use quorumbench_harness::sorting::InsertAll;
 use quorumbench_harness::spec::{Key, Spec};
 use quorumbench_harness::text::{json_text, shortened};
 use serde::Serialize;
@@ -84,7 +85,7 @@ fn remove_single_values(runs: &mut [StoredRun; 2], is_chosen: impl Fn(&str) -> b
             point.retain(|axis, _| !axes.contains(axis));
             (point, lines)
         };
-        run.points = std::mem::take(&mut run.points).into_iter().map(without).collect();
+        run.points = std::mem::take(&mut run.points).into_iter().map(without).insert_all();
     }
     axes.len()
 }

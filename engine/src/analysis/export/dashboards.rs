@@ -1,6 +1,7 @@
 //! Formats of services that draw charts: Bencher and github-action-benchmark.
 
 use quorumbench_harness::results::StoredRun;
+use quorumbench_harness::sorting::InsertAll;
 use serde_json::{Map, Value as Json, json};
 
 use super::document::{ExportFile, Labels, Summary, percent_encoded, summaries};
@@ -15,7 +16,7 @@ pub(super) fn bencher(run: &StoredRun, metrics: &[Metric]) -> Vec<ExportFile> {
             let value = json!({"value": summary.value, "lower_value": summary.least, "upper_value": summary.most});
             (measure(summary.metric).to_owned(), value)
         };
-        let measures: Map<String, Json> = summaries(lines, metrics).into_iter().map(measure).collect();
+        let measures: Map<String, Json> = summaries(lines, metrics).into_iter().map(measure).insert_all();
         if !measures.is_empty() {
             let label = labels.name(run, point);
             let name = if label == run.name() { label } else { format!("{}/{label}", run.name()) };

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorumbench_harness::figures::{Figure, void};
 use quorumbench_harness::results::{Machines, StoredRun};
+use quorumbench_harness::sorting::InsertAll;
 use serde_json::Value as Json;
 
 use super::document::{ExportFile, Labels, summaries};
@@ -36,7 +37,7 @@ impl<'a> History<'a> {
                     .into_iter()
                     .map(move |each| (format!("{label} {}", each.metric.name), each.value))
             };
-            run.points.iter().flat_map(of_point).collect()
+            run.points.iter().flat_map(of_point).insert_all()
         };
         let all: Vec<(&StoredRun, Figures)> = runs.iter().map(|run| (run, figures(run))).collect();
         let gaps = gaps(&all);

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorumbench_harness::results::{Coordinates, Machines, StoredRun, default_of};
+use quorumbench_harness::sorting::InsertAll;
 
 /// Traits that separate the series of each experiment.
 pub(super) struct Places<'a> {
@@ -23,7 +24,7 @@ impl<'a> Places<'a> {
             runs.iter().zip(&axes).any(|(run, axes)| run.name() == name && !axes.contains(axis))
         };
         let defaults = varied.iter().copied().filter(is_unknown);
-        let defaults = defaults.filter_map(|(name, axis)| Some(((name, axis), default_of(axis)?))).collect();
+        let defaults = defaults.filter_map(|(name, axis)| Some(((name, axis), default_of(axis)?))).insert_all();
         Self { of_runs: circumstances(runs, across_hosts), varied, defaults }
     }
 
@@ -33,7 +34,7 @@ impl<'a> Places<'a> {
             let key = (run.name(), axis.as_str());
             self.varied.contains(&key) && self.defaults.get(&key) != Some(value)
         };
-        point.iter().filter(is_shown).chain(of_run).map(|(axis, value)| (axis.clone(), value.clone())).collect()
+        point.iter().filter(is_shown).chain(of_run).map(|(axis, value)| (axis.clone(), value.clone())).insert_all()
     }
 }
 

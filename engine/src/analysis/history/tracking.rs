@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorumbench_harness::results::scouted::SCOUTED;
 use quorumbench_harness::results::{Coordinates, StoredRun, counter_of};
-use quorumbench_harness::sorting::SharedSort;
+use quorumbench_harness::sorting::{InsertAll, SharedSort};
 
 use super::changes::{clusters, steps};
 use super::levels::{Levels, Samples, levels};
@@ -60,7 +60,8 @@ impl Tracking {
         runs.iter_mut().zip(&tops).for_each(|(run, tops)| run.points.retain(|point, _| !tops.is_past(point)));
         notes.extend(runs.iter().filter_map(notes::came_to_nothing));
         notes.extend(notes::doubts(&runs));
-        let experiments = BTreeMap::from_iter(grouped(runs.iter().enumerate(), |(_, run)| run.name()));
+        let experiments: BTreeMap<_, _> =
+            grouped(runs.iter().enumerate(), |(_, run)| run.name()).into_iter().insert_all();
         let (mut series, mut later_notes) = (Vec::new(), BTreeSet::new());
         let (mut alone, mut begun) = (0, 0);
         for (name, drafts) in grouped(drafts(&runs, &tops, criteria), |draft| draft.last.run.name()) {

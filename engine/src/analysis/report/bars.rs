@@ -1,6 +1,7 @@
 //! The cells of the answer, as bars.
 
 use quorumbench_harness::figures::Figure;
+use quorumbench_harness::sorting::InsertAll;
 
 use super::document::{Bar, BarGroup, Bars, LegendEntry, ReportUnit, Section};
 use super::doubts::Overloads;
@@ -28,7 +29,7 @@ fn drawn(cells: &Cells<'_>, overloads: &Overloads<'_>, id: String) -> Bars {
     let figure = cells.figure;
     let all = || cells.shown().flat_map(|row| &row.cells);
     let names = distinct(all().map(|cell| &cell.name));
-    let keys: std::collections::BTreeMap<&str, usize> = names.iter().map(String::as_str).zip(0..).collect();
+    let keys: std::collections::BTreeMap<&str, usize> = names.iter().map(String::as_str).zip(0..).insert_all();
     let mut legend: Vec<LegendEntry> =
         names.iter().map(|name| LegendEntry { name: name.clone(), colour: 0, dash: 0 }).collect();
     for cell in all() {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorumbench_harness::results::{Coordinates, Shortfall};
-use quorumbench_harness::sorting::SharedSort;
+use quorumbench_harness::sorting::{InsertAll, SharedSort};
 
 use super::document::{Axis, Dot, ReportUnit, Section};
 use super::doubts::cause;
@@ -19,7 +19,7 @@ type Curves<'a> = BTreeMap<&'a Coordinates, Curve<'a>>;
 
 /// Returns the section, if some curve was measured past its top.
 pub(super) fn section(group: &Group, layout: &mut PageLayout) -> Option<Section> {
-    let curves: Curves<'_> = group.curves().into_iter().map(|curve| (&curve.lightest().at, curve)).collect();
+    let curves: Curves<'_> = group.curves().into_iter().map(|curve| (&curve.lightest().at, curve)).insert_all();
     curves.values().find_map(Curve::limit)?;
     let mut quantities: Vec<Quantity<'_>> = group.axes_but(&LOAD).into_iter().filter_map(Quantity::of).collect();
     quantities.shared_sort_by_key(|quantity| quantity.name != REPLICAS);

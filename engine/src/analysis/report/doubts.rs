@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use quorumbench_harness::figures::Figure;
 use quorumbench_harness::results::{Coordinates, PointResult, Shortfall, code_of};
+use quorumbench_harness::sorting::InsertAll;
 
 use super::document::Dot;
 use crate::analysis::points::{Group, Point};
@@ -17,7 +18,7 @@ pub(super) struct Overloads<'a> {
 impl<'a> Overloads<'a> {
     pub(super) fn of(group: &'a Group) -> Self {
         let mut shortfalls: BTreeMap<_, _> =
-            group.points.iter().map(|point| (&point.at, without_curve(point))).collect();
+            group.points.iter().map(|point| (&point.at, without_curve(point))).insert_all();
         for step in group.curves().into_iter().flat_map(|curve| curve.steps) {
             shortfalls.extend(step.points.iter().map(|point| (&point.at, step.shortfall)));
         }

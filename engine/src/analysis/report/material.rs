@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorumbench_harness::figures::Figure;
 use quorumbench_harness::results::WORLD;
-use quorumbench_harness::sorting::SharedSort;
+use quorumbench_harness::sorting::{InsertAll, SharedSort};
 use serde::Serialize;
 
 use super::document::LegendEntry;
@@ -139,7 +139,7 @@ impl<'a> Roles<'a> {
 
     /// Returns the entry of each line by its ranks, so that a line looks the same in all groups.
     fn entries(&self, points: &[&Point]) -> BTreeMap<Vec<usize>, LegendEntry> {
-        let lines: BTreeMap<_, _> = points.iter().map(|point| (ranks(point, &self.lines), point)).collect();
+        let lines: BTreeMap<_, _> = points.iter().map(|point| (ranks(point, &self.lines), point)).insert_all();
         let (floors, rivals): (Vec<_>, Vec<_>) = lines.into_iter().partition(|(_, point)| point.floor_axis().is_some());
         let mut entries = BTreeMap::new();
         for (index, (ranks, point)) in floors.into_iter().enumerate() {
@@ -164,11 +164,12 @@ impl<'a> Roles<'a> {
     ) -> Arrangement<'p> {
         let present: BTreeSet<Vec<usize>> = points.iter().map(|point| ranks(point, &self.lines)).collect();
         let legend: Vec<LegendEntry> = present.iter().map(|ranks| entries[ranks].clone()).collect();
-        let keys: BTreeMap<Vec<usize>, usize> = present.into_iter().zip(0..).collect();
+        let keys: BTreeMap<Vec<usize>, usize> = present.into_iter().zip(0..).insert_all();
         let mut panels = Vec::new();
         for points in split(points, &self.columns) {
             let name = label(points[0], &self.columns);
-            let lines = BTreeMap::from_iter(grouped(points, |point| keys[&ranks(point, &self.lines)]));
+            let lines: BTreeMap<_, _> =
+                grouped(points, |point| keys[&ranks(point, &self.lines)]).into_iter().insert_all();
             let lines = lines.into_iter().map(|(key, points)| Line {
                 key,
                 is_overloaded: points.iter().all(|point| overloads.contains(point)),
@@ -204,7 +205,7 @@ fn split<'a>(points: &[&'a Point], axes: &[&Varied]) -> Vec<Vec<&'a Point>> {
     if own.is_empty() {
         return split(&shared, others);
     }
-    let parts = BTreeMap::from_iter(grouped(own, |point| axis.rank(point)));
+    let parts: BTreeMap<_, _> = grouped(own, |point| axis.rank(point)).into_iter().insert_all();
     let parts = parts.into_values().flat_map(|part| split(&[&part[..], &shared].concat(), others));
     // Floors that no other point accompanies would repeat for each value.
     grouped(parts, |part| ranks(part[0], axes)).into_iter().map(|(_, mut alike)| alike.swap_remove(0)).collect()

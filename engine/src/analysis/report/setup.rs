@@ -1,6 +1,7 @@
 //! Conditions of the runs: warnings, the config with its defaults, the host, and the doctor's findings.
 
 use quorumbench_harness::results::{StoredRun, code_of};
+use quorumbench_harness::sorting::InsertAll;
 use quorumbench_harness::spec::Spec;
 use serde_json::Value as Json;
 
@@ -117,7 +118,7 @@ fn findings(run: &StoredRun, name: &str, unused: &[&str]) -> Option<Table> {
 /// Returns an object without the keys that have one of these prefixes.
 fn without(object: &Json, prefixes: &[&str]) -> Json {
     let kept = object.as_object().into_iter().flatten().filter(|(key, _)| !has_prefix(key, prefixes));
-    Json::Object(kept.map(|(key, value)| (key.clone(), value.clone())).collect())
+    Json::Object(kept.map(|(key, value)| (key.clone(), value.clone())).insert_all())
 }
 
 fn has_prefix(key: &str, prefixes: &[&str]) -> bool {
@@ -162,7 +163,7 @@ fn is_value(value: &Json) -> bool {
 /// Returns the keys of a config that are in no section.
 fn values_only(spec: &Json) -> Json {
     let values = spec.as_object().into_iter().flatten().filter(|(_, value)| is_value(value));
-    Json::Object(values.map(|(key, value)| (key.clone(), value.clone())).collect())
+    Json::Object(values.map(|(key, value)| (key.clone(), value.clone())).insert_all())
 }
 
 /// Formats a value without JSON's quotes and brackets.

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use quorumbench_harness::results::{ConvergenceResult, EpidemicResult, PointResult, StoredRun, code_of, named};
-use quorumbench_harness::sorting::SharedSort;
+use quorumbench_harness::sorting::{InsertAll, SharedSort};
 use quorumbench_harness::spec::Spec;
 use serde::Serialize;
 use serde_json::{Value as Json, json};
@@ -36,7 +36,7 @@ impl SummaryRow<'_> {
 /// Groups results by point, in the order of a table: points that differ only in their protocol are neighbours.
 pub fn rows<'a>(points: &'a [PointResult], spec: &Spec) -> Vec<SummaryRow<'a>> {
     let place = |result: &PointResult| (named(&result.axes).collect::<Vec<_>>(), result.led_by());
-    let mut alike: std::collections::BTreeMap<_, _> = grouped(points, |result| place(result)).into_iter().collect();
+    let mut alike: std::collections::BTreeMap<_, _> = grouped(points, |result| place(result)).into_iter().insert_all();
     let Some(group) = group(points, &spec.resolved()) else { return Vec::new() };
     let mut row = |result: &PointResult| {
         let mut runs = alike.remove(&place(result))?;

@@ -8,14 +8,13 @@
 //! kills all children if this process ends.
 
 use std::borrow::Cow;
-use std::io;
-use std::mem;
 use std::net::SocketAddr;
 use std::os::unix::net::UnixStream;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
+use std::{io, mem};
 
 use quorumbench_protocols::NodeId;
 use rustix::process::Signal;
@@ -38,6 +37,7 @@ use crate::process::error::DriveError;
 use crate::process::ports::ReservedPort;
 use crate::remote::{HeldMessages, PointHosts, Stamp};
 use crate::spec::{FaultKind, Placement, Point};
+use crate::threading::spawn_named;
 
 mod child_report;
 mod message;
@@ -354,7 +354,7 @@ impl NodeProcess {
         let reader = {
             let (control, shown) = (control.clone(), Arc::clone(&shown));
             let body = move || ChildReport::all(inlet, &control, &shown);
-            thread::Builder::new().name(format!("reader for {name}")).spawn(body)
+            spawn_named(format!("reader for {name}"), body)
         };
         let reader = Some(reader.inspect_err(|_| _ = process.kill())?);
         let incarnations = assignment.incarnations.clone();

@@ -1,12 +1,9 @@
 //! A node's own process: receives its assignment, joins the other nodes, and reports its results.
 
 use std::ffi::CString;
-use std::io;
-use std::mem;
-use std::process;
 use std::sync::Arc;
-use std::thread;
 use std::time::Duration;
+use std::{io, mem, process, thread};
 
 use quorumbench_transports::Clock;
 
@@ -25,6 +22,7 @@ use crate::process::child::{self, ChildError};
 use crate::process::ports;
 use crate::spec::Placement;
 use crate::text::console::exit;
+use crate::threading::spawn_named;
 
 /// Runs the node that the run at the other end of standard input assigns.
 ///
@@ -108,7 +106,7 @@ fn publish(
         }
         leave();
     };
-    thread::Builder::new().name("publisher".into()).spawn(body).map(drop)
+    spawn_named("publisher", body).map(drop)
 }
 
 /// Returns the function that sends the status and statistics of a replica that may be killed at any
@@ -139,7 +137,7 @@ fn obey(mut inlet: Inlet, shared: Arc<Shared>) -> io::Result<()> {
             }
         }
     };
-    thread::Builder::new().name("control".into()).spawn(body).map(drop)
+    spawn_named("control", body).map(drop)
 }
 
 /// Time between two updates of a client's live counters.

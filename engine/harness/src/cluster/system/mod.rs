@@ -28,6 +28,7 @@ use crate::registry::SystemCard;
 use crate::spec::{Point, Run};
 use crate::systems::growth::Growth;
 use crate::text::console::note;
+use crate::threading::spawn_named;
 
 mod attach;
 mod board;
@@ -42,8 +43,7 @@ mod watchers;
 
 use gateway::Gateway;
 use members::StartedMembers;
-pub use members::keeper;
-pub use members::try_hosts;
+pub use members::{keeper, try_hosts};
 pub(crate) use report::{RecordedOperation, SystemReport, WatchEvent, WatcherReport};
 use service::Service;
 use upkeep::Upkeep;
@@ -127,7 +127,7 @@ impl SystemCluster {
         }
         for member in 0..count {
             let (service, name) = (service.clone(), format!("status {member}"));
-            let start = || thread::Builder::new().name(name).spawn(move || service.poll(member));
+            let start = || spawn_named(name, move || service.poll(member));
             self.pollers.push(self.network.at(NodeId(member as u32), start)??);
         }
         self.wait_until(&Self::serves, goes_on)?;

@@ -13,6 +13,7 @@ use super::service::Service;
 use crate::packets::Network;
 use crate::systems::connection::{MemberConnection, wait};
 use crate::systems::{SystemReply, SystemRequest};
+use crate::threading::spawn_named;
 
 /// The watchers of a point, each with a thread, a connection, and a watch on each prefix.
 #[derive(Default)]
@@ -49,7 +50,7 @@ impl Watchers {
                 progress,
                 report: WatcherReport::default(),
             };
-            let start = || thread::Builder::new().name(format!("watcher {index}")).spawn(move || watcher.run(index));
+            let start = || spawn_named(format!("watcher {index}"), move || watcher.run(index));
             self.threads.push(network.at(client, start)??);
         }
         Ok(())

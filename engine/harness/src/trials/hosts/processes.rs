@@ -25,6 +25,7 @@ use crate::process::ports::{self, ReservedPort};
 use crate::registry;
 use crate::remote::PointHosts;
 use crate::spec::{Placement, Point};
+use crate::threading::spawn_named;
 
 /// The processes of all hosts. Dropping it kills them.
 pub(super) struct HostProcesses {
@@ -138,7 +139,7 @@ impl HostProcesses {
                 }
             }
         };
-        let reader = thread::Builder::new().name(format!("reader for {name}")).spawn(read);
+        let reader = spawn_named(format!("reader for {name}"), read);
         self.children.push(HostProcess { name, process, outlet, reader: None });
         self.children[id].reader = Some(reader?);
         Ok(())
@@ -184,7 +185,7 @@ pub(crate) fn serve<F: Hosted>(
 ) -> Result<(), ChildError> {
     let (sender, orders) = mpsc::channel::<ToHost>();
     let listen = move || while inlet.receive().ok().flatten().is_some_and(|order| sender.send(order).is_ok()) {};
-    thread::Builder::new().name("control".into()).spawn(listen)?;
+    spawn_named("control", listen)?;
     let (point, clock, messages) = (point.into_owned(), Clock::since(epoch_ns), outlet.clone());
     let body = move || {
         let mut transport = endpoint.endpoint(&point, clock, Some(ports::bind(address)?)).join()?;

@@ -9,7 +9,6 @@
 use std::io;
 use std::net::SocketAddr;
 use std::sync::mpsc::{self, RecvTimeoutError};
-use std::thread;
 use std::time::Duration;
 
 use rustix::process::Signal;
@@ -22,6 +21,7 @@ use crate::packets::Network;
 use crate::process::channel::{Inlet, Outlet};
 use crate::process::child::{self, ChildError};
 use crate::spec::{Placement, Point};
+use crate::threading::spawn_named;
 
 /// Subcommand that starts a keeper.
 pub(super) const SUBCOMMAND: &str = "keeper";
@@ -75,7 +75,7 @@ fn serve(assignment: &Assignment, mut inlet: Inlet, outlet: &Outlet) -> io::Resu
     let mut members = LocalMembers::new(point, card.adapter, fresh_run(), &ports_of(addresses))?;
     answer(outlet, ())?;
     let (queue, requests) = mpsc::channel::<Request>();
-    thread::Builder::new().name("requests".into()).spawn(move || {
+    spawn_named("requests", move || {
         while let Ok(Some(request)) = inlet.receive() {
             let _ = queue.send(request);
         }
