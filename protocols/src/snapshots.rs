@@ -125,6 +125,7 @@ impl Snapshots {
 
     /// Notes that every member holds everything up to `slot`, durable and committed. None will ask for it, and no leader
     /// will overwrite it.
+    #[inline]
     pub(crate) fn agree(&mut self, slot: Slot) {
         self.agreed = self.agreed.max(slot);
     }
@@ -176,6 +177,7 @@ impl Snapshots {
     /// counted. Both need snapshots. The driver is asked for one if its policy brought none
     /// ([`Protocol::wants_snapshot`](crate::Protocol::wants_snapshot)). Neither way helps a node that comes back blank
     /// under its old id: it may have voted, so it must join as a new node.
+    #[inline]
     fn release(&mut self, journal: &Journal, delivered: Slot, release: &mut Option<Lsn>) -> Slot {
         if let Some(cut) = self.cut.take_if(|cut| journal.holds(cut.until) || journal.mutant.is(Mutant::Q6)) {
             *release = Some(cut.from);

@@ -333,6 +333,7 @@ impl PeerSet {
     /// # Panics
     /// If `id` is not below [`PeerSet::CAPACITY`].
     #[must_use]
+    #[inline]
     pub const fn with(self, id: NodeId) -> Self {
         assert!((id.0 as usize) < Self::CAPACITY, "a PeerSet holds ids below 64");
         Self(self.0 | 1 << id.0)
@@ -382,6 +383,7 @@ impl PeerSet {
     }
 
     /// The ids, in ascending order.
+    #[inline]
     pub fn iter(self) -> impl Iterator<Item = NodeId> {
         let mut rest = self.0;
         std::iter::from_fn(move || {
@@ -424,6 +426,7 @@ pub enum Recipients {
 
 impl Recipients {
     /// The nodes, in ascending order.
+    #[inline]
     pub fn iter(self) -> impl Iterator<Item = NodeId> {
         let (one, peers) = match self {
             Self::One(id) => (Some(id), PeerSet::EMPTY),

@@ -34,7 +34,8 @@ pub(super) fn chosen(point: &Point, hosts: &HostsReport) -> Map<String, Json> {
         () if clients.iter().any(|host| replicas.contains(host)) => "shared",
         () => "own",
     };
-    let mut chosen = Map::from_iter([("client_host".into(), client_host.into())]);
+    let mut chosen = Map::new();
+    chosen.insert("client_host".into(), client_host.into());
     chosen.extend(point.first_leader(0).map(|id| ("leader_host".into(), hosts.names[id].as_str().into())));
     chosen
 }

@@ -435,6 +435,7 @@ impl Protocol for Raft {
         replica.memberships.trim_to(log.trimmed());
     }
 
+    #[inline]
     fn deadline(&self) -> Nanos {
         if let State::Leader(leader) = &self.state { leader.deadline() } else { self.replica.timer.at() }
     }

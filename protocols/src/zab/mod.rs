@@ -365,6 +365,7 @@ impl Protocol for Zab {
         }
     }
 
+    #[inline]
     fn room(&self) -> usize {
         if let State::Leading(leader) = &self.state { leader.room(&self.replica) } else { 0 }
     }

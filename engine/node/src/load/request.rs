@@ -56,6 +56,7 @@ impl Request {
     const NOBODY: u64 = u64::MAX;
 
     /// Encodes the message as a frame's head.
+    #[inline]
     pub fn head(self, from: NodeId) -> Head {
         let (kind, [a, b, c]) = match self {
             Self::Submit => (Self::SUBMIT, [0, 0, 0]),
@@ -71,6 +72,7 @@ impl Request {
     }
 
     /// Decodes a head; `None` if it is no such message.
+    #[inline]
     pub fn read(head: &Head) -> Option<Self> {
         let [a, b, c, ..] = head.words;
         match head.kind {
@@ -106,6 +108,7 @@ impl WindowLoad {
     }
 
     /// Decodes the load from the head of a [`Request::Applied`].
+    #[inline]
     pub fn read(head: &Head) -> Self {
         let [.., commit_ns, waiting, _] = head.words;
         Self { commit_ns, waiting }

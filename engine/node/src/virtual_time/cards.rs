@@ -36,6 +36,7 @@ impl Port {
     }
 
     /// Notes that a peer may have a packet.
+    #[inline]
     pub(super) fn wake(&mut self, peer: usize) {
         if !std::mem::replace(&mut self.is_listed[peer], true) {
             self.sparse.push_back(peer);
@@ -58,6 +59,7 @@ impl Port {
     }
 
     /// Ends the service of a packet, whose peer may have more.
+    #[inline]
     pub(super) fn finish(&mut self, has_more: bool) {
         let Some(Service { peer, is_sparse, bytes }) = self.served.take() else { return };
         let stays = !is_sparse && has_more && self.turn_bytes + bytes < TURN_BYTES;
@@ -74,6 +76,7 @@ impl Port {
 
 /// Returns the bytes that travel as one, where no packet is lost: the packets up to the end of the next frame, which is so many
 /// bytes away. A fast card takes more, as its receiver would at one interrupt.
+#[inline]
 pub(super) fn burst_bytes(to_frame_end: u64, bytes_per_s: usize) -> u64 {
     to_frame_end
         .max(bytes_per_s as u64 / MAX_INTERRUPTS_PER_S)

@@ -92,6 +92,7 @@ impl Written {
     }
 
     /// Sums up a turn's records; `None` if there are none.
+    #[inline]
     pub fn of(records: &[Record]) -> Option<Self> {
         let bytes = records.iter().map(|record| (Head::BYTES + record.body.len()) as u64).sum();
         records.last().map(|record| Self { last: record.lsn, bytes })

@@ -199,6 +199,7 @@ impl Sender {
     }
 
     /// The time at which a packet is taken for lost, or probed for, if no acknowledgement comes.
+    #[inline]
     pub(super) fn deadline(&self) -> Nanos {
         let lost_at = self.overtaken.front().map_or(Nanos::NEVER, |packet| self.lost_at(packet));
         lost_at.min(self.probe_at()).min(self.timeout_at())

@@ -38,9 +38,14 @@ macro_rules! forward {
 }
 
 impl Machine for AnyMachine {
-    #[inline(always)]
     fn apply(&mut self, head: &BatchHead, commands: Commands<'_>, results: &mut BytesMut) {
         forward!(self.apply(head, commands, results));
+    }
+
+    // `Null` reads no command. Making its reader before the branch would cost 30 instructions for each batch.
+    #[inline(always)]
+    fn apply_body(&mut self, head: &BatchHead, body: &Payload, results: &mut BytesMut) {
+        forward!(self.apply_body(head, body, results));
     }
 
     #[inline]

@@ -28,6 +28,13 @@ pub trait Machine: Default + Send + 'static {
     /// Applies a batch's commands in order and appends their results, which the client receives.
     fn apply(&mut self, head: &BatchHead, commands: Commands<'_>, results: &mut BytesMut);
 
+    /// Applies the commands in a batch's body, as [`apply`](Self::apply) does.
+    #[doc(hidden)]
+    #[inline(always)]
+    fn apply_body(&mut self, head: &BatchHead, body: &Payload, results: &mut BytesMut) {
+        self.apply(head, Commands::new(head, body), results);
+    }
+
     /// Answers a batch of reads as [`apply`](Self::apply) would, without changing the state: commands that write are
     /// refused. A machine without readable state appends nothing.
     fn read(&self, _head: &BatchHead, _commands: Commands<'_>, _results: &mut BytesMut) {}

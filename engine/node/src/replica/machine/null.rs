@@ -19,6 +19,7 @@ impl Null {
 }
 
 impl Machine for Null {
+    #[inline]
     fn apply(&mut self, head: &BatchHead, _commands: Commands<'_>, _results: &mut BytesMut) {
         self.applied += u64::from(head.commands);
     }

@@ -66,6 +66,7 @@ impl ReadQueue {
     }
 
     /// Returns the next round that the protocol has not been asked about, and marks it as asked.
+    #[inline]
     fn next_question(&mut self) -> Option<(u64, ReadMode)> {
         let round = self.rounds.iter_mut().rev().take_while(|round| !round.asked).last()?;
         round.asked = true;
@@ -80,6 +81,7 @@ impl ReadQueue {
     }
 
     /// Removes the first round that can be answered now that slots up to `delivered` are, with its outcome.
+    #[inline]
     fn take_settled(&mut self, delivered: Slot) -> Option<(ReadOutcome, Vec<Frame>)> {
         let settled = |round: &Round| match round.outcome {
             Some(ReadOutcome::At(slot)) => slot <= delivered,

@@ -11,7 +11,7 @@ use super::NodeStats;
 use super::admission::Admission;
 use super::backlog::{Backlog, split_sessions};
 use super::trace::Tracer;
-use crate::load::batch::{BatchHead, Commands};
+use crate::load::batch::BatchHead;
 use crate::replica::machine::Machine;
 use crate::replica::rollback::UncommittedTail;
 use crate::replica::session::{Seen, Sessions};
@@ -153,7 +153,7 @@ impl<M: Machine> Applier<'_, M> {
         let results = if service.sessions.mark_new(&head) || service.mutant.is(Mutant::R12a) {
             self.stats.applied += u64::from(counts) * u64::from(head.commands);
             service.tracer.on_applied(slot, &head, body);
-            service.machine.apply(&head, Commands::new(&head, body), &mut service.results);
+            service.machine.apply_body(&head, body, &mut service.results);
             let results = (!service.results.is_empty()).then(|| service.results.split().freeze());
             results.inspect(|results| service.sessions.apply(&head, results.clone()))
         } else {

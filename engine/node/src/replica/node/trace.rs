@@ -36,6 +36,7 @@ impl Tracer {
         }
     }
 
+    #[inline]
     pub(super) fn on_durable(&mut self, lsn: Lsn) {
         let durable = self.unsynced.partition_point(|&(written, _)| written <= lsn);
         let batches = self.unsynced.drain(..durable).map(|(_, batch)| batch);
