@@ -9,7 +9,7 @@ use quorumbench_harness::cluster::{self, ChildError};
 use quorumbench_harness::host::doctor::cli::DoctorArgs;
 use quorumbench_harness::process::foreign;
 use quorumbench_harness::sim::cli::SimArgs;
-use quorumbench_harness::text::console::{Failure, exit, fail, note, print, shown, typed};
+use quorumbench_harness::text::console::{CommandError, exit, fail, note, print, shown, typed};
 use quorumbench_harness::text::program;
 use quorumbench_harness::text::terminal::width;
 use quorumbench_harness::{host, remote};
@@ -145,7 +145,7 @@ impl Cli {
             Command::Sweeper => return child(foreign::sweep()),
             Command::Mover => return child(cluster::mover()),
         };
-        ended.unwrap_or_else(Failure::report).into()
+        ended.unwrap_or_else(CommandError::report).into()
     }
 
     /// Returns the definition of the command line, under this program's name.

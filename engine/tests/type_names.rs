@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::support::repository::{is_rust, tracked};
+use crate::support::repository::{code_of, is_rust, tracked};
 
 /// Crates with the names that several of their types need, because each protocol's paper uses them.
 const SHARED: [(&str, &[&str]); 1] = [("protocols", &["Accept", "Chunk", "Message", "Promise", "Role"])];
@@ -33,11 +33,20 @@ fn public_types_are_found_in_items_and_in_macros() {
 #[test]
 fn no_two_public_types_of_a_crate_share_a_name() {
     let files = tracked();
+    // The engine's names include those that it exports from the crates below it.
+    let is_exported = |package: &str, name: &str| {
+        let api = package.replace("engine/", "engine/src/api/") + ".rs";
+        let lists = files.iter().filter(|(path, _)| *path == api).flat_map(|(_, text)| text.lines().map(code_of));
+        lists.flat_map(|line| line.split(|letter: char| !letter.is_alphanumeric())).any(|word| word == name)
+    };
     let mut places: BTreeMap<(&str, &str), Vec<&str>> = BTreeMap::new();
     for (path, source) in files.iter().filter(|(path, _)| is_rust(path)) {
         let Some((package, file)) = path.split_once("/src/") else { continue };
         for name in public_types(source) {
             places.entry((package, name)).or_default().push(file);
+            if is_exported(package, name) {
+                places.entry(("engine", name)).or_default().push(path);
+            }
         }
     }
     places.retain(|(package, name), files| {

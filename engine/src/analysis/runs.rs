@@ -5,15 +5,15 @@ use std::{fs, io};
 
 use quorumbench_harness::results::{SIDES, StoredRun, may_be_run, read_manifest};
 use quorumbench_harness::sorting::SharedSort;
-use quorumbench_harness::text::console::Failure;
+use quorumbench_harness::text::console::CommandError;
 use quorumbench_harness::text::files::is_absent;
 
 /// Reads the runs that `paths` are or contain, sorted by start time. Copies of a run are skipped, and so are runs that cannot be
 /// read; `notes` gets a line for these.
-pub(super) fn read(paths: &[PathBuf], notes: &mut Vec<String>) -> Result<Vec<StoredRun>, Failure> {
+pub(super) fn read(paths: &[PathBuf], notes: &mut Vec<String>) -> Result<Vec<StoredRun>, CommandError> {
     let mut folders = Vec::new();
     for path in paths {
-        let unreadable = |error| Failure::failed(format!("cannot read {}: {error}; {REMEDY}", path.display()));
+        let unreadable = |error| CommandError::failed(format!("cannot read {}: {error}; {REMEDY}", path.display()));
         folders.extend(find(path, notes).map_err(unreadable)?);
     }
     Ok(read_found(folders, notes))

@@ -9,7 +9,7 @@ use clap::Args;
 use quorumbench_harness::host;
 use quorumbench_harness::sorting::SharedSort;
 use quorumbench_harness::spec::{Point, Spec, duration_text, rounded, size_text};
-use quorumbench_harness::text::console::{Failure, exit, note, print, say, stop_on_signals};
+use quorumbench_harness::text::console::{CommandError, exit, note, print, say, stop_on_signals};
 use quorumbench_harness::text::terminal::visible;
 
 use super::disk::{DiskCosts, HELD_OUT_BYTES};
@@ -48,7 +48,7 @@ const MAX_TIME: Duration = Duration::from_secs(55);
 type Loop = [Vec<Sample>; 2];
 
 impl CalibrateArgs {
-    pub(crate) fn execute(self) -> Result<u8, Failure> {
+    pub(crate) fn execute(self) -> Result<u8, CommandError> {
         let specs = FITTED.iter().chain(&HELD_OUT).map(|&shape| self.spec(shape)).collect::<Result<Vec<_>, _>>()?;
         let (point, interrupted) = (specs[0].points().remove(0), stop_on_signals()?);
         let deadline = Instant::now() + MAX_TIME;
@@ -58,7 +58,7 @@ impl CalibrateArgs {
         } else {
             DiskCosts::of_folder(&self.path, &interrupted)
         };
-        let disk = disk.map_err(|error| Failure::failed(format!("--path {}: {error}", self.path.display())))?;
+        let disk = disk.map_err(|error| CommandError::failed(format!("--path {}: {error}", self.path.display())))?;
         let loops = self.measure(&specs, deadline, &interrupted)?;
         let (fitted, held_out) = loops.split_at(FITTED.len());
         let costs = fit(&fitted.concat().concat());
@@ -91,9 +91,11 @@ impl CalibrateArgs {
         Ok(print(&(text + &disk_text(disk.as_ref()))))
     }
 
-    fn spec(&self, shape: Shape) -> Result<Spec, Failure> {
-        let spec = shape.spec(&self.overrides).map_err(Failure::usage)?;
-        let [point] = &spec.points()[..] else { return Err(Failure::usage("--set takes one value here, and no list")) };
+    fn spec(&self, shape: Shape) -> Result<Spec, CommandError> {
+        let spec = shape.spec(&self.overrides).map_err(CommandError::usage)?;
+        let [point] = &spec.points()[..] else {
+            return Err(CommandError::usage("--set takes one value here, and no list"));
+        };
         let protocol = point.cluster.protocol;
         let why = match () {
             () if !protocol.has_leader() || protocol.is_system() => {
@@ -104,19 +106,19 @@ impl CalibrateArgs {
             () if point.cluster.wait.polls() => "nodes that poll are always busy, so cluster.wait must be \"block\"",
             () => return Ok(spec),
         };
-        Err(Failure::usage(format!("--set: {why}")))
+        Err(CommandError::usage(format!("--set: {why}")))
     }
 
     /// Runs all loops once in each repetition, so that a disturbance meets few runs of any one. The usual
     /// repetitions end early if another would pass the deadline.
-    fn measure(&self, specs: &[Spec], deadline: Instant, interrupted: &AtomicBool) -> Result<Vec<Loop>, Failure> {
+    fn measure(&self, specs: &[Spec], deadline: Instant, interrupted: &AtomicBool) -> Result<Vec<Loop>, CommandError> {
         let mut loops = vec![Loop::default(); specs.len()];
         let repetitions = if specs[0].points()[0].is_virtual() { 1 } else { specs[0].run().repetitions };
         for repetition in 0..repetitions {
             let began = Instant::now();
             self.tell(&format!("the CPU, {} of {repetitions}", repetition + 1));
             for (spec, roles) in specs.iter().zip(&mut loops) {
-                let samples = runs::measure(spec, repetition, interrupted).map_err(Failure::failed)?;
+                let samples = runs::measure(spec, repetition, interrupted).map_err(CommandError::failed)?;
                 roles.iter_mut().zip(samples).for_each(|(role, sample)| role.extend(sample));
             }
             if repetitions == REPETITIONS && Instant::now() + began.elapsed() > deadline {

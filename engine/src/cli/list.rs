@@ -7,7 +7,7 @@ use quorumbench_harness::bundled::{self, BundledConfig};
 use quorumbench_harness::figures;
 use quorumbench_harness::results::doubts::reference as warnings;
 use quorumbench_harness::spec::reference;
-use quorumbench_harness::text::console::{Failure, print};
+use quorumbench_harness::text::console::{CommandError, print};
 use quorumbench_harness::text::program;
 use quorumbench_harness::text::terminal::{width, wrap};
 
@@ -37,7 +37,7 @@ Examples:
 Change it, and `quorumbench run mine.toml`.";
 
 impl ListArgs {
-    pub(super) fn execute(&self) -> Result<u8, Failure> {
+    pub(super) fn execute(&self) -> Result<u8, CommandError> {
         let Some(path) = &self.config else { return Ok(print_list(&bundled::overview())) };
         let is_file =
             path.extension().is_some_and(|extension| extension == "toml") || BundledConfig::named(path).is_some();
@@ -45,17 +45,17 @@ impl ListArgs {
             ("warnings", true) => Ok(print(&warnings::page())),
             ("figures" | "metrics", true) => Ok(print(&figures::page())),
             ("keys", true) => Ok(print(&reference::page())),
-            (_, true) => Err(Failure::usage("--markdown is for `keys`, `metrics` and `warnings`")),
+            (_, true) => Err(CommandError::usage("--markdown is for `keys`, `metrics` and `warnings`")),
             ("all", _) => Ok(print_list(&bundled::list())),
             ("warnings", _) => Ok(print_list(&warnings::list())),
             ("figures" | "metrics", _) => Ok(print_list(&figures::list())),
             ("keys", _) => Ok(print_list(&reference::list())),
             (name, _) if name.contains('.') && !is_file => {
-                reference::explanation(name).map(|text| print_list(&text)).map_err(Failure::usage)
+                reference::explanation(name).map(|text| print_list(&text)).map_err(CommandError::usage)
             }
             (name, _) => match warnings::explanation(name).filter(|_| !is_file) {
                 Some(text) => Ok(print_list(&text)),
-                None => bundled::text(path).map(print).map_err(Failure::usage),
+                None => bundled::text(path).map(print).map_err(CommandError::usage),
             },
         }
     }

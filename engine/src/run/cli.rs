@@ -14,7 +14,7 @@ use quorumbench_harness::host::doctor::Watch;
 use quorumbench_harness::remote::pass_to_children;
 use quorumbench_harness::spec::keys::RATE;
 use quorumbench_harness::spec::{CounterName, MachineName, Point, Spec};
-use quorumbench_harness::text::console::{Failure, exit, note, print, stop_on_signals, typed};
+use quorumbench_harness::text::console::{CommandError, exit, note, print, stop_on_signals, typed};
 use quorumbench_harness::text::terminal;
 use quorumbench_harness::{bundled, cluster, results, sim};
 
@@ -129,12 +129,12 @@ others are measured. --resume goes on in either case, and after a crash or a reb
 const DEFAULT_CONFIG: &str = "curves";
 
 impl RunArgs {
-    pub(crate) fn execute(mut self) -> Result<u8, Failure> {
+    pub(crate) fn execute(mut self) -> Result<u8, CommandError> {
         if self.configs.is_empty() && self.resume.is_none() {
             self.configs.push(DEFAULT_CONFIG.into());
         }
         // All configs are read before the first is run: a typo in the last must not cost an hour.
-        let mut specs = self.specs().map_err(Failure::usage)?;
+        let mut specs = self.specs().map_err(CommandError::usage)?;
         if self.dry_run {
             // Programs read the details, which have a line for each point.
             let width = terminal::line_width(io::stdout().is_terminal() || !self.verbose);
@@ -149,9 +149,9 @@ impl RunArgs {
             return Ok(print(&specs.iter().map(plan).collect::<String>()));
         }
         if let Some(conflict) = self.conflict(&specs) {
-            return Err(Failure::usage(conflict));
+            return Err(CommandError::usage(conflict));
         }
-        specs.iter().try_for_each(|spec| sim::try_out(&spec.points())).map_err(Failure::usage)?;
+        specs.iter().try_for_each(|spec| sim::try_out(&spec.points())).map_err(CommandError::usage)?;
         // This path is the running program, even if its file has been replaced meanwhile.
         cluster::set_program("/proc/self/exe");
         // Until all hosts are connected, Ctrl-C ends this process at once, and so the connections. Interleaved builds are programs
@@ -160,8 +160,9 @@ impl RunArgs {
         let _hosts = if connects { self.hosts.connect(&specs, None, self.quiet)? } else { None };
         settle_tcp(&mut specs);
         let interrupted = stop_on_signals()?;
-        end_with_conductor().map_err(|error| Failure::failed(format!("cannot watch the parent run: {error}")))?;
-        let no_port = |error| Failure::failed(format!("cannot listen for --metrics: {error}; choose another ADDR"));
+        end_with_conductor().map_err(|error| CommandError::failed(format!("cannot watch the parent run: {error}")))?;
+        let no_port =
+            |error| CommandError::failed(format!("cannot listen for --metrics: {error}; choose another ADDR"));
         let metrics = self.metrics.map(Metrics::serve).transpose().map_err(no_port)?;
         // `--quiet` prints this too, since the system may have chosen the port.
         if let Some(metrics) = &metrics {
@@ -174,7 +175,7 @@ impl RunArgs {
         let mut worst = 0;
         for (spec, config) in specs.iter().zip(&self.configs) {
             let (code, goes_on) = if let Some(base) = &self.interleave {
-                let code = self.run_in_turn(base, spec, config, &interrupted).unwrap_or_else(Failure::report);
+                let code = self.run_in_turn(base, spec, config, &interrupted).unwrap_or_else(CommandError::report);
                 (code, ![exit::FAILED, exit::USAGE].contains(&code))
             } else {
                 let experiment = Experiment { spec, config, out: &self.out, command_line: typed(), check: self.check };
@@ -267,14 +268,14 @@ impl RunArgs {
     }
 
     /// Resumes the run in the folder `dir`. Returns the exit code.
-    fn resume(&self, dir: &Path, metrics: Option<&Metrics>, interrupted: &Arc<AtomicBool>) -> Result<u8, Failure> {
-        let run = StoppedRun::open(dir).map_err(Failure::usage)?;
-        self.slo.iter().try_for_each(|slo| slo.check(run.spec())).map_err(Failure::usage)?;
-        if let Some(finished) = run.finished().map_err(Failure::usage)? {
+    fn resume(&self, dir: &Path, metrics: Option<&Metrics>, interrupted: &Arc<AtomicBool>) -> Result<u8, CommandError> {
+        let run = StoppedRun::open(dir).map_err(CommandError::usage)?;
+        self.slo.iter().try_for_each(|slo| slo.check(run.spec())).map_err(CommandError::usage)?;
+        if let Some(finished) = run.finished().map_err(CommandError::usage)? {
             note(&format!("{}: the run is finished, all {} points are there", dir.display(), finished.planned));
             return show(&finished, run.spec(), self.slo.as_ref(), self.json);
         }
-        self.hosts.check_placement(run.spec()).map_err(Failure::usage)?;
+        self.hosts.check_placement(run.spec()).map_err(CommandError::usage)?;
         let _hosts = self.hosts.connect(std::slice::from_ref(run.spec()), Some(run.manifest()), self.quiet)?;
         let remedy = "begin a new run, or continue anyway with --across-hosts";
         check_origin(dir, &run.differences(), run.is_computed() || self.across_hosts, remedy)?;
@@ -287,13 +288,13 @@ impl RunArgs {
         &self,
         metrics: Option<&Metrics>,
         interrupted: &Arc<AtomicBool>,
-        open: &dyn Fn(&mut Progress<'_>) -> Result<Sweep<'a>, Failure>,
-    ) -> Result<Finished, Failure> {
+        open: &dyn Fn(&mut Progress<'_>) -> Result<Sweep<'a>, CommandError>,
+    ) -> Result<Finished, CommandError> {
         let mut progress = match self {
             #[cfg(feature = "tui")]
             Self { tui: true, .. } => {
                 let screen = progress::tui::Screen::enter(Arc::clone(interrupted));
-                let screen = screen.map_err(|error| Failure::usage(format!("--tui: {error}; leave it out")))?;
+                let screen = screen.map_err(|error| CommandError::usage(format!("--tui: {error}; leave it out")))?;
                 Progress::on(screen, metrics)
             }
             _ => Progress::new(self.quiet, metrics),
@@ -311,13 +312,19 @@ impl RunArgs {
     }
 
     /// Interleaves this build with the base, one repetition of each at a time, and compares them. Returns the exit code.
-    fn run_in_turn(&self, base: &Path, spec: &Spec, config: &Path, interrupted: &AtomicBool) -> Result<u8, Failure> {
+    fn run_in_turn(
+        &self,
+        base: &Path,
+        spec: &Spec,
+        config: &Path,
+        interrupted: &AtomicBool,
+    ) -> Result<u8, CommandError> {
         let run = spec.run();
         let programs = [base, Path::new("/proc/self/exe")];
         self.hosts.list().into_iter().for_each(pass_to_children);
         let mut overrides = self.hosts.and(&self.overrides);
         if spec.has(Needs::Counting) {
-            let counter = super::check_counter(&spec.points()).map_err(Failure::failed)?;
+            let counter = super::check_counter(&spec.points()).map_err(CommandError::failed)?;
             overrides.push(format!("run.instructions={counter}"));
         }
         let out = results::stamped_folder(&self.out, &format!("{}-interleaved", spec.name()), SystemTime::now())?;
@@ -356,7 +363,7 @@ impl RunArgs {
             line.iter().for_each(|line| note(line));
         };
         let sides = interleave_rates(&plan, scouted.is_some(), &out, interrupted, progress);
-        let sides = sides.map_err(|error| Failure {
+        let sides = sides.map_err(|error| CommandError {
             message: format!("{error}\nthe finished points are in {}", out.display()),
             code: match error {
                 InterleaveError::Failed { status, .. } if status.code() == Some(exit::USAGE.into()) => exit::USAGE,
@@ -374,7 +381,7 @@ impl RunArgs {
     }
 
     /// Scouts with this build, and returns the config with the rates at which both builds are measured.
-    fn scout_for_both(&self, spec: &Spec, out: &Path, interrupted: &AtomicBool) -> Result<Spec, Failure> {
+    fn scout_for_both(&self, spec: &Spec, out: &Path, interrupted: &AtomicBool) -> Result<Spec, CommandError> {
         let mut specs = [spec.clone()];
         let _hosts = self.hosts.connect(&specs, None, self.quiet)?;
         settle_tcp(&mut specs);
@@ -393,14 +400,19 @@ impl RunArgs {
 const STEPS_FOR_BASE: i32 = 3;
 
 /// Refuses to resume work that another machine or build began, or only notes the `differences` if that `is_allowed`.
-pub(crate) fn check_origin(dir: &Path, differences: &[String], is_allowed: bool, remedy: &str) -> Result<(), Failure> {
+pub(crate) fn check_origin(
+    dir: &Path,
+    differences: &[String],
+    is_allowed: bool,
+    remedy: &str,
+) -> Result<(), CommandError> {
     let differences = differences.join("; ");
     if differences.is_empty() {
         return Ok(());
     }
     let elsewhere = format!("{}: it was begun on another machine or by another build ({differences})", dir.display());
     if !is_allowed {
-        return Err(Failure::usage(format!("{elsewhere}; {remedy}")));
+        return Err(CommandError::usage(format!("{elsewhere}; {remedy}")));
     }
     note(&format!("note: {elsewhere}"));
     Ok(())

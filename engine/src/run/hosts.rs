@@ -6,7 +6,7 @@ use quorumbench_harness::host::doctor::cli::DoctorArgs;
 use quorumbench_harness::remote::{self, Connected, HostList};
 use quorumbench_harness::sorting::SharedSort;
 use quorumbench_harness::spec::{Placement, Point, Spec, TransportName};
-use quorumbench_harness::text::console::{Failure, note, print};
+use quorumbench_harness::text::console::{CommandError, note, print};
 use serde_json::Value as Json;
 
 const TESTING_LINKS: &str = "testing the links between the hosts";
@@ -80,7 +80,7 @@ impl HostsArgs {
         specs: &[Spec],
         manifest: Option<&Json>,
         quiet: bool,
-    ) -> Result<Option<Connected>, Failure> {
+    ) -> Result<Option<Connected>, CommandError> {
         let Some(list) = &self.hosts else { return Ok(None) };
         let connected = remote::connect_and_tell(list, quiet)?;
         let all = remote::connected().expect("they are connected");
@@ -121,7 +121,7 @@ fn compared(specs: &[Spec]) -> Vec<Point> {
 }
 
 /// Command `quorumbench doctor`: examines this machine, or the hosts of `--hosts` and the links between them.
-pub(crate) fn examine(arguments: &DoctorArgs) -> Result<u8, Failure> {
+pub(crate) fn examine(arguments: &DoctorArgs) -> Result<u8, CommandError> {
     let Some(list) = &arguments.hosts else { return Ok(print(&arguments.examine())) };
     let list = HostList::parse(list)?;
     cluster::set_program("/proc/self/exe");
@@ -142,7 +142,7 @@ pub(crate) fn examine(arguments: &DoctorArgs) -> Result<u8, Failure> {
     findings.extend(judgement.findings);
     let code = print(&arguments.shown(&findings, &hosts.description()));
     if judgement.is_blocked {
-        return Err(Failure::failed("a run over these hosts cannot begin: see the findings `hosts.link`"));
+        return Err(CommandError::failed("a run over these hosts cannot begin: see the findings `hosts.link`"));
     }
     Ok(code)
 }

@@ -9,7 +9,7 @@ use quorumbench_harness::remote;
 use quorumbench_harness::results::scouted::SCOUTED;
 use quorumbench_harness::results::{PointResult, RUN_SCHEMA, StoredRun, read_manifest};
 use quorumbench_harness::spec::Spec;
-use quorumbench_harness::text::console::{Failure, exit, note, print, say};
+use quorumbench_harness::text::console::{CommandError, exit, note, print, say};
 use quorumbench_harness::text::program;
 use quorumbench_harness::text::terminal::{self, visible, wrap};
 use serde_json::{Value as Json, json};
@@ -24,7 +24,12 @@ use crate::analysis::summary::Summary;
 
 /// Prints the results of a run: its tables, what ended it early, and last the answer and the paths, which so stay on the screen.
 /// Returns the exit code of the first failure.
-pub(super) fn show(finished: &Finished, spec: &Spec, limits: Option<&Limits>, as_json: bool) -> Result<u8, Failure> {
+pub(super) fn show(
+    finished: &Finished,
+    spec: &Spec,
+    limits: Option<&Limits>,
+    as_json: bool,
+) -> Result<u8, CommandError> {
     let lines = finished.lines();
     let mut manifest = json!({"spec": spec.resolved(), "planned_points": finished.planned, "error": finished.error()});
     // Only the stored manifest has the rates that the run found.

@@ -12,7 +12,7 @@ use quorumbench_harness::results::{self, StoreError};
 use quorumbench_harness::sorting::InsertAll;
 use quorumbench_harness::spec::keys::TRANSPORT;
 use quorumbench_harness::spec::{Point, Spec, Value, protocols_with_trials};
-use quorumbench_harness::text::console::{Failure, exit, note, print, say, stop_on_signals, typed};
+use quorumbench_harness::text::console::{CommandError, exit, note, print, say, stop_on_signals, typed};
 use quorumbench_harness::text::files::MAX_RECORD;
 use quorumbench_harness::text::{program, shortened};
 use quorumbench_harness::{bundled, cluster, sim};
@@ -132,17 +132,20 @@ struct Request {
 }
 
 impl Request {
-    fn space(&self) -> Result<Space, Failure> {
+    fn space(&self) -> Result<Space, CommandError> {
         let file = self.config.display().to_string();
         let usual_window = Value::Count(if self.has_auto_window { 0 } else { 32 });
-        let aim = self.lowered.as_deref().map_or(Ok(Aim::Goal(self.goal)), Aim::parse).map_err(Failure::usage)?;
-        Space::new(&self.config_text, &file, &self.overrides, aim, &usual_window).map_err(Failure::usage)
+        let aim = self.lowered.as_deref().map_or(Ok(Aim::Goal(self.goal)), Aim::parse).map_err(CommandError::usage)?;
+        Space::new(&self.config_text, &file, &self.overrides, aim, &usual_window).map_err(CommandError::usage)
     }
 
-    fn slo(&self) -> Result<Slo, Failure> {
+    fn slo(&self) -> Result<Slo, CommandError> {
         let is_absent = self.slo.is_empty() && self.lowered.is_some();
-        let slo =
-            if is_absent { Slo::without_limits() } else { Slo::parse(&self.slo, self.goal).map_err(Failure::usage)? };
+        let slo = if is_absent {
+            Slo::without_limits()
+        } else {
+            Slo::parse(&self.slo, self.goal).map_err(CommandError::usage)?
+        };
         let mut slo = slo.accepting_send_lag(self.accept_send_lag);
         slo.counts_last = self.counts_last;
         Ok(if self.has_lowest_rate { slo } else { slo.at_any_rate() })
@@ -150,11 +153,11 @@ impl Request {
 }
 
 impl TuneArgs {
-    pub(crate) fn execute(&self) -> Result<u8, Failure> {
+    pub(crate) fn execute(&self) -> Result<u8, CommandError> {
         let (mut request, before) = self.request()?;
         let slo = request.slo()?;
         let mut space = request.space()?;
-        slo.check(&space.spec).map_err(Failure::usage)?;
+        slo.check(&space.spec).map_err(CommandError::usage)?;
         if slo.names("rounds_mean") {
             note(
                 "note: in tune, rounds_mean means the metric `rounds`, until the last node is informed; `rounds-mean` \
@@ -169,14 +172,14 @@ impl TuneArgs {
         if let Some(folder) = before.as_ref().filter(|folder| folder.document["state"] == "complete") {
             let unreadable = |error| format!("{}: its outcome cannot be read: {error}", folder.path.display());
             let outcome = TuneOutcome::deserialize(&folder.document["outcome"]).map_err(unreadable);
-            return Ok(self.show(&outcome.map_err(Failure::usage)?, folder, &space, &plan));
+            return Ok(self.show(&outcome.map_err(CommandError::usage)?, folder, &space, &plan));
         }
         let spec = &space.spec;
-        self.hosts.check_placement(spec).map_err(Failure::usage)?;
-        if let (_, Some(left_out)) = self.hosts.fitting(spec.clone()).map_err(Failure::usage)? {
-            return Err(Failure::usage(left_out));
+        self.hosts.check_placement(spec).map_err(CommandError::usage)?;
+        if let (_, Some(left_out)) = self.hosts.fitting(spec.clone()).map_err(CommandError::usage)? {
+            return Err(CommandError::usage(left_out));
         }
-        sim::try_out(&spec.points()).map_err(Failure::usage)?;
+        sim::try_out(&spec.points()).map_err(CommandError::usage)?;
         // Child processes run this very program, even if its file has been replaced since.
         cluster::set_program("/proc/self/exe");
         let _hosts = self.hosts.connect(std::slice::from_ref(spec), None, self.quiet)?;
@@ -211,19 +214,21 @@ impl TuneArgs {
     }
 
     /// Returns the request of the command line, or that of the resumed search with its folder.
-    fn request(&self) -> Result<(Request, Option<Folder>), Failure> {
+    fn request(&self) -> Result<(Request, Option<Folder>), CommandError> {
         if let Some(dir) = &self.resume {
             return resumed(dir).map(|(request, document)| (request, Some(Folder { path: dir.clone(), document })));
         }
         let (Some(config), Some(aim)) = (&self.config, self.goal) else {
-            return Err(Failure::usage("CONFIG and --goal are needed, or --resume DIR"));
+            return Err(CommandError::usage("CONFIG and --goal are needed, or --resume DIR"));
         };
         if self.slo.is_none() && !matches!(aim, Aim::Metric(_)) {
-            return Err(Failure::usage(format!("the goal {aim} needs --slo, the limits to keep, as in `tune --help`")));
+            return Err(CommandError::usage(format!(
+                "the goal {aim} needs --slo, the limits to keep, as in `tune --help`"
+            )));
         }
-        let config_text = bundled::read(config).map_err(Failure::usage)?.into_owned();
+        let config_text = bundled::read(config).map_err(CommandError::usage)?.into_owned();
         let overrides = self.hosts.and(&self.overrides);
-        let spec = || Spec::parse(&config_text, &config.display().to_string(), &overrides).map_err(Failure::usage);
+        let spec = || Spec::parse(&config_text, &config.display().to_string(), &overrides).map_err(CommandError::usage);
         let (goal, lowered) =
             if let Aim::Goal(goal) = aim { (goal, None) } else { (aim.kind(&spec()?), Some(aim.to_string())) };
         let request = Request {
@@ -316,22 +321,22 @@ impl Folder {
     }
 
     /// Locks the folder against other searches, until the returned file is dropped or the process ends.
-    fn lock(&self) -> Result<File, Failure> {
+    fn lock(&self) -> Result<File, CommandError> {
         let dir = self.path.display();
-        let cannot = |error: io::Error| Failure::failed(format!("cannot lock {dir}: {error}"));
+        let cannot = |error: io::Error| CommandError::failed(format!("cannot lock {dir}: {error}"));
         let folder = File::open(&self.path).map_err(cannot)?;
         match folder.try_lock() {
             Ok(()) => Ok(folder),
             Err(TryLockError::WouldBlock) => {
                 let why = "another `quorumbench tune` is searching there; wait for its end, or interrupt it";
-                Err(Failure::failed(format!("{dir}: {why}")))
+                Err(CommandError::failed(format!("{dir}: {why}")))
             }
             Err(TryLockError::Error(error)) => Err(cannot(error)),
         }
     }
 
     /// Records and reports why the search ended early. Returns the exit code.
-    fn abandon(&mut self, error: &JournalError<TrialError>) -> Result<u8, Failure> {
+    fn abandon(&mut self, error: &JournalError<TrialError>) -> Result<u8, CommandError> {
         let interrupted = matches!(error, JournalError::Bench(TrialError::Run(RunError::Interrupted)));
         self.document["error"] = json!(error.to_string());
         self.write(if interrupted { "interrupted" } else { "failed" })?;
@@ -359,11 +364,11 @@ impl Folder {
 }
 
 /// Returns the request of the search in the folder `dir`, and its document.
-fn resumed(dir: &Path) -> Result<(Request, Json), Failure> {
+fn resumed(dir: &Path) -> Result<(Request, Json), CommandError> {
     let path = dir.join("tune.json");
     let wrong = |why: String| {
         let why = shortened(&why);
-        Failure::usage(format!("{}: {why}; give --resume the folder that `quorumbench tune` made", path.display()))
+        CommandError::usage(format!("{}: {why}; give --resume the folder that `quorumbench tune` made", path.display()))
     };
     let text = MAX_RECORD.read_to_string(&path).map_err(|error| wrong(format!("cannot read it: {error}")))?;
     let document: Json = serde_json::from_str(&text).map_err(|error| wrong(format!("invalid JSON: {error}")))?;
@@ -378,17 +383,17 @@ fn resumed(dir: &Path) -> Result<(Request, Json), Failure> {
 }
 
 /// Returns the page of the search in a folder; `None` if the folder has none.
-pub(crate) fn report(dir: &Path) -> Option<Result<Report, Failure>> {
+pub(crate) fn report(dir: &Path) -> Option<Result<Report, CommandError>> {
     dir.join("tune.json").is_file().then(|| page(dir))
 }
 
-fn page(dir: &Path) -> Result<Report, Failure> {
+fn page(dir: &Path) -> Result<Report, CommandError> {
     let (request, document) = resumed(dir)?;
     let space = &request.space()?;
     let plan = &space.plan(request.slo()?, request.tolerance);
     let path = dir.join(STEPS);
     let steps =
-        &read_steps(&path).map_err(|error| Failure::failed(format!("cannot read {}: {error}", path.display())))?;
+        &read_steps(&path).map_err(|error| CommandError::failed(format!("cannot read {}: {error}", path.display())))?;
     let outcome = TuneOutcome::deserialize(&document["outcome"]).ok();
     Ok(Searched { space, plan, steps, outcome: outcome.as_ref(), limit: document["limit"].as_str() }.report())
 }

@@ -83,7 +83,7 @@ use system::SystemCluster;
 pub(crate) use system::{RecordedOperation, SystemReport, WatchEvent, WatcherReport};
 pub use system::{keeper, try_hosts};
 use threads::Threads;
-pub use utilisation::{NodeRole, NodeUse, Nodes};
+pub use utilisation::{NodeRole, NodeUse, NodeUses};
 use virtual_time::World;
 pub use work::Work;
 
@@ -164,7 +164,7 @@ pub struct Measured {
     pub stalls: Vec<Stall>,
     /// `None` if no command was due.
     pub stages: Option<Stages>,
-    pub nodes: Nodes,
+    pub nodes: NodeUses,
     /// The work of each replica, with its CPU time without polling.
     pub work: Vec<(Work, u64)>,
     pub regions: Vec<RegionTimes>,
@@ -252,7 +252,7 @@ pub fn measure_placed(
     let (mut outcome, trace) = report.outcome(point, plan, &control).ok_or(DriveError::Interrupted)?;
     let has_election = outcome.events.iter().any(|event| event.kind == EventKind::Leader && event.at_ns >= 0);
     let stages = Stages::of(&report.nodes, &outcome.recording, faults.is_empty() && !has_election);
-    let nodes = Nodes::of(point, &report.nodes, outcome.window_ns);
+    let nodes = NodeUses::of(point, &report.nodes, outcome.window_ns);
     let other_outage = outcome.other_outage(point, longest_wait);
     if !point.is_virtual() {
         let mover_cpu_ns =

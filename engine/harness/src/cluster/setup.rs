@@ -10,8 +10,9 @@ use serde::{Deserialize, Serialize};
 
 use super::footprint::Footprint;
 use super::resources::resources_of;
+use crate::host;
+use crate::registry;
 use crate::spec::{Arrival, KeyPattern, Keys, MachineName, PARTIAL_BATCHES, Point};
-use crate::{host, registry};
 
 /// Optional records that nodes keep.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

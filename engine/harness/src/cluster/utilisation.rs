@@ -8,7 +8,7 @@ use crate::spec::Point;
 
 /// The utilisation of the nodes in the window. A share is null where no node has the role, or where it is not measured.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
-pub struct Nodes {
+pub struct NodeUses {
     /// The highest `busy` of a leader.
     pub(crate) leader_busy: Option<f64>,
     /// The same of any other replica.
@@ -86,7 +86,7 @@ impl NodeRole {
     }
 }
 
-impl Nodes {
+impl NodeUses {
     pub(super) fn of(point: &Point, reports: &[NodeReport], window_ns: u64) -> Self {
         let each: Vec<_> =
             reports.iter().enumerate().map(|(id, node)| NodeUse::of(point, id, node, window_ns)).collect();

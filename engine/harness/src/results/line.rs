@@ -13,7 +13,7 @@ use super::bottleneck::Bottleneck;
 use super::counters::OwnCount;
 use super::operations::ByOperation;
 use super::regions::ByRegion;
-use crate::cluster::{Nodes, Stages, Stall};
+use crate::cluster::{NodeUses, Stages, Stall};
 use crate::host::instructions::Instructions;
 use crate::registry;
 use crate::sorting::InsertAll;
@@ -45,7 +45,7 @@ pub struct PointLine<'a> {
     pub stages: Option<Stages>,
     /// The utilisation of the nodes; absent in older lines.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub nodes: Option<Nodes>,
+    pub nodes: Option<NodeUses>,
     /// Response times by region; absent unless clients are in several.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub regions: Option<ByRegion>,

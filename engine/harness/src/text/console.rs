@@ -25,12 +25,12 @@ pub mod exit {
 /// Early end of a subcommand. `?` turns any error into one with [`exit::FAILED`].
 #[derive(Debug)]
 #[doc(hidden)]
-pub struct Failure {
+pub struct CommandError {
     pub code: u8,
     pub message: String,
 }
 
-impl Failure {
+impl CommandError {
     pub fn usage(message: impl Display) -> Self {
         Self { code: exit::USAGE, message: message.to_string() }
     }
@@ -46,7 +46,7 @@ impl Failure {
     }
 }
 
-impl<E: std::error::Error> From<E> for Failure {
+impl<E: std::error::Error> From<E> for CommandError {
     fn from(error: E) -> Self {
         Self::failed(error)
     }
@@ -83,13 +83,13 @@ pub(crate) const STOPS: [i32; 3] =
     [signal_hook::consts::SIGINT, signal_hook::consts::SIGTERM, signal_hook::consts::SIGHUP];
 
 /// Returns a flag that any of [`STOPS`] sets. A second signal ends the program at once.
-pub fn stop_on_signals() -> Result<Arc<AtomicBool>, Failure> {
+pub fn stop_on_signals() -> Result<Arc<AtomicBool>, CommandError> {
     let flag = Arc::new(AtomicBool::new(false));
     let ignored = hangup_is_ignored().then_some(signal_hook::consts::SIGHUP);
     for signal in STOPS.into_iter().filter(|&signal| Some(signal) != ignored) {
         signal_hook::flag::register_conditional_shutdown(signal, exit::FAILED.into(), flag.clone())
             .and_then(|_| signal_hook::flag::register(signal, flag.clone()))
-            .map_err(|error| Failure::failed(format!("cannot listen for signals: {error}")))?;
+            .map_err(|error| CommandError::failed(format!("cannot listen for signals: {error}")))?;
     }
     Ok(flag)
 }

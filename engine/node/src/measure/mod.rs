@@ -14,6 +14,7 @@ use crate::settings::OperationKind;
 mod answers;
 mod effect;
 mod fates;
+mod histograms;
 mod intervals;
 pub mod live;
 mod operations;
@@ -24,10 +25,13 @@ mod timeline;
 pub mod transactions;
 pub mod v2;
 mod waits;
+mod window;
 
 pub use answers::Answers;
 pub use effect::{Effect, Outage};
 pub use fates::{Ending, Fate};
+pub use histograms::histogram;
+use histograms::{LONGEST_NS, add};
 pub use intervals::Interval;
 pub use intervals::Past;
 use intervals::merge_intervals;
@@ -39,6 +43,7 @@ pub use timeline::{BIN_NS, Bin, SLICE_NS, Timeline};
 pub use transactions::{TransactionCounts, TransactionRecording};
 pub(crate) use waits::WaitTimer;
 pub use waits::{MIN_WAIT_NS, Stream, Wait};
+pub use window::Window;
 
 /// The measurements of one client at a point.
 ///
@@ -79,15 +84,6 @@ pub struct Recorder {
     pub operations: Option<Box<OperationRecording>>,
 }
 
-/// The measured period of a point.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Window {
-    /// The start, inclusive.
-    pub from: Nanos,
-    /// The end, exclusive.
-    pub until: Nanos,
-}
-
 /// Counters over the window.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Tally {
@@ -119,46 +115,6 @@ impl Tally {
 
 /// The length of an interval.
 pub const INTERVAL_NS: u64 = 1_000_000_000;
-
-/// The longest recorded time: one hour. Longer times count as one hour.
-pub const LONGEST_NS: u64 = 3_600_000_000_000;
-
-/// Returns an empty histogram of nanoseconds: 3 significant digits, up to an hour.
-///
-/// # Panics
-/// Never, because the bounds are constant and valid.
-pub fn histogram() -> Histogram<u64> {
-    Histogram::new_with_bounds(1, LONGEST_NS, 3).expect("constant bounds are valid")
-}
-
-impl Window {
-    /// Returns whether `at` is inside the window.
-    pub fn contains(self, at: Nanos) -> bool {
-        self.from <= at && at < self.until
-    }
-
-    /// The window's length in nanoseconds.
-    pub fn length_ns(self) -> u64 {
-        self.until.saturating_since(self.from)
-    }
-
-    /// The number of intervals. The last one may be shorter.
-    pub(crate) fn intervals(self) -> usize {
-        self.length_ns().div_ceil(INTERVAL_NS) as usize
-    }
-
-    /// The end of an interval by its index; never for the last one.
-    fn end_of_interval(self, index: usize) -> Nanos {
-        let end = self.from + (index as u64 + 1) * INTERVAL_NS;
-        if end < self.until { end } else { Nanos::NEVER }
-    }
-
-    /// The part of `[begin, end)` inside the window.
-    #[doc(hidden)]
-    pub fn overlap_ns(self, begin: Nanos, end: Nanos) -> u64 {
-        end.min(self.until).saturating_since(begin.max(self.from))
-    }
-}
 
 impl Recorder {
     /// Creates a recorder for `window`.
@@ -524,10 +480,6 @@ impl Recording {
         mine.in_flight_ns += theirs.in_flight_ns;
         mine.service_sum_ns += theirs.service_sum_ns;
     }
-}
-
-pub(crate) fn add(sum: &mut Histogram<u64>, more: &Histogram<u64>) {
-    sum.add(more).expect("all histograms have the same bounds");
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorumbench_harness::figures::{Figure, ResultKind};
 use quorumbench_harness::registry;
-use quorumbench_harness::results::doubts::{Doubt, LOWER_BOUNDS, Severity};
+use quorumbench_harness::results::doubts::{Doubt, LOWER_BOUNDS, TroubleSeverity};
 use quorumbench_harness::results::{Coordinates, WORLD};
 use quorumbench_harness::sorting::{InsertAll, SharedSort};
 use quorumbench_harness::spec::{MAX_FIGURES, Question};
@@ -145,7 +145,7 @@ impl Cell<'_> {
     }
 
     /// Returns the mark of a doubt of this severity that the rivals do not share.
-    pub(super) fn handicap(&self, severity: Severity, rivals: &[&Self]) -> Option<&'static str> {
+    pub(super) fn handicap(&self, severity: TroubleSeverity, rivals: &[&Self]) -> Option<&'static str> {
         let mut doubts = self.doubts.iter().filter(|doubt| doubt.trouble.severity == severity);
         doubts
             .find(|doubt| !rivals.iter().all(|rival| doubt.is_shared_by(&rival.doubts)))

@@ -1,7 +1,7 @@
 //! The answer to a sweep of rates: the highest that each curve holds.
 
 use quorumbench_harness::figures::Figure;
-use quorumbench_harness::results::doubts::Severity;
+use quorumbench_harness::results::doubts::TroubleSeverity;
 use quorumbench_harness::results::{Coordinates, Shortfall, WORLD, setting_of};
 use quorumbench_harness::sorting::SharedSort;
 use quorumbench_harness::spec::Question;
@@ -151,7 +151,7 @@ impl<'a> Curves<'a> {
             let doubts = other.past_top()[0].point().doubts(Figure::known("throughput"));
             doubts
                 .iter()
-                .any(|doubt| doubt.trouble.severity == Severity::Disturbing && !doubt.trouble.compares_if_shared)
+                .any(|doubt| doubt.trouble.severity == TroubleSeverity::Disturbing && !doubt.trouble.compares_if_shared)
         };
         let next = others.last()?;
         let lead = ratio_text(Figure::known("throughput"), best.highest_rate() / next.highest_rate());

@@ -1,6 +1,6 @@
 //! The grid of an answer: rivals side by side, as multiples of the best, in a row for each figure and condition.
 
-use quorumbench_harness::results::doubts::Severity;
+use quorumbench_harness::results::doubts::TroubleSeverity;
 use quorumbench_harness::sorting::SharedSort;
 use quorumbench_harness::spec::is_ycsb_property;
 use quorumbench_harness::text::terminal::{Column, fits, table, visible, wrap};
@@ -85,7 +85,8 @@ pub(super) fn drawn<'a>(part: &'a [Cells<'a>], all: &[Line<'_>], count: usize, w
         let cells = lines.iter().enumerate().flat_map(|(at, (_, row))| row.cells.iter().map(move |cell| (cell, at)));
         let cells = cells.filter(|&(cell, at)| names.contains(&cell.name) && sign(cell, at) == shown);
         let marks = distinct(cells.filter_map(|(cell, _)| {
-            let failing = cell.doubts.iter().find(|doubt| shown == "!" && doubt.trouble.severity == Severity::Failing);
+            let failing =
+                cell.doubts.iter().find(|doubt| shown == "!" && doubt.trouble.severity == TroubleSeverity::Failing);
             failing.or(cell.doubts.first()).map(|doubt| doubt.trouble.mark)
         }));
         notes.extend((!marks.is_empty()).then(|| format!("{shown} {meaning}{}", joined(&marks, "or"))));

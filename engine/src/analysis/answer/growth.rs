@@ -1,7 +1,7 @@
 //! The growth of a figure over a quantity, such as nodes or batch size, and the value at which the quantity stops paying.
 
 use quorumbench_harness::figures::Figure;
-use quorumbench_harness::results::doubts::Severity;
+use quorumbench_harness::results::doubts::TroubleSeverity;
 use quorumbench_harness::spec::duration_ns;
 use quorumbench_harness::text::{bytes_text, joined, short_time_text, three_digits};
 
@@ -51,7 +51,9 @@ pub(super) fn change<'a>(figure: Figure, row: &'a Row<'a>) -> Option<(Vec<&'a Ce
     let valued = row.cells.iter().filter(|cell| cell.estimate.is_some() && amount(cell.quantity()).is_some());
     let mut line = contenders(valued, |cell| cell.point);
     let is_sound = |cell: &&Cell<'_>| {
-        cell.doubts.iter().all(|doubt| doubt.trouble.severity < Severity::Failing || doubt.trouble.compares_if_shared)
+        cell.doubts
+            .iter()
+            .all(|doubt| doubt.trouble.severity < TroubleSeverity::Failing || doubt.trouble.compares_if_shared)
             || figure.is_of_faults()
     };
     if line.iter().copied().filter(is_sound).count() > 1 {

@@ -1,7 +1,7 @@
 //! The winner of a row of rivals, with its lead.
 
 use quorumbench_harness::figures::{Figure, Unit};
-use quorumbench_harness::results::doubts::Severity;
+use quorumbench_harness::results::doubts::TroubleSeverity;
 use quorumbench_harness::sorting::SharedSort;
 use quorumbench_harness::text::joined;
 
@@ -79,7 +79,7 @@ impl<'a> Ranked<'a> {
         let worth = |cell: &Cell<'_>| if figure.more_is_better { -cell.value() } else { cell.value() };
         rivals.shared_sort_by(|a, b| worth(a).total_cmp(&worth(b)));
         let (failed, sound): (Vec<_>, Vec<_>) =
-            rivals.iter().copied().partition(|cell| cell.handicap(Severity::Failing, &rivals).is_some());
+            rivals.iter().copied().partition(|cell| cell.handicap(TroubleSeverity::Failing, &rivals).is_some());
         let ranked = |ranking, next| Some(Self { ranking, best: sound.first().copied(), next, failed: failed.clone() });
         let void = |why: &str| ranked(Ranking::Void(format!("no winner ({why})")), None);
         let Some((&best, others)) = sound.split_first() else { return void(&format!("all: {}", marks(&failed))) };
@@ -87,8 +87,8 @@ impl<'a> Ranked<'a> {
             (other, Difference::of(figure, if figure.more_is_better { [other, best] } else { [best, other] }))
         });
         let (mut close, beaten): (Vec<_>, Vec<_>) = leads.partition(|(_, lead)| lead.evidence != Evidence::Differs);
-        let marked = sound.iter().find_map(|cell| Some((*cell, cell.handicap(Severity::Disturbing, &sound)?)));
-        let marked = marked.or_else(|| Some((best, best.handicap(Severity::Doubtful, &sound)?)));
+        let marked = sound.iter().find_map(|cell| Some((*cell, cell.handicap(TroubleSeverity::Disturbing, &sound)?)));
+        let marked = marked.or_else(|| Some((best, best.handicap(TroubleSeverity::Doubtful, &sound)?)));
         if best.value().is_infinite() {
             void("none reached a finite value")
         } else if let Some((cell, mark)) = marked {
@@ -158,6 +158,6 @@ impl<'a> Ranked<'a> {
 /// Returns the gravest mark of each of these cells.
 fn marks(failed: &[&Cell<'_>]) -> String {
     let gravest =
-        failed.iter().filter_map(|cell| cell.doubts.iter().find(|it| it.trouble.severity == Severity::Failing));
+        failed.iter().filter_map(|cell| cell.doubts.iter().find(|it| it.trouble.severity == TroubleSeverity::Failing));
     joined(&distinct(gravest.map(|doubt| doubt.trouble.mark)), "or")
 }

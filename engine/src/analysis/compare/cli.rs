@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use clap::{Args, ValueEnum};
 use quorumbench_harness::results::{Coordinates, RESULTS, SIDES, StoredRun, latest_runs, runs_in};
 use quorumbench_harness::spec::figure_help;
-use quorumbench_harness::text::console::{Failure, exit, note, print};
+use quorumbench_harness::text::console::{CommandError, exit, note, print};
 use quorumbench_harness::text::terminal::{self, Column, visible, width, wrap};
 use serde_json::json;
 
@@ -89,11 +89,11 @@ is inconclusive or doubtful (with --fail-on inconclusive)";
 /// Prints the comparison of two folders, and returns the exit code.
 pub(crate) fn gate([base, new]: [PathBuf; 2], request: &Request, fail_on: FailOn) -> u8 {
     let compared = || conclude(&StoredRun::read(&base)?, &StoredRun::read(&new)?, request, fail_on, text);
-    compared().unwrap_or_else(Failure::report)
+    compared().unwrap_or_else(CommandError::report)
 }
 
 impl CompareArgs {
-    pub(crate) fn execute(&self) -> Result<u8, Failure> {
+    pub(crate) fn execute(&self) -> Result<u8, CommandError> {
         let paths = match (&self.base, &self.new) {
             (None, _) => latest_pair()?,
             (Some(folder), None) if runs::holds_many(folder) => last_two(folder)?,
@@ -101,7 +101,7 @@ impl CompareArgs {
         };
         let paths = runs_in(&paths);
         let [base, new] = &paths[..] else {
-            return Err(Failure::usage(match paths.len() {
+            return Err(CommandError::usage(match paths.len() {
                 1 => "the new run is missing: quorumbench compare BASE NEW".into(),
                 count => format!(
                     "the paths hold {count} runs, but compare takes two: name the base or new folder of an \
@@ -133,8 +133,8 @@ fn conclude(
     request: &Request,
     fail_on: FailOn,
     format: fn(&Judgement, &StoredRun, &StoredRun) -> String,
-) -> Result<u8, Failure> {
-    let judgement = request.judge(base, new).map_err(Failure::usage)?;
+) -> Result<u8, CommandError> {
+    let judgement = request.judge(base, new).map_err(CommandError::usage)?;
     Ok(match print(&format(&judgement, base, new)) {
         0 if judgement.comparison.has_regressed() => exit::REGRESSION,
         0 if fail_on == FailOn::Inconclusive && judgement.comparison.is_inconclusive() => exit::INCONCLUSIVE,
@@ -143,8 +143,8 @@ fn conclude(
 }
 
 /// Returns the newest run in a folder after its base, or else the one before it with the same name, and says which they are.
-fn last_two(folder: &Path) -> Result<Vec<PathBuf>, Failure> {
-    let lacking = |what: String| Failure::usage(format!("there is {what} in {}: {NAME_TWO}", folder.display()));
+fn last_two(folder: &Path) -> Result<Vec<PathBuf>, CommandError> {
+    let lacking = |what: String| CommandError::usage(format!("there is {what} in {}: {NAME_TWO}", folder.display()));
     let mut notes = Vec::new();
     let mut runs = runs::read(&[folder.to_owned()], &mut notes)?;
     notes.iter().for_each(|line| note(&format!("note: {line}")));
@@ -160,8 +160,8 @@ fn last_two(folder: &Path) -> Result<Vec<PathBuf>, Failure> {
 const NAME_TWO: &str = "name two, as in `compare BASE NEW`";
 
 /// Returns the latest run after the one before it with the same name, or alone if it holds two, and says which they are.
-fn latest_pair() -> Result<Vec<PathBuf>, Failure> {
-    let lacking = |what: String| Failure::usage(format!("there is {what} in `{RESULTS}`: {NAME_TWO}"));
+fn latest_pair() -> Result<Vec<PathBuf>, CommandError> {
+    let lacking = |what: String| CommandError::usage(format!("there is {what} in `{RESULTS}`: {NAME_TWO}"));
     let mut runs = latest_runs(Path::new(RESULTS));
     let new = runs.next().ok_or_else(|| lacking("no run".into()))?;
     let mut paths = vec![new.path];

@@ -8,7 +8,7 @@ use clap::Args;
 use quorumbench_harness::figures::Figure;
 use quorumbench_harness::results::{self, StoredRun, replace};
 use quorumbench_harness::sorting::SharedSort;
-use quorumbench_harness::text::console::{Failure, note, print_data};
+use quorumbench_harness::text::console::{CommandError, note, print_data};
 
 use super::document::ExportFile;
 use super::tables::wide_of;
@@ -49,15 +49,17 @@ Examples:
 hgrm makes a file of each point and repetition, and github-action one where smaller is better and one where bigger is.";
 
 impl ExportArgs {
-    pub(crate) fn execute(&self) -> Result<u8, Failure> {
+    pub(crate) fn execute(&self) -> Result<u8, CommandError> {
         if self.runs.len() > 1 && !self.format.takes_several() {
-            return Err(Failure::usage("this format holds one run: export one RUN at a time"));
+            return Err(CommandError::usage("this format holds one run: export one RUN at a time"));
         }
         if self.wide && self.format != Format::Csv {
-            return Err(Failure::usage("--wide needs --format csv"));
+            return Err(CommandError::usage("--wide needs --format csv"));
         }
         if !self.metrics.is_empty() && matches!(self.format, Format::Hlog | Format::Hgrm | Format::Json) {
-            return Err(Failure::usage("this format exports whole results, not single metrics: leave --metric out"));
+            return Err(CommandError::usage(
+                "this format exports whole results, not single metrics: leave --metric out",
+            ));
         }
         let named = Figure::all().filter(|figure| self.metrics.contains(figure));
         let named = named.chain(self.metrics.iter().copied().filter(|figure| !Figure::ALL.contains(figure)));
@@ -79,16 +81,18 @@ impl ExportArgs {
             notes(&runs, self.format, &figures).iter().for_each(|line| note(&format!("note: {line}")));
         }
         match (&self.out, &documents[..]) {
-            (_, []) if paths.len() > 1 => Err(Failure::usage(
+            (_, []) if paths.len() > 1 => Err(CommandError::usage(
                 "the runs have no common results that this format can hold; choose another --format",
             )),
             (_, []) if !self.metrics.is_empty() => {
-                Err(Failure::usage("the run has none of the metrics that --metric names"))
+                Err(CommandError::usage("the run has none of the metrics that --metric names"))
             }
-            (_, []) => Err(Failure::usage("the run has no results that this format can hold; choose another --format")),
+            (_, []) => {
+                Err(CommandError::usage("the run has no results that this format can hold; choose another --format"))
+            }
             (Some(path), documents) => self.write(path, documents).map(|()| 0),
             (None, [only]) => Ok(print_data(&only.text)),
-            (None, many) => Err(Failure::usage(format!(
+            (None, many) => Err(CommandError::usage(format!(
                 "the export has {} files: name a folder for them with --out DIR",
                 many.len()
             ))),
@@ -96,9 +100,12 @@ impl ExportArgs {
     }
 
     /// Writes the files. Whether `path` is a file or a folder depends only on the format, never on the data.
-    fn write(&self, path: &Path, documents: &[ExportFile]) -> Result<(), Failure> {
+    fn write(&self, path: &Path, documents: &[ExportFile]) -> Result<(), CommandError> {
         let wrong = |is, wanted| {
-            Err(Failure::usage(format!("--out {}: the path is {is}, but this format needs {wanted}", path.display())))
+            Err(CommandError::usage(format!(
+                "--out {}: the path is {is}, but this format needs {wanted}",
+                path.display()
+            )))
         };
         if !self.format.makes_several() {
             let to_file = |document| if path.is_dir() { wrong("a folder", "a file") } else { write(path, document) };
@@ -113,20 +120,20 @@ impl ExportArgs {
 }
 
 /// Fails if the runs belong to several experiments, whose points do not compare.
-fn one_experiment(runs: &[StoredRun]) -> Result<(), Failure> {
+fn one_experiment(runs: &[StoredRun]) -> Result<(), CommandError> {
     let names: BTreeSet<&str> = runs.iter().map(StoredRun::name).collect();
     if names.len() < 2 {
         return Ok(());
     }
     let names = names.into_iter().collect::<Vec<_>>().join(", ");
-    Err(Failure::usage(format!("otava takes the runs of one experiment, but these belong to {names}")))
+    Err(CommandError::usage(format!("otava takes the runs of one experiment, but these belong to {names}")))
 }
 
 /// Writes a file atomically.
-fn write(path: &Path, document: &ExportFile) -> Result<(), Failure> {
+fn write(path: &Path, document: &ExportFile) -> Result<(), CommandError> {
     replace(path, document.text.as_bytes()).map_err(|error| cannot_write(path, &error))
 }
 
-fn cannot_write(path: &Path, error: &std::io::Error) -> Failure {
-    Failure::failed(format!("cannot write {}: {error}", path.display()))
+fn cannot_write(path: &Path, error: &std::io::Error) -> CommandError {
+    CommandError::failed(format!("cannot write {}: {error}", path.display()))
 }

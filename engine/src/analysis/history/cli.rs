@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use clap::Args;
 use quorumbench_harness::figures::RESULT_KINDS;
 use quorumbench_harness::results::{RESULTS, StoredRun};
-use quorumbench_harness::text::console::{Failure, exit, print};
+use quorumbench_harness::text::console::{CommandError, exit, print};
 use quorumbench_harness::text::{joined, shortened};
 use serde_json::{Value as Json, json};
 
@@ -86,23 +86,25 @@ fn metric_help() -> String {
 }
 
 impl HistoryArgs {
-    pub(crate) fn execute(&self) -> Result<u8, Failure> {
+    pub(crate) fn execute(&self) -> Result<u8, CommandError> {
         let mut notes = Vec::new();
         let runs = runs::read(&self.folders, &mut notes)?;
         if runs.is_empty() && (!self.json || self.fail_on.is_some()) {
             let folders = listed(&self.folders, |folder| folder.display().to_string(), ", ");
             notes.insert(0, format!("there are no runs in {folders}: {}", runs::REMEDY));
-            return Err(Failure::failed(notes.join("\nnote: ")));
+            return Err(CommandError::failed(notes.join("\nnote: ")));
         }
         if let Some(newest) = self.fail_on.and_then(|_| runs::unread_later(&self.folders, &runs)) {
             notes.insert(0, format!("the newest run, {}, has no results to judge; measure again", newest.display()));
-            return Err(Failure::failed(notes.join("\nnote: ")));
+            return Err(CommandError::failed(notes.join("\nnote: ")));
         }
         let criteria = self.options.criteria(&runs, &self.metrics, self.threshold, self.across_hosts)?;
         let tracking = Tracking::of(runs, &criteria, notes);
         if self.fail_on.is_some() && tracking.series.is_empty() && tracking.begun == 0 {
             let metrics = listed(&criteria.metrics, |metric| metric.name.to_owned(), ", ");
-            return Err(Failure::usage(format!("the newest run has none of {metrics}: choose others by --metric")));
+            return Err(CommandError::usage(format!(
+                "the newest run has none of {metrics}: choose others by --metric"
+            )));
         }
         let text = match (self.json, self.markdown) {
             (true, _) => format!("{}\n", document(&tracking)),
@@ -129,7 +131,7 @@ impl TrackingArgs {
         metrics: &[Metric],
         threshold: Option<f64>,
         across_hosts: bool,
-    ) -> Result<Criteria, Failure> {
+    ) -> Result<Criteria, CommandError> {
         let mut metrics = metrics.to_vec();
         if metrics.is_empty() {
             metrics.extend(RESULT_KINDS.iter().flat_map(|kind| kind.history).filter_map(|name| Metric::named(name)));
@@ -151,7 +153,7 @@ impl TrackingArgs {
 const SIGNIFICANCE: f64 = 0.01;
 
 /// Returns the number of the first run that has this commit or start time.
-fn number_of(runs: &[StoredRun], name: &str) -> Result<usize, Failure> {
+fn number_of(runs: &[StoredRun], name: &str) -> Result<usize, CommandError> {
     let begins = |long: &str, short: &str| {
         short.len() >= MIN_ABBREVIATION && long.get(..short.len()).is_some_and(|it| it.eq_ignore_ascii_case(short))
     };
@@ -160,7 +162,9 @@ fn number_of(runs: &[StoredRun], name: &str) -> Result<usize, Failure> {
     let exact = runs.iter().position(|run| run.commit == name);
     exact.or_else(|| runs.iter().position(is_named)).ok_or_else(|| {
         let name = shortened(&name);
-        Failure::usage(format!("--accept {name}: no run has this commit or start time; name one that `history` shows"))
+        CommandError::usage(format!(
+            "--accept {name}: no run has this commit or start time; name one that `history` shows"
+        ))
     })
 }
 

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use quorumbench_harness::results::{StoredRun, runs_in};
 use quorumbench_harness::sorting::SharedSort;
-use quorumbench_harness::text::console::Failure;
+use quorumbench_harness::text::console::CommandError;
 
 use super::Report;
 use crate::analysis::compare::judgement::Request;
@@ -14,7 +14,7 @@ use crate::analysis::lists::{distinct, listed};
 use crate::analysis::runs;
 
 /// Returns the page of the runs in some folders. Runs that neither compare nor form a series stand side by side.
-pub(super) fn report(paths: &[PathBuf], request: &Request, options: &TrackingArgs) -> Result<Report, Failure> {
+pub(super) fn report(paths: &[PathBuf], request: &Request, options: &TrackingArgs) -> Result<Report, CommandError> {
     let mut notes = Vec::new();
     let has_folder = paths.iter().any(|path| runs::holds_many(path));
     let runs = if has_folder { runs::read(paths, &mut notes)? } else { StoredRun::read_all(&runs_in(paths))? };
@@ -28,7 +28,9 @@ pub(super) fn report(paths: &[PathBuf], request: &Request, options: &TrackingArg
         }
     }
     if options.is_given() {
-        return Err(Failure::usage("--accept and --significance need a history: three or more runs of one experiment"));
+        return Err(CommandError::usage(
+            "--accept and --significance need a history: three or more runs of one experiment",
+        ));
     }
     let mut report = side_by_side(paths, &runs)?;
     report.notes.extend(notes);
@@ -40,15 +42,15 @@ pub(super) fn report(paths: &[PathBuf], request: &Request, options: &TrackingArg
             }
         },
         _ if request.metrics.is_empty() && request.threshold.is_none() && !request.across_hosts => {}
-        _ => return Err(Failure::usage("--metric, --threshold and --across-hosts need two runs, or a history")),
+        _ => return Err(CommandError::usage("--metric, --threshold and --across-hosts need two runs, or a history")),
     }
     Ok(report)
 }
 
-pub(super) fn side_by_side(paths: &[PathBuf], runs: &[StoredRun]) -> Result<Report, Failure> {
+pub(super) fn side_by_side(paths: &[PathBuf], runs: &[StoredRun]) -> Result<Report, CommandError> {
     if runs.iter().all(|run| run.points.is_empty()) {
         let paths = listed(paths, |path| path.display().to_string(), ", ");
-        return Err(Failure::failed(format!("{paths}: no point has finished yet, so there is nothing to draw")));
+        return Err(CommandError::failed(format!("{paths}: no point has finished yet, so there is nothing to draw")));
     }
     Ok(Report::of(runs)?)
 }

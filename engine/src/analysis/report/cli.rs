@@ -7,7 +7,7 @@ use std::{fs, io};
 use clap::Args;
 use quorumbench_harness::results::{self, RESULTS, StoredRun, latest_runs, runs_in};
 use quorumbench_harness::sorting::SharedSort;
-use quorumbench_harness::text::console::{Failure, note, print};
+use quorumbench_harness::text::console::{CommandError, note, print};
 use serde_json::json;
 
 use super::{Report, choice};
@@ -68,7 +68,10 @@ Examples:
 
 impl ReportArgs {
     /// `of_search` returns the page of a search's folder, and `None` for other folders.
-    pub(crate) fn execute(&self, of_search: fn(&Path) -> Option<Result<Report, Failure>>) -> Result<u8, Failure> {
+    pub(crate) fn execute(
+        &self,
+        of_search: fn(&Path) -> Option<Result<Report, CommandError>>,
+    ) -> Result<u8, CommandError> {
         let runs = if self.runs.is_empty() { vec![latest()?] } else { self.runs.clone() };
         let page = self.out.clone().unwrap_or_else(|| report_in(&runs[0]));
         let request = Request {
@@ -82,7 +85,9 @@ impl ReportArgs {
             !self.metrics.is_empty() || self.threshold.is_some() || self.across_hosts || self.tracking.is_given();
         let report = match runs.iter().find_map(|path| of_search(path)) {
             Some(_) if runs.len() > 1 || judges => {
-                return Err(Failure::usage("a search has a page of its own: name only its folder, --out and --svg"));
+                return Err(CommandError::usage(
+                    "a search has a page of its own: name only its folder, --out and --svg",
+                ));
             }
             Some(report) => report?,
             None if self.side_by_side => choice::side_by_side(&runs, &StoredRun::read_all(&runs_in(&runs))?)?,
@@ -115,24 +120,24 @@ impl ReportArgs {
     }
 }
 
-fn latest() -> Result<PathBuf, Failure> {
-    let none = || Failure::usage(format!("there is no run in `{RESULTS}`: name one, as in `report RUN`"));
+fn latest() -> Result<PathBuf, CommandError> {
+    let none = || CommandError::usage(format!("there is no run in `{RESULTS}`: name one, as in `report RUN`"));
     latest_runs(Path::new(RESULTS)).next().map(|run| run.path).ok_or_else(none)
 }
 
 /// Writes the report of a run, or of two interleaved ones as `request` compares them, into their folder.
-pub(crate) fn write(folder: &Path, request: &Request) -> Result<(), Failure> {
+pub(crate) fn write(folder: &Path, request: &Request) -> Result<(), CommandError> {
     store(&choice::report(&[folder.to_owned()], request, &TrackingArgs::default())?, &report_in(folder))
 }
 
 /// Writes a report to the file `page`, and prints its notes.
-pub(crate) fn store(report: &Report, page: &Path) -> Result<(), Failure> {
+pub(crate) fn store(report: &Report, page: &Path) -> Result<(), CommandError> {
     report.notes.iter().for_each(|line| note(&format!("note: {line}")));
     report.write(page).map_err(failed(page))
 }
 
 /// Writes each chart to a file in `folder`, which is created if it is missing.
-fn write_charts(report: &Report, folder: &Path) -> Result<Vec<PathBuf>, Failure> {
+fn write_charts(report: &Report, folder: &Path) -> Result<Vec<PathBuf>, CommandError> {
     fs::create_dir_all(folder).map_err(failed(folder))?;
     let charts = report.charts().into_iter().map(|(name, svg)| {
         let path = folder.join(format!("{name}.svg"));
@@ -142,7 +147,7 @@ fn write_charts(report: &Report, folder: &Path) -> Result<Vec<PathBuf>, Failure>
 }
 
 /// Removes charts of earlier reports that this one does not have, and returns their paths.
-fn remove_stale(charts: &[PathBuf], folder: &Path) -> Result<Vec<PathBuf>, Failure> {
+fn remove_stale(charts: &[PathBuf], folder: &Path) -> Result<Vec<PathBuf>, CommandError> {
     let mut stale = Vec::new();
     for entry in fs::read_dir(folder).map_err(failed(folder))? {
         let path = entry.map_err(failed(folder))?.path();
@@ -156,7 +161,7 @@ fn remove_stale(charts: &[PathBuf], folder: &Path) -> Result<Vec<PathBuf>, Failu
     Ok(stale)
 }
 
-fn failed(path: &Path) -> impl FnOnce(io::Error) -> Failure + use<> {
+fn failed(path: &Path) -> impl FnOnce(io::Error) -> CommandError + use<> {
     let path = path.display().to_string();
-    move |error| Failure::failed(format!("cannot write {path}: {error}; choose another place with --out or --svg"))
+    move |error| CommandError::failed(format!("cannot write {path}: {error}; choose another place with --out or --svg"))
 }

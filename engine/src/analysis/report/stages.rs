@@ -1,6 +1,6 @@
 //! The stages of response times as stacked bars, and tables of the bottlenecks and the nodes.
 
-use quorumbench_harness::cluster::{NodeUse, Nodes, StageTimes, Stages};
+use quorumbench_harness::cluster::{NodeUse, NodeUses, StageTimes, Stages};
 use serde::Deserialize;
 
 use super::document::{Bar, BarGroup, Bars, Cell, Column, LegendEntry, ReportUnit, Section, Table, TableRow};
@@ -104,7 +104,7 @@ fn nodes(group: &Group) -> Table {
     let columns = &COLUMNS[..COLUMNS.len() - if has_cards { 0 } else { 2 }];
     let mut rows = Vec::new();
     for point in &group.points {
-        let each = Nodes::deserialize(&point.lines[0]["nodes"]).map(|nodes| nodes.each).unwrap_or_default();
+        let each = NodeUses::deserialize(&point.lines[0]["nodes"]).map(|nodes| nodes.each).unwrap_or_default();
         rows.extend(each.iter().enumerate().map(|(id, node)| TableRow {
             names: names(group, point).into_iter().chain([id.to_string(), node.role.name().into()]).collect(),
             cells: columns.iter().map(|(_, _, value)| Cell::of(value(node))).collect(),
@@ -114,7 +114,7 @@ fn nodes(group: &Group) -> Table {
     let cut = if rows.len() > MAX_NODES { "; `points.jsonl` has the further points" } else { "" };
     rows.truncate(MAX_NODES);
     Table {
-        title: "Nodes".into(),
+        title: "NodeUses".into(),
         note: format!("in the first repetition{cut}"),
         names: heads(group).into_iter().chain(["node".into(), "role".into()]).collect(),
         columns: columns.iter().map(|&(title, unit, _)| Column { title: title.into(), unit }).collect(),

@@ -8,7 +8,7 @@ use clap::Args;
 use quorumbench_harness::host::{self, instructions};
 use quorumbench_harness::results::{Ending, StoredRun, stamped_folder};
 use quorumbench_harness::spec::CounterName;
-use quorumbench_harness::text::console::{Failure, exit, note, print, stop_on_signals, typed};
+use quorumbench_harness::text::console::{CommandError, exit, note, print, stop_on_signals, typed};
 use quorumbench_harness::text::terminal::width;
 use serde_json::json;
 
@@ -99,7 +99,7 @@ is worse, 5 it answered nothing, 6 something is inconclusive (with --fail-on
 inconclusive)";
 
 impl MeasureArgs {
-    pub(crate) fn execute(self) -> Result<u8, Failure> {
+    pub(crate) fn execute(self) -> Result<u8, CommandError> {
         let interrupted = stop_on_signals()?;
         if let Some(option) = self.misplaced_option() {
             let program = &self.program[0];
@@ -111,13 +111,13 @@ impl MeasureArgs {
         let is_named = self.metrics.iter().any(|metric| metric.is_counted());
         let asked = self.instructions.unwrap_or(if is_named { CounterName::Auto } else { CounterName::Off });
         let counter =
-            instructions::available(asked).map_err(|error| Failure::failed(format!("instructions: {error}")))?;
+            instructions::available(asked).map_err(|error| CommandError::failed(format!("instructions: {error}")))?;
         let name = self.name.clone().unwrap_or_else(|| named_after(Path::new(&self.program[0])));
         let ending = if self.base.is_some() { "-interleaved" } else { "" };
         let out = stamped_folder(&self.out, &format!("{name}{ending}"), SystemTime::now())?;
         let unanswered = self
             .measure(&name, &out, counter, &interrupted)
-            .map_err(|error| Failure::failed(format!("{error}\nthe finished points are in {}", out.display())))?;
+            .map_err(|error| CommandError::failed(format!("{error}\nthe finished points are in {}", out.display())))?;
         let metrics = if self.base.is_some() { self.metrics.clone() } else { Vec::new() };
         let request = Request { metrics, threshold: self.threshold, partial: self.partial, ..Request::default() };
         let code = match &self.base {
@@ -128,7 +128,7 @@ impl MeasureArgs {
         print(&places_text(&out));
         if unanswered > 0 && [0, exit::INCONCLUSIVE].contains(&code) {
             let message = format!("invalid: {} answered no command in {unanswered} of its results", self.program[0]);
-            return Err(Failure { code: exit::INVALID, message });
+            return Err(CommandError { code: exit::INVALID, message });
         }
         Ok(code)
     }

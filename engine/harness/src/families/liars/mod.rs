@@ -12,7 +12,7 @@ use crate::cluster::Measured;
 use crate::figures::Scale::Number;
 use crate::figures::{Figure, Needs, Table, less};
 use crate::registry::{Family, Findings, LinePart, Requirement};
-use crate::results::doubts::{Found, Severity, Source, Trouble, found, harm};
+use crate::results::doubts::{Found, Source, Trouble, TroubleSeverity, found, harm};
 use crate::results::warnings::NOT_LINEARIZABLE;
 use crate::spec::Point;
 use crate::spec::conflict::{Conflict, excluded};
@@ -51,7 +51,7 @@ const FIGURES: &[Figure] = &[
 const TROUBLES: &[Trouble] = &[
     harm(&["disagreements"], Some("/agreement/slots"), "broke agreement").even_if_shared(),
     found("unpromised", Source::Line(unpromised))
-        .marks(Severity::Failing, "without a promise of agreement").reaches(|_, figure| figure.name == "disagreements"),
+        .marks(TroubleSeverity::Failing, "without a promise of agreement").reaches(|_, figure| figure.name == "disagreements"),
 ];
 
 /// A comparison of what the honest replicas applied in the whole run, beside twins.

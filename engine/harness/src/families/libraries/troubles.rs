@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::results::PointResult;
-use crate::results::doubts::{Severity, Trouble, warning};
+use crate::results::doubts::{Trouble, TroubleSeverity, warning};
 use crate::spec::{Point, duration_text};
 
 pub(super) const TROUBLES: &[Trouble] = &[warning(
@@ -11,7 +11,7 @@ pub(super) const TROUBLES: &[Trouble] = &[warning(
     "a round trip is longer than a library waits for the reply to a heartbeat",
     "raise cluster.heartbeat for openraft, and cluster.election_timeout",
 )
-.marks(Severity::Doubtful, "with heartbeats that time out")
+.marks(TroubleSeverity::Doubtful, "with heartbeats that time out")
 .told("")];
 
 pub(super) fn warnings(point: &Point, _: &PointResult) -> Vec<String> {

@@ -2,12 +2,12 @@
 
 use serde_json::Value as Json;
 
-use crate::results::doubts::{Found, Severity, Source, Trouble, found, harm};
+use crate::results::doubts::{Found, Source, Trouble, TroubleSeverity, found, harm};
 
 pub(super) const TROUBLES: &[Trouble] = &[
     harm(&["resurrected"], None, "brought deleted items back"),
     found("no_agreement", Source::Line(no_agreement))
-        .marks(Severity::Failing, "did not always agree")
+        .marks(TroubleSeverity::Failing, "did not always agree")
         .unless_shared()
         .measured_by(&["agreed-trials"]),
 ];

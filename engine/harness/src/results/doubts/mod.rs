@@ -12,7 +12,7 @@ mod table;
 mod trouble;
 
 pub use table::{FLAGGED, LOWER_BOUNDS, POLLED, named, troubles};
-pub use trouble::{Found, Severity, Source, Telling, Trouble, stored_stall};
+pub use trouble::{Found, Source, Telling, Trouble, TroubleSeverity, stored_stall};
 pub(crate) use trouble::{found, harm, warning};
 
 /// A trouble that reaches a figure.
@@ -40,7 +40,7 @@ pub fn doubts(lines: &[Json], figure: Option<Figure>) -> Vec<Doubt> {
         let found = found.into_iter().rev().max_by(|a, b| a.weight().total_cmp(&b.weight()))?;
         (!is_outvoted).then_some(Doubt { trouble, found })
     };
-    troubles().filter(|trouble| trouble.severity > Severity::Note).filter_map(doubt).collect()
+    troubles().filter(|trouble| trouble.severity > TroubleSeverity::Note).filter_map(doubt).collect()
 }
 
 /// Returns the doubts that come from warnings. A harm is a result, and no doubt about the measurement.
@@ -54,7 +54,7 @@ pub fn failing(lines: &[Json], figure: Figure, limited: &[Figure]) -> Option<Dou
         let is_allowed = limited.iter().any(|limited| trouble.measured_by.contains(&limited.name));
         // The figures of a fault measure just the service that it cost.
         let is_measured = figure.is_of_faults() && trouble.is_of_overload;
-        trouble.severity == Severity::Failing && !is_allowed && !is_measured
+        trouble.severity == TroubleSeverity::Failing && !is_allowed && !is_measured
     })
 }
 

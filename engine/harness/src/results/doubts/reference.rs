@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use super::table::troubles;
-use super::trouble::{Severity, Source, Trouble};
+use super::trouble::{Source, Trouble, TroubleSeverity};
 use crate::figures::Figure;
 use crate::sorting::SharedSort;
 use crate::text::{joined, table_cell};
@@ -35,7 +35,9 @@ pub fn explanation(name: &str) -> Option<String> {
 /// Returns the reference as a page in Markdown.
 pub fn page() -> String {
     let mut text = INTRODUCTION.to_owned();
-    for severity in [Severity::Note, Severity::Doubtful, Severity::Disturbing, Severity::Failing] {
+    for severity in
+        [TroubleSeverity::Note, TroubleSeverity::Doubtful, TroubleSeverity::Disturbing, TroubleSeverity::Failing]
+    {
         let _ = writeln!(text, "| {} | {} |", name(severity), consequence(severity));
     }
     text += RULES;
@@ -67,16 +69,18 @@ fn effect(trouble: &Trouble) -> String {
     words.join(", ")
 }
 
-fn name(severity: Severity) -> String {
+fn name(severity: TroubleSeverity) -> String {
     format!("{severity:?}").to_lowercase()
 }
 
-const fn consequence(severity: Severity) -> &'static str {
+const fn consequence(severity: TroubleSeverity) -> &'static str {
     match severity {
-        Severity::Note => "it changes no verdict",
-        Severity::Doubtful => "the point does not win, and reports, compare and history mark it",
-        Severity::Disturbing => "the point and its rivals have no winner, and reports, compare and history mark it",
-        Severity::Failing => {
+        TroubleSeverity::Note => "it changes no verdict",
+        TroubleSeverity::Doubtful => "the point does not win, and reports, compare and history mark it",
+        TroubleSeverity::Disturbing => {
+            "the point and its rivals have no winner, and reports, compare and history mark it"
+        }
+        TroubleSeverity::Failing => {
             "the point does not compete, keeps no limit of --slo or tune, and reports, compare and history mark it"
         }
     }

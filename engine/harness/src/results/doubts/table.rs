@@ -4,8 +4,8 @@ use quorumbench_node::measure::Effect;
 use serde_json::Value as Json;
 
 use super::faults;
-use super::trouble::Severity::{Disturbing, Doubtful, Failing};
 use super::trouble::Source::{self, Commands, Line};
+use super::trouble::TroubleSeverity::{Disturbing, Doubtful, Failing};
 use super::trouble::{Found, Trouble, found, harm, warning};
 use crate::cluster::StallCause;
 use crate::figures::{Figure, void};

@@ -17,7 +17,7 @@ pub struct Trouble {
     pub source: Source,
     pub(super) meaning: &'static str,
     pub(super) remedy: &'static str,
-    pub severity: Severity,
+    pub severity: TroubleSeverity,
     /// A few words for the figures that it reaches.
     pub mark: &'static str,
     /// True if rivals still compare when each has at least half as much of it.
@@ -53,7 +53,7 @@ pub enum Source {
 /// The effect of a trouble on a figure. Reports, `compare` and `history` mark all but the first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[doc(hidden)]
-pub enum Severity {
+pub enum TroubleSeverity {
     Note,
     /// The figure does not win.
     Doubtful,
@@ -88,7 +88,7 @@ pub(crate) const fn warning(code: &'static str, meaning: &'static str, remedy: &
 
 /// Describes a harm by the figures that measure it. The first of them counts it.
 pub(crate) const fn harm(figures: &'static [&'static str], whole: Option<&'static str>, mark: &'static str) -> Trouble {
-    found(figures[0], Source::Harm(whole)).marks(Severity::Failing, mark).unless_shared().measured_by(figures)
+    found(figures[0], Source::Harm(whole)).marks(TroubleSeverity::Failing, mark).unless_shared().measured_by(figures)
 }
 
 /// Describes a trouble that is found in the figures of a line, and told.
@@ -98,7 +98,7 @@ pub(crate) const fn found(code: &'static str, source: Source) -> Trouble {
         source,
         meaning: "",
         remedy: "",
-        severity: Severity::Note,
+        severity: TroubleSeverity::Note,
         mark: "",
         compares_if_shared: false,
         measured_by: &[],
@@ -111,7 +111,7 @@ pub(crate) const fn found(code: &'static str, source: Source) -> Trouble {
 }
 
 impl Trouble {
-    pub(crate) const fn marks(self, severity: Severity, mark: &'static str) -> Self {
+    pub(crate) const fn marks(self, severity: TroubleSeverity, mark: &'static str) -> Self {
         Self { severity, mark, ..self }
     }
 
