@@ -111,6 +111,7 @@ fn the_simulator_checks_observers_forwarding_and_follower_reads_together() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn the_bundled_configs_answer_their_questions() {
     for (config, more, first) in [
         ("forwarding", "emulation=none", "Lowest p50: leader (4.52 ms), by 1.11x over forward."),

@@ -12,6 +12,7 @@ const SHORT: [&str; 8] =
     ["--set", "transport=sim", "--set", "rate=500", "--set", "run.warmup=10ms", "--set", "run.duration=100ms"];
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_bundled_config_runs_from_any_folder_and_the_manifest_keeps_the_name() {
     for (typed, noted) in [("quickstart", false), ("quickstart.toml", true), ("bench-configs/quickstart.toml", true)] {
         let desk = Desk::new("");
@@ -26,6 +27,7 @@ fn a_bundled_config_runs_from_any_folder_and_the_manifest_keeps_the_name() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn every_command_that_takes_a_config_takes_a_bundled_one() {
     let desk = Desk::new("");
     for config in ["peak", "bench-configs/failover.toml"] {

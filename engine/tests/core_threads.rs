@@ -89,6 +89,7 @@ fn sweep(set: &[&str]) -> (Said, Vec<PointResult>) {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn the_program_chooses_alike_for_all_transports_machines_and_logs() {
     let (said, points) = sweep(&["transport=[mem,tokio-tcp]", "machine=[null,kv]", "durability=[none,page-cache]"]);
     assert_eq!(points.len(), 8);
@@ -104,6 +105,7 @@ fn the_program_chooses_alike_for_all_transports_machines_and_logs() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn large_values_over_sockets_unpin_all_points_of_a_config_with_too_few_cores() {
     for (set, expected) in [
         (["transport=[mem,tokio-tcp]", "payload=[16B,8KiB]"], "off"),

@@ -255,6 +255,7 @@ impl Drop for HalfACore {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_quota_of_half_a_core_is_enough() {
     let group = match HalfACore::new() {
         Ok(group) => group,

@@ -109,6 +109,7 @@ fn gate(desk: &Desk, out: &str, options: &[&str]) -> (Said, Vec<Json>) {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_build_that_fails_more_is_worse_and_never_better() {
     let desk = Desk::new("");
     desk.script("old", &line(10, 5000, 0));

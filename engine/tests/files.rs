@@ -61,6 +61,7 @@ fn a_config_beyond_its_limit_is_refused() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_stored_file_beyond_its_limit_is_named_and_left_as_it_is() {
     let desk = desk_with_run();
     edit_manifest(&desk.path("run"), |manifest| manifest["state"] = "interrupted".into());

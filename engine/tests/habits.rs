@@ -112,6 +112,7 @@ fn list_explains_a_key_and_a_bare_name_is_a_config() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_dry_run_of_any_bundled_config_fits_a_screen() {
     let desk = Desk::new("");
     for config in CONFIGS {

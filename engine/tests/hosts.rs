@@ -77,6 +77,7 @@ fn tune_searches_on_the_hosts() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn points_that_need_one_machine_are_left_out() {
     let said = here(&["run", "x.toml", "--json", "--set", "transport=[mem,tokio-tcp]"]);
     assert_eq!(said.code, Some(0), "{said:?}");

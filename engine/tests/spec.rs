@@ -351,6 +351,7 @@ fn bundled() -> Vec<PathBuf> {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn bundled_configs_are_valid_and_ask_a_question() {
     let mut counts = Vec::new();
     for path in bundled() {

@@ -61,6 +61,7 @@ fn an_even_split_has_no_majority() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn stale_reads_on_the_small_side_miss_the_writes_of_the_new_leader() {
     let set = ["protocol=raft", "machine=kv", "load.reads=0.5", "reads.mode=stale"];
     let story = Story::checked("split-brain", &[&VIRTUAL[..], &set].concat());

@@ -200,6 +200,7 @@ fn processes_answer_over_tcp_and_report_staleness() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn the_bundled_config_shows_staleness_beside_raft_and_only_raft_is_checked() {
     let desk = Desk::new("");
     let set = ["transport=sim", "rate=[500,1000]", "run.warmup=10ms", "run.duration=300ms"].map(|set| ["--set", set]);

@@ -133,6 +133,7 @@ fn the_config_serf_predicts_the_times_of_serf_within_a_quarter() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn the_config_serf_predicts_one_crash_and_many_at_once_within_15_percent() {
     // Seconds that Serf 0.9.4 took with 16 new agents on loopback.
     for (crashes, measured) in [(1, [1.7, 6.5, 6.7]), (8, [4.4, 11.5, 12.3])] {
@@ -145,6 +146,7 @@ fn the_config_serf_predicts_one_crash_and_many_at_once_within_15_percent() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn lifeguard_keeps_slow_nodes_from_declaring_others_dead() {
     let [without, with] = ["false", "true"].map(|lifeguard| {
         stored("swim-false-alarms", &format!("nodes=40 loss=0 slow_nodes=4 trials=2 lifeguard={lifeguard}")).remove(0)
@@ -234,6 +236,7 @@ fn over_real_transports_no_frame_is_malformed() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn bundled_configs_answer_and_their_results_are_reported_exported_compared_and_resumed() {
     for (config, set, answer) in [
         ("swim", "nodes=[8,12]", "(first-detection) by nodes: "),

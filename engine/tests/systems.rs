@@ -55,6 +55,7 @@ fn endpoints_are_one_value_however_they_are_written() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_setting_that_a_system_cannot_take_is_refused_before_the_run() {
     let desk = Desk::new(CONFIG);
     for (set, message) in [

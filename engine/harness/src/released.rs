@@ -56,7 +56,7 @@ macro_rules! protocol_names {
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
         pub enum ProtocolName {
             $($(#[$doc])* $variant,)+
-            /// Any other protocol: a library, or one that a [`Program`](crate::Program) adds. [`named`](Self::named) finds it.
+            /// Any other protocol: a library, or one that a `Program` adds. [`named`](Self::named) finds it.
             Registered(RegisteredProtocol),
         }
 

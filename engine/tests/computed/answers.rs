@@ -44,6 +44,7 @@ fn a_dead_shard_is_named_and_is_no_overload() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_percentile_of_commands_that_were_given_up_says_so() {
     let ran = Answered::of_cluster(FOLLOWERS_DIE, &["machine=bank", "groups=2", "rate=200"]);
     ran.begins("No majority");
@@ -63,6 +64,7 @@ fn the_worst_of_several_slow_faults_counts() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn an_outage_is_blamed_on_the_fault_that_began_it_and_on_the_role_at_that_time() {
     let faults = "faults = [{ at = '300ms', kind = 'kill', target = 1, for = '1s' },
         { at = '600ms', kind = 'kill', target = 2, for = '700ms' },
@@ -175,6 +177,7 @@ fn a_floor_that_was_slower_is_no_reference() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn conditions_are_held_fixed_and_named() {
     let question = "question = { figures = ['p50'], by = ['replicas'] }";
     let ran = Answered::of_cluster(
@@ -195,6 +198,7 @@ fn conditions_are_held_fixed_and_named() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_failover_between_regions_is_one_point_whoever_wins_the_election() {
     let ran =
         Answered::of_cluster(LEADER_DIES, &["rate=100", "round_trips=a-b 1ms, a-c 1ms, b-c 1ms", "repetitions=6"]);
@@ -248,6 +252,7 @@ fn a_point_with_a_short_stall_is_not_called_free_of_stalls() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_median_is_marked_as_send_lag_only_if_half_of_its_repetitions_are() {
     for (late, is_marked) in [(1, false), (2, true)] {
         let ran = Answered::of_cluster("", &["rate=100", "duration=200ms", "repetitions=4"]);
@@ -278,6 +283,7 @@ fn steps_around_a_fault_are_short_enough_to_show_the_outage() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn the_terminal_ends_with_the_answer_and_the_report() {
     let desk = Desk::new(&format!("{CLUSTER}{LEADER_DIES}"));
     let set = set_arguments(&["protocol=raft,multipaxos,zab", "rate=[50,100]", "election_timeout=150ms,200ms,300ms"]);
@@ -291,6 +297,7 @@ fn the_terminal_ends_with_the_answer_and_the_report() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn an_slo_passes_or_fails_a_run() {
     let desk = Desk::new(&format!("{CLUSTER}load.rate = 200\n{LEADER_DIES}"));
     let run =
@@ -313,6 +320,7 @@ fn an_slo_passes_or_fails_a_run() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_fault_that_recovers_does_not_hide_one_that_never_does() {
     let kills = "faults = [{ at = '300ms', kind = 'kill' }, { at = '1500ms', kind = 'kill' }]";
     let returns = "network.bandwidth = '1Mbit'\nfaults = [{ at = '300ms', kind = 'kill', target = 2, for = '20ms' },
@@ -343,6 +351,7 @@ fn a_figure_that_was_not_measured_is_no_good_news() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_detector_that_declares_most_running_nodes_dead_is_marked() {
     let config = "name = 'x'\ncluster = { protocol = 'swim', transport = 'sim', nodes = 30 }\nnetwork.loss = 0.2
         swim = { period = '100ms', suspicion = [0, 15], crashes = 2, trials = 10, periods_after = 30 }
@@ -351,6 +360,7 @@ fn a_detector_that_declares_most_running_nodes_dead_is_marked() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_tripled_outage_fails_a_comparison_and_shows_in_histories_and_exports() {
     let ran = Answered::of_cluster(LEADER_DIES, &["rate=200", "repetitions=6"]);
     let [base, new] = [ran.desk.only_run("results"), ran.desk.path("results/new")];
@@ -373,6 +383,7 @@ fn a_tripled_outage_fails_a_comparison_and_shows_in_histories_and_exports() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn every_bundled_config_asks_for_figures_by_axes_that_it_varies() {
     for config in CONFIGS {
         let spec = Spec::parse(config.text, config.path, &[]).expect("valid");

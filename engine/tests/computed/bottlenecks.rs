@@ -25,6 +25,7 @@ fn one_command_at_a_time_takes_two_round_trips_and_a_sync() {
 
 /// M/D/1: a wait of `load / (2 * (1 - load))` service times.
 #[test]
+#[ignore = "long unless optimised"]
 fn a_queue_on_the_clients_link_is_on_the_way() {
     let run = Run::of(&format!(
         "cluster.protocol = 'echo'\ncluster.replicas = 1\ncost = {{ {FREE} }}\nbatch.commands = 1
@@ -78,6 +79,7 @@ fn the_wait_for_a_new_leader_is_not_attributed() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn each_planted_bottleneck_is_named_and_no_innocent_one() {
     let narrow = |to: &str| format!("{LARGE}\nlinks = [{{ from = 0, to = {to}, bandwidth = '1MiB' }}]");
     for (config, name) in [

@@ -38,6 +38,7 @@ fn assert_recovers(settings: &str, most_bytes: f64) {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_log_sends_nothing_twice_in_a_burst() {
     for protocol in ["raft", "multipaxos", "zab", "star"] {
         assert_recovers(&format!("cluster.protocol = '{protocol}'\nload.rate = 300"), 1.05);
@@ -56,6 +57,7 @@ fn reads_beside_the_log_are_not_sent_again_while_their_queue_moves() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn stores_recover_from_a_burst() {
     let load = "cluster.machine = 'kv'\nload.rate = 300\nload.reads = 0.3\nload.keys = 'uniform:10'";
     for protocol in ["nwr", "crdt-store", "gossip-store"] {

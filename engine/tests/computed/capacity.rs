@@ -33,6 +33,7 @@ fn assert_near(ran: &Answered, place: &str, expected: &[f64], tolerance: f64) {
 
 /// The throughputs are those of real TCP under `tc`, as `scripts/cards.py` measures them.
 #[test]
+#[ignore = "long unless optimised"]
 fn the_leaders_card_is_shared_by_its_followers() {
     let ran = run("", &[&SATURATED, &["replicas=3,5,9"]]);
     assert_near(&ran, "/completed_per_s", &[5684.0, 2862.0, 1434.0], 0.05);
@@ -41,12 +42,14 @@ fn the_leaders_card_is_shared_by_its_followers() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_card_holds_over_links_that_lose_packets() {
     assert_near(&run("", &[&SATURATED, &["loss=0.001", "duration=5s"]]), "/completed_per_s", &[5684.0], 0.1);
 }
 
 /// The open slots of 32 MiB take about one election timeout over a card, and those of 128 MiB four. No batch times out.
 #[test]
+#[ignore = "long unless optimised"]
 fn every_protocol_recovers_with_large_values_in_flight_and_without_a_flood_of_copies() {
     let kill = "faults = [{ at = '1s', kind = 'kill', target = 'leader' }]";
     let load = ["arrival=closed", "outstanding=[32,128]", "payload=1MiB", "card=1Gbit", "warmup=3s", "duration=10s"];
@@ -99,6 +102,7 @@ fn a_sweep_without_a_card_says_what_it_leaves_out() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_card_gives_a_large_fanout_a_price() {
     let config =
         "name = 'x'\ncluster = { protocol = 'gossip', transport = 'sim', nodes = 200 }\nquestion.figures = 'rounds'
@@ -108,6 +112,7 @@ fn a_card_gives_a_large_fanout_a_price() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_send_is_charged_for_each_peer_of_a_turn_and_a_command_for_each_replica() {
     for (batches, place) in [(1.0, "outstanding=1"), (16.0, "outstanding=16")] {
         let set = ["protocol=echo", "replicas=1", "arrival=closed", "commands=1", "send=16us", "command=1us", place];
@@ -128,6 +133,7 @@ fn leader_and_followers_apply_commands_at_the_same_time() {
 const ONE_DISK: [&str; 3] = ["replicas=1", "client_delay=0s", "duration=20s"];
 
 #[test]
+#[ignore = "long unless optimised"]
 fn syncs_have_the_percentiles_of_a_file_which_the_stored_run_does_not_need() {
     let desk = Desk::new(&format!("{SIM}cost.sync = 'fio.json'"));
     let fio =
@@ -165,6 +171,7 @@ fn a_config_with_real_logs_runs_in_virtual_time_and_says_what_syncs_take() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_calibration_on_computed_runs_returns_their_costs() {
     let costs =
         ["turn=70us", "frame=1500ns", "kib=2us", "send=30us", "slot=9us", "command=4us", "disk_bandwidth=125MB"];

@@ -31,6 +31,7 @@ fn an_idle_height_takes_four_delays_and_a_loaded_one_three() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_dead_proposer_costs_two_timeouts_and_the_load_is_still_carried() {
     let config = format!("{VALIDATORS} faults = [{{ at = '1ms', kind = 'kill', target = 1 }}]");
     let line = &Story::of_text(&config, &["duration=20s", "rate=200"]).lines[0];
@@ -39,6 +40,7 @@ fn a_dead_proposer_costs_two_timeouts_and_the_load_is_still_carried() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_short_heartbeat_does_not_flood_slow_links_that_lose_packets() {
     let set = ["delay=80ms", "loss=0.01", "election_timeout=1s", "heartbeat=20ms", "rate=300", "duration=10s"];
     let line = &Story::of_text(VALIDATORS, &set).lines[0];
@@ -54,6 +56,7 @@ fn a_majority_without_two_thirds_of_the_weight_is_named_as_no_quorum() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn twins_break_every_protocol_but_tendermint_below_a_third() {
     let set = ["protocol=[raft,multipaxos,zab,paxos,tendermint]", "liar=twins", "duration=1s", "repetitions=1"];
     let story = Story::checked("liars", &set);

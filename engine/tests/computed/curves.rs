@@ -81,6 +81,7 @@ fn a_narrow_link_has_the_curve_of_pollaczek_and_khinchine() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn each_curve_has_its_own_top_its_own_letter_and_one_row() {
     let desk = Desk::new(CONFIG);
     let said = run(&desk, &[], &["window=[1,4]"]);

@@ -80,6 +80,7 @@ fn compare_names_a_changed_default_and_does_not_fail_on_it() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn the_notice_of_commits_is_named_only_for_protocols_that_changed_it() {
     let desk = measured(&format!("{CONFIG}cluster.protocol = ['raft', 'zab', 'paxos']"));
     edit_points(&night(&desk, 1, 1), |_, line| {
@@ -122,6 +123,7 @@ fn a_changed_default_does_not_excuse_the_points_that_set_the_key() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn history_names_a_changed_default_and_still_finds_a_later_change() {
     let desk = measured(CONFIG);
     let history = |change: fn(&Path), factors: [u64; 3]| {

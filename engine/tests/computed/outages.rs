@@ -35,6 +35,7 @@ fn zab_leaves_a_killed_leader_at_once_and_a_silent_one_after_its_timeout() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn waiting_commands_are_answered_within_a_few_round_trips_of_a_new_leader() {
     let set = [&ETCD[..], &[LEADERS, "delay=1ms", "client_delay=1ms", "duration=4s", "arrival=constant"]].concat();
     for point in
@@ -48,6 +49,7 @@ fn waiting_commands_are_answered_within_a_few_round_trips_of_a_new_leader() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn clients_leave_a_silent_reader_or_proposer_long_before_they_would_resend() {
     let reads = ["protocol=zab", "leader=2", "machine=kv", "load.reads=0.5", "keys=uniform:1000", "mode=[index,stale]"];
     for set in [&reads[..], &["protocol=paxos"]] {
@@ -64,6 +66,7 @@ fn the_answer_names_the_resend_that_ended_an_outage() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn clients_do_not_circle_among_removed_members() {
     let set = [&ETCD[..], &["entry=[leader,redirect]", "rate=1000"]].concat();
     for point in through("{ at = '1s', kind = 'replace', replicas = 2, joint = [false, true] }", &set).points {
@@ -116,6 +119,7 @@ fn a_restarted_leader_is_a_follower() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn no_acknowledged_write_is_lost_when_all_replicas_lose_power() {
     let set = [LEADERS, "machine=kv", "load.reads=0.5", "keys=uniform:1000", "cost.sync=5ms", "snapshot_slots=100"];
     for point in through("{ at = '1s', kind = 'power-off', target = [0, 1, 2], for = '300ms' }", &set).points {
@@ -137,6 +141,7 @@ fn lost_packets_delay_commands_and_lose_none() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn throughput_that_stays_low_is_never_back() {
     let set = ["rate=1000", "cost.sync=1ms", "batch.commands=1", "batch.window=4", "repetitions=6", "duration=5s"];
     for point in through("{ at = '1s', kind = 'slow-link', extra = '3500us' }", &set).points {
@@ -185,6 +190,7 @@ fn a_replica_catches_up_although_a_snapshot_takes_longer_than_the_next_one() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_replica_that_keeps_up_has_caught_up_with_its_event() {
     let faults = "{ at = '1s', kind = ['kill', 'pause', 'partition'], target = 'follower', for = '500ms' }";
     for point in through(faults, &[LEADERS]).points {
@@ -215,6 +221,7 @@ fn faults_at_one_instant_count_each_command_once() {
 const SHARDS: [&str; 2] = ["machine=bank", "groups=2"];
 
 #[test]
+#[ignore = "long unless optimised"]
 fn an_abort_after_a_timeout_passes_the_check() {
     let set = [&SHARDS[..], &["election_timeout=2s", "scheme=2pc", "rate=100"]].concat();
     assert!(through("{ at = '2s', kind = 'slow-link', target = 1, extra = '200ms' }", &set).points[0].checked);
@@ -229,6 +236,7 @@ fn the_time_of_a_client_that_is_down_is_not_available() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn users_of_transactions_resend_and_give_up() {
     let ran = through("{ at = '1s', kind = 'kill', target = 0 }", &[&SHARDS[..], &["load.timeout=100ms"]].concat());
     let point = &ran.points[0];

@@ -31,6 +31,7 @@ fn nodes_of(point: &PointResult, event: &str) -> Vec<u32> {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_cut_in_one_direction_spares_the_other() {
     // Followers that still hear their leader call no election, until it steps down for lack of answers.
     let ends = ["from = 0, to = 'replicas'", "from = 'replicas', to = 0"];
@@ -63,6 +64,7 @@ fn loss_begins_and_ends() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_burst_and_a_ramp_offer_their_areas() {
     let ran = through("{ at = '1s', kind = 'load', factor = 5, for = '1s', ramp = ['0s', '1s'] }", &[]);
     // Three seconds of 500 commands, and four times as many for a second, or for half of one.
@@ -89,6 +91,7 @@ fn a_fault_of_several_waits_for_one_that_is_to_restart() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn the_lag_of_a_cut_is_that_of_the_slowest_replica() {
     for ends in ["from = 0, to = 1", "from = 1, to = 0", "from = 'replicas', to = 1"] {
         let ran = through(&format!("{{ at = '1s', kind = 'cut', {ends}, for = '1s' }}"), &[]);

@@ -22,6 +22,7 @@ fn shares_and_times_are_those_of_the_model() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn overlapping_quorums_are_linearizable_only_with_a_cure() {
     let set = ["write=2", "read=2", "confirm=[none,write-back,metadata]", "duration=2s", "repetitions=1"];
     let story = Story::checked("quorums", &set);

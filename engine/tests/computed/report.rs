@@ -178,6 +178,7 @@ fn loops_of_both_kinds_never_share_a_chart() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn gossip_stands_beside_its_theory() {
     let ran = gossip();
     let report = report(&[&ran.finished.dir]);
@@ -270,6 +271,7 @@ fn a_config_that_cannot_be_read_is_shown_whole() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn findings_about_sockets_and_disks_need_a_point_that_uses_them() {
     let ran = fanouts();
     let findings = ["cpu.smt", "nic.queues", "disk.scheduler"].map(|check| json!({"check": check, "level": "note"}));

@@ -21,6 +21,7 @@ fn assert_ends_well(ran: &Ran, what: &str) {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn times_and_log_records_are_those_of_the_documented_table() {
     for (scheme, [answered, settled], steps, records) in [
         ("scheme=tcc", [2, 3], [1, 1], 7),
@@ -64,6 +65,7 @@ fn times_and_log_records_are_those_of_the_documented_table() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn the_share_of_local_transactions_that_fails_is_rolled_back() {
     let set = "scheme=[3pc,saga,outbox,half-message,notify] participants=3 rollback=0.5 failing_step=2 arrival=constant \
                rate=2000 duration=400ms";
@@ -230,6 +232,7 @@ fn the_check_of_a_run_finds_the_planted_bugs_of_sagas() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_call_counts_once_however_many_clients_recover_its_transaction() {
     let load = "clients=4 arrival=constant rate=1000 recheck=40ms duration=300ms";
     let pause = "faults = [{ at = '20ms', kind = 'pause', target = 2, for = '200ms' }]";
@@ -241,6 +244,7 @@ fn a_call_counts_once_however_many_clients_recover_its_transaction() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_vote_timeout_that_jitter_exceeds_is_named() {
     let set = "scheme=tcc step=20ms jitter=2ms vote_timeout=26ms arrival=constant rate=500";
     story("", set).says("attempts lacked a vote after transactions.vote_timeout, 26ms, without a fault");

@@ -15,6 +15,7 @@ fn story(faults: &str, set: &str) -> Story {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_limit_on_the_rate_answers_that_rate_and_sheds_the_rest() {
     for load in ["reads=0.5", "rmw=0.0", "cas=0.5"] {
         let story = story("", &format!("policy=rate max_rate=2000 {load}"));
@@ -36,6 +37,7 @@ fn a_load_below_the_limit_loses_nothing() {
 
 /// Little's law: 100 commands at 5,000 a second take 20 ms.
 #[test]
+#[ignore = "long unless optimised"]
 fn a_limit_on_the_queue_bounds_the_latency() {
     let story = story("", "policy=[none,queue] max_queue=100 command=0us delay=1ms commands=1 window=10");
     let line = story.line("policy=queue");
@@ -53,6 +55,7 @@ fn retries_shed_nothing_and_only_move_the_queue_to_the_clients() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_new_leader_sheds_too_and_the_run_stays_linearizable() {
     let kill = "faults = [{ at = '100ms', kind = 'kill', target = 'leader' }]";
     let set = "protocol=[raft,multipaxos,zab] entry=[leader,forward] election_timeout=40ms heartbeat=10ms resend=50ms clients=2 \

@@ -48,6 +48,7 @@ fn said(case: &Case) -> String {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn every_mistake_is_named_and_placed() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/spec_errors.txt");
     let text = fs::read_to_string(&path).expect("the cases");

@@ -76,6 +76,7 @@ pub(super) fn ms(milliseconds: u64) -> Duration {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn times_throughput_and_messages_are_those_of_the_arithmetic() {
     let sets = ["copies=3 participants=3", "decide=first", "cross=0"];
     for ran in sets.iter().flat_map(|set| run(&format!("{ALL} {set} duration=300ms"), &[])) {

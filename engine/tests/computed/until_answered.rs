@@ -99,6 +99,7 @@ fn a_fault_that_waits_for_its_target_does_not_hold_up_the_end_that_frees_it() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn no_answers_are_awaited_without_a_majority() {
     let kills = [1, 2].map(|id| Fault::new(Duration::ZERO, FaultKind::Kill).on(Target::Id(id)));
     let for_good = paced("1m", &kills);

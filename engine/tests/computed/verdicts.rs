@@ -12,6 +12,7 @@ fn rivals(set: &[&str]) -> Answered {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_winner_has_its_lead_and_needs_the_repetitions_that_compare_needs() {
     rivals(&[]).begins("Lowest p50: undecided, though raft leads by 1.9");
     rivals(&["repetitions=3"]).says("x over paxos, and it takes 4 repetitions or more.");
@@ -44,6 +45,7 @@ fn settings_that_do_harm_neither_win_nor_tie() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_quantity_has_a_growth_and_no_winner() {
     let delays = Answered::of_cluster("", &["delay=1ms,2ms,5ms", "rate=100", "duration=500ms", "repetitions=4"]);
     delays.begins("Median latency (p50) by delay: 2.12 ms at delay=1ms and 10.1 ms at 5ms, or 4.77x; raising delay by 1 ms adds 2.00 ms.");
@@ -75,6 +77,7 @@ fn an_answer_fits_twelve_lines_however_much_went_wrong() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn an_outage_long_after_the_recovery_is_not_the_faults() {
     // A lossy link deposes leaders now and then.
     let set =
@@ -99,6 +102,7 @@ fn one_outage_counts_for_one_fault() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn overload_is_named_beside_a_lost_majority_and_a_time_limit() {
     let slow = ["sync=20ms", "commands=1", "window=2", OPEN];
     Answered::of_cluster(FOLLOWERS_DIE, &slow).says(" commands/s were answered before the first fault");

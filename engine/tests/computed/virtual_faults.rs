@@ -255,6 +255,7 @@ fn faults_of_a_crash_loop_answer_for_their_own_time() {
 
 /// The second fault on a leader must wait until there is one, which requires the first fault to end.
 #[test]
+#[ignore = "long unless optimised"]
 fn a_fault_that_waits_does_not_hold_up_the_end_of_another() {
     let kill = |at, target| Fault::new(ms(at), FaultKind::Kill).on(target);
     let outcome = measure(

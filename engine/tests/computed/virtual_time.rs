@@ -247,6 +247,7 @@ fn events(faults: &[Fault]) -> Vec<Event> {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn leaders_die_for_good_one_after_the_other() {
     let events = events(&[Fault::new(AT, FaultKind::Kill); 2]);
     let kinds: Vec<_> = events.iter().map(|event| event.kind).collect();

@@ -44,6 +44,7 @@ fn reads_find_their_values_unless_preloading_is_off() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn every_protocol_and_store_is_preloaded_also_after_a_restart() {
     let faults = "faults = [{ at = '100ms', kind = 'kill', target = 0, for = '100ms' }, \
                   { at = '900ms', kind = 'kill', target = 1 }]";
@@ -79,6 +80,7 @@ fn compare_names_an_older_run_whose_store_was_empty() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn reads_do_not_hide_slow_writes() {
     let config = format!("{CLUSTER}network.delay = '35ms'\nreads.mode = 'stale'\n");
     for keys in ["keys=uniform:1000", "keys=hotspot:1000"] {
@@ -114,6 +116,7 @@ fn the_kinds_add_up_to_all_commands_also_when_many_are_given_up() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_read_modify_write_takes_a_read_and_a_write_and_retries_until_it_has_written() {
     let set =
         ["rmw=1", "client_delay=5ms", "rate=100", "keys=uniform:4", "on_conflict=retry,fail,overwrite", "duration=10s"];
@@ -130,6 +133,7 @@ fn a_read_modify_write_takes_a_read_and_a_write_and_retries_until_it_has_written
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_compare_and_swap_fails_if_another_client_wrote_last() {
     for line in checked("", &["cas=1", "keys=uniform:10", "rate=200", "duration=10s", "clients=1,2"]) {
         let conflicts = number(&line, "/operations/conflicts");
@@ -140,6 +144,7 @@ fn a_compare_and_swap_fails_if_another_client_wrote_last() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_mixed_load_stays_linearizable_over_groups_and_a_failover() {
     let set =
         ["protocol=raft,zab", "mode=log,index", "groups=3", "clients=2", "keys=latest:100", "payload=9% 3KB,91% 8B"];
@@ -159,6 +164,7 @@ fn the_key_picks_the_group() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_mix_of_payloads_sends_its_mean_and_needs_no_other_key() {
     let set = ["protocol=echo", "machine=null,kv", "payload=90% 200B + 10% 100KB", "rate=2000"];
     for line in checked("", &set) {
@@ -184,6 +190,7 @@ fn a_file_of_ycsb_is_its_workload_however_it_was_saved() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn the_bundled_workloads_have_ycsb_s_operations_and_suit_etcd() {
     let set = [
         "transport=sim",

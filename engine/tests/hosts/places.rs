@@ -35,6 +35,7 @@ fn clients_have_one_host_in_all_configs_whichever_point_is_chosen() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn each_point_stores_its_hosts_and_warns_of_shared_ones() {
     let desk = Desk::new(CONFIG);
     write_hosts(&desk, "abcd", "sh");

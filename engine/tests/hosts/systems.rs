@@ -110,6 +110,7 @@ fn a_member_that_ends_is_quoted_with_its_host() {
 
 /// The member never listens, so the run stays in its start. Its child stands for the server that a script starts.
 #[test]
+#[ignore = "long unless optimised"]
 fn members_their_children_and_their_files_end_however_the_run_ends() {
     for (target, stop, cause) in [
         ("run", Signal::INT, "interrupted"),

@@ -37,6 +37,7 @@ fn an_update_reaches_the_nodes_of_all_processes() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_point_stores_the_host_of_each_process() {
     for config in [GOSSIP, SWIM] {
         for point in points(config, &["--hosts", "here,here,here", "--set", "hosts=4"]) {

@@ -8,6 +8,7 @@ use crate::spec::Point;
 
 /// The utilisation of the nodes in the window. A share is null where no node has the role, or where it is not measured.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "Nodes")]
 pub struct NodeUses {
     /// The highest `busy` of a leader.
     pub(crate) leader_busy: Option<f64>,

@@ -105,7 +105,7 @@ pub fn commit() -> &'static str {
     PROGRAM_COMMIT.get().copied().unwrap_or(COMMIT)
 }
 
-/// Returns the version with the commit, as `--version` prints it. That of a [`Program`](crate::Program) comes first.
+/// Returns the version with the commit, as `--version` prints it. That of a `Program` comes first.
 pub fn version() -> &'static str {
     static VERSION: LazyLock<String> = LazyLock::new(|| {
         let engine = match commit() {

@@ -20,7 +20,7 @@ use crate::spec::conflict::Conflict;
 use crate::spec::{Key, Point, Spec};
 use crate::trials::hosts::ServeHost;
 
-/// Protocols or workloads that belong together. A family names what it has, and takes the rest from [`EMPTY`](Self::EMPTY).
+/// Protocols or workloads that belong together. A family names what it has, and takes the rest from `EMPTY`.
 pub struct Family {
     pub(crate) protocols: &'static [&'static Card],
     /// The sections of the config, declared by `table!`.

@@ -1,4 +1,4 @@
-//! The built-in families, and the protocols of this program: theirs, and those that a [`Program`](crate::Program) adds.
+//! The built-in families, and the protocols of this program: theirs, and those that a `Program` adds.
 //!
 //! Every layer may import this folder, because released functions such as `Spec::parse` take no registry as an argument.
 

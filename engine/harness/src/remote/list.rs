@@ -68,7 +68,7 @@ const SSH: &str = "ssh -T -o BatchMode=yes -o ControlPath=none -o ConnectTimeout
 const SRUN: &str = "srun --unbuffered --overlap --input=0 -N1 -n1 -w {host} sh";
 
 /// List for programs that this one starts, which connect to its hosts themselves. It is not in
-/// [`Interleaving`](crate::analysis::compare::Interleaving), whose fields other programs fill in.
+/// `Interleaving`, whose fields other programs fill in.
 static PASSED: OnceLock<String> = OnceLock::new();
 
 /// Makes programs that measure for this one, such as interleaved builds, use the hosts of this list.

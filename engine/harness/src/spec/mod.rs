@@ -12,13 +12,13 @@
 //!   file sets it and an override changed the key that it depends on.
 //! - `transport = "tcp"`, the default, uses `io_uring` where this machine provides rings, and tokio elsewhere. The same
 //!   config may therefore expand to different points on different machines.
-//! - With `rate = "auto"`, a point stands for a whole curve, whose rates [`run`](crate::run::run) finds.
+//! - With `rate = "auto"`, a point stands for a whole curve, whose rates `run` finds.
 //! - Each `[[links]]` is a [`Link`]: it overrides `[network]` for one or several directed links.
 //! - Each `[[disks]]` gives one replica another virtual disk than `[cost]` does.
 //! - A file that `cost.sync`, `load.ycsb` or `network.round_trips` names is read once, and its content becomes the value.
 //! - Each `[[faults]]` is one or several [`Fault`]s, injected into the cluster while each point is measured. Its lists and cases
 //!   are axes too.
-//! - `tune = ["batch.commands"]`, at the top, names the axes that [`tune`](crate::tune) may change.
+//! - `tune = ["batch.commands"]`, at the top, names the axes that `tune` may change.
 //! - `[question]` names the figures of the run's answer, and the axes by which it compares them.
 //! - Overrides (`--set key=value`) replace values of the file; the last one wins.
 //! - Equal settings compare equal however they are written: coordinates and [`Spec::to_toml`] use the shortest exact form.
@@ -280,7 +280,7 @@ impl Spec {
         self.points.first().map(|point| point.faults.clone()).unwrap_or_default()
     }
 
-    /// The axes listed in the config's `tune`, in its order, which [`tune`](crate::tune) may change. `run` treats them like
+    /// The axes listed in the config's `tune`, in its order, which `tune` may change. `run` treats them like
     /// any other axis.
     pub fn tuned(&self) -> Vec<&'static Key> {
         let key = |name: &&str| point_keys().iter().copied().find(|key| key.coordinate == *name);

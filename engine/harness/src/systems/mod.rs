@@ -2,7 +2,7 @@
 //!
 //! An adapter says how a member is started ([`System`]), and translates requests to and from bytes ([`SystemSession`]). The
 //! engine owns the processes, sockets, retries and histories, so all systems are measured alike.
-//! [`Program::system`](crate::Program::system) adds one.
+//! `Program::system` adds one.
 
 use std::fmt::Debug;
 use std::io;
@@ -222,7 +222,7 @@ pub struct SystemSettings {
     pub program: Option<PathBuf>,
     /// The key `args` of the system's table.
     pub args: Vec<String>,
-    /// All keys of the system's table, among them those of [`Program::setting`](crate::Program::setting).
+    /// All keys of the system's table, among them those of `Program::setting`.
     pub own: Settings,
     /// The parent of the keys of all runs.
     pub(crate) root: String,

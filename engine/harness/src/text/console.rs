@@ -1,6 +1,6 @@
 //! Console functions of all subcommands: output, errors, signals and exit codes.
 //!
-//! Any text may hold names, paths or values of users, so all output is made [`harmless`] here.
+//! Any text may hold names, paths or values of users, so all output is made `harmless` here.
 
 use std::fmt::Display;
 use std::io::{self, IsTerminal, Write as _};
@@ -62,7 +62,7 @@ pub fn print(text: &str) -> u8 {
     write_out(&harmless(text))
 }
 
-/// Like [`print`], but a file or a pipe gets the text unchanged.
+/// Like [`print()`], but a file or a pipe gets the text unchanged.
 pub fn print_data(text: &str) -> u8 {
     if io::stdout().is_terminal() { print(text) } else { write_out(text) }
 }
@@ -82,7 +82,7 @@ fn write_out(text: &str) -> u8 {
 pub(crate) const STOPS: [i32; 3] =
     [signal_hook::consts::SIGINT, signal_hook::consts::SIGTERM, signal_hook::consts::SIGHUP];
 
-/// Returns a flag that any of [`STOPS`] sets. A second signal ends the program at once.
+/// Returns a flag that any of `STOPS` sets. A second signal ends the program at once.
 pub fn stop_on_signals() -> Result<Arc<AtomicBool>, CommandError> {
     let flag = Arc::new(AtomicBool::new(false));
     let ignored = hangup_is_ignored().then_some(signal_hook::consts::SIGHUP);

@@ -3,7 +3,7 @@
 use hdrhistogram::Histogram;
 
 /// The longest recorded time: one hour. Longer times count as one hour.
-pub(super) const LONGEST_NS: u64 = 3_600_000_000_000;
+pub const LONGEST_NS: u64 = 3_600_000_000_000;
 
 /// Returns an empty histogram of nanoseconds: 3 significant digits, up to an hour.
 ///

@@ -30,8 +30,8 @@ mod window;
 pub use answers::Answers;
 pub use effect::{Effect, Outage};
 pub use fates::{Ending, Fate};
-pub use histograms::histogram;
-use histograms::{LONGEST_NS, add};
+use histograms::add;
+pub use histograms::{LONGEST_NS, histogram};
 pub use intervals::Interval;
 pub use intervals::Past;
 use intervals::merge_intervals;
@@ -43,7 +43,7 @@ pub use timeline::{BIN_NS, Bin, SLICE_NS, Timeline};
 pub use transactions::{TransactionCounts, TransactionRecording};
 pub(crate) use waits::WaitTimer;
 pub use waits::{MIN_WAIT_NS, Stream, Wait};
-pub use window::Window;
+pub use window::{INTERVAL_NS, Window};
 
 /// The measurements of one client at a point.
 ///
@@ -112,9 +112,6 @@ impl Tally {
         self.unanswered >= self.intended
     }
 }
-
-/// The length of an interval.
-pub const INTERVAL_NS: u64 = 1_000_000_000;
 
 impl Recorder {
     /// Creates a recorder for `window`.

@@ -3,6 +3,9 @@
 use quorumbench_protocols::Nanos;
 use serde::{Deserialize, Serialize};
 
+/// The length of an interval.
+pub const INTERVAL_NS: u64 = 1_000_000_000;
+
 /// The measured period of a point.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Window {
@@ -29,7 +32,7 @@ impl Window {
     }
 
     /// The end of an interval by its index; never for the last one.
-    fn end_of_interval(self, index: usize) -> Nanos {
+    pub(super) fn end_of_interval(self, index: usize) -> Nanos {
         let end = self.from + (index as u64 + 1) * INTERVAL_NS;
         if end < self.until { end } else { Nanos::NEVER }
     }

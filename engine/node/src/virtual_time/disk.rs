@@ -3,7 +3,7 @@
 //! With group commit, as in databases, only one sync runs at a time. Records written meanwhile wait and share the next one,
 //! so a busy disk makes more records durable with each sync rather than syncing more often. Without it, syncs overlap.
 //!
-//! The simulator also keeps the records, for nodes that crash and restart ([`journal`]). Measured nodes never read them
+//! The simulator also keeps the records, for nodes that crash and restart (`journal`). Measured nodes never read them
 //! again.
 
 use std::collections::VecDeque;

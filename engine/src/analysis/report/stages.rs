@@ -114,7 +114,7 @@ fn nodes(group: &Group) -> Table {
     let cut = if rows.len() > MAX_NODES { "; `points.jsonl` has the further points" } else { "" };
     rows.truncate(MAX_NODES);
     Table {
-        title: "NodeUses".into(),
+        title: "Nodes".into(),
         note: format!("in the first repetition{cut}"),
         names: heads(group).into_iter().chain(["node".into(), "role".into()]).collect(),
         columns: columns.iter().map(|&(title, unit, _)| Column { title: title.into(), unit }).collect(),

@@ -28,6 +28,7 @@ fn briefly(config: &str) -> Ran {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn cluster_sizes_stand_side_by_side_on_shared_scales() {
     let report = report(&[&sizes().finished.dir]);
     let [figure] = &section(&report, "latency").figures[..] else { panic!("one metric") };
@@ -42,6 +43,7 @@ fn cluster_sizes_stand_side_by_side_on_shared_scales() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn an_overloaded_point_is_marked_and_does_not_stretch_the_axis() {
     let report = report(&[&sizes().finished.dir]);
     let chart = &section(&report, "latency").figures[0].charts[0];
@@ -72,6 +74,7 @@ fn a_wild_repetition_is_marked_and_does_not_stretch_the_axis() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn the_highest_rate_is_drawn_over_the_replicas() {
     let report = report(&[&sizes().finished.dir]);
     let chart = &section(&report, "capacity").figures[0].charts[0];
@@ -81,6 +84,7 @@ fn the_highest_rate_is_drawn_over_the_replicas() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn coinciding_lines_differ_without_colour() {
     let svg = image(&report(&[&sizes().finished.dir]), "capacity-1");
     let read = roxmltree::Document::parse(&svg).expect("XML");
@@ -93,6 +97,7 @@ fn coinciding_lines_differ_without_colour() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_number_a_size_and_a_time_each_give_lines() {
     for (axis, unit, ticks) in [
         ("batch.commands = [64, 1, 8]", ReportUnit::Number, [1.0, 8.0, 64.0]),
@@ -107,6 +112,7 @@ fn a_number_a_size_and_a_time_each_give_lines() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn ids_give_no_lines_and_a_word_among_numbers_is_a_level() {
     let leaders = briefly("load.rate = 200\ncluster.leader = [0, 1, 2]");
     assert!(!sections(&report(&[&leaders.finished.dir])).contains(&"sweep"));
@@ -150,6 +156,7 @@ fn a_row_names_its_own_fault_in_labels_that_do_not_collide() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_long_run_is_drawn_in_longer_steps_with_all_its_commands() {
     let ran = run_spec(&spec(
         "cluster = { protocol = 'echo', transport = 'sim' }

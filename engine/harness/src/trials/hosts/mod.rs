@@ -3,7 +3,7 @@
 //! Node i lives on host i mod `cluster.hosts`. Frames to nodes of other hosts go over the transport, in the host's name;
 //! frames within a host are handed over in memory and counted apart. The conductor starts one trial after the other: each
 //! host creates new nodes with new randomness, and their first cycle begins at one time. Emulated links run between nodes,
-//! wherever these live: a frame is held before it goes either way. The family, which is [`Hosted`], provides the nodes, and
+//! wherever these live: a frame is held before it goes either way. The family, which is `Hosted`, provides the nodes, and
 //! decides when a trial is over.
 
 mod clock;
