@@ -289,7 +289,7 @@ fn the_load_of_kubernetes_is_one_transaction_a_write_and_one_event_for_each_watc
     if !are_installed() {
         return;
     }
-    let config = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/bench-configs/kubernetes.toml"));
+    let config = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../bench-configs/kubernetes.toml"));
     let cluster = Etcd::plain(&config.expect("a config"), 1, &[]);
     let mut command = cluster.desk.command(&["run", "x.toml", "--quiet"]);
     command.args(set_arguments(&[

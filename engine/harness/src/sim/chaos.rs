@@ -1,12 +1,12 @@
 //! Fault injection: starts and ends the faults that recur while a world is in its first phase.
 
+use quorumbench_node::virtual_time::fault::SimFault;
 use quorumbench_protocols::mutant::Mutant;
 use quorumbench_protocols::{Feature, Nanos, NodeId, PeerSet, Prng};
 
 use super::checked_protocol::CheckedProtocol;
 use super::checks::Violation;
 use super::client::Client;
-use super::fault::SimFault;
 use super::swarm::pick;
 use super::trace::What;
 use super::world::{Event, World};

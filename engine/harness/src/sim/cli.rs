@@ -7,23 +7,21 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use clap::Args;
+use quorumbench_node::virtual_time::fault::SimFault;
 use quorumbench_protocols::Settings;
 
-use super::fault::SimFault;
-use super::protocols;
 use super::report::{self, Totals};
 use super::runner::{self, Print, SeedOutcome};
-use super::shrink;
 use super::swarm::{ScenarioOverrides, SimCluster};
+use super::{protocols, shrink};
 use crate::bundled;
 use crate::check::History;
 use crate::host;
 use crate::registry::Checker;
 use crate::spec::{Key, Point, ProtocolName, ReadsMode, Spec};
 use crate::text::console::{exit, fail, note};
-use crate::text::program;
 use crate::text::terminal::{harmless, line_width, wrap};
-use crate::text::thousands;
+use crate::text::{program, thousands};
 
 /// Checks a protocol: runs the benchmarked code in virtual time under faults, and tests every property after every
 /// event.

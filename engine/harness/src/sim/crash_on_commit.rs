@@ -3,10 +3,10 @@
 //!
 //! By chance alone, a slow sync, two elections and a crash would hardly ever coincide like this.
 
+use quorumbench_node::virtual_time::fault::SimFault;
 use quorumbench_protocols::{NodeId, Slot};
 
 use super::checked_protocol::CheckedProtocol;
-use super::fault::SimFault;
 use super::replica::Replica;
 use super::world::World;
 

@@ -1,11 +1,11 @@
 //! Membership changes, and the memberships that may still count. Whatever breaks, each of those keeps a majority that can be
 //! healed, since demanding progress that no cluster could make would prove nothing.
 
+use quorumbench_node::virtual_time::fault::SimFault;
 use quorumbench_protocols::{Change, NodeId, PeerSet, Slot};
 
 use super::checked_protocol::{CheckedProtocol, Membership, NodeView, has_majority};
 use super::checks::Violation;
-use super::fault::SimFault;
 use super::replica::Replica;
 use super::swarm::pick;
 use super::trace::What;

@@ -27,8 +27,6 @@
 //! assert_eq!(Some(outcome), protocols::run(ProtocolName::Raft, 1, &Wishes::default(), None));
 //! ```
 
-use quorumbench_node::virtual_time::fault;
-
 pub mod checks;
 pub mod cli;
 pub mod history;

@@ -2,9 +2,9 @@
 
 use std::fmt::{self, Write as _};
 
+use quorumbench_node::virtual_time::fault::{Injected, SimFault};
 use quorumbench_protocols::quorum::Quorums;
 
-use super::fault::{Injected, SimFault};
 use super::runner::{Failure, SeedOutcome};
 use super::swarm::Scenario;
 use super::trace::LEGEND;

@@ -4,12 +4,12 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use quorumbench_node::virtual_time::fault::SimFault;
 use quorumbench_protocols::quorum::Quorums;
 use quorumbench_protocols::{Feature, Settings};
 
 use super::checked_protocol::CheckedProtocol;
 use super::checks::{Violation, property};
-use super::fault::SimFault;
 use super::history;
 use super::referee::Referee;
 use super::swarm::{Scenario, ScenarioOverrides, SimCluster};

@@ -1,6 +1,7 @@
 //! Reduces a failing seed to fewer faults.
 
-use super::fault::SimFault;
+use quorumbench_node::virtual_time::fault::SimFault;
+
 use super::runner::SeedOutcome;
 use super::swarm::{LENGTH, ScenarioOverrides};
 

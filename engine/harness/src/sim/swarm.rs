@@ -4,6 +4,7 @@
 //! all are enabled at once. Every choice has its own random stream, so that switching one fault off changes no other choice.
 
 use quorumbench_node::virtual_time::disk::DiskOptions;
+use quorumbench_node::virtual_time::fault::{PerFault, SimFault, Strength};
 use quorumbench_node::virtual_time::network::LinkOptions;
 use quorumbench_protocols::mutant::Switch;
 use quorumbench_protocols::quorum::Quorums;
@@ -11,7 +12,6 @@ use quorumbench_protocols::{NodeId, Prng};
 
 use super::checked_protocol::Abilities;
 use super::client::SimClientOptions;
-use super::fault::{PerFault, SimFault, Strength};
 use crate::spec::{Point, ReadsMode};
 
 // Former name.

@@ -3,10 +3,10 @@
 use std::fmt::Write as _;
 
 use quorumbench_node::load::request::Request;
+use quorumbench_node::virtual_time::fault::SimFault;
 use quorumbench_protocols::{Head, Lsn, Nanos, NodeId};
 
 use super::checked_protocol::{CheckedProtocol, NodeView, Paper};
-use super::fault::SimFault;
 use super::runner::Print;
 
 /// An event in the trace.

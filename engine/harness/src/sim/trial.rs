@@ -1,7 +1,8 @@
 //! A short simulation without faults, which tells whether a protocol from elsewhere can be measured.
 
+use quorumbench_node::virtual_time::fault::SimFault;
+
 use super::checks::property;
-use super::fault::SimFault;
 use super::protocols;
 use super::runner::Failure;
 use super::swarm::{ScenarioOverrides, SimCluster};

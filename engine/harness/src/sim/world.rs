@@ -6,6 +6,7 @@
 
 use quorumbench_node::load::batch::BatchHead;
 use quorumbench_node::load::request::Request;
+use quorumbench_node::virtual_time::fault::{Injected, SimFault};
 use quorumbench_node::virtual_time::network::Network;
 use quorumbench_node::virtual_time::queue::Queue;
 use quorumbench_protocols::mutant::Mutant;
@@ -17,7 +18,6 @@ use super::checked_protocol::{CheckedProtocol, Paper};
 use super::checks::{Checks, Violation, property};
 use super::client::{Client, Command, SimOperation};
 use super::crash_on_commit::CrashOnCommit;
-use super::fault::{Injected, SimFault};
 use super::members::MembershipHistory;
 use super::referee::Referee;
 use super::replica::{Lost, MAX_WAITING, Replica};
