@@ -227,10 +227,15 @@ impl Shared {
 
     /// Receives all messages of the agent.
     fn listen(&self, mut inlet: Inlet) {
+        const CLOSED: &str = "the connection was closed";
         let why = loop {
             match inlet.receive() {
                 Ok(Some(message)) => self.take(message),
-                Ok(None) => break (io::ErrorKind::UnexpectedEof, "the connection was closed".to_owned()),
+                Ok(None) => break (io::ErrorKind::UnexpectedEof, CLOSED.to_owned()),
+                // The kernel resets the connection of an agent that dies with a message unread.
+                Err(error) if error.kind() == io::ErrorKind::ConnectionReset => {
+                    break (error.kind(), CLOSED.to_owned());
+                }
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
                     break (io::ErrorKind::TimedOut, format!("no answer for {} s", SILENCE.as_secs()));
                 }
