@@ -1,8 +1,8 @@
 //! Stable sorts that share one copy of the sorting code.
 //!
 //! The standard library compiles its whole sort, about 8 KB, again for each closure. These sorts order indices through a `dyn`
-//! comparison and then move the items, which costs an allocation and an indirect call. `clippy.toml` allows the standard sorts
-//! only where a run's size decides their input.
+//! comparison and then move the items, which costs an allocation and an indirect call. Measured code keeps the standard
+//! sorts, and so does code that sorts all commands of a run.
 
 use std::cmp::Ordering;
 
