@@ -1,6 +1,6 @@
 //! Curves: the points of an open loop that differ only in their rate, and the highest rate that each holds.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorumbench_harness::figures::Figure;
 use quorumbench_harness::results::{Coordinates, PointResult, Shortfall, setting_of};
@@ -54,6 +54,12 @@ impl Group {
             .shared_sort_by_cached_key(|curve| axes.iter().map(|axis| axis.rank(curve.lightest())).collect::<Vec<_>>());
         curves
     }
+}
+
+/// Returns the places of the points that a run has overloaded on purpose, to find the max throughput of these curves.
+pub(super) fn provoked_overloads<'a>(curves: &[Curve<'a>]) -> BTreeSet<&'a Coordinates> {
+    let scouted = curves.iter().filter(|curve| curve.is_scouted() && curve.top().is_some());
+    scouted.flat_map(Curve::past_top).flat_map(|step| &step.points).map(|point| &point.at).collect()
 }
 
 /// Returns the coordinates that a point shares with the others of its curve.

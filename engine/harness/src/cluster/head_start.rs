@@ -7,7 +7,7 @@
 use quorumbench_protocols::{Nanos, NodeId, PeerSet};
 use quorumbench_transports::{Clock, ConnectionChange};
 
-use crate::spec::{Placement, Point};
+use crate::spec::Point;
 
 /// The time by which a replica's clock is behind while the cluster starts.
 #[derive(Clone, Copy, Debug)]
@@ -24,10 +24,9 @@ pub(super) fn clock(point: &Point) -> Clock {
 }
 
 fn behind_ns(point: &Point) -> u64 {
-    let is_here = !point.is_virtual() && point.cluster.placement != Placement::Hosts;
     // The jump must not make a follower time out, nor shorten a lease that a fault could test.
     let is_harmless = 3 * point.cluster.heartbeat <= point.cluster.election_timeout && point.faults().is_empty();
-    if is_here && is_harmless { point.cluster.heartbeat.as_nanos() as u64 } else { 0 }
+    if point.runs_locally() && is_harmless { point.cluster.heartbeat.as_nanos() as u64 } else { 0 }
 }
 
 impl HeadStart {

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::host::{self, cpus};
 use crate::sorting::SharedSort;
-use crate::spec::{Pin, Placement, Point, ProtocolName};
+use crate::spec::{Pin, Point, ProtocolName};
 
 /// The CPUs of a point's pinned threads.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -27,9 +27,8 @@ pub struct CpuLayout {
 impl CpuLayout {
     /// Returns the layout on this machine; `None` if the point pins no thread here.
     pub fn of(point: &Point) -> Option<Self> {
-        let is_here = !point.is_virtual() && point.cluster.placement != Placement::Hosts;
         let (allowed, nodes) = (host::core_ids().len(), point.nodes());
-        if !is_here || point.cluster.protocol.is_system() || point.pin_on(allowed, nodes) != Pin::Spread {
+        if !point.runs_locally() || point.cluster.protocol.is_system() || point.pin_on(allowed, nodes) != Pin::Spread {
             return None;
         }
         let logs = point.pinned_logs(point.cluster.replicas, nodes, allowed);

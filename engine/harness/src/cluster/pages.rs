@@ -2,7 +2,7 @@
 
 use rustix::thread::{disable_transparent_huge_pages, transparent_huge_pages_are_disabled};
 
-use crate::spec::{MachineName, Placement, Point};
+use crate::spec::{MachineName, Point};
 
 /// Keeps this process and its new children from getting huge pages, until it is dropped.
 ///
@@ -13,8 +13,8 @@ pub(super) struct SmallPages(());
 impl SmallPages {
     /// Begins to use small pages, if the point has many nodes on this machine and no tables.
     pub(super) fn of(point: &Point) -> Option<Self> {
-        let is_here = !point.is_virtual() && point.cluster.placement != Placement::Hosts;
-        let is_wanted = is_here && point.cluster.machine == MachineName::Null && point.nodes() >= MIN_NODES;
+        let is_wanted =
+            point.runs_locally() && point.cluster.machine == MachineName::Null && point.nodes() >= MIN_NODES;
         let is_begun = is_wanted
             && transparent_huge_pages_are_disabled() == Ok(false)
             && disable_transparent_huge_pages(true).is_ok();

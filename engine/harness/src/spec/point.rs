@@ -205,6 +205,11 @@ impl Point {
         }
     }
 
+    /// Returns whether the nodes run in real time on this machine.
+    pub(crate) fn runs_locally(&self) -> bool {
+        !self.is_virtual() && self.cluster.placement != Placement::Hosts
+    }
+
     /// Returns whether the nodes of each core take turns on one thread.
     pub(crate) fn shares_threads(&self) -> bool {
         self.threads == ThreadsName::Shared

@@ -10,8 +10,6 @@
 //! Without a grid, each figure has a sentence. The bottleneck of an overloaded point that is no curve's top follows
 //! what went wrong.
 
-use std::collections::BTreeSet;
-
 use quorumbench_harness::figures::{COMMANDS, Figure};
 use quorumbench_harness::results::StoredRun;
 use quorumbench_harness::spec::Question;
@@ -19,7 +17,7 @@ use quorumbench_harness::text::joined;
 use quorumbench_harness::text::terminal::{USUAL_WIDTH, visible};
 use serde_json::{Value as Json, json};
 
-use super::curves::Curve;
+use super::curves::{Curve, provoked_overloads};
 use super::lists::grouped;
 use super::points::{BadLine, Group, LED_BY, Point, groups};
 use super::subjects;
@@ -153,10 +151,8 @@ pub(crate) fn precisions(run: &StoredRun) -> Result<Vec<RowPrecision>, BadLine> 
 
 /// Returns the number of repetitions that answered nothing, and leave the run valid.
 fn excused(group: &Group, curves: &Curves<'_>) -> usize {
-    let scouted = curves.all.iter().filter(|curve| curve.is_scouted() && curve.top().is_some());
-    let swamped: BTreeSet<_> =
-        scouted.flat_map(Curve::past_top).flat_map(|step| &step.points).map(|point| &point.at).collect();
-    let excused = group.points.iter().filter(|point| swamped.contains(&point.at) || point.trims_void_repetitions());
+    let provoked = provoked_overloads(&curves.all);
+    let excused = group.points.iter().filter(|point| provoked.contains(&point.at) || point.trims_void_repetitions());
     excused.map(Point::void_repetitions).sum()
 }
 
@@ -183,8 +179,8 @@ pub(super) fn parts<'a>(groups: &'a [Group], question: &Question) -> Vec<Vec<Cel
 }
 
 /// Returns the cells that a report draws as bars. A scouted curve has its max throughput in place of its single rates.
-pub(super) fn charted<'a>(groups: &'a [Group], question: &Question) -> Vec<Cells<'a>> {
-    let Compared { parts, curves } = Compared::of(groups, question, parts(groups, question));
+pub(super) fn charted<'a>(groups: &'a [Group], question: &Question, parts: Vec<Vec<Cells<'a>>>) -> Vec<Cells<'a>> {
+    let Compared { parts, curves } = Compared::of(groups, question, parts);
     let scouted = curves.into_iter().filter(|(curves, _)| curves.all.iter().any(Curve::is_scouted));
     scouted.map(|(_, cells)| cells).chain(parts).flatten().collect()
 }

@@ -156,6 +156,7 @@ impl<'a> Ranked<'a> {
         } else {
             format!(", and {} leads {clear}", best.name)
         };
+        let has_ratio = self.leads.first().is_some_and(|(_, lead)| lead.text(figure).is_some());
         let clause = match (&self.ranking, self.tie()) {
             (Ranking::Tie(names), Some((lead, share))) => {
                 let names = if (2..=MAX_TIED).contains(&names.len()) { joined(names, "and") } else { "several".into() };
@@ -179,7 +180,7 @@ impl<'a> Ranked<'a> {
                 format!("no winner{place}, because {} {verb} only a lower bound", joined(&names, "and"))
             }
             _ if clear.is_empty() => format!("{}{value}{place}, the only one that competes", best.name),
-            _ if clear.starts_with("by") => format!("{}{value}{place}, {clear}", best.name),
+            _ if has_ratio => format!("{}{value}{place}, {clear}", best.name),
             _ => format!("{}{place}, {clear}", best.name),
         };
         let names: Vec<&str> = self.failed.iter().map(|cell| cell.name.as_str()).collect();

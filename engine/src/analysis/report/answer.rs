@@ -11,7 +11,7 @@ use serde_json::Value as Json;
 use super::document::{Badge, BadgeLevel, REPORT_SCHEMA, ReportDocument, Section};
 use super::layout::PageLayout;
 use crate::analysis::answer::Answer;
-use crate::analysis::curves::Curve;
+use crate::analysis::curves::provoked_overloads;
 use crate::analysis::limits::{Judgement, Limits};
 use crate::analysis::points::{BadLine, Group, Point, run_names};
 use crate::analysis::summary::doubts::checked;
@@ -211,10 +211,7 @@ fn doubtful(groups: &[Group]) -> Option<Badge> {
 
 /// Returns all points but those that the run has overloaded on purpose, to find the max throughput.
 fn unprovoked(group: &Group) -> Vec<&Point> {
-    let curves = group.curves();
-    let scouted = curves.iter().filter(|curve| curve.is_scouted() && curve.top().is_some());
-    let provoked: BTreeSet<_> =
-        scouted.flat_map(Curve::past_top).flat_map(|step| &step.points).map(|point| &point.at).collect();
+    let provoked = provoked_overloads(&group.curves());
     group.points.iter().filter(|point| !provoked.contains(&point.at)).collect()
 }
 

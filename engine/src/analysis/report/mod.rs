@@ -46,7 +46,7 @@ mod tables;
 mod timeline;
 mod trials;
 
-use super::answer::{Cells, charted, parts};
+use super::answer::{charted, parts};
 use super::breakdowns::BREAKDOWNS;
 pub use super::points::BadLine;
 use super::points::{RUN, groups, run_names};
@@ -94,10 +94,10 @@ impl Report {
         let groups = groups(runs)?;
         let (commands, of_trials) = groups.split_first().expect("commands have a group");
         let question = question(runs);
-        let cells: Vec<Cells<'_>> = parts(&groups, &question).into_iter().flatten().collect();
+        let parts = parts(&groups, &question);
         let precedence = Precedence {
             asked: runs.iter().flat_map(|run| Question::in_resolved(&run.manifest["spec"]).figures).collect(),
-            answered: cells.iter().map(|cells| cells.figure).collect(),
+            answered: parts.iter().flatten().map(|cells| cells.figure).collect(),
         };
         let mut tables = tables::sections(&groups, &precedence).into_iter();
         let results = tables.next();
@@ -113,12 +113,15 @@ impl Report {
         let capacity = capacity::section(commands, &mut layout);
         let sweep = sweep::section(&sweeps, &mut layout);
         let growths: Vec<Section> = sweeps.iter().filter_map(|sweep| sweep.growth(&mut layout)).collect();
-        let answering = growths.iter().filter(|growth| cells.iter().any(|cells| cells.figure.name == growth.id));
+        let answering =
+            growths.iter().filter(|growth| precedence.answered.iter().any(|figure| figure.name == growth.id));
         // A sweep shows one rate at a time, and so says less than the highest rates.
         let leading = latency.iter().chain(capacity.as_ref().or(sweep.as_ref())).chain(answering);
         layout.leading = leading.map(|section| section.id).collect();
-        let mut sections =
-            vec![bars::section(&charted(&groups, &question), &Overloads::of(commands), &slo, &mut layout), results];
+        let mut sections = vec![
+            bars::section(&charted(&groups, &question, parts), &Overloads::of(commands), &slo, &mut layout),
+            results,
+        ];
         sections.extend(BREAKDOWNS.iter().map(|breakdown| breakdowns::section(breakdown, commands)));
         sections.extend([course_of_fault, latency, percentiles::section(commands, &mut layout), course]);
         sections.extend(of_trials.iter().map(|group| trials::coverage(group, &mut layout)));

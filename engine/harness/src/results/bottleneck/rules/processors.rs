@@ -134,9 +134,11 @@ impl Evidence<'_> {
 
     /// Names the cores in place of a node's CPU, if the node had to take turns on them with others.
     pub(super) fn or_shared_cores(&self, limit: Bottleneck) -> Bottleneck {
-        let is_here = !self.point.is_virtual() && self.point.cluster.placement != Placement::Hosts;
         let (nodes, cores) = (self.point.nodes(), self.measured.outcome.cores);
-        if !is_here || nodes <= cores || !matches!(limit.resource, Resource::Cpu | Resource::Generator) {
+        if !self.point.runs_locally()
+            || nodes <= cores
+            || !matches!(limit.resource, Resource::Cpu | Resource::Generator)
+        {
             return limit;
         }
         let evidence = format!("{nodes} nodes took turns on them, and kept them {} busy", percent(self.cores_busy()));
