@@ -74,7 +74,7 @@ fn a_resumed_run_ends_with_the_answer_of_a_whole_one() {
     let desk = Desk::new(QUEUES);
     let whole_run = run(&desk, &[]);
     let dir = desk.only_run("results");
-    // It ended in its eighth round.
+    // Cuts the run off in its eighth round.
     let lines = fs::read_to_string(dir.join("points.jsonl")).expect("lines");
     fs::write(dir.join("points.jsonl"), lines.split_inclusive('\n').take(30).collect::<String>()).expect("written");
     edit_manifest(&dir, |manifest| manifest["state"] = "interrupted".into());
@@ -135,7 +135,7 @@ fn max_throughput_is_the_cluster_s_and_no_step_of_the_ladder() {
     let set = ["protocol=raft", "rate=auto", "question.by=protocol", "duration=4s"];
     let document = run(&Desk::new(QUEUES), &set);
     let curve = &document["curves"][0];
-    // One command each round trip of 2 ms, and two turns.
+    // Each command takes a round trip of 2 ms, and two turns.
     let max = curve["max_throughput"].as_f64().expect("an estimate");
     assert!((490.0..500.0).contains(&max) && curve["highest_rate"] != max, "{curve}");
     let [low, high] = [0, 1].map(|end| curve["max_throughput_interval"][end].as_f64().expect("an interval"));

@@ -36,7 +36,7 @@ impl<'a> Curve<'a> {
         };
         let [low, high] = match LogSample::of(&estimate.values) {
             Some(logs) => logs.interval(),
-            // One simulated window has no noise but that of counting random events.
+            // The only noise in a single simulated window is the Poisson error of its count.
             None if self.lightest().is_virtual() && estimate.values.len() == 1 => {
                 let commands = estimate.value * self.saturated()?.point().results[0].window_ns as f64 / 1e9;
                 [-1.0, 1.0].map(|sign| estimate.value * (sign * 1.96 / commands.sqrt()).exp())
@@ -61,8 +61,8 @@ impl<'a> Curve<'a> {
         self.steps.get(self.saturated?)
     }
 
-    /// Finds that step. Once many windows have measured the max throughput, a higher rate counts as not sustained, although a few
-    /// windows may have sustained it by luck. Nor do a few windows of a lower rate blame the load generator.
+    /// Finds the step that measures the max throughput. Its many windows overrule the few of other steps: a higher rate counts as
+    /// not sustained even if they sustained it by luck, and a failed step counts as limited by the cluster.
     pub(super) fn with_max_throughput(mut self) -> Self {
         self.saturated = self.find_saturated();
         if let Some(max) = self.overloaded_throughput()

@@ -31,9 +31,9 @@ pub(super) struct RunOrder {
 
 struct OrderedPoint {
     seeds: Prng,
-    /// Its place among its neighbours.
+    /// The position among the points that differ only in their protocol.
     rank: u8,
-    /// Its values on the axes that vary, if other points share its seeds.
+    /// The values on the axes that vary. They identify a point that shares its seeds with others.
     label: Option<String>,
 }
 

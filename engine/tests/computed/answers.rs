@@ -108,7 +108,7 @@ fn a_window_that_is_left_to_the_program_is_named_on_its_axis() {
 #[test]
 fn overload_at_the_end_of_a_sweep_is_its_finding() {
     let ran = Answered::of_cluster("", &["rate=[100,1000]", "commands=1", "window=1", "delay=1ms", "duration=1s"]);
-    // One command each round trip of 2 ms.
+    // The window admits one command per round trip of 2 ms.
     ran.begins("raft has a max throughput of 49");
     ran.says(". It holds 100 commands/s (p99 ");
     ran.never_says("Overloaded");

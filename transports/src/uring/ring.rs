@@ -1,6 +1,6 @@
 //! The boundary to the kernel: the ring, and the memory that is lent to it.
 //!
-//! It has all of this transport's `unsafe`, and knows no peer and no protocol. What makes the rest of the transport safe:
+//! This file has all of the transport's `unsafe`, and knows no peer and no protocol. These rules make the rest safe:
 //!
 //! - Memory that the kernel may use is owned by a [`KernelOwned`], which leaks it rather than free it while
 //!   it is out: a [`SendOp`] (what is written), a

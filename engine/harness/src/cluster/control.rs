@@ -292,5 +292,5 @@ impl Control {
 
 /// Longest time between two checks of the phase by a node's thread.
 pub(super) const LOOK_NS: u64 = 20_000_000;
-/// The same before the load and after the measured window, where waking costs no figure anything.
+/// The longest sleep before the load and after the measured window, where waking up changes no result.
 pub(super) const IDLE_LOOK_NS: u64 = 1_000_000;

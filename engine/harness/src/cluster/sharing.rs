@@ -1,4 +1,4 @@
-//! What this machine withheld from a point: the CPU time of other programs, and time beyond a CPU quota.
+//! CPU time that a point did not get, because other programs took it or a CPU quota throttled the nodes.
 
 use super::layout::CpuLayout;
 use super::utilisation::NodeUses;
@@ -79,7 +79,7 @@ impl MachineUse {
 
 /// The share of the window for which a process is throttled, from which its quota counts as used up.
 const MIN_THROTTLED: f64 = 0.1;
-/// The same for the share of its quota that it uses.
+/// The share of its quota that a process must use for the quota to count as used up.
 const MIN_USED: f64 = 0.95;
 
 #[cfg(test)]

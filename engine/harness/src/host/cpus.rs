@@ -1,6 +1,6 @@
 //! The CPUs to which this process pins its threads.
 //!
-//! They are chosen once, so that all points of a run get the same. Two runs that begin together find the same idle cores, so each
+//! The choice is made once, so that all points of a run get the same CPUs. Two runs that begin together find the same idle cores, so each
 //! also claims its own, by binding an abstract Unix socket that is named after the core. Nobody connects to it, and the kernel
 //! releases it when the process ends.
 

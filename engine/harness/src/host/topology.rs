@@ -16,7 +16,7 @@ pub(super) struct Cpu {
     /// The lowest CPU of its core.
     pub(super) core: usize,
     pub(super) socket: usize,
-    /// Its NUMA node. Some sockets have several.
+    /// The NUMA node. Some sockets have several.
     node: usize,
 }
 

@@ -111,5 +111,5 @@ const MIN_REAL_BACKLOG_NS: f64 = 3e6;
 const MANY_COMMANDS: u64 = 10_000;
 /// Share of the time in which a generator that waits for a core could have sent a step more.
 const MIN_CORE_WAIT: f64 = 0.12;
-/// The same where the cluster has no queue of its own: two steps more.
+/// The client's wait for a core that explains a backlog where the cluster has no queue of its own: two steps of the ladder.
 const MIN_LONE_CORE_WAIT: f64 = 0.25;

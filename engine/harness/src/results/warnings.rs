@@ -372,7 +372,7 @@ fn busy_client(point: &Point, outcome: &Outcome) -> Option<String> {
     if busy > 0.9 {
         return Some(format!("a client thread was {:.0} % busy", busy * 100.0));
     }
-    // Where nodes outnumber cores, some must wait for one. That is the machine's limit, and no flaw of the generator.
+    // Nodes that outnumber the cores must wait for one. The bottleneck is then the machine, and not the load generator.
     if point.nodes() > outcome.cores && !point.is_attached() {
         return None;
     }

@@ -21,7 +21,7 @@ pub(super) struct Compared<'a> {
 
 impl<'a> Compared<'a> {
     pub(super) fn of(groups: &'a [Group], question: &Question, mut parts: Vec<Vec<Cells<'a>>>) -> Self {
-        // Nobody asked about the single rates of a scouted curve.
+        // The single rates of a scouted curve are left out, because the config did not ask for them.
         parts.retain(|part| !part[0].shown().flat_map(|row| &row.cells).any(|cell| cell.point.is_scouted));
         let of_group = |group| {
             let curves = Curves::of(group, question);

@@ -22,7 +22,7 @@ pub(super) struct Difference {
     basis: Basis,
 }
 
-/// What a ratio shows.
+/// The verdict on a ratio.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Evidence {
     Differs,
@@ -39,7 +39,7 @@ pub(super) enum Evidence {
 enum Basis {
     /// The spread of the repetitions, so that more rounds narrow it.
     Rounds,
-    /// One simulated repetition of each cell, which gives no interval.
+    /// A single simulated repetition of each cell, which gives no interval.
     OneSeed,
     Other,
 }
@@ -80,7 +80,7 @@ impl Difference {
         if figure.is_counted() {
             exactly(Basis::Other)
         } else if repetitions == 0 || base.is_of_trials && other.is_of_trials {
-            // Neither single trials nor a bracket of rates have values. The ends of their intervals are the stricter test.
+            // Trials and brackets of rates store no samples, so the ends of their intervals are compared. That is the stricter test.
             let [[low, high], [least, most]] = [base, other].map(Estimate::ends);
             within([self::ratio(high, least), self::ratio(low, most)], Basis::Other)
         } else if repetitions == 1 && circumstances.is_simulated {

@@ -117,7 +117,7 @@ impl Answer {
         let [mut sentences, mut shown] =
             Parts { troubles, curves: of_curves, cells: parts, details, limits, precision, remarks }
                 .fitted(width, later_lines);
-        // It is never cut: the figures are not those of the config as it is written.
+        // The list of ignored settings is never cut, because the results are not those of the config as it is written.
         if let Some(sentence) = ignored(run) {
             sentences.push(sentence.clone());
             shown.push(sentence);

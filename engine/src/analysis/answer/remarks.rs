@@ -77,7 +77,7 @@ fn other_programs(group: &Group) -> Option<String> {
     let mean = shares.iter().sum::<f64>() / shares.len() as f64;
     let is_told = group.points.iter().any(|point| point.share_warned(BUSY_MACHINE) >= 0.5);
     (group.points.iter().any(Point::has_many_windows) && mean >= MIN_INTERFERENCE && !is_told)
-        .then(|| format!("Other programs took about {:.0} % of the cores, from all points alike.", 100.0 * mean))
+        .then(|| format!("Other programs took {:.0} % of the cores on average.", 100.0 * mean))
 }
 
 const MIN_LONG_WINDOW_NS: f64 = 1e9;

@@ -23,12 +23,12 @@ pub(super) struct Parts<'a> {
     pub(super) details: Vec<String>,
     /// The bottlenecks of curves and closed loops. Those of other overloaded points are among the troubles.
     pub(super) limits: Vec<Told>,
-    /// How well a run with `run.repetitions = "auto"` knows its answer.
+    /// The sentence with the precision that a run with `run.repetitions = "auto"` has reached.
     pub(super) precision: Option<String>,
     pub(super) remarks: Vec<String>,
 }
 
-/// How much follows the grid.
+/// The amount of text that follows the grid.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Ending {
     Nothing,
@@ -77,7 +77,7 @@ impl Parts<'_> {
         let roomy = (MIN_ROWS..=most).rev().map(|rows| (&whole, rows, body(rows, Ending::Whole)));
         let plain = (MIN_ROWS..=most).rev().map(|rows| (&whole, rows, body(rows, Ending::Remarks)));
         let tight = (MIN_ROWS..=most).rev().map(|rows| (&brief, rows, body(rows, Ending::Remarks)));
-        // Only the rounds' sentence tells that a run ended before its answer was known, so it outranks the grid.
+        // The grid is cut before the precision, which is the only sign that a run ended before its answer was known.
         let fewest = if self.precision.is_some() { 0 } else { MIN_ROWS };
         let essential = (fewest..=MIN_ROWS).rev().map(|rows| (&brief, rows, body(rows, Ending::Essentials)));
         let tighter = (0..=MIN_ROWS).rev().map(|rows| (&brief, rows, body(rows, Ending::Nothing)));

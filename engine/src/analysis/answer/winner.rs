@@ -49,7 +49,7 @@ pub(super) fn sentence(cells: &Cells<'_>) -> Option<String> {
     let mut kinds = grouped(&ranked, |(ranked, _)| &ranked.ranking);
     kinds.shared_sort_by_key(|(_, alike)| std::cmp::Reverse(alike.len()));
     let others = kinds.split_off(kinds.len().min(MAX_CLAUSES)).iter().map(|(_, alike)| alike.len()).sum::<usize>();
-    // One ranking has room for the lead over each rival.
+    // A sentence about a single row has room for the lead over each candidate.
     let max_leads = if ranked.len() == 1 { MAX_LEADS } else { 1 };
     let clause = |(_, alike): &(&Ranking, Vec<&(Ranked<'_>, &Row<'_>)>)| {
         let some: Vec<_> = alike.iter().map(|(_, row)| &row.conditions).collect();

@@ -97,7 +97,7 @@ impl Evidence<'_> {
             () if taken >= MIN_TAKEN && self.core_wait() >= MIN_CORE_WAIT => {
                 let [taken, waited] = [taken, self.core_wait()].map(percent);
                 format!(
-                    "other programs took {taken} of them, and the leader or a client waited for one {waited} of the time"
+                    "other programs took {taken} of them, and the waits of the leader and a client add up to {waited} of the time"
                 )
             }
             () if runnable >= MIN_BUSY && is_scarce => {
