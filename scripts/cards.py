@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Holds the throughput that `network.card` predicts against real TCP, whose leader sends through one class of `tc`.
+"""Holds the throughput that `network.nic` predicts against real TCP, whose leader sends through one class of `tc`.
 
     scripts/cards.py [PROGRAM]
 
@@ -64,7 +64,7 @@ def main() -> int:
             protocol=protocol, replicas=replicas, payload=payload, commands=commands, outstanding=8 * commands
         )
         real = throughput(config, ["unshare", "--net", "sh", "-c", SHAPE, "sh", str(mbit)], [f"base_port={PORT}"])
-        predicted = throughput(config, [], ["transport=sim", f"card={mbit}Mbit"])
+        predicted = throughput(config, [], ["transport=sim", f"nic={mbit}Mbit"])
         errors.append(predicted / real - 1)
         case = f"{protocol:10}  {replicas:8}  {mbit:6}  {payload:>7}  {commands:8}"
         print(f"{case}  {real:8,.0f}  {predicted:9,.0f}  {errors[-1]:+6.1%}")

@@ -42,7 +42,7 @@ pub struct Cli {
 const EXAMPLES: &str = "\
 Examples:
   quorumbench run                                measure, and print a table
-  quorumbench sim --protocol raft --seeds 1000   check, in virtual time
+  quorumbench sim --protocol raft --seeds 1000   check it in a simulation
   quorumbench compare BASE NEW                   did it get slower?
   quorumbench history results                    since when?
   quorumbench measure --base OLD PROGRAM         did my own program get slower?
@@ -52,7 +52,7 @@ Examples:
   quorumbench report RUN                         draw the charts
   quorumbench list                               what there is to measure
 
-Exit codes: 0 done, 1 it failed, 2 bad usage or config, 3 something got worse, 4 the SLO is not held,
+Exit codes: 0 done, 1 it failed, 2 bad usage or config, 3 something got worse, 4 the SLO is missed,
 5 the run is invalid, 6 a comparison is inconclusive (with --fail-on inconclusive)";
 
 const COMPLETIONS_EXAMPLES: &str = "\
@@ -95,7 +95,7 @@ enum Command {
     /// Moves the packets of a run whose links are emulated packet by packet. The run starts it
     #[command(hide = true)]
     Mover,
-    /// Counts the instructions of a point in virtual time. The run starts it
+    /// Counts the instructions of a simulated point. The run starts it
     #[command(hide = true)]
     Count,
     /// Becomes a member of a system, which ends with the run. The run starts it

@@ -90,8 +90,7 @@ fn points_that_take_no_processes_are_said_to_take_none() {
     let desk = Desk::new("name = 'two'\n[cluster]\ntransport = ['mem', 'tokio-tcp']\nplacement = 'processes'\n");
     let said = desk.run(&["run", "x.toml", "--dry-run"]);
     assert!(
-        said.code == Some(0)
-            && said.err.starts_with("note: `cluster.placement` \"processes\" is passed over at 1 of 2"),
+        said.code == Some(0) && said.err.starts_with("note: `cluster.placement` \"processes\" is skipped at 1 of 2"),
         "{said:?}"
     );
     let memory = ["run", "x.toml", "--dry-run", "--set", "transport=mem"];

@@ -325,7 +325,7 @@ fn the_streams_of_a_connection_are_named_as_the_limit_and_a_large_value_is_the_s
     }
     let cluster = Etcd::plain(CONFIG, 1, &["--max-concurrent-streams=2", "--max-request-bytes=3000000"]);
     let ran = run(&cluster.desk, &[&cluster.setting(), "arrival=closed", "outstanding=32", "keys=uniform:1000"]);
-    assert_eq!(ran.line["limit"]["name"], "the streams of a connection", "{:?}", ran.said);
+    assert_eq!(ran.line["limit"]["name"], "the stream limit of a connection", "{:?}", ran.said);
     let with_payload = |payload| run(&cluster.desk, &[&cluster.setting(), "rate=5", "until_answered=2", payload]);
     assert_eq!(with_payload("payload=2MiB").said.code, Some(0));
     with_payload("payload=4MiB").ends_with("--max-request-bytes");

@@ -347,7 +347,7 @@ fn commands_that_linger_for_5_ms_at_2000_a_second_share_a_slot_with_ten_others()
 
 /// Open and closed loops are summarized separately.
 #[test]
-fn each_kind_of_loop_has_its_own_sentence() {
+fn each_kind_of_loop_has_its_own_lines() {
     let spec = spec(
         "cluster.transport = 'sim'\nload.arrival = ['closed', 'constant']\nload.rate = 500\nload.outstanding = 8
         run = { warmup = '20ms', duration = '50ms' }",
@@ -355,8 +355,8 @@ fn each_kind_of_loop_has_its_own_sentence() {
     let ran = run_spec(&spec);
     let rows = summary::rows(&ran.finished.points, &spec);
     let verdict = summary::verdict(&rows, &spec.varied());
-    assert!(verdict.starts_with("Commands answered a second (throughput) in a closed loop: "), "{verdict}");
-    assert!(verdict.contains("Median latency (p50) in an open loop: "), "{verdict}");
+    assert!(verdict.starts_with("Throughput in a closed loop: "), "{verdict}");
+    assert!(verdict.contains("\np50 in an open loop: "), "{verdict}");
     assert!(!summary::table(&rows, &spec).contains("(closed loop)"), "not all of them");
 }
 

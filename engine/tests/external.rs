@@ -65,7 +65,7 @@ fn its_runs_are_runs_like_others() {
         let mut command = desk.command(&["measure", "--quiet", "--repetitions", "2", "--name", "kv", "./bench"]);
         let said = command.env("QUORUMBENCH_MEASURED_COMMIT", commit).output().expect("it runs");
         assert!(
-            said.status.success() && String::from_utf8_lossy(&said.stdout).contains("(throughput): 20,000 /s;"),
+            said.status.success() && String::from_utf8_lossy(&said.stdout).contains("\nThroughput      20,000/s\n"),
             "{said:?}"
         );
     }
@@ -149,7 +149,7 @@ fn a_program_that_answers_nothing_is_invalid_alone_or_beside_its_like() {
     desk.script("old", &line(0, 0, 5));
     desk.script("new", &line(0, 0, 5));
     for said in [gate(&desk, "out", &["--repetitions", "1"]).0, desk.run(&["measure", "--repetitions", "1", "./new"])] {
-        assert!(said.code == Some(5) && said.err.contains("./new answered no command"), "{said:?}");
+        assert!(said.code == Some(5) && said.err.contains("./new completed no command"), "{said:?}");
     }
 }
 

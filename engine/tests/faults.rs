@@ -52,7 +52,7 @@ fn ran(spec: &Spec) -> PointResult {
     assert!(finished.failure.is_none(), "{:?}", finished.failure);
     assert_eq!(manifest(&finished.dir)["spec"]["faults"][0]["at"], "20ms");
     let table = summary::fault_table(&summary::rows(&finished.points, spec), spec).expect("there were faults");
-    assert!(table.contains("no service") && table.contains(&finished.points[0].faults[0].kind), "{table}");
+    assert!(table.contains("downtime") && table.contains(&finished.points[0].faults[0].kind), "{table}");
     let [point] = &points_on_disk(&finished.dir)[..] else { panic!("one point") };
     assert_eq!(point.errors, 0, "{:?}", point.events);
     assert!(point.checked && point.checked_commands >= point.commands, "every command was verified");

@@ -94,7 +94,7 @@ fn list_looks_for_any_other_word_in_all_descriptions() {
     for (word, names) in [
         ("Zones", ["lose-a-zone", "network.regions"]),
         ("nvme", ["cost.sync", "storage.durability"]),
-        ("bandwidth", ["network.card", "network.bandwidth"]),
+        ("bandwidth", ["network.nic", "network.bandwidth"]),
         ("cores", ["cluster.pin", "shared_cores"]),
     ] {
         let said = desk.run(&["list", word]);
@@ -103,7 +103,7 @@ fn list_looks_for_any_other_word_in_all_descriptions() {
             "{said:?}"
         );
     }
-    assert!(desk.run(&["list", "network.nic"]).out.starts_with("network.card: "));
+    assert!(desk.run(&["list", "network.card"]).out.starts_with("network.nic: "));
     fails(&desk.run(&["list", "failovr"]), 2, &["did you mean failover?"]);
 }
 
@@ -121,10 +121,12 @@ fn settings_that_an_override_leaves_without_effect_are_named_before_and_after_th
     assert!(!planned.out.contains("wait=yield"), "{planned:?}");
     let said = desk.run(&["run", "x.toml", "--set", "transport=sim", "--quiet"]);
     assert!(said.err.contains("note: `cluster.wait` has no effect with `cluster.transport` \"sim\""), "{said:?}");
-    let sentence = "Settings that had no effect: storage.durability and cluster.wait.";
+    let statement = "settings that had no effect: storage.durability and cluster.wait";
     let run = desk.only_run("results");
     let resumed = desk.run(&["run", "--resume", &run.to_string_lossy()]);
-    assert!([said.out, resumed.out, desk.stored("report.html")].iter().all(|text| text.contains(sentence)));
+    for text in [said.out, resumed.out, desk.stored("report.html")] {
+        assert!(text.split_whitespace().collect::<Vec<_>>().join(" ").contains(statement), "{text}");
+    }
 }
 
 #[test]
@@ -139,10 +141,12 @@ fn list_explains_a_key_and_a_bare_name_is_a_config() {
     fails(&desk.run(&["list", "load.rat"]), 2, &["did you mean `load.rate`?"]);
     let page = desk.run(&["list", "keys", "--markdown"]).out;
     for key in Spec::keys() {
+        // A key with two names is listed under the one that messages use.
+        let written = key.to_string();
+        let name = written.trim_matches('`').rsplit('.').next().expect("a name");
         assert!(
             page.contains(&format!(
-                "| `{}` | {}",
-                key.name,
+                "| `{name}` | {}",
                 key.default.map_or("required".into(), |default| format!("`{default}`"))
             )),
             "{key}"
@@ -159,5 +163,5 @@ fn a_dry_run_of_any_bundled_config_fits_a_screen() {
         assert!(said.code == Some(0) && said.out.lines().count() <= 24, "{}", said.out);
     }
     let said = desk.run(&["run", "wan-three-regions", "--dry-run"]);
-    assert!(said.out.contains("s of virtual time") && said.out.contains("; replicas in "), "{}", said.out);
+    assert!(said.out.contains("s of simulated time") && said.out.contains("; replicas in "), "{}", said.out);
 }

@@ -119,7 +119,7 @@ fn rates_that_are_found_on_the_hosts_are_steps_of_the_ladder() {
     // The window keeps the top, and so the load on this machine, low.
     let set = ["rate=auto", "emulation=shape", "delay=500us", "window=1", "warmup=10ms", "until_answered=20"];
     let said = here(&[&["run", "x.toml", "--json"][..], &support::set_arguments(&set)].concat());
-    assert!(said.code == Some(0) && said.err.contains("scouted hosts: "), "{}", said.err);
+    assert!(said.code == Some(0) && said.err.contains("searched hosts: "), "{}", said.err);
     for point in support::desk::whole(&said.out)["points"].as_array().expect("points") {
         let rate = point["axes"]["rate"].to_string();
         assert!(point["hosts"].is_object() && steps.contains(&rate.replace('.', "").trim_matches('0')), "{rate}");

@@ -125,7 +125,7 @@ fn a_build_that_answers_nothing_is_named() {
     let silent = ["--set", "network.delay=100ms", "--set", "run.duration=50ms"];
     let said = desk.run(&[&["run", "x.toml", "--quiet", "--interleave", &base], &silent[..]].concat());
     assert_eq!(said.code, Some(5), "{said:?}");
-    assert!(said.err.contains("invalid: the new build answered nothing"), "{said:?}");
+    assert!(said.err.contains("invalid: the new build completed no command"), "{said:?}");
     assert!(!said.err.contains("must support every key"), "{said:?}");
     let manifest = manifest(&desk.only_run("results").join("base"));
     assert_eq!([&manifest["state"], &manifest["finished_points"]], [&json!("failed"), &json!(1)]);

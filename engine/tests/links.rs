@@ -260,7 +260,7 @@ fn virtual_time_blames_no_machine() {
     let spec = continents(&["cost.turn=1s"]);
     let error = cluster::measure(&spec.points()[0], spec.run(), 1, &[], &AtomicBool::new(false), &mut |_| ());
     let error = error.expect_err("each turn takes longer than a heartbeat").to_string();
-    assert!(error.contains("virtual time") && !error.contains("machine") && !error.contains("ulimit"), "{error}");
+    assert!(error.contains("simulated time") && !error.contains("machine") && !error.contains("ulimit"), "{error}");
 }
 
 #[test]

@@ -14,7 +14,8 @@ const STEADY: &str = "name = 'steady'
 #[test]
 fn every_change_is_committed_and_new_members_catch_up() {
     let story = Story::checked("members", &["transport=sim", "rate=500", "repetitions=1", "delay=5ms"]);
-    story.says("Time that a change of members took (change): ");
+    story.says("Change: ");
+    story.says("duration of a membership change");
     let point = &story.points[0];
     assert_eq!((point.errors, point.axis("replicas").as_str()), (0, "3"));
     // Round trips of 10 ms: one for each entry that changes the members, and up to three for a learner to catch up.

@@ -81,13 +81,13 @@ fn the_bundled_config_answers_for_both_styles_together_and_for_each_alone() {
     let desk = Desk::new("");
     desk.run(&["run", "gossip-newcomers", "--quiet", "--set", "nodes=80", "--set", "trials=2"]);
     let answer = answer_of(&desk.only_run("results")).join(" ");
-    for cell in [
-        "Nodes that never heard: ",
+    for part in [
+        "Problems: Share of nodes that never got the update: ",
         " at style=rumor, anti_entropy_every=0.",
-        "anti-entropy  rumor 0  rumor 3  rumor 10",
-        "100 %      0 %    100 %     100 %",
+        "Newcomers-told: 100 % (anti-entropy), 0 % (rumor anti_entropy_every=0), 100 % (rumor anti_entropy_every=3), \
+         100 % (rumor anti_entropy_every=10)",
     ] {
-        assert!(answer.contains(cell), "{answer}");
+        assert!(answer.contains(part), "{answer}");
     }
 }
 
@@ -96,7 +96,7 @@ fn settings_that_cannot_work_are_refused_with_their_cause() {
     for (settings, cause) in [
         ("newcomers=1 transport=population", "exchange no messages"),
         ("anti_entropy_every=2 transport=population", "exchange no messages"),
-        ("anti_entropy_every=2 connection_limit=1", "would not observe"),
+        ("anti_entropy_every=2 connection_limit=1", "would ignore"),
         ("newcomers=1 crash=0.1", "otherwise stable"),
         ("newcomers=1 view=partial", "views are built"),
         ("newcomers=49", "fewer than two"),

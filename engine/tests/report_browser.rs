@@ -177,7 +177,7 @@ fn every_kind_of_run_is_drawn_as_it_was_described() {
             assert!(page.coloured(chart) > 50, "{}: chart {chart} is empty", page.url);
         }
         let rows: usize = sections.iter().flat_map(|section| &section.tables).map(|table| table.rows.len()).sum();
-        assert_eq!(page.ask("document.querySelectorAll('tbody tr').length"), json!(rows));
+        assert_eq!(page.ask("document.querySelectorAll('tbody tr:not(.findings tr)').length"), json!(rows));
         page.is_quiet();
     }
 }
@@ -189,7 +189,7 @@ fn the_question_the_answer_its_chart_and_the_results_fit_two_screens() {
         page.resize(LAPTOP);
         assert_eq!(page.ask("document.querySelector('h1').textContent"), report(&[&ran.finished.dir]).document().title);
         let bottoms = page.ask(
-            "['h1', '.answer', 'figure:not([hidden])', '.results .table']
+            "['h1', '.findings', 'figure:not([hidden])', '.results .table']
                 .map((part) => document.querySelector(part).getBoundingClientRect().bottom)",
         );
         let bottoms: Vec<f64> = serde_json::from_value(bottoms).expect("numbers");

@@ -225,7 +225,7 @@ fn builds_that_were_measured_in_turn_are_not_resumed() {
     assert_eq!(said.code, Some(0), "{said:?}");
     let run = desk.only_run("results");
     for folder in [run.clone(), run.join("new")] {
-        fails(&resume(&desk, &folder, &[]), 2, &["cannot be resumed", "run --interleave anew"]);
+        fails(&resume(&desk, &folder, &[]), 2, &["cannot be resumed", "run --interleave again"]);
     }
     fails(&desk.run(&["run", "--resume", "nowhere"]), 2, &["give it the folder of a run"]);
 }

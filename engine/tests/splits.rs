@@ -19,8 +19,8 @@ fn split(story: &Story, point: usize) -> SplitReport {
 #[ignore = "long"]
 fn only_the_majority_answers_and_the_old_leaders_tail_is_rolled_back() {
     let story = Story::checked("split-brain", &VIRTUAL);
-    story.says("No service on the small side for 1.93 s ");
-    story.says("Highest small-answered (commands answered on the small side): ");
+    story.says("On the small side, downtime of 1.93 s ");
+    story.says("Small-answered: raft 0*, multipaxos 0*, zab 0*");
     for (index, point) in story.points.iter().enumerate() {
         let SplitReport { small, large } = split(&story, index);
         assert_eq!([small.replicas, small.clients, large.replicas, large.clients], [2, 2, 3, 3]);
@@ -37,8 +37,10 @@ fn only_the_majority_answers_and_the_old_leaders_tail_is_rolled_back() {
 #[ignore = "long"]
 fn consensus_stays_consistent_through_a_split_and_replicas_that_merge_stay_available() {
     let story = Story::of("minority", &VIRTUAL);
-    story.says("No service on the small side for 1.93 s ");
-    story.says(" the 4 points at protocol=raft, multipaxos, zab or nwr.");
+    story.says(
+        "On the small side, downtime of 1.93 s after the network partition. \
+         Seen at 4 of 6 points (protocol=raft, multipaxos, zab or nwr)",
+    );
     for (index, point) in story.points.iter().enumerate().filter(|(_, point)| point.axis("protocol").ends_with("store"))
     {
         let SplitReport { small, large } = split(&story, index);
@@ -55,7 +57,9 @@ fn consensus_stays_consistent_through_a_split_and_replicas_that_merge_stay_avail
 #[test]
 fn an_even_split_has_no_majority() {
     let story = Story::checked("split-brain", &[&VIRTUAL[..], &["protocol=raft", "replicas=4", "clients=2"]].concat());
-    story.opens_with("No majority: 2 of 4 voters were up after the network partition. No service for 2.");
+    story.opens_with(
+        "Problems: No majority: 2 of 4 voters were up after the network partition. Problems: Downtime of 2.",
+    );
     assert_eq!(story.points[0].faults[0].minority(), Some(VotersUp { up: 2, of: 4 }));
     assert_eq!(split(&story, 0).small.clients, 1);
 }
@@ -112,7 +116,8 @@ fn the_check_finds_an_acknowledged_write_that_a_split_lost() {
 #[ignore = "long"]
 fn a_client_waits_no_longer_than_its_limit() {
     let story = Story::checked("client-timeout", &VIRTUAL);
-    story.says("Share of the load that was neither given up nor turned away (availability) by client_timeout: ");
+    story.says("share of commands that neither timed out nor were rejected");
+    story.says("What matters: client_timeout: from 100ms to 3s, availability rises");
     // Two fifths of the commands in 2 of 5 s wait for the end of the split, and others for an election.
     for (limit, limit_ns, shares) in [("100ms", 1e8, 0.72..0.86), ("1s", 1e9, 0.88..0.95), ("3s", 3e9, 1.0..1.1)] {
         let point = story.points.iter().find(|point| point.axis("client_timeout") == limit).expect("a point");
@@ -131,7 +136,9 @@ fn a_client_that_gives_up_before_it_resends_finds_the_new_leader() {
 #[test]
 fn the_third_death_of_five_ends_the_service() {
     let story = Story::checked("lost-majority", &[&VIRTUAL[..], &["protocol=raft"]].concat());
-    story.opens_with("No majority: 2 of 5 voters were up after a replica died (fault 3 of 3). No service for ");
+    story.opens_with(
+        "Problems: No majority: 2 of 5 voters were up after a replica died (fault 3 of 3). Problems: Downtime of ",
+    );
     story.says(", until the run ended, after a replica died (fault 3 of 3).");
     assert!(story.said.contains("3. kill: no majority") && !story.said.contains("overloaded"), "{}", story.said);
 }
@@ -160,9 +167,9 @@ fn a_split_and_other_faults_do_not_hide_each_other() {
         { at = '1500ms', kind = 'kill', target = 3 },
     ]";
     let story = Story::of_text(&format!("{FIVE}{faults}"), &[]);
-    story.opens_with("No majority: 2 of 5 voters were up");
+    story.opens_with("Problems: No majority: 2 of 5 voters were up");
     story.says("Fault 5 never began");
-    story.says("No service on the small side");
+    story.says("On the small side, downtime of ");
     assert!(story.points[0].faults[0].catch_up_ns.is_some());
 }
 

@@ -239,8 +239,8 @@ fn over_real_transports_no_frame_is_malformed() {
 #[ignore = "long unless optimised"]
 fn bundled_configs_answer_and_their_results_are_reported_exported_compared_and_resumed() {
     for (config, set, answer) in [
-        ("swim", "nodes=[8,12]", "(first-detection) by nodes: "),
-        ("swim-false-alarms", "nodes=6", "Lowest false-deaths ("),
+        ("swim", "nodes=[8,12]", "What matters: nodes: from 8 to 12, first-detection "),
+        ("swim-false-alarms", "nodes=6", "What matters: lifeguard: lowest false-deaths: "),
     ] {
         let desk = Desk::new("");
         let said = desk.run(&["run", config, "--quiet", "--set", set, "--set", "swim.trials=2"]);
@@ -280,7 +280,7 @@ fn settings_that_cannot_work_are_refused_with_their_cause() {
         ("slow_nodes=30", "more than survive"),
         ("split_nodes=29", "no member is left on the other side"),
         ("newcomers=29", "no member is left to join"),
-        ("split_nodes=3 split_periods=45", "a trial ends before the split heals"),
+        ("split_nodes=3 split_periods=45", "a trial ends before the network partition heals"),
         ("newcomers=3 newcomers_after=45", "a trial ends before the newcomers join"),
         ("probe_timeout=1s", "no time is left for indirect pings"),
         ("gossip_interval=1ms", "less than a hundredth"),

@@ -130,7 +130,10 @@ fn commas_sweep_programs() {
 
 #[test]
 fn a_refusal_names_the_true_cause_and_a_remedy_that_works() {
-    assert_refused(&["etcd.args=--listen-metrics-urls=http://127.0.0.1:1"], "serves /metrics and /health on its port");
+    assert_refused(
+        &["etcd.args=--listen-metrics-urls=http://127.0.0.1:1"],
+        "serves /metrics and /health on its client port",
+    );
     assert_refused(&["etcd.args=--data-dir x"], "set `storage.path`");
     assert_refused(&["etcd.args=--wal-dir"], "write --wal-dir=FOLDER");
     assert_refused(
@@ -151,7 +154,7 @@ fn tune_suggests_only_keys_that_it_takes() {
     fails(&tune("min-p99", &[]), 2, &["--set tune=[etcd.args]"]);
     fails(&tune("min-p99", &["etcd.endpoints=127.0.0.1:1"]), 2, &["--set tune=[load.clients]"]);
     assert_has(&tune("min-p99", &["tune=[etcd.args]", "etcd.args=[[],[--a,--b]]"]).out, "[auto] [--a --b]");
-    assert_has(&tune("max-throughput", &[]).out, "the highest rate of the config as it is");
+    assert_has(&tune("max-throughput", &[]).out, "the max throughput of the config as it is");
 }
 
 #[test]

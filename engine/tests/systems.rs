@@ -59,7 +59,7 @@ fn endpoints_are_one_value_however_they_are_written() {
 fn a_setting_that_a_system_cannot_take_is_refused_before_the_run() {
     let desk = Desk::new(CONFIG);
     for (set, message) in [
-        (&["commands=64"][..], "one command a request"),
+        (&["commands=64"][..], "one command per request"),
         (&["transport=sim"], "speaks TCP"),
         (&["payload=4B"], "at least 8B"),
         (&["payload=2MiB"], "refuses such values"),
@@ -67,7 +67,7 @@ fn a_setting_that_a_system_cannot_take_is_refused_before_the_run() {
         (&["protocol=zookeeper", "election_timeout=250ms"], "try \"300ms\""),
         (&["etcd.args=--listen-client-urls=http://0.0.0.0:1"], "which the run decides"),
         (&["protocol=zookeeper", "zookeeper.args=admin.enableServer=true"], "which the run decides"),
-        (&["etcd.endpoints=root:secret@a:1"], "has a login"),
+        (&["etcd.endpoints=root:secret@a:1"], "contains credentials"),
         (&["etcd.endpoints=https://a:1"], "set `ca`"),
         (&["etcd.endpoints=a:1", "etcd.ca=x.toml"], "has no certificate"),
         (&["etcd.endpoints=a:1", "etcd.user=me"], "QUORUMBENCH_PASSWORD"),
@@ -176,7 +176,7 @@ fn a_users_etcd_with_tls_and_a_login_keeps_no_key_and_results_keep_no_secret() {
     assert_ends_with(&attempt("wrong", "failed", &[]), "authentication failed");
     assert_ends_with(&attempt("a-secret", "failed", &["etcd.ca=other-ca.pem"]), "must be signed by `ca`");
     let stranger = ["etcd.cert=other-own.pem", "etcd.key=other-own.key"];
-    assert_ends_with(&attempt("a-secret", "failed", &stranger), "wants a client's certificate");
+    assert_ends_with(&attempt("a-secret", "failed", &stranger), "requires a client certificate");
     let said = attempt("a-secret", "results", &[]);
     assert!(said.code == Some(0) && said.err.contains("half of its quota of 2GiB"), "{said:?}");
     let keys = server.etcdctl("--user root:a-secret get --from-key --keys-only ! --write-out json").expect("keys");

@@ -204,7 +204,7 @@ fn a_generator_that_is_late_counts_if_that_is_accepted() {
     let recommended = outcome.recommended().unwrap_or_else(|| panic!("{outcome:?}"));
     let best = grid().iter().map(|settings| Queue::highest(settings, 5e6)).fold(0.0, f64::max);
     assert!(Queue::highest(&recommended.settings, 5e6) > best * 0.93, "{}", recommended.settings);
-    let said = "the generator was late in 5 of 5 runs of the recommendation; their times include that";
+    let said = "the load generator was late in 5 of 5 runs of the recommendation; their latencies include that delay";
     assert!(outcome.notes.iter().any(|note| note == said), "{:?}", outcome.notes);
 }
 
@@ -347,6 +347,11 @@ fn tune(desk: &Desk, more: &[&str]) -> Said {
     desk.run(&[&["tune", "x.toml", "--goal", "max-throughput", "--slo", "p99<150ms", "--quiet"], more].concat())
 }
 
+/// Returns the standard output, with one space between words.
+fn words(said: &Said) -> String {
+    said.out.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
 fn document(said: &Said) -> Json {
     assert!(said.err.is_empty(), "{said:?}");
     whole(&said.out)
@@ -400,9 +405,12 @@ fn the_output_has_settings_to_paste() {
     let desk = Desk::new(VIRTUAL);
     let said = tune(&desk, &["--set", "batch.commands=[2,8]", "--set", "batch.window=1"]);
     assert_eq!((said.code, said.err.as_str()), (Some(0), ""), "{said:?}");
-    for part in
-        ["(default)", "Pareto front", "\nRecommended: --set batch.commands=8 --set batch.window=", "Results: results/"]
-    {
+    for part in [
+        "(default)",
+        "Pareto front",
+        "\nRecommended     --set batch.commands=8 --set batch.window=",
+        "Results: results/",
+    ] {
         assert!(said.out.contains(part), "no {part:?} in {}", said.out);
     }
 }
@@ -415,8 +423,9 @@ fn an_slo_that_nothing_holds_ends_with_its_own_code() {
         ["tune", "x.toml", "--goal", "max-throughput", "--slo", "p99<39ms", "--quiet", "--set", "batch.linger=0us"];
     let said = desk.run(&[&arguments[..], &["--set", "batch.window=[1,2]", "--set", "duration=4s"]].concat());
     assert_eq!(said.code, Some(4), "{said:?}");
-    assert!(said.out.contains("Not found: no candidate holds p99<39ms (p99 40"), "{}", said.out);
-    assert!(said.out.contains("no rate below 25 commands/s was tried, because a p99 needs 100"), "{}", said.out);
+    let words = words(&said);
+    assert!(words.contains("Recommended nothing SLO p99<39ms is missed by every candidate (p99 40"), "{words}");
+    assert!(words.contains("no rate below 25 commands/s was tried, because a p99 needs 100"), "{words}");
     assert!(said.out.lines().all(|line| line.chars().count() <= 80), "{}", said.out);
 }
 
@@ -438,10 +447,9 @@ fn a_client_that_cannot_keep_its_schedule_ends_with_its_own_code() {
     let set: Vec<&str> = set.iter().flat_map(|set| ["--set", set]).collect();
     let said = tune(&desk, &set);
     assert_eq!((said.code, said.err.as_str()), (Some(5), ""), "{said:?}");
-    assert!(said.out.contains(
-        "\nGenerator-limited: the cluster could not be measured under p99<150ms (commands\n  were sent late by "
-    ));
-    assert!(!said.out.contains("Recommended"), "{}", said.out);
+    let expected = "Recommended nothing Problems The load generator was the bottleneck, so the cluster was not measured \
+                    (commands were sent late by ";
+    assert!(words(&said).contains(expected), "{}", said.out);
 }
 
 /// Every node that learns the rumor tells `fanout` others once. The residue is the root of s = e^(-fanout (1 - s)): 0.0198

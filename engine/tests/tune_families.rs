@@ -85,7 +85,7 @@ fn the_lowest_p99_at_a_light_load_is_without_lingering() {
     let config =
         "tune = ['linger']\ncluster.transport = 'sim'\nload.rate = 1000\nbatch.linger = '2ms'\nrun.duration = '1s'";
     let (said, page) = searched(config, &["min-p99", "--set", "linger=[4ms,2ms,1ms,500us,10us]"]);
-    assert!(said.contains("Recommended: --set batch.linger=10us It has p99 "), "{said}");
+    assert!(said.contains("Recommended --set batch.linger=10us p99 "), "{said}");
     assert!(said.contains("at 1,000 commands/s") && page.contains("batch.linger=10us (recommended)"), "{said}");
 }
 
@@ -94,7 +94,7 @@ fn the_lowest_p99_at_a_light_load_is_without_lingering() {
 fn a_config_without_keys_to_tune_gets_its_highest_rate() {
     let (said, _) =
         searched(&format!("cluster.transport = 'sim'\n{COMMANDS}"), &["max-throughput", "--slo", "p99<50ms"]);
-    assert!(said.contains("x sustains ") && said.contains("commands/s under p99<50ms."), "{said}");
+    assert!(said.contains("SLO p99<50ms is met Throughput ") && said.contains("/s is sustained"), "{said}");
 }
 
 /// With fan-out f, all of n nodes hear a rumor with the chance exp(-n exp(-f)) (Kermarrec et al. 2003): for 100 nodes, 96.7 % with
@@ -105,5 +105,5 @@ fn the_least_fanout_that_reaches_everyone_is_near_the_logarithm_of_nodes_and_odd
     let config = "cluster = { protocol = 'gossip', transport = 'population', nodes = 100 }
         gossip = { style = 'rumor', exchange = 'push', interest = 'blind', stop = 'counter', k = 1, trials = 1000 }";
     let (said, _) = searched(config, &["min-fanout", "--slo", "reached-all>=99%"]);
-    assert!((9..=10).any(|fanout| said.contains(&format!("It has fanout {fanout} under"))), "{said}");
+    assert!((9..=10).any(|fanout| said.contains(&format!("is met Fanout {fanout};"))), "{said}");
 }

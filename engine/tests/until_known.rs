@@ -62,7 +62,9 @@ fn rounds_go_only_to_the_rows_that_need_them_until_all_ratios_are_known() {
     assert_eq!(repetitions(&document, "paxos", "rate"), rounds);
     let precisions = precisions(&document);
     assert!(precisions.len() == 2 && precisions.iter().all(|&precision| precision <= 0.05), "{precisions:?}");
-    assert!(document["answer"].to_string().contains(&format!("After {} rounds, this is known to within ", rounds[1])));
+    assert_eq!(document["findings"]["basis"]["repetitions"][1], rounds[1]);
+    assert_eq!(document["findings"]["basis"]["ran_out_of_budget"], false);
+    assert!(document["answer"].to_string().contains("Basis: known to within "), "{}", document["answer"]);
     let manifest = manifest(&desk.only_run("results"));
     assert_eq!(manifest["planned_points"], 2 * (rounds[0] + rounds[1]));
     assert_eq!(manifest["finished_points"], manifest["planned_points"]);
@@ -99,7 +101,7 @@ fn simulated_candidates_get_the_same_arrivals() {
 fn a_spent_budget_still_leaves_ten_rounds_and_says_what_would_help() {
     let document = run(&Desk::new(REAL), &[]);
     assert_eq!(["raft", "zab"].map(|protocol| repetitions(&document, protocol, "protocol")), [[10], [10]]);
-    assert!(document["answer"].to_string().contains("; raise run.budget to narrow that."), "{}", document["answer"]);
+    assert!(document["answer"].to_string().contains("; raise run.budget to narrow that"), "{}", document["answer"]);
 }
 
 #[test]

@@ -115,11 +115,11 @@ fn without_percentiles_no_warning_talks_of_them() {
     outcome.recording.tally.unanswered = outcome.recording.tally.intended;
     let said = warnings(&open(), &outcome, None, [60.0, 70.0]).iter().map(ToString::to_string).collect::<String>();
     assert!(
-        said.contains("10.0 % of what was offered was answered, and none of the commands due in the window"),
+        said.contains("10.0 % of the offered load completed, and none of the commands due in the window"),
         "{said}"
     );
-    assert!(said.contains("unanswered: none of the 360,000 commands due in the window was answered"), "{said}");
-    assert!(!said.contains("how long the run was") && !said.contains("time so far"), "{said}");
+    assert!(said.contains("unanswered: none of the 360,000 commands due in the window got a response"), "{said}");
+    assert!(!said.contains("the length of the run") && !said.contains("counted up to that moment"), "{said}");
 }
 
 #[test]

@@ -61,7 +61,7 @@ fn a_run_finds_the_protocols_highest_rate() {
     let sets = "--set protocol=tiny --set transport=sim --set commands=64 --set delay=2100us --set window=4";
     // Responses come in bursts, 4.21 ms apart, and the window has twenty of them.
     let (code, text) = run(&format!("run --quiet --set repetitions=1 --set duration=84200us {sets}"));
-    assert!(code == 0 && text.contains("tiny has a max throughput of 60,"), "{text}");
+    assert!(code == 0 && text.contains("\nMax throughput  60,"), "{text}");
 }
 
 #[test]

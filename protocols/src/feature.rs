@@ -5,12 +5,12 @@ crate::names! {
     /// that needs one is refused for a protocol without it, and the simulator uses only those that are listed.
     #[non_exhaustive]
     Feature {
-        IndexReads = "index-reads": "the leader answers reads after a majority has confirmed that it leads",
-        LeaseReads = "lease-reads": "the leader answers reads alone while it holds a lease",
-        StaleReads = "stale-reads": "any replica answers reads from its own state",
-        FollowerReads = "follower-reads": "followers answer linearizable reads if the config asks for that",
-        SyncedReads = "synced-reads": "followers always answer linearizable reads, after asking the leader",
-        Transfer = "transfer": "the leader hands its role over on request",
+        IndexReads = "index-reads": "the leader serves reads after a majority has confirmed its leadership",
+        LeaseReads = "lease-reads": "the leader serves reads locally while it holds a lease",
+        StaleReads = "stale-reads": "any replica serves reads from its own state",
+        FollowerReads = "follower-reads": "followers serve linearizable reads if the config asks for that",
+        SyncedReads = "synced-reads": "followers always serve linearizable reads, after asking the leader",
+        Transfer = "transfer": "the leader transfers leadership on request",
         Members = "members": "replicas can be added and removed",
         Observers = "observers": "some replicas may receive everything and never vote",
         Quorums = "quorums": "the quorums of the two phases need not be majorities",
@@ -18,6 +18,7 @@ crate::names! {
         OwnRecords = "own-records": "records have another body than the batch, so no check proves that a quorum stored it",
         NeedsPeers = "needs-peers": "a cluster must have at least two voters",
         OrderedLinks = "ordered-links": "frames between two nodes may be lost, but must not be reordered or repeated",
-        CommitNotice = "commit-notice": "the leader tells of commits at once or with its next message, as its settings say",
+        CommitNotice = "commit-notice": "the leader announces commits at once or with its next message, as its \
+                                         settings say",
     }
 }

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 #[cfg(target_endian = "big")]
-compile_error!("the wire format needs a little-endian target, because a head is sent as it is laid out in memory");
+compile_error!("the wire format needs a little-endian target, because a header is sent as it is laid out in memory");
 
 /// A frame, as a transport carries it and a log stores it.
 #[derive(Clone, Debug)]
@@ -85,7 +85,7 @@ impl Frame {
         reject(self.head.flags > flags, "unknown flags")?;
         reject(
             self.head.body_len as usize != self.body.len(),
-            "the body's length differs from the length in the head",
+            "the body's length differs from the length in the header",
         )?;
         reject(!has_body && self.head.body_len > 0, "this kind of message must not have a body")
     }

@@ -548,9 +548,9 @@ fn malformed_messages_are_refused() {
         (Head { flags: 1, ..good }, &[], "unused flags are set"),
         (Head { flags: 2, ..rumor }, &[], "unused flags are set"),
         (Message::Ask.head(NodeId(1), NodeId(2)), &[], "the frame is addressed to another node"),
-        (Head { words: [0, 1, 1, 0, 0, 0], ..good }, &[], "unused words of the head are set"),
-        (Head { words: [0, 1, 9, 0, 0, 1], ..rumor }, &[], "unused words of the head are set"),
-        (Head { words: [1 << 32, 1, 9, 0, 0, 0], ..rumor }, &[], "unused words of the head are set"),
+        (Head { words: [0, 1, 1, 0, 0, 0], ..good }, &[], "unused words of the header are set"),
+        (Head { words: [0, 1, 9, 0, 0, 1], ..rumor }, &[], "unused words of the header are set"),
+        (Head { words: [1 << 32, 1, 9, 0, 0, 0], ..rumor }, &[], "unused words of the header are set"),
         (Head { words: [0, 1, u64::MAX, 0, 0, 0], ..rumor }, &[], "a number is out of range"),
         (Head { words: [0, 1, 0, 0, 0, 0], ..rumor }, &[], "the rumor's number is zero"),
         (feedback, &[], "the feedback calls the update new, but carries a counter"),
@@ -570,6 +570,6 @@ fn malformed_messages_are_refused() {
     let cut = Frame { head: Head { body_len: 3, ..want }, body: Bytes::from_static(b"abc").into() };
     assert_eq!(hit(node, Nanos(CYCLE), &cut), Some("the list ends within a number"));
     let short = Frame { head: Head { body_len: 1, ..rumor }, body: Payload::EMPTY };
-    assert_eq!(hit(node, Nanos(CYCLE), &short), Some("the body's length differs from the length in the head"));
+    assert_eq!(hit(node, Nanos(CYCLE), &short), Some("the body's length differs from the length in the header"));
     assert_eq!(hit(node, Nanos(CYCLE), &with_body(digest, &[4, 7])), None);
 }

@@ -329,8 +329,8 @@ quorumbench_protocols::names! {
     Wait {
         #[default]
         Block = "block": "sleeps in the kernel until something arrives; it polls for up to 200 us first, if its last waits were short, which the CPU time of commands leaves out",
-        Spin = "spin": "polls without end: lower latency for a whole core",
-        Yield = "yield": "polls, and lets others have the core between two looks: for fewer cores than threads",
+        Spin = "spin": "polls continuously: lower latency, at the cost of a whole core",
+        Yield = "yield": "polls, and yields the core between polls: for fewer cores than threads",
     }
 }
 

@@ -165,13 +165,13 @@ pub fn list() -> String {
         |protocols: Vec<&ProtocolName>| protocols.iter().map(|each| (each.name(), each.purpose())).collect::<Vec<_>>();
     section("Protocols (cluster.protocol)", &of(ProtocolName::all().iter().filter(|each| !is_floor(each)).collect()));
     section(
-        "Baselines, which are no protocols (cluster.protocol)",
+        "Baselines to compare protocols with (cluster.protocol)",
         &of(ProtocolName::all().iter().filter(is_floor).collect()),
     );
     let transports: Vec<_> = TRANSPORTS.iter().map(|each| (each.name, each.purpose)).collect();
     section("Transports (cluster.transport)", &transports);
     let emulations: Vec<_> = Emulation::ALL.iter().map(|each| (each.name(), each.purpose())).collect();
-    section("What makes links far away (network.emulation)", &emulations);
+    section("Network emulation (network.emulation)", &emulations);
     let machines: Vec<_> = MachineName::ALL.iter().map(|each| (each.name(), each.purpose())).collect();
     section("State machines (cluster.machine)", &machines);
     let arrivals: Vec<_> = ArrivalName::ALL.iter().map(|each| (each.name(), each.purpose())).collect();

@@ -18,7 +18,7 @@ pub(super) struct Breakdown {
     pub(super) title: &'static str,
     /// Completes "Each bar is of".
     pub(super) bar: &'static str,
-    /// The figures that an answer gives, unless the question has a percentile.
+    /// The figures that an answer gives, after the question's percentile.
     pub(super) told: &'static [&'static str],
     /// The columns of the report's table; none if the table of figures has them.
     pub(super) columns: &'static [&'static str],
@@ -26,8 +26,6 @@ pub(super) struct Breakdown {
     pub(super) parts: fn(&Point) -> Vec<String>,
     /// Returns a figure of one part.
     pub(super) figure: fn(Figure, &str) -> Option<Figure>,
-    /// Returns the words after a part's value.
-    pub(super) words: fn(&str) -> String,
 }
 
 pub(super) const BREAKDOWNS: [Breakdown; 2] = [
@@ -40,7 +38,6 @@ pub(super) const BREAKDOWNS: [Breakdown; 2] = [
         columns: &["p50", "p99", "mean", "max", "errors"],
         parts: Point::client_regions,
         figure: Figure::in_region,
-        words: |region| format!("in {region}"),
     },
     Breakdown {
         noun: "operation",
@@ -51,7 +48,6 @@ pub(super) const BREAKDOWNS: [Breakdown; 2] = [
         columns: &[],
         parts: Point::operations,
         figure: Figure::of_operation,
-        words: |kind| format!("for {}", OperationKind::named(kind).map_or(kind, |kind| kind.purpose())),
     },
 ];
 

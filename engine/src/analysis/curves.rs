@@ -143,9 +143,9 @@ impl<'a> Curve<'a> {
     pub(super) fn why_at_least(&self) -> Option<&'static str> {
         match self.limit() {
             Some(Shortfall::Cluster) => None,
-            Some(Shortfall::Generator) => Some("the load generator was the limit; add load.clients or hosts"),
-            Some(Shortfall::InFlightLimit) => Some("load.in_flight_limit was the limit; raise it"),
-            Some(Shortfall::Emulation) => Some("the emulated links were the limit; try network.mover \"netem\""),
+            Some(Shortfall::Generator) => Some("the load generator was the bottleneck; add load.clients or hosts"),
+            Some(Shortfall::InFlightLimit) => Some("load.in_flight_limit was the bottleneck; raise it"),
+            Some(Shortfall::Emulation) => Some("the emulated links were the bottleneck; try network.mover \"netem\""),
             None => Some("no higher rate was measured"),
         }
     }

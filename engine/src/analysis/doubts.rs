@@ -52,7 +52,7 @@ impl Point {
     /// Returns the stored text of the warnings that put a figure in doubt, or without one the point.
     pub(super) fn warned(&self, figure: Option<Figure>) -> Vec<String> {
         let void = self.void_repetitions() > 0 && !self.trims_void_repetitions();
-        let void = void.then(|| "void: nothing was answered inside the window".to_owned());
+        let void = void.then(|| "void: no command completed in the measured window".to_owned());
         let texts = warned(&self.lines, figure).into_iter().filter(|doubt| !self.outvotes(doubt.trouble, doubt.share));
         void.into_iter().chain(texts.map(|doubt| format!("{}: {}", doubt.trouble.code, doubt.found.text))).collect()
     }

@@ -1,19 +1,17 @@
 //! Limits on figures, such as `p99<5ms`, of which an SLO consists.
 
 use quorumbench_harness::figures::{COMMANDS, Combine, Figure, Scale};
+use quorumbench_harness::results::StoredRun;
 use quorumbench_harness::results::doubts::failing;
 use quorumbench_harness::results::warnings::commands_beyond;
-use quorumbench_harness::results::{StoredRun, WORLD};
 use quorumbench_harness::spec::{OperationKind, Question, Spec, duration_ns, figure_help, size_bytes};
 use quorumbench_harness::text::terminal::visible;
-use quorumbench_harness::text::{folded, joined, thousands};
+use quorumbench_harness::text::{folded, joined};
 use serde::Serialize;
-use serde_json::{Map, Value as Json, json};
 
-use super::answer::{curve_name, described, label, stored_axes};
 use super::curves::{Curve, Step};
-use super::lists::{distinct, listed};
-use super::points::{BadLine, Group, LED_BY, Point, RATE, contenders, groups};
+use super::lists::distinct;
+use super::points::Point;
 
 /// A limit on one figure: an upper one if less is better, and otherwise a lower one.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -66,7 +64,7 @@ impl Limit {
             (false, true) => "\u{2264}",
             (false, false) => "<",
         };
-        format!("{} {sign} {}", self.figure.name, self.figure.text(self.value))
+        format!("{} {sign} {}", self.figure.label(), self.figure.text(self.value))
     }
 
     /// Returns true for a limit that allows no single case, such as `false-deaths<=0`.
@@ -95,7 +93,7 @@ impl Limit {
     }
 
     /// Returns true if a point has too low a throughput for the limit, or too few commands for its percentile.
-    fn needs_more_load(&self, point: &Point) -> bool {
+    pub(super) fn needs_more_load(&self, point: &Point) -> bool {
         let needed = self.figure.quantile().map_or(0, |quantile| commands_beyond(quantile, 1));
         point.lines.iter().any(|line| {
             let is_missed = self.figure.limited_value(line).is_some_and(|value| !self.admits(value));
@@ -104,49 +102,58 @@ impl Limit {
         })
     }
 
-    /// Describes how a point missed the limit: in its worst repetition, or in the sum of a count. The SLO has limits on
-    /// the `limited` figures.
-    fn missed_by(&self, point: &Point, limited: &[Figure]) -> Option<(f64, String)> {
-        let Figure { name, combine, .. } = self.figure;
-        let values: Vec<f64> = point.lines.iter().filter_map(|line| self.figure.limited_value(line)).collect();
-        let all = point.lines.len();
-        if point.lines.iter().all(|line| self.figure.is_of_absent_operation(line)) {
+    /// Returns why a point misses the limit: in its worst repetition, or in the sum of a count. The SLO has limits on the `limited`
+    /// figures.
+    fn missed_by(&self, point: &Point, limited: &[Figure]) -> Option<Cause> {
+        let figure = self.figure;
+        let values: Vec<f64> = point.lines.iter().filter_map(|line| figure.limited_value(line)).collect();
+        if point.lines.iter().all(|line| figure.is_of_absent_operation(line)) {
             return None;
         } else if values.iter().any(|value| value.is_infinite()) {
-            return Some((f64::INFINITY, format!("{name} never reached a finite value")));
-        } else if point.lines.iter().any(|line| self.figure.is_unfinished(line)) {
-            return Some((f64::INFINITY, format!("{name} was not reached in every trial")));
-        } else if values.len() < all {
-            return Some((f64::MIN, format!("there is no value of {}", self.figure.as_absent())));
+            return Some(Cause::NeverEnded);
+        } else if point.lines.iter().any(|line| figure.is_unfinished(line)) {
+            return Some(Cause::UnfinishedTrials);
+        } else if values.len() < point.lines.len() {
+            return Some(Cause::NotMeasured);
         }
-        let commands = point.lines.iter().filter_map(|line| self.figure.commands(line)).min().unwrap_or(u64::MAX);
-        if let Some(needed) =
-            self.figure.quantile().map(|it| commands_beyond(it, 1)).filter(|&needed| commands < needed)
-        {
-            let needed = thousands(needed as f64);
-            return Some((
-                f64::MIN,
-                format!("{name} takes {needed} commands, and there were {}", thousands(commands as f64)),
-            ));
+        let commands = point.lines.iter().filter_map(|line| figure.commands(line)).min().unwrap_or(u64::MAX);
+        if let Some(needed) = figure.quantile().map(|it| commands_beyond(it, 1)).filter(|&needed| commands < needed) {
+            return Some(Cause::TooFewCommands { commands, needed });
         }
-        let worst = values
-            .iter()
-            .copied()
-            .reduce(|a, b| if combine == Combine::Sum { a + b } else { self.figure.worse(a, b) })?;
-        let how = match combine {
-            _ if all == 1 => String::new(),
-            Combine::Sum => format!(" in {all} repetitions together"),
-            _ => format!(" in the worst of {all} repetitions"),
-        };
-        let excess = if self.figure.more_is_better { -worst } else { worst };
-        let text = format!("{name} is {}{how}", self.figure.text(worst));
-        if !self.admits(worst) {
-            return Some((excess, text));
+        let value = values
+            .into_iter()
+            .reduce(|a, b| if figure.combine == Combine::Sum { a + b } else { figure.worse(a, b) })?;
+        if !self.admits(value) {
+            return Some(Cause::Value { value });
         }
-        let trouble = failing(&point.lines, self.figure, limited)?.trouble;
-        let allowing = trouble.measured_by.first().map(|name| format!(", which a limit on {name} would allow"));
-        Some((excess, format!("{text}, but does not count ({}{})", trouble.mark, allowing.unwrap_or_default())))
+        let trouble = failing(&point.lines, figure, limited)?.trouble;
+        Some(Cause::Invalid { value, doubt: trouble.mark, allowed_by: trouble.measured_by.first().copied() })
     }
+}
+
+/// The reason for which a point misses a limit.
+#[derive(Clone, Copy, Debug, Serialize)]
+#[serde(tag = "cause", rename_all = "snake_case")]
+pub(super) enum Cause {
+    Value {
+        value: f64,
+    },
+    /// The value meets the limit, but a failing warning or a violation reaches it. A limit on `allowed_by` would allow that.
+    Invalid {
+        value: f64,
+        doubt: &'static str,
+        allowed_by: Option<&'static str>,
+    },
+    NeverEnded,
+    UnfinishedTrials,
+    NotMeasured,
+    /// A percentile needs more commands.
+    TooFewCommands {
+        commands: u64,
+        needed: u64,
+    },
+    /// The rate of a curve is not sustained.
+    Overloaded,
 }
 
 /// Parses the value of a limit.
@@ -173,32 +180,10 @@ pub(crate) struct Limits {
     limits: Vec<Limit>,
 }
 
-/// The result of holding a run against its limits.
-#[derive(Debug)]
-pub(crate) struct Judgement {
-    text: String,
-    /// A clause for each limit that was missed.
-    pub(crate) missed: Vec<String>,
-    curves: Vec<Within>,
-    /// The settings that keep the limits where others miss them, in words and as they are stored.
-    kept: Option<(String, Vec<Map<String, Json>>)>,
-}
-
-/// The highest rate of a curve that holds and keeps the limits.
-#[derive(Debug, Serialize)]
-struct Within {
-    axes: Map<String, Json>,
-    highest_rate: Option<f64>,
-    /// True if neither a limit nor the cluster kept the rate from being higher.
-    at_least: bool,
-    #[serde(skip)]
-    text: String,
-}
-
 impl Limits {
     /// Parses limits that are separated by commas.
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
-        let limits = text.split(',').map(|part| Limit::parse(part, "p99<5ms,no-service<2s", Figure::named));
+        let limits = text.split(',').map(|part| Limit::parse(part, "p99<5ms,downtime<2s", Figure::named));
         Ok(Self { text: text.to_owned(), limits: limits.collect::<Result<_, _>>()? })
     }
 
@@ -218,8 +203,8 @@ impl Limits {
         &self.text
     }
 
-    pub(super) fn into_limits(self) -> Vec<Limit> {
-        self.limits
+    pub(super) fn limits(&self) -> &[Limit] {
+        &self.limits
     }
 
     pub(crate) fn figures(&self) -> impl Iterator<Item = Figure> {
@@ -231,62 +216,9 @@ impl Limits {
         self.limits.iter().try_for_each(|limit| limit.check(spec))
     }
 
-    /// Holds each limit against all points of its family. Floors count only where there is nothing else. A scouted curve
-    /// is overloaded on purpose, and needs only one rate that keeps all limits.
-    pub(crate) fn judge(&self, run: &StoredRun) -> Result<Judgement, BadLine> {
-        let groups = groups(std::slice::from_ref(run))?;
-        let limited: Vec<Figure> = self.figures().collect();
-        let missed = |limit: &Limit| {
-            let group = groups.iter().find(|group| group.family.has(limit.figure))?;
-            let mut judged: Vec<&Point> = contenders(&group.points, |point| point);
-            if judged.is_empty() {
-                return Some(format!("no point has {}", limit.figure.name));
-            }
-            judged.retain(|point| !point.is_scouted);
-            let missed: Vec<_> =
-                judged.iter().filter_map(|point| Some((limit.missed_by(point, &limited)?, *point))).collect();
-            let ((_, how), point) = missed.iter().max_by(|a, b| a.0.0.total_cmp(&b.0.0))?;
-            let place = label(&point.at, &group.axes_but(&[WORLD]));
-            Some(match judged.len() {
-                1 => how.clone(),
-                all => format!("{how} at {place} ({} of {all} points miss it)", missed.len()),
-            })
-        };
-        let mut missed: Vec<String> = self.limits.iter().filter_map(missed).collect();
-        let mut curves = Vec::new();
-        for group in &groups {
-            let all = group.curves();
-            curves.extend(all.iter().map(|curve| self.within(group, curve)));
-            let scouted = contenders(&all, |curve| curve.lightest()).into_iter().filter(|curve| curve.is_scouted());
-            missed.extend(
-                scouted.filter(|curve| self.highest_within(curve).is_none()).map(|curve| self.missed_by(group, curve)),
-            );
-        }
-        let kept = groups.iter().find_map(|group| self.kept(group));
-        Ok(Judgement { text: self.text.clone(), missed, curves, kept })
-    }
-
-    /// Returns the settings that keep all limits, if some do and others do not.
-    fn kept(&self, group: &Group) -> Option<(String, Vec<Map<String, Json>>)> {
-        let (limited, axes) = (self.figures().collect::<Vec<_>>(), group.axes_but(&[WORLD]));
-        let is_limited = |point: &&Point| limited.iter().any(|figure| !figure.is_of_absent_operation(&point.lines[0]));
-        let all = contenders(group.points.iter().filter(|point| !point.is_scouted).filter(is_limited), |point| point);
-        let keeps = |point: &&Point| self.limits.iter().all(|limit| limit.missed_by(point, &limited).is_none());
-        let kept: Vec<&Point> = all.iter().copied().filter(keeps).collect();
-        let [some, every] = [&kept, &all].map(|points| points.iter().map(|point| &point.at).collect::<Vec<_>>());
-        (1..all.len()).contains(&kept.len()).then(|| {
-            let text = described(&some, &every, &axes).unwrap_or_else(|| {
-                let more = (some.len() > MAX_NAMED).then(|| format!("{} more points", some.len() - MAX_NAMED));
-                let names: Vec<String> = some
-                    .iter()
-                    .take(MAX_NAMED)
-                    .map(|place| label(place, &axes).replace(", ", " "))
-                    .chain(more)
-                    .collect();
-                joined(&names, "and")
-            });
-            (text, kept.iter().map(|point| stored_axes(point, &axes)).collect())
-        })
+    /// Returns why a point misses one of these limits.
+    pub(super) fn missed_by(&self, limit: &Limit, point: &Point) -> Option<Cause> {
+        limit.missed_by(point, &self.figures().collect::<Vec<_>>())
     }
 
     /// Returns the highest step that holds, and keeps the limits in every repetition.
@@ -294,80 +226,10 @@ impl Limits {
         curve.steps.iter().rfind(|step| step.holds() && self.first_miss(step).is_none())
     }
 
-    fn first_miss(&self, step: &Step<'_>) -> Option<String> {
+    pub(super) fn first_miss(&self, step: &Step<'_>) -> Option<(Figure, Cause)> {
         let mut limits = self.limits.iter().filter(|limit| COMMANDS.has(limit.figure));
-        let limited: Vec<Figure> = self.figures().collect();
         limits
-            .find_map(|limit| step.points.iter().find_map(|point| limit.missed_by(point, &limited)))
-            .map(|(_, how)| how)
-    }
-
-    fn within(&self, group: &Group, curve: &Curve<'_>) -> Within {
-        let axes = group.axes_but(&[WORLD, RATE, LED_BY]);
-        let step = self.highest_within(curve);
-        let at_least = step.is_some_and(|step| step.rate >= curve.highest_rate()) && curve.why_at_least().is_some();
-        let bound = if at_least { "at least " } else { "" };
-        let rate = step.map_or_else(|| "none".into(), |step| format!("{bound}{}/s", step.text()));
-        let lower = curve.steps.iter().take_while(|lower| step.is_some_and(|step| lower.rate < step.rate));
-        let loaded = lower.filter(|lower| !self.limits.iter().any(|limit| limit.needs_more_load(lower.point())));
-        let missed = loaded.filter(|lower| self.first_miss(lower).is_some()).last();
-        let missed = missed.map(|lower| format!(" (but not {}/s)", lower.text())).unwrap_or_default();
-        let text = format!("{rate} with {}{missed}", curve_name(curve, &axes));
-        Within { axes: stored_axes(curve.lightest(), &axes), highest_rate: step.map(|step| step.rate), at_least, text }
-    }
-
-    /// Describes a curve without a rate that keeps the limits, by the rate that comes closest. That is the lightest one at which no
-    /// limit is missed for a lack of load, or else the top.
-    fn missed_by(&self, group: &Group, curve: &Curve<'_>) -> String {
-        let needs_load = |step: &Step<'_>| self.limits.iter().any(|limit| limit.needs_more_load(step.point()));
-        let closest = curve.steps.iter().find(|step| step.holds() && !needs_load(step));
-        let step = closest.or(curve.top()).unwrap_or(&curve.steps[0]);
-        let how = self.first_miss(step).unwrap_or_else(|| "it falls behind".into());
-        format!("{} keeps it at no rate (at {}/s, {how})", curve_name(curve, &group.axes_but(&[WORLD])), step.text())
-    }
-}
-
-/// Most points that a sentence names one by one.
-const MAX_NAMED: usize = 6;
-
-impl Judgement {
-    /// Returns the highest rate of each curve within the limits, and then the verdict.
-    pub(crate) fn sentences(&self) -> impl Iterator<Item = String> {
-        self.rates().into_iter().chain([self.verdict()]).chain(self.kept())
-    }
-
-    /// Returns the same for a page, which leads with the verdict. That of curves says little without their rates.
-    pub(super) fn headlines(&self) -> impl Iterator<Item = String> {
-        let verdict = self.rates().map_or_else(|| self.verdict(), |rates| format!("{} {rates}", self.verdict()));
-        std::iter::once(verdict).chain(self.kept())
-    }
-
-    fn rates(&self) -> Option<String> {
-        let rates = listed(&self.curves, |curve| curve.text.clone(), ", ");
-        let has_rates = self.curves.iter().any(|curve| curve.highest_rate.is_some());
-        has_rates.then(|| format!("Highest rate within {}: {rates}.", self.text))
-    }
-
-    fn kept(&self) -> Option<String> {
-        self.kept.as_ref().map(|(text, _)| format!("It is kept at {text}."))
-    }
-
-    fn verdict(&self) -> String {
-        match &self.missed[..] {
-            [] => format!("The SLO {} held.", self.text),
-            missed => format!("The SLO {} was missed: {}.", self.text, missed.join("; ")),
-        }
-    }
-
-    pub(crate) fn document(&self) -> Json {
-        let mut document = json!({"limits": self.text, "held": self.missed.is_empty(), "missed": self.missed});
-        if !self.curves.is_empty() {
-            document["curves"] = json!(self.curves);
-        }
-        if let Some((_, kept)) = &self.kept {
-            document["kept"] = json!(kept);
-        }
-        document
+            .find_map(|limit| Some((limit.figure, step.points.iter().find_map(|point| self.missed_by(limit, point))?)))
     }
 }
 

@@ -21,7 +21,7 @@ use super::ratios::LogSample;
 
 /// The figure of a whole curve. No line has it.
 pub(super) const MAX_THROUGHPUT: Figure =
-    more("max-throughput", "/max_throughput", Scale::PerSecond, "highest rate that is sustained");
+    more("max-throughput", "/max_throughput", Scale::PerSecond, "highest sustained throughput");
 
 impl<'a> Curve<'a> {
     /// Returns the max throughput; `None` if no rate was sustained. It has no interval if it is only a lower bound.

@@ -50,7 +50,7 @@ impl Summary {
             summary.tables.extend(Tables::new(group, measured, asked, width).all());
             let mut tables = Tables::new(group, computed, asked, width).all();
             if let Some(first) = tables.first_mut() {
-                first.insert_str(0, "In virtual time; not to be compared with real results:\n");
+                first.insert_str(0, "Simulated, and not comparable with measured results:\n");
             }
             summary.tables.extend(tables);
             let curves = Curves::of(group, &Question::in_resolved(&run.manifest["spec"]));

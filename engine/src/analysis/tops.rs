@@ -15,7 +15,7 @@ use super::points::{Group, RATE, stored_groups};
 
 /// The figure of a whole curve. No line has it.
 pub(super) const HIGHEST_RATE: Figure =
-    more("highest-rate", "/highest_rate", Scale::PerSecond, "highest rate that holds");
+    more("highest-rate", "/highest_rate", Scale::PerSecond, "highest sustained rate");
 
 /// The top of each scouted curve of a run, by the curve's coordinates.
 #[derive(Debug, Default)]

@@ -16,7 +16,7 @@ use super::disk::{DiskCosts, HELD_OUT_BYTES};
 use super::fit::{Costs, NAMES, Sample, fit};
 use super::runs::{self, FITTED, HELD_OUT, REPETITIONS, Shape};
 
-/// Measures this machine's costs of CPU and disk within a minute, and prints them as a table for a config in virtual time.
+/// Measures this machine's CPU and disk costs within a minute, and prints them as a table for a simulated config.
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct CalibrateArgs {
@@ -36,9 +36,9 @@ Examples:
   quorumbench calibrate --set machine=kv > cost.toml
   quorumbench calibrate --set protocol=zab --path /var/lib/logs
 
-Run it on an idle server of the kind to predict, and append the table to a config such as `capacity`.
+Run it on an idle server like those that you want to simulate, and append the table to a config such as `capacity`.
 
-Exit codes: 0 done, 1 it failed, 2 bad usage, 5 the costs miss the runs that they were not fitted to";
+Exit codes: 0 done, 1 it failed, 2 bad usage, 5 the fitted costs do not predict the validation runs";
 
 /// The largest relative error of a prediction with which costs are printed.
 const MAX_ERROR: f64 = 0.3;
@@ -72,7 +72,8 @@ impl CalibrateArgs {
         let table = ratios_text(&ratios);
         if error > MAX_ERROR {
             say(&format!(
-                "the costs miss runs that they were not fitted to by {:.0} %, and {:.0} % is the limit; try an idle machine",
+                "the fitted costs are off by {:.0} % on validation runs, and at most {:.0} % is accepted; try an idle \
+                 machine",
                 100.0 * error,
                 100.0 * MAX_ERROR
             ));
@@ -80,11 +81,8 @@ impl CalibrateArgs {
             return Ok(exit::INVALID);
         }
         let mut text = format!("\n{}", machine_text(&point));
-        let _ = writeln!(
-            text,
-            "# Largest error of CPU time on runs that were not fitted: {:.0} %.\n{table}[cost]",
-            100.0 * error
-        );
+        let _ =
+            writeln!(text, "# Largest error of CPU time on validation runs: {:.0} %.\n{table}[cost]", 100.0 * error);
         for (name, ns) in NAMES.iter().zip(costs) {
             let _ = writeln!(text, "{name} = \"{}\"", duration_text(Duration::from_nanos(ns as u64)));
         }
@@ -149,7 +147,7 @@ fn median(repetitions: &[Sample], costs: &Costs) -> Option<Sample> {
 fn machine_text(point: &Point) -> String {
     let (host, cluster) = (host::describe(), &point.cluster);
     let machine = if point.is_virtual() {
-        "Computed in virtual time".into()
+        "Simulated".into()
     } else {
         format!("Measured on {} cores of {}", host::cores(), visible(host["cpu"].as_str().unwrap_or("an unknown CPU")))
     };

@@ -33,7 +33,7 @@ Examples:
   quorumbench list shared_cores             one of the warnings, with its remedy
   quorumbench list keys                     what a config can set
   quorumbench list load.rate                one key, with its default and unit
-  quorumbench list zones                    all that mentions a word
+  quorumbench list zones                    search for a word
   quorumbench list quickstart > mine.toml   a config to begin with
 
 Change it, and `quorumbench run mine.toml`.";
@@ -78,8 +78,8 @@ fn search(word: &str) -> Option<String> {
             configs.push((config.name().to_owned(), question(config.text).unwrap_or_default()));
         }
     }
-    let keys = reference::search(&word.to_lowercase(), &is_found).into_iter().map(|key| (key.full(), key.doc));
-    let metrics = Figure::all().map(|figure| (figure.name.to_owned(), figure.definition));
+    let keys = reference::search(&word.to_lowercase(), &is_found).into_iter().map(|key| (key.full_label(), key.doc));
+    let metrics = Figure::all().map(|figure| (figure.label().to_owned(), figure.definition));
     let warnings = troubles().filter(|trouble| warnings::explanation(trouble.code).is_some());
     let warnings = warnings.map(|trouble| (trouble.code.to_owned(), trouble.meaning));
     let is_described = |(name, text): &(String, &str)| is_found(name) || is_found(text);

@@ -181,10 +181,10 @@ fn text(status: &Status) -> String {
         gauge("trials_planned", "Planned trials of the point", &labels, of as f64);
     }
     if status.phase.is_some() {
-        let help = "Commands answered in the last second";
+        let help = "Commands completed in the last second";
         gauge("throughput_commands_per_second", help, &labels, figures.throughput);
-        gauge("commands", "Commands answered in the window so far", &labels, figures.completed as f64);
-        gauge("errors", "Commands given up in the window so far", &labels, figures.errors as f64);
+        gauge("commands", "Commands completed in the window so far", &labels, figures.completed as f64);
+        gauge("errors", "Commands that timed out in the window so far", &labels, figures.errors as f64);
         let help = "Commands in the window so far that were due and could not be sent";
         gauge("late", help, &labels, figures.late as f64);
         let families =

@@ -113,10 +113,10 @@ impl<'a> Progress<'a> {
             Scouting::Probing(_) if self.shown.elapsed() < PAUSE => {}
             Scouting::Probing(rate) => {
                 let rate = rate.map(|rate| format!(" at {}/s", thousands(rate))).unwrap_or_default();
-                self.status.label = format!("scouting {label}{rate}");
+                self.status.label = format!("searching {label}{rate}");
                 self.show(true);
             }
-            Scouting::Found(text) => self.say(&format!("  scouted {label}: {text}")),
+            Scouting::Found(text) => self.say(&format!("  searched {label}: {text}")),
         }
     }
 

@@ -49,8 +49,7 @@ pub(crate) struct RunArgs {
     #[arg(long, value_name = "DIR", conflicts_with_all = ["configs", "out", "overrides", "points", "dry_run", "check",
         "interleave"])]
     resume: Option<PathBuf>,
-    /// Resumes a run even if machine, kernel or build have changed. Not needed for computed runs, such as those in
-    /// virtual time
+    /// Resumes a run even if machine, kernel or build have changed. Not needed for simulated runs
     #[arg(long, requires = "resume")]
     across_hosts: bool,
     /// Overrides a key of the config; a list makes it an axis. May be given several times
@@ -78,8 +77,8 @@ pub(crate) struct RunArgs {
     /// linearizable. A violation ends the run: exit code 5
     #[arg(long)]
     check: bool,
-    /// Limits on metrics, such as 'p99<5ms,no-service<2s': exit code 4 if any repetition of any point misses one.
-    /// With the rate `auto`, finds each curve's highest rate within them, and fails only if it has none
+    /// An SLO, such as 'p99<5ms,downtime<2s': exit code 4 if any repetition of any point misses it.
+    /// With the rate `auto`, finds the highest rate at which each curve meets it, and fails only if a curve has none
     /// [default: the config's `question.slo`]
     #[arg(long, value_name = "SLO", value_parser = Limits::parse, conflicts_with = "interleave")]
     slo: Option<Limits>,
@@ -278,7 +277,9 @@ impl RunArgs {
         let has_short_values =
             |point: &Point| point.cluster.protocol.is_system() && point.payloads().smallest() < size_of::<u64>();
         if self.check && specs.iter().flat_map(Spec::points).any(|point| !point.cluster.protocol.orders()) {
-            Some("--check verifies answers to commands, and gossip and replicas that reconcile have none: leave it out")
+            Some(
+                "--check verifies responses to commands, and gossip and replicas that reconcile have none: leave it out",
+            )
         } else if self.check && specs.iter().any(only_merges) {
             Some("replicas that merge are not linearizable: leave --check out")
         } else if self.check && specs.iter().flat_map(Spec::points).any(|point| has_short_values(&point)) {

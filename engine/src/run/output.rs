@@ -11,13 +11,14 @@ use quorumbench_harness::results::{PointResult, RUN_SCHEMA, StoredRun, read_mani
 use quorumbench_harness::spec::Spec;
 use quorumbench_harness::text::console::{CommandError, exit, note, print, print_coloured, say};
 use quorumbench_harness::text::program;
-use quorumbench_harness::text::terminal::{self, visible, wrap};
+use quorumbench_harness::text::terminal::{self, wrap};
 use serde_json::{Value as Json, json};
 
 use super::{Finished, RunError};
 use crate::analysis::answer::{Answer, IGNORED};
 use crate::analysis::compare::judgement::Request;
-use crate::analysis::limits::{Judgement, Limits};
+use crate::analysis::limits::Limits;
+use crate::analysis::lines::{as_texts, for_terminal};
 use crate::analysis::report::BadLine;
 use crate::analysis::report::cli::{report_in, write};
 use crate::analysis::summary::Summary;
@@ -32,31 +33,25 @@ pub(super) fn show(
 ) -> Result<u8, CommandError> {
     let lines = finished.lines();
     let mut manifest = json!({"spec": spec.resolved(), "planned_points": finished.planned, "error": finished.error()});
-    // Only the stored manifest has the rates that the run found, and the settings that a resumed run has dropped.
+    // Only the stored manifest has the machine, the rates that the run found, and the settings that a resumed run has dropped.
     if let Ok(stored) = read_manifest(&finished.dir) {
-        manifest[IGNORED] = stored[IGNORED].clone();
+        [IGNORED, "host"].into_iter().for_each(|key| manifest[key] = stored[key].clone());
         if stored.get(SCOUTED).is_some() {
             ["spec", SCOUTED].into_iter().for_each(|key| manifest[key] = stored[key].clone());
         }
     }
     super::guests::add_guests(&mut manifest, &spec.points());
     let run = StoredRun::of_lines(&finished.dir, manifest, lines.clone());
-    let judgement = limits.map(|limits| limits.judge(&run)).transpose()?;
-    let verdict = judgement.iter().flat_map(Judgement::sentences);
-    let verdict: String = verdict.map(|line| wrap(&visible(&line), terminal::width(), "  ") + "\n").collect();
-    let answer =
-        if as_json { Answer::of(&run) } else { Answer::for_width(&run, terminal::width(), verdict.lines().count()) }?;
+    let answer = Answer::of(&run, limits)?;
+    store_findings(&answer, &run);
     let printed = if as_json {
-        print(&json_text(finished, &lines, &answer, judgement.as_ref()))
+        print(&json_text(finished, &lines, &answer))
     } else {
-        let asked: Vec<_> =
-            answer.figures.iter().copied().chain(limits.into_iter().flat_map(Limits::figures)).collect();
-        print_coloured(&tables_text(&run, &asked, &finished.doubts, terminal::width())?)
+        print_coloured(&tables_text(&run, &answer.figures, &finished.doubts, terminal::width())?)
     };
     let concluded = conclude(finished, answer.excused);
-    let text = answer_text(&answer, &verdict);
-    let answered = if as_json { 0 } else { print(&(text + &places_text(&finished.dir))) };
-    let missed = judgement.as_ref().is_some_and(|judgement| !judgement.missed.is_empty()).then_some(exit::SLO_MISSED);
+    let answered = if as_json { 0 } else { print(&(answer_text(&answer) + &places_text(&finished.dir))) };
+    let missed = answer.misses_slo().then_some(exit::SLO_MISSED);
     Ok([concluded, printed, answered].into_iter().find(|&code| code != 0).or(missed).unwrap_or_default())
 }
 
@@ -75,9 +70,19 @@ pub(super) fn tables_text(
     Ok(tables.iter().flat_map(|table| ["\n", table, "\n"]).collect())
 }
 
-/// Formats an answer and further sentences for the terminal, after an empty line.
-pub(super) fn answer_text(answer: &Answer, more: &str) -> String {
-    let text = answer.shown.clone() + more;
+/// Stores the findings of a run that has results. The results are valid without them, so a failure is only a note.
+pub(super) fn store_findings(answer: &Answer, run: &StoredRun) {
+    if !run.points.is_empty()
+        && run.path.exists()
+        && let Err(error) = answer.store(run)
+    {
+        note(&format!("note: the findings are not stored: {error}"));
+    }
+}
+
+/// Formats an answer for the terminal, after an empty line.
+pub(super) fn answer_text(answer: &Answer) -> String {
+    let text = for_terminal(&answer.lines(), terminal::width());
     if text.is_empty() { text } else { format!("\n{text}") }
 }
 
@@ -107,15 +112,16 @@ fn how_to_open(is_set: impl Fn(&str) -> bool) -> &'static str {
     }
 }
 
-fn json_text(finished: &Finished, lines: &[Json], answer: &Answer, judgement: Option<&Judgement>) -> String {
+fn json_text(finished: &Finished, lines: &[Json], answer: &Answer) -> String {
     let document = json!({
         "schema": RUN_SCHEMA,
         "run": finished.dir.display().to_string(),
-        "answer": answer.sentences,
+        "answer": as_texts(&answer.lines()),
+        "findings": answer.findings,
         "cells": answer.cells,
         "curves": answer.curves,
         "comparisons": answer.comparisons,
-        "slo": judgement.map(Judgement::document),
+        "slo": answer.slo,
         "points": lines,
         "failed": finished.failed,
         "doubts": finished.doubts,
@@ -158,7 +164,7 @@ fn conclude(finished: &Finished, excused: usize) -> u8 {
         let why = if finished.points.iter().filter(is_idle).count() >= void {
             "no command was due inside the window; raise load.rate or run.duration"
         } else {
-            "nothing was answered inside the window"
+            "no command completed inside the window"
         };
         say(&format!("invalid: in {void} of {} points {why}", finished.planned));
         return exit::INVALID;
@@ -180,7 +186,7 @@ mod tests {
         let run = StoredRun::of_lines(Path::new("x"), Json::Null, []);
         let doubtful = Finished { doubts: vec!["during.steal: much".into()], ..nothing(None) };
         assert_eq!(tables_text(&run, &[], &doubtful.doubts, 80).expect("tables"), "\n during the run, steal: much\n");
-        assert!(json_text(&doubtful, &[], &Answer::default(), None).contains("\"doubts\":[\"during.steal: much\"]"));
+        assert!(json_text(&doubtful, &[], &Answer::default()).contains("\"doubts\":[\"during.steal: much\"]"));
         assert_eq!(tables_text(&run, &[], &[], 80).expect("tables"), "");
     }
 

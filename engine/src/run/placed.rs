@@ -130,8 +130,8 @@ pub(super) fn replica_behind(point: &Point, outcome: &Outcome, hosts: Option<&Ho
         let own = outcome.totals[id].commands as f64;
         (most - own > on_the_way.max(MAX_MISSING_SHARE * most)).then(|| {
             format!(
-                "replica_behind: replica {id}{} fell behind, and got only {} of {} commands, so the metrics are those of a \
-                 smaller cluster; check that replica and its links",
+                "replica_behind: replica {id}{} fell behind, and got only {} of {} commands, so the results are those \
+                 of a smaller cluster; check that replica and its links",
                 hosts.map(|hosts| format!(" on {}", hosts.names[id])).unwrap_or_default(),
                 thousands(own),
                 thousands(most)
@@ -151,8 +151,8 @@ fn small_datagrams(point: &Point, hosts: &HostsReport) -> Option<String> {
 fn loose_clocks(hosts: &HostsReport) -> Option<String> {
     (hosts.clock_error_ns > LOOSE_NS).then(|| {
         format!(
-            "loose_clocks: the hosts' clocks are known to within {} only, and so are times of faults, staleness and the order \
-             that --check verifies; run quorumbench on one of the hosts, or near them",
+            "loose_clocks: the hosts' clocks are known only to within {}, and so are times of faults, staleness and \
+             the order that --check verifies; run quorumbench on one of the hosts, or close to them",
             time_text(hosts.clock_error_ns as f64)
         )
     })

@@ -60,7 +60,7 @@ fn heading(spec: &Spec, width: usize) -> String {
         let alike = points.iter().filter(|point| (point.is_virtual() && point.estimate().is_none()) == is_simulated);
         alike.map(|point| whole_time(point, Run { repetitions: rounds, ..run })).sum::<Duration>().as_secs_f64()
     };
-    let times = [(seconds(false), ""), (seconds(true), " of virtual time")].into_iter();
+    let times = [(seconds(false), ""), (seconds(true), " of simulated time")].into_iter();
     let times: Vec<_> =
         times.filter(|(seconds, _)| *seconds > 0.0).map(|(seconds, of)| format!("{seconds:.0} s{of}")).collect();
     let about = if points.iter().any(|point| point.until_answered.is_some()) { "up to" } else { "about" };
@@ -124,11 +124,11 @@ fn on_this_machine(point: &Point, cores: &[usize]) -> String {
     match () {
         () if point.is_attached() => "the members are at their endpoints; clients on this machine".into(),
         () if cluster.protocol.orders() && point.is_virtual() => {
-            format!("{} replicas in virtual time", cluster.replicas)
+            format!("{} simulated replicas", cluster.replicas)
         }
-        () if point.is_computed() => "computed on this machine".into(),
+        () if point.is_computed() => "simulated on this machine".into(),
         () if !cluster.protocol.orders() => {
-            format!("nodes in turn in {} {tasks} on this machine", point.on_cores(1, cores.len()).cluster.replicas)
+            format!("nodes spread over {} {tasks} on this machine", point.on_cores(1, cores.len()).cluster.replicas)
         }
         () => {
             let places = CpuLayout::of(point).map_or_else(

@@ -114,10 +114,10 @@ fn with_rates(spec: &Spec, rates: &CurveRates) -> Result<Spec, RunError> {
 
 fn finding(curve: &ScoutedCurve, run: Run) -> String {
     let probes = curve.probes.len();
-    let Some(top) = curve.top else { return format!("no rate held in {probes} probes") };
+    let Some(top) = curve.top else { return format!("no rate was sustained in {probes} probes") };
     let about = if curve.end.and_then(|end| end.shortfall) == Some(Shortfall::Cluster) { "about" } else { "at least" };
     let advice = match curve.end {
-        None => "; no limit is in reach: add costs, or shorten run.duration",
+        None => "; no bottleneck was reached: add costs, or shorten run.duration",
         Some(_) if top * run.duration.as_secs_f64() < 10.0 * MIN_COMMANDS => "; raise run.duration for so low a rate",
         Some(_) => "",
     };

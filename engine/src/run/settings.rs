@@ -46,8 +46,8 @@ fn slow_recovery(point: &Point, outcome: &Outcome) -> Option<String> {
     let most = commands as f64 / round_trip.as_secs_f64();
     (most < 2.0 * offered).then(|| {
         format!(
-            "window_limited: replica {leader}, once it leads, commits at most {} commands/s, which slows the recovery; raise \
-             batch.window",
+            "window_limited: as the leader, replica {leader} can commit at most {} commands/s, which slows the \
+             recovery; raise batch.window",
             thousands(most)
         )
     })
@@ -62,7 +62,8 @@ fn far_follower(point: &Point, outcome: &Outcome) -> Option<String> {
     let committed = outcome.busiest.slots as f64 * 1e9 / outcome.window_ns as f64 / f64::from(point.cluster.groups);
     (most < committed).then(|| {
         format!(
-            "window_limited: replica {follower} gets at most {} of {} slots a second, and falls behind; raise batch.window",
+            "window_limited: replica {follower} gets at most {} of {} slots per second, and falls behind; raise \
+             batch.window",
             thousands(most),
             thousands(committed)
         )
@@ -82,7 +83,8 @@ fn resend_limited(point: &Point, outcome: &Outcome) -> Option<String> {
     let effects = &outcome.recording.timeline.as_ref()?.effects;
     effects.iter().filter_map(|effect| effect.outage.as_ref()).any(is_timed).then(|| {
         format!(
-            "resend_limited: service came back when clients sent again, after load.resend ({}); lower it to see the protocol's time",
+            "resend_limited: downtime ended only when clients resent their commands, after load.resend ({}); lower it \
+             to see the protocol's own recovery time",
             duration_text(point.load.resend)
         )
     })
@@ -113,8 +115,8 @@ fn more_proposers(point: &Point, outcome: &Outcome, result: &PointResult) -> Opt
     let meant = point.homes() * usize::from(point.cluster.groups);
     (proposers > meant && result.resent > 0 && result.cost.rounds_per_slot? > 1.2).then(|| {
         format!(
-            "more_proposers: {proposers} replicas proposed, because clients moved on after load.resend; raise it if no fault \
-             made them"
+            "more_proposers: {proposers} replicas proposed, because clients switched replicas after load.resend; \
+             raise it unless a fault caused that"
         )
     })
 }

@@ -25,7 +25,7 @@ fn text(stall: &Stall) -> String {
     let longest =
         if count > 1 { format!(", the longest of {} stalls", thousands(count as f64)) } else { String::new() };
     format!(
-        "{code}: {thing} held up {node} {replica} for {length}; it began at {:.2} s{longest}",
+        "{code}: {thing} stalled {node} {replica} for {length}; it began at {:.2} s{longest}",
         stall.at_ns as f64 / 1e9
     )
 }
@@ -47,8 +47,8 @@ mod tests {
             commands: 64,
             count: 3,
         }];
-        let expected = "machine_stall: the state machine, with 64 commands, held up replica 2 for 12.0 ms; it began at 1.50 s, \
-                        the longest of 3 stalls";
+        let expected = "machine_stall: the state machine, with 64 commands, stalled replica 2 for 12.0 ms; it began at \
+                        1.50 s, the longest of 3 stalls";
         assert_eq!(warnings(&stalls, 100_000).collect::<Vec<_>>(), [expected]);
         assert_eq!(warnings(&stalls, 6_000_000).count(), 0);
         assert_eq!(warnings(&[Stall { longest_ns: 21_000_000, ..stalls[0] }], 100_000_000).count(), 1);

@@ -33,5 +33,5 @@ pub(super) fn sentence(outcome: &TuneOutcome, steps: &[Step], dir: &Path) -> Opt
         TrialLoad::Open { rate } => found.text(&format!(" when {} commands/s are offered", rate_text(rate))),
         _ => found.text(" at the peak of a closed loop"),
     });
-    Some(format!("{missed} {}", limit.unwrap_or_default()).trim().to_owned()).filter(|text| !text.is_empty())
+    Some(format!("{} {missed}", limit.unwrap_or_default()).trim().to_owned()).filter(|text| !text.is_empty())
 }

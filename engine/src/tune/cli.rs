@@ -25,8 +25,9 @@ use super::objective::Aim;
 use super::page::Searched;
 use super::search::search_for;
 use super::space::Space;
-use super::{Goal, Plan, Slo, TuneConclusion, TuneOutcome, bottleneck, text};
+use super::{Goal, Plan, Slo, TuneConclusion, TuneOutcome, bottleneck, findings, text};
 use crate::analysis::compare::cli::percent;
+use crate::analysis::lines::as_texts;
 use crate::analysis::report::Report;
 use crate::analysis::report::cli::{report_in, store};
 use crate::run::cli::check_origin;
@@ -49,7 +50,7 @@ pub(crate) struct TuneArgs {
     goal: Option<Aim>,
     #[arg(long, value_name = "SLO", help = SLO_HELP, conflicts_with = "resume")]
     slo: Option<String>,
-    /// Precision of the highest rate, and the gain that is too small to matter
+    /// Precision of the max throughput, and the gain that is too small to matter
     #[arg(long, value_name = "PERCENT", default_value = "5%", value_parser = tolerance, conflicts_with = "resume")]
     tolerance: f64,
     /// Accepts a measurement that meets the SLO even if the generator was late. This is safe, because send lag only
@@ -78,8 +79,7 @@ pub(crate) struct TuneArgs {
     json: bool,
 }
 
-const SLO_HELP: &str =
-    "The limits to keep, such as 'p99<5ms,no-service<2s', on any metric of `quorumbench list metrics`";
+const SLO_HELP: &str = "The SLO to meet, such as 'p99<5ms,downtime<2s', on any metric of `quorumbench list metrics`";
 
 fn goal_help() -> String {
     format!(
@@ -103,7 +103,7 @@ A key with a list of values is tried at these; any other at powers of two around
 keys in `tune`, max-throughput finds the highest rate of the config as it is.
 
 Exit codes: 0 done, with a recommendation or with the default as good as any; 1 it failed or was interrupted; 2 bad usage
-or config; 4 nothing holds the SLO; 5 the generator was the limit, so the result is inconclusive";
+or config; 4 no candidate meets the SLO; 5 the load generator was the bottleneck, so the result is inconclusive";
 
 /// Request of a search: everything that is needed to resume it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -206,6 +206,7 @@ impl TuneArgs {
         folder.document["outcome"] = json!(outcome);
         folder.document["recommendation"] = json!(outcome.recommended().map(|each| each.settings.to_string()));
         folder.document["limit"] = json!(limit);
+        folder.document["answer"] = json!(as_texts(&findings::lines(&outcome, limit.as_deref(), &space, &plan)));
         folder.write("complete")?;
         if let Err(failure) = page(&folder.path).and_then(|report| store(&report, &report_in(&folder.path))) {
             note(&format!("note: there is no report: {}", failure.message));
@@ -227,7 +228,7 @@ impl TuneArgs {
         let slo = if self.slo.is_some() { self.slo.clone() } else { spec()?.slo() };
         if slo.is_none() && !matches!(aim, Aim::Metric(_)) {
             return Err(CommandError::usage(format!(
-                "the goal {aim} needs --slo, the limits to keep, as in `tune --help`"
+                "the goal {aim} needs --slo, the conditions to meet, as in `tune --help`"
             )));
         }
         let (goal, lowered) =

@@ -224,7 +224,7 @@ fn against_the_default<B: Bench>(search: &mut Search<'_, B>, contenders: &mut [C
             contenders[default].levels.push(tried);
             if !is_beyond {
                 versus.better = false;
-                versus.verdict = "inconclusive: the default holds that rate too".into();
+                versus.verdict = "inconclusive: the default sustains that rate too".into();
             }
         }
         contenders[*index].versus_default = Some(versus);

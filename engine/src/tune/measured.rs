@@ -125,8 +125,8 @@ fn line(step: usize, trial: &TuneTrial, seen: &Observation, figures: &[Figure; 2
     };
     let verdict = match (trial.load, verdict) {
         (TrialLoad::Closed, _) => String::new(),
-        (_, SloVerdict::Held) => ": held".into(),
-        (_, SloVerdict::Missed(why)) => format!(": missed, {why}"),
+        (_, SloVerdict::Held) => ": met the SLO".into(),
+        (_, SloVerdict::Missed(why)) => format!(": missed the SLO, {why}"),
         (_, SloVerdict::GeneratorLimited(why)) => format!(": generator-limited, {why}"),
     };
     format!("  {:4} {phase:10} {settings}: {found}{verdict}", step + 1)

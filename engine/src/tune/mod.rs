@@ -47,6 +47,7 @@
 mod bottleneck;
 pub mod cli;
 mod confirm;
+mod findings;
 mod grid;
 mod halving;
 mod journal;

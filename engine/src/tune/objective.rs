@@ -30,10 +30,14 @@ impl Aim {
         let is_named = |key: &&&Key| key.axis && (key.coordinate == name.replace('-', "_") || key.full() == name);
         let key = Spec::keys().iter().find(is_named).filter(|key| matches!(key.kind, Kind::Count { .. }));
         match (Figure::named(name), key) {
-            (Some(figure), _) if figure.more_is_better => Err(format!("more is better for {name}: limit it by --slo")),
+            (Some(figure), _) if figure.more_is_better => {
+                Err(format!("more is better for {name}: put a condition on it in --slo instead"))
+            }
             (Some(figure), _) => Ok(Self::Metric(figure)),
             (None, Some(key)) => Ok(Self::Key(key)),
-            (None, None) => Err(format!("{name} is no key with whole numbers, and as a metric: {}", figure_help(name))),
+            (None, None) => {
+                Err(format!("{name} is neither a key with whole numbers nor a metric: {}", figure_help(name)))
+            }
         }
     }
 

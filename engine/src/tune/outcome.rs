@@ -130,9 +130,7 @@ fn finding(plan: &Plan, objective: Objective, contenders: &[Contender], whole: &
     let runs: Vec<_> = whole.iter().map(|run| &run.seen).collect();
     let absent = plan.slo.never_measured(&runs).filter(|_| !runs.is_empty());
     let missed = absent.or(missed).or_else(|| nearest_miss(plan, whole));
-    TuneConclusion::NotFound {
-        why: missed.unwrap_or_else(|| "the SLO did not hold in most of the confirming runs".into()),
-    }
+    TuneConclusion::NotFound { why: missed.unwrap_or_else(|| "most of the confirming runs missed the SLO".into()) }
 }
 
 /// Returns whether `settings` equals `others` with some keys back at their defaults.
@@ -157,7 +155,7 @@ fn generators_reason(contender: &Contender) -> Option<String> {
         return Some(why.clone());
     }
     let unclear = contender.confirmed.is_none() && contender.levels.iter().any(|level| level.generator_limited > 0);
-    unclear.then(|| "the generator was the limit in confirming runs".into())
+    unclear.then(|| "the load generator was the bottleneck in the confirming runs".into())
 }
 
 /// Says why the recommendation is not the best finalist, if it is not.
@@ -207,21 +205,26 @@ fn notes(finding: &TuneConclusion, contenders: &[Contender]) -> Vec<String> {
     for each in contenders.iter().filter(|each| each.settings == *settings || each.is_default) {
         let who = if each.is_default { "the default" } else { "the recommendation" };
         if each.ceiling.as_ref().is_some_and(super::Ceiling::is_generators) {
-            notes.push(format!("the generator was the limit at higher rates: {who} may sustain more"));
+            notes.push(format!("the load generator was the bottleneck at higher rates: {who} may sustain more"));
         }
         if let Some(level) = each.level().filter(|level| level.late_generator > 0) {
             let (late, all) = (level.late_generator, level.values.len());
-            notes.push(format!("the generator was late in {late} of {all} runs of {who}; their times include that"));
+            notes.push(format!(
+                "the load generator was late in {late} of {all} runs of {who}; their latencies include that delay"
+            ));
         }
         let rates = (each.level().and_then(|level| level.rate), each.ceiling.as_ref().and_then(|each| each.rate));
         if let (Some(rate), Some(highest)) = rates
             && rate < highest
         {
             let share = 100.0 * rate / highest;
-            notes.push(format!("{who} held in all runs at {share:.0} % of the highest rate that was found for it"));
+            notes.push(format!(
+                "{who} met the SLO in every confirming run only after its rate was lowered to {share:.0} % of the \
+                 highest that the search found"
+            ));
         }
         if each.confirmed.is_none() {
-            notes.push(format!("{who} does not hold the SLO"));
+            notes.push(format!("{who} does not meet the SLO"));
         }
     }
     notes

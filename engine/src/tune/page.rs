@@ -7,9 +7,11 @@ use super::journal::Step;
 use super::objective::Aim;
 use super::slo::SloVerdict;
 use super::space::Space;
-use super::text::{answer, value_text, versus_cells};
-use super::{Contender, Plan, SearchPhase, Settings, TrialLoad, TuneOutcome};
+use super::text::{value_text, versus_cells};
+use super::{Contender, Plan, SearchPhase, Settings, TrialLoad, TuneOutcome, findings};
 use crate::analysis::compare::statistics::median;
+use crate::analysis::conditions::Conditions;
+use crate::analysis::lines::{Entry, Line};
 use crate::analysis::lists::grouped;
 use crate::analysis::report::document::{
     Axis, Cell, Chart, ChartSeries, Column, Dot, LegendEntry, ReportUnit, Section, Table, TableRow,
@@ -30,13 +32,12 @@ pub(super) struct Searched<'a> {
 impl Searched<'_> {
     pub(super) fn report(&self) -> Report {
         let Self { space, plan, steps, .. } = *self;
-        let said = match self.outcome {
-            Some(outcome) => {
-                let mut said = answer(outcome, space, plan);
-                said.extend(self.limit.map(str::to_owned).into_iter().chain(outcome.notes.clone()));
-                said
-            }
-            None => vec!["The search has not finished: `tune --resume` goes on with it.".into()],
+        let lines = match self.outcome {
+            Some(outcome) => findings::lines(outcome, self.limit, space, plan),
+            None => vec![Line::new(
+                "Problems",
+                [Entry::main("The search has not finished: `tune --resume` goes on with it.")],
+            )],
         };
         let title = format!(
             "Which settings of {} give {}{}?",
@@ -45,10 +46,10 @@ impl Searched<'_> {
             plan.slo.under()
         );
         let subject = format!("{} runs of {} candidates", steps.len(), plan.candidates.len());
-        let mut report = Report::new(title, subject, said, Vec::new());
-        report.caption_with_config(&space.spec);
+        let mut report = Report::new(title, subject, Vec::new(), Vec::new());
+        report.set_findings(lines, &Conditions::of_config(&space.spec));
         let text = if matches!(space.objective.aim, Aim::Key(_)) {
-            "Candidates run from the lowest value on, until three hold the SLO. These run in turn with the default."
+            "Candidates run from the lowest value on, until three meet the SLO. These run in turn with the default."
         } else {
             "Short runs rank all candidates, the better half runs longer, and the finalists run in turn with the default."
         };
@@ -89,7 +90,7 @@ impl Searched<'_> {
             TableRow { names: vec![self.name(&each.settings)], cells, doubts: Vec::new() }
         };
         let figures = [goal, delay].map(|figure| Column { title: figure.title(), unit: ReportUnit::of(figure) });
-        let columns = figures.into_iter().chain(["held", "to the default", "verdict"].map(words)).collect();
+        let columns = figures.into_iter().chain(["SLO met", "to the default", "verdict"].map(words)).collect();
         let rows = self.contenders().iter().map(row).collect();
         Table { title: "Confirming runs".into(), note: String::new(), names: vec!["settings".into()], columns, rows }
     }
@@ -133,7 +134,7 @@ impl Searched<'_> {
             title: "The longest runs of each".into(),
             note: String::new(),
             names: vec!["settings".into()],
-            columns: ["came to", "runs", &format!("{} within the SLO", goal.title()), "last miss"].map(words).into(),
+            columns: ["reached", "runs", &format!("{} within the SLO", goal.title()), "last miss"].map(words).into(),
             rows: self.tried().into_iter().map(row).collect(),
         }
     }

@@ -246,7 +246,7 @@ impl Condition {
 /// Describes a trouble for which a run keeps no limit.
 pub(super) fn failure(seen: &Observation) -> Option<String> {
     let trouble = seen.figures.keys().find_map(|name| named(name.strip_prefix(FAILED)?))?;
-    let allowing = trouble.measured_by.first().map(|name| format!(", which a limit on {name} would allow"));
+    let allowing = trouble.measured_by.first().map(|name| format!(", which an SLO on {name} would allow"));
     Some(format!("{}{}", trouble.mark, allowing.unwrap_or_default()))
 }
 
@@ -304,7 +304,7 @@ mod tests {
         refused("p99<5x", Goal::MaxThroughput, "units are ns, us, ms, s, m");
         refused("p9.99<5ms", Goal::MaxThroughput, "did you mean `p99.9`?");
         refused("residu<1", Goal::MinTraffic, "did you mean `residue`?");
-        refused("latency<5ms", Goal::MaxThroughput, "`quorumbench list metrics` names all");
+        refused("latency<5ms", Goal::MaxThroughput, "`quorumbench list metrics` lists all metrics");
         refused("p99<5ms", Goal::MinTraffic, "needs the goal max-throughput");
         refused("p99>5ms", Goal::MaxThroughput, "write `p99<5ms`");
         refused("coverage<0.9", Goal::MinTraffic, "write `coverage>0.9`");

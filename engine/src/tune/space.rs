@@ -239,7 +239,8 @@ fn check(spec: &Spec, tuned: &[&'static Key], overrides: &[String], aim: Aim) ->
     if tuned.is_empty() && !matches!(aim, Aim::Goal(Goal::MaxThroughput)) {
         let keys: Vec<String> = example_keys(spec).iter().map(|key| key.full()).collect();
         return Err(format!(
-            "the config names no keys to tune: add a line such as `tune = [\"{}\"]` at its top, or --set tune=[{}]",
+            "the config names no keys to tune: add a line such as `tune = [\"{}\"]` before its first table, or --set \
+             tune=[{}]",
             keys.join("\", \""),
             keys.join(",")
         ));
@@ -291,7 +292,8 @@ fn example_keys(spec: &Spec) -> Vec<&'static Key> {
 fn own_rate(spec: &Spec, aim: Aim) -> Result<Option<f64>, String> {
     if matches!(aim, Aim::Goal(Goal::MaxThroughput)) && spec.points().iter().any(Point::limits_load) {
         return Err(format!(
-            "the goal {aim} with `shedding.policy`, whose leader turns the excess away: use min-p99 or min-shed"
+            "the goal {aim} does not work with `shedding.policy`, whose leader rejects the excess load: use min-p99 \
+             or min-shed"
         ));
     }
     if matches!(aim, Aim::Goal(_)) || aim.kind(spec) == Goal::MinTraffic {

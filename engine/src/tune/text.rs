@@ -4,12 +4,12 @@ use std::fmt::Write as _;
 use std::path::Path;
 
 use quorumbench_harness::figures::{Figure, Scale};
-use quorumbench_harness::spec::Point;
 use quorumbench_harness::text::terminal::{self, Column, width, wrap};
 use quorumbench_harness::text::{digits, thousands};
 
 use super::space::Space;
-use super::{Contender, Goal, LoadLevel, Plan, Tradeoff, TuneConclusion, TuneOutcome};
+use super::{Contender, Goal, LoadLevel, Plan, Tradeoff, TuneOutcome, findings};
+use crate::analysis::lines::for_terminal;
 use crate::analysis::report::cli::report_in;
 
 /// Describes what the search would try.
@@ -21,7 +21,7 @@ pub(super) fn plan(space: &Space, plan: &Plan) -> String {
         let _ = writeln!(text, "  {:20} {}", key.full(), values.join(" "));
     }
     if space.axes.is_empty() {
-        return text + &format!("the highest rate of the config as it is, confirmed by {} runs\n", plan.repetitions);
+        return text + &format!("the max throughput of the config as it is, confirmed by {} runs\n", plan.repetitions);
     }
     let _ = writeln!(text, "  {:20} {}", "the default", plan.default.text());
     let (tried, all) = (plan.candidates.len(), space.combinations);
@@ -50,11 +50,8 @@ pub(super) fn outcome(outcome: &TuneOutcome, limit: Option<&str>, space: &Space,
         let _ = writeln!(text, "\n{heading}\n{}", front(outcome, figures));
     }
     text.push('\n');
-    let notes = outcome.notes.iter().map(|note| format!("note: {note}"));
-    for line in answer(outcome, space, plan).into_iter().chain(limit.map(str::to_owned)).chain(notes) {
-        // Settings stay on one line, to be pasted.
-        let _ = writeln!(text, "{}", if line.starts_with("Recommended") { line } else { wrap(&line, width(), "  ") });
-    }
+    text += &for_terminal(&findings::lines(outcome, limit, space, plan), width());
+    text.push('\n');
     let _ = writeln!(text, "Results: {}", dir.display());
     if report_in(dir).exists() {
         let _ = writeln!(text, "Report: {}", report_in(dir).display());
@@ -97,7 +94,7 @@ fn contenders(outcome: &TuneOutcome, figures: &[Figure; 2]) -> String {
         let who = if each.is_default { " (default)" } else { "" };
         let name = format!("{}{who}", each.settings.text()).trim_start().to_owned();
         if each.levels.is_empty() {
-            rows.push([name.as_str(), "", "", "", "", "", "holds at no rate"].map(str::to_owned).to_vec());
+            rows.push([name.as_str(), "", "", "", "", "", "meets it at no rate"].map(str::to_owned).to_vec());
         }
         for (index, level) in each.levels.iter().enumerate() {
             let name = if index == 0 { name.clone() } else { String::new() };
@@ -105,7 +102,15 @@ fn contenders(outcome: &TuneOutcome, figures: &[Figure; 2]) -> String {
         }
     }
     table(
-        &[("settings", 0), ("offered", 1), (value, 0), (delay, 0), ("held", 0), ("to the default", 0), ("verdict", 0)],
+        &[
+            ("settings", 0),
+            ("offered", 1),
+            (value, 0),
+            (delay, 0),
+            ("SLO met", 0),
+            ("to the default", 0),
+            ("verdict", 0),
+        ],
         rows,
     )
 }
@@ -123,7 +128,7 @@ fn level_cells(level: &LoadLevel, &[goal, delay]: &[Figure; 2]) -> [String; 4] {
 /// Returns the comparison with the default, for the level that was compared; empty cells for others.
 pub(super) fn versus_cells(contender: &Contender, level: usize) -> [String; 2] {
     match (contender.confirmed, &contender.versus_default) {
-        (None, _) if level == 0 => [String::new(), "does not hold".into()],
+        (None, _) if level == 0 => [String::new(), "misses the SLO".into()],
         (Some(confirmed), Some(versus)) if confirmed == level => {
             let end = |end: Option<f64>| end.map_or("\u{221e}".into(), |end| format!("{end:.3}"));
             let [low, high] = versus.interval.map(end);
@@ -143,109 +148,5 @@ fn front(outcome: &TuneOutcome, figures: &[Figure; 2]) -> String {
             format!("{held} of {runs}"),
         ]
     };
-    table(&[("settings", 0), (value, 0), (delay, 0), ("held", 0)], outcome.front.iter().map(row).collect())
-}
-
-/// Returns the sentences of the conclusion, with the figure that was found.
-pub(super) fn answer(outcome: &TuneOutcome, space: &Space, plan: &Plan) -> Vec<String> {
-    let (slo, under) = (&plan.slo, plan.slo.under());
-    let default = outcome.contenders.iter().find(|each| each.is_default).and_then(|each| achieved(each, space));
-    let sentence = match &outcome.finding {
-        TuneConclusion::Found { .. } => {
-            return outcome.recommended().map(|best| recommendation(best, space, plan)).unwrap_or_default();
-        }
-        TuneConclusion::NoBetter if space.axes.is_empty() => {
-            format!("{} {}{under}.", space.spec.name(), default.unwrap_or_default())
-        }
-        TuneConclusion::NoBetter => {
-            let unclear = |each: &Contender| {
-                each.versus_default.as_ref().is_some_and(|versus| versus.verdict.starts_with("inconclusive"))
-            };
-            let more = if outcome.contenders.iter().any(unclear) {
-                format!(" More repetitions may show a difference: --set run.repetitions={}.", 2 * plan.repetitions)
-            } else {
-                String::new()
-            };
-            let default = default.unwrap_or_default();
-            format!("No better than the default, which {default}{under}: no candidate was shown to be better.{more}")
-        }
-        TuneConclusion::NotFound { why } => {
-            let remedy = if plan.goal == Goal::MaxThroughput { "lower the load" } else { "list other values" };
-            if under.is_empty() {
-                format!("Not found: no candidate carries the load ({why}). Lower it, or list other values.")
-            } else {
-                format!("Not found: no candidate holds {slo} ({why}). Relax the SLO, or {remedy}.")
-            }
-        }
-        TuneConclusion::GeneratorLimited { why } => {
-            let more = if plan.slo.accepts_send_lag() {
-                "relax the SLO"
-            } else {
-                "--accept-send-lag accepts runs that hold the SLO despite the lag"
-            };
-            let held = outcome.contenders.iter().filter_map(|each| Some((each.value()?, achieved(each, space)?)));
-            let best = held.max_by(|a, b| space.objective.worth(a.0).total_cmp(&space.objective.worth(b.0)));
-            let best = best.map(|(_, what)| format!(" The best finalist {what}.")).unwrap_or_default();
-            let relief = relief_of_clients(space);
-            format!("Generator-limited: the cluster could not be measured{under} ({why}).{best} {relief}; {more}.")
-        }
-    };
-    vec![sentence]
-}
-
-/// Returns advice on making the clients faster. In virtual time each has a core of its own, and there is none to pin.
-fn relief_of_clients(space: &Space) -> &'static str {
-    if space.spec.points().iter().any(Point::is_virtual) {
-        "Share the load among more clients (load.clients)"
-    } else {
-        "Give clients cores of their own (cluster.pin), or fewer replicas"
-    }
-}
-
-/// Returns words such as `sustains 20,000 commands/s`; `None` for a contender that does not hold the SLO.
-fn achieved(contender: &Contender, space: &Space) -> Option<String> {
-    let figure = space.figures()[0];
-    let value = contender.value()?;
-    let at = space.objective.rate.map(|rate| format!(" at {} commands/s", thousands(rate))).unwrap_or_default();
-    Some(if space.objective.is_rate() {
-        format!("sustains {} commands/s", value_text(figure, value))
-    } else {
-        format!("has {} {}{at}", figure.name, value_text(figure, value))
-    })
-}
-
-fn recommendation(best: &Contender, space: &Space, plan: &Plan) -> Vec<String> {
-    let what = achieved(best, space).unwrap_or_default();
-    let beside = match best.versus_default.as_ref().map(|versus| versus.ratio) {
-        Some(Some(ratio)) => format!("{ratio:.2} times the default's"),
-        _ => "and the default does not hold it".into(),
-    };
-    vec![format!("Recommended: {}", best.settings), format!("It {what}{}, {beside}.", plan.slo.under())]
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::tune::objective::Aim;
-
-    #[test]
-    fn clients_in_virtual_time_are_not_told_to_pin_cores() {
-        let relief = |transport: &str| {
-            let config = format!(
-                "name = 'x'\ntune = ['batch.window']\n[cluster]\ntransport = '{transport}'\n[batch]\nwindow = [1, 2]"
-            );
-            relief_of_clients(
-                &Space::new(
-                    &config,
-                    "x.toml",
-                    &[],
-                    Aim::Goal(Goal::MaxThroughput),
-                    &quorumbench_harness::spec::Value::Count(0),
-                )
-                .expect("a space"),
-            )
-        };
-        assert!(relief("mem").contains("cluster.pin"));
-        assert!(relief("sim").contains("load.clients") && !relief("sim").contains("pin"));
-    }
+    table(&[("settings", 0), (value, 0), (delay, 0), ("SLO met", 0)], outcome.front.iter().map(row).collect())
 }

@@ -17,8 +17,8 @@ use super::answered::{Answered, CLOSED, CLUSTER, FOLLOWERS_DIE, LEADER_DIES, OPE
 #[ignore = "long"]
 fn stale_reads_do_not_hide_that_writes_have_stopped() {
     let ran = Answered::of_cluster(FOLLOWERS_DIE, &[OPEN, "machine=kv", "load.reads=0.9", "mode=stale"]);
-    ran.begins("No majority: 1 of 3 voters were up after a replica died (fault 2 of 2).");
-    ran.says("No service to writes for ");
+    ran.begins("Problems: No majority: 1 of 3 voters were up after a replica died (fault 2 of 2).");
+    ran.says(" for writes, until the run ended, after ");
     assert!(
         ran.values("no-service")[0] > 0.9e9 && ran.document["points"][0]["faults"][1]["gap_ns"].as_f64() < Some(0.1e9)
     );
@@ -27,7 +27,8 @@ fn stale_reads_do_not_hide_that_writes_have_stopped() {
 #[test]
 fn other_groups_do_not_hide_the_outage_of_one() {
     let ran = Answered::of_cluster(LEADER_DIES, &[OPEN, "groups=3"]);
-    ran.begins("No service to commands of group 0 for ");
+    ran.begins("Problems: Downtime of ");
+    ran.says(" ms for commands of group 0 after ");
     // The wait begins with the group's next command.
     let leader_ns = ran.document["points"][0]["faults"][0]["leader_ns"].as_f64().expect("a leader");
     assert!((leader_ns - 30e6..leader_ns + 1e6).contains(&ran.values("no-service")[0]), "{:?}", ran.answer);
@@ -37,7 +38,7 @@ fn other_groups_do_not_hide_the_outage_of_one() {
 fn a_dead_shard_is_named_and_is_no_overload() {
     let shards = ["machine=bank", "replicas=2", "groups=2", "copies=1", "rate=200"];
     let ran = Answered::of_cluster("faults = [{ at = '1s', kind = 'kill', target = 1 }]", &shards);
-    ran.begins("No majority in group 1: 0 of 1 voters");
+    ran.begins("Problems: No majority in group 1: 0 of 1 voters");
     ran.never_says("Overloaded");
     let warnings = ran.document["points"][0]["warnings"].to_string();
     assert!(warnings.contains("at worst, in group 1") && !warnings.contains("overloaded"), "{warnings}");
@@ -47,9 +48,9 @@ fn a_dead_shard_is_named_and_is_no_overload() {
 #[ignore = "long unless optimised"]
 fn a_percentile_of_commands_that_were_given_up_says_so() {
     let ran = Answered::of_cluster(FOLLOWERS_DIE, &["machine=bank", "groups=2", "rate=200"]);
-    ran.begins("No majority");
-    ran.says("Commands that got no answer in time: ");
-    ran.says("counts commands that were given up");
+    ran.begins("Problems: No majority");
+    ran.says("Commands that got no response in time: ");
+    ran.says("includes commands that timed out");
 }
 
 #[test]
@@ -70,7 +71,10 @@ fn an_outage_is_blamed_on_the_fault_that_began_it_and_on_the_role_at_that_time()
         { at = '600ms', kind = 'kill', target = 2, for = '700ms' },
         { at = '900ms', kind = 'slow-link', target = 0, extra = '1ms' }]";
     let ran = Answered::of_cluster(faults, &[OPEN]);
-    assert!(ran.answer[1].starts_with("No service for ") && ran.answer[1].ends_with(" a replica died (fault 2 of 3)."));
+    assert!(
+        ran.answer[1].starts_with("Problems: Downtime of ")
+            && ran.answer[1].ends_with(" a replica died (fault 2 of 3).")
+    );
     ran.never_says("the leader died");
     Answered::of_cluster(LEADER_DIES, &[OPEN]).says(" after the leader died.");
 }
@@ -79,9 +83,9 @@ fn an_outage_is_blamed_on_the_fault_that_began_it_and_on_the_role_at_that_time()
 fn a_harmless_fault_is_no_outage_and_has_no_winner() {
     let faults = "faults = [{ at = '1s', kind = 'kill', target = 'follower' }]";
     let ran = Answered::of_cluster(faults, &["rate=20", "protocol=raft,zab", "repetitions=4"]);
-    ran.says("No fault interrupted service");
-    ran.never_says("No service");
-    ran.never_says("no-service");
+    ran.says("No fault caused downtime");
+    ran.never_says("Downtime");
+    assert!(!ran.document["findings"]["what_matters"].to_string().contains("no-service"));
 }
 
 #[test]
@@ -101,20 +105,19 @@ fn a_window_that_is_left_to_the_program_is_named_on_its_axis() {
     let mut points = ran.document["points"].as_array().expect("points").iter();
     let chosen = points.find_map(|point| point["chosen"]["window"].as_f64()).expect("a choice");
     assert!(ran.cells().iter().all(|cell| cell["axes"]["window"].is_u64()), "{:?}", ran.cells());
-    ran.says(" at window=4 and ");
-    ran.says(&format!(" at {}, ", quorumbench::summary::thousands(chosen)));
+    ran.says(&format!(" (window=4), 222 us ({})", quorumbench::summary::thousands(chosen)));
 }
 
 #[test]
 fn overload_at_the_end_of_a_sweep_is_its_finding() {
     let ran = Answered::of_cluster("", &["rate=[100,1000]", "commands=1", "window=1", "delay=1ms", "duration=1s"]);
     // The window admits one command per round trip of 2 ms.
-    ran.begins("raft has a max throughput of 49");
-    ran.says(". It holds 100 commands/s (p99 ");
+    ran.begins("Max throughput: 49");
+    ran.says("Sustained: up to 100/s, with a p99 of ");
     ran.never_says("Overloaded");
     let capped = Answered::of_cluster("", &["rate=[100,1000]", "delay=10ms", "in_flight_limit=10", "duration=1s"]);
-    capped.begins("raft holds at least 100 commands/s (p99 ");
-    capped.says("load.in_flight_limit was the limit");
+    capped.begins("Max throughput: at least 100/s");
+    capped.says("max throughput is only a lower bound: load.in_flight_limit was the bottleneck");
 }
 
 #[test]
@@ -131,7 +134,7 @@ fn a_stall_at_the_end_of_a_window_is_not_the_top_of_a_curve() {
             }
         });
         assert_eq!(ran.desk.run(&["report", &run.to_string_lossy()]).code, Some(0));
-        assert_eq!(answer_of(&run)[0].contains("It holds 100 "), is_top);
+        assert_eq!(answer_of(&run).join(" ").contains("Sustained: up to 100/s"), is_top);
     }
 }
 
@@ -140,7 +143,7 @@ fn a_generator_that_waits_for_the_replicas_cores_is_limited_by_the_machine() {
     let ran =
         Answered::of_cluster("", &["rate=[100,1000]", "commands=1", "cost.turn=1ms", "cost.frame=1ms", "duration=1s"]);
     let answer = ran.after_edit(|_, line| line["send_lag_ns"] = line["response_ns"].clone());
-    assert!(answer.contains("the load generator was the limit"), "{answer}");
+    assert!(answer.contains("only a lower bound: the load generator was the bottleneck"), "{answer}");
     let run = ran.desk.only_run("results");
     edit_points(&run, |_, line| {
         line["client_core_wait"] = 0.4.into();
@@ -148,7 +151,9 @@ fn a_generator_that_waits_for_the_replicas_cores_is_limited_by_the_machine() {
         line["warnings"].as_array_mut().expect("warnings").push("shared_cores: 4 tasks on 2 cores".into());
     });
     assert_eq!(ran.desk.run(&["report", &run.to_string_lossy()]).code, Some(0));
-    assert!(answer_of(&run)[0].contains(", on cores that its nodes share. It holds 100 "), "{:?}", answer_of(&run));
+    let answer = answer_of(&run).join(" ");
+    assert!(answer.contains("Sustained: up to 100/s") && !answer.contains("lower bound"), "{answer}");
+    assert!(answer.contains("nodes shared cores, so the max throughput is this machine's"), "{answer}");
 }
 
 #[test]
@@ -156,8 +161,9 @@ fn overload_is_said_only_of_the_points_that_have_it() {
     let ran =
         Answered::of_cluster("", &["rate=1000", "commands=1", "cost.turn=1ms", "cost.frame=1us,1ms", "duration=1s"]);
     ran.says("Overloaded: ");
-    ran.says(" of 1,000 commands/s were answered at frame=1ms; not at frame=1us.");
-    Answered::of_cluster("", &["rate=[100,200]"]).says("Every point kept up, so the limit is above rate=200.");
+    ran.says(" of 1,000 commands/s completed. Seen at frame=1ms.");
+    Answered::of_cluster("", &["rate=[100,200]"])
+        .says("Bottleneck: not reached: every rate up to 200/s was sustained.");
 }
 
 #[test]
@@ -166,16 +172,16 @@ fn a_slow_transaction_of_a_living_client_is_not_in_doubt() {
     let ran = Answered::of_cluster("", &[&set[..], &["duration=5s", "resend=2s"]].concat());
     assert_eq!(ran.document["points"][0]["transactions"]["in_doubt"], 0);
     ran.says("p50: 600 ms");
-    ran.says("transactions.recheck is 500ms, and shorter than many transactions");
+    ran.says("transactions.recheck is 500ms, which is shorter than many transactions");
 }
 
 #[test]
 fn a_floor_that_was_slower_is_no_reference() {
     let ran = Answered::of_cluster("question.by = ['protocol']", &["protocol=echo,raft", "rate=100", "duration=200ms"]);
-    ran.never_says("A baseline");
+    ran.never_says("a baseline, which");
     let slow = json!(["slow_floor: echo does less and was slower"]);
     let answer = ran.after_edit(|number, line| line["warnings"] = if number == 1 { slow.clone() } else { json!([]) });
-    assert!(answer.ends_with("was slower than one point: it is no reference there."), "{answer}");
+    assert!(answer.ends_with("was slower than one point, so it is no reference there"), "{answer}");
 }
 
 #[test]
@@ -194,7 +200,8 @@ fn conditions_are_held_fixed_and_named() {
             "repetitions=4",
         ],
     );
-    ran.begins("Median latency (p50) by replicas at delay=5ms: 100 us at replicas=1 and 10.1 ms at 3, or 101x.");
+    ran.begins("p50: 100 us (replicas=1), 10.1 ms (3); at delay=5ms");
+    ran.says("What matters: replicas: from 1 to 3, p50 is 101x higher at delay=5ms");
     let axes: Vec<&Json> = ran.cells().iter().map(|cell| &cell["axes"]).collect();
     assert_eq!(axes, [&json!({"replicas": 1, "delay": "5ms"}), &json!({"replicas": 3, "delay": "5ms"})]);
 }
@@ -212,7 +219,7 @@ fn a_count_of_harm_is_a_sum_so_that_one_repetition_shows() {
     let ran = Answered::of_cluster("", &["machine=bank", "groups=2", "rate=100", "duration=200ms", "repetitions=5"]);
     let answer = ran.after_edit(|number, line| line["transactions"]["split"] = u8::from(number == 3).into());
     assert!(
-        answer.starts_with("Transactions that committed at one participant and aborted at another: 1 "),
+        answer.starts_with("Problems: Transactions that committed at one participant and aborted at another: 1 "),
         "{answer}"
     );
     let said = ran.desk.run(&["run", "--resume", ran.desk.only_run("results").to_str().expect("UTF-8")]);
@@ -229,7 +236,9 @@ fn the_answer_names_the_longest_stall_of_all_repetitions() {
             json!([{"cause": "log", "longest_ns": ms * 1_000_000, "replica": 1, "at_ns": 0, "commands": 0, "count": 1}]);
     });
     assert!(
-        answer.starts_with("Writing the log held up replica 1 for 40 ms (in the worst of 3 repetitions)."),
+        answer.starts_with(
+            "Problems: Writing the log held up replica 1 for 40 ms; it began at 0.10 s, in the worst of 3 repetitions."
+        ),
         "{answer}"
     );
 }
@@ -248,8 +257,11 @@ fn a_point_with_a_short_stall_is_not_called_free_of_stalls() {
                     json!([{"cause": "log", "longest_ns": 6_000_000, "replica": 1, "at_ns": 0, "commands": 0, "count": 1}]);
             }
         });
-        assert!(answer.contains("held up replica 1 at rate=100"), "{answer}");
-        assert_eq!(answer.contains("not at rate=200"), !has_short_stall, "{answer}");
+        assert!(answer.contains("held up replica 1. Seen at rate=100."), "{answer}");
+        let run = ran.desk.only_run("results");
+        let said = ran.desk.run(&["run", "--resume", run.to_str().expect("UTF-8"), "--json"]);
+        let document: Json = serde_json::from_str(&said.out).expect("one document");
+        assert_eq!(document["findings"]["problems"][0]["scope"]["of"], if has_short_stall { 1 } else { 2 });
     }
 }
 
@@ -294,8 +306,14 @@ fn the_terminal_ends_with_the_answer_and_the_report() {
     assert!(lines.len() > 48 && lines.iter().all(|line| line.chars().count() <= 80), "{}", said.out);
     let answer = answer_of(&desk.only_run("results"));
     let words = |text: String| text.split_whitespace().collect::<Vec<_>>().join(" ");
-    let screen = words(lines[lines.len() - 16..].join(" "));
-    assert!(screen.contains(&(words(answer.join(" ")) + " Results: ")) && screen.contains("Report: "), "{}", said.out);
+    let paragraphs: Vec<&str> = said.out.split("\n\n").collect();
+    let [.., shown, paths] = paragraphs[..] else { panic!("{}", said.out) };
+    assert!(paths.starts_with("Results: ") && paths.contains("Report: "), "{}", said.out);
+    for label in ["Problems", "What matters", "Basis"] {
+        let first = answer.iter().find_map(|text| text.strip_prefix(label)?.strip_prefix(": ")).expect("such a line");
+        let first = if label == "What matters" { first.replacen(": ", " ", 1) } else { first.to_owned() };
+        assert!(words(shown.into()).contains(&format!("{label} {first}")), "{first}: {shown}");
+    }
 }
 
 #[test]
@@ -305,13 +323,13 @@ fn an_slo_passes_or_fails_a_run() {
     let run =
         |slo: &str| desk.run(&["run", "x.toml", "--quiet", "--set", "election_timeout=150ms,600ms", "--slo", slo]);
     let held = run("p50<1s, downtime<2s,errors<=0,throughput>100/s");
-    assert!(held.code == Some(0) && held.out.contains(" held."), "{held:?}");
+    assert!(held.code == Some(0) && held.out.contains("throughput>100/s is met\n"), "{held:?}");
     let missed = run("p50<1s,no-service<500ms");
     let words = missed.out.split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(
         missed.code == Some(4)
-            && words
-                .contains("at election_timeout=600ms (1 of 2 points miss it). It is kept at election_timeout=150ms."),
+            && words.contains("is missed; it is met at election_timeout=150ms downtime is ")
+            && words.contains("at election_timeout=600ms; 1 of 2 points miss it"),
         "{missed:?}"
     );
     let uncounted = run("lost<=0");
@@ -342,7 +360,7 @@ fn a_fault_that_recovers_does_not_hide_one_that_never_does() {
 fn an_outage_that_is_older_than_a_fault_is_not_blamed_on_it() {
     let faults = "faults = [{ at = '1500ms', kind = 'kill', target = 'follower' }]";
     let set = ["sync=20ms", "commands=1", "window=2", "rate=400", "load.timeout=200ms"];
-    Answered::of_cluster(faults, &set).says(", until the run ended, from before a replica died");
+    Answered::of_cluster(faults, &set).says(", until the run ended, starting before a replica died");
 }
 
 #[test]
@@ -358,7 +376,7 @@ fn a_detector_that_declares_most_running_nodes_dead_is_marked() {
     let config = "name = 'x'\ncluster = { protocol = 'swim', transport = 'sim', nodes = 30 }\nnetwork.loss = 0.2
         swim = { period = '100ms', suspicion = [0, 15], crashes = 2, trials = 10, periods_after = 30 }
         question.figures = ['all-know']";
-    Answered::of(config, &[]).says("declared running nodes dead");
+    Answered::of(config, &[]).says("declared live nodes dead");
 }
 
 #[test]
@@ -375,9 +393,9 @@ fn a_tripled_outage_fails_a_comparison_and_shows_in_histories_and_exports() {
     });
     let [base, new] = [&base, &new].map(|run| run.to_str().expect("UTF-8"));
     let compared = ran.desk.run(&["compare", base, new]);
-    let is_worse = |line: &str| line.starts_with(" no-service ") && line.contains(" 3.000 ") && line.contains("worse");
+    let is_worse = |line: &str| line.starts_with(" downtime ") && line.contains(" 3.000 ") && line.contains("worse");
     assert!(compared.code == Some(3) && compared.out.lines().any(is_worse), "{compared:?}");
-    assert!(ran.desk.run(&["history", "results", "--metric", "no-service"]).out.contains("no-service"));
+    assert!(ran.desk.run(&["history", "results", "--metric", "no-service"]).out.contains("downtime"));
     for format in ["csv", "benchstat", "bencher", "otava", "prometheus"] {
         let said = ran.desk.run(&["export", new, "--format", format, "--metric", "new-leader"]);
         assert!(said.out.replace('_', "-").contains("new-leader") && !said.out.contains("p50"), "{format}: {said:?}");
@@ -400,7 +418,8 @@ fn every_bundled_config_asks_for_figures_by_axes_that_it_varies() {
 #[ignore = "long"]
 fn atomic_commit_draws_the_transfers_that_its_answer_is_about() {
     let ran = Answered::bundled("atomic-commit", &["duration=200ms"]);
-    ran.says("implicit (1.13 ms) at cross=1, by 1.4");
+    ran.says("lowest p50: implicit; 3pc is 4");
+    ran.says(" % higher at cross=1; ");
 }
 
 #[test]
@@ -416,14 +435,15 @@ fn with_3pc_about_half_as_many_users_wait_for_a_dead_coordinator() {
 fn the_documented_audits_fail_without_atomicity_and_only_there() {
     let set = ["audits=0.1", "clients=4", "jitter=1ms", "accounts=80", "repetitions=1"];
     let ran = Answered::bundled("hot-accounts", &set);
-    ran.begins("Audits that saw a transfer half done: ");
-    ran.says(" at scheme=none; not at scheme=2pc, 3pc or implicit.");
+    ran.begins("Problems: Audits that saw a half-finished transfer: ");
+    ran.says(". Seen at scheme=none.");
+    assert_eq!(ran.document["findings"]["problems"][0]["scope"]["of"], 4);
 }
 
 #[test]
 fn every_fan_out_that_misses_nodes_is_marked() {
     let ran = Answered::bundled("gossip-fanout", &["nodes=[100,5000]", "trials=10"]);
-    ran.begins("Nodes that never heard: 98.");
+    ran.begins("Problems: Share of nodes that never got the update: 98.");
     assert_eq!((ran.values("residue").len(), ran.values("traffic").len()), (8, 8));
     assert!(ran.cells().iter().all(|cell| cell["figure"] == "residue" || cell["doubts"] == json!(["missed nodes"])));
     let reach = |fanout: u64| {
@@ -438,6 +458,57 @@ fn every_fan_out_that_misses_nodes_is_marked() {
 #[ignore = "long"]
 fn the_cheapest_digest_depends_on_the_rate_of_updates() {
     let ran = Answered::bundled("gossip-digests", &[]);
-    ran.says("): recent recent_window=5 at update_rate=0.1 or 1, by at least ");
-    ran.says(" at update_rate=5");
+    ran.says("the best for bytes-per-update depends on update_rate");
+    ran.says("lowest bytes-per-update at update_rate=0.1 or 1: recent recent_window=5; ");
+    ran.says("lowest bytes-per-update at update_rate=5");
+}
+
+#[test]
+fn axes_are_ranked_by_their_effect_and_equal_protocols_are_a_result() {
+    let set = ["protocol=raft,zab", "replicas=3,5", "nic=100Mbit", "payload=4KiB", "arrival=closed", "outstanding=16"];
+    let set = [&set[..], &["commands=1", "duration=300ms"]].concat();
+    let ran = Answered::of_cluster("question = { metrics = ['throughput'], by = ['protocol'] }", &set);
+    let matters: Vec<&String> = ran.answer.iter().filter(|text| text.starts_with("What matters")).collect();
+    // The leader sends each value to twice as many followers.
+    assert_eq!(matters[0], "What matters: replicas: from 3 to 5, throughput is 2.0x lower");
+    assert!(matters[1].starts_with("What matters: protocol: no effect on throughput"), "{matters:#?}");
+    ran.says("Bottleneck: the leader's NIC");
+}
+
+#[test]
+fn a_trade_off_has_both_sides_in_the_terminal() {
+    let config = "name = 'x'\ncluster = { protocol = 'gossip', transport = 'population', nodes = 200 }
+        gossip = { fanout = [2, 6], interest = 'blind', k = 1, trials = 20 }\nquestion.metrics = ['rounds', 'traffic']";
+    let said = Desk::new(config).run(&["run", "x.toml", "--quiet"]).out;
+    let (_, matters) = said.split_once("What matters").expect("effects");
+    assert!(
+        matters.contains("from 2 to 6, rounds is ") && matters.contains("trade-off: from 2 to 6, traffic is "),
+        "{said}"
+    );
+}
+
+#[test]
+fn reads_at_the_followers_of_one_candidate_are_not_equal() {
+    let set = ["protocol=raft,zab", "machine=kv", "load.reads=0.5", "mode=index", "rate=100", "duration=200ms"];
+    Answered::of_cluster("", &set).says("Not equal: followers=false at protocol=raft; followers=true at protocol=zab");
+    Answered::of_cluster("", &[&set[..], &["followers=true"]].concat()).never_says("followers=false");
+}
+
+#[test]
+fn the_findings_are_stored_and_markdown_has_all_of_them() {
+    let lines = "question = { metrics = ['p50', 'p99'], slo = 'p50<1s' }";
+    let ran = Answered::of_cluster(lines, &["protocol=raft,paxos", "rate=[200,400]", "duration=600ms"]);
+    let stored: Json = serde_json::from_str(&ran.desk.stored("findings.json")).expect("findings");
+    assert_eq!(stored, json!({"schema": "quorumbench.findings/1", "findings": ran.document["findings"]}));
+    assert_eq!(stored["findings"]["slo"]["conditions"], "p50<1s");
+
+    let markdown = ran.desk.run(&["report", "--markdown"]).out;
+    assert!(markdown.contains("**SLO**\n\n- p50&lt;1s is met\n"), "{markdown}");
+    assert_eq!(markdown.matches("| rate | raft | paxos |\n|--:|--:|--:|\n| 200 | ").count(), 2, "{markdown}");
+    for effect in ran.answer.iter().filter_map(|text| text.strip_prefix("What matters: ")) {
+        assert!(markdown.contains(&format!("- {effect}\n")), "{effect}: {markdown}");
+    }
+    let run = ran.desk.only_run("results");
+    let run = run.to_str().expect("UTF-8");
+    fails(&ran.desk.run(&["report", run, run, "--markdown"]), 2, &["`compare` and `history` have a --markdown"]);
 }

@@ -20,7 +20,7 @@ fn one_command_at_a_time_takes_two_round_trips_and_a_sync() {
     let run = Run::of(&format!("{ONE_AT_A_TIME}\ncost = {{ {FREE}, sync = '600us' }}"));
     assert_eq!(run.stages("mean").map(|ns| (ns / 1e3).round() as u64), [0, 0, 900, 0, 300, 0]);
     assert_eq!(run.line["limit"]["name"], "load.outstanding");
-    run.says("Of a mean of 1.20 ms, the commit takes 900 us and the way to the leader and back 300 us.");
+    run.says("Mean by stage: total 1.20 ms, the commit 900 us, the network to the leader and back 300 us");
 }
 
 /// M/D/1: a wait of `load / (2 * (1 - load))` service times.
@@ -56,8 +56,8 @@ fn a_full_window_makes_a_queue_at_the_leader() {
         run.line["stages"]
     );
     run.says(
-        "The limit is batch.window: it was full 100 % of the time, and a commit took 10.0 ms, as when idle. The leader was 0 % \
-         busy. Raise batch.window or batch.commands.",
+        "Bottleneck: batch.window: the window was full 100 % of the time, and a commit took 10.0 ms, as when idle, while the \
+         leader was 0 % busy. Raise batch.window or batch.commands.",
     );
 }
 
@@ -75,7 +75,7 @@ fn groups_clients_and_forwarded_batches_have_stages_too() {
 fn the_wait_for_a_new_leader_is_not_attributed() {
     let run = Run::of("network.delay = '1ms'\nload.rate = 1000\nfaults = [{ at = '200ms', kind = 'kill' }]");
     assert!(run.stages("slowest")[5] > 100e6 && run.line["limit"].is_null(), "{}", run.line["stages"]);
-    run.says("time that is not attributed takes");
+    run.says(", unattributed time ");
 }
 
 #[test]
@@ -111,7 +111,7 @@ fn each_planted_bottleneck_is_named_and_no_innocent_one() {
     ] {
         let run = Run::of(&config);
         assert_eq!(run.line["limit"]["name"], name, "{config}\n{}", run.line["limit"]);
-        run.says(&format!("The limit is {name}: "));
+        run.says(&format!("Bottleneck: {name}: "));
     }
 }
 
@@ -123,6 +123,11 @@ fn the_remedy_names_the_key_that_limits_batches() {
     run.says("Raise batch.window or batch.bytes.");
 }
 
+/// Returns the text after the label `Bottleneck` in a terminal's output, up to the end of that line.
+fn bottleneck(out: &str) -> &str {
+    out.lines().find_map(|line| line.strip_prefix("Bottleneck")).unwrap_or_default().trim_start()
+}
+
 #[test]
 #[ignore = "long"]
 fn a_curve_whose_top_only_a_probe_found_has_a_limit_too() {
@@ -132,7 +137,7 @@ fn a_curve_whose_top_only_a_probe_found_has_a_limit_too() {
             run = {{ warmup = '200ms', duration = '1s', repetitions = 1, seed = {seed} }}"
         ))
         .run(&["run", "x.toml", "--quiet"]);
-        assert!(said.out.contains("The limit is the disk: "), "{}{}", said.out, said.err);
+        assert!(bottleneck(&said.out).starts_with("the disk: "), "{}{}", said.out, said.err);
     }
 }
 
@@ -154,7 +159,7 @@ fn tune_says_what_limits_its_recommendation() {
         batch = { window = [2, 64], commands = 1 }\ncost = { sync = '100us', disk_bandwidth = '1MiB' }
         load.payload = '1KiB'\nrun = { warmup = '200ms', duration = '2s' }";
     let said = Desk::new(config).run(&["tune", "x.toml", "--goal", "max-throughput", "--slo", "p99<1s", "--quiet"]);
-    assert!(said.out.replace("\n ", "").contains("The limit is the disk"), "{}{}", said.out, said.err);
+    assert!(bottleneck(&said.out).starts_with("the disk"), "{}{}", said.out, said.err);
 }
 
 #[test]

@@ -37,8 +37,8 @@ fn assert_near(ran: &Answered, place: &str, expected: &[f64], tolerance: f64) {
 fn the_leaders_card_is_shared_by_its_followers() {
     let ran = run("", &[&SATURATED, &["replicas=3,5,9"]]);
     assert_near(&ran, "/completed_per_s", &[5684.0, 2862.0, 1434.0], 0.05);
-    ran.says("The limit is the leader's card");
-    ran.never_says("no network card");
+    ran.says("Bottleneck: the leader's NIC");
+    ran.never_says("no NIC");
 }
 
 #[test]
@@ -70,7 +70,7 @@ fn every_protocol_recovers_with_large_values_in_flight_and_without_a_flood_of_co
 fn clients_share_the_card_of_the_replica_that_they_send_to() {
     let ran = run("", &[&SATURATED, &["protocol=echo", "replicas=1", "clients=8"]]);
     assert_near(&ran, "/completed_per_s", &[12.5e6 / 1039.0 * 1448.0 / 1538.0], 0.02);
-    ran.says("replica 0 received at 100 % of its 12.5 MB/s");
+    ran.says("replica 0 received at 100 % of its NIC bandwidth of 12.5 MB/s");
 }
 
 #[test]
@@ -82,7 +82,7 @@ fn a_large_frame_on_an_idle_path_pays_for_its_bytes_once() {
 #[test]
 fn an_overloaded_card_deposes_no_leader() {
     let ran = run("", &[&["card=100Mbit", "payload=4KiB", "rate=5000", "replicas=5"]]);
-    ran.says("The limit is the leader's card");
+    ran.says("Bottleneck: the leader's NIC");
     assert!(
         stored(&ran)[0]["events"].as_array().expect("events").iter().all(|event| event["at_ns"].as_i64() < Some(0))
     );
@@ -96,9 +96,9 @@ fn a_dead_follower_takes_none_of_the_leaders_card() {
 
 #[test]
 fn a_sweep_without_a_card_says_what_it_leaves_out() {
-    run("", &[&["replicas=3,5", "rate=100"]]).says("another replica takes no sender's bandwidth. Set network.card.");
+    run("", &[&["replicas=3,5", "rate=100"]]).says("another replica costs a sender no bandwidth; set network.nic");
     let gossip = "name = 'x'\ncluster = { protocol = 'gossip', transport = 'sim', nodes = 50 }\ngossip.trials = 2";
-    Answered::of(gossip, &["fanout=1,2"]).says("a larger fan-out takes no sender's bandwidth");
+    Answered::of(gossip, &["fanout=1,2"]).says("a larger fan-out costs a sender no bandwidth");
 }
 
 #[test]
@@ -181,7 +181,7 @@ fn a_calibration_on_computed_runs_returns_their_costs() {
     for (key, value) in costs.iter().filter_map(|cost| cost.split_once('=')) {
         assert!(said.out.contains(&format!("\n{key} = \"{value}\"\n")), "{key}: {}", said.out);
     }
-    assert!(said.out.contains("p50 1ms") && said.out.contains("not fitted: 0 %"), "{}", said.out);
+    assert!(said.out.contains("p50 1ms") && said.out.contains("on validation runs: 0 %"), "{}", said.out);
     let desk = Desk::new(&(Desk::new("").run(&["list", "capacity"]).out + &said.out));
     assert_eq!(desk.run(&["run", "x.toml", "--dry-run"]).code, Some(0));
 }
@@ -203,13 +203,15 @@ fn a_calibration_refuses_what_it_cannot_measure() {
 fn zookeepers_table_is_predicted_within_a_quarter() {
     let ran = Answered::bundled("zookeeper-2010", &["repetitions=1"]);
     assert_near(&ran, "/completed_per_s", &[21e3, 18e3, 14e3, 12e3, 8e3], 0.25);
-    ran.says("against 8,000 at replicas=13");
+    let largest = &ran.document["findings"]["metrics"][0]["rows"][0]["values"][4];
+    assert!(largest["name"] == "13" && largest["reference"] == 8000.0, "{largest}");
+    ran.says("against the reference of 8,000");
 }
 
 #[test]
 #[ignore = "long"]
 fn capacity_names_the_limit_of_each_curve() {
     let ran = Answered::bundled("capacity", &["protocol=raft", "replicas=3,25"]);
-    ran.says("The limit is the leader's card");
-    ran.says("These are predictions");
+    ran.says("Bottleneck: the leader's NIC");
+    ran.says("Basis: a simulated NIC was within about 5 % of real TCP");
 }

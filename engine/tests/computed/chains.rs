@@ -72,7 +72,7 @@ fn twins_break_every_protocol_but_tendermint_below_a_third() {
         let is_borne = line["axes"]["weight"].as_u64().is_some_and(|weight| weight < 3);
         assert_eq!(line["agreement"]["disagreements"] == 0, is_borne, "{}", line["axes"]);
     }
-    story.opens_with("Not linearizable: agreement is violated: honest replicas differ in ");
+    story.opens_with("Problems: Not linearizable: agreement is violated: honest replicas disagree in ");
     assert!(number(story.line("weight=2"), "/heights/double_votes") > 0.0);
 }
 
@@ -115,7 +115,7 @@ fn a_split_of_miners_takes_answers_back_and_the_answer_says_so() {
         run = { duration = '15s', repetitions = 1 }
         faults = [{ at = '1s', kind = 'split', target = [0, 1], for = '8s' }]";
     let story = Story::of_text(config, &[]);
-    story.says("Confirmed blocks that left the chain: ");
+    story.says("Confirmed blocks that were later reverted: ");
     story.says("Not linearizable: ");
     assert!(number(&story.lines[0], "/forks/stale_blocks") * number(&story.lines[0], "/forks/blocks") > 20.0);
 }

@@ -304,8 +304,8 @@ fn small_changes_between_runs_apart_on_a_virtual_machine_are_doubtful() {
         let (base, new) = (run("base", 1.0, is_virtual), run("new", factor, is_virtual));
         let output = compare(&base, &new, &["--metric", "p99"]);
         assert_eq!(output.status.code(), Some(code), "{}", said(&output));
-        assert_eq!(said(&output).contains("measured apart on a virtual machine"), code == 0, "{}", said(&output));
-        assert_eq!(said(&output).contains("passed unseen: p99 58 %"), is_virtual, "{}", said(&output));
+        assert_eq!(said(&output).contains("measured separately on a virtual machine"), code == 0, "{}", said(&output));
+        assert_eq!(said(&output).contains("gone undetected: p99 58 %"), is_virtual, "{}", said(&output));
     }
 }
 
@@ -343,7 +343,7 @@ fn incomparable_runs_are_refused() {
     refused(
         &run_folder(at.path(), "computed", "A", "virtual", &BEFORE),
         2,
-        "computed and measured results cannot be compared",
+        "simulated and measured results cannot be compared",
     );
     refused(&run_folder(at.path(), "empty", "A", "real", &[]), 2, "the new run has no points");
     refused(&at.path().join("nowhere"), 1, "give it the folder of a run");
@@ -411,7 +411,7 @@ fn a_result_whose_last_line_is_cut_opens_with_a_note() {
     fs::write(&points, &text[..text.len() - 40]).expect("written");
     let output = compare(&runs[0], &runs[1], &["--metric", "p99"]);
     assert_eq!(output.status.code(), Some(0), "{}", said(&output));
-    let note = "the new run is not complete: cut short (the last line of points.jsonl is cut, and left out)";
+    let note = "the new run is not complete: cut short (the last line of points.jsonl is truncated, and is ignored)";
     assert!(said(&output).contains(note), "{}", said(&output));
 }
 
@@ -574,7 +574,7 @@ fn too_few_repetitions_are_said_to_be_too_few() {
     assert_eq!(output.status.code(), Some(0), "{}", said(&output));
     assert!(said(&output).contains("inconclusive: needs about"), "{}", said(&output));
     assert!(said(&output).contains("Nothing could be decided"), "{}", said(&output));
-    assert!(said(&output).contains("could have passed unseen: p99 of any size"), "{}", said(&output));
+    assert!(said(&output).contains("could have gone undetected: p99 of any size"), "{}", said(&output));
     let strict = ["--metric", "p99", "--fail-on", "inconclusive"];
     assert_eq!(compare(&base, &slower, &strict).status.code(), Some(6));
     assert_eq!(compare(&base, &base, &["--metric", "throughput"]).status.code(), Some(0), "all alike is decided");
@@ -648,7 +648,7 @@ fn interleaved_runs_are_judged_by_pairs() {
     let lines = fs::read_to_string(&points).expect("points");
     fs::write(&points, lines.split_inclusive('\n').skip(1).collect::<String>()).expect("written");
     assert_eq!(document(&compare(&base, &slower, &p99))["rows"][0]["repetitions"], json!([9, 9]));
-    assert!(said(&compare(&base, &slower, &[])).contains("note: measured in turn: judged by pairs"));
+    assert!(said(&compare(&base, &slower, &[])).contains("note: interleaved runs: judged in pairs"));
 }
 
 /// Measures a build in turn with itself: both runs are stored in order, and can be compared.

@@ -40,7 +40,8 @@ fn assert_top(set: &[&str], steps: [f64; 2]) {
     assert!(steps.iter().any(|&step| curve["highest_rate"] == step) && curve["limit"] == "cluster", "{curve}");
     let [top, max] = ["highest_rate", "max_throughput"].map(|field| curve[field].as_f64().expect("a rate"));
     assert!((0.97..1.15).contains(&(max / top)), "{curve}");
-    assert!(answer[0].as_str().is_some_and(|first| first.starts_with("raft has a max throughput of ")), "{answer}");
+    assert!(answer[0].as_str().is_some_and(|first| first.starts_with("Max throughput: ")), "{answer}");
+    assert_eq!(document["findings"]["metrics"][0]["rows"][0]["values"][0]["is_lower_bound"], false, "{answer}");
 }
 
 #[test]
@@ -94,11 +95,17 @@ fn each_curve_has_its_own_top_its_own_letter_and_one_row() {
         " a ",
         " b\n",
         "a: window=1   b: window=4",
-        "Max throughput by window: 15,100 /s at window=1 and 60,800 /s at 4, or 4.01x",
+        "15,100/s ±3 % (window=1), 60,800/s ±2 % (4)",
+        "from 1 to 4, max throughput is 4.0x higher",
     ] {
         assert!(said.out.contains(part), "no {part:?} in {}", said.out);
     }
-    assert!(said.out.lines().count() <= 34 && said.out.lines().all(|line| line.chars().count() <= 80), "{}", said.out);
+    let answer = said.out.rsplit("\n\n").nth(1).expect("the paragraph before the paths").lines().count();
+    assert!(answer < 12 && said.out.lines().count() - answer <= 29, "{}", said.out);
+    assert!(said.out.lines().all(|line| line.chars().count() <= 80), "{}", said.out);
+    let findings = &whole(&desk.stored("findings.json"))["findings"];
+    let ratio = findings["what_matters"][0]["effects"][0]["comparisons"][0]["ratios"][0].as_f64().expect("a ratio");
+    assert_eq!(format!("{ratio:.2}"), "4.01");
     let curves = manifest(&desk.only_run("results"))["scouted"].clone();
     assert_eq!([&curves[0]["top"], &curves[1]["top"]], [14_000.0, 56_000.0]);
 }
@@ -110,7 +117,7 @@ fn a_limit_of_the_client_is_never_told_as_the_protocols() {
     for (set, limit) in [(&["in_flight_limit=100"][..], "in_flight_limit"), (&slow_client, "generator")] {
         let document = document(&Desk::new(CONFIG), &[], set);
         assert_eq!(document["curves"][0]["limit"], limit);
-        assert!(document["answer"][0].to_string().contains(" holds at least "), "{}", document["answer"]);
+        assert!(document["answer"][0].to_string().contains("Max throughput: at least "), "{}", document["answer"]);
     }
     assert_top(&["in_flight_limit=1000"], [50_000.0, 56_000.0]);
 }
@@ -156,13 +163,14 @@ fn the_interval_of_a_disk_has_its_bandwidth_although_short_windows_underrate_it(
 fn an_slo_fails_a_scouted_curve_only_if_no_rate_keeps_it_and_a_listed_one_at_any_rate() {
     let desk = Desk::new(CONFIG);
     for (slo, rate, code, words) in [
-        ("p99<50ms", "rate=auto", 0, "Highest rate within p99<50ms: 56,000/s with raft."),
-        ("p99<1ms", "rate=auto", 4, "raft keeps it at no rate"),
-        ("throughput>99000", "rate=auto", 4, "raft keeps it at no rate (at 56,000/s,"),
-        ("p99<50ms", "rate=[1000,90000]", 4, "Highest rate within p99<50ms: 1,000/s with raft."),
+        ("p99<50ms", "rate=auto", 0, "met up to 56,000/s with raft"),
+        ("p99<1ms", "rate=auto", 4, "no rate of a curve meets it: p99 is "),
+        ("throughput>99000", "rate=auto", 4, "no rate of a curve meets it: throughput is 55,600/s at rate=56,000"),
+        ("p99<50ms", "rate=[1000,90000]", 4, "met up to 1,000/s with raft"),
     ] {
         let said = run(&desk, &["--slo", slo], &[rate]);
-        assert!(said.code == Some(code) && said.out.contains(words), "{said:?}");
+        let text = said.out.split_whitespace().collect::<Vec<_>>().join(" ");
+        assert!(said.code == Some(code) && text.contains(words), "{said:?}");
     }
 }
 
@@ -188,7 +196,8 @@ fn a_fault_that_costs_answers_at_every_rate_is_told_and_leaves_the_top_to_the_pr
     let (curve, answer) = (&document["curves"][0], document["answer"].to_string());
     assert!(curve["highest_rate"] == 56_000.0 && curve["limit"] == "cluster", "{curve}");
     assert!(
-        answer.contains("Commands that got no answer in time") && answer.contains("is that without them"),
+        answer.contains("Commands that got no response in time")
+            && answer.contains("max throughput was measured without faults"),
         "{answer}"
     );
 }
@@ -199,7 +208,7 @@ fn a_curve_without_any_limit_ends_and_claims_none() {
     let free = ["protocol=echo", "delay=0", "client_delay=0", "turn=0", "frame=0", "kib=0"];
     let document = document(&Desk::new(CONFIG), &[], &free);
     assert!(document["curves"][0]["limit"].is_null(), "{}", document["curves"]);
-    assert!(document["answer"][0].to_string().contains("echo holds at least "), "{}", document["answer"]);
+    assert!(document["answer"][0].to_string().contains("Max throughput: at least "), "{}", document["answer"]);
 }
 
 #[test]

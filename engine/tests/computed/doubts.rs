@@ -50,9 +50,9 @@ fn hold_against_rows(is_tried: fn(&str) -> bool) {
         let (code, effect) = (row[0].trim_matches(['|', ' ', '`']), row[2].split(',').next().expect("an effect"));
         for protocol in ["raft", "paxos"].into_iter().filter(|_| is_tried(code)) {
             let winner = match (effect, protocol) {
-                ("disturbing", _) | ("doubtful", "raft") => "no winner",
-                ("failing", "raft") => "paxos",
-                _ => "raft",
+                // Basic Paxos is slower, and does not win because Raft is out.
+                ("disturbing", _) | ("doubtful" | "failing", "raft") => "no recommendation by p50",
+                _ => "p50: raft",
             };
             let is_marked = effect != "note";
             // `compare` weighs a busy machine by the stored share of other programs.
@@ -79,11 +79,14 @@ fn reactions(desk: &Desk, clean: &Path, code: &str, protocol: &str) -> Reactions
     let resumed = desk.run(&["run", "--resume", run, "--slo", "p50<1s"]);
     assert_eq!(desk.run(&["report", run]).code, Some(0));
     let page = inside(&fs::read_to_string(planted.join("report.html")).expect("a report"));
-    let says = |winner: &&str| {
-        [&resumed.out, &page["answer"].to_string()].iter().all(|it| it.contains(&format!("p50: {winner} ")))
-    };
+    let texts = [resumed.out.clone(), page["answer"].to_string()];
+    let matters = texts.each_ref().map(|text| text.split_once("What matters").expect("effects").1);
+    let says = |winner: &&str| matters.iter().all(|text| text.contains(winner));
     Reactions {
-        winner: ["raft", "paxos", "no winner"].into_iter().find(says).unwrap_or_else(|| panic!("{resumed:?}")),
+        winner: ["no recommendation by p50", "p50: raft", "p50: paxos"]
+            .into_iter()
+            .find(says)
+            .unwrap_or_else(|| panic!("{resumed:?}")),
         keeps_slo: resumed.code == Some(0),
         marks: [
             page["badges"].to_string().contains("runs doubtful"),
@@ -105,9 +108,9 @@ fn what_was_not_measured_or_checked_does_not_pass() {
     };
     let twins = "cluster = { protocol = 'tendermint', replicas = 4, byzantine = 'twins' }\nchain = { signatures = 'none', weight = 2 }";
     for (config, slo, why) in [
-        ("", "p99.9<1s", "p99.9 takes 1,000 commands"),
+        ("", "p99.9<1s", "p99.9 needs 1,000 commands"),
         ("cluster = { machine = 'bank', groups = 2 }", "anomalies<=0", "it needs transactions.audits"),
-        (twins, "disagreements<=0", "nothing is promised if 40 % of the weight is Byzantine"),
+        (twins, "disagreements<=0", "not guaranteed if 40 % of the stake is Byzantine"),
     ] {
         let (code, said) = run(config, &["--slo", slo]);
         assert!(code == Some(4) && said.contains(why), "{said}");

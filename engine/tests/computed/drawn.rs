@@ -110,3 +110,36 @@ fn draw(prng: &mut Prng, family: &str) -> String {
     }
     config
 }
+
+/// Draws a config of gossip, SWIM or CRDTs, with an axis of names and an axis of amounts.
+pub(super) fn config_with_trials(seed: u64, prng: &mut Prng) -> String {
+    let (protocol, metrics, table) = match seed % 3 {
+        0 => (
+            "gossip",
+            "'traffic', 'rounds', 'residue'",
+            format!(
+                "exchange = ['push', 'pull', 'push-pull']\nk = {}\ntrials = 20",
+                pick(prng, &["1", "[2, 4]", "[1, 3, 9]"])
+            ),
+        ),
+        1 => (
+            "swim",
+            "'messages-per-period', 'first-detection'",
+            format!("lifeguard = [false, true]\nslow_nodes = {}\ntrials = 8", pick(prng, &["0", "[0, 2]"])),
+        ),
+        _ => (
+            "crdt",
+            "'bytes-per-update', 'rounds-to-agree'",
+            format!(
+                "sync = ['state', 'delta', 'op']\ntype = {}\n[replication]\nupdates = 30\ntrials = 5",
+                pick(prng, &["'or-set'", "['g-counter', 'lww-map']"])
+            ),
+        ),
+    };
+    format!(
+        "name = 'drawn'\nquestion.metrics = [{metrics}]\nrun.seed = {}\n\
+         cluster = {{ protocol = '{protocol}', transport = 'sim', nodes = {} }}\n[{protocol}]\n{table}\n",
+        prng.below(1000),
+        pick(prng, &["[8, 16]", "[6, 12, 24]"]),
+    )
+}

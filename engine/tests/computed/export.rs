@@ -221,7 +221,7 @@ fn a_history_names_points_alike() {
     fails(&desk.run(&["export", one, other, "--format", "otava"]), 2, &["no common results"]);
     fs::write(desk.path(other).join("points.jsonl"), "").expect("written");
     for format in ["csv", "otava"] {
-        fails(&desk.run(&["export", other, "--format", format]), 2, &["no results that this format can hold"]);
+        fails(&desk.run(&["export", other, "--format", format]), 2, &["no results that this format supports"]);
     }
 }
 
@@ -229,7 +229,7 @@ fn a_history_names_points_alike() {
 fn a_format_without_matching_data_is_refused() {
     let (desk, run) = measured(GOSSIP);
     for format in ["hlog", "hgrm"] {
-        fails(&desk.run(&["export", &run, "--format", format]), 2, &["no results that this format can hold"]);
+        fails(&desk.run(&["export", &run, "--format", format]), 2, &["no results that this format supports"]);
     }
     assert!(exported(&desk, &run, "csv").contains(",traffic,"));
     fails(&desk.run(&["export", &run, &run, "--format", "benchstat"]), 2, &["one RUN at a time"]);

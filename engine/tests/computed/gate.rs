@@ -119,7 +119,7 @@ fn counts_of_different_sources_never_compare() {
     let (base, new) = (counted(at.path(), 1, "valgrind", 1000.0), counted(at.path(), 2, "hardware", 1500.0));
     let output = compare(&base, &new, &["--metric", "instructions", "--across-hosts", "--partial"]);
     assert_eq!(output.status.code(), Some(2));
-    assert!(said(&output).contains("counts by hardware on x86_64 never compare"), "{}", said(&output));
+    assert!(said(&output).contains("cannot be compared with counts by hardware on x86_64"), "{}", said(&output));
     let output = compare(&base, &new, &["--across-hosts", "--partial"]);
     assert!(output.status.code() == Some(0) && !said(&output).contains("leader-instructions"), "{}", said(&output));
 }

@@ -62,7 +62,7 @@ fn clients_leave_a_silent_reader_or_proposer_long_before_they_would_resend() {
 #[test]
 fn the_answer_names_the_resend_that_ended_an_outage() {
     let ran = through("{ at = '1s', kind = 'cut', from = 0, to = 'replicas' }", &["protocol=paxos"]);
-    ran.says("Service came back when clients sent again, after load.resend (1s)");
+    ran.says("Downtime ended only when clients resent their commands, after load.resend (1s)");
 }
 
 #[test]

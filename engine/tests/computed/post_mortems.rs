@@ -76,7 +76,7 @@ fn a_burst_and_a_ramp_offer_their_areas() {
 fn a_lull_is_no_outage_and_hides_none() {
     let lull = "{ at = '500ms', kind = 'load', factor = 0.01 }";
     let ran = through(lull, &[]);
-    assert!(gap_ms(&ran.points[0]) <= 2 && !ran.answer.contains("No service"), "{}", ran.said);
+    assert!(gap_ms(&ran.points[0]) <= 2 && !ran.answer.to_lowercase().contains("downtime of"), "{}", ran.said);
     let ran = through(&format!("{lull}, {{ at = '1s', kind = 'kill', target = [1, 2] }}"), &[]);
     assert!(ran.points[0].faults[1].gap_ns > Some(1700 * MS), "{}", ran.said);
 }

@@ -31,7 +31,7 @@ fn overlapping_quorums_are_linearizable_only_with_a_cure() {
         assert_near(line, "/quorum/stale_reads", 0.0, 0.0);
         assert_eq!(line["quorum"]["linearizable"], is_linearizable, "{confirm}");
     }
-    story.opens_with("Not linearizable: ");
+    story.opens_with("Problems: Not linearizable: ");
 }
 
 #[test]
@@ -57,7 +57,7 @@ fn both_cures_hold_through_a_split_a_pause_and_a_restart() {
 #[test]
 fn a_cure_is_refused_where_quorums_do_not_overlap() {
     let said = Desk::new("").run(&["run", "quorums", "--set", "confirm=write-back"]);
-    fails(&said, 2, &["a read can miss a finished write"]);
+    fails(&said, 2, &["a read can still miss a completed write"]);
 }
 
 #[test]

@@ -32,7 +32,7 @@ fn by_region(ran: &Answered, percentile: &str) -> Vec<u64> {
 fn a_write_takes_the_way_to_the_leader_and_its_quorum() {
     let ran = run("", &["client_regions=all"]);
     assert_eq!(by_region(&ran, "p50"), [80, 160, 220]);
-    ran.says("By region, p50 is 80.2 ms in a, 160 ms in b and 220 ms in c.");
+    ran.says("p50 by region: a 80.2 ms, b 160 ms, c 220 ms");
     let chart = &ran.page["sections"]
         .as_array()
         .expect("sections")

@@ -230,7 +230,7 @@ fn the_table_with_the_answers_first_figure_follows_the_answer() {
     let ran = failover();
     let report = report(&[&ran.finished.dir]);
     assert_eq!(sections(&report)[..7], ["answer", "faults", "timeline", "percentiles", "stages", "nodes", "costs"]);
-    assert_eq!(section(&report, "faults").tables[0].columns[0].title, "no service");
+    assert_eq!(section(&report, "faults").tables[0].columns[0].title, "downtime");
 }
 
 #[test]
@@ -330,7 +330,9 @@ fn each_of_several_runs_has_its_answer_before_any_has_the_rest() {
     let (one, other) = (sweep(), sweep());
     let alone = report(&[&one.finished.dir]);
     let first = alone.document().answer[0].clone();
-    assert!(first.starts_with("Lowest p50: raft and zab are the same within 1 % under both conditions"), "{first}");
+    assert!(first.starts_with("p50: rate=100: "), "{first}");
+    let tie = "What matters: protocol: no effect on p50 (within 1 %)";
+    assert!(alone.document().answer.iter().any(|text| text == tie), "{:?}", alone.document().answer);
     let both = report(&[&one.finished.dir, &other.finished.dir]);
     for (ran, answer) in [&one, &other].into_iter().zip(&both.document().answer) {
         let folder = ran.finished.dir.file_name().expect("a name").to_string_lossy();

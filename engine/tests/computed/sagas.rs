@@ -116,7 +116,7 @@ fn failed_calls_are_repeated_until_their_tries_run_out() {
         assert_near(line, &format!("/settlement/{count}"), expected, 0.05);
         assert_near(line, &format!("/settlement/theory/{count}"), expected, 0.001);
     }
-    story.says("Confirms and cancels that ran out of tries: ");
+    story.says("Confirms and cancels that ran out of retries: ");
 }
 
 #[test]
@@ -163,7 +163,7 @@ fn isolation_answers_that_locks_refuse_and_sagas_show_wrong_sums() {
         let has_locks = ["2pc", "3pc", "implicit"].contains(&scheme);
         assert_eq!(found, [has_locks, !has_locks && !["none", "tcc"].contains(&scheme)], "{scheme}");
     }
-    story.opens_with("Audits that saw a transfer half done: ");
+    story.opens_with("Problems: Audits that saw a half-finished transfer: ");
 }
 
 #[test]
@@ -247,7 +247,9 @@ fn a_call_counts_once_however_many_clients_recover_its_transaction() {
 #[ignore = "long unless optimised"]
 fn a_vote_timeout_that_jitter_exceeds_is_named() {
     let set = "scheme=tcc step=20ms jitter=2ms vote_timeout=26ms arrival=constant rate=500";
-    story("", set).says("attempts lacked a vote after transactions.vote_timeout, 26ms, without a fault");
+    let story = story("", set);
+    story.says("ithout any fault, ");
+    story.says("attempts still lacked a vote after transactions.vote_timeout, 26ms");
 }
 
 #[test]

@@ -24,7 +24,7 @@ fn a_limit_on_the_rate_answers_that_rate_and_sheds_the_rest() {
         assert_near(line, "/availability", 0.2, 0.05);
         assert_near(line, "/commands", number(line, "/shed") + number(line, "/response_ns/count"), 0.0);
         assert!(story.points[0].errors == 0 && !story.said.to_lowercase().contains("overloaded"), "{}", story.said);
-        story.says("ommands that a leader turned away: ");
+        story.says("ommands that a leader rejected to shed load: ");
     }
 }
 

@@ -514,11 +514,11 @@ fn the_command_writes_what_clients_saw() {
 #[ignore = "long"]
 fn the_command_refuses_what_makes_no_sense() {
     for (arguments, word) in [
-        ("--protocol echo", "survives no faults"),
-        ("--protocol star", "survives no faults"),
+        ("--protocol echo", "tolerates no faults"),
+        ("--protocol star", "tolerates no faults"),
         ("--protocol rfat", "there are: raft"),
         ("--without rain", "torn-tail"),
-        ("--reads twice", "may lag behind"),
+        ("--reads twice", "may be stale"),
         ("--seeds 0", "0 is not in"),
         ("no-such-config.toml", "no-such-config.toml"),
     ] {
@@ -541,5 +541,5 @@ fn the_command_checks_an_experiments_clusters() {
     write("name = 'x'\n[cluster]\nprotocol = 'echo'\n");
     let refused = sim(&format!("{} --seeds 4", config.display()));
     assert_eq!(refused.status.code(), Some(2));
-    assert!(String::from_utf8_lossy(&refused.stderr).contains("survive no faults"));
+    assert!(String::from_utf8_lossy(&refused.stderr).contains("tolerate no faults"));
 }

@@ -39,11 +39,8 @@ fn a_missed_slo_leads_the_report_and_is_a_line_in_the_charts_of_its_metric() {
     assert_eq!(desk.run(&["run", "x.toml", "--quiet", "--slo", "p99<10ms"]).code, Some(4));
     let report = report_of(&desk);
     let answer = &report.document().answer;
-    assert!(
-        answer[0].starts_with("The SLO p99<10ms was missed: p99 is ") && answer[0].contains("sync=8ms"),
-        "{answer:?}"
-    );
-    assert_eq!(answer[1], "It is kept at sync=1ms.");
+    assert_eq!(answer[0], "SLO: p99<10ms is missed; it is met at sync=1ms");
+    assert!(answer[1].starts_with("SLO: p99 is ") && answer[1].contains("sync=8ms"), "{answer:?}");
     assert_eq!(charts_with(&report, "SLO: p99 < 10.0 ms"), ["answer-2", "sweep-1-2"]);
     let charts: BTreeMap<_, _> = report.charts().into_iter().collect();
     assert!(["answer-2", "sweep-1-2"].iter().all(|name| charts[*name].contains("stroke=\"#b3261e\"")));
@@ -93,7 +90,8 @@ fn a_curve_leads_with_its_rate_within_the_slo_and_doubts_no_overload_that_it_pro
     assert_eq!(desk.run(&["run", "x.toml", "--quiet", "--slo", "p50<20ms"]).code, Some(0));
     let report = report_of(&desk);
     let document = report.document();
-    assert!(document.answer[0].starts_with("The SLO p50<20ms held. Highest rate within "), "{:?}", document.answer);
+    assert_eq!(document.answer[0], "SLO: p50<20ms is met");
+    assert!(document.answer[1].starts_with("SLO: met up to "), "{:?}", document.answer);
     assert!(desk.stored("points.jsonl").contains("overloaded"));
     assert!(document.badges.iter().all(|badge| !badge.text.contains("doubtful")), "{:?}", document.badges);
     assert_eq!(document.sections[0].bars[0].title, "Max throughput");
@@ -105,6 +103,6 @@ fn every_saved_chart_says_that_it_is_simulated_and_under_which_conditions() {
     let desk = Desk::new(DISKS);
     assert_eq!(desk.run(&["run", "x.toml", "--quiet", "--set", "nic=1Gbit"]).code, Some(0));
     let report = report_of(&desk);
-    let caption = "Simulated, with protocol=raft, replicas=3, rate=1,000, payload=16B and card=125MB/s.";
+    let caption = "Simulated, with protocol=raft, replicas=3, rate=1,000, payload=16B and nic=125MB/s.";
     assert_eq!(charts_with(&report, caption).len(), report.charts().len(), "{}", report.charts()[0].1);
 }

@@ -44,7 +44,8 @@ fn two_proposers_without_backoff_begin_a_round_in_each_delay_and_decide_nothing(
         (said.code, said.out.split_whitespace().collect::<Vec<_>>().join(" "))
     };
     let (code, text) = run("backoff=0us");
-    let rounds = "Livelock: 200 rounds of phase 1, one every 500 us, decided 0 slots, with a cluster.backoff of 0s.";
+    let rounds =
+        "Livelock: 200 rounds of phase 1, one every 500 us, decided 0 slots, with a cluster.backoff of 0s; raise it.";
     assert!(code == Some(5) && text.contains(rounds), "{text}");
     let (code, text) = run("backoff=2ms");
     assert!(code == Some(0) && !text.contains("ivelock"), "{text}");

@@ -12,6 +12,7 @@ use quorumbench_protocols::commit::{History, Scheme};
 use quorumbench_protocols::mutant::Switch;
 use quorumbench_protocols::{NodeId, Prng};
 
+use super::answered::Answered;
 use crate::support;
 use crate::support::desk::Desk;
 use crate::support::story::Story;
@@ -298,9 +299,9 @@ fn threads_and_processes_pass_the_check_when_a_client_restarts() {
 }
 
 /// Returns the point of a scheme that has this value on another axis.
-fn point_of<'a>(story: &'a Story, scheme: &str, [axis, value]: [&str; 2]) -> &'a PointResult {
+fn point_of<'a>(points: &'a [PointResult], scheme: &str, [axis, value]: [&str; 2]) -> &'a PointResult {
     let is_it = |point: &&PointResult| point.axis("scheme") == scheme && point.axis(axis) == value;
-    story.points.iter().find(is_it).expect("it was run")
+    points.iter().find(is_it).expect("it was run")
 }
 
 /// T is 1.13 ms: two round trips of 500 us, a sync of 100 us, and the turns.
@@ -313,7 +314,7 @@ fn atomic_commit_answers_with_the_times_and_records_of_the_table() {
     {
         assert!(story.said.contains(&format!("{value} ms")), "{scheme}: {}", story.said);
     }
-    story.says("Lowest p50: ");
+    story.says("What matters: scheme+work: lowest p50");
     assert!(story.said.contains("theory"), "{}", story.said);
 }
 
@@ -321,25 +322,33 @@ fn atomic_commit_answers_with_the_times_and_records_of_the_table() {
 #[test]
 #[ignore = "long"]
 fn hot_accounts_answers_with_the_throughput_that_conflicts_leave() {
-    let story = Story::of("hot-accounts", &["duration=1s", "repetitions=1"]);
-    let per_s = |scheme, accounts| point_of(&story, scheme, ["accounts", accounts]).completed_per_s;
+    let ran = Answered::bundled("hot-accounts", &["duration=1s", "repetitions=1"]);
+    let points = support::points_on_disk(&ran.desk.only_run("results"));
+    let per_s = |scheme, accounts| point_of(&points, scheme, ["accounts", accounts]).completed_per_s;
     for (measured, expected) in [(per_s("none", "80"), 8000.0), (per_s("2pc", "80000"), 4000.0)] {
         assert!((measured / expected - 1.0).abs() < 0.02, "{measured} for {expected}");
     }
     assert!(per_s("2pc", "80") < per_s("2pc", "80000") / 2.0);
-    story.says("Highest throughput: ");
-    story.says(&format!(" {:.2}x ", per_s("2pc", "80") / per_s("implicit", "80")));
+    ran.says("What matters: scheme: highest throughput: implicit; ");
+    let axes = ran.document["findings"]["what_matters"].as_array().expect("axes");
+    let scheme = axes.iter().find(|axis| axis["axes"][0] == "scheme").expect("an effect of the scheme");
+    let comparisons = scheme["effects"][0]["comparisons"].as_array().expect("comparisons");
+    let two_phase = comparisons.iter().find(|it| it["name"] == "2pc" && it["over"] == "implicit").expect("2pc");
+    let highest_ratio = two_phase["ratios"][1].as_f64().expect("a ratio");
+    assert_eq!(format!("{highest_ratio:.2}"), format!("{:.2}", per_s("2pc", "80") / per_s("implicit", "80")));
 }
 
 #[test]
 #[ignore = "long"]
 fn coordinator_dies_answers_with_the_stored_doubts_and_waits() {
     let story = Story::of("coordinator-dies", &["recheck=1s", "repetitions=1"]);
-    let of = |scheme| point_of(&story, scheme, ["recheck", "1s"]).transactions.as_ref().expect("a bank");
+    let of = |scheme| point_of(&story.points, scheme, ["recheck", "1s"]).transactions.as_ref().expect("a bank");
     let doubt_s = of("2pc").longest_doubt_ns.expect("some were in doubt") as f64 / 1e9;
     assert!((1.0..1.3).contains(&doubt_s), "a little more than `recheck`: {doubt_s}");
     assert!(story.said.contains(&format!(" {doubt_s:.2} s")), "{}", story.said);
     let [two_phase, three_phase, implicit] = ["2pc", "3pc", "implicit"].map(|scheme| of(scheme).counts.blocked);
-    let waits = format!("3pc ({three_phase}), by {:.2}x ", two_phase.min(implicit) as f64 / three_phase as f64);
+    let waits = format!("Blocked 2pc {two_phase}*, 3pc {three_phase}*, implicit {implicit}* ");
     assert!(two_phase > 0 && implicit > 0 && story.said.contains(&waits), "{}", story.said);
+    let [two_phase, implicit] = [two_phase, implicit].map(|blocked| blocked as f64 / three_phase as f64);
+    story.says(&format!("lowest blocked: 3pc; implicit is {implicit:.1}x higher; 2pc is {two_phase:.1}x higher"));
 }

@@ -59,7 +59,7 @@ fn without_an_answer_there_is_no_percentile() {
         assert!(!has_p99, "{format}: {text}");
     }
     let said = desk.run(&["export", &new, "--format", "hgrm", "--out", "nothing"]);
-    assert!(said.err.contains("no results that this format can hold"), "{said:?}");
+    assert!(said.err.contains("no results that this format supports"), "{said:?}");
 }
 
 #[test]
@@ -74,20 +74,20 @@ fn no_answer_is_worse_than_any() {
         assert!(!said.out.contains("inf ") && !said.out.contains("NaN"), "{}", said.out);
     };
     for metric in ["p99", "cpu", "throughput"] {
-        let note = "nothing was answered in 2 of 2 repetitions of the new run";
+        let note = "no command completed in 2 of 2 repetitions of the new run";
         judged(3, &base, &new, metric, &["worse: new has none", "1 worse, 0 better", note]);
         judged(0, &new, &base, metric, &["better: base has none", "0 worse, 1 better"]);
         judged(0, &new, &new, metric, &["0 worse, 0 better, 1 the same"]);
     }
     let of_nothing = desk.run(&["compare", &new, &new, "--metric", "p99"]).out;
-    assert!(!of_nothing.contains("passed unseen"), "no p99 can have changed: {of_nothing}");
+    assert!(!of_nothing.contains("gone undetected"), "no p99 can have changed: {of_nothing}");
     let history = |out: &str| desk.run(&["history", out]);
     fs::create_dir(desk.path("nights")).expect("a folder");
     for (night, run) in [&base, &new, &base].into_iter().enumerate() {
         std::os::unix::fs::symlink(run, desk.path(&format!("nights/{night}"))).expect("a link");
     }
     let said = history("nights");
-    assert!(said.out.contains("nothing was answered at 1 of 1 points"), "{said:?}");
+    assert!(said.out.contains("no command completed at 1 of 1 points"), "{said:?}");
 }
 
 /// Commands sent before the window are answered in it.
@@ -99,8 +99,8 @@ fn throughput_without_an_answer_in_time_is_not_called_nothing() {
     let line = &lines(&run)[0];
     assert!(line["completed_per_s"].as_f64() > Some(0.0) && line["response_ns"]["p99"].is_null(), "{line}");
     let said = desk.run(&["compare", &run, &run]);
-    assert!(said.out.contains("none of the commands due in the window was answered in 2 of 2 repetitions"), "{said:?}");
-    assert!(!said.out.contains("nothing was answered"), "{said:?}");
+    assert!(said.out.contains("none of the commands due in the window completed in 2 of 2 repetitions"), "{said:?}");
+    assert!(!said.out.contains("no command completed"), "{said:?}");
 }
 
 /// Earlier versions stored zeros, or the length of the run.

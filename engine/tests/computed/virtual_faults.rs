@@ -221,7 +221,7 @@ fn a_follower_that_cannot_keep_up_is_said_to_fall_behind() {
     let (after, said) = of_a_slow_follower("cost.frame=130us");
     assert_eq!((after.lag_grows, said.len()), (Some(true), 1), "{after:?}");
     assert!(after.lag_slots.is_some_and(|lag| lag > 3 * 200), "{after:?}");
-    assert!(said[0].contains("slots behind and still fell back"), "{said:?}");
+    assert!(said[0].contains("slots behind, and its lag was still growing"), "{said:?}");
 }
 
 /// Each slot is a batch of one command: a head, a length and 16 bytes.

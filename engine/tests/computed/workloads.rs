@@ -85,7 +85,7 @@ fn reads_do_not_hide_slow_writes() {
     let config = format!("{CLUSTER}network.delay = '35ms'\nreads.mode = 'stale'\n");
     for keys in ["keys=uniform:1000", "keys=hotspot:1000"] {
         let ran = Answered::of(&config, &["load.reads=0.995", keys]);
-        ran.says("By operation, p50 is 111 us for reads and 70.1 ms for writes");
+        ran.says("p50 by operation: read 111 us, write 70.1 ms");
         let judged =
             |slo| ran.desk.run(&["run", "x.toml", "-q", "--set", "load.reads=0,0.995", "--set", keys, "--slo", slo]);
         assert_eq!(judged("read-p99<1ms").code, Some(0), "a point without reads has no slow ones");

@@ -116,7 +116,7 @@ END
     let Some(said) = lab(script) else { return };
     assert_eq!(said.out, "1\n1\n", "{said:?}");
     for kind in ["TCP", "UDP"] {
-        let what = "n4 cannot reach replica 1 on n2 (10.77.0.2:7101): no answer, packets are dropped on the way";
+        let what = "n4 cannot reach replica 1 on n2 (10.77.0.2:7101): no response, the network drops the packets";
         assert!(said.err.contains(&format!("{what}; there, open {kind} ports 7100 to 7102")), "{said:?}");
     }
 }
@@ -130,7 +130,7 @@ fn nothing_stays_on_a_host_however_a_run_ends() {
         ("kill -INT $run", 1, "interrupted"),
         ("kill -KILL $run", 137, ""),
         ("on n2 pkill -KILL -of quorumbench", 1, "n2: the connection was closed"),
-        ("ip link set n3 down", 1, "n3: no answer for 10 s"),
+        ("ip link set n3 down", 1, "n3: no response for 10 s"),
     ] {
         let count = "grep '^  .finished_points' results/*/manifest.json";
         let resume = "ip link set n3 up; quorumbench run --resume results/* --hosts n1,n2,n3,n4 --quiet >/dev/null";
@@ -154,8 +154,8 @@ fn doctor_names_each_host_that_cannot_be_used() {
         &said,
         1,
         &[
-            "n1: no shell answers there: ssh: connect to host",
-            "n2: no shell answers there: root@10.77.0.2: Permission denied",
+            "n1: no shell responds there: ssh: connect to host",
+            "n2: no shell responds there: root@10.77.0.2: Permission denied",
         ],
     );
 }

@@ -27,7 +27,7 @@ fn run(desk: &Desk, options: &[&str]) -> Said {
 #[test]
 fn a_host_that_refuses_is_quoted_with_the_remedy() {
     for (ssh, parts) in [
-        ("echo 'Please login as the user \"ubuntu\".'", ["n1: no shell answers there: Please", "user \"ubuntu\""]),
+        ("echo 'Please login as the user \"ubuntu\".'", ["n1: no shell responds there: Please", "user \"ubuntu\""]),
         ("echo 'me@n1: Permission denied (publickey).' >&2", ["`ControlPath=none`", "reach = \"ssh -T {host} sh\""]),
         ("echo 'Host key verification failed.' >&2", ["log in once by hand", "jump host"]),
         // The kernel sends this signal to a command in the background that reads the terminal.
@@ -50,7 +50,7 @@ fn at_most_eight_hosts_log_in_at_a_time() {
     let ssh = "touch began.$$ waits.$$; ls waits.* 2>/dev/null | wc -l >>counts
                until [ $(ls began.* | wc -l) -ge 8 ]; do sleep 0.01; done; sleep 0.1; rm waits.$$";
     let desk = desk(16, "", ssh);
-    fails(&run(&desk, &["--quiet"]), 1, &["n16: no shell answers there"]);
+    fails(&run(&desk, &["--quiet"]), 1, &["n16: no shell responds there"]);
     let counts = fs::read_to_string(desk.path("counts")).expect("they were counted");
     let counts: Vec<usize> = counts.lines().map(|count| count.trim().parse().expect("a number")).collect();
     assert!(counts.len() == 16 && counts.iter().all(|&count| count <= 8), "{counts:?}");
@@ -87,5 +87,5 @@ fn a_file_names_the_hosts_of_a_slurm_job() {
     desk.script("scontrol", "echo n1; echo n2");
     desk.script("srun", "echo \"srun $*\" >&2");
     fs::write(desk.path("lab.toml"), format!("hosts = 'slurm'\nprogram = '{PROGRAM}'")).expect("written");
-    fails(&run(&desk, &["--quiet"]), 1, &["n1: no shell answers there: srun --unbuffered", "-w n2 sh"]);
+    fails(&run(&desk, &["--quiet"]), 1, &["n1: no shell responds there: srun --unbuffered", "-w n2 sh"]);
 }

@@ -207,7 +207,7 @@ fn a_saved_csv_has_the_exact_values_of_the_visible_lines() {
     page.run("location.hash = 'off=latency-1.1'");
     page.wait("quorumbench.charts()[0].series[1].drawn", &json!(0));
     let rows = page.save_csv("latency-1-1");
-    assert_eq!([&rows[0][4], &rows[0][5]], ["commands/s answered (1/s)", "latency, p50 (ns)"]);
+    assert_eq!([&rows[0][4], &rows[0][5]], ["commands/s completed (1/s)", "latency, p50 (ns)"]);
     let document = report(&[&ran.finished.dir]).document().clone();
     let dots = document.sections[2].figures[0].charts[..2].iter().flat_map(|chart| &chart.series[0].dots);
     let saved: Vec<[f64; 2]> =

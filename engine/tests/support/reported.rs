@@ -125,8 +125,8 @@ pub fn inside(html: &str) -> Json {
     serde_json::from_str(&html[from..to]).expect("JSON")
 }
 
-/// Returns the sentences with which the report of a run answers.
+/// Returns the statements of the answer in a run's report, each after its label.
 pub fn answer_of(run: &Path) -> Vec<String> {
     let page = inside(&fs::read_to_string(run.join("report.html")).expect("a report"));
-    serde_json::from_value(page["answer"].clone()).expect("sentences")
+    serde_json::from_value(page["answer"].clone()).expect("texts")
 }

@@ -10,7 +10,7 @@ use super::reported::answer_of;
 pub struct Story {
     /// The standard output, with one space between words.
     pub said: String,
-    /// The sentences of the answer, as one text.
+    /// The statements of the answer, each after its label, as one text.
     pub answer: String,
     pub points: Vec<PointResult>,
     /// The same points with all that their lines have.

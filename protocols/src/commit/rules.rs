@@ -7,7 +7,7 @@ names! {
     /// A scheme of atomic commit.
     #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
     Scheme {
-        None = "none": "floor: each participant applies its part at once, without locks or atomicity",
+        None = "none": "baseline: each participant applies its part at once, without locks or atomicity",
         TwoPhase = "2pc": "two-phase commit: all prepare, and a decision record commits",
         ThreePhase = "3pc": "three-phase commit of the textbooks: timers decide, so participants may disagree",
         Implicit = "implicit": "parallel commits: committed as soon as all have prepared",
@@ -15,7 +15,7 @@ names! {
         Saga = "saga": "local transactions in turn; after a refusal, compensations undo the earlier ones",
         Outbox = "outbox": "the debit and a message commit together, and a relay passes it on to a broker",
         HalfMessage = "half-message": "a broker hides the message until the debit has committed, and checks back",
-        Notify = "notify": "best effort: the payer commits, and then notifies with a limit of tries",
+        Notify = "notify": "best effort: the payer commits, and then notifies with a limited number of tries",
     }
 }
 
@@ -41,7 +41,7 @@ names! {
     /// The recovery of three-phase commit.
     #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
     Termination {
-        Together = "together": "the participants that answer in time decide together",
+        Together = "together": "the participants that respond in time decide together",
         Alone = "alone": "each branch by its own state: it commits if it has prepared",
     }
 }

@@ -174,7 +174,7 @@ crate::names! {
     #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
     Acts {
         NextCycle = "next-cycle": "from the next cycle",
-        SameCycle = "same-cycle": "at once: it answers, and has its turn if that is still to come",
+        SameCycle = "same-cycle": "at once: it responds, and takes its turn if that is still to come",
     }
 }
 
@@ -191,8 +191,8 @@ crate::names! {
     /// Counting of useless pulls: nodes that pulled a rumor from one node in one cycle, and already knew it.
     #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
     Pulls {
-        Together = "together": "once a cycle, unless the node was of use to anyone",
-        Each = "each": "each by itself, as each does that is told in vain",
+        Together = "together": "once per cycle, unless some contact in it was useful",
+        Each = "each": "each useless pull counts, as each useless push does",
     }
 }
 
@@ -201,7 +201,7 @@ crate::names! {
     #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
     Toss {
         After = "after": "after each cycle in which it sent",
-        Before = "before": "before each cycle: if it loses, it sends nothing any more",
+        Before = "before": "before each cycle: if it loses, it stops sending",
     }
 }
 
@@ -209,7 +209,9 @@ crate::names! {
     /// Moment that decides whether a contact knew the update.
     #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
     Judging {
-        Snapshot = "snapshot": "at the start of the cycle: of two who tell one node in a cycle, both were useful",
-        Arrival = "arrival": "when the update arrives: of two who tell one node in a cycle, the first was useful",
+        Snapshot = "snapshot": "at the start of the cycle: if two nodes tell the same node in a cycle, both \
+                                were useful",
+        Arrival = "arrival": "when the update arrives: if two nodes tell the same node in a cycle, only the first \
+                              was useful",
     }
 }

@@ -181,7 +181,7 @@ impl Message {
         let head = &frame.head;
         within_reach(&head.words)?;
         let said = self.head(Self::sender(head), Self::recipient(head));
-        reject(said.words != head.words, "unused words of the head are set")?;
+        reject(said.words != head.words, "unused words of the header are set")?;
         let lists = matches!(self, Self::Digest { .. } | Self::Want { .. } | Self::Call { .. });
         frame.check(ANSWER | USEFUL, lists || Self::update(head).is_some())?;
         reject(said.flags != head.flags, "unused flags are set")?;

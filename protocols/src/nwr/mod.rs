@@ -63,9 +63,9 @@ crate::names! {
     /// The way in which reads become linearizable. Both cures need R + W > N.
     #[non_exhaustive]
     Confirm {
-        None = "none": "a read answers with the latest version among its replies",
+        None = "none": "a read returns the latest version among its responses",
         /// Attiya, Bar-Noy & Dolev, *Sharing Memory Robustly in Message-Passing Systems*, JACM 1995, section 4.
-        WriteBack = "write-back": "a read answers once its version is on as many replicas as a write needs",
+        WriteBack = "write-back": "a read returns once its version is on as many replicas as a write needs",
         Metadata = "metadata": "replica 0 knows which writes are committed, and only these can be read",
     }
 }

@@ -149,7 +149,7 @@ impl Message {
     fn check(&self, frame: &Frame) -> Result<(), &'static str> {
         let head = &frame.head;
         within_reach(&head.words)?;
-        reject(self.head().words != head.words, "unused words of the head are set")?;
+        reject(self.head().words != head.words, "unused words of the header are set")?;
         let adopted = matches!(self, Self::Promise(Promise { accepted: Some(_), .. }));
         frame.check(0, adopted || matches!(self, Self::Accept(_) | Self::Learn(_) | Self::Chunk(_)))?;
         if let Self::Chosen(Chosen { slot, ballot, durable }) = *self {

@@ -132,7 +132,7 @@ impl Paxos {
         frame.check_sender(self.site.group, self.site.peers)?;
         let message = Message::read(frame)?;
         if message.answers().is_some_and(|id| id != self.site.id) {
-            return Err(malformed("the answer is for another node's ballot"));
+            return Err(malformed("the response is for another node's ballot"));
         }
         let is_of_round = matches!(message, Message::Prepare(_) | Message::Accept(_)) || message.answers().is_some();
         if is_of_round && !(self.site.is_voter() && self.site.voters.contains(from)) {

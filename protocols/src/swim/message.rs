@@ -125,7 +125,7 @@ impl Packet {
         let head = &frame.head;
         within_reach(&head.words)?;
         let said = self.head(gossip::Message::sender(head), gossip::Message::recipient(head));
-        reject(said.words != head.words, "unused words of the head are set")?;
+        reject(said.words != head.words, "unused words of the header are set")?;
         frame.check(0, true)?;
         reject(!frame.body.len().is_multiple_of(8), "the body ends within an update")?;
         let read = accusations(&frame.body).map(|(_, accuser)| 1 + usize::from(accuser.is_some()));

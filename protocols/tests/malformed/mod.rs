@@ -307,7 +307,7 @@ fn raft_refuses_what_no_peer_says() {
     follower.refuses(Head { from: NodeId(2), ..good }, "the term already has another leader");
     follower.refuses(Head { kind: 0x80, ..good }, "not a message of Raft");
     follower.refuses(Head { flags: 1, ..good }, "unknown flags");
-    follower.refuses(Head { body_len: 1, ..good }, "the body's length differs from the length in the head");
+    follower.refuses(Head { body_len: 1, ..good }, "the body's length differs from the length in the header");
     follower.refuses(Head { words: [1, 1, 1, 0, 0, u64::MAX], ..good }, "a number is out of range");
     assert_eq!(follower.hit(&Frame { head: good, body: Payload::EMPTY }), None);
 }

@@ -99,7 +99,7 @@ fn multipaxos_refuses_what_no_peer_says() {
     leader.refuses(Head { from: NodeId(3), ..good }, "the sender is not a peer");
     leader.refuses(Head { kind: 0x80, ..good }, "not a message of Multi-Paxos");
     leader.refuses(Head { flags: 1, ..good }, "unknown flags");
-    leader.refuses(Head { body_len: 1, ..good }, "the body's length differs from the length in the head");
+    leader.refuses(Head { body_len: 1, ..good }, "the body's length differs from the length in the header");
     leader.refuses(Head { words: [word, 2, 2, 1, 0, 0], ..good }, "the acknowledged slot was never sent");
     leader.refuses(Head { words: [word, 1, 1, 2, 0, 0], ..good }, "the acknowledged round was never sent");
     leader.refuses(Head { words: [word, 1, 0, 1, 0, 0], ..good }, "the range ends before it begins");

@@ -93,11 +93,11 @@ fn paxos_refuses_what_no_peer_says() {
     node.refuses(Head { from: NodeId(2), ..good }, "the ballot is zero, or does not belong to the sender");
     node.refuses(Head { kind: 0x80, ..good }, "not a message of Paxos");
     node.refuses(Head { flags: 1, ..good }, "unknown flags");
-    node.refuses(Head { body_len: 1, ..good }, "the body's length differs from the length in the head");
-    node.refuses(Head { words: [2, 256, 0, 0, 0, 1], ..good }, "unused words of the head are set");
+    node.refuses(Head { body_len: 1, ..good }, "the body's length differs from the length in the header");
+    node.refuses(Head { words: [2, 256, 0, 0, 0, 1], ..good }, "unused words of the header are set");
     node.refuses(Head { words: [2, u64::MAX - 255, 0, 0, 0, 0], ..good }, "a number is out of range");
     node.refuses(Head { words: [0, 256, 0, 0, 0, 0], ..good }, "the slot is zero");
     let answer = paxos::message::Message::Accepted(Proposal { slot, ballot });
-    node.refuses(Head { from: NodeId(0), ..answer.head() }, "the answer is for another node's ballot");
+    node.refuses(Head { from: NodeId(0), ..answer.head() }, "the response is for another node's ballot");
     assert_eq!(node.hit(&Frame { head: good, body: Payload::EMPTY }), None);
 }

@@ -143,7 +143,7 @@ fn zab_refuses_what_no_peer_says() {
     follower.refuses(Head { from: NodeId(u32::MAX), ..good }, "the sender is not a peer");
     follower.refuses(Head { kind: 0x80, ..good }, "not a message of ZAB");
     follower.refuses(Head { flags: 1, ..good }, "unknown flags");
-    follower.refuses(Head { body_len: 1, ..good }, "the body's length differs from the length in the head");
+    follower.refuses(Head { body_len: 1, ..good }, "the body's length differs from the length in the header");
     follower.refuses(Head { words: [1, 1, zxid.0, u64::MAX, 0, 0], ..good }, "a number is out of range");
     follower.refuses(Head { words: [1 << 30, 1, zxid.0, 0, 0, 0], ..good }, "the epoch is out of range");
     follower.refuses(

@@ -72,7 +72,7 @@ quorumbench_protocols::names! {
         Cubic = "cubic": "grows with the time since the last loss: what TCP does on Linux",
         ///
         /// RFC 9002.
-        NewReno = "new-reno": "grows by a packet a round trip, halved by each loss",
+        NewReno = "new-reno": "grows by a packet per round trip, halved by each loss",
         Bbr = "bbr": "models the path's rate and delay; quinn calls it experimental",
     }
 }
@@ -86,7 +86,7 @@ quorumbench_protocols::names! {
         Peer = "peer": "all of them",
         ///
         /// With more than 1024 groups, some share a stream.
-        Group = "group": "those of a consensus group: what one has lost holds up no other",
+        Group = "group": "the frames of one consensus group: its losses delay no other group",
     }
 }
 

@@ -13,9 +13,10 @@ quorumbench_protocols::names! {
     #[derive(Default)]
     Distribution {
         #[default]
-        Exponential = "exponential": "most is small, and some is several times the mean",
-        Uniform = "uniform": "from nothing to twice the mean",
-        Normal = "normal": "a bell around the mean, a third of it wide, that ends at nothing and at twice the mean",
+        Exponential = "exponential": "mostly small, and sometimes several times the mean",
+        Uniform = "uniform": "from zero to twice the mean",
+        Normal = "normal": "a bell curve around the mean, with a deviation of a third of it, cut off at zero and at \
+                            twice the mean",
         Pareto = "pareto": "a heavy tail: one in a thousand is eighteen times the mean",
     }
 }

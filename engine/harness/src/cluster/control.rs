@@ -102,7 +102,7 @@ impl Phase {
             Self::Starting => "starting",
             Self::WarmingUp => "warming up",
             Self::Measuring => "measuring",
-            Self::Draining => "waiting for the last answers",
+            Self::Draining => "waiting for the last responses",
             Self::Checking => "checking",
         }
     }

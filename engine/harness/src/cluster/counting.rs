@@ -96,7 +96,7 @@ fn count_in_child(point: &Point, run: Run, folder: &Path, interrupted: &AtomicBo
         }
     }
     if commands == 0 {
-        return Err(io::Error::other("no command was answered in virtual time; raise run.duration"));
+        return Err(io::Error::other("no command completed in the simulation; raise run.duration"));
     }
     if roles == [0; 3] {
         return Err(io::Error::other("the program was stripped of its symbols, or replaced while it ran"));

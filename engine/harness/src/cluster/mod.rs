@@ -334,17 +334,18 @@ fn of_guest(protocol: ProtocolName, error: DriveError) -> DriveError {
     match error {
         DriveError::NoAnswer { waited } if protocol.card().system.is_some() => {
             let setting =
-                protocol.card().system.and_then(|card| card.connection_limit).unwrap_or("its limit of connections");
+                protocol.card().system.and_then(|card| card.connection_limit).unwrap_or("its connection limit");
             DriveError::at(protocol.name())(std::io::Error::other(format!(
-                "its members served, but did not take the connections of all clients within {} s; lower `load.clients`, or raise \
-                 {setting} or the limit of open files (`ulimit -n`)",
+                "its members are up, but did not accept the connections of all clients within {} s; lower \
+                 `load.clients`, or raise {setting} or the limit of open files (`ulimit -n`)",
                 waited.as_secs()
             )))
         }
         DriveError::NoAnswer { waited } | DriveError::NoVirtualAnswer { waited } if protocol.is_guest() => {
             DriveError::at(protocol.name())(std::io::Error::other(format!(
-                "no replica answered a client within {} s; perhaps `cluster.heartbeat` or `cluster.election_timeout` is \
-                 shorter than a round trip, or the protocol has a bug, which `{} sim --protocol {protocol}` looks for",
+                "no replica responded to a client within {} s; perhaps `cluster.heartbeat` or \
+                 `cluster.election_timeout` is shorter than a round trip, or the protocol has a bug, which `{} sim \
+                 --protocol {protocol}` looks for",
                 waited.as_secs(),
                 program::command()
             )))

@@ -77,12 +77,12 @@ impl StageTimes {
     /// Returns the times in their order, each with the words for it in a sentence.
     pub fn named(self) -> Vec<(&'static str, f64)> {
         vec![
-            ("the wait in the client", self.client_ns),
+            ("waiting in the client", self.client_ns),
             ("the leader's queue", self.queue_ns.unwrap_or_default()),
             ("the commit", self.commit_ns.unwrap_or_default()),
-            ("the turn that applies", self.apply_ns.unwrap_or_default()),
-            ("the way to the leader and back", self.way_ns.unwrap_or_default()),
-            ("time that is not attributed", self.other_ns),
+            ("applying and responding", self.apply_ns.unwrap_or_default()),
+            ("the network to the leader and back", self.way_ns.unwrap_or_default()),
+            ("unattributed time", self.other_ns),
         ]
     }
 

@@ -30,27 +30,31 @@ pub const COMMANDS: ResultKind = ResultKind {
 };
 
 const FIRST_TABLES: &[Table] = &[
-    Table { section: "costs", title: "Results", legend: "", needs: Needs::Commands, figures: RESULTS },
+    Table { section: "costs", title: "Results", legend: &[], needs: Needs::Commands, figures: RESULTS },
     Table {
         section: "costs",
         title: "Stages of the mean latency",
-        legend: "",
+        legend: &[],
         needs: Needs::Commands,
         figures: STAGES,
     },
-    Table { section: "costs", title: "Utilisation", legend: "", needs: Needs::Commands, figures: UTILISATION },
+    Table { section: "costs", title: "Utilisation", legend: &[], needs: Needs::Commands, figures: UTILISATION },
     operations::TABLE,
     Table {
         section: "costs",
         title: "Latency in the worst region",
-        legend: "",
+        legend: &[],
         needs: Needs::Regions,
         figures: REGIONS,
     },
     Table {
         section: "costs",
-        title: "Instructions for a command",
-        legend: "in user space. Nodes are counted in virtual time, without transports, disks and faults; another program as a whole",
+        title: "Instructions per command",
+        legend: &[(
+            &[],
+            "in user space. Nodes are counted in a simulation, without transports, disks and faults; an external \
+             program is counted as a whole",
+        )],
         needs: Needs::Counting,
         figures: INSTRUCTIONS,
     },
@@ -59,18 +63,24 @@ const FIRST_TABLES: &[Table] = &[
 const FAULT_TABLES: &[Table] = &[
     Table {
         section: "timeline",
-        title: "On the small side of a split",
-        legend: "stale: an upper bound, the time from the other side's first acknowledged write to this side's last read",
+        title: "On the small side of a network partition",
+        legend: &[(
+            &["small-stale"],
+            "stale: an upper bound, the time from the other side's first acknowledged write to this side's last read",
+        )],
         needs: Needs::Split,
         figures: SMALL_SIDE,
     },
-    Table { section: "timeline", title: "On its large side", legend: "", needs: Needs::Split, figures: LARGE_SIDE },
+    Table { section: "timeline", title: "On its large side", legend: &[], needs: Needs::Split, figures: LARGE_SIDE },
     Table {
         section: "timeline",
         title: "After each fault",
-        legend: "no service: the downtime, or longest wait of a client for its writes, or its reads, of one group. Other times count \
-                     from the fault. caught up: from its end, or from when a member was added. unknown, resent, lost: in \
-                     commands",
+        legend: &[
+            (&["no-service"], "downtime: the longest wait of a client for its writes, or its reads, in one group"),
+            (&[], "Other times count from the start of the fault"),
+            (&["caught-up"], "caught up: from the end of the fault, or from when a member was added"),
+            (&["unknown", "resent", "lost"], "unknown, resent, lost: in commands"),
+        ],
         needs: Needs::Faults,
         figures: FAULTS,
     },
@@ -78,67 +88,72 @@ const FAULT_TABLES: &[Table] = &[
 
 #[rustfmt::skip]
 const RESULTS: &[Figure] = &[
-    more("throughput", "/completed_per_s", PerSecond, "commands answered a second").rank(0).compared(),
+    more("throughput", "/completed_per_s", PerSecond, "commands completed per second").rank(0).compared(),
     less("p50", "/response_ns/p50", Time, "median latency")
         .rank(0).compared().theory("/transactions/theory/answered_ns").or_theory("/settlement/theory/answered_ns"),
-    less("p90", "/response_ns/p90", Time, "90th percentile of latencies").rank(ON_REQUEST),
-    less("p99", "/response_ns/p99", Time, "99th percentile of latencies").rank(0).compared(),
-    less("p99.9", "/response_ns/p99_9", Time, "99.9th percentile of latencies").rank(3),
-    less("p99.99", "/response_ns/p99_99", Time, "99.99th percentile of latencies").rank(ON_REQUEST),
-    less("max", "/response_ns/max", Time, "longest latency").rank(ON_REQUEST),
+    less("p90", "/response_ns/p90", Time, "90th percentile latency").rank(ON_REQUEST),
+    less("p99", "/response_ns/p99", Time, "99th percentile latency").rank(0).compared(),
+    less("p99.9", "/response_ns/p99_9", Time, "99.9th percentile latency").rank(3),
+    less("p99.99", "/response_ns/p99_99", Time, "99.99th percentile latency").rank(ON_REQUEST),
+    less("max", "/response_ns/max", Time, "maximum latency").rank(ON_REQUEST),
     less("mean", "/response_ns/mean", Time, "mean latency").rank(ON_REQUEST),
-    more("availability", "/availability", Share, "share of the load that was neither given up nor turned away")
+    more("availability", "/availability", Share, "share of commands that neither timed out nor were rejected")
         .rank(1).compared().only_with("load.timeout or shedding.policy"),
-    less("shed", "/shed", Number, "commands that a leader turned away").rank(1).summed().unless_zero(),
-    less("errors", "/errors", Number, "commands that got no answer in time").rank(2).summed().unless_zero(),
-    less("cpu", "/cost/cpu_ns_per_command", Time, "CPU time of a command").rank(4).compared(),
-    less("replica-cpu", "/cost/replica_cpu_ns_per_command", Time, "replicas' CPU time for a command"),
-    less("client-cpu", "/cost/client_cpu_ns_per_command", Time, "clients' CPU time for a command"),
-    less("syscalls", "/cost/syscalls_per_command", Number, "system calls for a command"),
-    less("copied-bytes", "/cost/copied_bytes_per_command", Bytes, "payload bytes copied for a command"),
-    less("wire-bytes", "/cost/wire_bytes_per_command", Bytes, "bytes sent for a command")
+    less("shed", "/shed", Number, "commands that a leader rejected to shed load").rank(1).summed().unless_zero(),
+    less("errors", "/errors", Number, "commands that got no response in time").rank(2).summed().unless_zero(),
+    less("cpu", "/cost/cpu_ns_per_command", Time, "CPU time per command").rank(4).compared(),
+    less("replica-cpu", "/cost/replica_cpu_ns_per_command", Time, "CPU time of replicas per command"),
+    less("client-cpu", "/cost/client_cpu_ns_per_command", Time, "CPU time of clients per command"),
+    less("syscalls", "/cost/syscalls_per_command", Number, "system calls per command"),
+    less("copied-bytes", "/cost/copied_bytes_per_command", Bytes, "payload bytes copied per command"),
+    less("wire-bytes", "/cost/wire_bytes_per_command", Bytes, "bytes sent per command")
         .rank(2).shown_if("/staleness_ns/count"),
-    more("commands-per-slot", "/cost/commands_per_slot", Number, "commands in a slot"),
-    less("rounds-per-slot", "/cost/rounds_per_slot", Number, "rounds of phase 1 for a slot").rank(1).unless_zero(),
-    less("messages", "/cost/messages_per_slot", Number, "messages between replicas for a slot")
+    more("commands-per-slot", "/cost/commands_per_slot", Number, "commands per log slot"),
+    less("rounds-per-slot", "/cost/rounds_per_slot", Number, "Paxos phase 1 rounds per log slot").rank(1).unless_zero(),
+    less("messages", "/cost/messages_per_slot", Number, "messages between replicas per log slot")
         .rank(2).shown_if("/cost/rounds_per_slot"),
-    less("staleness", "/staleness_ns/p50", Time, "median time until another replica has a write").compared(),
-    less("staleness-p99", "/staleness_ns/p99", Time, "p99 of the time until another replica has a write").rank(1),
-    less("staleness-max", "/staleness_ns/max", Time, "longest time until another replica has a write that was not lost"),
-    more("merged", "/merged_share", Share, "writes that other replicas had by the end"),
-    less("syncs", "/storage/syncs_per_s", Number, "syncs of all logs a second"),
-    more("commands-per-sync", "/storage/commands_per_sync", Number, "commands for a sync of one log").rank(ON_REQUEST),
-    less("written-bytes", "/storage/written_bytes_per_s", Bytes, "bytes written to all logs a second").rank(ON_REQUEST),
-    less("log-write", "/storage/write_ns/p50", Time, "median time of a log's write and sync").rank(ON_REQUEST),
-    less("log-write-p99", "/storage/write_ns/p99", Time, "p99 of a log's write and sync"),
-    more("throughput-to-echo", "/floor/echo_throughput_ratio", Times, "throughput over that of echo")
+    less("staleness", "/staleness_ns/p50", Time, "median time until a write reaches another replica").compared(),
+    less("staleness-p99", "/staleness_ns/p99", Time, "p99 of the time until a write reaches another replica").rank(1),
+    less("staleness-max", "/staleness_ns/max", Time,
+        "longest time until a write reaches another replica, lost writes excluded"),
+    more("merged", "/merged_share", Share, "share of writes that had reached the other replicas by the end"),
+    less("syncs", "/storage/syncs_per_s", Number, "log syncs per second, over all replicas"),
+    more("commands-per-sync", "/storage/commands_per_sync", Number, "commands per log sync").rank(ON_REQUEST),
+    less("written-bytes", "/storage/written_bytes_per_s", Bytes, "bytes written per second, over all logs")
+        .rank(ON_REQUEST),
+    less("log-write", "/storage/write_ns/p50", Time, "median time to write and sync a log").rank(ON_REQUEST),
+    less("log-write-p99", "/storage/write_ns/p99", Time, "p99 of the time to write and sync a log"),
+    more("throughput-to-echo", "/floor/echo_throughput_ratio", Times, "throughput relative to echo")
         .rank(5).doubted_if("/floor/echo_doubtful"),
-    less("p50-to-echo", "/floor/echo_p50_ratio", Times, "p50 over that of echo").rank(5).doubted_if("/floor/echo_doubtful"),
-    more("throughput-to-star", "/floor/star_throughput_ratio", Times, "throughput over that of star")
+    less("p50-to-echo", "/floor/echo_p50_ratio", Times, "median latency relative to echo")
+        .rank(5).doubted_if("/floor/echo_doubtful"),
+    more("throughput-to-star", "/floor/star_throughput_ratio", Times, "throughput relative to star")
         .rank(6).doubted_if("/floor/star_doubtful"),
-    less("p50-to-star", "/floor/star_p50_ratio", Times, "p50 over that of star").rank(6).doubted_if("/floor/star_doubtful"),
+    less("p50-to-star", "/floor/star_p50_ratio", Times, "median latency relative to star")
+        .rank(6).doubted_if("/floor/star_doubtful"),
     less("send-lag", "/send_lag_ns/p99", Time, "p99 of the load generator's own delay").rank(ON_REQUEST),
-    less("other-programs", "/interference/others_share", Share, "time of the cores that other programs took")
+    less("other-programs", "/interference/others_share", Share, "share of CPU time that other programs took")
         .rank(ON_REQUEST),
 ];
 
 #[rustfmt::skip]
 const STAGES: &[Figure] = &[
-    less("stage-client", "/stages/mean/client_ns", Time, "mean time from due until sent"),
+    less("stage-client", "/stages/mean/client_ns", Time, "mean time that a command waited in the client"),
     less("stage-queue", "/stages/mean/queue_ns", Time, "mean time in the leader's queue"),
-    less("stage-commit", "/stages/mean/commit_ns", Time, "mean time of the commit"),
-    less("stage-apply", "/stages/mean/apply_ns", Time, "mean time of the turn that applies and answers"),
-    less("stage-way", "/stages/mean/way_ns", Time, "mean time on the way to the leader and back"),
-    less("stage-other", "/stages/mean/other_ns", Time, "mean time that is attributed to no stage"),
+    less("stage-commit", "/stages/mean/commit_ns", Time, "mean time to replicate and commit"),
+    less("stage-apply", "/stages/mean/apply_ns", Time, "mean time to apply and respond"),
+    less("stage-way", "/stages/mean/way_ns", Time, "mean time on the network to the leader and back"),
+    less("stage-other", "/stages/mean/other_ns", Time, "mean time not attributed to any stage"),
 ];
 
 #[rustfmt::skip]
 const UTILISATION: &[Figure] = &[
-    less("leader-busy", "/nodes/leader_busy", Share, "time for which the busiest leader worked"),
-    less("follower-busy", "/nodes/follower_busy", Share, "time for which the busiest other replica worked"),
-    less("client-busy", "/nodes/client_busy", Share, "time for which the busiest client worked"),
-    less("window-full", "/nodes/window_full", Share, "time for which a leader's window had no room"),
-    less("leader-bytes", "/nodes/leader_bytes_per_s", Bytes, "bytes that the busiest leader sent a second"),
+    less("leader-busy", "/nodes/leader_busy", Share, "utilisation of the busiest leader"),
+    less("follower-busy", "/nodes/follower_busy", Share, "utilisation of the busiest follower"),
+    less("client-busy", "/nodes/client_busy", Share, "utilisation of the busiest client"),
+    less("window-full", "/nodes/window_full", Share,
+        "share of the time that a leader's pipeline (batch.window) was full"),
+    less("leader-bytes", "/nodes/leader_bytes_per_s", Bytes, "bytes per second that the busiest leader sent"),
 ];
 
 #[rustfmt::skip]
@@ -149,10 +164,11 @@ const REGIONS: &[Figure] = &[
 
 #[rustfmt::skip]
 const INSTRUCTIONS: &[Figure] = &[
-    instructions("instructions", "/instructions/all", "instructions for a command, of all nodes or of a whole program"),
-    instructions("leader-instructions", "/instructions/leader", "instructions of leaders for a command"),
-    instructions("follower-instructions", "/instructions/followers", "instructions of all other replicas for a command"),
-    instructions("client-instructions", "/instructions/clients", "instructions of clients for a command"),
+    instructions("instructions", "/instructions/all", "instructions per command, of all nodes or of a whole program"),
+    instructions("leader-instructions", "/instructions/leader", "leader instructions per command"),
+    instructions("follower-instructions", "/instructions/followers",
+        "follower instructions per command, over all followers"),
+    instructions("client-instructions", "/instructions/clients", "client instructions per command"),
 ];
 
 const fn instructions(name: &'static str, place: &'static str, definition: &'static str) -> Figure {
@@ -161,60 +177,78 @@ const fn instructions(name: &'static str, place: &'static str, definition: &'sta
 
 #[rustfmt::skip]
 const FAULTS: &[Figure] = &[
-    less("no-service", "/faults/*/gap_ns", Time, "downtime")
+    less("no-service", "/faults/*/gap_ns", Time, "longest downtime after a fault")
         .or_larger("/effects/*/outage/length_ns").also_limited("/other_outage/length_ns").rank(0).compared(),
-    less("new-leader", "/faults/*/leader_ns", Time, "time until a replica began to lead").rank(0).awaited(ended_service),
-    more("throughput-after", "/effects/*/completed_per_s", PerSecond, "throughput after a fault, outside of outages")
+    less("new-leader", "/faults/*/leader_ns", Time, "time from a fault until a new leader was elected")
+        .rank(0).awaited(ended_service),
+    more("throughput-after", "/effects/*/completed_per_s", PerSecond, "throughput after a fault, downtime excluded")
         .rank(3).awaited(ended_service),
-    less("throughput-back", "/faults/*/throughput_back_ns", Time, "time until throughput was back and stayed so")
+    less("throughput-back", "/faults/*/throughput_back_ns", Time, "time from a fault until throughput had recovered")
         .rank(3).awaited(|line, fault| has_baseline(line, fault, "expected_per_s")),
-    less("p99-back", "/faults/*/p99_back_ns", Time, "time until p99 was back and stayed so")
+    less("p99-back", "/faults/*/p99_back_ns", Time, "time from a fault until p99 had recovered")
         .rank(4).awaited(|line, fault| has_baseline(line, fault, "usual_p99_ns")),
-    more("voters-up", "/faults/*/voters/up", Number, "voters that were up"),
-    less("dip", "/faults/*/dip_percent", Percent, "deepest fall of throughput").rank(1).shown_if("/faults/*/change_ns"),
-    less("change", "/faults/*/change_ns", Time, "time that a change of members took").rank(1).awaited(is_change),
-    less("caught-up", "/faults/*/catch_up_ns", Time, "time until replicas had caught up").rank(1).awaited(left_behind),
-    less("catch-up-bytes", "/faults/*/catch_up_bytes", Bytes, "bytes that replicas received while they caught up").rank(9),
-    less("lag", "/faults/*/lag_slots", Number, "most slots that the replica was behind").rank(5),
-    less("lag-grows", "/faults/*/lag_grows", Number, "1 if a replica still fell back at the end, or else 0").rank(2),
-    less("others-keep", "/faults/*/others_kept_bytes", Bytes, "most bytes of log that another replica kept in memory").rank(10),
-    less("unknown", "/faults/*/unknown", Number, "commands whose outcome was unknown").rank(7),
-    less("resent", "/faults/*/resent", Number, "commands that were sent again").rank(8),
+    more("voters-up", "/faults/*/voters/up", Number, "voters that were up after a fault"),
+    less("dip", "/faults/*/dip_percent", Percent, "largest drop in throughput after a fault")
+        .rank(1).shown_if("/faults/*/change_ns"),
+    less("change", "/faults/*/change_ns", Time, "duration of a membership change").rank(1).awaited(is_change),
+    less("caught-up", "/faults/*/catch_up_ns", Time, "time until lagging replicas had caught up")
+        .rank(1).awaited(left_behind),
+    less("catch-up-bytes", "/faults/*/catch_up_bytes", Bytes, "bytes that replicas received to catch up").rank(9),
+    less("lag", "/faults/*/lag_slots", Number, "largest lag of the affected replica, in log slots").rank(5),
+    less("lag-grows", "/faults/*/lag_grows", Number, "1 if a replica's lag was still growing at the end, otherwise 0")
+        .rank(2),
+    less("others-keep", "/faults/*/others_kept_bytes", Bytes, "largest log that another replica kept in memory")
+        .rank(10),
+    less("unknown", "/faults/*/unknown", Number, "commands whose outcome was unknown after a fault").rank(7),
+    less("resent", "/faults/*/resent", Number, "commands that were sent again after a fault").rank(8),
     less("lost", "/faults/*/lost", Number, "acknowledged writes that were lost").rank(1).summed().only_with("--check"),
 ];
 
 #[rustfmt::skip]
 const SMALL_SIDE: &[Figure] = &[
-    more("small-replicas", "/faults/*/split/small/replicas", Number, "voters on the small side").rank(5),
-    more("small-sent", "/faults/*/split/small/sent", Number, "commands sent on the small side").rank(2),
-    more("small-answered", "/faults/*/split/small/answered", Number, "commands answered on the small side").rank(0),
-    less("small-no-service", "/effects/*/cut_off/length_ns", Time, "longest downtime on the small side").rank(4),
-    less("small-stale", "/faults/*/split/small/stale_ns", Time, "highest possible age of a read on the small side").rank(0),
-    less("small-refused", "/faults/*/split/small/refused", Number, "commands turned away on the small side").rank(3),
-    less("small-errors", "/faults/*/split/small/errors", Number, "commands given up on the small side").rank(1),
-    less("small-uncommitted", "/faults/*/split/small/uncommitted", Number, "commands that the small side only logged").rank(3),
-    less("small-rolled-back", "/faults/*/split/small/rolled_back", Number, "commands rolled back on the small side").rank(0),
+    more("small-replicas", "/faults/*/split/small/replicas", Number, "voters on the small side of a partition").rank(5),
+    more("small-sent", "/faults/*/split/small/sent", Number, "commands sent on the small side of a partition").rank(2),
+    more("small-answered", "/faults/*/split/small/answered", Number,
+        "commands completed on the small side of a partition").rank(0),
+    less("small-no-service", "/effects/*/cut_off/length_ns", Time, "longest downtime on the small side of a partition")
+        .rank(4),
+    less("small-stale", "/faults/*/split/small/stale_ns", Time,
+        "upper bound on read staleness on the small side of a partition").rank(0),
+    less("small-refused", "/faults/*/split/small/refused", Number, "commands rejected on the small side of a partition")
+        .rank(3),
+    less("small-errors", "/faults/*/split/small/errors", Number,
+        "commands that timed out on the small side of a partition").rank(1),
+    less("small-uncommitted", "/faults/*/split/small/uncommitted", Number,
+        "commands logged but not committed on the small side of a partition").rank(3),
+    less("small-rolled-back", "/faults/*/split/small/rolled_back", Number,
+        "commands rolled back on the small side of a partition").rank(0),
 ];
 
 #[rustfmt::skip]
 const LARGE_SIDE: &[Figure] = &[
-    more("large-replicas", "/faults/*/split/large/replicas", Number, "voters on the large side").rank(5),
-    more("large-sent", "/faults/*/split/large/sent", Number, "commands sent on the large side").rank(2),
-    more("large-answered", "/faults/*/split/large/answered", Number, "commands answered on the large side").rank(0),
-    less("large-stale", "/faults/*/split/large/stale_ns", Time, "highest possible age of a read on the large side").rank(0),
-    less("large-refused", "/faults/*/split/large/refused", Number, "commands turned away on the large side").rank(3),
-    less("large-errors", "/faults/*/split/large/errors", Number, "commands given up on the large side").rank(1),
-    less("large-uncommitted", "/faults/*/split/large/uncommitted", Number, "commands that the large side only logged").rank(3),
-    less("large-rolled-back", "/faults/*/split/large/rolled_back", Number, "commands rolled back on the large side").rank(0),
+    more("large-replicas", "/faults/*/split/large/replicas", Number, "voters on the large side of a partition").rank(5),
+    more("large-sent", "/faults/*/split/large/sent", Number, "commands sent on the large side of a partition").rank(2),
+    more("large-answered", "/faults/*/split/large/answered", Number,
+        "commands completed on the large side of a partition").rank(0),
+    less("large-stale", "/faults/*/split/large/stale_ns", Time,
+        "upper bound on read staleness on the large side of a partition").rank(0),
+    less("large-refused", "/faults/*/split/large/refused", Number, "commands rejected on the large side of a partition")
+        .rank(3),
+    less("large-errors", "/faults/*/split/large/errors", Number,
+        "commands that timed out on the large side of a partition").rank(1),
+    less("large-uncommitted", "/faults/*/split/large/uncommitted", Number,
+        "commands logged but not committed on the large side of a partition").rank(3),
+    less("large-rolled-back", "/faults/*/split/large/rolled_back", Number,
+        "commands rolled back on the large side of a partition").rank(0),
 ];
 
 fn void(line: &Json) -> Option<&'static str> {
     let is_zero = |pointer: &str| line.pointer(pointer).and_then(Json::as_f64) == Some(0.0);
     if is_zero("/completed_per_s") {
         let is_idle = is_zero("/commands") && line["offered_per_s"].is_number();
-        return Some(if is_idle { "no command was due in the window" } else { "nothing was answered" });
+        return Some(if is_idle { "no command was due in the window" } else { "no command completed" });
     }
-    is_zero("/response_ns/count").then_some("none of the commands due in the window was answered")
+    is_zero("/response_ns/count").then_some("none of the commands due in the window completed")
 }
 
 /// Returns whether nothing was answered from a fault to the end of the run.

@@ -40,4 +40,4 @@ pub(crate) fn counter_name(name: &str) -> String {
 pub(super) const COUNTERS: &str = "/counters/";
 /// The prefix of a figure's name, its key in a stored counter, and the end of its definition.
 const FORMS: [(&str, &str, &str); 2] =
-    [("count.", "count", "in the window"), ("per-command.", "per_command", "for each answered command")];
+    [("count.", "count", "in the measured window"), ("per-command.", "per_command", "per completed command")];

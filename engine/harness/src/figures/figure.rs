@@ -257,7 +257,8 @@ impl Figure {
     /// Returns words such as `lost (it needs --check)`, for a figure that was not measured.
     #[doc(hidden)]
     pub fn as_absent(self) -> String {
-        if self.option.is_empty() { self.name.to_owned() } else { format!("{} (it needs {})", self.name, self.option) }
+        let label = self.label();
+        if self.option.is_empty() { label.to_owned() } else { format!("{label} (it needs {})", self.option) }
     }
 
     /// Returns the value in a result line; `None` if the line has none.
@@ -386,7 +387,7 @@ impl Figure {
         } else if self.name.contains('@') || self.is_of_counter() {
             self.name.to_owned()
         } else {
-            self.name.replace('-', " ")
+            self.label().replace('-', " ")
         }
     }
 

@@ -65,8 +65,8 @@ pub struct Table {
     /// The section of the report.
     pub section: &'static str,
     pub title: &'static str,
-    /// Explanation of the columns that their names do not explain.
-    pub legend: &'static str,
+    /// Sentences about the columns that their names do not explain, each after the figures that need it. Without any, all do.
+    pub legend: &'static [(&'static [&'static str], &'static str)],
     pub needs: Needs,
     pub figures: &'static [Figure],
 }
@@ -89,7 +89,7 @@ impl Needs {
     /// Returns the words after "needs", in terms of the config.
     pub const fn text(self) -> &'static str {
         match self {
-            Self::Commands => "a protocol that answers commands",
+            Self::Commands => "a protocol that serves commands",
             Self::Counting => "run.instructions",
             Self::Keys => "cluster.machine \"kv\"",
             Self::Regions => "clients in several regions",

@@ -82,6 +82,12 @@ impl Figure {
             .unwrap_or_else(|| panic!("{name} is no metric"))
     }
 
+    /// Returns the name that readers see: the field's word if there is one, and otherwise the released name.
+    #[doc(hidden)]
+    pub fn label(self) -> &'static str {
+        ALIASES.iter().find(|(_, own)| *own == self.name).map_or(self.name, |(alias, _)| *alias)
+    }
+
     #[doc(hidden)]
     pub fn all() -> impl Iterator<Item = Self> {
         RESULT_KINDS.iter().copied().flat_map(ResultKind::figures)
@@ -133,26 +139,31 @@ pub fn described_figures(lines: &[Json]) -> Json {
 
 /// Lists all figures with their definitions, for `quorumbench list metrics`.
 pub fn list() -> String {
-    let width = Figure::all().map(|figure| figure.name.len()).max().unwrap_or_default() + 1;
+    let width = Figure::all().map(|figure| figure.label().len()).max().unwrap_or_default() + 1;
     let mut text = String::new();
     let tables: Vec<&Table> = RESULT_KINDS.iter().copied().flat_map(|kind| kind.tables).collect();
     for alike in tables.chunk_by(|a, b| a.needs == b.needs) {
         let _ = writeln!(text, "With {}:", alike[0].needs.text());
         for figure in alike.iter().flat_map(|table| table.figures) {
-            let name = format!("{}{}", figure.name, if figure.by_default { "*" } else { "" });
+            let name = format!("{}{}", figure.label(), if figure.by_default { "*" } else { "" });
             let better = if figure.more_is_better { "; more is better" } else { "" };
             let combine = Some(figure.combine).filter(|&combine| combine != Combine::Median);
-            let combine = combine.map(|combine| format!("; the {} of repetitions", combine.name())).unwrap_or_default();
+            let combine =
+                combine.map(|combine| format!("; the {} over repetitions", combine.name())).unwrap_or_default();
             let _ = writeln!(text, "  {name:width$}  {}{better}{combine}", figure.definition);
         }
         text.push('\n');
     }
-    text + "* is compared by default. Of several faults the worst counts, and of repetitions the median,\nor in answers from ten on the trimmed geometric mean.\n"
+    text + "* is compared by default. With several faults, the worst one counts.\nRepetitions are combined by their \
+            median; answers use the trimmed geometric mean if there are ten or more.\n"
         + &aliases()
 }
 
 fn aliases() -> String {
-    format!("Other names: {}.", ALIASES.map(|(alias, own)| format!("`{alias}` for `{own}`")).join(", "))
+    format!(
+        "Other names, which JSON and exports use: {}.",
+        ALIASES.map(|(alias, own)| format!("`{own}` for `{alias}`")).join(", ")
+    )
 }
 
 /// Returns the reference of figures as a page in Markdown.
@@ -166,7 +177,8 @@ pub fn page() -> String {
             "| metric | definition | unit | better | repetitions | stored at |\n|---|---|---|---|---|---|"
         );
         for figure in alike.iter().flat_map(|table| table.figures) {
-            let Figure { name, place, .. } = figure;
+            let name = figure.label();
+            let place = figure.place;
             let mark = if figure.by_default { " \\*" } else { "" };
             let better = if figure.more_is_better { "more" } else { "less" };
             let (definition, unit, combine) =
@@ -184,11 +196,12 @@ const INTRODUCTION: &str = "\
 
 `quorumbench list metrics --markdown` prints this page.
 
-A metric has the same name in [questions, limits and comparisons](answers.md#metrics). Those with \\* are compared by default. The unit is that of
-exports; one without a unit is a count. *Repetitions* says how their values become one. The last column is the place in a line of
-`points.jsonl`, where `*` is a fault: of several, the worst counts. With clients in several [regions](regions.md), a latency or `errors`
-of one region is named as in `p99@tokyo`. A [protocol's own counter](own-protocol.md#counters) gives `count.NAME`, its increase in the window
-over all replicas, and `per-command.NAME`.
+A metric has the same name in [questions, SLOs and comparisons](answers.md#metrics). Those with \\* are compared by
+default. The unit is that of exports; a metric without a unit is a count. *Repetitions* says how the values of
+repetitions are combined. The last column is the place in a line of `points.jsonl`, where `*` is a fault; with several
+faults, the worst one counts. With clients in several [regions](regions.md), a latency or `errors` of one region is
+named as in `p99@tokyo`. A [protocol's own counter](own-protocol.md#counters) gives `count.NAME`, its increase in the
+window over all replicas, and `per-command.NAME`.
 ";
 
 /// Returns a figure by its index in all tables.
@@ -242,6 +255,15 @@ mod tests {
     fn the_head_of_a_column_names_its_figure() {
         assert!(Figure::all().all(|figure| Figure::named(&figure.title()) == Some(figure)));
         assert_eq!([Figure::named("No_Service"), Figure::named("nonsense")], [Some(Figure::known("no-service")), None]);
+    }
+
+    #[test]
+    fn readers_see_the_usual_name_first() {
+        let downtime = Figure::known("no-service");
+        assert_eq!([downtime.name, downtime.label(), Figure::known("p99").label()], ["no-service", "downtime", "p99"]);
+        assert_eq!([downtime.title(), downtime.as_absent()], ["downtime", "downtime"]);
+        assert!(list().contains("\n  downtime* ") && page().contains("\n| `downtime` "));
+        assert!(aliases().contains("`no-service` for `downtime`"));
     }
 
     #[test]

@@ -9,7 +9,10 @@ use super::kind::{Needs, Table};
 pub(super) const TABLE: Table = Table {
     section: "costs",
     title: "By operation",
-    legend: "cas p50, cas p99: of compare-and-swaps. rmw p50, rmw p99: of read-modify-writes, with their retries",
+    legend: &[
+        (&["cas-p50", "cas-p99"], "cas p50, cas p99: of compare-and-swaps"),
+        (&["rmw-p50", "rmw-p99"], "rmw p50, rmw p99: of read-modify-writes, with their retries"),
+    ],
     needs: Needs::Keys,
     figures: FIGURES,
 };
@@ -19,11 +22,11 @@ macro_rules! figures {
     ($($kind:literal $words:literal),+; $($further:expr),+) => {
         &[$(
             figures!(@ $kind $words, "p50" "p50" "median latency").rank(2).compared(),
-            figures!(@ $kind $words, "p90" "p90" "90th percentile of latencies"),
-            figures!(@ $kind $words, "p99" "p99" "99th percentile of latencies").rank(1).compared(),
-            figures!(@ $kind $words, "p99.9" "p99_9" "99.9th percentile of latencies"),
-            figures!(@ $kind $words, "p99.99" "p99_99" "99.99th percentile of latencies"),
-            figures!(@ $kind $words, "max" "max" "longest latency"),
+            figures!(@ $kind $words, "p90" "p90" "90th percentile latency"),
+            figures!(@ $kind $words, "p99" "p99" "99th percentile latency").rank(1).compared(),
+            figures!(@ $kind $words, "p99.9" "p99_9" "99.9th percentile latency"),
+            figures!(@ $kind $words, "p99.99" "p99_99" "99.99th percentile latency"),
+            figures!(@ $kind $words, "max" "max" "maximum latency"),
             figures!(@ $kind $words, "mean" "mean" "mean latency"),
         )+ $($further),+]
     };
@@ -44,7 +47,8 @@ const FIGURES: &[Figure] = figures! {
     "read" "reads", "write" "writes", "insert" "inserts", "cas" "compare-and-swaps", "rmw" "read-modify-writes";
     less("empty-reads", "/operations/empty_reads", Share, "share of reads that found nothing").rank(0).unless_zero(),
     less("conflicts", "/operations/conflicts", Share, "share of conditional writes that found another version").rank(0),
-    less("hottest-group", "/operations/hottest_group", Share, "share of the operations in the busiest consensus group").rank(0)
+    less("hottest-group", "/operations/hottest_group", Share,
+        "share of operations that went to the busiest consensus group").rank(0)
 };
 
 const MIXED: &str = "/operations/mixed";

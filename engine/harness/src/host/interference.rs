@@ -37,8 +37,10 @@ impl std::fmt::Display for Interference {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let [others, stolen] = [self.others_share, self.stolen_share].map(|share| share * 100.0);
         match (self.others_share >= MUCH, self.stolen_share >= MUCH) {
-            (true, true) => write!(f, "other programs took {others:.0} % of the cores, and the host {stolen:.0} %"),
-            (false, true) => write!(f, "the host took {stolen:.0} % of the cores"),
+            (true, true) => {
+                write!(f, "other programs took {others:.0} % of the cores, and the hypervisor {stolen:.0} %")
+            }
+            (false, true) => write!(f, "the hypervisor took {stolen:.0} % of the cores"),
             (_, false) => write!(f, "other programs took {others:.0} % of the cores"),
         }
     }

@@ -23,7 +23,7 @@ pub enum DriveError {
     },
     /// No replica answered.
     #[error(
-        "no replica answered a client within {} s; perhaps `cluster.election_timeout` is too short for this \
+        "no replica responded to a client within {} s; perhaps `cluster.election_timeout` is too short for this \
          machine, or the limit of open files (`ulimit -n`) too low",
         .waited.as_secs()
     )]
@@ -33,8 +33,8 @@ pub enum DriveError {
     },
     /// No replica answered in virtual time, where a slow machine cannot be the reason.
     #[error(
-        "no replica answered a client within {} s of virtual time; links or `[cost]` may be too slow for \
-         `cluster.election_timeout`, or proposers may overtake each other for ever, which `cluster.backoff` prevents",
+        "no replica responded to a client within {} s of simulated time; links or `[cost]` may be too slow for \
+         `cluster.election_timeout`, or proposers may preempt each other for ever, which `cluster.backoff` prevents",
         .waited.as_secs()
     )]
     NoVirtualAnswer {

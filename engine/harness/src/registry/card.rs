@@ -180,25 +180,27 @@ impl OwnSetting {
 
 /// The keys that each system has.
 pub(crate) const SYSTEM_SETTINGS: [OwnSetting; 5] = [
-    OwnSetting::new("program", SettingForm::Paths, "auto", "the program of the members; auto for the installed one"),
+    OwnSetting::new("program", SettingForm::Paths, "auto", "the executable of the members; auto for the installed one"),
     OwnSetting::new("args", SettingForm::WordLists, "auto", "further arguments of each member; auto for none"),
     OwnSetting::new(
         "endpoints",
         SettingForm::Words,
         "auto",
-        "HOST:PORT of each member of a running cluster, the last with a path to stay below; auto to start members for each point",
+        "HOST:PORT of each member of a running cluster; the last may end with a path that all keys stay below; auto \
+         to start members for each point",
     ),
     OwnSetting::new(
         "max_bytes",
         SettingForm::Single,
         "0B",
-        "the most that a run adds to a member; 0B for half of a known quota, or else 32MiB in a running cluster",
+        "the most data that a run adds to a member; 0B for half of a known quota, or else 32MiB in a running cluster",
     ),
     OwnSetting::new(
         "max_open_bytes",
         SettingForm::Single,
         "0B",
-        "the most memory that open requests take in a member, while further ones wait in the client; 0B for 128MiB in a running cluster",
+        "the most memory that open requests may take in a member; further ones wait in the client; 0B for 128MiB in a \
+         running cluster",
     ),
 ];
 

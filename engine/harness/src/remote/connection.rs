@@ -237,7 +237,7 @@ impl Shared {
                     break (error.kind(), CLOSED.to_owned());
                 }
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
-                    break (io::ErrorKind::TimedOut, format!("no answer for {} s", SILENCE.as_secs()));
+                    break (io::ErrorKind::TimedOut, format!("no response for {} s", SILENCE.as_secs()));
                 }
                 Err(error) => break (error.kind(), format!("the connection broke: {error}{}", stream_remedy(&error))),
             }

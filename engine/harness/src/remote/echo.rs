@@ -162,8 +162,8 @@ fn is_late(error: &io::Error) -> bool {
 /// Explains why a host cannot be reached.
 fn unreachable(error: &io::Error) -> io::Error {
     let why = match error.kind() {
-        io::ErrorKind::TimedOut => "no answer, packets are dropped on the way".to_owned(),
-        io::ErrorKind::ConnectionRefused => "refused, by a firewall on the way or on that host".to_owned(),
+        io::ErrorKind::TimedOut => "no response, the network drops the packets".to_owned(),
+        io::ErrorKind::ConnectionRefused => "refused by a firewall, in the network or on that host".to_owned(),
         _ => error.to_string(),
     };
     io::Error::new(error.kind(), why)

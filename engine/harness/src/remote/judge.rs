@@ -95,7 +95,7 @@ impl Hosts {
                 "--check misses violations of order that are shorter than this, and times of faults have the same \
                  error",
             )
-            .todo("run quorumbench on one of the hosts, or near them"),
+            .todo("run quorumbench on one of the hosts, or on a machine close to them"),
             Ok(offset) => Finding::ok(
                 "hosts.clock",
                 format!("{name}: its clock is known to within {}", time_text(offset.bound_ns as f64)),
@@ -226,7 +226,7 @@ fn judge_link([from, to]: [&str; 2], link: &Link) -> Finding {
     if link.round_trip_ns > FAR_NS {
         Finding::note("hosts.link", what).costs("each commit waits for at least one such round trip")
     } else if link.bytes_per_s.is_some_and(|bytes_per_s| bytes_per_s < SLOW_BYTES_PER_S) {
-        Finding::note("hosts.link", what).costs("large payloads are limited by the network, not by the protocol")
+        Finding::note("hosts.link", what).costs("with large payloads, the bottleneck is the network, not the protocol")
     } else {
         Finding::ok("hosts.link", what)
     }
@@ -255,10 +255,8 @@ fn differences(names: &[&str], descriptions: &[Json]) -> Vec<Finding> {
         let values = || hosts.iter().map(with).collect::<Vec<_>>().join("; ");
         (hosts.len() > 1).then(|| {
             Finding::note("hosts.alike", format!("different {what}: {}", values()))
-                .costs("metrics depend on which replica leads")
-                .todo(
-                    "take hosts of one kind, or leave the odd one to the clients: for = \"clients\" in a file of hosts",
-                )
+                .costs("results depend on which replica is the leader")
+                .todo("use hosts of one kind, or give the odd one to the clients: for = \"clients\" in a file of hosts")
         })
     };
     let found: Vec<Finding> = ALIKE.iter().filter_map(compare).collect();

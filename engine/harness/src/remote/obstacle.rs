@@ -49,9 +49,9 @@ impl Obstacle {
         let quote = quote(printed);
         let program = list.program.as_deref().unwrap_or("the copy of this program");
         match self {
-            Self::NoShell => format!("no shell answers there{quote}{}", login_remedy(list, &output)),
-            Self::NoAnswer if list.reach.contains("BatchMode") => format!("no answer{quote}; {JUMP_HOSTS}"),
-            Self::NoAnswer => format!("no answer{quote}"),
+            Self::NoShell => format!("no shell responds there{quote}{}", login_remedy(list, &output)),
+            Self::NoAnswer if list.reach.contains("BatchMode") => format!("no response{quote}; {JUMP_HOSTS}"),
+            Self::NoAnswer => format!("no response{quote}"),
             Self::Prompt => {
                 format!("the `reach` command prompts for input, but runs without a terminal; {JUMP_HOSTS}")
             }
@@ -88,7 +88,7 @@ impl Obstacle {
                 printable(theirs),
                 host::version()
             ),
-            Self::Ended => format!("the program ended before it answered{quote}"),
+            Self::Ended => format!("the program ended before it responded{quote}"),
             Self::Io(error) => format!("{error}{quote}{}", stream_remedy(error)),
         }
     }
@@ -209,6 +209,6 @@ mod tests {
     #[test]
     fn a_quote_is_short_and_has_no_control_characters() {
         let error = explained(&Obstacle::NoShell, &["1", "2", "3", "", "4", "\x1b[2J5", &"6".repeat(999)], b"");
-        assert_eq!(error, format!("no shell answers there: 2; 3; 4; [2J5; {}", "6".repeat(MAX_QUOTED_CHARS)));
+        assert_eq!(error, format!("no shell responds there: 2; 3; 4; [2J5; {}", "6".repeat(MAX_QUOTED_CHARS)));
     }
 }

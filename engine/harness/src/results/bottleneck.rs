@@ -46,18 +46,10 @@ impl Bottleneck {
         Self::deserialize(line.get("limit")?).ok()
     }
 
-    /// Returns the first words of a sentence about it.
-    pub fn head(&self) -> String {
-        match self.resource {
-            Resource::Unknown => "No single limit was found".into(),
-            _ => format!("The limit is {}", self.name),
-        }
-    }
-
     /// Returns its sentences, with words such as ` at replicas=5`.
     pub fn text(&self, place: &str) -> String {
         let remedy = if self.remedy.is_empty() { String::new() } else { format!(" {}.", self.remedy) };
-        format!("{}{place}: {}.{remedy}", self.head(), self.evidence)
+        format!("{}{place}: {}.{remedy}", self.name, self.evidence)
     }
 
     fn new(resource: Resource, name: &str, evidence: String, remedy: &str) -> Self {

@@ -276,10 +276,10 @@ pub enum ResumeError {
     #[error("{0}")]
     Spec(#[from] SpecError),
     /// The folder has an interleaved run of two builds.
-    #[error("{0}: two builds were measured in turn there, which cannot be resumed: run --interleave anew")]
+    #[error("{0}: this is an interleaved run of two builds, which cannot be resumed: run --interleave again")]
     Interleaved(PathBuf),
     /// Another process is measuring in this folder.
-    #[error("{0}: another `quorumbench run` is measuring there; wait for its end, or interrupt it")]
+    #[error("{0}: another `quorumbench run` is measuring there; wait until it ends, or interrupt it")]
     Busy(PathBuf),
     /// A file of the run could not be written.
     #[error("{0}")]

@@ -59,7 +59,7 @@ impl StoredRun {
         if is_cut {
             let state = manifest.get("state").filter(|&state| state != "complete").cloned();
             manifest["state"] = state.unwrap_or_else(|| "cut short".into());
-            manifest["error"] = "the last line of points.jsonl is cut, and left out".into();
+            manifest["error"] = "the last line of points.jsonl is truncated, and is ignored".into();
         }
         let mut points: BTreeMap<_, Vec<Json>> = BTreeMap::new();
         for (index, line) in lines.into_iter().enumerate() {
@@ -352,7 +352,7 @@ pub fn read_manifest(run: &Path) -> Result<Json, ReadError> {
 /// Returns why a text is not JSON, without the position: the parser may have seen only one line of many.
 fn no_json(error: &serde_json::Error) -> String {
     let text = error.to_string();
-    format!("this is no JSON: {}", text.split(" at line ").next().unwrap_or(&text))
+    format!("this is not JSON: {}", text.split(" at line ").next().unwrap_or(&text))
 }
 
 /// Content of a `points.jsonl`, without a last line that a crash has cut short.

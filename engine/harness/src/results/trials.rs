@@ -36,8 +36,8 @@ impl NodeHosts {
     pub(crate) fn warning(&self, cycle: Duration, key: &Key) -> Option<String> {
         (u128::from(self.clock_error_ns) > cycle.as_nanos() / 10).then(|| {
             format!(
-                "loose_clocks: the hosts' clocks agree to within {} only, and so do their rounds and times; raise {}, or run \
-                 quorumbench near the hosts",
+                "loose_clocks: the hosts' clocks agree only to within {}, and rounds and times have the same error; \
+                 raise {}, or run quorumbench close to the hosts",
                 time_text(self.clock_error_ns as f64),
                 key.full()
             )

@@ -34,14 +34,14 @@ pub const UNCHECKED: &str = "unchecked";
 pub enum Warning {
     /// The system answered only this share of the offered commands.
     #[error(
-        "overloaded: {:.1} % of what was offered was answered; the percentiles tell how long the run was, not how \
-         fast the system is",
+        "overloaded: only {:.1} % of the offered load completed; the percentiles reflect the length of the run, not \
+         the speed of the system",
         share * 100.0
     )]
     Overloaded { share: f64 },
     /// The system was so far behind that it answered none of the commands due in the window.
     #[error(
-        "overloaded: {:.1} % of what was offered was answered, and none of the commands due in the window",
+        "overloaded: only {:.1} % of the offered load completed, and none of the commands due in the window",
         share * 100.0
     )]
     NoneInTime { share: f64 },
@@ -50,22 +50,22 @@ pub enum Warning {
     GeneratorLimited { reason: String },
     /// Throughput times latency differs from the commands in flight: the bookkeeping or the window is off.
     #[error(
-        "littles_law: throughput x mean service time is {ratio:.2} times what was in flight; load or latency was not \
-         steady"
+        "littles_law: throughput x mean service time is {ratio:.2} times the commands in flight; load or latency was \
+         not steady"
     )]
     LittlesLaw { ratio: f64 },
     /// Throughput never settled.
-    #[error("no_steady_state: throughput never stayed flat for half of the window")]
+    #[error("no_steady_state: throughput was never steady for half of the window")]
     NoSteadyState,
     /// Some percentiles have too few samples behind them.
     #[error("too_few_samples: {} from {count} commands", percentiles.join(", "))]
     TooFewSamples { percentiles: Vec<&'static str>, count: u64 },
     /// Commands were never answered.
-    #[error("unanswered: {commands} commands were given up; their time so far is counted")]
+    #[error("unanswered: {commands} commands timed out; their latency is counted up to that moment")]
     Unanswered { commands: u64 },
     /// No command that was due in the window was ever answered.
     #[error(
-        "unanswered: none of the {} commands due in the window was answered; there are no percentiles",
+        "unanswered: none of the {} commands due in the window got a response; there are no percentiles",
         thousands(*commands as f64)
     )]
     NoneAnswered { commands: u64 },
@@ -73,22 +73,26 @@ pub enum Warning {
     #[error("late: {commands} commands waited because load.in_flight_limit was reached; their wait is counted")]
     Late { commands: u64 },
     /// Frames were dropped by a full or absent link.
-    #[error("dropped_frames: a full or absent link dropped {frames} frames")]
+    #[error("dropped_frames: {frames} frames were dropped because a link was full or down")]
     DroppedFrames { frames: u64 },
     /// The process that forwards packets over emulated links could not keep up.
     #[error(
-        "link_limited: the packet forwarder was {:.0} % busy, and the kernel dropped {overrun} that it did not take",
+        "link_limited: the packet forwarder was {:.0} % busy, and the kernel dropped {overrun} packets that it did \
+         not read in time",
         busy * 100.0
     )]
     LinkLimited { busy: f64, overrun: u64 },
     /// Connections were lost, refused because they came from outside the cluster, or closed because of malformed data.
-    #[error("disturbed: {lost} connections lost, {strangers} strangers turned away, {malformed} malformed frames")]
+    #[error(
+        "disturbed: {lost} connections lost, {strangers} connections from outside the cluster refused, {malformed} \
+         malformed frames"
+    )]
     Disturbed { lost: u64, strangers: u64, malformed: u64 },
     /// Leadership moved inside the window.
-    #[error("leader_changed: leadership moved inside the window")]
+    #[error("leader_changed: the leader changed in the measured window")]
     LeaderChanged,
     /// The leader was lost, and nobody led when the window closed.
-    #[error("no_leader: the leader was lost, and nobody led at the window's end")]
+    #[error("no_leader: the leader was lost, and there was no new one at the end of the window")]
     NoLeader,
     /// Too few replicas were up to decide anything.
     #[error(
@@ -98,15 +102,15 @@ pub enum Warning {
     NoMajority { up: usize, replicas: usize, lasted_ns: u64 },
     /// A replica hit by a fault fell further and further behind.
     #[error(
-        "lag_grows: replica {replica} was {slots} slots behind and still fell back; others kept {} of log in memory \
-         by then",
+        "lag_grows: replica {replica} was {slots} slots behind, and its lag was still growing; by then the others \
+         kept {} of log in memory",
         size_text(*kept_bytes)
     )]
     LagGrows { replica: u32, slots: u64, kept_bytes: u64 },
     /// Frames left so late (at p99) that the shortest emulated link was noticeably longer than its one-way delay.
     #[error(
-        "coarse_link: one frame in a hundred left {:.0} us late or more, over links of {:.0} us; poll \
-         (`cluster.wait`) where nodes can, or make them longer",
+        "coarse_link: 1 % of the frames were sent {:.0} us late or more, over links of {:.0} us; let nodes poll \
+         (`cluster.wait`), or use longer delays",
         *late_ns as f64 / 1e3,
         *way_ns as f64 / 1e3
     )]
@@ -114,12 +118,12 @@ pub enum Warning {
     /// Several threads shared a core. A thread that spins uses up its time slice before another has its turn.
     #[error(
         "shared_cores: {threads} tasks on {cores} cores; latencies include waiting for a core{}",
-        if *spins { ", of a time slice each: try `cluster.wait` \"yield\"" } else { "" }
+        if *spins { ", a whole time slice each time: try `cluster.wait` \"yield\"" } else { "" }
     )]
     SharedCores { threads: usize, cores: usize, spins: bool },
     /// The round trip between cores differed before and after the run: the host moved the virtual cores.
     #[error(
-        "cores_moved: a cache line's round trip between cores went from {:.0} to {:.0} ns; the host moved them",
+        "cores_moved: a cache line's round trip between cores went from {:.0} to {:.0} ns; the hypervisor moved them",
         round_trip_ns[0],
         round_trip_ns[1]
     )]
@@ -132,25 +136,27 @@ pub enum Warning {
     MemoryDisk { file_system: String },
     /// The disk confirms syncs sooner than any device can.
     #[error(
-        "fast_sync: a sync alone took {:.1} us, quicker than any device: something on the way does not wait for it",
+        "fast_sync: a sync alone took {:.1} us, faster than any device: some layer does not wait for the disk",
         *p50_ns as f64 / 1e3
     )]
     FastSync { p50_ns: u64 },
     /// Gossip nodes began their turns in time, but their host stalled in between.
     #[error(
-        "stalled_hosts: a worker thread stood still {stalls} times for more than half a cycle, which delayed \
-         messages; use a longer gossip.interval, or a machine that does nothing else"
+        "stalled_hosts: a worker thread stalled {stalls} times for more than half a cycle, which delayed messages; \
+         use a longer gossip.interval, or an idle machine"
     )]
     StalledHosts { stalls: u64 },
     /// Gossip nodes began their turns so late that others were in their next cycle already, or nearly.
     #[error(
-        "late_rounds: {:.2} % of turns began more than half a cycle late; this machine needs a longer gossip.interval",
+        "late_rounds: {:.2} % of the nodes' rounds began more than half a cycle late; this machine needs a longer \
+         gossip.interval",
         share * 100.0
     )]
     LateRounds { share: f64 },
     /// A baseline (`echo` or `star`) was slower than the protocol, so something disturbed the baseline itself.
     #[error(
-        "slow_floor: {floor} does less and was slower, with {} commands/s and a p50 of {}; there is no ratio to it",
+        "slow_floor: the baseline {floor} does less but was slower, with {} commands/s and a p50 of {}; there is no \
+         ratio to it",
         thousands(*per_s),
         time_or_none(p50_ns.map(|ns| ns as f64))
     )]
@@ -305,7 +311,7 @@ pub fn early_overload(point: &Point, outcome: &Outcome) -> Option<String> {
     [early, late].iter().all(|&[answered, due]| is_short(answered, due)).then(|| {
         let [answered, due] =
             [0, 1].map(|at| rate_text((early[at] + late[at]) * 1e9 / (2 * half as u64 * BIN_NS) as f64));
-        format!("early_overload: {answered} of {due} commands/s were answered before the first fault")
+        format!("early_overload: only {answered} of {due} commands/s completed before the first fault")
     })
 }
 
@@ -377,7 +383,7 @@ fn busy_client(point: &Point, outcome: &Outcome) -> Option<String> {
         return None;
     }
     let share = outcome.client_core_wait().filter(|&share| share > MAX_CORE_WAIT)?;
-    Some(format!("a client thread waited for a core {:.0} % of the time, and took answers late", share * 100.0))
+    Some(format!("a client thread waited for a core {:.0} % of the time, and read responses late", share * 100.0))
 }
 
 /// Largest share of the window that a client thread may wait for a core; about the same share of answers is received late.

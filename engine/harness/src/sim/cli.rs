@@ -23,8 +23,8 @@ use crate::text::console::{exit, fail, note};
 use crate::text::terminal::{harmless, line_width, wrap};
 use crate::text::{program, thousands};
 
-/// Checks a protocol: runs the benchmarked code in virtual time under faults, and tests every property after every
-/// event.
+/// Checks a protocol: runs the benchmarked code in a deterministic simulation with faults, and tests every property
+/// after every event.
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct SimArgs {
@@ -118,7 +118,7 @@ fn protocol_named(name: &str) -> Result<ProtocolName, String> {
         Some(why) => Err(why),
         None if protocol.card().checker.is_some() => Ok(protocol),
         None if protocol.is_floor() => {
-            Err(format!("{protocol} is a baseline, which survives no faults: there is nothing to check"))
+            Err(format!("{protocol} is a baseline, which tolerates no faults: there is nothing to check"))
         }
         None if protocol.is_chain() || protocol.is_coordinated() || protocol.is_system() => Err(format!(
             "{protocol} has no log for the simulator to check; `{} run --check` checks its runs",
@@ -269,8 +269,8 @@ impl SimArgs {
             return Err(format!("the simulator runs no transactions; `{} run --check` checks them", program::name()));
         }
         if let Some(groups) = points.iter().map(|point| point.cluster.groups).find(|&groups| groups > 1) {
-            let why = "groups share nothing that could break, so that one is checked";
-            return Err(format!("`cluster.groups` {groups}: {why}; say `--set groups=1`"));
+            let why = "groups are independent of each other, so the simulator checks only one";
+            return Err(format!("`cluster.groups` {groups}: {why}; add `--set groups=1`"));
         }
         let mut clusters: Vec<_> = points.iter().map(|point| Checked::of(point, Some(SimCluster::of(point)))).collect();
         clusters.dedup();
@@ -279,7 +279,9 @@ impl SimArgs {
         }
         let draws_its_own = |each: &Checked| matches!(each.protocol.card().checker, Some(Checker::Own(_)));
         if let Some(Checked { protocol, .. }) = clusters.first().filter(|_| clusters.iter().all(draws_its_own)) {
-            return Err(format!("seeds draw their own groups of {protocol}; say `--protocol {protocol}` instead"));
+            return Err(format!(
+                "each seed chooses its own groups for {protocol}; use `--protocol {protocol}` instead"
+            ));
         }
         clusters.retain(|each| each.protocol.has_log());
         if let Some(why) = clusters.iter().find_map(|each| each.protocol.card().missing()) {
@@ -287,7 +289,7 @@ impl SimArgs {
         }
         if clusters.is_empty() {
             let which = self.protocol.map_or_else(
-                || "but baselines, which survive no faults, or gossip, which orders nothing".into(),
+                || "but baselines, which tolerate no faults, or gossip, which orders nothing".into(),
                 |name| format!("of {name}"),
             );
             return Err(format!("has no cluster {which}: there is nothing to check"));

@@ -121,7 +121,7 @@ impl Contract {
             return None;
         }
         if !self.unanswered_reads.is_empty() {
-            return Some(format!("{id} has not answered a read (rule 7 of the contract)"));
+            return Some(format!("{id} has not responded to a read (rule 7 of the contract)"));
         }
         let (client, sequence) = self.submitted.keys().next()?;
         Some(format!(
@@ -138,7 +138,7 @@ impl Contract {
         out.records[before.records..].iter().try_for_each(|record| self.on_record(record))?;
         out.deliveries[before.deliveries..].iter().try_for_each(|delivery| self.on_delivery(delivery))?;
         match out.reads[before.reads..].iter().find(|answer| !self.unanswered_reads.remove(&answer.id)) {
-            Some(answer) => Err((7, format!("answers read {}, which is not open", answer.id))),
+            Some(answer) => Err((7, format!("responds to read {}, which is not open", answer.id))),
             None => Ok(()),
         }
     }
@@ -148,7 +148,10 @@ impl Contract {
         let what = if head.kind >= Head::FIRST_FOREIGN_KIND {
             format!("sends a message of kind {:#x}; a protocol's kinds are below 0x80", head.kind)
         } else if (head.from, head.group) != (self.id, self.group) {
-            format!("sends a message from {} of group {}; its head must have the config's", head.from, head.group)
+            format!(
+                "sends a message from {} of group {}; its header must have the node and group of its config",
+                head.from, head.group
+            )
         } else if head.body_len as usize != body.len() {
             format!("sends {} bytes with a `body_len` of {}; `Outbox::transmit` sets it", body.len(), head.body_len)
         } else if let Some(stranger) = to.iter().find(|&id| !is_peer(id)) {
@@ -168,7 +171,7 @@ impl Contract {
         } else if head.body_len as usize != body.len() {
             format!("records {} bytes with a `body_len` of {}", body.len(), head.body_len)
         } else if head.group != self.group {
-            format!("writes a record of group {}; its head must have the config's", head.group)
+            format!("writes a record of group {}; its header must have the group of its config", head.group)
         } else {
             return Ok(());
         };

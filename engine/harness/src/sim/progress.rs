@@ -51,7 +51,7 @@ impl<P: CheckedProtocol> World<P> {
     fn lacking(&self) -> Option<String> {
         let waiting: usize = self.clients.iter().map(super::client::Client::in_flight).sum();
         if !self.clients.iter().all(super::client::Client::is_done) {
-            return Some(format!("{waiting} batches are not answered"));
+            return Some(format!("{waiting} batches got no response"));
         }
         let healthy = self.healthy.iter().copied();
         let leaders: Vec<_> = healthy.filter(|&at| Replica::leads(&self.replicas[at])).collect();

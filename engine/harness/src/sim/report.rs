@@ -45,7 +45,7 @@ impl Totals {
         for (name, value) in [
             ("seeds", number(self.seeds)),
             ("events", number(stats.events)),
-            ("virtual time", format!("{} s", number(stats.virtual_ns / 1_000_000_000))),
+            ("simulated time", format!("{} s", number(stats.virtual_ns / 1_000_000_000))),
             ("leader changes", number(stats.leaders.saturating_sub(self.seeds))),
             ("commands", number(stats.commands)),
             ("reads", reads(&stats.reads)),
@@ -100,7 +100,7 @@ pub fn failure(outcome: &SeedOutcome, failure: &Failure, replay: &str) -> String
     }
     if outcome.scenario.follower_reads {
         let commands = if outcome.scenario.forwards { "forward" } else { "redirect" };
-        line(format_args!("followers answer reads and {commands} commands"));
+        line(format_args!("followers serve reads and {commands} commands"));
     }
     if cluster.observers > 0 {
         line(format_args!("observers the last {} of the replicas", cluster.observers));

@@ -46,7 +46,7 @@ pub fn try_out(points: &[Point]) -> Result<(), String> {
         // A library may need other timeouts for the simulator's links than for those of the point.
         if protocol.card().version.is_none() {
             note(&format!(
-                "note: {protocol} fails a short simulation without faults, so its metrics may mean nothing: {violation}"
+                "note: {protocol} fails a short simulation without faults, so its results may mean nothing: {violation}"
             ));
         }
     }

@@ -80,11 +80,11 @@ fn obstacle(point: &Point) -> Option<String> {
     if point.is_attached() {
         return Some(format!("your own {protocol} cluster, which it would overload on purpose"));
     } else if point.limits_load() {
-        return Some(format!("{POLICY}, whose leader turns the excess away"));
+        return Some(format!("{POLICY}, whose leader rejects the excess load"));
     }
     protocol
         .is_chain()
-        .then(|| format!("{PROTOCOL} \"{protocol}\", whose answers come in bursts that look like overload"))
+        .then(|| format!("{PROTOCOL} \"{protocol}\", whose responses come in bursts that look like overload"))
 }
 
 /// Most curves of a config. With the rates of all, they must not exceed the most points.

@@ -32,14 +32,15 @@ impl Point {
 
 keys_of_list! { "disks":
     REPLICA = key("replica", count(0, 62), "2", "the id of the replica that has this disk");
-    SYNC = sync_times("sync", keys::SYNC.kind, "10ms", "in place of cost.sync");
-    BANDWIDTH = key("disk_bandwidth", keys::DISK_BANDWIDTH.kind, "125MB", "in place of cost.disk_bandwidth");
+    SYNC = sync_times("sync", keys::SYNC.kind, "10ms", "the sync time of this disk, in place of cost.sync");
+    BANDWIDTH = key("disk_bandwidth", keys::DISK_BANDWIDTH.kind, "125MB",
+        "the bandwidth of this disk, in place of cost.disk_bandwidth");
 }
 
 pub(super) static LIST: List = List {
     name: "disks",
     one: "a disk",
-    about: "virtual disks of single replicas, in place of that of [cost]",
+    about: "simulated disks of single replicas, in place of the one in [cost]",
     keys: KEYS,
     required: &[&REPLICA],
     assumed: &[],
@@ -76,7 +77,7 @@ pub(super) fn lay(
         }
         if !is_used {
             let help = format!("it needs {TRANSPORT} \"sim\", and a protocol with a log");
-            return refusal("a virtual disk that no point has".into(), help);
+            return refusal("a simulated disk that no point has".into(), help);
         }
     }
     Ok(())

@@ -129,7 +129,7 @@ fn heartbeat_in_time(point: &Point) -> Option<Conflict> {
             duration_text(heartbeat),
             duration_text(timeout)
         ),
-        help: "else one late heartbeat deposes a healthy leader".into(),
+        help: "otherwise one late heartbeat deposes a healthy leader".into(),
     })
 }
 
@@ -226,8 +226,8 @@ fn time_passes(point: &Point) -> Option<Conflict> {
     (point.is_virtual() && !point.load.arrival.is_open() && round_is_free(point)).then(|| Conflict {
         keys: [&CLIENT_DELAY, &ARRIVAL],
         message: format!(
-            "{ARRIVAL} \"{}\" in virtual time, with {way} and a round that takes no time otherwise: the clock \
-             would never advance",
+            "{ARRIVAL} \"{}\" in a simulation, with {way} and a round trip that takes no other time: the clock would \
+             never advance",
             point.load.arrival.name()
         ),
         help: format!("set {longer} or {TURN} to at least \"1us\""),
@@ -273,8 +273,7 @@ fn quorums_meet(point: &Point) -> Option<Conflict> {
     quorum.of(replicas).is_none().then(|| Conflict {
         keys: [&PHASE1, &PHASE2],
         message: format!(
-            "{PHASE1} {} and {PHASE2} {} of {among}: there must be that many, and any two of them \
-             must share a replica",
+            "{PHASE1} {} and {PHASE2} {} of {among}: each quorum must fit the cluster, and the two must overlap",
             text(quorum.phase1),
             text(quorum.phase2)
         ),
@@ -310,8 +309,8 @@ fn disks_are_real(point: &Point) -> Option<Conflict> {
     let durability = point.storage.durability;
     (durability != Durability::None && point.is_virtual()).then(|| Conflict {
         keys: [&DURABILITY, &TRANSPORT],
-        message: format!("{DURABILITY} \"{durability}\" in virtual time, which has no real disk"),
-        help: format!("{SYNC} gives virtual disks a time"),
+        message: format!("{DURABILITY} \"{durability}\" in a simulation, which has no real disk"),
+        help: format!("{SYNC} sets the sync time of simulated disks"),
     })
 }
 
@@ -339,7 +338,7 @@ fn packets_have_sockets(point: &Point) -> Option<Conflict> {
     let (emulation, transport) = (point.network.emulation, point.cluster.transport);
     (emulation == Emulation::Packets && !transport.has_sockets()).then(|| Conflict {
         keys: [&EMULATION, &TRANSPORT],
-        message: format!("{EMULATION} \"{emulation}\" with {TRANSPORT} \"{transport}\", which sends none"),
+        message: format!("{EMULATION} \"{emulation}\" with {TRANSPORT} \"{transport}\", which sends no packets"),
         help: format!("use {EMULATION} = \"{}\"", Emulation::Shape),
     })
 }
@@ -456,7 +455,7 @@ pub(super) fn uneven_links(
     };
     Some(Conflict {
         keys: [key, &TRANSPORT],
-        message: format!("{key} would hold in virtual time, but not over {TRANSPORT} \"{transport}\""),
+        message: format!("{key} would apply in a simulation, but not over {TRANSPORT} \"{transport}\""),
         help: format!("{remedy}, or leave that transport out"),
     })
 }

@@ -23,21 +23,24 @@ pub struct Fault {
 names! {
     /// Kind of a fault.
     FaultName {
-        Kill = "kill": "its process dies, which closes its connections; with `for` it comes back after that long, else never",
-        Restart = "restart": "it dies, and comes back at once",
-        Pause = "pause": "it stands still, with its connections open, and then goes on",
-        Partition = "partition": "it is isolated from everybody, replicas and clients: what is sent meanwhile is lost",
+        Kill = "kill": "its process dies, which closes its connections; with `for` it restarts after that time, \
+                        otherwise never",
+        Restart = "restart": "its process dies, and restarts at once",
+        Pause = "pause": "it is paused with its connections open, and then resumes",
+        Partition = "partition": "it is isolated from all replicas and clients: what is sent meanwhile is lost",
         SlowDisk = "slow-disk": "each sync of its log takes `extra` longer",
         SlowLink = "slow-link": "everything that it sends arrives `extra` later",
-        Slow = "slow": "it works at 1/`factor` of its speed",
-        Transfer = "transfer": "the leader hands over to the next replica",
-        Split = "split": "a network partition: it and the next ones, `replicas` in all, are cut off from the others; both sides keep clients",
-        Add = "add": "`replicas` new ones catch up, and then vote",
-        Remove = "remove": "it and the next ones, `replicas` in all, cease to be members",
+        Slow = "slow": "it runs at 1/`factor` of its speed",
+        Transfer = "transfer": "the leader transfers leadership to the next replica",
+        Split = "split": "a network partition: it and the next replicas, `replicas` in all, are cut off from the \
+                          others; both sides keep clients",
+        Add = "add": "`replicas` new replicas catch up, and then vote",
+        Remove = "remove": "it and the next replicas, `replicas` in all, are removed from the membership",
         Replace = "replace": "as many new replicas are added as are removed",
-        PowerOff = "power-off": "its machine dies, which closes nothing; with `for` it comes back after that long, else never",
-        Cut = "cut": "the links between `from` and `to` lose everything",
-        Loss = "loss": "the links between `from` and `to` lose the share `loss` of their packets",
+        PowerOff = "power-off": "its machine loses power, which closes no connection; with `for` it restarts after \
+                                 that time, otherwise never",
+        Cut = "cut": "the links between `from` and `to` drop all packets",
+        Loss = "loss": "the links between `from` and `to` drop the share `loss` of their packets",
         Load = "load": "clients send `factor` times as many commands, at once or after a `ramp`",
     }
 }

@@ -7,7 +7,7 @@ use serde_json::{Deserializer, Value as Json};
 pub(super) fn sync_times(text: &str) -> Result<SyncTimes, String> {
     // Notes may come before the document, and the normal output after it.
     let start = if text.trim_start().starts_with('{') { Some(0) } else { text.find("\n{") };
-    let start = start.ok_or("it is no JSON; run fio with --output-format=json")?;
+    let start = start.ok_or("it is not JSON; run fio with --output-format=json")?;
     let document = Deserializer::from_str(&text[start..]).into_iter::<Json>().next().unwrap_or(Ok(Json::Null));
     let document = document.map_err(|error| format!("its JSON is damaged: {error}"))?;
     let jobs = document["jobs"].as_array().ok_or("it has no `jobs`, as the output of fio does")?;

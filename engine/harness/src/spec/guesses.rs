@@ -80,7 +80,7 @@ mod tests {
             (SIMULATED, "network.latency = '1ms'", "network.delay"),
             (SIMULATED, "storage.Latency = '1ms'", "cost.sync"),
             ("", "storage.fsync = true", "storage.durability"),
-            (SIMULATED, "cluster.bandwidth = '1Gbit'", "network.card"),
+            (SIMULATED, "cluster.bandwidth = '1Gbit'", "network.nic"),
             (GOSSIP, "network.packet_loss = 0.1", "gossip.loss"),
         ] {
             assert_eq!(help(config, setting), format!("did you mean `{key}`?"), "{setting}");

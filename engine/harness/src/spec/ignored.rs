@@ -39,7 +39,7 @@ impl Ignored {
             if !is_replaced {
                 let is_moved = rules.iter().all(|rule| !is(rule.key, &PROTOCOL));
                 let counterpart = if is_moved { counterpart(key, settings) } else { None };
-                add(&mut found, key.full(), format!("with {}", cause(&rules, settings)), counterpart);
+                add(&mut found, key.full_label(), format!("with {}", cause(&rules, settings)), counterpart);
             }
         }
         found
@@ -66,7 +66,7 @@ impl Ignored {
                     format!("at {count} of {} points, those with {TRANSPORT} {}", points.len(), listed(&lacking));
                 let mut there = settings.to_vec();
                 there[keys::position(&TRANSPORT)] = lacking;
-                add(&mut found, key.full(), place, counterpart(key, &there));
+                add(&mut found, key.full_label(), place, counterpart(key, &there));
             }
         }
         found
@@ -93,8 +93,8 @@ impl Ignored {
             settings[keys::position(key)] = key.default_value().into_iter().collect();
         }
         Some(Self {
-            names: dropped.iter().map(|key| key.full()).collect(),
-            place: "in virtual time".into(),
+            names: dropped.iter().map(|key| key.full_label()).collect(),
+            place: "in a simulation".into(),
             counterpart: Some(format!("a sync takes {time} {SYNC}")),
         })
     }

@@ -74,6 +74,17 @@ impl Key {
         if self.section.is_empty() { self.name.to_owned() } else { format!("{}.{}", self.section, self.name) }
     }
 
+    /// Returns the name that readers see: the field's word if there is one, and otherwise the released name.
+    pub(crate) fn label(&self) -> &'static str {
+        self.usual_name.unwrap_or(self.name)
+    }
+
+    /// Returns that name with its section: `network.nic`.
+    #[doc(hidden)]
+    pub fn full_label(&self) -> String {
+        self.usual_name.map_or_else(|| self.full(), |name| format!("{}.{name}", self.section))
+    }
+
     /// Returns the type of the values. Unlike the field, it has the protocols that were registered as choices.
     #[doc(hidden)]
     pub fn values(&self) -> Kind {
@@ -178,10 +189,7 @@ impl Key {
 
 impl fmt::Display for Key {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.usual_name {
-            Some(name) => write!(f, "`{}.{name}`", self.section),
-            None => write!(f, "`{}`", self.full()),
-        }
+        write!(f, "`{}`", self.full_label())
     }
 }
 

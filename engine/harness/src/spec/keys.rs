@@ -73,7 +73,7 @@ pub(super) static TUNE: Key =
 pub(super) static FIGURES: Key = Key {
     section: "question",
     usual_name: Some("metrics"),
-    doc: "one to three metrics that the answer gives; the first one decides on a winner",
+    doc: "one to three metrics that the answer reports; the first one decides the winner",
     ..key("figures", Kind::Label { max: 64 }, "")
 };
 
@@ -85,13 +85,14 @@ pub(super) static BY: Key = Key {
 
 pub(super) static REFERENCE: Key = Key {
     section: "question",
-    doc: "values of the first metric from elsewhere, such as `replicas=5: 18_000`, which the answer gives beside the run's",
+    doc: "values of the first metric from another source, such as `replicas=5: 18_000`, which the answer compares \
+          with the run's",
     ..key("reference", Kind::Label { max: 64 }, "")
 };
 
 pub(super) static SLO: Key = Key {
     section: "question",
-    doc: "limits on metrics, such as `p99<5ms`, that every repetition must keep; `--slo` replaces them",
+    doc: "the SLO: conditions on metrics, such as `p99<5ms`, that every repetition must meet; `--slo` replaces them",
     ..key("slo", Kind::Label { max: 64 }, "")
 };
 
@@ -147,7 +148,7 @@ table! {
         BIND = key("bind", Kind::Address, "127.0.0.1").only(WITH_NODE_SOCKETS).without_commands() => cluster.bind;
         /// replica i listens on base_port + i; 0 for ports of the system's choice
         BASE_PORT = key("base_port", count(0, 65535), "0").only(WITH_NODE_SOCKETS).without_commands() => cluster.base_port;
-        /// the shortest silence after which a follower stands for election
+        /// the shortest time without word from the leader after which a follower starts an election
         ELECTION_TIMEOUT = axis("election_timeout", duration(Duration::from_millis(1), HOUR), "300ms")
             => cluster.election_timeout;
         /// the interval of an idle leader's heartbeats; below half of election_timeout
@@ -167,26 +168,26 @@ table! {
         SNAPSHOT_BASIS = axis("snapshot_basis", Kind::Choice(SnapshotBasis::CHOICES), "auto") => cluster.snapshot_basis;
         /// replicas that propose; clients are spread over them; auto for all voters that can have a client, which is the default with a protocol of your own
         PROPOSERS = axis("proposers", count(1, 63), "1").or_auto().only(WITH_PROPOSERS) => cluster.proposers;
-        /// the mean pause of a proposer that was overtaken; with 0us proposers may compete for ever
+        /// the mean pause of a proposer that was preempted; with 0us proposers may compete for ever
         BACKOFF = axis("backoff", duration(Duration::ZERO, MINUTE), "1ms").only(WITH_PROPOSERS) => cluster.backoff;
-        /// the way in which replica 0 lies, from the start
+        /// the Byzantine behaviour of replica 0, from the start
         LIAR = axis("liar", Kind::Choice(LiarName::CHOICES), "none").only(WITH_LIARS).of_family();
     }
     "batch" {
-        /// most commands in a slot
+        /// most commands per batch, which fills one log slot
         COMMANDS = axis("commands", count(1, 65536), "64") => batch.commands;
-        /// most bytes in a slot; a larger command has a slot to itself
+        /// most bytes per batch; a larger command has a batch to itself
         BYTES = axis("bytes", size(1, BATCH_BYTES), "64KiB") => batch.bytes;
         /// the longest wait for more commands in a batch
         LINGER = axis("linger", duration(Duration::ZERO, Duration::from_secs(1)), "0us") => batch.linger;
-        /// slots in flight: the pipeline's depth; 0 for as many as hold all commands that the clients may have in flight, up to 512 MiB
+        /// slots in flight: the pipeline's depth; 0 for enough to fit all of the clients' commands, up to 512 MiB
         WINDOW = axis("window", count(0, MAX_SLOTS as u64), "0") => batch.window;
     }
     "load" {
         /// the schedule of the clients
         ARRIVAL = axis("arrival", Kind::Choice(ArrivalName::CHOICES), "poisson")
             .applied_by(|to, value| to.point.load.arrival = Arrival::unset(value.get()));
-        /// commands a second that are offered; auto finds the rates of each curve, up to and past the highest that holds
+        /// offered load, in commands per second; auto chooses each curve's rates, up to and past its max throughput
         RATE = axis("rate", Kind::Number { min: 0.001, max: 1e9 }, "10_000").or_auto().only(WITH_OPEN_LOOP)
             .applied_by(|to, value| to.point.load.arrival.set_rate(value.get()));
         /// commands in flight, over all clients
@@ -222,9 +223,9 @@ table! {
         PRELOAD = axis("preload", Kind::Choice(PreloadName::CHOICES), "auto").only(WITH_KV) => operations.preload;
         /// most bytes that preloading may take in all replicas together; auto for 4 GiB, and for less in a system
         PRELOAD_LIMIT = key("preload_limit", size(1, 1 << 50), "auto").or_auto().only(WITH_KV) => operations.preload_limit;
-        /// time without an answer after which a client sends a command again
+        /// time without a response after which a client sends a command again
         RESEND = axis("resend", duration(Duration::from_millis(1), HOUR), "1s") => load.resend;
-        /// time after which a client gives a command up, and its user sees an error; 0us for never
+        /// time after which a command times out, and its user sees an error; 0us for never
         CLIENT_TIMEOUT = axis("timeout", duration(Duration::ZERO, MINUTE), "0us").known_as("client_timeout")
             .applied_by(|to, value| to.point.load.timeout = Some(value.duration()).filter(|limit| !limit.is_zero()));
         /// most commands in flight; those due beyond it are sent late, and counted
@@ -232,23 +233,23 @@ table! {
             .only(WITH_OPEN_LOOP) => load.in_flight_limit;
     }
     "shedding" {
-        /// the limit beyond which the leader of each group turns batches for its log away
+        /// the limit beyond which the leader of each group rejects batches for its log
         POLICY = axis("policy", Kind::Choice(Policy::CHOICES), "none").only(WITH_SHEDDING).of_family();
-        /// commands that a leader has taken and not yet applied, from which on it turns batches away
+        /// commands accepted but not yet applied at which a leader starts to reject batches
         MAX_QUEUE = axis("max_queue", count(1, IN_FLIGHT), "1000").when(&POLICY, Name(Policy::Queue.name())).of_family();
-        /// commands a second that a leader takes
+        /// commands per second that a leader accepts
         MAX_RATE = axis("max_rate", Kind::Number { min: 0.001, max: 1e9 }, "10_000")
             .when(&POLICY, Name(Policy::Rate.name())).of_family();
         /// time for which a leader saves up the rate that it does not use: the size of its token bucket
         MAX_BURST = axis("max_burst", duration(Duration::ZERO, MINUTE), "10ms").when(&POLICY, Name(Policy::Rate.name())).of_family();
-        /// what a client does with a batch that is turned away
+        /// what a client does with a rejected batch
         ON_REJECTION = axis("on_rejection", Kind::Choice(OnRejection::CHOICES), "fail")
             .when(&POLICY, Names(|name| name != Policy::None.name())).of_family();
     }
     "reads" {
-        /// how reads are answered; if they bypass the log, a batch has only reads or only writes
+        /// how reads are served; if they bypass the log, a batch has only reads or only writes
         MODE = axis("mode", Kind::Choice(ReadsMode::CHOICES), "log").only(WITH_KV) => reads.mode;
-        /// true if followers and observers answer linearizable reads too, after asking the leader, as under zab
+        /// true if followers and observers serve linearizable reads too, after asking the leader, as under zab
         FOLLOWERS = axis("followers", Kind::Switch, "false").only(WITH_LEADER_READS) => reads.followers;
     }
     "quorum" {
@@ -264,15 +265,15 @@ table! {
         /// duration of the measurement
         DURATION = key("duration", duration(Duration::from_millis(1), DAY), "5s")
             .applied_by(|to, value| to.run.duration = value.duration());
-        /// answers after which the measurement ends, with the duration as its limit; each start and end of a fault waits for as many; 0 for the whole duration
+        /// completed commands that end the measurement early; a fault waits for as many to start or end; 0 for off
         UNTIL_ANSWERED = key("until_answered", count(0, i64::MAX as u64), "0")
             .applied_by(|to, value| to.point.until_answered = Some(value.get()).filter(|&commands| commands > 0));
-        /// the source of the metrics of instructions, which are counted in virtual time; auto if the question names one
+        /// how instructions are counted, in a simulation; auto if the question names a metric of instructions
         INSTRUCTIONS = key("instructions", Kind::Choice(CounterName::CHOICES), "off") => counter;
         /// runs of each point, each on a fresh cluster; auto takes ten, and adds more until run.precision or run.budget is reached
         REPETITIONS = key("repetitions", count(1, MAX_ROUNDS as u64), "1").or_auto().without_commands()
             .applied_by(|to, value| to.run.repetitions = if *value == Value::Auto { MIN_ROUNDS } else { value.count() });
-        /// the share to within which each ratio of the answer must be known, at 95 % confidence
+        /// the relative precision that each ratio in the answer must reach, at 95 % confidence
         PRECISION = key("precision", Kind::Number { min: 0.001, max: 0.5 }, "0.05").without_commands().when(&REPETITIONS, Auto);
         /// the time since the start of the run after which no more rounds are added
         BUDGET = key("budget", duration(Duration::ZERO, DAY), "1m").without_commands().when(&REPETITIONS, Auto);
@@ -296,7 +297,7 @@ table! {
         /// most writes of one log under way at once
         WRITES = axis("in_flight", count(1, 64), "4").known_as("storage_in_flight")
             .only(WITH_DISK) => storage.in_flight;
-        /// bytes of one file of a log, laid out in advance
+        /// bytes of one preallocated file of a log
         SEGMENT = axis("segment", size(64 << 10, 1 << 32), "64MiB").only(WITH_DISK) => storage.segment;
     }
     "transport" {
@@ -306,7 +307,7 @@ table! {
         /// frames from this size on are sent with SEND_ZC
         ZERO_COPY_THRESHOLD = axis("zero_copy_threshold", Kind::SizeOrOff { min: 1, max: BATCH_BYTES }, "off")
             .only(WITH_URING) => transport_options.zero_copy_threshold;
-        /// payloads below this size are copied next to their heads
+        /// payloads below this size are copied next to their headers
         GATHER_THRESHOLD = axis("gather_threshold", size(0, BATCH_BYTES), "1KiB")
             .only(WITH_SOCKETS) => transport_options.gather_threshold;
         /// the cipher of all packets
@@ -314,7 +315,7 @@ table! {
             .only(WITH_QUIC) => transport_options.cipher;
         /// the largest datagram that is tried; 1452 B is what an Ethernet carries
         MTU = axis("mtu", size(1200, 65_507), "32700B").only(WITH_QUIC) => transport_options.mtu;
-        /// bytes under way to one peer: no less than the path's rate times its round trip
+        /// bytes in flight to one peer: at least the path's bandwidth-delay product
         QUIC_WINDOW = axis("window", size(64 << 10, 1 << 30), "4MiB").known_as("quic_window")
             .only(WITH_QUIC) => transport_options.window;
         /// the congestion control of QUIC
@@ -362,21 +363,22 @@ table! {
         /// additional delay of packets that are overtaken
         REORDER_DELAY = axis("reorder_delay", duration(Duration::from_micros(1), MINUTE), "1ms")
             .only(WITH_REORDER).without_commands() => network.usual.reorder_delay;
-        /// bytes a second over each link
+        /// the bandwidth of each link, in bytes per second
         BANDWIDTH = axis("bandwidth", Kind::SizeOrOff { min: 1, max: 1 << 50 }, "off")
             .only(WITH_NODE_LINKS).without_commands() => network.usual.bandwidth;
-        /// bytes a second that each node can send, and receive, over all its links, with the headers of packets
-        CARD = axis("card", Kind::SizeOrOff { min: 1000, max: 1 << 50 }, "off").only(WITH_VIRTUAL_LINKS).of_trials();
+        /// NIC bandwidth: bytes per second that a node can send, and receive, over all links, packet headers included
+        CARD = Key { usual_name: Some("nic"), ..axis("card", Kind::SizeOrOff { min: 1000, max: 1 << 50 }, "off") }
+            .only(WITH_VIRTUAL_LINKS).of_trials();
         /// regions, and the round-trip times between them
         ROUND_TRIPS = axis("round_trips", Kind::Regions, "off")
             .only(WITH_NODE_LINKS).without_commands() => network.round_trips;
-        /// the regions that replicas, or nodes, take in turn; auto for those of round_trips
+        /// the regions of the replicas or nodes, round robin; auto for those of round_trips
         REGIONS = places("regions").only(WITH_REGIONS).without_commands().applied_by(|to, value| {
             if let (Some(regions), Value::Label(names)) = (&mut to.point.network.round_trips, value) {
                 regions.place_replicas(names);
             }
         });
-        /// the regions that clients take in turn; all for each that has a replica, auto for that of replica 0
+        /// the regions of the clients, round robin; all for each that has a replica, auto for that of replica 0
         CLIENT_REGIONS = places("client_regions").only(WITH_REGIONS).applied_by(|to, value| {
             if let (Some(regions), Value::Label(names)) = (&mut to.point.network.round_trips, value) {
                 regions.place_clients(names, to.point.cluster.replicas);
@@ -386,26 +388,26 @@ table! {
         NEAREST = axis("nearest", Kind::Switch, "true").only(WITH_CLIENT_LINKS).of_family();
     }
     "cost" {
-        /// virtual CPU time of a turn: waking up and the system calls of a batch of inputs
+        /// simulated CPU time per turn: waking up and the system calls of a batch of inputs
         TURN = axis("turn", duration(Duration::ZERO, SECOND), "5us").only(WITH_VIRTUAL_TIME) => cost.turn;
-        /// virtual CPU time of a frame, received or sent
+        /// simulated CPU time per frame, received or sent
         FRAME = axis("frame", duration(Duration::ZERO, SECOND), "150ns").only(WITH_VIRTUAL_TIME) => cost.frame;
-        /// virtual CPU time of 1024 bytes, received or sent
+        /// simulated CPU time per 1024 bytes, received or sent
         KIB = axis("kib", duration(Duration::ZERO, SECOND), "200ns").only(WITH_VIRTUAL_TIME) => cost.kib;
-        /// virtual CPU time for each peer that a turn sends to
+        /// simulated CPU time for each peer that a turn sends to
         SEND = axis("send", duration(Duration::ZERO, SECOND), "0s").only(WITH_VIRTUAL_TIME).of_family();
-        /// virtual CPU time for each slot that a replica orders and applies, whatever its commands
+        /// simulated CPU time for each slot that a replica orders and applies, whatever its commands
         SLOT = axis("slot", duration(Duration::ZERO, SECOND), "0s").only(WITH_VIRTUAL_TIME).of_family();
-        /// virtual CPU time for each command that a replica applies or reads
+        /// simulated CPU time for each command that a replica applies or reads
         COMMAND = axis("command", duration(Duration::ZERO, SECOND), "0s").only(WITH_VIRTUAL_TIME).of_family();
-        /// virtual time of a disk's sync; one at a time, and what is written meanwhile shares the next; 0us for none
+        /// simulated time of a disk's sync; one runs at a time, and waiting writes share the next; 0us for none
         SYNC = Key { axis: true, ..sync_times("sync", duration(Duration::ZERO, MINUTE), "0us") }.only(WITH_VIRTUAL_TIME)
             .applied_by(|to, value| {
                 let times: SyncTimes = value.get();
                 to.point.cost.sync = times.median();
                 to.point.sync_spread = Some(times).filter(|times| !times.is_constant());
             });
-        /// bytes a second that a disk takes: a sync's bytes add to its time
+        /// the bandwidth of a simulated disk, in bytes per second: the bytes of a sync add to its time
         DISK_BANDWIDTH = axis("disk_bandwidth", Kind::SizeOrOff { min: 1, max: 1 << 50 }, "off")
             .only(WITH_VIRTUAL_TIME) => cost.disk_bandwidth;
     }

@@ -135,11 +135,11 @@ fn leader_votes(point: &Point) -> Option<Conflict> {
         (FirstLeader::Region(name), Some(_)) => (
             &ROUND_TRIPS,
             format!("{LEADER} \"{name}\", where no replica votes"),
-            format!("they do in {}", point.region_names()[..point.places().min(voters)].join(", ")),
+            format!("voters are in {}", point.region_names()[..point.places().min(voters)].join(", ")),
         ),
         (FirstLeader::Auto | FirstLeader::Replica(_), _) => (
             &REPLICAS,
-            format!("{LEADER} is none of {voters} replicas that vote"),
+            format!("{LEADER} is not one of the {voters} replicas that vote"),
             format!("ids are from 0 to {}", voters - 1),
         ),
     };
@@ -156,7 +156,8 @@ fn links_allow_a_leader(point: &Point) -> Option<Conflict> {
     (round_trip >= timeout).then(|| Conflict {
         keys: [&ELECTION_TIMEOUT, far],
         message: format!(
-            "{ELECTION_TIMEOUT} {} allows no leader: from replica {leader} to a majority and back it takes {}",
+            "{ELECTION_TIMEOUT} {} is too short to keep a leader: the round trip from replica {leader} to a majority \
+             takes {}",
             duration_text(timeout),
             duration_text(round_trip)
         ),
@@ -192,8 +193,8 @@ fn close_timeout(point: &Point) -> Option<String> {
     let enough = comfortable(&leader);
     (timeout < enough).then(|| {
         format!(
-            "{ELECTION_TIMEOUT} {} is close to the {} that it takes from replica {leader} to a majority and back, \
-             jitter aside: leaders may be deposed for nothing; set it to at least \"{}\"",
+            "{ELECTION_TIMEOUT} {} is close to the round trip of {} from replica {leader} to a majority, without \
+             jitter: healthy leaders may be deposed; set it to at least \"{}\"",
             duration_text(timeout),
             duration_text(point.quorum_round_trip(leader, 0)),
             duration_text(enough)
@@ -230,8 +231,8 @@ fn early_resend(point: &Point) -> Option<String> {
     let soonest = point.first_leaders().map(answer).max()?;
     (resend <= soonest).then(|| {
         format!(
-            "{RESEND} {} is over before an answer can come, after {}: everything is sent more than once; set \
-             it to at least \"{}\"",
+            "{RESEND} {} expires before a response can arrive, which takes {}: every command is sent more than once; \
+             set it to at least \"{}\"",
             duration_text(resend),
             duration_text(soonest),
             duration_text(whole(2 * soonest))
@@ -266,8 +267,8 @@ mod tests {
         assert!(refused(&["leader=3"]).contains("ids are from 0 to 2"));
         assert!(refused(&["protocol=zab", "observers=1", "leader=2"]).contains("ids are from 0 to 1"));
         assert!(refused(&["leader=a"]).contains("without regions"));
-        assert!(refused(&["leader=d", FAR]).contains("they do in a, b, c"));
-        assert!(refused(&["replicas=2", "leader=c", FAR]).contains("they do in a, b"));
+        assert!(refused(&["leader=d", FAR]).contains("voters are in a, b, c"));
+        assert!(refused(&["replicas=2", "leader=c", FAR]).contains("voters are in a, b"));
         assert!(refused(&["protocol=paxos", "leader=1"]).contains("does nothing"));
     }
 
@@ -297,9 +298,9 @@ mod tests {
         let notes = |set: &[&str]| notes(&point(set).expect("a config"));
         assert_eq!(notes(&["network.delay=70ms"]), Vec::<String>::new());
         let close = notes(&["network.delay=80ms"]).remove(0);
-        assert!(close.contains("close to the 160ms") && close.contains("\"320ms\""), "{close}");
+        assert!(close.contains("close to the round trip of 160ms") && close.contains("\"320ms\""), "{close}");
         assert_eq!(notes(&["jitter=40ms"]).len(), 1);
         let resent = notes(&["client_delay=450ms", "network.delay=50ms"]).remove(0);
-        assert!(resent.contains("after 1s") && resent.contains("\"2s\""), "{resent}");
+        assert!(resent.contains("which takes 1s") && resent.contains("\"2s\""), "{resent}");
     }
 }

@@ -8,7 +8,7 @@ quorumbench_protocols::names! {
     /// The behaviour of replica 0.
     LiarName {
         None = "none": "every replica follows the protocol",
-        Twins = "twins": "replica 0 runs twice, and tells each half of its peers something else",
+        Twins = "twins": "replica 0 runs twice, and sends conflicting messages to the two halves of its peers",
         Selfish = "selfish": "replica 0 mines in secret, and publishes so that the others waste their blocks",
         DoubleSpend = "double-spend": "replica 0 mines in secret, and replaces blocks that are confirmed",
     }

@@ -141,9 +141,9 @@ const CLIENTS: &str = "clients";
 const END: Kind = Kind::Target(&[ANY, REPLICAS, CLIENTS]);
 
 keys_of_list! { "links":
-    FROM = key("from", END, ANY, "who sends");
-    TO = key("to", END, ANY, "who receives");
-    DELAY = key("delay", keys::DELAY.kind, "50us", "one way, whatever region either is in");
+    FROM = key("from", END, ANY, "the sender");
+    TO = key("to", END, ANY, "the receiver");
+    DELAY = key("delay", keys::DELAY.kind, "50us", "the one-way delay, whatever the regions of both ends");
     JITTER = key("jitter", keys::JITTER.kind, "10us", keys::JITTER.doc);
     JITTER_DISTRIBUTION = key("jitter_distribution", keys::JITTER_DISTRIBUTION.kind, "uniform",
         keys::JITTER_DISTRIBUTION.doc);
@@ -151,13 +151,13 @@ keys_of_list! { "links":
     LOSS_BURST = key("loss_burst", keys::LOSS_BURST.kind, "2", keys::LOSS_BURST.doc);
     REORDER = key("reorder", keys::REORDER.kind, "0.01", keys::REORDER.doc);
     REORDER_DELAY = key("reorder_delay", keys::REORDER_DELAY.kind, "1ms", keys::REORDER_DELAY.doc);
-    BANDWIDTH = key("bandwidth", keys::BANDWIDTH.kind, "1MB", "bytes a second");
+    BANDWIDTH = key("bandwidth", keys::BANDWIDTH.kind, "1MB", "the bandwidth of the link, in bytes per second");
 }
 
 pub(super) static LIST: List = List {
     name: "links",
     one: "a link",
-    about: "links that are other than [network] says; where two say the same, the later counts",
+    about: "links that differ from [network]; if two tables set the same key of a link, the later one counts",
     keys: KEYS,
     required: &[],
     assumed: &[&FROM, &TO],

@@ -368,8 +368,7 @@ impl Spec {
         let shared = self.points.iter().filter(|point| point.shares_memory()).count();
         (shared > 0 && self.values(&keys::PLACEMENT).contains(&processes)).then(|| {
             format!(
-                "{} {} is passed over at {shared} of {} points of {}, those with {} \"{}\": processes have no memory in \
-                 common",
+                "{} {} is skipped at {shared} of {} points of {}, those with {} \"{}\": processes share no memory",
                 keys::PLACEMENT,
                 processes.to_toml(),
                 self.points.len(),
@@ -526,9 +525,9 @@ impl Spec {
             |(key, values): &(&Key, &Vec<Value>)| key.default_value().is_some_and(|usual| **values != [usual]);
         let ignored = self.ignored();
         let changed: Vec<_> =
-            self.written().filter(is_changed).filter(|(key, _)| !ignored.contains(&key.full())).collect();
+            self.written().filter(is_changed).filter(|(key, _)| !ignored.contains(&key.full_label())).collect();
         let setting = |(key, values): &(&Key, &Vec<Value>)| {
-            format!("{}={}", key.name, values.iter().map(Value::to_string).collect::<Vec<_>>().join(","))
+            format!("{}={}", key.label(), values.iter().map(Value::to_string).collect::<Vec<_>>().join(","))
         };
         let tables = changed.chunk_by(|(one, _), (other, _)| one.section == other.section);
         let tables = tables

@@ -38,11 +38,11 @@ names! {
     /// Transport that carries frames between nodes.
     TransportName {
         Uring = "uring": "TCP on io_uring: batched submissions, received in place",
-        Mem = "mem": "mailboxes between threads of one process: the ceiling",
-        TokioTcp = "tokio-tcp": "TCP on tokio: what most would write, and the portable fallback",
+        Mem = "mem": "in-memory queues between threads of one process: the upper bound for all transports",
+        TokioTcp = "tokio-tcp": "TCP on tokio: the usual implementation, and the portable fallback",
         Quic = "quic": "QUIC in the node's own loop: every byte encrypted, every peer authenticated",
-        Sim = "sim": "a virtual network in virtual time, as far away as its keys say; never compared with real ones",
-        Population = "population": "none: gossip in rounds, over as many as 100 million nodes in memory",
+        Sim = "sim": "a simulated network in virtual time, with the delays in [network]; never compared with real ones",
+        Population = "population": "no transport: gossip simulated in rounds, over up to 100 million nodes in memory",
     }
 }
 
@@ -68,7 +68,8 @@ names! {
     Emulation {
         None = "none": "no emulation: the machine's own links",
         Shape = "shape": "each node delays the frames that it sends; needs no privileges",
-        Packets = "packets": "real links between network namespaces, which TCP and QUIC meet packet by packet; needs CAP_NET_ADMIN and CAP_SYS_ADMIN",
+        Packets = "packets": "real links between network namespaces, which delay and drop the packets of TCP and \
+                              QUIC; needs CAP_NET_ADMIN and CAP_SYS_ADMIN",
     }
 }
 
@@ -83,7 +84,7 @@ names! {
 names! {
     /// Durability of an acknowledged command.
     Durability {
-        None = "none": "memory only: what is measured is ordering, and a crash would lose it",
+        None = "none": "memory only: measures ordering alone, and a crash would lose the data",
         PageCache = "page-cache": "a log, written to the kernel: survives a killed process, not a power cut",
         Fsync = "fsync": "a log, synced before anything is acknowledged: survives both",
     }
@@ -94,7 +95,7 @@ names! {
     Pin {
         Auto = "auto": "spread; but off at every point of a config that has more nodes than cores, and either logs on a disk or values of 8 KiB or more over sockets",
         Spread = "spread": "each thread on a core of its own: idle cores first, and one socket while it has room; where there are too few, round robin over them",
-        Off = "off": "wherever the kernel puts it, which may differ from run to run",
+        Off = "off": "no pinning: the kernel places threads, possibly differently in each run",
     }
 }
 
@@ -102,7 +103,7 @@ names! {
     /// Assignment of nodes to threads.
     #[non_exhaustive]
     ThreadsName {
-        Own = "own": "each node has a thread of its own, as where it is deployed",
+        Own = "own": "each node has a thread of its own, as in a deployment",
         Shared = "shared": "a thread for each core, on which its nodes take turns: for closed loops with fewer cores than nodes",
     }
 }
@@ -121,7 +122,7 @@ names! {
     /// Separation of replicas and clients.
     Placement {
         Threads = "threads": "threads of one process: nothing between them but the transport",
-        Processes = "processes": "processes of their own, each with its memory and allocator, as where they are deployed",
+        Processes = "processes": "separate processes, each with its own memory and allocator, as in a deployment",
         Hosts = "hosts": "processes on the hosts that --hosts names",
     }
 }
@@ -140,7 +141,8 @@ names! {
     EntryName {
         Leader = "leader": "each client finds the leader, and stays with it",
         Redirect = "redirect": "each client sends every batch to a replica of its own, and again to the leader that this one names",
-        Forward = "forward": "each client sends every batch to a replica of its own, which passes it to the leader, and the answer back",
+        Forward = "forward": "each client sends every batch to a replica of its own, which forwards it to the leader \
+                              and passes the response back",
     }
 }
 
@@ -148,9 +150,11 @@ names! {
     /// Path that reads take.
     ReadsMode {
         Log = "log": "through the log, like writes: linearizable, at the price of a write",
-        Index = "index": "by the leader, or under zab and with `followers` any replica that asks it, once a majority says that it still leads: linearizable, a round trip for many reads",
+        Index = "index": "by the leader, once a majority has confirmed its leadership; under zab or with `followers` \
+                          also by any replica that asks the leader: linearizable, one round trip for many reads",
         Lease = "lease": "by the leader, at once while it holds a lease: linearizable if clocks run within 1 % of true time",
-        Stale = "stale": "by any replica, once it has what the client has seen: may lag behind others, but no client's reads go back or miss what it wrote",
+        Stale = "stale": "by any replica, once it has what the client has seen: may be stale, but each client gets \
+                          monotonic reads and reads its own writes",
     }
 }
 
@@ -193,15 +197,15 @@ impl ReadsMode {
 names! {
     /// Timing of the nodes' turns.
     Rounds {
-        Synchronous = "synchronous": "all at once, in cycles",
-        Asynchronous = "asynchronous": "each by a clock and at a phase of its own",
+        Synchronous = "synchronous": "all nodes at once, in synchronous cycles",
+        Asynchronous = "asynchronous": "each node by its own clock, at its own offset",
     }
 }
 
 /// The choice `tcp`, which leaves the implementation to the program.
 pub(super) const TCP: Choice = Choice {
     name: "tcp",
-    purpose: "TCP, as fast as this machine has it: uring where io_uring can be had, else tokio-tcp",
+    purpose: "the fastest TCP on this machine: uring if io_uring is available, otherwise tokio-tcp",
 };
 
 /// Choices of `cluster.transport`: `tcp` and every transport.

@@ -8,7 +8,7 @@ use super::point::Point;
 names! {
     /// A value of `cluster.commit_notice`.
     NoticeName {
-        Auto = "auto": "piggyback, unless the protocol has only one way",
+        Auto = "auto": "piggyback, unless the protocol supports only one method",
         Piggyback = "piggyback": "with the next slot or heartbeat",
         Immediate = "immediate": "at once, as etcd and ZooKeeper do; followers are fresher, and wake more often",
     }

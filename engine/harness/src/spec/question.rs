@@ -132,7 +132,8 @@ impl Question {
     }
 
     fn add_figure(&mut self, name: &str) -> Result<(), Complaint> {
-        let unknown = || Complaint::new(format!("names `{}`, which is no metric", brief(name))).help(figure_help(name));
+        let unknown =
+            || Complaint::new(format!("names `{}`, which is not a metric", brief(name))).help(figure_help(name));
         let figure = Figure::named(name).ok_or_else(unknown)?;
         if self.figures.contains(&figure) {
             return Err(twice(figure.name));
@@ -169,7 +170,7 @@ pub fn figure_help(name: &str) -> String {
     } else {
         near
     };
-    format!("{}`quorumbench list metrics` names all", near.unwrap_or_default())
+    format!("{}`quorumbench list metrics` lists all metrics", near.unwrap_or_default())
 }
 
 /// Returns whether an override sets a key of the question.
@@ -227,7 +228,7 @@ mod tests {
             ("figures = [50]", "takes names in quotes"),
             ("by = ['protocl']", "did you mean `cluster.protocol`?"),
             ("by = ['rate+rate']", "names `rate` twice"),
-            ("by = ['run.seed']", "is no axis"),
+            ("by = ['run.seed']", "is not an axis"),
             ("reference = ['replicas=5 18000']", "write `replicas=5: 18_000`"),
             ("reference = ['replica=5: 1ms']", "did you mean `cluster.replicas`?"),
             ("figure = ['p50']", "did you mean `question.metrics`?"),

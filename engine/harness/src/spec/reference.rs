@@ -17,7 +17,7 @@ pub fn explanation(name: &str) -> Result<String, String> {
     let key = all()
         .find(|key| key.section == section && key.name == own_name(section, last))
         .ok_or_else(|| unknown(&folded))?;
-    let mut text = format!("{}: {}\n", key.full(), key.doc);
+    let mut text = format!("{}: {}\n", key.full_label(), key.doc);
     let choices = choices(key).into_iter().map(|(name, purpose)| (format!("\"{name}\""), purpose.to_owned()));
     let facts = [("default", Some(default(key))), ("values", Some(values(key))), ("needs", needs(key))];
     let facts = facts.into_iter().filter_map(|(name, text)| Some((name.to_owned(), text?)));
@@ -33,19 +33,20 @@ pub fn explanation(name: &str) -> Result<String, String> {
 pub fn list() -> String {
     let mut text = String::new();
     for (section, keys) in tables() {
-        let width = keys.iter().map(|key| key.name.len()).max().unwrap_or_default();
+        let width = keys.iter().map(|key| key.label().len()).max().unwrap_or_default();
         let _ = writeln!(text, "{}", head(section));
-        keys.iter().for_each(|key| _ = writeln!(text, "  {:width$}  {}", key.name, key.doc));
+        keys.iter().for_each(|key| _ = writeln!(text, "  {:width$}  {}", key.label(), key.doc));
         text.push('\n');
     }
-    text + "`quorumbench list TABLE.KEY` has the default and the values of one."
+    text + "`quorumbench list TABLE.KEY` shows the default and the values of a key."
 }
 
 /// Returns the keys that a word may mean, and then those in whose name, meaning or choices `is_found` finds it.
 #[doc(hidden)]
 pub fn search(word: &str, is_found: &dyn Fn(&str) -> bool) -> Vec<&'static Key> {
     let has_choice = |key: &Key| choices(key).iter().any(|(name, purpose)| is_found(name) || is_found(purpose));
-    let described = all().filter(|key| is_found(&key.full()) || is_found(key.doc) || has_choice(key));
+    let described =
+        all().filter(|key| is_found(&key.full()) || is_found(key.label()) || is_found(key.doc) || has_choice(key));
     let aliased = all().filter(|key| key.name != word && key.name == own_name(key.section, word));
     let mut found: Vec<&Key> = Vec::new();
     for key in aliased.chain(guesses::meant("", word)).chain(described) {
@@ -58,16 +59,16 @@ pub fn search(word: &str, is_found: &dyn Fn(&str) -> bool) -> Vec<&'static Key> 
 
 /// Returns the reference as a page in Markdown.
 pub fn page() -> String {
-    let keys = super::document::ALIASES.map(|(section, alias, own)| format!("`{section}.{alias}` for `{own}`"));
-    let kinds = super::scalar::ALIASES.map(|(alias, own)| format!("the fault `{alias}` for `{own}`"));
-    let mut text = format!("{INTRODUCTION}\nOther names: {}, {}.\n", keys.join(", "), kinds.join(", "));
+    let keys = super::document::ALIASES.map(|(section, alias, own)| format!("`{section}.{alias}` or `{own}`"));
+    let kinds = super::scalar::ALIASES.map(|(alias, own)| format!("the fault `{alias}` or `{own}`"));
+    let mut text = format!("{INTRODUCTION}\nSome have two names: {}, {}.\n", keys.join(", "), kinds.join(", "));
     for (section, keys) in tables() {
         let _ = writeln!(text, "\n## {}\n\n| key | default | values | meaning |\n|---|---|---|---|", head(section));
         for key in keys {
             let choices = choices(key).into_iter().map(|(name, purpose)| format!("<br>`{name}`: {purpose}"));
             let needs = needs(key).map(|needs| format!("<br>Needs {needs}."));
             let meaning: String = std::iter::once(table_cell(key.doc)).chain(choices).chain(needs).collect();
-            let _ = writeln!(text, "| `{}` | {} | {} | {meaning} |", key.name, default(key), values(key));
+            let _ = writeln!(text, "| `{}` | {} | {} | {meaning} |", key.label(), default(key), values(key));
         }
     }
     text

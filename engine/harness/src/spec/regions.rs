@@ -230,7 +230,7 @@ pub(super) enum BadRegions {
     Pair(String),
     #[error("`{0:.80}` has several hyphens: put a space between two names that have any, as in `us-east us-west 60ms`")]
     Hyphens(String),
-    #[error("`{0}` is no name of letters, digits, `-` and `_`")]
+    #[error("`{0}` is not a name of letters, digits, `-` and `_`")]
     Name(String),
     #[error("`{0:.80}` is listed twice")]
     Twice(String),

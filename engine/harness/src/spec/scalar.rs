@@ -299,7 +299,7 @@ fn amount(written: &DeValue<'_>, units: &[Unit], key: &Key) -> Result<u64, Compl
             BadAmount::UnknownUnit(",") => refused().help("write a fraction with a point, such as 1.5"),
             BadAmount::UnknownUnit(unit) => unknown_unit(text, unit, units),
             BadAmount::TooFine => {
-                Complaint::new(format!("cannot be {found}: that is no whole number of {}", units::names(units)[0]))
+                Complaint::new(format!("cannot be {found}: that is not a whole number of {}", units::names(units)[0]))
             }
             BadAmount::NoNumber | BadAmount::TooLarge => refused(),
         })?,

@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value as Json, json};
 
-use super::document::LISTS;
+use super::document::{ALIASES, LISTS};
 use super::key::{Key, Syntax};
 use super::keys::{self, point_keys};
 use super::value::{AUTO, Kind};
@@ -24,7 +24,8 @@ pub fn config_schema() -> Json {
     let names: Vec<_> = axes.flat_map(|key| [key.full(), key.coordinate.to_owned()]).collect();
     let tuned = json!({"type": "array", "minItems": 1, "items": {"enum": names}});
     root["properties"]["tune"] = with(tuned, "description", keys::TUNE.doc);
-    let figures: Vec<&str> = Figure::all().map(|figure| figure.name).collect();
+    let mut figures: Vec<&str> = Figure::all().map(|figure| figure.name).collect();
+    figures.extend(Figure::all().filter(|figure| figure.label() != figure.name).map(Figure::label));
     let figures = json!({"anyOf": [{"enum": figures}, {"type": "string", "pattern": "@|^(count|per-command)[.]"}]});
     let text = json!({"type": "string"});
     for (key, item) in
@@ -32,6 +33,10 @@ pub fn config_schema() -> Json {
     {
         let list = json!({"anyOf": [item, {"type": "array", "items": item}]});
         root["properties"][key.section]["properties"][key.name] = with(list, "description", key.doc);
+    }
+    for (section, alias, own) in ALIASES {
+        let properties = &mut root["properties"][section]["properties"];
+        properties[alias] = properties[own].clone();
     }
     root["$schema"] = json!("http://json-schema.org/draft-07/schema#");
     root["title"] = json!("an experiment of quorumbench");

@@ -1,5 +1,6 @@
 //! The top-level key `tune`, which lists the axes that a search may change: `tune = ["batch.commands", "batch.window"]`.
 
+use super::document::own_name;
 use super::error::{Complaint, SpecError, nearest};
 use super::key::Key;
 use super::keys::point_keys;
@@ -24,13 +25,15 @@ pub(super) fn read(written: Written<'_>) -> Result<Vec<&'static str>, SpecError>
 
 /// Finds an axis by its full name or its coordinate.
 pub(super) fn axis(name: &str) -> Result<&'static Key, Complaint> {
-    let key = point_keys().iter().copied().find(|key| key.full() == name || key.coordinate == name);
+    let (section, word) = name.rsplit_once('.').unwrap_or(("", name));
+    let own = format!("{}{}", &name[..name.len() - word.len()], own_name(section, word));
+    let key = point_keys().iter().copied().find(|key| key.full() == own || key.coordinate == own);
     match key {
         Some(key) if key.axis => Ok(key),
-        Some(key) => Err(Complaint::new(format!("names {key}, which takes one value and is no axis"))),
+        Some(key) => Err(Complaint::new(format!("names {key}, which takes one value and is not an axis"))),
         None => {
             let last = name.rsplit('.').next().unwrap_or(name);
-            let complaint = Complaint::new(format!("names `{name}`, which is no key"));
+            let complaint = Complaint::new(format!("names `{name}`, which is not a key"));
             let axes = || point_keys().iter().filter(|key| key.axis);
             let near = nearest(last, axes().map(|key| key.name));
             Err(match axes().find(|key| Some(key.name) == near) {

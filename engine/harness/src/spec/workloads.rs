@@ -83,7 +83,7 @@ pub(super) fn pass_over_modes(settings: &mut [Vec<Value>], is_overridden: impl F
         return None;
     }
     settings[keys::position(&MODE)] = kept;
-    Some(format!("{MODE} {} is passed over, since not every protocol of the override has it", listed(&lacking)))
+    Some(format!("{MODE} {} is ignored, because not every protocol of the override supports it", listed(&lacking)))
 }
 
 fn workload(value: &Value) -> Option<YcsbWorkload> {

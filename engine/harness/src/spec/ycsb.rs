@@ -160,7 +160,7 @@ impl YcsbWorkload {
         let Some(&(known, rule)) = RULES.iter().find(|(known, _)| has(known)) else {
             let meant = nearest(name, RULES.iter().map(|&(known, _)| known));
             let remedy = meant.map_or("leave it out".into(), |meant| format!("did you mean `{meant}`?"));
-            return Err(format!("`{}` is no property of YCSB's core workload; {remedy}", brief(name)));
+            return Err(format!("`{}` is not a property of YCSB's core workload; {remedy}", brief(name)));
         };
         let refused = |why: &str| format!("`{name}={}` {why}", brief(value));
         let value = match rule {

@@ -61,7 +61,7 @@ impl WrittenEndpoint {
         };
         let rest = rest.trim_end_matches('/');
         if rest.contains('@') {
-            return Err("has a login, which results would store");
+            return Err("contains credentials, which would be stored with the results");
         }
         if rest.contains('/') {
             return Err("has a path, which only the last may have");
@@ -165,7 +165,7 @@ mod tests {
     fn a_wrong_endpoint_names_its_flaw() {
         for (text, flaw) in [
             ("unix://a", "scheme"),
-            ("root:secret@db:1", "login"),
+            ("root:secret@db:1", "credentials"),
             ("db:1/chroot", "path"),
             (":2379", "host"),
             ("db:0", "port"),

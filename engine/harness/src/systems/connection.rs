@@ -106,7 +106,7 @@ impl MemberConnection {
             }
             turned?;
             if gives_up() {
-                return Err(io::Error::new(ErrorKind::TimedOut, "it does not answer"));
+                return Err(io::Error::new(ErrorKind::TimedOut, "it does not respond"));
             }
             wait(&mut [self.interest()], LOOK)?;
         }
@@ -178,7 +178,7 @@ fn refusal(error: &rustls::Error) -> io::Error {
             "its key may be on the curve P-521, as that of --auto-tls is, which this client lacks; give it one of P-256, P-384, \
              Ed25519 or RSA. Over TLS 1.2, it may instead miss `cert` and `key`"
         }
-        rustls::Error::AlertReceived(_) => "it wants a client's certificate that it trusts, in `cert` and `key`",
+        rustls::Error::AlertReceived(_) => "it requires a client certificate that it trusts, in `cert` and `key`",
         _ => "if it has no TLS, leave `ca` out",
     };
     io::Error::new(ErrorKind::PermissionDenied, format!("TLS: {error}; {remedy}"))

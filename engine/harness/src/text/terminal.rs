@@ -107,7 +107,13 @@ impl Column {
 }
 
 /// Draws a table. Columns of the highest ranks are dropped if it exceeds `width`, and their titles are listed below it.
-pub fn table(mut columns: Vec<Column>, width: usize) -> String {
+pub fn table(columns: Vec<Column>, width: usize) -> String {
+    fitted(columns, width).0
+}
+
+/// Draws a [`table`], and returns the index of each column that it shows.
+pub fn fitted(mut columns: Vec<Column>, width: usize) -> (String, Vec<usize>) {
+    let mut shown: Vec<usize> = (0..columns.len()).collect();
     let mut left_out = Vec::new();
     loop {
         let table = drawn(&columns, Column::title);
@@ -124,8 +130,9 @@ pub fn table(mut columns: Vec<Column>, width: usize) -> String {
                 let more = format!(" wider terminals also show {}", left_out.join(", "));
                 text = format!("{text}\n{}", wrap(&more, width, " "));
             }
-            return text;
+            return (text, shown);
         };
+        shown.remove(last);
         left_out.push(columns.remove(last).title);
     }
 }

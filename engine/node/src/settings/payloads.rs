@@ -77,7 +77,7 @@ impl Payloads {
 impl Part {
     /// Parses `1% 1MB`, `1 % of 1 MB` or `1MB: 1%`.
     fn parse(text: &str, max_bytes: u64) -> Result<Self, String> {
-        let unfit = || format!("`{}` is no share in percent with a size", brief(text));
+        let unfit = || format!("`{}` is not a share in percent with a size", brief(text));
         let (percent, size) = match text.split_once('%').ok_or_else(unfit)? {
             (both, "") => both.trim_end().rsplit_once([' ', ':', '=']).map(|(size, percent)| (percent, size)),
             (percent, size) => Some((percent, size.trim_start().trim_start_matches("of"))),
@@ -122,9 +122,9 @@ mod tests {
             ("90% 1B, 1% 2B", "add up to 91 %"),
             ("50% 1B, 50% 1B", "1B twice"),
             ("99% 200, 1% 1KB", "`99% 200` is no"),
-            ("nan% 1B", "is no share"),
+            ("nan% 1B", "is not a share"),
             ("99% 1B, 1% 1GB", "1GB is more than 1MiB"),
-            ("%", "is no share"),
+            ("%", "is not a share"),
         ] {
             assert!(Payloads::parse(text, 1 << 20).is_err_and(|why| why.contains(cause)), "{text}");
         }

@@ -71,7 +71,7 @@ impl SyncTimes {
         }
         let (first, last) = (all[0], all[all.len() - 1]);
         match () {
-            () if first.percent > 50.0 => Err(format!("{} tells nothing of a usual sync: add p50", first.name())),
+            () if first.percent > 50.0 => Err(format!("{} says nothing about a typical sync: add p50", first.name())),
             () if last.ns > MAX_NS => Err(format!("{last} is more than a minute")),
             () => Ok(Self(all)),
         }

@@ -154,7 +154,7 @@ pub fn duration_ns(text: &str) -> Result<u64, String> {
     parse(text, DURATIONS).map_err(|bad| match bad {
         BadAmount::NoUnit => format!("a time needs a unit: {}", names(DURATIONS).join(", ")),
         BadAmount::UnknownUnit(unit) => format!("unknown unit `{unit}`; units are {}", names(DURATIONS).join(", ")),
-        BadAmount::NoNumber | BadAmount::TooFine | BadAmount::TooLarge => format!("`{text}` is no time"),
+        BadAmount::NoNumber | BadAmount::TooFine | BadAmount::TooLarge => format!("`{text}` is not a time"),
     })
 }
 

@@ -18,7 +18,7 @@ names! {
         Delay = "delay": "a frame takes far longer than usual",
         Bandwidth = "bandwidth": "frames queue for a slow link, and are dropped when its queue is full",
         Clog = "clog": "one link holds its frames until it is unclogged, and its connection may close; clogs are lifted in another order",
-        Partition = "partition": "two groups of nodes cannot reach each other",
+        Partition = "partition": "a network partition: two groups of nodes cannot reach each other",
         OneWay = "one-way": "a node receives frames, but its own do not reach one other node, or any",
         Bridge = "bridge": "two groups of nodes are connected only through one node",
         Pause = "pause": "a node pauses; its incoming frames wait",
@@ -44,7 +44,8 @@ names! {
         Promote = "promote": "a learner is promoted to a voter",
         Remove = "remove": "a member is removed; half of the time it is the leader",
         Replace = "replace": "the voters are replaced, through a joint configuration",
-        Deposed = "deposed": "a leader hands over or is paused, and then hears clients but no other node; not if reads go through the log",
+        Deposed = "deposed": "a leader transfers leadership or is paused, and then reaches clients but no other node; \
+                              not if reads go through the log",
         ClientGivesUp = "client-gives-up": "a client gives up on a command, which may be applied later, or never",
     }
 }

@@ -4,29 +4,25 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorumbench_harness::figures::{Figure, ResultKind};
 use quorumbench_harness::registry;
-use quorumbench_harness::results::doubts::{Doubt, LOWER_BOUNDS, TroubleSeverity};
+use quorumbench_harness::results::doubts::{Doubt, LOWER_BOUNDS, Trouble, TroubleSeverity};
 use quorumbench_harness::results::{Coordinates, WORLD};
 use quorumbench_harness::sorting::{InsertAll, SharedSort};
 use quorumbench_harness::spec::{MAX_FIGURES, Question};
 use quorumbench_harness::text::joined;
 
-use super::troubles::has_outage;
-use super::words::{capitalized, coordinate};
+use super::findings::Value;
+use super::problems::has_outage;
+use super::wording::capitalized;
 use crate::analysis::estimate::Estimate;
-use crate::analysis::lists::{bounds, distinct, grouped};
+use crate::analysis::lists::{distinct, grouped};
 use crate::analysis::max_throughput::MAX_THROUGHPUT;
+use crate::analysis::places::{axis_text, coordinate};
 use crate::analysis::points::{Group, LED_BY, LOAD, Point, Varied, contenders, value_text};
 
 /// The cells of one figure.
 pub(in crate::analysis) struct Cells<'a> {
     pub(in crate::analysis) figure: Figure,
-    /// Words that tell this part of the run from the others, such as `in virtual time`.
-    pub(super) part: String,
-    /// All axes that vary in the run.
-    pub(super) axes: Vec<&'a Varied>,
-    pub(super) compared: Vec<&'a Varied>,
-    /// Conditions of which each setting is shown.
-    pub(super) across: Vec<&'a Varied>,
+    pub(super) layout: Layout<'a>,
     /// Rows under all conditions. Only those with the fixed ones are shown.
     pub(super) rows: Vec<Row<'a>>,
     /// The number of comparisons in the whole answer.
@@ -45,13 +41,12 @@ pub(in crate::analysis) struct Row<'a> {
 }
 
 /// A figure of one point.
+#[derive(Clone)]
 pub(in crate::analysis) struct Cell<'a> {
     /// The point's values on the compared axes.
     pub(in crate::analysis) name: String,
     pub(in crate::analysis) point: &'a Point,
     pub(in crate::analysis) estimate: Option<Estimate>,
-    /// The point's value on the first compared axis.
-    coordinate: &'a str,
     pub(super) doubts: Vec<Doubt>,
     /// True if the value is a lower bound, whatever the doubts say.
     pub(super) is_bound: bool,
@@ -62,67 +57,67 @@ impl<'a> Cells<'a> {
         self.rows.iter().filter(|row| row.is_shown)
     }
 
-    /// Returns the shown rows that have a value, first those whose values differ most, and of equal ones the last.
-    pub(super) fn by_spread(&self) -> Vec<&Row<'a>> {
-        let mut rows: Vec<_> =
-            self.shown().filter(|row| row.cells.iter().any(|cell| cell.estimate.is_some())).collect();
-        let spread = |row: &Row<'_>| {
-            let [low, high] = row.bounds();
-            high - low
-        };
-        rows.shared_sort_by(|a, b| spread(a).max(0.0).total_cmp(&spread(b).max(0.0)));
-        rows.reverse();
-        rows
+    /// Lays out the same cells along other axes, with all remaining ones as conditions.
+    pub(super) fn along(&self, axes: &[&'a Varied]) -> Self {
+        let known: BTreeMap<&Coordinates, &Cell<'a>> = self.all().map(|cell| (&cell.point.at, cell)).insert_all();
+        let cell_of =
+            |point: &'a Point| known.get(&point.at).map_or_else(|| Cell::of(point, self.figure), |&it| it.clone());
+        self.layout.along(axes).cells_of(self.figure, &cell_of)
+    }
+
+    fn all(&self) -> impl Iterator<Item = &Cell<'a>> {
+        self.rows.iter().flat_map(|row| &row.cells)
+    }
+
+    /// Returns true for the single rates of curves, which the run chose and the config did not ask for.
+    pub(super) fn is_scouted(&self) -> bool {
+        self.shown().flat_map(|row| &row.cells).any(|cell| cell.point.is_scouted)
     }
 
     /// Returns true for times without service that are only the gaps between arrivals.
     pub(super) fn is_chance(&self) -> bool {
-        self.figure.name == "no-service"
-            && self.rows.iter().flat_map(|row| &row.cells).all(|cell| !has_outage(cell.point))
+        self.figure.name == "no-service" && self.all().all(|cell| !has_outage(cell.point))
     }
 
     /// Returns the compared axis, if its values are amounts and no rivals.
     pub(super) fn quantity(&self) -> Option<&str> {
-        quantity(&self.compared)
+        quantity(&self.layout.compared)
     }
 
-    /// Returns the rows about which the answer says something: all with rivals, or the shown ones of a quantity.
-    pub(super) fn stated(&self) -> impl Iterator<Item = &Row<'a>> {
-        let (is_chance, is_quantity) = (self.is_chance(), self.quantity().is_some());
-        self.rows.iter().filter(move |row| !is_chance && (row.is_shown || !is_quantity))
+    /// Returns the rows about which the answer says something. Rows of floors count only where there are no others.
+    pub(super) fn stated(&self) -> Vec<&Row<'a>> {
+        let rows = self.rows.iter().filter_map(|row| Some((row, row.first_rival()?.point)));
+        if self.is_chance() { Vec::new() } else { contenders(rows, |row| row.1).into_iter().map(|row| row.0).collect() }
     }
 
-    /// Returns the number of comparisons that may be stated. Any rival may turn out the best, so all pairs count.
+    /// Returns the number of comparisons that may be stated. Any rival may turn out the best, so all pairs count. An amount is
+    /// compared with the smallest.
     pub(super) fn count_comparisons(&self) -> usize {
         let pairs = |row: &Row<'_>| {
-            let rivals = row.rivals().len();
-            let pairs = rivals * rivals.saturating_sub(1) / 2;
-            if self.quantity().is_some() { pairs.min(1) } else { pairs }
+            let others = row.rivals().len().saturating_sub(1);
+            if self.quantity().is_some() { others } else { others * (others + 1) / 2 }
         };
-        self.stated().map(pairs).sum()
+        self.stated().into_iter().map(pairs).sum()
     }
 
     /// Returns words such as `Median response time (p50) by protocol`.
     pub(in crate::analysis) fn title(&self) -> String {
-        let Figure { name, definition, .. } = self.figure;
-        let axes: Vec<&str> = self.compared.iter().map(|axis| axis.name.as_str()).collect();
+        let (name, definition) = (self.figure.label(), self.figure.definition);
+        let axes: Vec<&str> = self.layout.compared.iter().map(|axis| axis_text(&axis.name)).collect();
         let by = if axes.is_empty() { String::new() } else { format!("by {}", joined(&axes, "and")) };
         let subject = if name == MAX_THROUGHPUT.name {
             "Max throughput".into()
+        } else if name == definition {
+            capitalized(name)
         } else {
             format!("{} ({name})", capitalized(definition))
         };
-        let words = [&subject, &self.part, &by];
+        let words = [&subject, &self.layout.part, &by];
         words.into_iter().filter(|word| !word.is_empty()).cloned().collect::<Vec<_>>().join(" ")
     }
 }
 
 impl<'a> Row<'a> {
-    /// Returns all its conditions as text.
-    pub(super) fn place(&self) -> String {
-        [&*self.name, &self.fixed].into_iter().filter(|text| !text.is_empty()).collect::<Vec<_>>().join(", ")
-    }
-
     /// Returns the first cell that has a value and is no floor.
     pub(super) fn first_rival(&self) -> Option<&Cell<'a>> {
         self.rivals().first().copied()
@@ -132,32 +127,29 @@ impl<'a> Row<'a> {
     pub(super) fn rivals(&self) -> Vec<&Cell<'a>> {
         contenders(self.cells.iter().filter(|cell| cell.estimate.is_some()), |cell| cell.point)
     }
-
-    /// Returns whether the cell with this name has the lowest or the highest value.
-    pub(super) fn is_extreme(&self, name: &str) -> bool {
-        self.cells.iter().any(|cell| cell.name == name && self.bounds().contains(&cell.value()))
-    }
-
-    /// Returns whether its rivals differ by more than a hundredth.
-    pub(super) fn differs(&self) -> bool {
-        let [low, high] = self.bounds();
-        high > 1.01 * low
-    }
-
-    fn bounds(&self) -> [f64; 2] {
-        bounds(self.rivals().into_iter().map(Cell::value))
-    }
 }
 
-impl Cell<'_> {
+impl<'a> Cell<'a> {
+    pub(super) fn of(point: &'a Point, figure: Figure) -> Self {
+        let (estimate, doubts) = (point.estimate(figure), point.doubts(figure));
+        Self { name: String::new(), point, estimate, doubts, is_bound: false }
+    }
+
     /// Returns the value, or else not a number.
     pub(super) fn value(&self) -> f64 {
         self.estimate.as_ref().map_or(f64::NAN, |estimate| estimate.value)
     }
 
-    pub(super) fn text(&self, figure: Figure) -> String {
-        let bound = if self.is_exact() { "" } else { "over " };
-        if self.value().is_finite() { bound.to_owned() + &figure.text(self.value()) } else { "never".into() }
+    /// Returns the cell as a finding.
+    pub(super) fn found(&self) -> Value {
+        Value {
+            name: self.name.clone(),
+            value: self.value(),
+            is_lower_bound: !self.is_exact(),
+            interval: self.estimate.as_ref().and_then(|estimate| estimate.interval),
+            doubts: self.marks(),
+            ..Value::default()
+        }
     }
 
     /// Returns true if the value comes from the point's repetitions.
@@ -170,23 +162,14 @@ impl Cell<'_> {
         !self.is_bound && self.doubts.iter().all(|doubt| !LOWER_BOUNDS.contains(&doubt.trouble.code))
     }
 
-    pub(super) fn quantity(&self) -> &str {
-        self.coordinate
-    }
-
     pub(in crate::analysis) fn marks(&self) -> Vec<String> {
         distinct(self.doubts.iter().map(|doubt| doubt.trouble.mark))
     }
 
-    /// Returns the mark of a doubt of this severity that the rivals do not share.
-    pub(super) fn handicap(&self, severity: TroubleSeverity, rivals: &[&Self]) -> Option<&'static str> {
-        let mut doubts = self.doubts.iter().filter(|doubt| doubt.trouble.severity == severity);
+    /// Returns the mark of a doubt that `counts`, and that the rivals do not share.
+    pub(super) fn handicap(&self, rivals: &[&Self], counts: impl Fn(&Trouble) -> bool) -> Option<&'static str> {
+        let mut doubts = self.doubts.iter().filter(|doubt| counts(doubt.trouble));
         doubts.find(|doubt| !rivals.iter().all(|rival| rival.shares(doubt))).map(|doubt| doubt.trouble.mark)
-    }
-
-    /// Returns the change that would narrow the cell's interval.
-    pub(super) fn remedy(&self) -> &'static str {
-        if self.point.has_auto_repetitions { "raise run.budget" } else { "try --set repetitions=auto" }
     }
 
     /// Returns whether a rival's doubt hit this cell about as much. Noise that hits some windows of each is in their interval.
@@ -200,18 +183,25 @@ impl Cell<'_> {
 }
 
 /// The roles of the axes in a part of a run.
+#[derive(Clone)]
 pub(super) struct Layout<'a> {
     family: &'static ResultKind,
-    part: String,
+    /// Words that tell this part of the run from the others, such as `in a closed loop`.
+    pub(super) part: String,
     points: Vec<&'a Point>,
-    axes: Vec<&'a Varied>,
-    compared: Vec<&'a Varied>,
+    /// All axes that vary in the run.
+    pub(super) axes: Vec<&'a Varied>,
+    pub(super) compared: Vec<&'a Varied>,
     /// Conditions of which each setting is shown.
-    across: Vec<&'a Varied>,
+    pub(super) across: Vec<&'a Varied>,
     /// Conditions of which the last setting that has a figure is shown, however that came out.
-    fixed: Vec<&'a Varied>,
+    pub(super) fixed: Vec<&'a Varied>,
+    /// The other axes that have an effect of their own. Those that the question combines stand together.
+    pub(super) others: Vec<Vec<&'a Varied>>,
 }
 
+/// Values that would be read as a word of the sentence around them.
+const PLAIN_WORDS: [&str; 9] = ["true", "false", "none", "off", "on", "auto", "all", "any", "never"];
 /// The largest share of the repetitions by which noise may hit one rival more often than another.
 const MAX_UNEQUAL_SHARE: f64 = 0.5;
 /// Most cells of a figure if the config does not name the axes.
@@ -228,18 +218,15 @@ impl<'a> Layout<'a> {
         }
         let mut across = by.concat();
         let mut compared: Vec<&Varied> = across.drain(..by.first().map_or(0, Vec::len)).collect();
-        // Chance picks the leader, unless the compared axis does.
-        let picks_leader = compared.iter().any(|axis| ["leader", "round_trips"].contains(&axis.name.as_str()));
-        if picks_leader { &mut compared } else { &mut across }
+        if picks_leader(&compared) { &mut compared } else { &mut across }
             .extend(group.axis(LED_BY).filter(|axis| axis.values.len() > 1));
         let is_named = |name: &str| compared.iter().chain(&across).any(|axis| axis.name == name);
         // The part's name tells the kind of loop.
         let is_told = |axis: &Varied| ["arrival", LED_BY].contains(&axis.name.as_str()) && !axis.varies(points);
-        let fixed = axes.iter().copied().filter(|axis| !is_named(&axis.name) && !is_told(axis)).collect();
-        let mut kept = points.to_vec();
-        kept.retain(|point| point.floor_axis().is_none_or(is_named));
-        let points = if kept.is_empty() { points.to_vec() } else { kept };
-        Self { family: group.family, part, points, axes, compared, across, fixed }
+        let fixed: Vec<_> = axes.iter().copied().filter(|axis| !is_named(&axis.name) && !is_told(axis)).collect();
+        let unnamed = fixed.iter().filter(|axis| axis.name != LED_BY && axis.varies(points));
+        let others = by.into_iter().skip(1).chain(unnamed.map(|&axis| vec![axis])).collect();
+        Self { family: group.family, part, points: points.to_vec(), axes, compared, across, fixed, others }
     }
 
     /// Lays out a point for each curve, with a row for each setting of the axes that are not compared.
@@ -249,21 +236,38 @@ impl<'a> Layout<'a> {
         [axes, compared]: [&[&'a Varied]; 2],
         part: String,
     ) -> Self {
-        let across = axes.iter().copied().filter(|axis| compared.iter().all(|other| other.name != axis.name)).collect();
-        Self {
-            family: group.family,
-            part,
-            points,
-            axes: axes.to_vec(),
-            compared: compared.to_vec(),
-            across,
-            fixed: Vec::new(),
+        let across = without(axes, compared);
+        let others = across.iter().map(|&axis| vec![axis]).collect();
+        let (axes, compared) = (axes.to_vec(), compared.to_vec());
+        Self { family: group.family, part, points, axes, compared, across, fixed: Vec::new(), others }
+    }
+
+    fn along(&self, axes: &[&'a Varied]) -> Self {
+        let all = [&self.compared[..], &self.across, &self.fixed].concat();
+        let mut compared = axes.to_vec();
+        if picks_leader(axes) {
+            compared.extend(all.iter().find(|axis| axis.name == LED_BY));
         }
+        Self { across: without(&all, &compared), compared, fixed: Vec::new(), ..self.clone() }
+    }
+
+    /// Returns the axes that are not compared, in the order of a config.
+    pub(super) fn conditions(&self) -> Vec<&'a Varied> {
+        without(&self.axes, &self.compared)
+    }
+
+    /// Returns the points without those floors whose axis is not shown.
+    fn points(&self) -> Vec<&'a Point> {
+        let is_shown = |name: &str| self.compared.iter().chain(&self.across).any(|axis| axis.name == name);
+        let mut kept = self.points.clone();
+        kept.retain(|point| point.floor_axis().is_none_or(is_shown));
+        if kept.is_empty() { self.points.clone() } else { kept }
     }
 
     /// Returns the figures of the question that some point has, or else the family's main ones that are not all zero.
     pub(super) fn figures(&self, question: &Question) -> Vec<Figure> {
-        let has = |figure: &Figure| self.points.iter().any(|point| point.estimate(*figure).is_some());
+        let points = self.points();
+        let has = |figure: &Figure| points.iter().any(|point| point.estimate(*figure).is_some());
         let asked: Vec<Figure> = question.figures.iter().copied().filter(has).collect();
         if !asked.is_empty() {
             return asked;
@@ -271,7 +275,7 @@ impl<'a> Layout<'a> {
         // An open loop answers what it offers.
         let tells = |figure: &Figure| {
             let tells = |point: &&Point| figure.name != "throughput" || point.is_closed();
-            self.points.iter().copied().filter(tells).any(|point| point.value(*figure) > Some(0.0))
+            points.iter().copied().filter(tells).any(|point| point.value(*figure) > Some(0.0))
         };
         // Faults are what a config with any asks about.
         let (of_faults, others): (Vec<Figure>, Vec<Figure>) =
@@ -286,12 +290,15 @@ impl<'a> Layout<'a> {
     }
 
     pub(super) fn cells(&self, figure: Figure) -> Cells<'a> {
+        self.cells_of(figure, &|point| Cell::of(point, figure))
+    }
+
+    pub(super) fn cells_of(&self, figure: Figure, cell_of: &dyn Fn(&'a Point) -> Cell<'a>) -> Cells<'a> {
         let conditions = [&self.fixed[..], &self.across].concat();
         let ranks = |point: &Point| -> Vec<Option<usize>> {
             conditions.iter().map(|axis| point.at.contains_key(&axis.name).then(|| axis.rank(point))).collect()
         };
-        let by_ranks: BTreeMap<_, _> =
-            grouped(self.points.iter().copied(), |point| ranks(point)).into_iter().insert_all();
+        let by_ranks: BTreeMap<_, _> = grouped(self.points(), |point| ranks(point)).into_iter().insert_all();
         // A point to which a condition does not apply stands in the rows of all its values.
         let applying = |ranks: &Vec<Option<usize>>| ranks.iter().map(Option::is_some).collect();
         let shapes: BTreeSet<Vec<bool>> = by_ranks.keys().map(applying).collect();
@@ -311,25 +318,16 @@ impl<'a> Layout<'a> {
             points
         };
         let is_measured =
-            |setting: &&Vec<usize>| points_of(setting).iter().any(|point| point.estimate(figure).is_some());
+            |setting: &&Vec<usize>| points_of(setting).iter().any(|point| cell_of(point).estimate.is_some());
         let shown = settings.iter().rfind(is_measured).or(settings.last());
         let shown = shown.map_or(&[][..], |setting| &setting[..self.fixed.len()]);
-        let rows =
-            settings.iter().map(|setting| self.row(figure, &points_of(setting), setting.starts_with(shown))).collect();
-        let (axes, compared, across) = (self.axes.clone(), self.compared.clone(), self.across.clone());
-        Cells { figure, part: self.part.clone(), axes, compared, across, rows, comparisons: 1 }
+        let rows = settings.iter().map(|setting| self.row(cell_of, &points_of(setting), setting.starts_with(shown)));
+        Cells { figure, layout: self.clone(), rows: rows.collect(), comparisons: 1 }
     }
 
-    fn row(&self, figure: Figure, points: &[&'a Point], is_shown: bool) -> Row<'a> {
+    fn row(&self, cell_of: &dyn Fn(&'a Point) -> Cell<'a>, points: &[&'a Point], is_shown: bool) -> Row<'a> {
         let rivals: Vec<&Point> = points.iter().copied().filter(|point| point.floor_axis().is_none()).collect();
-        let cell = |&point: &&'a Point| Cell {
-            name: self.name(point),
-            point,
-            estimate: point.estimate(figure),
-            coordinate: self.compared.first().map_or("", |axis| point.axis(&axis.name)),
-            doubts: point.doubts(figure),
-            is_bound: false,
-        };
+        let cell = |&point: &&'a Point| Cell { name: self.name(point), ..cell_of(point) };
         let mut conditions = Coordinates::new();
         let mut text = |axes: &[&Varied]| {
             let said = axes.iter().filter_map(|axis| {
@@ -362,7 +360,7 @@ impl<'a> Layout<'a> {
             let value =
                 point.at.get(&axis.name).filter(|&value| axis.name != LED_BY || value != point.axis("leader"))?;
             let is_clear = index == 0
-                && value.parse::<bool>().is_err()
+                && (!PLAIN_WORDS.contains(&value.as_str()) || point.floor_axis().is_some())
                 && (!axis.is_quantity() || quantity(&self.compared).is_some());
             Some(if is_clear { value_text(value) } else { coordinate(&axis.name, &[value]) })
         };
@@ -373,6 +371,15 @@ impl<'a> Layout<'a> {
         }
         words.join(" ")
     }
+}
+
+/// Returns true if these axes choose the leader. Otherwise chance does.
+fn picks_leader(axes: &[&Varied]) -> bool {
+    axes.iter().any(|axis| ["leader", "round_trips"].contains(&axis.name.as_str()))
+}
+
+fn without<'a>(axes: &[&'a Varied], others: &[&Varied]) -> Vec<&'a Varied> {
+    axes.iter().copied().filter(|axis| others.iter().all(|other| other.name != axis.name)).collect()
 }
 
 /// Returns the axes for a config that names none, as many as make a small table: names before quantities, and the load last.
@@ -394,7 +401,7 @@ fn usual_axes<'a>(axes: &[&'a Varied], points: &[&Point]) -> Vec<&'a Varied> {
 }
 
 /// Returns the only one of these axes, if its values are amounts, and not the ids of nodes.
-pub(super) fn quantity<'a>(axes: &[&'a Varied]) -> Option<&'a str> {
+fn quantity<'a>(axes: &[&'a Varied]) -> Option<&'a str> {
     let [axis] = axes else { return None };
     let has_ids = ["leader", "entry", "target", "from", "to"].contains(&axis.name.rsplit('_').next()?);
     (axis.is_quantity() && !has_ids).then_some(&axis.name)

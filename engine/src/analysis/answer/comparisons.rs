@@ -5,38 +5,51 @@ use quorumbench_harness::spec::Question;
 use serde_json::{Value as Json, json};
 
 use super::cells::{Cell, Cells, Row};
-use super::curves::{Curves, stored_axes};
+use super::curves::Curves;
 use super::difference::Difference;
-use super::growth;
-use super::winner::{Ranked, Ranking};
+use super::ranking::Ranking;
+use super::trends::Trend;
+use crate::analysis::places::stored_axes;
 use crate::analysis::points::Group;
 
 /// All cells that an answer compares.
 pub(super) struct Compared<'a> {
-    /// The cells of single points, by part of the run and figure.
-    pub(super) parts: Vec<Vec<Cells<'a>>>,
-    /// For each group, its curves with the cells of their max throughput.
-    pub(super) curves: Vec<(Curves<'a>, Vec<Cells<'a>>)>,
+    /// The curves of each group.
+    pub(super) curves: Vec<Curves<'a>>,
+    /// The study of the max throughput, if there are curves, and then those of single points.
+    pub(super) studies: Vec<Study<'a>>,
+    /// Cells that are shown, and not compared.
+    pub(super) uncompared: Vec<Cells<'a>>,
 }
 
+/// The cells of points that compare with each other: for each axis, those of each metric. The axis of the question comes first.
+pub(super) struct Study<'a>(pub(super) Vec<Vec<Cells<'a>>>);
+
 impl<'a> Compared<'a> {
-    pub(super) fn of(groups: &'a [Group], question: &Question, mut parts: Vec<Vec<Cells<'a>>>) -> Self {
-        // The single rates of a scouted curve are left out, because the config did not ask for them.
-        parts.retain(|part| !part[0].shown().flat_map(|row| &row.cells).any(|cell| cell.point.is_scouted));
-        let of_group = |group| {
-            let curves = Curves::of(group, question);
-            let cells = curves.cells(group);
-            (curves, cells)
-        };
-        let mut compared = Self { parts, curves: groups.iter().map(of_group).collect() };
+    pub(super) fn of(groups: &'a [Group], question: &Question, parts: Vec<Vec<Cells<'a>>>) -> Self {
+        let curves: Vec<Curves<'a>> = groups.iter().map(|group| Curves::of(group, question)).collect();
+        let (mut asked, mut uncompared) = (Vec::new(), Vec::new());
+        for [max_throughput, latency] in curves.iter().zip(groups).flat_map(|(curves, group)| curves.cells(group)) {
+            if !latency.is_scouted() {
+                asked.push(vec![max_throughput]);
+            } else if latency.rows[0].cells[0].point.is_virtual() {
+                asked.push(vec![max_throughput, latency]);
+            } else {
+                // A measured curve spends its rounds on the max throughput, and has too few at low load for a verdict.
+                asked.push(vec![max_throughput]);
+                uncompared.push(latency);
+            }
+        }
+        asked.extend(parts.into_iter().filter(|part| !part[0].is_scouted()));
+        let mut compared = Self { curves, studies: asked.into_iter().map(Study::of).collect(), uncompared };
         let count = compared.all().map(Cells::count_comparisons).sum();
-        let of_curves = compared.curves.iter_mut().flat_map(|(_, cells)| cells);
-        compared.parts.iter_mut().flatten().chain(of_curves).for_each(|cells| cells.comparisons = count);
+        let all = compared.studies.iter_mut().flat_map(|study| &mut study.0).flatten();
+        all.for_each(|cells| cells.comparisons = count);
         compared
     }
 
     fn all(&self) -> impl Iterator<Item = &Cells<'a>> {
-        self.curves.iter().flat_map(|(_, cells)| cells).chain(self.parts.iter().flatten())
+        self.studies.iter().flat_map(|study| &study.0).flatten()
     }
 
     /// Returns each row that further rounds would improve, with its figure and its precision.
@@ -56,17 +69,23 @@ impl<'a> Compared<'a> {
         rows
     }
 
-    /// Returns the comparisons as `--json` has them. Those of a ranking that a doubt makes void are left out.
+    pub(super) fn has_ratio_of_one_seed(&self) -> bool {
+        let mut all =
+            self.all().flat_map(|cells| cells.stated().into_iter().flat_map(move |row| comparisons(cells, row)));
+        all.any(|(_, difference)| difference.is_of_one_seed())
+    }
+
+    /// Returns the comparisons along the axis of the question, as `--json` has them. Those that recommend nothing are left out.
     pub(super) fn documents(&self) -> Vec<Json> {
         let mut documents = Vec::new();
-        for cells in self.all() {
-            let is_void = |row| matches!(Ranked::of(cells, row), Some(Ranked { ranking: Ranking::Void(_), .. }));
-            for row in cells.stated().filter(|&row| cells.quantity().is_some() || !is_void(row)) {
+        for cells in self.studies.iter().flat_map(|study| &study.0[0]) {
+            let is_void = |row| Ranking::of(cells, row).is_some_and(|ranking| ranking.obstacle.is_some());
+            for row in cells.stated().into_iter().filter(|&row| cells.quantity().is_some() || !is_void(row)) {
                 documents.extend(comparisons(cells, row).into_iter().map(|([base, other], difference)| {
                     json!({
                         "figure": cells.figure.name,
-                        "axes": stored_axes(other.point, &cells.axes),
-                        "over": stored_axes(base.point, &cells.axes),
+                        "axes": stored_axes(other.point, &cells.layout.axes),
+                        "over": stored_axes(base.point, &cells.layout.axes),
                         "ratio": Some(difference.ratio).filter(|ratio| ratio.is_normal()),
                         "interval": difference.interval,
                         "verdict": difference.evidence.name(),
@@ -79,13 +98,27 @@ impl<'a> Compared<'a> {
     }
 }
 
-/// Returns the comparisons of a row, each the second cell over the first: the ends of a quantity, or the best and each rival.
+impl<'a> Study<'a> {
+    fn of(asked: Vec<Cells<'a>>) -> Self {
+        let along = |axes: &Vec<_>| asked.iter().map(|cells| cells.along(axes)).collect();
+        let others: Vec<Vec<Cells<'a>>> = asked[0].layout.others.iter().map(along).collect();
+        Self(std::iter::once(asked).chain(others).collect())
+    }
+}
+
+/// Returns the comparisons of a row, each the second cell over the first: the ends of a trend, or the best and each other candidate
+/// with the larger value second.
 fn comparisons<'a>(cells: &Cells<'_>, row: &'a Row<'a>) -> Vec<([&'a Cell<'a>; 2], Difference)> {
     if cells.quantity().is_some() {
-        let change = growth::change(cells, row);
-        return Vec::from_iter(change.map(|(line, difference)| ([line[0], line[line.len() - 1]], difference)));
+        return Vec::from_iter(Trend::of(cells, row).map(|trend| (trend.ends, trend.difference)));
     }
-    let Some(Ranked { best: Some(best), leads, .. }) = Ranked::of(cells, row) else { return Vec::new() };
-    let ordered = |other| if cells.figure.more_is_better { [other, best] } else { [best, other] };
-    leads.into_iter().map(|(other, difference)| (ordered(other), difference)).collect()
+    let Some(Ranking { sound, differences, .. }) = Ranking::of(cells, row) else { return Vec::new() };
+    let ordered = |(&other, difference): (&&'a Cell<'a>, Difference)| {
+        if cells.figure.more_is_better {
+            ([other, sound[0]], difference.inverted())
+        } else {
+            ([sound[0], other], difference)
+        }
+    };
+    sound.iter().skip(1).zip(differences).map(ordered).collect()
 }

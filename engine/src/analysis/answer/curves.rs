@@ -4,17 +4,17 @@ use std::collections::BTreeMap;
 
 use quorumbench_harness::figures::Figure;
 use quorumbench_harness::results::doubts::TroubleSeverity;
-use quorumbench_harness::results::{Coordinates, WORLD, setting_of};
+use quorumbench_harness::results::{Coordinates, WORLD};
 use quorumbench_harness::sorting::InsertAll;
 use quorumbench_harness::spec::Question;
-use quorumbench_harness::text::rate_text;
-use serde_json::{Map, Value as Json, json};
+use serde_json::{Value as Json, json};
 
-use super::cells::{Cells, Layout};
-use super::words::{capitalized, label};
+use super::cells::{Cell, Cells, Layout};
+use super::findings::Knee;
 use crate::analysis::curves::{Curve, Step};
-use crate::analysis::lists::{distinct, grouped};
+use crate::analysis::lists::grouped;
 use crate::analysis::max_throughput::MAX_THROUGHPUT;
+use crate::analysis::places::stored_axes;
 use crate::analysis::points::{Group, LED_BY, Point, RATE, Varied};
 
 /// The curves that an answer tells of.
@@ -55,55 +55,42 @@ impl<'a> Curves<'a> {
         })
     }
 
-    /// Returns a sentence for each of the first curves, such as `raft has a max throughput of 66,100 commands/s`.
-    pub(super) fn tops(&self) -> Vec<String> {
-        let mut said: Vec<String> = self.all.iter().take(MAX_CURVES).map(|curve| self.top(curve)).collect();
-        let count = self.all.len();
-        said.extend((count > MAX_CURVES).then(|| format!("The report's charts have all {count} curves.")));
-        said
-    }
-
-    /// Says so if the rates that hold are those of the probes.
-    pub(super) fn caveat(&self) -> Option<String> {
-        let text = "Where faults cost answers at every rate, the highest rate is that without them; its metrics are with them.";
-        self.all.iter().any(|curve| curve.is_judged_without_faults).then(|| text.to_owned())
-    }
-
-    /// Returns the max throughput of all curves as cells. Measured and simulated curves do not compare, and have their own.
-    pub(super) fn cells(&self, group: &'a Group) -> Vec<Cells<'a>> {
+    /// Returns the max throughput of all curves as cells, and their median latency at the lightest load. Measured and simulated curves
+    /// do not compare, and have their own.
+    pub(super) fn cells(&self, group: &'a Group) -> Vec<[Cells<'a>; 2]> {
         let worlds = grouped(&self.all, |curve| curve.lightest().is_virtual());
         let of_world = |(is_virtual, curves): &(bool, Vec<&Curve<'a>>)| {
-            let part = match is_virtual {
+            let world = match is_virtual {
                 _ if worlds.len() == 1 => "",
-                true => "in virtual time",
-                false => "in real time",
+                true => "when simulated",
+                false => "when measured",
             };
+            let layout = |points, part| Layout::of_curves(group, points, [&self.axes, &self.compared], part);
             // More rounds go to a cell's point, so it is the one that measures the max throughput.
-            let point = |curve: &Curve<'a>| {
+            let point = |curve: &&Curve<'a>| {
                 curve.saturated().or(curve.past_top().first()).map_or(curve.lightest(), Step::point)
             };
-            let points: Vec<&Point> = curves.iter().map(|curve| point(curve)).collect();
-            let by_point: BTreeMap<_, _> = points.iter().map(|point| &point.at).zip(curves).insert_all();
-            let mut cells = Layout::of_curves(group, points.clone(), [&self.axes, &self.compared], part.into())
-                .cells(MAX_THROUGHPUT);
-            for cell in cells.rows.iter_mut().flat_map(|row| &mut row.cells) {
-                let curve = by_point[&cell.point.at];
-                (cell.estimate, cell.is_bound) = (curve.max_throughput(), curve.why_at_least().is_some());
-                cell.doubts = cell.point.doubts(Figure::known("throughput"));
-                cell.doubts.retain(|doubt| {
-                    doubt.trouble.severity == TroubleSeverity::Disturbing && !doubt.trouble.is_of_overload
-                });
-            }
-            cells
+            let by_point: BTreeMap<_, _> = curves.iter().map(|curve| (&point(curve).at, *curve)).insert_all();
+            let max_throughput = layout(curves.iter().map(point).collect(), world.into())
+                .cells_of(MAX_THROUGHPUT, &|point| max_throughput_cell(by_point[&point.at], point));
+            let lightest = curves.iter().map(|curve| curve.lightest()).collect();
+            [
+                max_throughput,
+                layout(lightest, format!("at low load {world}").trim_end().into()).cells(Figure::known("p50")),
+            ]
         };
         worlds.iter().map(of_world).collect()
     }
 
-    /// Says where the latency of the only curve rises.
-    pub(super) fn knee(&self) -> Option<String> {
+    /// Returns the knee of the only curve.
+    pub(super) fn knee(&self) -> Option<Knee> {
         let [only] = &self.all[..] else { return None };
-        let rate = only.doubles_from(Figure::known("p99"))?.text();
-        Some(format!("Its p99 is twice that at the lightest load from {rate} commands/s on."))
+        let (top, p99) = (only.top()?, Figure::known("p99"));
+        Some(Knee {
+            rate: top.rate,
+            p99_ns: top.point().value(p99)?,
+            p99_doubles_from: only.doubles_from(p99).map(|step| step.rate),
+        })
     }
 
     pub(super) fn documents(&self) -> impl Iterator<Item = Json> {
@@ -124,44 +111,16 @@ impl<'a> Curves<'a> {
             })
         })
     }
+}
 
-    fn top(&self, curve: &Curve<'_>) -> String {
-        let others: Vec<&Varied> = self.axes.iter().copied().filter(|axis| axis.name != "protocol").collect();
-        let place = label(&curve.at, &others);
-        let place = if place.is_empty() { place } else { capitalized(&format!("at {place}, ")) };
-        let name = place + curve.lightest().axis("protocol");
-        let (Some(top), Some(max)) = (curve.top(), curve.max_throughput()) else {
-            return format!("{name} holds none of its rates.");
-        };
-        let p99 = Figure::known("p99");
-        let held = format!("{} commands/s (p99 {})", top.text(), p99.text(top.point().value(p99).unwrap_or(f64::NAN)));
-        if let Some(why) = curve.why_at_least() {
-            return format!("{name} holds at least {held}: {why}.");
-        }
-        let cores =
-            if top.point().results[0].is_warned("shared_cores") { ", on cores that its nodes share" } else { "" };
-        let [low, high] = max.ends().map(rate_text);
-        let max = match rate_text(max.value) {
-            _ if max.values.is_empty() => format!("between {low} and {high} commands/s"),
-            value if low == high => format!("{value} commands/s"),
-            value => format!("{value} commands/s ({low} to {high})"),
-        };
-        format!("{name} has a max throughput of {max}{cores}. It holds {held}.")
+fn max_throughput_cell<'a>(curve: &Curve<'_>, point: &'a Point) -> Cell<'a> {
+    let mut doubts = point.doubts(Figure::known("throughput"));
+    doubts.retain(|doubt| doubt.trouble.severity == TroubleSeverity::Disturbing && !doubt.trouble.is_of_overload);
+    Cell {
+        name: String::new(),
+        point,
+        estimate: curve.max_throughput(),
+        doubts,
+        is_bound: curve.why_at_least().is_some(),
     }
 }
-
-/// Names a curve by its values on these axes, such as `raft replicas=5`; by its protocol if it has none.
-pub(in crate::analysis) fn curve_name(curve: &Curve<'_>, axes: &[&Varied]) -> String {
-    let protocol = curve.lightest().axis("protocol");
-    let word = |&axis: &&Varied| if axis.name == "protocol" { protocol.to_owned() } else { label(&curve.at, &[axis]) };
-    let words = distinct(axes.iter().map(word).filter(|word| !word.is_empty()));
-    if words.is_empty() { protocol.to_owned() } else { words.join(" ") }
-}
-
-/// Returns a point's values on these axes as they are stored, be they set or chosen by the program.
-pub(in crate::analysis) fn stored_axes(point: &Point, axes: &[&Varied]) -> Map<String, Json> {
-    axes.iter().filter_map(|axis| Some((axis.name.clone(), setting_of(&point.lines[0], &axis.name)?.clone()))).collect()
-}
-
-/// Most curves that have a sentence.
-const MAX_CURVES: usize = 12;

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use quorumbench_harness::figures::{Combine, Figure};
 use quorumbench_harness::sorting::InsertAll;
 use quorumbench_harness::spec::MIN_ROUNDS;
-use quorumbench_harness::text::{percent_text, three_digits};
 
 use super::cells::{Cell, Cells};
 use crate::analysis::compare::statistics::{mann_whitney, ratio};
@@ -75,20 +74,30 @@ impl Difference {
             let interval = [low.min(ratio), high.max(ratio)];
             Self { ratio, interval: Some(interval), evidence: Evidence::of(ratio, interval), basis }
         };
-        let exactly = |basis| Self { ratio, interval: None, evidence: Evidence::of(ratio, [ratio; 2]), basis };
         let repetitions = base.values.len().min(other.values.len());
         if figure.is_counted() {
-            exactly(Basis::Other)
+            Self { ratio, interval: None, evidence: Evidence::of(ratio, [ratio; 2]), basis: Basis::Other }
         } else if repetitions == 0 || base.is_of_trials && other.is_of_trials {
             // Trials and brackets of rates store no samples, so the ends of their intervals are compared. That is the stricter test.
             let [[low, high], [least, most]] = [base, other].map(Estimate::ends);
             within([self::ratio(high, least), self::ratio(low, most)], Basis::Other)
         } else if repetitions == 1 && circumstances.is_simulated {
-            exactly(Basis::OneSeed)
+            let reach = ratio.max(ratio.recip()) - 1.0;
+            let evidence = if reach > MIN_DIFFERENCE_OF_ONE_SEED { Evidence::Differs } else { Evidence::Same(reach) };
+            Self { ratio, interval: None, evidence, basis: Basis::OneSeed }
         } else if let Some(interval) = interval(figure, [base, other], circumstances) {
             within(interval, Basis::Rounds)
         } else {
             Self { ratio, interval: None, evidence: by_ranks([base, other], circumstances), basis: Basis::Other }
+        }
+    }
+
+    /// Returns the first cell over the second.
+    pub(super) fn inverted(self) -> Self {
+        Self {
+            ratio: self.ratio.recip(),
+            interval: self.interval.map(|[low, high]| [high.recip(), low.recip()]),
+            ..self
         }
     }
 
@@ -99,25 +108,6 @@ impl Difference {
 
     pub(super) fn is_of_one_seed(&self) -> bool {
         self.basis == Basis::OneSeed
-    }
-
-    /// Returns words such as `1.31x (1.28 to 1.35)`; `None` if the figure has no telling ratio.
-    pub(super) fn text(&self, figure: Figure) -> Option<String> {
-        let text = ratio_text(figure, self.ratio)?;
-        let ends = self.interval.filter(|ends| ends.iter().all(|end| end.is_finite())).map(|ends| ends.map(digits));
-        Some(match ends.filter(|[low, high]| low != high) {
-            Some([low, high]) => format!("{text} ({low} to {high})"),
-            None => text + self.seed_text(),
-        })
-    }
-
-    /// Returns words such as `the same within 6 %`, for values that are the same within this share.
-    pub(super) fn same_text(&self, share: f64) -> String {
-        format!("the same within {}{}", percent_text(share), self.seed_text())
-    }
-
-    fn seed_text(&self) -> &'static str {
-        if self.is_of_one_seed() { " (one seed)" } else { "" }
     }
 }
 
@@ -182,18 +172,10 @@ fn by_ranks(estimates: [&Estimate; 2], circumstances: Circumstances) -> Evidence
     }
 }
 
-/// Formats a ratio; `None` for shares and counts of harm, whose values say more.
-pub(super) fn ratio_text(figure: Figure, ratio: f64) -> Option<String> {
-    let is_telling = !figure.is_share() && figure.combine != Combine::Sum && ratio.is_normal();
-    is_telling.then(|| format!("{}x", digits(ratio)))
-}
-
-fn digits(ratio: f64) -> String {
-    if (0.1..9.995).contains(&ratio) { format!("{ratio:.2}") } else { three_digits(ratio) }
-}
-
 /// Smallest difference that counts, however narrow its interval is.
 const MIN_DIFFERENCE: f64 = 0.01;
+/// The same for a single seed, with which a smaller one may be luck.
+const MIN_DIFFERENCE_OF_ONE_SEED: f64 = 0.05;
 /// Largest share within which two values are called the same.
 const MAX_SAME: f64 = 0.25;
 

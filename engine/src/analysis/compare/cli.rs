@@ -26,15 +26,15 @@ pub const COMPARE_SCHEMA: &str = "quorumbench.compare/1";
 #[command(after_help = EXAMPLES)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command line")]
 pub(crate) struct CompareArgs {
-    /// The older run: a folder that `quorumbench run` made. A folder from --interleave holds both runs. Of a folder
-    /// with many, the latest is compared with the one before it that has the same name [default: results]
+    /// The older run: a folder that `quorumbench run` made. A folder from --interleave contains both runs. In a
+    /// folder with many, the latest is compared with the previous one of the same name [default: results]
     #[arg(value_name = "BASE")]
     base: Option<PathBuf>,
     /// The newer run
     #[arg(value_name = "NEW")]
     new: Option<PathBuf>,
     /// A metric to compare; may be given several times [default: those that `quorumbench list metrics` marks, those of
-    /// the config's question, and counts of harm that a run has]
+    /// the config's question, and any counts of errors, losses or violations that a run has]
     #[arg(long = "metric", value_name = "METRIC", value_parser = metric)]
     metrics: Vec<Metric>,
     /// Tolerated change: a smaller one counts as neither better nor worse [default: 5%, and 1% for instructions]
@@ -76,7 +76,7 @@ Examples:
   quorumbench compare BASE NEW --markdown > comment.md
   quorumbench compare BASE NEW --fail-on inconclusive
 
-A point is worse if three things hold at once: a Mann-Whitney test, exact and corrected over the table, says that it
+A point is worse if it meets three conditions: a Mann-Whitney test, exact and corrected over the table, says that it
 differs (p < 0.05); the ratio of the medians is beyond the threshold; and its interval does not contain 1. It is `~` if
 the interval lies within the threshold, and inconclusive otherwise. Runs from `run --interleave` are judged by pairs,
 with the signed-rank test in place of Mann and Whitney's. A disturbance of the machine raises the threshold by what it
@@ -104,7 +104,7 @@ impl CompareArgs {
             return Err(CommandError::usage(match paths.len() {
                 1 => "the new run is missing: quorumbench compare BASE NEW".into(),
                 count => format!(
-                    "the paths hold {count} runs, but compare takes two: name the base or new folder of an \
+                    "the paths contain {count} runs, but compare takes two: name the base or new folder of an \
                      interleaved run"
                 ),
             }));
@@ -210,7 +210,7 @@ fn columns(rows: &[&ComparisonRow], axes: &[&String]) -> Vec<Column> {
     for &axis in axes {
         columns.push(Column::names(axis, rows.iter().map(|row| row.point.get(axis).cloned().unwrap_or_default())));
     }
-    columns.push(Column::names("metric", rows.iter().map(|row| row.metric.name.to_owned())));
+    columns.push(Column::names("metric", rows.iter().map(|row| row.metric.label().to_owned())));
     for (at, rank) in [0, 0, 0, 0, 2, 1].into_iter().enumerate() {
         columns.push(Column::figures(FIGURES[at], rank, rows.iter().map(|row| figures_of(row)[at].clone())));
     }

@@ -163,11 +163,11 @@ impl std::fmt::Display for Disturbance {
         let [base, new] = self.sides;
         let who = match self.kind {
             DisturbanceKind::OtherPrograms => "other programs",
-            DisturbanceKind::Steal => "the host",
+            DisturbanceKind::Steal => "the hypervisor",
             DisturbanceKind::Drift => {
                 return write!(
                     f,
-                    "measured apart on a virtual machine, where the same program can be {:.0} % faster in one run",
+                    "measured separately on a virtual machine, where the same program can be {:.0} % faster in one run",
                     DRIFT * 100.0
                 );
             }

@@ -42,7 +42,7 @@ pub enum InterleaveError {
     #[error("{program}: {status}{}", if status.code() == Some(USAGE.into()) { UNKNOWN_KEY } else { "" })]
     Failed { program: PathBuf, status: ExitStatus },
     /// A build, named as in [`SIDES`], answered nothing.
-    #[error("invalid: the {side} build answered nothing inside the window, so there is nothing to compare")]
+    #[error("invalid: the {side} build completed no command in the measured window, so there is nothing to compare")]
     Invalid { side: &'static str },
     /// A program succeeded without measuring anything.
     #[error("{program} wrote no run; check that it is a build of quorumbench")]

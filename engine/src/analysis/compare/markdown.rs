@@ -22,7 +22,7 @@ pub(super) fn markdown(judgement: &Judgement, base: &StoredRun, new: &StoredRun)
     for row in by_importance(comparison) {
         let coordinates = axes.iter().map(|axis| row.point.get(*axis).map_or_else(String::new, |value| escaped(value)));
         let verdict = row.judged.verdict.to_string() + &caveats(row, &Vec::from_iter(row.warned.clone()).join(", "));
-        let cells = coordinates.chain([row.metric.name.to_owned()]).chain(figures_of(row)).chain([verdict]);
+        let cells = coordinates.chain([row.metric.label().to_owned()]).chain(figures_of(row)).chain([verdict]);
         let _ = writeln!(text, "| {} |", cells.collect::<Vec<_>>().join(" | "));
     }
     text.push('\n');

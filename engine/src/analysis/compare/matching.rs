@@ -109,7 +109,7 @@ pub(super) fn design(base: &StoredRun, new: &StoredRun, notes: &mut Vec<String>)
     if turn(base).is_none() || turn(base) != turn(new) || host(base) != host(new) || base.path == new.path {
         return Design::Samples;
     }
-    notes.push("measured in turn: judged by pairs, with the signed-rank test, and the median of their ratios".into());
+    notes.push("interleaved runs: judged in pairs, by the signed-rank test and the median of their ratios".into());
     Design::Pairs
 }
 
@@ -193,7 +193,7 @@ pub(super) fn lost(base: &StoredRun, new: &StoredRun, pairs: &[Pair<'_>], metric
     if metrics.iter().any(|metric| metric.is_counted())
         && let Some([ours, theirs]) = pairs.iter().find_map(Pair::other_counters)
     {
-        lost.push(format!("instructions counted by {ours}, since counts by {theirs} never compare with them"));
+        lost.push(format!("instructions counted by {ours}, which cannot be compared with counts by {theirs}"));
     }
     for metric in metrics {
         let has = |lines: &[Json]| lines.iter().any(|line| metric.rank_value(line).is_some());

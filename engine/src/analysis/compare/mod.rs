@@ -160,7 +160,7 @@ impl std::fmt::Display for ComparisonVerdict {
 pub enum Incomparable {
     /// The hosts or builds differ in these properties, with the value in each run.
     #[error(
-        "the runs are of different machines or builds:\n  {}\nTheir metrics are not comparable. run --interleave \
+        "the runs are of different machines or builds:\n  {}\nTheir results are not comparable. run --interleave \
          measures both builds on one machine; --across-hosts compares these runs anyway",
         listed(.0, |(what, [base, new])| format!("{what}: {base} and {new}"), "\n  ")
     )]
@@ -169,7 +169,9 @@ pub enum Incomparable {
     #[error("{0} varies in one of the runs and is unknown to the other: run both from one config")]
     Axis(String),
     /// The runs have no point or metric in common.
-    #[error("no point and metric is in both runs: run both from one config, or choose others by --metric")]
+    #[error(
+        "the runs have no point and metric in common: run both from one config, or choose other metrics with --metric"
+    )]
     NothingInCommon,
     /// The runs have no point in common, because these keys have different values.
     #[error(
@@ -189,7 +191,7 @@ pub enum Incomparable {
     Empty(&'static str),
     /// The figures of one run were measured, those of the other computed.
     #[error(
-        "the base run is {} and the new one {}: computed and measured results cannot be compared",
+        "the base run is {} and the new one {}: simulated and measured results cannot be compared",
         .0[0], .0[1]
     )]
     Worlds([String; 2]),

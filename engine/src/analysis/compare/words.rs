@@ -116,7 +116,7 @@ pub(crate) fn sentence(comparison: &Comparison) -> String {
 pub(crate) fn unseen(comparison: &Comparison) -> Option<String> {
     let has_values =
         |row: &&ComparisonRow| ![row.judged.base, row.judged.new].iter().any(|&value| row.metric.is_void(value));
-    let metrics = grouped(comparison.rows.iter().filter(has_values), |row| row.metric.name);
+    let metrics = grouped(comparison.rows.iter().filter(has_values), |row| row.metric.label());
     let text = |(name, rows): &(&str, Vec<&ComparisonRow>)| {
         let detectable = rows.iter().map(|row| row.judged.detectable).fold(0.0, f64::max);
         let size =
@@ -126,6 +126,6 @@ pub(crate) fn unseen(comparison: &Comparison) -> Option<String> {
     let changes = metrics.iter().map(text).collect::<Vec<_>>().join(", ");
     let undecided =
         if comparison.rows.iter().any(ComparisonRow::is_decided) { "" } else { "Nothing could be decided. " };
-    let text = format!("{undecided}Smaller changes than these could have passed unseen: {changes}");
+    let text = format!("{undecided}Changes smaller than these could have gone undetected: {changes}");
     (!metrics.is_empty()).then_some(text)
 }

@@ -46,12 +46,13 @@ Examples:
   quorumbench export RUN --format hgrm --out percentiles/
   quorumbench export results/*-regression --format otava --out history.csv
 
-hgrm makes a file of each point and repetition, and github-action one where smaller is better and one where bigger is.";
+hgrm writes a file for each point and repetition. github-action writes two files: one for metrics where smaller is
+better, and one for those where bigger is better.";
 
 impl ExportArgs {
     pub(crate) fn execute(&self) -> Result<u8, CommandError> {
         if self.runs.len() > 1 && !self.format.takes_several() {
-            return Err(CommandError::usage("this format holds one run: export one RUN at a time"));
+            return Err(CommandError::usage("this format takes one run: export one RUN at a time"));
         }
         if self.wide && self.format != Format::Csv {
             return Err(CommandError::usage("--wide needs --format csv"));
@@ -82,13 +83,13 @@ impl ExportArgs {
         }
         match (&self.out, &documents[..]) {
             (_, []) if paths.len() > 1 => Err(CommandError::usage(
-                "the runs have no common results that this format can hold; choose another --format",
+                "the runs have no common results that this format supports; choose another --format",
             )),
             (_, []) if !self.metrics.is_empty() => {
                 Err(CommandError::usage("the run has none of the metrics that --metric names"))
             }
             (_, []) => {
-                Err(CommandError::usage("the run has no results that this format can hold; choose another --format"))
+                Err(CommandError::usage("the run has no results that this format supports; choose another --format"))
             }
             (Some(path), documents) => self.write(path, documents).map(|()| 0),
             (None, [only]) => Ok(print_data(&only.text)),

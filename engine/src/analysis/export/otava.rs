@@ -73,7 +73,7 @@ impl<'a> History<'a> {
     pub(super) fn notes(&self) -> Vec<String> {
         let of = self.columns.len();
         let note = |(run, lacks): &(&StoredRun, usize)| {
-            format!("left out: {} has no metrics for {lacks} of {of} columns", run.path.display())
+            format!("left out: {} has no values for {lacks} of {of} columns", run.path.display())
         };
         self.left_out.iter().map(note).collect()
     }

@@ -57,7 +57,7 @@ pub(crate) struct HistoryArgs {
 /// Options that apply only to many runs.
 #[derive(Debug, Default, Args)]
 pub(crate) struct TrackingArgs {
-    /// Accepts all changes up to a run, named by its commit or its start time: later runs are held against its level
+    /// Accepts all changes up to a run, named by its commit or its start time: later runs are compared with its level
     #[arg(long, value_name = "COMMIT", value_delimiter = ',')]
     accept: Vec<String>,
     /// The chance that noise alone makes the next run of an experiment worse, in any of its series [default: 0.01]
@@ -84,7 +84,10 @@ Exit codes: 0 done, 1 no run can be read, or with --fail-on the newest, 2 bad us
 fn metric_help() -> String {
     let defaults = RESULT_KINDS.iter().map(|kind| format!("{} for {}", joined(kind.history, "and"), kind.subject));
     let defaults = defaults.collect::<Vec<_>>().join("; ");
-    format!("A metric to draw; may be given several times [default: {defaults}; and counts of harm that a run has]")
+    format!(
+        "A metric to draw; may be given several times [default: {defaults}; and any counts of errors, losses or \
+         violations that a run has]"
+    )
 }
 
 impl HistoryArgs {
@@ -178,7 +181,7 @@ fn text(tracking: &Tracking) -> String {
     let mut text = String::new();
     for tracked in &tracking.series {
         let series = &tracked.series;
-        let _ = writeln!(text, "\n{} {}  {}", series.name, series.point_text(), series.metric.name);
+        let _ = writeln!(text, "\n{} {}  {}", series.name, series.point_text(), series.metric.label());
         let runs = series.values.len();
         let (first, last) = (&series.values[0], &series.values[runs - 1]);
         let now = series.metric.text(last.value);

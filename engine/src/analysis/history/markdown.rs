@@ -24,7 +24,7 @@ pub(super) fn markdown(tracking: &Tracking) -> String {
         let newest = series.values.last().filter(|_| ![Verdict::NoResult, Verdict::Missing].contains(verdict));
         let cells = [
             series.place(),
-            series.metric.name.into(),
+            series.metric.label().into(),
             newest.map(|newest| series.metric.text(newest.value)).unwrap_or_default(),
             verdict.name().into(),
             tracked.changes.last().map(|change| tracked.change_text(change)).unwrap_or_default(),

@@ -69,5 +69,5 @@ pub(super) fn kernel_update(before: &StoredRun, after: &StoredRun) -> Option<Str
 }
 
 pub(super) fn changed_default(default: &ChangedDefault, run: &StoredRun) -> String {
-    format!("{default} with the run of {}: series that step there begin anew, without a change", run.started())
+    format!("{default} with the run of {}: series that step there start afresh, and report no change", run.started())
 }

@@ -16,7 +16,7 @@ impl Tracking {
         let worse = count(Verdict::is_worse);
         let too_few = count(|verdict| verdict == Verdict::TooFewRuns) + self.begun;
         let undecided = [
-            (count(|verdict| verdict == Verdict::Suspect), "may be worse, which the next run will tell"),
+            (count(|verdict| verdict == Verdict::Suspect), "may be worse, which the next run will show"),
             (count(|verdict| verdict == Verdict::Missing), "missing"),
             (count(|verdict| verdict == Verdict::Disturbed), "not judged, because the machine was busy"),
             (too_few, "not judged, with too few runs"),
@@ -36,7 +36,7 @@ impl Tracking {
         let mut lines: Vec<String> = judged.iter().filter_map(|&(tracked, verdict)| tracked.finding(verdict)).collect();
         if lines.len() > MAX_FINDINGS {
             let more = lines.split_off(MAX_FINDINGS - 1).len();
-            lines.push(format!("And so on in {more} more series."));
+            lines.push(format!("The same applies to {more} more series."));
         }
         let worse = judged.iter().filter(|(_, verdict)| matches!(verdict, Verdict::Worse { .. }));
         let ends = worse.map(|(tracked, _)| {
@@ -88,12 +88,12 @@ impl Tracked {
             }
             Verdict::NoResult => format!("is worse: it has no result, and was {}", metric.text(last.value)),
             Verdict::Suspect => {
-                format!("is suspect with {}: {}", last.name(), self.series.shift_text(level, last.value))
+                format!("may be worse with {}: {}", last.name(), self.series.shift_text(level, last.value))
             }
-            Verdict::Missing => "is missing, and the run before had it".into(),
+            Verdict::Missing => "is missing, although the previous run had it".into(),
             _ => return None,
         };
-        Some(format!("{} {} {what}.", self.series.place(), metric.name))
+        Some(format!("{} {} {what}.", self.series.place(), metric.label()))
     }
 
     /// Describes a change: its run and commit, both levels, and whether the new one is better.

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use quorumbench_harness::results::doubts::warned;
-use quorumbench_harness::results::scouted::SCOUTED;
 use quorumbench_harness::results::{PointResult, StoredRun, WORLD};
 use quorumbench_harness::text::joined;
 use serde_json::Value as Json;
@@ -12,8 +11,10 @@ use super::document::{Badge, BadgeLevel, REPORT_SCHEMA, ReportDocument, Section}
 use super::layout::PageLayout;
 use crate::analysis::answer::Answer;
 use crate::analysis::curves::provoked_overloads;
-use crate::analysis::limits::{Judgement, Limits};
+use crate::analysis::limits::Limits;
+use crate::analysis::lines::as_texts;
 use crate::analysis::points::{BadLine, Group, Point, run_names};
+use crate::analysis::subjects;
 use crate::analysis::summary::doubts::checked;
 
 /// Creates the document of these runs from its sections.
@@ -23,13 +24,11 @@ pub(super) fn document(
     sections: Vec<Section>,
     layout: &mut PageLayout,
 ) -> Result<ReportDocument, BadLine> {
-    let judge = |run| Limits::of_run(run).map(|limits| limits.judge(run)).transpose();
-    let judgements = runs.iter().map(judge).collect::<Result<Vec<_>, _>>()?;
     Ok(ReportDocument {
         schema: REPORT_SCHEMA,
         title: runs.first().map(title).unwrap_or_default(),
         asked: runs.iter().map(asked).collect(),
-        answer: answers(runs, &judgements, layout)?,
+        answer: answers(runs, layout)?,
         badges: badges(runs, groups),
         sections,
     })
@@ -68,31 +67,21 @@ fn varied(run: &StoredRun) -> Vec<&str> {
     run.axes().into_iter().filter(|axis| run.varies(axis)).collect()
 }
 
-/// Returns the same sentences as the terminal: the subjects, the answer of each run, then the rest. With several runs, each
-/// sentence has the run's name.
-fn answers(
-    runs: &[StoredRun],
-    judgements: &[Option<Judgement>],
-    layout: &mut PageLayout,
-) -> Result<Vec<String>, BadLine> {
-    let (mut subjects, mut first, mut rest) = (Vec::new(), Vec::new(), Vec::new());
-    for ((run, judgement), name) in runs.iter().zip(judgements).zip(run_names(runs)) {
-        let answer = Answer::of(run)?;
-        let named = |text: String| format!("{name}:{}{text}", if text.contains('\n') { '\n' } else { ' ' });
-        let mut sentences = answer.sentences;
-        if let Some(judgement) = judgement {
-            // An SLO is the question that was asked last. If it was met at all points, their troubles and their ranking say more.
-            let leads = !judgement.missed.is_empty() || run.manifest.get(SCOUTED).is_some();
-            let place = if leads { answer.subjects } else { sentences.len() };
-            sentences.splice(place..place, judgement.headlines());
-        }
-        let mut said = sentences.into_iter().map(|text| if runs.len() > 1 { named(text) } else { text });
-        subjects.extend(said.by_ref().take(answer.subjects));
-        first.extend(said.next());
-        rest.extend(said);
+/// Records the findings of each run, and returns them as texts after the systems that were measured. With several runs, each text
+/// has the run's name, and the first of each run comes before the others.
+fn answers(runs: &[StoredRun], layout: &mut PageLayout) -> Result<Vec<String>, BadLine> {
+    let (mut systems, mut first, mut rest) = (Vec::new(), Vec::new(), Vec::new());
+    for (run, name) in runs.iter().zip(run_names(runs)) {
+        let lines = Answer::of(run, Limits::of_run(run).as_ref())?.lines_of_page();
+        let named = |text: String| if runs.len() > 1 { format!("{name}: {text}") } else { text };
+        systems.extend(subjects::sentences(run).into_iter().map(named));
+        let mut texts = as_texts(&lines).into_iter().map(named);
+        first.extend(texts.next());
+        rest.extend(texts);
+        layout.findings.push(lines);
     }
-    layout.subjects = subjects.len();
-    Ok([subjects, first, rest].concat())
+    layout.subjects = systems.len();
+    Ok([systems, first, rest].concat())
 }
 
 /// Returns signs of how far the results can be trusted.
@@ -104,11 +93,11 @@ fn badges(runs: &[StoredRun], groups: &[Group]) -> Vec<Badge> {
     for world in points().map(|point| point.axis(WORLD)).collect::<BTreeSet<_>>() {
         let why = match world {
             "real" => "on a wall clock, on real threads",
-            "virtual" => "in virtual time: not comparable with results measured on a wall clock",
+            "virtual" => "in virtual time, so not comparable with measured results",
             _ => "in rounds, without a clock",
         };
-        let text = if world == "real" { "measured".into() } else { format!("computed: {world}") };
-        badges.push(badge(BadgeLevel::Plain, text, why));
+        let text = if world == "real" { "measured" } else { "simulated" };
+        badges.push(badge(BadgeLevel::Plain, text.into(), why));
     }
     for closed in [false, true] {
         if commands.points.iter().any(|point| point.is_closed() == closed) {
@@ -158,7 +147,7 @@ fn badges(runs: &[StoredRun], groups: &[Group]) -> Vec<Badge> {
         badges.push(badge(
             BadgeLevel::Bad,
             "debug build".into(),
-            "built without optimisation: the metrics are not representative",
+            "built without optimisation: the results are not representative",
         ));
     }
     if runs.iter().any(|run| run.commit.ends_with("-dirty")) {
@@ -195,7 +184,7 @@ fn void(commands: &Group) -> Option<Badge> {
     let results = unprovoked(commands).into_iter().flat_map(|point| &point.results);
     let void = results.filter(|result| result.completed_per_s == 0.0).count();
     let text = format!("{void} of {} runs void", commands.results().count());
-    (void > 0).then(|| badge(BadgeLevel::Bad, text, "nothing was answered inside the window"))
+    (void > 0).then(|| badge(BadgeLevel::Bad, text, "no command completed inside the window"))
 }
 
 fn doubtful(groups: &[Group]) -> Option<Badge> {

@@ -122,8 +122,6 @@ const visiblePlots = () => galleries.flatMap((gallery) => gallery.visible());
 const redraw = () => visiblePlots().forEach((plot) => plot.draw());
 
 function drawHead() {
-  const [sentence, ...more] = report.answer.slice(layout.subjects);
-  const item = (text) => element("li", text.includes("\n") ? { class: "grid", tabindex: "0" } : null, text);
   const badges = report.badges.map(({ text: words, level, why }) => {
     const badge = fold({ class: `badge ${level}`, title: why }, words, element("span", null, why));
     badge.open = level === "bad";
@@ -136,10 +134,47 @@ function drawHead() {
     element("p", { class: "runs" }, layout.runs.join(" and ")),
     ...asked.map((line) => element("p", { class: "asked" }, line)),
     ...report.answer.slice(0, layout.subjects).map((line) => element("p", { class: "subject" }, line)),
-    element("p", { class: "answer" }, sentence || "Nothing was answered."),
-    ...(more.length ? [element("ul", { class: "more" }, ...more.map(item))] : []),
+    ...(layout.findings.length ? layout.findings.flatMap(drawFindings) : drawSentences()),
     element("ul", { class: "badges", "aria-label": "Validity" }, ...badges),
   );
+}
+
+/** Draws the answer of a comparison or a history: its verdict, and a list of details. */
+function drawSentences() {
+  const [sentence, ...more] = report.answer.slice(layout.subjects);
+  const details = more.length ? [element("ul", { class: "more" }, ...more.map((text) => element("li", null, text)))] : [];
+  return [element("p", { class: "answer" }, sentence), ...details];
+}
+
+/** Draws the labelled lines of a run. Details are folded below the others, and so is each of several runs. */
+function drawFindings(lines, run) {
+  const part = (isDetail) =>
+    lines
+      .map((line) => ({ ...line, entries: line.entries.filter(({ role }) => (line.is_detail || role === "detail") === isDetail) }))
+      .filter(({ entries }) => entries.length);
+  const list = (some) => element("dl", { class: "findings" }, ...some.flatMap(drawLine));
+  const details = part(true).length ? [fold({ class: "further" }, "More findings", list(part(true)))] : [];
+  const all = [lines.length ? list(part(false)) : element("p", { class: "answer" }, "There are no results."), ...details];
+  return layout.findings.length > 1 ? [fold({ class: "further" }, summary(lines, layout.runs[run]), ...all)] : all;
+}
+
+/** Returns the name of a run with its first statement. */
+function summary([line], name) {
+  if (!line) return name;
+  const [{ key, text }] = line.entries;
+  return [name, line.label, key, text].filter(Boolean).join(": ");
+}
+
+function drawLine({ label, entries, table: [head, ...rows] }) {
+  const statements = entries.filter(({ role }) => !head || role !== "row");
+  const statement = ({ key, text }, at) => {
+    const isFirst = key && key !== statements[at - 1]?.key;
+    return element("p", key && !isFirst ? { class: "continued" } : null, isFirst ? element("b", null, `${key}: `) : null, text);
+  };
+  const row = (cells, tag, attributes) => element("tr", null, ...cells.map((cell) => element(tag, attributes, cell)));
+  const body = () => element("tbody", null, ...rows.map((cells) => row(cells, "td")));
+  const values = head ? element("table", null, element("thead", null, row(head, "th", { scope: "col" })), body()) : null;
+  return [element("dt", null, label), element("dd", { tabindex: "0" }, ...statements.map(statement), values)];
 }
 
 function drawNavigation() {
@@ -191,7 +226,7 @@ function drawSection({ id, title, text: lines, bars, figures, tables }) {
 function answerCharts(bars) {
   const charts = bars.map(drawBars);
   const folded = matchMedia("(max-width: 50rem)").matches ? charts.splice(1) : [];
-  const others = folded.length ? [fold({ class: "further" }, "Other figures of the answer", ...folded)] : [];
+  const others = folded.length ? [fold({ class: "further" }, "Other charts of the answer", ...folded)] : [];
   return [element("div", { class: "figures" }, ...charts), ...others];
 }
 

@@ -30,7 +30,7 @@ pub(super) fn section(breakdown: &Breakdown, group: &Group) -> Option<Section> {
     bars.truncate(MAX_CHARTS);
     let tables = Vec::from_iter((!parts.is_empty() && !breakdown.columns.is_empty()).then(|| table(breakdown, group)));
     let text = format!(
-        "Each bar is of {}. A hollow bar is doubtful, and one with an arrow goes beyond the scale.",
+        "Each bar shows {}. A hollow bar is doubtful, and one with an arrow goes beyond the scale.",
         breakdown.bar
     );
     Section { bars, tables, ..Section::new(breakdown.id, breakdown.title, &[&text]) }.unless_empty()

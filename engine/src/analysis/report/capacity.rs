@@ -29,8 +29,8 @@ pub(super) fn section(group: &Group, layout: &mut PageLayout) -> Option<Section>
             drawn.push((Vec::from_iter(plot(&arrangement, quantity, &curves)), arrangement));
         }
     }
-    let text =
-        "The highest rate that is sustained, estimated from the throughput under overload. Whiskers are its interval.";
+    let text = "The highest load that the cluster sustains, estimated from its throughput under overload. Whiskers \
+                show the interval of the estimate.";
     Section { figures: layout.add("capacity", drawn), ..Section::new("capacity", "Max throughput", &[text]) }
         .unless_empty()
 }
@@ -52,12 +52,13 @@ fn plot(arrangement: &Arrangement<'_>, quantity: &Quantity<'_>, curves: &Curves<
 
 fn dot(curve: &Curve<'_>, x: f64) -> Dot {
     let doubt = match (curve.top(), curve.limit()) {
-        (None, _) => Some("lower_bound: no rate held".into()),
+        (None, _) => Some("lower_bound: no rate was sustained".into()),
         (_, None) => Some("lower_bound: no higher rate was offered".into()),
         (_, Some(Shortfall::Cluster)) => None,
         (_, Some(shortfall)) => Some(format!("lower_bound: {}", cause(shortfall))),
     };
-    let next = curve.past_top().first().map(|step| format!("did not hold {}", ReportUnit::PerSecond.text(step.rate)));
+    let next =
+        curve.past_top().first().map(|step| format!("did not sustain {}", ReportUnit::PerSecond.text(step.rate)));
     let (y, y_range) = curve.max_throughput().map_or((0.0, None), |max| (max.value, max.interval));
     Dot { x, y, y_range, label: next.unwrap_or_default(), doubts: Vec::from_iter(doubt), ..Dot::default() }
 }

@@ -8,6 +8,7 @@ use quorumbench_harness::text::console::CommandError;
 
 use super::{Report, caption};
 use crate::analysis::compare::judgement::Request;
+use crate::analysis::conditions::Conditions;
 use crate::analysis::history::Tracking;
 use crate::analysis::history::cli::TrackingArgs;
 use crate::analysis::lists::{distinct, listed};
@@ -25,7 +26,7 @@ pub(super) fn report(paths: &[PathBuf], request: &Request, options: &TrackingArg
         let tracking = Tracking::of(sorted, &criteria, notes.clone());
         if !tracking.series.is_empty() {
             let mut report = Report::of_history(&tracking);
-            report.layout.caption = caption::of_runs(&runs);
+            report.layout.caption = caption(&Conditions::of_runs(&runs));
             return Ok(report);
         }
     }

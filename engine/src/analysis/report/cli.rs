@@ -27,6 +27,7 @@ pub(crate) fn report_in(run: &Path) -> PathBuf {
 /// Draws a run, a comparison of two, the history of many, or a search, as one HTML file that needs no network.
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag")]
 pub(crate) struct ReportArgs {
     /// Runs, folders that contain them, or the folder of a search [default: the latest in `results`]
     #[arg(value_name = "RUN")]
@@ -51,6 +52,9 @@ pub(crate) struct ReportArgs {
     /// Shows several runs side by side with their answers, and judges none
     #[arg(long, conflicts_with_all = ["metrics", "threshold", "across_hosts", "accept", "significance"])]
     side_by_side: bool,
+    /// Prints the findings in Markdown, for a pull request or a wiki, and writes no page
+    #[arg(long, conflicts_with_all = ["out", "svg", "json"])]
+    markdown: bool,
     /// Prints what was written as one JSON document
     #[arg(long)]
     json: bool,
@@ -63,6 +67,7 @@ Examples:
   quorumbench report BEFORE AFTER --out before-after.html
   quorumbench report results --out history.html
   quorumbench report results/20261120T101500Z-peak --svg charts
+  quorumbench report --markdown > findings.md
 
 `run`, `measure` and `tune` write their own reports.";
 
@@ -93,6 +98,11 @@ impl ReportArgs {
             None if self.side_by_side => choice::side_by_side(&runs, &StoredRun::read_all(&runs_in(&runs))?)?,
             None => choice::report(&runs, &request, &self.tracking)?,
         };
+        if self.markdown {
+            let why = "--markdown prints the findings of one run, of a search, or with --side-by-side of several runs; \
+                       `compare` and `history` have a --markdown of their own";
+            return Ok(print(&report.markdown().ok_or_else(|| CommandError::usage(why))?));
+        }
         store(&report, &page)?;
         let (mut charts, mut removed) = (Vec::new(), Vec::new());
         if let Some(folder) = &self.svg {

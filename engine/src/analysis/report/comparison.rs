@@ -24,6 +24,7 @@ impl Report {
         let differences = listed(judgement.difference_texts(), |text| text + ". ", "");
         document.answer.clone_from(&judgement.subjects);
         self.layout.subjects = judgement.subjects.len();
+        self.layout.findings.clear();
         document.answer.push(format!("{differences}Verdict: {word}. Rows: {}.", sentence(comparison)));
         document.answer.extend(by_importance(comparison).into_iter().filter_map(change).take(MAX_CHANGES));
         let details = commits(base, new).into_iter().chain(needs(comparison)).chain(unseen(comparison));
@@ -58,7 +59,7 @@ fn change(row: &ComparisonRow) -> Option<String> {
     let place = listed(&row.point, |(axis, value)| format!("{axis}={value}"), ", ");
     let place = if place.is_empty() { place } else { format!(" at {place}") };
     let times = ratio(&row.judged).map(|_| format!(", {ratio_text} times ({interval})")).unwrap_or_default();
-    Some(format!("{} is {verdict}{place}: {base} to {new}{times}.", row.metric.name))
+    Some(format!("{} is {verdict}{place}: {base} to {new}{times}.", row.metric.label()))
 }
 
 fn table(comparison: &Comparison) -> Table {
@@ -71,14 +72,14 @@ fn table(comparison: &Comparison) -> Table {
         let names = axes.iter().map(|&axis| row.point.get(axis).cloned().unwrap_or_default());
         let [verdict, base, new, p, runs] = [short_verdict(row), base, new, p, runs].map(Cell::text);
         TableRow {
-            names: names.chain([row.metric.name.to_owned()]).collect(),
+            names: names.chain([row.metric.label().to_owned()]).collect(),
             cells: vec![verdict, ratio, base, new, p, runs],
             doubts: row.warned.iter().cloned().chain(row.disturbances.iter().map(ToString::to_string)).collect(),
         }
     };
     let column = |title: &str| Column { title: title.into(), unit: ReportUnit::Times };
     Table {
-        title: "New against base".into(),
+        title: "New compared with base".into(),
         note: String::new(),
         names: axes.iter().map(|&axis| axis.clone()).chain(["metric".into()]).collect(),
         columns: ["verdict", "ratio", "base", "new", "p", "runs"].map(column).into(),

@@ -1,11 +1,11 @@
 //! Pages whose charts are not those of a run's points: of a history, and of a search.
 
-use quorumbench_harness::spec::Spec;
-
 use super::document::{Badge, ChartGroup, REPORT_SCHEMA, ReportDocument, Section, Table};
 use super::layout::PageLayout;
 use super::plot::Charts;
 use super::{Report, caption};
+use crate::analysis::conditions::Conditions;
+use crate::analysis::lines::{Line, as_texts};
 
 impl Report {
     /// Creates a report without sections. `subject` names what it is of.
@@ -15,9 +15,11 @@ impl Report {
         Self { document, layout: PageLayout::new(vec![subject], None), notes: Vec::new() }
     }
 
-    /// Gives saved charts the conditions of this config.
-    pub(crate) fn caption_with_config(&mut self, spec: &Spec) {
-        self.layout.caption = caption::of_config(spec);
+    /// Puts these lines at the top of the page, and gives saved charts these conditions.
+    pub(crate) fn set_findings(&mut self, lines: Vec<Line>, conditions: &Conditions) {
+        self.document.answer = as_texts(&lines);
+        self.layout.findings = vec![lines];
+        self.layout.caption = caption(conditions);
     }
 
     pub(crate) fn add_charts(&mut self, section: Section, all: Vec<Charts>) {

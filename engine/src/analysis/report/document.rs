@@ -27,7 +27,7 @@ pub struct ReportDocument {
     pub title: String,
     /// Question of each run.
     pub asked: Vec<String>,
-    /// Answer to the questions: the systems that were measured, if any, then one sentence, then details.
+    /// Answer to the questions: the systems that were measured, if any, and then a text for each finding.
     pub answer: Vec<String>,
     /// Signs of how far the results can be trusted.
     pub badges: Vec<Badge>,

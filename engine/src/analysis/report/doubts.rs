@@ -57,10 +57,10 @@ impl Dot {
 
 pub(super) fn cause(shortfall: Shortfall) -> &'static str {
     match shortfall {
-        Shortfall::Cluster => "the cluster was the limit",
-        Shortfall::Generator => "the load generator was the limit",
-        Shortfall::InFlightLimit => "load.in_flight_limit was the limit",
-        Shortfall::Emulation => "the emulated links were the limit",
+        Shortfall::Cluster => "the cluster was the bottleneck",
+        Shortfall::Generator => "the load generator was the bottleneck",
+        Shortfall::InFlightLimit => "load.in_flight_limit was the bottleneck",
+        Shortfall::Emulation => "the emulated links were the bottleneck",
     }
 }
 

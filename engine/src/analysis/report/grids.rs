@@ -26,8 +26,8 @@ pub(super) fn matrix(group: &Group) -> Option<Section> {
             tables.extend(figures.iter().map(|figure| ratios(Figure::known(figure), closed, protocols, &rows)));
         }
     }
-    let text = "Each row is one workload. Its protocols are shown as ratios to echo, one server that replicates nothing, or \
-         to the best of them where there is no echo. The stronger the shade, the further behind.";
+    let text = "Each row is one workload. Protocols are shown relative to echo, a single server without replication, \
+                or to the best protocol if there is no echo. The stronger the shade, the further behind.";
     Section { tables, ..Section::new("matrix", "Protocols by workload", &[text]) }.unless_empty()
 }
 
@@ -58,7 +58,9 @@ fn ratios(figure: Figure, closed: bool, protocols: &Varied, rows: &[Facet<'_>]) 
     let over = if protocols.values.iter().any(|protocol| protocol == "echo") { "echo's" } else { "the best" };
     Table {
         title: format!("{} over {over}, {} loop", figure.title(), if closed { "closed" } else { "open" }),
-        note: "Medians over the repetitions, or from ten on trimmed geometric means. Rows in italics contain a doubtful point.".into(),
+        note: "Medians over the repetitions, or trimmed geometric means of ten or more. Rows in italics contain a \
+               doubtful point."
+            .into(),
         names: vec!["workload".into()],
         columns: protocols.values.iter().map(|protocol| column(protocol, ReportUnit::Times)).collect(),
         rows,
@@ -77,7 +79,7 @@ pub(super) fn heatmaps(groups: &[Group]) -> Option<Section> {
         }
     }
     let text =
-        "Medians over the repetitions, or from ten on trimmed geometric means. The stronger the shade, the worse.";
+        "Medians over the repetitions, or trimmed geometric means of ten or more. The stronger the shade, the worse.";
     Section { tables, ..Section::new("heatmap", "Sweeps over two axes", &[text]) }.unless_empty()
 }
 

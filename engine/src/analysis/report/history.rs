@@ -120,17 +120,22 @@ fn newest(tracking: &Tracking) -> Table {
             Cell { shade: verdict.is_worse().then_some(1.0), ..Cell::of(ratio) },
             Cell::text(since.unwrap_or_default()),
         ];
-        TableRow { names: vec![series.place(), series.metric.name.into()], cells, doubts: Vec::new() }
+        TableRow { names: vec![series.place(), series.metric.label().into()], cells, doubts: Vec::new() }
     };
     let columns = ["verdict", "steady level", "newest", "ratio", "since"];
-    table("Against the steady runs", &["point", "metric"], &columns, tracking.judged().into_iter().map(row).collect())
+    table(
+        "Compared with the steady runs",
+        &["point", "metric"],
+        &columns,
+        tracking.judged().into_iter().map(row).collect(),
+    )
 }
 
 fn changes(tracking: &Tracking) -> Table {
     let mut rows = Vec::new();
     for tracked in &tracking.series {
         rows.extend(tracked.changes.iter().map(|change| TableRow {
-            names: vec![tracked.series.place(), tracked.series.metric.name.into()],
+            names: vec![tracked.series.place(), tracked.series.metric.label().into()],
             cells: vec![Cell::text(tracked.change_text(change))],
             doubts: Vec::new(),
         }));

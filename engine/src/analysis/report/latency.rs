@@ -31,8 +31,9 @@ pub(super) fn section(group: &Group, slo: &SloLines, layout: &mut PageLayout) ->
     // A single load makes no line; tables compare protocols and settings there.
     arrangements.retain(|arrangement| arrangement.lines().any(|line| has_loads(&line.points)));
     let figures = layout.add("latency", arrangements.into_iter().map(|each| (plots(&each, &overloads, slo), each)));
-    let text = "Each line follows the offered load; where it bends back, more load lowered the throughput. Markers are \
-                medians over the repetitions, or from ten on trimmed geometric means, and whiskers their range or interval.";
+    let text = "Each line follows the offered load; where it bends back, more load lowered the throughput. Markers \
+                are medians over the repetitions, or trimmed geometric means of ten or more. Whiskers are their range \
+                or interval.";
     Section { figures, ..Section::new("latency", "Latency and throughput", &[text]) }.unless_empty()
 }
 
@@ -50,7 +51,7 @@ fn plot(
 ) -> Plot {
     let contents: Vec<Content> = panels.iter().map(|panel| content(panel, legend, measure, overloads)).collect();
     let rates = dots(&contents).map(|dot| Spread { value: dot.x, range: dot.x_range, is_overloaded: false });
-    let x = Axis::fitting("commands/s answered", ReportUnit::PerSecond, &extent::of(ReportUnit::PerSecond, rates));
+    let x = Axis::fitting("commands/s completed", ReportUnit::PerSecond, &extent::of(ReportUnit::PerSecond, rates));
     let unit = ReportUnit::of(measure);
     let mut heights = extent::of_heights(unit, dots(&contents));
     let slo = slo.line(measure, &mut heights);

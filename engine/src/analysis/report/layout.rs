@@ -1,6 +1,7 @@
 //! Layout of a report: the sections that come first, the panels of each plot, and the coordinates by which filters choose.
 //!
 //! - The title is the config's question, or else a question about its axes.
+//! - The findings follow it as labelled lines. Those that a terminal leaves out are folded.
 //! - Lines over the numeric axes come first, and a bar chart for each metric of the answer. After lines, the bars are
 //!   folded. A phone shows only the first bar chart. The first table has the answer's first metric, and begins with the
 //!   question's.
@@ -22,6 +23,7 @@ use super::plot::{Charts, Plot};
 use super::signs;
 use super::slo::SloLine;
 use super::style::Style;
+use crate::analysis::lines::Line;
 
 const MAX_COLUMNS: usize = 4;
 /// Width and height of a panel that has no neighbours.
@@ -34,6 +36,8 @@ pub(super) struct PageLayout {
     pub(super) runs: Vec<String>,
     /// The number of first sentences of the answer that name a system which was measured.
     pub(super) subjects: usize,
+    /// The findings of each run. A page without any shows the sentences of its answer.
+    pub(super) findings: Vec<Vec<Line>>,
     /// Ids of the sections that the page shows before all others.
     pub(super) leading: Vec<&'static str>,
     /// Id of the section whose first table is shown below the answer.
@@ -82,6 +86,7 @@ impl PageLayout {
         Self {
             runs,
             subjects: 0,
+            findings: Vec::new(),
             leading: Vec::new(),
             results,
             groups: BTreeMap::new(),

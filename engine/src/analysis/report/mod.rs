@@ -6,6 +6,7 @@
 //! The page is one file that needs no network: it contains the plotting library, and a policy forbids everything
 //! else. Names from a config are part of a JSON document, and shown as text.
 
+use std::fmt::Write as _;
 use std::io;
 use std::path::Path;
 
@@ -17,7 +18,6 @@ mod axis;
 mod bars;
 mod breakdowns;
 mod capacity;
-mod caption;
 mod choice;
 pub mod cli;
 mod comparison;
@@ -46,8 +46,11 @@ mod tables;
 mod timeline;
 mod trials;
 
-use super::answer::{charted, parts};
+use super::answer::{capitalized, charted, parts};
 use super::breakdowns::BREAKDOWNS;
+use super::conditions::Conditions;
+use super::lines::as_markdown;
+use super::markdown::escaped;
 pub use super::points::BadLine;
 use super::points::{RUN, groups, run_names};
 use document::{ReportDocument, Section};
@@ -102,7 +105,7 @@ impl Report {
         let mut tables = tables::sections(&groups, &precedence).into_iter();
         let results = tables.next();
         let mut layout = PageLayout::new(run_names(runs), results.as_ref().map(|section| section.id));
-        layout.caption = caption::of_runs(runs);
+        layout.caption = caption(&Conditions::of_runs(runs));
         let slo = SloLines::of(runs);
         let has_faults = commands.results().any(|result| !result.faults.is_empty());
         let mut notes = Vec::new();
@@ -146,6 +149,19 @@ impl Report {
         page::html(&self.document, &self.layout)
     }
 
+    /// Renders the findings in GitHub's Markdown; `None` for a page that has none, such as a comparison.
+    fn markdown(&self) -> Option<String> {
+        let Self { document, layout, .. } = self;
+        let mut text = format!("### {}\n\n", escaped(&document.title));
+        for (lines, run) in layout.findings.iter().zip(&layout.runs) {
+            if layout.findings.len() > 1 {
+                let _ = writeln!(text, "#### {}\n", escaped(run));
+            }
+            text += &as_markdown(lines);
+        }
+        (!layout.findings.is_empty()).then(|| text.trim_end().to_owned() + "\n")
+    }
+
     /// Renders the charts as SVG, each with a name for its file. Charts that differ only in their points, such as cluster sizes,
     /// are the panels of one image.
     pub fn charts(&self) -> Vec<(String, String)> {
@@ -173,6 +189,12 @@ impl Report {
     pub fn write(&self, path: &Path) -> io::Result<()> {
         results::replace(path, self.html().as_bytes())
     }
+}
+
+/// Returns the last line of a saved chart, which says what the page around it would.
+fn caption(conditions: &Conditions) -> String {
+    const MAX_SETTINGS: usize = 14;
+    capitalized(&conditions.text(MAX_SETTINGS)) + "."
 }
 
 /// Returns the first run's question, under which several runs are compared with each other.

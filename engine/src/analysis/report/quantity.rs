@@ -102,8 +102,8 @@ const X_AXIS: &str = "x-axis";
 const IDENTIFIERS: [&str; 7] = [RUN, LED_BY, "leader", "case", "target", "from", "to"];
 /// Labels of the axes whose names are unclear outside their section of a config.
 const LABELS: [(&str, &str); 4] = [
-    ("commands", "commands in a batch"),
-    ("bytes", "bytes in a batch"),
+    ("commands", "commands per batch"),
+    ("bytes", "bytes per batch"),
     ("rate", "commands/s offered"),
     ("outstanding", "commands outstanding"),
 ];

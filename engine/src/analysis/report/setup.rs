@@ -90,8 +90,7 @@ pub(super) fn host(runs: &[StoredRun], unused: &[&str]) -> Option<Section> {
         })
     };
     let hosts = side_by_side("Host and build", runs, runs.iter().map(|run| without(&run.manifest["host"], unused)));
-    let guests =
-        side_by_side("Protocols from elsewhere", runs, runs.iter().map(|run| run.manifest["protocols"].clone()));
+    let guests = side_by_side("External protocols", runs, runs.iter().map(|run| run.manifest["protocols"].clone()));
     let commands = side_by_side("Run", runs, runs.iter().map(|run| typed(&run.manifest)));
     let tables = commands.into_iter().chain(guests).chain(hosts).collect();
     Section { tables, ..Section::new("host", "Host and build", &[]) }.unless_empty()

@@ -22,7 +22,7 @@ impl SloLines {
         let all: Vec<Option<Limits>> = runs.iter().map(Limits::of_run).collect();
         let are_alike = distinct(all.iter().flatten().map(Limits::text)).len() == 1 && all.iter().all(Option::is_some);
         let shared = if are_alike { all.into_iter().flatten().next() } else { None };
-        Self(shared.map(Limits::into_limits).unwrap_or_default())
+        Self(shared.map(|limits| limits.limits().to_vec()).unwrap_or_default())
     }
 
     pub(super) fn limits(&self, figure: Figure) -> bool {

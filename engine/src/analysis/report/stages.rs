@@ -21,7 +21,7 @@ pub(super) fn section(group: &Group) -> Option<Section> {
     for Facet { title, points } in group.apart(&charts) {
         let staged = points.iter().filter_map(|&point| Some((point, point.stages()?))).take(MAX_ROWS);
         let staged: Vec<(&Point, Stages)> = staged.collect();
-        for (whose, is_slowest) in [("Mean latency", false), ("Latency of the slowest hundredth", true)] {
+        for (whose, is_slowest) in [("Mean latency", false), ("Latency of the slowest 1 %", true)] {
             let stack = |&(point, stages): &(&Point, Stages)| {
                 let times = if is_slowest { stages.slowest? } else { stages.mean };
                 let name = if rows.is_empty() { point.axis("protocol").into() } else { label(point, &rows) };
@@ -33,16 +33,17 @@ pub(super) fn section(group: &Group) -> Option<Section> {
         }
     }
     bars.truncate(MAX_CHARTS);
-    let text = "Each bar is the repetition with the median mean. `client`: from due until sent. `queue`: at the leader, until its \
-                window had room. `commit`: followers, their links and disks. `apply`: the turn that answered. `way`: to the \
-                leader and back. A bar with an arrow is overloaded, and shrunk to fit.";
+    let text = "Each bar shows the repetition whose mean latency is the median. `client`: waiting to be sent. \
+                `queue`: at the leader, until its window had room. `commit`: followers, their links and disks. \
+                `apply`: applying and responding. `network`: to the leader and back. A bar with an arrow is \
+                overloaded, and shrunk to fit.";
     Section { bars, ..Section::new(STAGES, "Stages", &[text]) }.unless_empty()
 }
 
 /// Returns the tables of bottlenecks and of nodes.
 pub(super) fn limits(group: &Group) -> Option<Section> {
     let tables = [bottlenecks(group), nodes(group)].into_iter().filter(|table| !table.rows.is_empty()).collect();
-    Section { tables, ..Section::new("nodes", "Limits and nodes", &[]) }.unless_empty()
+    Section { tables, ..Section::new("nodes", "Bottlenecks and nodes", &[]) }.unless_empty()
 }
 
 /// A row of a chart.
@@ -79,10 +80,10 @@ fn bottlenecks(group: &Group) -> Table {
         Some(TableRow { names: names(group, point), cells, doubts: Vec::new() })
     };
     Table {
-        title: "Limits".into(),
+        title: "Bottlenecks".into(),
         note: "of overloaded points and closed loops".into(),
         names: heads(group),
-        columns: ["limit", "evidence", "remedy"]
+        columns: ["bottleneck", "evidence", "remedy"]
             .map(|title| Column { title: title.into(), unit: ReportUnit::Number })
             .into(),
         rows: group.points.iter().filter_map(row).collect(),
@@ -95,10 +96,10 @@ fn nodes(group: &Group) -> Table {
         ("busy", ReportUnit::Share, |node| node.busy),
         ("waiting for a core", ReportUnit::Share, |node| node.core_wait),
         ("window full", ReportUnit::Share, |node| node.window_full),
-        ("sent a second", ReportUnit::Bytes, |node| node.sent_bytes_per_s),
-        ("received a second", ReportUnit::Bytes, |node| node.received_bytes_per_s),
-        ("card sending", ReportUnit::Share, |node| node.card_sent),
-        ("card receiving", ReportUnit::Share, |node| node.card_received),
+        ("sent per second", ReportUnit::Bytes, |node| node.sent_bytes_per_s),
+        ("received per second", ReportUnit::Bytes, |node| node.received_bytes_per_s),
+        ("NIC sending", ReportUnit::Share, |node| node.card_sent),
+        ("NIC receiving", ReportUnit::Share, |node| node.card_received),
     ];
     let has_cards = group.points.iter().any(|point| point.lines[0]["nodes"]["each"][0]["card_sent"].is_number());
     let columns = &COLUMNS[..COLUMNS.len() - if has_cards { 0 } else { 2 }];
@@ -111,7 +112,7 @@ fn nodes(group: &Group) -> Table {
             doubts: Vec::new(),
         }));
     }
-    let cut = if rows.len() > MAX_NODES { "; `points.jsonl` has the further points" } else { "" };
+    let cut = if rows.len() > MAX_NODES { "; `points.jsonl` has the other points" } else { "" };
     rows.truncate(MAX_NODES);
     Table {
         title: "Nodes".into(),
@@ -123,7 +124,7 @@ fn nodes(group: &Group) -> Table {
 }
 
 /// Names of the stages, in the order of [`StageTimes`].
-const NAMES: [&str; 6] = ["client", "queue", "commit", "apply", "way", "not attributed"];
+const NAMES: [&str; 6] = ["client", "queue", "commit", "apply", "network", "unattributed"];
 const MAX_CHARTS: usize = 48;
 const MAX_ROWS: usize = 100;
 const MAX_NODES: usize = 2000;

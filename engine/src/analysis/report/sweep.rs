@@ -45,8 +45,8 @@ pub(super) fn section(sweeps: &[Sweep<'_>], layout: &mut PageLayout) -> Option<S
             }
         }
     }
-    let text = "Markers are medians over the repetitions, or from ten on trimmed geometric means. Whiskers are the range of up to five repetitions, or else a 95 % \
-                interval.";
+    let text = "Markers are medians over the repetitions, or trimmed geometric means of ten or more. Whiskers are the \
+                range of up to five repetitions, or else a 95 % interval.";
     Section { figures: layout.add("sweep", drawn), ..Section::new("sweep", "Sweep", &[text]) }.unless_empty()
 }
 

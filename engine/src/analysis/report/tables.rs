@@ -6,6 +6,7 @@ use quorumbench_harness::sorting::SharedSort;
 use quorumbench_harness::text::joined;
 
 use super::document::{Cell, Column, ReportUnit, Section, Table, TableRow};
+use crate::analysis::lists::listed;
 use crate::analysis::points::{Group, Point};
 use crate::analysis::rows::{self, columns, rows};
 
@@ -35,9 +36,10 @@ pub(super) fn sections(groups: &[Group], precedence: &Precedence) -> Vec<Section
     let filled = tables
         .into_iter()
         .filter_map(|(group, table)| Some((heading(group, table), filled(group, precedence, table)?)));
-    let text = "Medians over the repetitions, or from ten on trimmed geometric means; counts of harm are sums. Small: the range or 95 % interval of a metric of the answer. \
-                `~` marks a percentile that has too few samples behind it, and italics a doubtful row. \
-                `quorumbench list metrics` defines each column.";
+    let text = "Medians over the repetitions, or trimmed geometric means of ten or more; counts of errors, losses and \
+                violations are sums. Small print is the range or 95 % interval of a metric that the answer reports. \
+                `~` marks a percentile with too few samples, and italics a doubtful row. `quorumbench list metrics` \
+                defines each column.";
     let mut sections: Vec<Section> = Vec::new();
     for ((id, title), table) in filled {
         match sections.iter_mut().find(|section| section.id == id) {
@@ -107,7 +109,7 @@ fn filled(group: &Group, precedence: &Precedence, table: &figures::Table) -> Opt
     let chosen = choices.iter().map(|&name| name.to_owned());
     Some(Table {
         title: table.title.into(),
-        note: table.legend.split(". \u{b1}").next().unwrap_or_default().into(),
+        note: listed(table.legend, |(_, sentence)| (*sentence).to_owned(), ". "),
         names: heads(group).into_iter().chain(chosen).chain(has_faults.then(|| "fault".to_owned())).collect(),
         columns: figures.iter().map(column).collect(),
         rows: rows.iter().map(row).collect(),

@@ -131,7 +131,7 @@ fn rate_axis(lines: &[&ChartSeries]) -> Axis {
     let rates = |line: &&ChartSeries| line.dots.iter().map(|dot| dot.y).filter(|&y| y > 0.0).collect::<Vec<_>>();
     let rates: Vec<Vec<f64>> = lines.iter().map(rates).collect();
     let highest = MAX_PEAK * rates.iter().filter_map(|line| median(line)).fold(0.0, f64::max);
-    Axis::linear("commands/s answered", ReportUnit::PerSecond, rates.iter().flatten().map(|rate| rate.min(highest)))
+    Axis::linear("commands/s completed", ReportUnit::PerSecond, rates.iter().flatten().map(|rate| rate.min(highest)))
 }
 
 fn p99_axis(lines: &[&ChartSeries]) -> Axis {

@@ -29,7 +29,7 @@ pub(super) fn coverage(group: &Group, layout: &mut PageLayout) -> Option<Section
     });
     let figures = layout.add(of.id, drawn);
     let text = format!(
-        "{}, over all trials; the line is the median of the repetitions, and the band their least and most.",
+        "{}, over all trials; the line is the median of the repetitions, and the band their minimum and maximum.",
         of.text
     );
     Section { figures, ..Section::new(of.id, of.title, &[&text]) }.unless_empty()

@@ -3,13 +3,14 @@
 use quorumbench_harness::figures::Figure;
 use quorumbench_harness::text::console::has_colours;
 use quorumbench_harness::text::terminal::{self, Column, visible, wrap};
-use quorumbench_harness::text::{NONE, joined, percent_text, rate_text};
+use quorumbench_harness::text::{NONE, percent_text, rate_text};
 
 use super::doubts::in_brief;
 use super::plot::{Line, MAX_LINES, plot};
-use crate::analysis::answer::{Curves, curve_name, label};
+use crate::analysis::answer::Curves;
 use crate::analysis::curves::{Curve, Step};
-use crate::analysis::lists::{distinct, grouped};
+use crate::analysis::lists::distinct;
+use crate::analysis::places::{Place, axis_text, curve_name};
 use crate::analysis::points::{Point, value_text};
 
 /// Returns the plots and the table. The first percentile that is `asked` for is drawn, and other figures get a column.
@@ -30,8 +31,11 @@ fn plots(curves: &Curves<'_>, figure: Figure, width: usize) -> Vec<String> {
     for (shared, mut rivals) in curves.rivals() {
         rivals.retain(|curve| curve.steps.iter().filter(|step| step.holds()).count() > 1);
         for some in rivals.chunks(MAX_LINES) {
-            let mut title = vec![format!("Latency ({}) over commands/s", figure.name), label(&shared, &curves.axes)];
-            title.extend(some[0].lightest().is_virtual().then(|| "in virtual time".to_owned()));
+            let mut title = vec![
+                format!("Latency ({}) over throughput (commands/s)", figure.name),
+                Place::of(&shared, &curves.axes).to_string(),
+            ];
+            title.extend(some[0].lightest().is_virtual().then(|| "simulated".to_owned()));
             title.retain(|part| !part.is_empty());
             let lines: Vec<Line> = some.iter().map(|curve| line(curves, curve, figure)).collect();
             let title = wrap(&visible(&title.join(", ")), width, "");
@@ -56,28 +60,35 @@ fn line(curves: &Curves<'_>, curve: &Curve<'_>, figure: Figure) -> Line {
 fn table(curves: &Curves<'_>, asked: &[Figure], width: usize) -> String {
     let rows: Vec<&Curve<'_>> = curves.rivals().into_iter().flat_map(|(_, rivals)| rivals).collect();
     let axes = distinct(["protocol"].into_iter().chain(curves.axes.iter().map(|axis| axis.name.as_str())));
-    let names = |axis: &String| Column::names(axis, rows.iter().map(|curve| name(curve.lightest(), axis)));
+    let names = |axis: &String| Column::names(axis_text(axis), rows.iter().map(|curve| name(curve.lightest(), axis)));
     let mut columns: Vec<Column> = axes.iter().map(names).collect();
     let lightest = if rows[0].is_scouted() { "idle p50" } else { "lightest p50" };
+    let mut has_doubted = false;
+    let mut cell = |step: Option<&Step<'_>>, figure: &str| {
+        let Some(point) = step.map(Step::point) else { return NONE.to_owned() };
+        let figure = Figure::known(figure);
+        has_doubted |= point.is_doubted(figure);
+        let mark = if point.is_doubted(figure) { "?" } else { "" };
+        format!("{mark}{}", figure.short_text(point.value(figure).unwrap_or(f64::NAN)))
+    };
     columns.push(Column::figures(lightest, 0, rows.iter().map(|curve| cell(Some(&curve.steps[0]), "p50"))));
     columns.push(Column::figures("max throughput", 0, rows.iter().map(|curve| max_throughput(curve))));
-    columns.push(Column::figures("holds", 2, rows.iter().map(|curve| highest(curve))));
+    columns.push(Column::figures("sustained", 2, rows.iter().map(|curve| highest(curve))));
     let further = asked.iter().map(|figure| figure.name).filter(|name| !["p50", "throughput"].contains(name));
     for figure in distinct(["p99"].into_iter().chain(further)) {
         columns.push(Column::figures(
-            &format!("{figure} there"),
+            &format!("{} there", Figure::named(&figure).map_or(&*figure, |figure| figure.label())),
             0,
             rows.iter().map(|curve| cell(curve.top(), &figure)),
         ));
     }
     let limits =
-        Column::names("limit", rows.iter().map(|curve| curve.bottleneck().map(|it| it.name).unwrap_or_default()));
+        Column::names("bottleneck", rows.iter().map(|curve| curve.bottleneck().map(|it| it.name).unwrap_or_default()));
     columns.extend((!limits.is_empty()).then_some(Column { rank: 1, ..limits }));
     let table = terminal::table(columns, width);
-    let mut notes = lower_bounds(curves);
     let scouted = rows.iter().filter(|curve| curve.is_scouted());
     let points: Vec<&Point> = scouted.flat_map(|curve| &curve.steps).flat_map(|step| step.points.clone()).collect();
-    notes.extend(in_brief(&points, &table));
+    let notes = in_brief(&points, has_doubted);
     notes.iter().fold(table, |text, note| format!("{text}\n{}", wrap(&visible(note), width, "   ")))
 }
 
@@ -99,25 +110,6 @@ fn max_throughput(curve: &Curve<'_>) -> String {
 
 fn highest(curve: &Curve<'_>) -> String {
     curve.top().map_or_else(|| NONE.into(), |top| format!("{}/s", top.text()))
-}
-
-fn cell(step: Option<&Step<'_>>, figure: &str) -> String {
-    let Some(point) = step.map(Step::point) else { return NONE.to_owned() };
-    let figure = Figure::known(figure);
-    let mark = if point.is_doubted(figure) { "?" } else { "" };
-    format!("{mark}{}", figure.short_text(point.value(figure).unwrap_or(f64::NAN)))
-}
-
-/// Returns a note for each cause for which tops are only lower bounds. A single curve has it in its sentence.
-fn lower_bounds(curves: &Curves<'_>) -> Vec<String> {
-    let topped = curves.all.iter().filter(|curve| curves.all.len() > 1 && curve.top().is_some());
-    let causes = grouped(topped.filter_map(|curve| Some((curve.why_at_least()?, curve))), |&(why, _)| why);
-    let note = |(why, alike): &(&str, Vec<(&str, &Curve<'_>)>)| {
-        let names: Vec<String> = alike.iter().map(|(_, curve)| curve_name(curve, &curves.axes)).collect();
-        let whose = if causes.len() > 1 { format!(", with {}", joined(&names, "and")) } else { String::new() };
-        format!(" at least{whose}: {why}")
-    };
-    causes.iter().map(note).collect()
 }
 
 const MAX_PLOTS: usize = 3;

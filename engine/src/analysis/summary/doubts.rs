@@ -18,6 +18,24 @@ pub(super) struct Doubts<'a> {
     kinds: Vec<WarningGroup<'a>>,
 }
 
+/// The marks that the cells of a table have.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Marks {
+    pub(super) doubted: bool,
+    pub(super) too_few: bool,
+    pub(super) interval_of_trials: bool,
+}
+
+impl Marks {
+    pub(super) const fn or(self, other: Self) -> Self {
+        Self {
+            doubted: self.doubted || other.doubted,
+            too_few: self.too_few || other.too_few,
+            interval_of_trials: self.interval_of_trials || other.interval_of_trials,
+        }
+    }
+}
+
 struct WarningGroup<'a> {
     code: &'a str,
     /// First warning of this kind.
@@ -46,14 +64,14 @@ impl<'a> Doubts<'a> {
         letters.map(String::from).collect::<Vec<_>>().join(" ")
     }
 
-    /// Explains the marks in `table`, the letters, and the shared warnings, in a paragraph each.
-    pub(super) fn text(&self, table: &str, width: usize) -> String {
+    /// Explains the marks of a table, the letters, and the shared warnings, in a paragraph each.
+    pub(super) fn text(&self, marks: Marks, width: usize) -> String {
         let mut text = String::new();
         let mut say = |line: &str| _ = writeln!(text, "{}", wrap(line, width, "   "));
-        if table.contains(" ~") {
+        if marks.too_few {
             say(" ~ fewer than ten commands lie beyond this percentile");
         }
-        if table.contains(" ?") {
+        if marks.doubted {
             let is_polled = self.rows.iter().any(|row| row.is_doubted(Figure::known("cpu")));
             say(&format!("{DOUBTED}{}", if is_polled { ", or a CPU time that polling lowered" } else { "" }));
         }
@@ -97,9 +115,9 @@ impl<'a> Doubts<'a> {
 
 const DOUBTED: &str = " ? mostly the load generator's own delay, or over a baseline in doubt";
 
-/// Returns the notes under a `table` that sums up many points: its marks, the warnings that hold at any load, and the check.
-pub(super) fn in_brief(points: &[&Point], table: &str) -> Vec<String> {
-    let mut notes = Vec::from_iter(table.contains(" ?").then(|| DOUBTED.to_owned()));
+/// Returns the notes under a table that sums up many points: its marks, the warnings that hold at any load, and the check.
+pub(super) fn in_brief(points: &[&Point], has_doubted: bool) -> Vec<String> {
+    let mut notes = Vec::from_iter(has_doubted.then(|| DOUBTED.to_owned()));
     let first = |code: &str| points.iter().flat_map(|point| point.warnings()).find(|warning| code_of(warning) == code);
     notes.extend(first("debug_build").map(|warning| format!(" {warning}")));
     notes.extend(

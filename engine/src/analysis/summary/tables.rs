@@ -1,6 +1,6 @@
 //! Tables of figures for a terminal.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorumbench_harness::figures::{Figure, IN_REPORTS, Needs, Scale, Table};
 use quorumbench_harness::results::{Leaders, WORLD};
@@ -8,9 +8,10 @@ use quorumbench_harness::sorting::SharedSort;
 use quorumbench_harness::text::terminal::{self, Column, wrap};
 use quorumbench_harness::text::{NONE, two_digits};
 
-use super::doubts::Doubts;
+use super::doubts::{Doubts, Marks};
 use crate::analysis::estimate::Estimate;
 use crate::analysis::lists::distinct;
+use crate::analysis::places::axis_text;
 use crate::analysis::points::{Group, LED_BY, Point, Varied, value_text};
 use crate::analysis::rows::{Row, columns, rows};
 
@@ -22,6 +23,13 @@ pub(super) struct Tables<'a> {
     /// Figures that no terminal is too narrow for.
     asked: &'a [Figure],
     width: usize,
+}
+
+/// A table as text, with the figures that it shows and the marks in their cells.
+struct Drawn {
+    text: String,
+    figures: Vec<Figure>,
+    marks: Marks,
 }
 
 impl<'a> Tables<'a> {
@@ -43,9 +51,9 @@ impl<'a> Tables<'a> {
     }
 
     pub(super) fn titled(&self, table: &Table) -> Option<String> {
-        let drawn = self.bare(table)?;
+        let Drawn { text: drawn, figures, marks } = self.draw(table)?;
         if table.title == self.group.family.tables[0].title && table.needs == Needs::Commands {
-            let notes = Doubts::of(&self.points).text(&drawn, self.width);
+            let notes = Doubts::of(&self.points).text(marks, self.width);
             return Some(if notes.is_empty() { drawn } else { format!("{drawn}\n\n{}", notes.trim_end()) });
         }
         let faults = distinct(rows(table, &self.points).iter().map(|row| &row.fault));
@@ -55,12 +63,16 @@ impl<'a> Tables<'a> {
         };
         let title = if table.needs == Needs::Regions { "Latency by region" } else { table.title };
         let title = wrap(&format!("{title}{kind}:"), self.width, "");
-        let legend = wrap(&format!(" {}", legend(table, &drawn)), self.width, " ");
+        let legend = wrap(&format!(" {}", legend(table, &figures, marks)), self.width, " ");
         Some(format!("{title}\n{drawn}\n{legend}").trim_end().to_owned())
     }
 
     /// Formats a table alone; `None` if it has no figures.
     pub(super) fn bare(&self, table: &Table) -> Option<String> {
+        self.draw(table).map(|drawn| drawn.text)
+    }
+
+    fn draw(&self, table: &Table) -> Option<Drawn> {
         let rows = rows(table, &self.points);
         let mut figures = columns(table, &rows, self.asked, IN_REPORTS - 1);
         let is_telling = |place| rows.iter().any(|row| row.has_any(place));
@@ -71,13 +83,28 @@ impl<'a> Tables<'a> {
         }
         let first = *figures.first()?;
         let mut columns = self.names(table, &rows);
+        // The figure of each column that has one, and the marks in its cells.
+        let mut contents = BTreeMap::new();
+        columns.retain(|column| !column.is_empty());
         for figure in figures {
             let rank = if self.asked.contains(&figure) { 0 } else { figure.rank };
             let has_spread = figure == first || self.asked.first() == Some(&figure) && table.needs != Needs::Commands;
-            columns.push(Column::figures(&figure.title(), rank, rows.iter().map(|row| cell(row, figure, has_spread))));
+            let mut marks = Marks::default();
+            let column = Column::figures(
+                &figure.title(),
+                rank,
+                rows.iter().map(|row| cell(row, figure, has_spread, &mut marks)),
+            );
+            if !column.is_empty() {
+                contents.insert(columns.len(), (figure, marks));
+                columns.push(column);
+            }
             let theory =
                 |row: &Row<'_>| row.point.theory(figure).map(|value| figure.short_text(value)).unwrap_or_default();
-            columns.push(Column::figures("theory", rank + THEORY_RANK, rows.iter().map(theory)));
+            columns.extend(
+                Some(Column::figures("theory", rank + THEORY_RANK, rows.iter().map(theory)))
+                    .filter(|it| !it.is_empty()),
+            );
         }
         if table.needs == Needs::Commands {
             let doubts = Doubts::of(&self.points);
@@ -87,7 +114,10 @@ impl<'a> Tables<'a> {
         if table.needs == Needs::Commands {
             self.separate(&mut columns, &rows);
         }
-        Some(terminal::table(columns, self.width))
+        let (text, shown) = terminal::fitted(columns, self.width);
+        let (figures, marks): (Vec<Figure>, Vec<Marks>) =
+            shown.iter().filter_map(|index| contents.get(index)).copied().unzip();
+        Some(Drawn { text, figures, marks: marks.into_iter().fold(Marks::default(), Marks::or) })
     }
 
     /// Returns p50 and p99 of each region with clients, and the figures of single regions that are asked for.
@@ -118,7 +148,7 @@ impl<'a> Tables<'a> {
                 };
                 value_text(&row.point.setting(axis)) + floor
             };
-            Column::names(axis, rows.iter().map(name))
+            Column::names(axis_text(axis), rows.iter().map(name))
         };
         let mut columns: Vec<Column> = axes.iter().map(column).collect();
         let first_leaders: BTreeSet<usize> = self
@@ -155,14 +185,13 @@ impl<'a> Tables<'a> {
 }
 
 /// Returns the sentences of a table's legend, without those that explain only columns which it does not show.
-fn legend(table: &Table, drawn: &str) -> String {
-    let head = drawn.split('─').next().unwrap_or_default();
-    let is_shown = |title: &str| title.split(' ').all(|word| head.split_whitespace().any(|shown| shown == word));
-    let is_needed = |sentence: &&str| match sentence.split_once(": ") {
-        Some((titles, _)) => titles.split(", ").any(is_shown),
-        None => !sentence.starts_with('\u{b1}') || drawn.contains('\u{b1}'),
-    };
-    table.legend.split(". ").filter(is_needed).collect::<Vec<_>>().join(". ")
+fn legend(table: &Table, shown: &[Figure], marks: Marks) -> String {
+    let is_needed = |names: &[&str]| names.is_empty() || shown.iter().any(|figure| names.contains(&figure.name));
+    let mut sentences: Vec<&str> = table.legend.iter().filter(|(names, _)| is_needed(names)).map(|it| it.1).collect();
+    if marks.interval_of_trials {
+        sentences.push("\u{b1} is half of a 95 % interval");
+    }
+    sentences.join(". ")
 }
 
 /// Ranks by which a theory is dropped before its figure.
@@ -187,18 +216,20 @@ fn leader(point: &Point) -> String {
     if count == all { leader } else { format!("{leader} ({count} of {all} runs)") }
 }
 
-/// Formats a figure, after `?` if it is in doubt, or `~` if it has too few samples.
-fn cell(row: &Row<'_>, figure: Figure, has_spread: bool) -> String {
+/// Formats a figure, after `?` if it is in doubt, or `~` if it has too few samples. Adds the marks that it uses to `marks`.
+fn cell(row: &Row<'_>, figure: Figure, has_spread: bool, marks: &mut Marks) -> String {
     let Some(estimate) = row.estimate(figure) else {
         return if figure.is_of_faults() || figure.rank == 0 { NONE.to_owned() } else { String::new() };
     };
-    let mark = match row.point {
-        _ if !estimate.value.is_finite() => "",
-        point if point.is_doubted(figure) => "?",
-        point if point.too_few(figure).is_some() => "~",
-        _ => "",
-    };
+    let doubted = estimate.value.is_finite() && row.point.is_doubted(figure);
+    let too_few = estimate.value.is_finite() && !doubted && row.point.too_few(figure).is_some();
     let spread = spread(figure, &estimate).filter(|_| has_spread).unwrap_or_default();
+    *marks = marks.or(Marks { doubted, too_few, interval_of_trials: estimate.is_of_trials && !spread.is_empty() });
+    let mark = match () {
+        () if doubted => "?",
+        () if too_few => "~",
+        () => "",
+    };
     format!("{mark}{}{spread}", figure.short_text(estimate.value))
 }
 

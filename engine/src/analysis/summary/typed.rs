@@ -8,9 +8,10 @@ use quorumbench_harness::spec::Spec;
 use serde::Serialize;
 use serde_json::{Value as Json, json};
 
-use super::doubts::{Doubts, by_kind};
+use super::doubts::{Doubts, Marks, by_kind};
 use super::tables::Tables;
 use crate::analysis::answer::Answer;
+use crate::analysis::lines::as_texts;
 use crate::analysis::lists::{grouped, listed, median};
 use crate::analysis::points::{Group, groups};
 
@@ -78,12 +79,13 @@ pub fn epidemic_warnings(results: &[EpidemicResult], spec: &Spec) -> String {
 /// Returns the warnings in words, each kind once, with the number of repetitions that have it.
 pub fn warnings_text(rows: &[SummaryRow<'_>]) -> String {
     let Some(group) = group(results(rows), &Json::Null) else { return String::new() };
-    Doubts::of(&group.points.iter().collect::<Vec<_>>()).text(" ~ ?", usize::MAX)
+    Doubts::of(&group.points.iter().collect::<Vec<_>>())
+        .text(Marks { doubted: true, too_few: true, ..Marks::default() }, usize::MAX)
 }
 
-/// Returns the answer of these rows, one sentence in each line. The rows themselves show which axes vary.
+/// Returns the answer of these rows, one statement in each line. The rows themselves show which axes vary.
 pub fn verdict(rows: &[SummaryRow<'_>], _varied: &[&str]) -> String {
-    Answer::of(&run(results(rows), &Json::Null)).unwrap_or_default().sentences.join("\n")
+    as_texts(&Answer::of(&run(results(rows), &Json::Null), None).unwrap_or_default().lines()).join("\n")
 }
 
 fn results<'a>(rows: &[SummaryRow<'a>]) -> impl Iterator<Item = &'a PointResult> {

@@ -108,7 +108,7 @@ impl TuiView {
         vec![
             Line::raw(format!("now     {}/s, p99 {}", thousands(figures.throughput), time(figures.p99_ns))),
             Line::raw(format!(
-                "so far  {} commands, p50 {}, p99 {}, {} given up, {} late",
+                "so far  {} commands, p50 {}, p99 {}, {} timed out, {} late",
                 thousands(figures.completed as f64),
                 time(figures.p50_so_far_ns),
                 time(figures.p99_so_far_ns),

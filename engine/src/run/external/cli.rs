@@ -19,7 +19,7 @@ use crate::analysis::compare::judgement::Request;
 use crate::analysis::compare::{INTERLEAVED, Metric, SIDES};
 use crate::analysis::report::BadLine;
 use crate::progress::turn_text;
-use crate::run::output::{answer_text, draw, places_text, tables_text};
+use crate::run::output::{answer_text, draw, places_text, store_findings, tables_text};
 
 /// Measures a program of your own, alone or in turn with an older build of it.
 #[derive(Debug, Args)]
@@ -127,7 +127,7 @@ impl MeasureArgs {
         draw(&out, &request);
         print(&places_text(&out));
         if unanswered > 0 && [0, exit::INCONCLUSIVE].contains(&code) {
-            let message = format!("invalid: {} answered no command in {unanswered} of its results", self.program[0]);
+            let message = format!("invalid: {} completed no command in {unanswered} of its results", self.program[0]);
             return Err(CommandError { code: exit::INVALID, message });
         }
         Ok(code)
@@ -145,7 +145,7 @@ impl MeasureArgs {
     }
 
     /// Stores the run in `out`, or one run for each program in a subfolder of it. Returns the number of results in which the
-    /// new program answered nothing.
+    /// new program completed no command.
     fn measure(
         &self,
         name: &str,
@@ -193,8 +193,9 @@ impl MeasureArgs {
 /// Formats the table of a run and its answer, of the figures that are `asked` for if there are any.
 fn text(mut run: StoredRun, asked: &[Metric]) -> Result<String, BadLine> {
     run.manifest["spec"]["question"]["figures"] = asked.iter().map(|figure| figure.name).collect();
-    let answer = Answer::for_width(&run, width(), 0)?;
-    Ok(tables_text(&run, &answer.figures, &[], width())? + &answer_text(&answer, ""))
+    let answer = Answer::of(&run, None)?;
+    store_findings(&answer, &run);
+    Ok(tables_text(&run, &answer.figures, &[], width())? + &answer_text(&answer))
 }
 
 fn counter(text: &str) -> Result<CounterName, String> {

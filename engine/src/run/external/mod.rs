@@ -44,7 +44,7 @@ enum ExternalError {
     File(PathBuf, io::Error),
     #[error("{0}: {1}")]
     Failed(PathBuf, ExitStatus),
-    #[error("{0}: {1}. It is to print a line for each point, such as {EXAMPLE}")]
+    #[error("{0}: {1}. It must print a line for each point, such as {EXAMPLE}")]
     Output(PathBuf, String),
     #[error("interrupted")]
     Interrupted,
@@ -193,7 +193,7 @@ impl MeasuredProgram {
         let PrintedPoint { ref axes, window_ns, ref responses, errors, .. } = *printed;
         let commands = responses.len() + errors;
         let failed =
-            (errors > 0).then(|| format!("unanswered: {errors} of {commands} commands failed, and have no time"));
+            (errors > 0).then(|| format!("unanswered: {errors} of {commands} commands failed, and have no latency"));
         let none = Percentiles::default();
         let empty = encode_histogram(&histogram());
         let per_command = |ns: u64| (!responses.is_empty()).then(|| ns as f64 / responses.len() as f64);

@@ -74,7 +74,7 @@ impl Report {
             return Err(format!("window_ns is {window_ns}; {IN_NANOSECONDS}"));
         }
         if report.errors.fract() != 0.0 || !(0.0..=MAX_ERRORS).contains(&report.errors) {
-            return Err(format!("errors is {:?}, which is no count of commands", report.errors));
+            return Err(format!("errors is {:?}, which is not a count of commands", report.errors));
         }
         let histograms = usize::from(report.response_histogram.is_some()) + usize::from(report.response_log.is_some());
         if usize::from(!report.response_ns.is_empty()) + histograms > 1 {
@@ -121,7 +121,7 @@ impl Report {
 }
 
 fn add_histogram(sum: &mut Histogram<u64>, text: &str, unit_ns: u64) -> Result<(), String> {
-    let read = decode_histogram(text.trim()).ok_or("response_histogram, or a line of the log, is no histogram")?;
+    let read = decode_histogram(text.trim()).ok_or("response_histogram, or a line of the log, is not a histogram")?;
     for step in read.iter_recorded() {
         let value = read.median_equivalent(step.value_iterated_to());
         let ns = value
@@ -183,9 +183,9 @@ mod tests {
             (r#"{"window_ns": 1, "respons_ns": [1]}"#, "respons_ns"),
             (r#"{"window_ns": 1, "response_ns": [-1]}"#, "-1"),
             (r#"{"window_ns": 1, "response_ns": [1], "response_histogram": "x"}"#, "leave one out"),
-            (r#"{"window_ns": 1, "response_histogram": "x"}"#, "no histogram"),
+            (r#"{"window_ns": 1, "response_histogram": "x"}"#, "not a histogram"),
             (r#"{"window_ns": 1, "errors": -1}"#, "errors is -1"),
-            (r#"{"window_ns": 1, "errors": 0.5}"#, "no count of commands"),
+            (r#"{"window_ns": 1, "errors": 0.5}"#, "not a count of commands"),
             (r#"{"window_ns": 0.9, "response_ns": [0.4, 0.5]}"#, "multiply seconds"),
             (r#"{"window_ns": 1e9, "response_ns": [0.4, 0.5, 1.2]}"#, "multiply seconds"),
             (r#"{"window_ns": 2, "response_ns": [1000, 1000, 1000]}"#, "multiply seconds"),

@@ -80,7 +80,7 @@ fn the_highest_rate_is_drawn_over_the_replicas() {
     let chart = &section(&report, "capacity").figures[0].charts[0];
     let tops: Vec<[f64; 2]> = chart.series.iter().flat_map(|line| &line.dots).map(|dot| [dot.x, dot.y]).collect();
     assert_eq!(tops, [[3.0, 500.0], [9.0, 100.0]].repeat(2));
-    assert_eq!(chart.series[0].dots[0].label, "did not hold 2,000 /s");
+    assert_eq!(chart.series[0].dots[0].label, "did not sustain 2,000 /s");
 }
 
 #[test]

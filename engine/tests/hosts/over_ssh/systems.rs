@@ -34,7 +34,7 @@ fn a_point_with_faults_stores_where_members_and_clients_ran() {
 #[test]
 #[ignore = "long"]
 fn members_listen_only_on_their_ports_and_end_however_the_run_ends() {
-    for (how, code, what) in [("kill -KILL $run", 137, ""), ("ip link set n3 down", 1, "n3: no answer for 10 s")] {
+    for (how, code, what) in [("kill -KILL $run", 137, ""), ("ip link set n3 down", 1, "n3: no response for 10 s")] {
         let script = format!(
             "$RUN --set base_port=7100 --set until_answered=0 --set run.duration=10m 2>err & run=$!
             listens() {{ on $1 ss -Hltnp | grep etcd | awk '{{print $4}}' | sort | xargs; }}

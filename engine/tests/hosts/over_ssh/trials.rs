@@ -45,7 +45,7 @@ fn rounds_and_traffic_are_those_of_virtual_time() {
 fn a_host_that_is_lost_in_a_trial_is_named_and_nothing_stays() {
     let cut_off = "on n3 nft 'add table inet t; add chain inet t c { type filter hook input priority 0; };
         add rule inet t c ip saddr 10.77.0.1-10.77.0.4 drop'";
-    for (fault, cause) in [("on n3 pkill -KILL -f quorumbench", "n3"), (cut_off, "no answer from host")] {
+    for (fault, cause) in [("on n3 pkill -KILL -f quorumbench", "n3"), (cut_off, "no response from host")] {
         let script = format!(
             "quorumbench run gossip-real --set transport=quic --set trials=500 {HOSTS} 2>err &
             run=$!

@@ -94,32 +94,34 @@ impl WitnessViolation {
             }
             Self::Lost { client, sequence, asked } => write!(
                 f,
-                "batch {sequence} of client {client} ({} commands) was answered at {} ns and applied nowhere",
+                "batch {sequence} of client {client} ({} commands) was acknowledged at {} ns, but no replica \
+                 applied it",
                 asked.commands, asked.answered_ns
             ),
             Self::StoredByFew { client, sequence, asked, replicas, quorum } => write!(
                 f,
-                "batch {sequence} of client {client} ({} commands) was answered at {} ns, but only {} of the required \
-                 {quorum} replicas had it in their logs: {replicas:?}",
+                "batch {sequence} of client {client} ({} commands) was acknowledged at {} ns, but only {} of the \
+                 required {quorum} replicas had it in their logs: {replicas:?}",
                 asked.commands,
                 asked.answered_ns,
                 replicas.len()
             ),
             Self::Unrecorded { answered, recorded } => write!(
                 f,
-                "clients saw {answered} commands answered, and {recorded} were recorded; this is a bug in quorumbench"
+                "clients saw {answered} commands complete, but {recorded} were recorded; this is a bug in quorumbench"
             ),
             Self::OutOfTime { earlier, later } => write!(
                 f,
-                "{} was answered at {} ns, and yet comes after {}, which was first sent at {} ns",
+                "{} completed at {} ns, but is ordered after {}, which was first sent at {} ns",
                 later.0, later.1.answered_ns, earlier.0, earlier.1.sent_ns
             ),
             Self::OutOfProgramOrder { earlier, later } => {
-                write!(f, "{later} was answered before its client sent {earlier}, and yet comes after it")
+                write!(f, "{later} completed before its client sent {earlier}, but is ordered after it")
             }
             Self::ToldOtherwise { batch, asked, replayed } => write!(
                 f,
-                "the client of {batch} was told results with digest {:016x}; replaying the slots in order gives {replayed:016x}",
+                "the client of {batch} received results with digest {:016x}; replaying the slots in order gives \
+                 {replayed:016x}",
                 asked.told
             ),
         }

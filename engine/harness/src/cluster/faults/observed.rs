@@ -57,7 +57,7 @@ pub(in crate::cluster) fn of(system: &SystemReport, window: Window, timeline: &m
             ..FaultReport::none(FaultKind::Kill, lost.map(|endpoint| NodeId(endpoint as u32)))
         });
         let subject =
-            lost.map_or("the leader changed".into(), |id| format!("{} stopped answering", system.endpoints[id]));
+            lost.map_or("the leader changed".into(), |id| format!("{} stopped responding", system.endpoints[id]));
         timeline.effects.push(Effect { outage: outage.cloned(), subject, ..Effect::default() });
     }
     let is_other = |outage: &&Outage| sightings.iter().all(|sighting| !sighting.is_within(outage, LATE_NS));

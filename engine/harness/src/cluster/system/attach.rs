@@ -65,7 +65,7 @@ fn failure(service: &Service, address: &MemberAddress, error: Option<&io::Error>
     io::Error::other(match error {
         None => format!("{name} is a learner, which takes no writes; add a voting member to `{table}.endpoints`"),
         Some(error) if error.kind() == ErrorKind::PermissionDenied => format!("{name}: {error}"),
-        Some(error) => format!("{name}: {error}; name a port for clients of {table}{tls}"),
+        Some(error) => format!("{name}: {error}; use a client port of {table}{tls}"),
     })
 }
 

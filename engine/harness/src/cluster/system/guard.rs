@@ -220,8 +220,8 @@ impl Guard {
         let Some(most) = self.max_connections.lock().filter(|&most| connections > most) else { return Ok(()) };
         let setting = self.card.connection_limit.unwrap_or("its limit");
         Err(io::Error::other(format!(
-            "the point needs {connections} connections to each member, which takes {most} from one address; lower `load.clients`, \
-             or raise {setting}"
+            "the point needs {connections} connections to each member, which accepts only {most} from one address; \
+             lower `load.clients`, or raise {setting}"
         )))
     }
 
@@ -315,7 +315,7 @@ impl Guard {
             Limit::Heap(bytes) => (format!("a quarter of its heap of {}", size_text(bytes)), "enlarge the heap".into()),
             Limit::Key(bytes) => (format!("the {} of `{system}.max_bytes`", size_text(bytes)), "raise that".into()),
             Limit::Guess => (
-                format!("{}, a guess because its room is unknown", size_text(GUESSED_BYTES)),
+                format!("{}, a guess because its capacity is unknown", size_text(GUESSED_BYTES)),
                 format!("set `{system}.max_bytes` to what each member can spare"),
             ),
         }

@@ -188,7 +188,7 @@ impl SystemCluster {
                 let why = board.members[id].error.as_ref().map_or("it knows no leader".into(), ToString::to_string);
                 let words = self.members.as_ref().map(|members| members.last_words(id)).unwrap_or_default();
                 let (name, seconds) = (&self.service.addresses[id].name, patience.as_secs());
-                return Err(io::Error::other(format!("{name} does not serve after {seconds} s: {why}{words}")));
+                return Err(io::Error::other(format!("{name} is not ready after {seconds} s: {why}{words}")));
             }
             self.service.hurry();
             thread::sleep(PAUSE);
@@ -278,7 +278,10 @@ impl SystemCluster {
         let prefix = self.service.layout.prefix.trim_end_matches('/');
         let remedy = self.service.card.removal_below(prefix).map(|command| format!("; `{command}` removes them"));
         removed.map_err(|error| {
-            io::Error::other(format!("the keys below {prefix} are left: {error}{}", remedy.unwrap_or_default()))
+            io::Error::other(format!(
+                "the keys below {prefix} could not be removed: {error}{}",
+                remedy.unwrap_or_default()
+            ))
         })
     }
 

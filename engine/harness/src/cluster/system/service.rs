@@ -202,9 +202,12 @@ impl Service {
         match reply {
             SystemReply::Status(status) => Ok(status),
             SystemReply::Refused(why) | SystemReply::Unknown(why) => Err(io::Error::other(why)),
-            SystemReply::LoginExpired => Err(io::Error::other("it does not take the token of its own login")),
+            SystemReply::LoginExpired => Err(io::Error::other("it rejects the authentication token that it issued")),
             SystemReply::Failed(why) => Err(io::Error::new(ErrorKind::PermissionDenied, why)),
-            other => Err(io::Error::new(ErrorKind::PermissionDenied, format!("it answers {other:?}, and no status"))),
+            other => Err(io::Error::new(
+                ErrorKind::PermissionDenied,
+                format!("it responds with {other:?} instead of a status"),
+            )),
         }
     }
 

@@ -221,7 +221,7 @@ impl<'a> Upkeep<'a> {
     }
 
     fn ask_once(&mut self, requests: &[SystemRequest<'_>]) -> io::Result<Vec<SystemReply>> {
-        let entry = self.service.entry().0.ok_or_else(|| io::Error::other("no member leads"))?;
+        let entry = self.service.entry().0.ok_or_else(|| io::Error::other("no member is the leader"))?;
         self.ask_member(entry, requests)
     }
 
@@ -236,7 +236,7 @@ impl<'a> Upkeep<'a> {
             match reply {
                 SystemReply::Failed(why) => return Err(io::Error::new(ErrorKind::PermissionDenied, why.clone())),
                 SystemReply::Refused(why) | SystemReply::Unknown(why) => return Err(io::Error::other(why.clone())),
-                SystemReply::LoginExpired => return Err(io::Error::other("the login has expired")),
+                SystemReply::LoginExpired => return Err(io::Error::other("the authentication token has expired")),
                 _ => {}
             }
         }

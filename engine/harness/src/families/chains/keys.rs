@@ -25,13 +25,13 @@ table! {
     "chain" {
         /// the stake or mining power of replica 0; each other replica has 1
         WEIGHT = axis("weight", count(1, 1000), "1").when(&PROTOCOL, Names(is_chain)).applied_by(set_weight);
-        /// the cryptography of proposals and votes; virtual time charges nothing for it
+        /// the cryptography of proposals and votes; it costs no time in a simulation
         SIGNATURES = axis("signatures", Kind::Choice(Signatures::CHOICES), "ed25519")
             .when(&PROTOCOL, Name(TENDERMINT)).applied_by(|to, value| set(to, TENDERMINT, "signatures", value.to_setting()));
         /// the mean time between two blocks of all miners together
         INTERVAL = axis("interval", duration(Duration::from_micros(100), SECOND), "100ms").known_as("block_interval")
             .when(&PROTOCOL, Name(NAKAMOTO)).applied_by(|to, value| set(to, NAKAMOTO, "interval", value.to_setting()));
-        /// the blocks after which a batch is answered, counting its own
+        /// the blocks after which a batch is acknowledged, counting its own
         CONFIRMATIONS = axis("confirmations", count(1, 1000), "6")
             .when(&PROTOCOL, Name(NAKAMOTO)).applied_by(|to, value| set(to, NAKAMOTO, "confirmations", value.to_setting()));
     }

@@ -56,6 +56,7 @@ pub(crate) static PAXOS: Card = Card {
     commit_notice: Some(CommitNotice::Immediate),
     ..Card::checked::<Paxos>("paxos", "consensus: basic Paxos, every slot decided from scratch, any replica proposes")
 };
-pub(crate) static ECHO: Card = Card::floor::<Echo>("echo", "baseline: one server answers each batch, no replication");
+pub(crate) static ECHO: Card =
+    Card::floor::<Echo>("echo", "baseline: one server responds to each batch, no replication");
 pub(crate) static STAR: Card =
-    Card::floor::<Star>("star", "baseline: a fixed leader and one round trip to a majority, no faults survived");
+    Card::floor::<Star>("star", "baseline: a fixed leader and one round trip to a majority, no fault tolerance");

@@ -30,7 +30,9 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
     if !protocol.merges() || protocol.is_coordinated() {
         return Some(Conflict {
             keys: [&PROTOCOL, &MACHINE],
-            message: format!("{text} with {PROTOCOL} \"{protocol}\": editors answer alone, and merge later"),
+            message: format!(
+                "{text} with {PROTOCOL} \"{protocol}\": editors apply edits locally, and merge them later"
+            ),
             help: "use \"crdt-store\" or \"gossip-store\"".into(),
         });
     }

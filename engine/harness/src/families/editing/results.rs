@@ -22,7 +22,7 @@ pub(super) const PART: LinePart =
 pub(super) const TABLES: &[Table] = &[Table {
     section: "text",
     title: "Updates and merges of the editor",
-    legend: "",
+    legend: &[],
     needs: Needs::Own(&HAS_TEXT),
     figures: FIGURES,
 }];
@@ -30,9 +30,10 @@ pub(super) const TABLES: &[Table] = &[Table {
 const HAS_TEXT: Requirement = Requirement { text: "cluster.machine \"text\"", is_met: is_editing };
 
 const FIGURES: &[Figure] = &[
-    less("update-bytes", "/text/update_bytes", Bytes, "mean size of an edit's update").rank(0).compared(),
-    less("longest-merge", "/text/longest_merge_ns", Time, "longest merge of one turn's updates").rank(0),
-    less("largest-merge", "/text/largest_merge", Number, "most updates that one turn merged").rank(1),
+    less("update-bytes", "/text/update_bytes", Bytes, "mean size of the update for one edit").rank(0).compared(),
+    less("longest-merge", "/text/longest_merge_ns", Time, "longest time to merge the updates that arrived together")
+        .rank(0),
+    less("largest-merge", "/text/largest_merge", Number, "most updates merged at once").rank(1),
 ];
 
 pub(super) const TROUBLES: &[Trouble] = &[warning(

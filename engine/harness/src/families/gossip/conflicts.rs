@@ -56,7 +56,7 @@ fn machines_fit(point: &Point) -> Option<Conflict> {
     let (nodes, transport) = (point.cluster.nodes, point.cluster.transport);
     (transport != TransportName::Population && nodes > MAX_MACHINES).then(|| Conflict {
         keys: [&NODES, &TRANSPORT],
-        message: format!("{NODES} {nodes} with {TRANSPORT} \"{transport}\", where each is a state machine of its own"),
+        message: format!("{NODES} {nodes} with {TRANSPORT} \"{transport}\", where each node is a full state machine"),
         help: format!("it can be at most {MAX_MACHINES}, or {TRANSPORT} \"{}\"", TransportName::Population),
     })
 }

@@ -81,7 +81,7 @@ fn measure(job: &mut Job<'_>) -> Result<TrialsLine<EpidemicLine>, DriveError> {
 
 fn split_view(split: usize, trials: usize) -> String {
     format!(
-        "split_view: in {split} of {trials} trials the graph of who may talk to whom was not connected: some could not be \
-         reached by any means"
+        "split_view: in {split} of {trials} trials the overlay was not connected, so some nodes could not be \
+         reached at all"
     )
 }

@@ -111,11 +111,12 @@ impl Gossip {
 names! {
     /// Algorithm by which an update spreads.
     Style {
-        DirectMail = "direct-mail": "the origin posts to everyone, once",
-        AntiEntropy = "anti-entropy": "each node resolves differences with partners every round, for ever",
-        Rumor = "rumor": "each node that hears it spreads it, until it loses interest",
-        MedianCounter = "median-counter": "each node calls another, and both send, until counters say that it is old",
-        Plumtree = "plumtree": "a tree in an overlay carries it, and the other links announce it",
+        DirectMail = "direct-mail": "the origin sends the update to every node, once",
+        AntiEntropy = "anti-entropy": "each node resolves differences with partners in every round, and never stops",
+        Rumor = "rumor": "each node that gets the update spreads it, until it loses interest",
+        MedianCounter = "median-counter":
+            "each node calls another, and both send the update, until counters show that it is old",
+        Plumtree = "plumtree": "a spanning tree of the overlay carries the update, and the other links announce it",
     }
 }
 
@@ -134,10 +135,10 @@ impl Style {
 names! {
     /// Choice of a partner among the nodes in the view.
     PartnerChoice {
-        Uniform = "uniform": "any, with the same probability",
-        NotSender = "not-sender": "any but the one that it has the update from",
-        NotSent = "not-sent": "any that it has not sent the update to, while there are such",
-        NotSenderNorSent = "not-sender-nor-sent": "any that it neither has the update from nor has sent it to",
+        Uniform = "uniform": "any node, with the same probability",
+        NotSender = "not-sender": "any node but the one that it got the update from",
+        NotSent = "not-sent": "any node that it has not yet sent the update to, while there is one",
+        NotSenderNorSent = "not-sender-nor-sent": "any node that it has neither got the update from nor sent it to",
         Ring = "ring": "on a ring, with a probability that falls with the distance",
         Grid = "grid": "on a square grid without an edge, with a probability that falls with the distance",
     }
@@ -159,7 +160,7 @@ names! {
     /// Nodes that a node knows, and may contact.
     View {
         Full = "full": "everyone",
-        Partial = "partial": "a few, its active view, that HyParView keeps",
+        Partial = "partial": "a few nodes, its active view, which HyParView maintains",
     }
 }
 

@@ -26,7 +26,7 @@ pub(super) static FAMILY: Family = Family {
     tables: &[Table {
         section: "agreement",
         title: "Agreement of the honest replicas",
-        legend: "",
+        legend: &[],
         needs: Needs::Own(&HAS_TWINS),
         figures: FIGURES,
     }],
@@ -40,18 +40,19 @@ const HAS_TWINS: Requirement =
     Requirement { text: "cluster.liar \"twins\"", is_met: |point| point.liar() == LiarName::Twins };
 
 const FIGURES: &[Figure] = &[
-    less("disagreements", "/agreement/disagreements", Number, "slots in which honest replicas differ")
+    less("disagreements", "/agreement/disagreements", Number, "slots in which honest replicas disagree")
         .rank(0)
         .summed()
         .compared(),
-    less("first-disagreement", "/agreement/first_slot", Number, "first slot in which honest replicas differ").rank(1),
+    less("first-disagreement", "/agreement/first_slot", Number, "first slot in which honest replicas disagree").rank(1),
 ];
 
 #[rustfmt::skip]
 const TROUBLES: &[Trouble] = &[
-    harm(&["disagreements"], Some("/agreement/slots"), "broke agreement").even_if_shared(),
+    harm(&["disagreements"], Some("/agreement/slots"), "violated agreement").even_if_shared(),
     found("unpromised", Source::Line(unpromised))
-        .marks(TroubleSeverity::Failing, "without a promise of agreement").reaches(|_, figure| figure.name == "disagreements"),
+        .marks(TroubleSeverity::Failing, "agreement not guaranteed")
+        .reaches(|_, figure| figure.name == "disagreements"),
 ];
 
 /// A comparison of what the honest replicas applied in the whole run, beside twins.
@@ -71,8 +72,10 @@ struct Agreement {
 fn unpromised(line: &Json) -> Option<Found> {
     let weight = line["axes"]["weight"].as_f64().unwrap_or(1.0);
     let share = weight / (weight + line["axes"]["replicas"].as_f64()? - 1.0);
-    let text =
-        format!("agreement held by chance: nothing is promised if {} of the weight is Byzantine", share_text(share));
+    let text = format!(
+        "agreement was kept only by chance: it is not guaranteed if {} of the stake is Byzantine",
+        share_text(share)
+    );
     (line["agreement"]["promised"] == false && line["agreement"]["disagreements"] == 0)
         .then_some(Found { size: None, text })
 }
@@ -90,7 +93,7 @@ fn conflict(point: &Point) -> Option<Conflict> {
         }
         LiarName::Twins if point.voters() < 3 => (
             &REPLICAS,
-            format!("{}: no two honest voters could differ", point.cluster.replicas),
+            format!("{}: too few for two honest voters to disagree", point.cluster.replicas),
             "use at least 3 voters",
         ),
         _ if point.has_transactions() => (&MACHINE, format!("\"{}\"", point.cluster.machine), "use \"null\" or \"kv\""),
@@ -106,7 +109,7 @@ fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Fi
     let agreement = Agreement::of(&measured.trace, (point.cluster.protocol.card().bears_twins)(point));
     let violation = agreement.first_slot.map(|slot| WitnessViolation::OfFamily {
         property: "agreement",
-        detail: format!("honest replicas differ in {} slots, first in slot {slot}", agreement.disagreements),
+        detail: format!("honest replicas disagree in {} slots, first in slot {slot}", agreement.disagreements),
     });
     let warnings = match violation {
         Some(violation) if agreement.promised => return Err(violation),

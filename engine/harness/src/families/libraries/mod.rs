@@ -41,7 +41,7 @@ static RAFT_RS: Card = Card {
         "batch-append",
         SettingForm::Axis,
         "true",
-        "true to join the appends of a turn in one message",
+        "true to combine the appends of a turn into one message",
     )],
     ..library!("raft-rs", RaftRs, "library: raft-rs, the Raft of TiKV; needs the feature libraries")
 };

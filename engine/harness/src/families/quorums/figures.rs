@@ -10,7 +10,7 @@ use crate::results::doubts::{Trouble, warning};
 pub(super) const TABLES: &[Table] = &[Table {
     section: "quorum",
     title: "Reads and writes at their coordinators",
-    legend: "",
+    legend: &[],
     needs: Needs::Own(&HAS_QUORUMS),
     figures: FIGURES,
 }];
@@ -20,11 +20,12 @@ const HAS_QUORUMS: Requirement =
 
 #[rustfmt::skip]
 const FIGURES: &[Figure] = &[
-    less("stale-reads", "/quorum/stale_reads", Share, "reads that missed a finished write")
+    less("stale-reads", "/quorum/stale_reads", Share, "share of reads that missed a completed write")
         .rank(0).compared().theory("/quorum/theory/stale_reads"),
-    less("inverted-reads", "/quorum/inverted_reads", Share, "reads that were older than a finished read").rank(0),
-    less("read-time", "/quorum/read_ns", Time, "mean time of a read at its coordinator").rank(0),
-    less("write-time", "/quorum/write_ns", Time, "mean time of a write at its coordinator").rank(0),
+    less("inverted-reads", "/quorum/inverted_reads", Share,
+        "share of reads that returned an older value than an earlier read").rank(0),
+    less("read-time", "/quorum/read_ns", Time, "mean read latency at the coordinator").rank(0),
+    less("write-time", "/quorum/write_ns", Time, "mean write latency at the coordinator").rank(0),
 ];
 
 #[rustfmt::skip]

@@ -55,8 +55,8 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
         return Some(Conflict {
             keys: [&CONFIRM, &WRITE],
             message: format!(
-                "{CONFIRM} \"{confirm}\" with {WRITE} {write} and {READ} {read} of {replicas} replicas: a read can miss a \
-                 finished write, which nothing cures"
+                "{CONFIRM} \"{confirm}\" with {WRITE} {write} and {READ} {read} of {replicas} replicas: the quorums \
+                 do not overlap, so a read can still miss a completed write"
             ),
             help: format!("together they must be at least {}", replicas + 1),
         });

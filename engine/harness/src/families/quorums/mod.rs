@@ -35,7 +35,7 @@ static NWR: Card = Card {
     is_quorum: Some(keys::is_quorum),
     ..Card::new(
         NAME,
-        "quorums: W of N replicas take a write, and R answer a read, by the rules in [quorum]",
+        "quorums: W of N replicas acknowledge a write, and R serve a read, by the rules in [quorum]",
         Role::Store(Propagation::Broadcast),
     )
 };

@@ -89,8 +89,8 @@ fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Fi
         }
         Some(_) => {
             warnings.push(format!(
-                "{NOT_LINEARIZABLE}: of {} reads, {} missed a finished write and {} a finished read; only quorum.confirm \
-                 rules both out",
+                "{NOT_LINEARIZABLE}: of {} reads, {} missed a completed write and {} returned an older value than an \
+                 earlier read; only quorum.confirm rules both out",
                 thousands(reads.all as f64),
                 thousands(reads.stale as f64),
                 thousands(reads.inverted as f64)

@@ -46,7 +46,7 @@ fn runs_there(point: &Point) -> Option<Conflict> {
     (transport != TransportName::Sim).then(|| Conflict {
         keys: [&TRANSPORT, &PROTOCOL],
         message: format!(
-            "{TRANSPORT} \"{transport}\" with {PROTOCOL} \"{protocol}\", whose replicas meet in virtual rounds only"
+            "{TRANSPORT} \"{transport}\" with {PROTOCOL} \"{protocol}\", which runs only in simulated rounds"
         ),
         help: format!("set {TRANSPORT} to \"{}\"", TransportName::Sim),
     })

@@ -10,7 +10,7 @@ pub(super) const CONVERGENCES: ResultKind = ResultKind {
     schema: CONVERGENCE_SCHEMA,
     subject: "crdt and database",
     benchmark: "Convergence",
-    void: |line| (line["convergence"]["settled"].as_f64()? == 0.0).then_some("replicas never agreed"),
+    void: |line| (line["convergence"]["settled"].as_f64()? == 0.0).then_some("replicas never converged"),
     main: &["resurrected", "bytes-per-update", "rounds-to-agree"],
     progress: &["rounds-to-agree", "bytes-per-update"],
     history: &["bytes-per-update"],
@@ -19,11 +19,11 @@ pub(super) const CONVERGENCES: ResultKind = ResultKind {
     tables: &[Table {
         section: "convergence",
         title: "Replicas that reconcile, means over the trials",
-        legend: "Bytes are what all replicas sent for an update. \u{b1} is half of a 95 % interval",
+        legend: &[(&[], "Bytes are what all replicas together sent per update")],
         needs: Needs::Own(&RECONCILES),
         figures: CONVERGENCE,
     }],
-    title: "Bytes until replicas agree",
+    title: "Bytes until replicas converge",
     curve: None,
     growth: None,
 };
@@ -35,23 +35,31 @@ const RECONCILES: Requirement = Requirement {
 
 #[rustfmt::skip]
 const CONVERGENCE: &[Figure] = &[
-    less("bytes-per-update", "/convergence/bytes/all/mean", Bytes, "bytes sent for an update until all agreed")
+    less("bytes-per-update", "/convergence/bytes/all/mean", Bytes, "bytes sent per update until all replicas converged")
         .rank(0).compared(),
-    less("payload-bytes", "/convergence/bytes/payload/mean", Bytes, "bytes of values sent for an update").rank(4),
-    less("metadata-bytes", "/convergence/bytes/metadata/mean", Bytes, "bytes of metadata sent for an update").rank(3),
-    less("digest-bytes", "/convergence/bytes/digest/mean", Bytes, "bytes of digests sent for an update").rank(5),
-    less("rounds-to-agree", "/convergence/rounds/mean", Number, "rounds from the last update until all agreed")
+    less("payload-bytes", "/convergence/bytes/payload/mean", Bytes, "payload bytes sent per update").rank(4),
+    less("metadata-bytes", "/convergence/bytes/metadata/mean", Bytes, "metadata bytes sent per update").rank(3),
+    less("digest-bytes", "/convergence/bytes/digest/mean", Bytes, "digest bytes sent per update").rank(5),
+    less("rounds-to-agree", "/convergence/rounds/mean", Number,
+        "rounds from the last update until all replicas converged")
         .rank(0).compared(),
-    less("elements-per-update", "/convergence/elements/mean", Number, "entries or operations sent for an update").rank(11),
-    less("letters-per-update", "/convergence/letters/mean", Number, "messages sent for an update").rank(12),
-    less("merged-per-update", "/convergence/merged/mean", Number, "entries or operations merged for an update").rank(13),
-    less("redundant-receipts", "/convergence/redundancy/mean", Number, "receipts of known updates for each new one").rank(6),
-    less("heal-rounds", "/convergence/catch_up/rounds/mean", Number, "rounds until all agreed after a partition").rank(2),
-    less("heal-bytes", "/convergence/catch_up/bytes/mean", Bytes, "bytes sent until all agreed after a partition").rank(7),
-    less("join-rounds", "/convergence/join/rounds/mean", Number, "rounds until a new replica agreed").rank(8),
-    less("join-bytes", "/convergence/join/bytes/mean", Bytes, "bytes to and from a new replica").rank(9),
-    less("whole", "/convergence/database/whole/mean", Share, "contacts that sent the whole database").rank(10),
-    less("certificates", "/convergence/database/certificates/mean", Number, "death certificates that a replica kept").rank(14),
-    less("resurrected", "/convergence/database/resurrected/mean", Share, "deleted items that came back").rank(1),
-    more("agreed-trials", "/convergence/settled", Number, "trials in which all replicas agreed in the end"),
+    less("elements-per-update", "/convergence/elements/mean", Number, "entries or operations sent per update").rank(11),
+    less("letters-per-update", "/convergence/letters/mean", Number, "messages sent per update").rank(12),
+    less("merged-per-update", "/convergence/merged/mean", Number, "entries or operations merged per update").rank(13),
+    less("redundant-receipts", "/convergence/redundancy/mean", Number, "duplicate updates received per new one")
+        .rank(6),
+    less("heal-rounds", "/convergence/catch_up/rounds/mean", Number, "rounds to converge after a network partition")
+        .rank(2),
+    less("heal-bytes", "/convergence/catch_up/bytes/mean", Bytes, "bytes sent to converge after a network partition")
+        .rank(7),
+    less("join-rounds", "/convergence/join/rounds/mean", Number, "rounds until a new replica had converged").rank(8),
+    less("join-bytes", "/convergence/join/bytes/mean", Bytes,
+        "bytes exchanged with a new replica until it had converged").rank(9),
+    less("whole", "/convergence/database/whole/mean", Share, "share of exchanges that sent the whole database")
+        .rank(10),
+    less("certificates", "/convergence/database/certificates/mean", Number,
+        "death certificates (tombstones) kept per replica").rank(14),
+    less("resurrected", "/convergence/database/resurrected/mean", Share, "share of deleted items that came back")
+        .rank(1),
+    more("agreed-trials", "/convergence/settled", Number, "trials in which all replicas converged"),
 ];

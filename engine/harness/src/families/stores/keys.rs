@@ -78,7 +78,7 @@ table! {
         /// share of messages that arrive some rounds later
         LETTER_REORDER = axis("reorder", Kind::Number { min: 0.0, max: 0.9 }, "0.0").known_as("letter_reorder")
             .only(WITH_RECONCILIATION) => replication.reorder;
-        /// rounds of a partition after all agree, while updates continue on both sides
+        /// rounds of a network partition that starts once all replicas agree; updates continue on both sides
         PARTITION = axis("partition", count(0, 1_000_000), "0").only(WITH_RECONCILIATION) => replication.partition;
         /// share of replicas on the smaller side, at least one
         CUT_OFF = axis("cut_off", Kind::Number { min: 0.0, max: 0.5 }, "0.5")

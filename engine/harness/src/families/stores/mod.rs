@@ -47,11 +47,11 @@ pub(crate) static DATABASE: Card = Card::new(
 );
 pub(crate) static CRDT_STORE: Card = Card::new(
     "crdt-store",
-    "eventual consistency: each replica answers alone, and sends its writes to all others",
+    "eventual consistency: each replica responds at once, and sends its writes to all others",
     Role::Store(Propagation::Broadcast),
 );
 pub(crate) static GOSSIP_STORE: Card = Card::new(
     "gossip-store",
-    "eventual consistency: each replica answers alone, and swaps writes with a random partner each heartbeat",
+    "eventual consistency: each replica responds at once, and exchanges writes with a random partner at each heartbeat",
     Role::Store(Propagation::AntiEntropy),
 );

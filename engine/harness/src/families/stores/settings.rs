@@ -104,9 +104,9 @@ names! {
 names! {
     /// Content of the messages between replicas.
     SyncName {
-        State = "state": "all that they know, in every round",
-        Delta = "delta": "what is new, until it is acknowledged",
-        Op = "op": "operations, delivered once each and after their causes",
+        State = "state": "the whole state, in every round",
+        Delta = "delta": "the changes, until they are acknowledged",
+        Op = "op": "operations, delivered exactly once and in causal order",
     }
 }
 
@@ -114,9 +114,9 @@ names! {
     /// Graph of the replicas' neighbours.
     Topology {
         Ring = "ring": "each replica has two neighbours",
-        Tree = "tree": "a binary tree: there is one way from each to each",
+        Tree = "tree": "a binary tree: there is one path between any two replicas",
         Mesh = "mesh": "a ring in which each replica is linked to its `degree` nearest ones",
-        Random = "random": "a ring, and links by chance between any two, until each has `degree` on average",
+        Random = "random": "a ring with random further links, until each replica has `degree` on average",
         Full = "full": "every replica is linked to every other",
     }
 }
@@ -132,9 +132,9 @@ names! {
     /// Method by which two databases find their differences.
     DigestName {
         Whole = "whole": "the whole database is sent",
-        Checksum = "checksum": "checksums first, and all if they disagree",
-        Recent = "recent": "what was written in the last `window` rounds first, then checksums, and then all",
-        PeelBack = "peel-back": "the latest first, until checksums agree",
+        Checksum = "checksum": "checksums first, and the whole database if they differ",
+        Recent = "recent": "the writes of the last `window` rounds first, then checksums, and then the whole database",
+        PeelBack = "peel-back": "the newest entries first, until the checksums match",
     }
 }
 

@@ -7,13 +7,13 @@ use crate::results::doubts::{Found, Source, Trouble, TroubleSeverity, found, har
 pub(super) const TROUBLES: &[Trouble] = &[
     harm(&["resurrected"], None, "brought deleted items back"),
     found("no_agreement", Source::Line(no_agreement))
-        .marks(TroubleSeverity::Failing, "did not always agree")
+        .marks(TroubleSeverity::Failing, "did not always converge")
         .unless_shared()
         .measured_by(&["agreed-trials"]),
 ];
 
 fn no_agreement(line: &Json) -> Option<Found> {
     let (trials, agreed) = line["convergence"]["trials"].as_f64().zip(line["convergence"]["settled"].as_f64())?;
-    let text = format!("replicas agreed in only {agreed} of {trials} trials");
+    let text = format!("replicas converged in only {agreed} of {trials} trials");
     (0.0 < agreed && agreed < trials).then_some(Found { size: Some(trials - agreed), text })
 }

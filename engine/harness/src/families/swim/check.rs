@@ -39,7 +39,10 @@ pub(super) fn execute(args: &SimArgs, first: u64, count: u64) -> ExitCode {
     for (name, sum) in [("seeds", seeds), ("messages", messages), ("false alarms", false_alarms)] {
         say(&format!("{name:<15} {}\n", thousands(sum as f64)));
     }
-    say_held("strong completeness, and that the dead stay dead, suspects refute, and all agree again after a split");
+    say_held(
+        "strong completeness, and that dead members stay dead, suspects refute, and all agree again after a network \
+         partition",
+    );
     if let Some(seconds) = args.seconds.filter(|_| seeds < count) {
         say(&format!("stopped         by --seconds {seconds}: {seeds} of {count} seeds were run\n"));
     }

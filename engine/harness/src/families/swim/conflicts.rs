@@ -92,7 +92,7 @@ fn nodes_fit(point: &Point) -> Option<Conflict> {
     let nodes = point.cluster.nodes;
     (nodes > MAX_MACHINES).then(|| Conflict {
         keys: [&NODES, &PROTOCOL],
-        message: format!("{NODES} {nodes} with {PROTOCOL} \"swim\", where each is a state machine"),
+        message: format!("{NODES} {nodes} with {PROTOCOL} \"swim\", where each node is a full state machine"),
         help: format!("it can be at most {MAX_MACHINES}"),
     })
 }
@@ -152,7 +152,7 @@ fn suspicions_end(point: &Point) -> Option<Conflict> {
 fn events_fit(point: &Point) -> Option<Conflict> {
     let Scenario { split_ns, join_ns, end_ns, .. } = Scenario::of(point);
     let (key, event) = match () {
-        () if split_ns.end >= end_ns => (&SPLIT_PERIODS, "the split heals"),
+        () if split_ns.end >= end_ns => (&SPLIT_PERIODS, "the network partition heals"),
         () if join_ns >= end_ns => (&NEWCOMERS_AFTER, "the newcomers join"),
         () => return None,
     };
@@ -179,7 +179,8 @@ fn lists_fit(point: &Point) -> Option<Conflict> {
             "{NODES} {nodes}, each with about {suspects:.0} suspects in its list, take more than a \
              GiB for each thread"
         ),
-        help: "use fewer nodes, periods, crashes, slow nodes or newcomers, a smaller split, or better links".into(),
+        help: "use fewer nodes, periods, crashes, slow nodes or newcomers, a lower `swim.split_nodes`, or better links"
+            .into(),
     })
 }
 

@@ -14,7 +14,7 @@ pub(super) const DETECTIONS: ResultKind = ResultKind {
     benchmark: "Detection",
     void: |line| {
         let is_void = line.pointer("/detection/all_know")?.is_null() && line["axes"]["crashes"] != 0;
-        is_void.then_some("no crash became known to all")
+        is_void.then_some("no crash became known to all members")
     },
     main: &[
         "reunion-time",
@@ -34,23 +34,40 @@ pub(super) const DETECTIONS: ResultKind = ResultKind {
         Table {
             section: "detection",
             title: "Failure detection, means over the trials",
-            legend: "first detection, all know: periods from a crash until a probe fails, and until all hold the node to be dead. \
-                 messages per period, bytes per period: of one node. \u{b1} is half of a 95 % interval",
+            legend: &[
+                (
+                    &["first-detection", "all-know"],
+                    "first detection, all know: protocol periods from a crash until a probe fails, and until all \
+                     members consider the node dead",
+                ),
+                (
+                    &["messages-per-period", "bytes-per-period"],
+                    "messages per period, bytes per period: sent by one node",
+                ),
+            ],
             needs: Needs::Own(&DETECTS),
             figures: DETECTION,
         },
         Table {
             section: "detection",
-            title: "The split",
-            legend: "cut off dead, rest dead: members of that side that the other declared dead. reunion time: from the end of the \
-                 split until nobody holds a running member to be dead",
+            title: "The network partition",
+            legend: &[
+                (
+                    &["cut-off-dead", "rest-dead"],
+                    "cut off dead, rest dead: members of that side that the other side declared dead",
+                ),
+                (
+                    &["reunion-time"],
+                    "reunion time: from the end of the partition until no running member is considered dead",
+                ),
+            ],
             needs: Needs::Own(&IS_SPLIT),
             figures: HEALING,
         },
         Table {
             section: "detection",
             title: "Members that join",
-            legend: "join time: until every member has all newcomers in its list",
+            legend: &[(&["join-time"], "join time: until every member has all newcomers in its list")],
             needs: Needs::Own(&HAS_NEWCOMERS),
             figures: JOINING,
         },
@@ -61,7 +78,7 @@ pub(super) const DETECTIONS: ResultKind = ResultKind {
         title: "Members that know of a crash",
         pointer: "/detection/curve",
         step: "periods since the crash",
-        text: "The share of the remaining members that hold a crashed node to be dead after each period",
+        text: "The share of the remaining members that consider a crashed node dead after each period",
     }),
     growth: None,
 };
@@ -75,39 +92,51 @@ const HAS_NEWCOMERS: Requirement =
 
 #[rustfmt::skip]
 const DETECTION: &[Figure] = &[
-    less("first-detection", "/detection/first_detection/mean", Number, "periods until a crash was first detected")
+    less("first-detection", "/detection/first_detection/mean", Number,
+        "protocol periods until a crash was first detected")
         .rank(1).compared().theory("/detection/first_detection_theory").doubted_if(UNDETECTED),
-    less("declared-dead", "/detection/declared_dead/mean", Number, "periods until a crashed node was declared dead")
+    less("declared-dead", "/detection/declared_dead/mean", Number,
+        "protocol periods until a crashed node was declared dead")
         .rank(6).doubted_if(UNDECLARED),
-    less("all-know", "/detection/all_know/mean", Number, "periods until all knew of a crash")
+    less("all-know", "/detection/all_know/mean", Number, "protocol periods until all members knew of a crash")
         .rank(0).compared().doubted_if(UNFINISHED),
-    less("all-know-p99", "/detection/all_know/p99", Number, "p99 of the periods until all knew of a crash")
+    less("all-know-p99", "/detection/all_know/p99", Number,
+        "p99 of the protocol periods until all members knew of a crash")
         .doubted_if(UNFINISHED),
-    less("all-know-time", "/timed/all_know_ns/mean", Time, "time until all knew of a crash")
+    less("all-know-time", "/timed/all_know_ns/mean", Time, "time until all members knew of a crash")
         .or_larger("/detection/all_know_ns").rank(5).doubted_if(UNFINISHED),
-    less("false-alarms", "/detection/false_alarms/mean", Share, "probes that failed at a running node").rank(0).compared(),
-    less("false-deaths", "/detection/false_deaths/mean", Share, "running nodes that their own side of the network declared dead").rank(0).compared(),
-    less("messages-per-period", "/detection/messages/mean", Number, "messages that a node sent in a period").rank(1).compared(),
-    less("busiest", "/detection/busiest/mean", Number, "messages that the busiest node sent in a period").rank(7),
-    less("bytes-per-period", "/detection/bytes/mean", Bytes, "bytes that a node sent in a period").rank(4),
+    less("false-alarms", "/detection/false_alarms/mean", Share, "share of probes of a live node that failed")
+        .rank(0).compared(),
+    less("false-deaths", "/detection/false_deaths/mean", Share,
+        "share of live nodes declared dead by nodes that could reach them").rank(0).compared(),
+    less("messages-per-period", "/detection/messages/mean", Number, "messages sent per node and protocol period")
+        .rank(1).compared(),
+    less("busiest", "/detection/busiest/mean", Number, "messages sent by the busiest node per protocol period").rank(7),
+    less("bytes-per-period", "/detection/bytes/mean", Bytes, "bytes sent per node and protocol period").rank(4),
     less("first-detection-time", "/timed/first_detection_ns/mean", Time, "time until a crash was first detected")
         .doubted_if(UNDETECTED),
     less("declared-dead-time", "/timed/declared_dead_ns/mean", Time, "time until a crashed node was declared dead")
         .doubted_if(UNDECLARED),
-    less("spread-time", "/timed/spread_ns/mean", Time, "time from the first declaration of a death until all knew")
+    less("spread-time", "/timed/spread_ns/mean", Time,
+        "time from the first declaration of a death until all members knew")
         .doubted_if(UNFINISHED),
-    less("all-know-time-p99", "/timed/all_know_ns/p99", Time, "p99 of the time until all knew of a crash").doubted_if(UNFINISHED),
-    less("messages-per-second", "/timed/messages_per_s/mean", Number, "messages that a node sent in a second"),
-    less("bytes-per-second", "/timed/bytes_per_s/mean", Bytes, "bytes that a node sent in a second"),
+    less("all-know-time-p99", "/timed/all_know_ns/p99", Time, "p99 of the time until all members knew of a crash")
+        .doubted_if(UNFINISHED),
+    less("messages-per-second", "/timed/messages_per_s/mean", Number, "messages sent per node and second"),
+    less("bytes-per-second", "/timed/bytes_per_s/mean", Bytes, "bytes sent per node and second"),
 ];
 
 #[rustfmt::skip]
 const HEALING: &[Figure] = &[
-    less("cut-off-dead", "/healing/cut_off_dead/mean", Share, "members that were cut off, and declared dead by the rest").rank(0),
-    less("rest-dead", "/healing/rest_dead/mean", Share, "members of the rest that those declared dead").rank(1),
-    less("reunion-time", "/healing/agreement/time_ns/mean", Time, "time from the end of a split until all were members again")
+    less("cut-off-dead", "/healing/cut_off_dead/mean", Share,
+        "share of the cut-off members that the rest declared dead").rank(0),
+    less("rest-dead", "/healing/rest_dead/mean", Share,
+        "share of the other members that the cut-off ones declared dead").rank(1),
+    less("reunion-time", "/healing/agreement/time_ns/mean", Time,
+        "time from the end of a network partition until membership was complete again")
         .rank(0).compared().doubted_if("/healing/agreement/unfinished"),
-    more("reunited", "/healing/agreement/reached", Share, "trials in which all were members again in the end")
+    more("reunited", "/healing/agreement/reached", Share,
+        "share of trials in which membership was complete again at the end")
         .rank(0).compared(),
 ];
 
@@ -115,7 +144,8 @@ const HEALING: &[Figure] = &[
 const JOINING: &[Figure] = &[
     less("join-time", "/joining/time_ns/mean", Time, "time until all members knew all newcomers")
         .rank(0).compared().doubted_if("/joining/unfinished"),
-    more("joined", "/joining/reached", Share, "trials in which all members knew all newcomers in the end").rank(0).compared(),
+    more("joined", "/joining/reached", Share, "share of trials in which all members knew all newcomers at the end")
+        .rank(0).compared(),
 ];
 
 /// Places of the numbers of crashes that the times of each stage leave out.

@@ -20,7 +20,7 @@ table! {
         CLOCKS = axis("clocks", Kind::Choice(Rounds::CHOICES), "synchronous").only(WITH_SWIM) => swim.clocks;
         /// the members that a node pings
         TARGETS = axis("targets", Kind::Choice(Targets::CHOICES), "round-robin").only(WITH_SWIM) => swim.targets;
-        /// members that are asked to ping one that has not answered, if there are as many
+        /// members that are asked to ping one that has not responded, if there are that many
         INDIRECT = axis("indirect", count(0, 16), "3").only(WITH_SWIM) => swim.indirect;
         /// periods in which a suspected member can refute; 0 declares it dead at once
         SUSPICION = axis("suspicion", count(0, 10_000), "15").only(WITH_SWIM) => swim.suspicion;
@@ -36,9 +36,9 @@ table! {
         SLOW_BY = axis("slow_by", duration(Duration::from_micros(1), HOUR), "1s")
             .when(&SLOW_NODES, AboveDefault)
             .released_as(Applies::SlowNodes) => swim.slow_by;
-        /// periods of a trial before the crash or the split
+        /// periods of a trial before the crash or the network partition
         PERIODS_BEFORE = axis("periods_before", count(0, 100_000), "5").only(WITH_SWIM) => swim.periods_before;
-        /// periods of a trial from then on
+        /// periods of a trial after the crash or the start of the network partition
         PERIODS_AFTER = axis("periods_after", count(2, 100_000), "45").only(WITH_SWIM) => swim.periods_after;
         /// wait for an ack before indirect pings follow; 0s for a third of the period
         PROBE_TIMEOUT = axis("probe_timeout", duration(Duration::ZERO, HOUR), "0s").only(WITH_SWIM);
@@ -60,9 +60,9 @@ table! {
         /// interval in which the group tries such an exchange with each dead member about once; 0s for never
         RECONNECT_INTERVAL = axis("reconnect_interval", duration(Duration::ZERO, HOUR), "0s")
             .when(&REJOIN, Switch(true));
-        /// nodes that a split cuts off from the others, at the time of the crash
+        /// nodes that a network partition cuts off from the others, at the time of the crash
         SPLIT_NODES = axis("split_nodes", count(0, 100_000), "0").only(WITH_SWIM);
-        /// periods after which the split heals
+        /// periods after which the network partition heals
         SPLIT_PERIODS = axis("split_periods", count(1, 100_000), "10").when(&SPLIT_NODES, AboveDefault);
         /// nodes, of cluster.nodes, that are absent at first and then join
         NEWCOMERS = axis("newcomers", count(0, 100_000), "0").known_as("swim_newcomers").only(WITH_SWIM);

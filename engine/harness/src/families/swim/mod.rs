@@ -46,7 +46,7 @@ pub(crate) static SWIM: Card = Card {
     checker: Some(Checker::Own(check::execute)),
     ..Card::new(
         "swim",
-        "failure detection: SWIM, nodes ping each other and gossip who is down, by the rules in [swim]",
+        "failure detection: SWIM, nodes ping each other and gossip about failures, by the rules in [swim]",
         Role::Trials(ExperimentKind::Detection),
     )
 };

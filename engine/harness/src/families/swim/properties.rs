@@ -112,10 +112,13 @@ fn violation(observed: &Observed, is_patient: bool) -> Option<Violation> {
         return Some(Violation::new("correct nodes are well-formed", format!("{} frames refused", observed.malformed)));
     }
     if let Some((node, member)) = observed.revival {
-        return Some(Violation::new("dead members stay dead", format!("{node} took the dead {member} back")));
+        return Some(Violation::new("dead members stay dead", format!("{node} readmitted the dead {member}")));
     }
     if let Some(member) = observed.false_deaths().next().filter(|_| is_patient) {
-        return Some(Violation::new("a suspected member refutes", format!("{member} ran, and was declared dead")));
+        return Some(Violation::new(
+            "a suspected member refutes",
+            format!("{member} was running, but was declared dead"),
+        ));
     }
     observed.survivors.iter().find_map(|node| {
         let member = node.knows_since.iter().position(|&since| since == Nanos::NEVER)?;

@@ -67,8 +67,8 @@ fn measure(job: &mut Job<'_>) -> Result<TrialsLine<DetectionLine>, DriveError> {
 fn unfinished(&Detection { unfinished, crashes, .. }: &Detection) -> Option<String> {
     (unfinished > 0).then(|| {
         format!(
-            "unfinished: {unfinished} of {crashes} crashes are missing from the time until all know: their trial ended \
-             first (see swim.periods_after), or no member remained"
+            "unfinished: {unfinished} of {crashes} crashes are missing from the time until all members knew: their \
+             trial ended first (see swim.periods_after), or no member remained"
         )
     })
 }

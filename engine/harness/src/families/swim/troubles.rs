@@ -5,7 +5,7 @@ use serde_json::Value as Json;
 use crate::results::doubts::{Found, Source, Trouble, found, harm};
 
 pub(super) const TROUBLES: &[Trouble] = &[
-    harm(&["false-deaths"], None, "declared running nodes dead"),
+    harm(&["false-deaths"], None, "declared live nodes dead"),
     found("unknown_crashes", Source::Line(unknown_crashes)),
     found("unhealed", Source::Line(unhealed)),
     found("unjoined", Source::Line(unjoined)),
@@ -13,7 +13,7 @@ pub(super) const TROUBLES: &[Trouble] = &[
 
 fn unknown_crashes(line: &Json) -> Option<Found> {
     let (unknown, all) = line["detection"]["unfinished"].as_f64().zip(line["detection"]["crashes"].as_f64())?;
-    let text = format!("crashes that not all knew of after swim.periods_after: {unknown} of {all}");
+    let text = format!("crashes that some members did not know of after swim.periods_after: {unknown} of {all}");
     (unknown > 0.0).then_some(Found { size: Some(unknown / all), text })
 }
 
@@ -21,12 +21,16 @@ fn unhealed(line: &Json) -> Option<Found> {
     unfinished(
         line,
         &line["healing"]["agreement"],
-        "trials in which members were still dead or had left after swim.periods_after",
+        "trials in which live members were still considered dead, or had left, after swim.periods_after",
     )
 }
 
 fn unjoined(line: &Json) -> Option<Found> {
-    unfinished(line, &line["joining"], "trials in which not all knew the newcomers after swim.periods_after")
+    unfinished(
+        line,
+        &line["joining"],
+        "trials in which some members did not know the newcomers after swim.periods_after",
+    )
 }
 
 fn unfinished(line: &Json, agreement: &Json, trials: &str) -> Option<Found> {

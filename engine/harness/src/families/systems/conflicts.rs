@@ -47,12 +47,12 @@ fn unlike(point: &Point, card: SystemCard) -> Option<Conflict> {
         () if cluster.machine != MachineName::Kv => {
             refused(&MACHINE, "which stores keys and values", "set it to \"kv\"")
         }
-        () if point.batch.commands != 1 => refused(&COMMANDS, "which takes one command a request", "set it to 1"),
+        () if point.batch.commands != 1 => refused(&COMMANDS, "which takes one command per request", "set it to 1"),
         () if point.storage.durability != Durability::Fsync && !point.is_attached() => {
             refused(&DURABILITY, "which syncs its log", "set it to \"fsync\"")
         }
         () if point.read_share() > 0.0 && point.reads.mode == ReadsMode::Log => {
-            refused(&MODE, "which reads beside its log", "set it to \"index\" or \"stale\"")
+            refused(&MODE, "whose reads bypass its log", "set it to \"index\" or \"stale\"")
         }
         () if load.payload > card.max_value_bytes && !may_take_more => {
             let help = format!("it can be at most \"{}\"", size_text(card.max_value_bytes as u64));
@@ -65,7 +65,7 @@ fn unlike(point: &Point, card: SystemCard) -> Option<Conflict> {
         () if point.network.emulation == Emulation::Shape => {
             refused(&EMULATION, "which does not delay its own messages", "as root, set it to \"packets\"")
         }
-        () if point.counter != CounterName::Off => refused(&INSTRUCTIONS, "which has no virtual time", "leave it out"),
+        () if point.counter != CounterName::Off => refused(&INSTRUCTIONS, "which cannot be simulated", "leave it out"),
         () => None,
     }
 }
@@ -89,9 +89,10 @@ fn of_members(point: &Point, card: SystemCard) -> Result<(), SettingError> {
         .find(|name| point.system_text(name).is_some())
         .or(Some("user").filter(has_login))
     {
-        Some(name) => {
-            Err(SettingError::new(name, "without `endpoints`: started members have no TLS and no login; leave it out"))
-        }
+        Some(name) => Err(SettingError::new(
+            name,
+            "without `endpoints`: members that the run starts have no TLS and no authentication; leave it out",
+        )),
         None => card.adapter.accepts(&SystemSettings::of(point)),
     }
 }
@@ -112,7 +113,7 @@ fn of_endpoints(point: &Point, card: SystemCard) -> Result<(), SettingError> {
                 return refuse("endpoints", "has https, which this system lacks; name a plain port");
             }
             Some(true) if !has("ca") => {
-                return refuse("endpoints", "has https; set `ca` to the file of the authority's certificate");
+                return refuse("endpoints", "has https; set `ca` to the file of the CA certificate");
             }
             Some(false) if has("ca") => return refuse("endpoints", "has http, but `ca` asks for TLS; write https"),
             _ if seen.contains(&endpoint.to_string()) => {

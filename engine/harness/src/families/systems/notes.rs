@@ -43,11 +43,11 @@ fn growth(points: &[&Point], run: Run, writes: DescribeWrites) -> Option<String>
     let whose = if card.keeps_versions { "The run" } else { "A point" };
     let setting = |name| first.settings.count(name).ok().filter(|&bytes| bytes > 0);
     let limit = match setting("max_bytes") {
-        Some(bytes) => format!("{}, or sooner at a limit that the cluster tells", size_text(bytes)),
+        Some(bytes) => format!("{}, or sooner at a limit that the cluster reports", size_text(bytes)),
         None if card.usual_quota.is_some() => {
             format!("half of the quota, or at {} if quota or size are unknown", size_text(GUESSED_BYTES))
         }
-        None => format!("{}, or sooner at a limit that the cluster tells", size_text(GUESSED_BYTES)),
+        None => format!("{}, or sooner at a limit that the cluster reports", size_text(GUESSED_BYTES)),
     };
     let open = if card.keeps_versions {
         let bytes = size_text(setting("max_open_bytes").unwrap_or(USUAL_OPEN_BYTES));

@@ -24,20 +24,24 @@ pub(super) const PART: LinePart =
 
 #[rustfmt::skip]
 pub(super) const TROUBLES: &[Trouble] = &[
-    warning("endpoint_lost", "an endpoint of the service did not answer for some time", "check that member").told(""),
+    warning("endpoint_lost", "an endpoint of the service did not respond for some time", "check that member").told(""),
     warning("new_leader", "a running cluster elected a leader under the load", "unless you caused it, read the members' logs").told(""),
-    warning("proxied", "several members answered at one address, so latencies include a proxy and forwarding", "name the members")
+    warning("proxied", "several members responded at one address, so latencies include a proxy and forwarding",
+        "name the members")
         .told(""),
-    warning("role_unknown", "the members do not tell this user who leads, so writes may take one more round trip",
-        "name only the leader, or log in with the role root").told(""),
-    warning("login_expired", "requests were refused and sent again because their login had expired", "give tokens a longer life")
+    warning("role_unknown", "this user may not ask the members for the leader, so writes may take one more round trip",
+        "name only the leader, or authenticate with the role root").told(""),
+    warning("login_expired", "requests were rejected and sent again because their authentication token had expired",
+        "give tokens a longer lifetime")
         .told(""),
-    warning("keys_left", "a silent member has writes that it may still commit, after the keys were removed",
+    warning("keys_left", "an unresponsive member has writes that it may still commit after the keys were removed",
         "remove the keys once it is back").told(""),
-    warning("throttled", "commands waited in the client, so that open requests, or writes for a follower that is behind, do not fill a \
-        member's memory; their wait counts as latency and downtime",
+    warning("throttled",
+        "commands were throttled in the client, so that open requests, or writes for a lagging follower, do not fill \
+         a member's memory; their wait counts as latency and downtime",
         "if the members have memory to spare, raise `max_open_bytes` and `max_bytes`").told(""),
-    warning("events_missing", "watchers never got some writes, which their metrics leave out; a compaction may have removed them",
+    warning("events_missing",
+        "watchers never got some writes, which their latencies leave out; a compaction may have removed them",
         "run with --check, which allows only that cause").told(""),
     warning("forwarded", "the leader was not among the endpoints, so writes took one more round trip", "name all members").told(""),
 ];
@@ -126,7 +130,9 @@ fn keys_left(point: &Point, report: &SystemReport) -> Option<String> {
     let root = point.root();
     let removal = point.cluster.protocol.card().system?.removal_below(&root);
     let remedy = removal.map(|command| format!("; `{command}` removes them")).unwrap_or_default();
-    Some(format!("keys_left: a silent member has {writes} writes, whose keys may yet appear below {root}{remedy}"))
+    Some(format!(
+        "keys_left: an unresponsive member has {writes} writes, whose keys may still appear below {root}{remedy}"
+    ))
 }
 
 fn throttled(point: &Point, report: &SystemReport) -> Option<String> {
@@ -179,14 +185,16 @@ fn warnings(report: &SystemReport) -> Vec<String> {
         "forwarded: the leader is not among the endpoints, so each write took one more round trip; name all members";
     let unknown = "role_unknown: this user may not ask for the members' status, so the leader is unknown, and writes may have taken \
                    one more round trip";
-    let expired =
-        format!("login_expired: {} requests were sent again after a new login", thousands(counts.expired as f64));
+    let expired = format!(
+        "login_expired: {} requests were sent again because their authentication token had expired",
+        thousands(counts.expired as f64)
+    );
     let warnings = [
         report.is_forwarded.then(|| forwarded.into()),
-        listed(absences).map(|absences| format!("endpoint_lost: no answer from {absences}")),
+        listed(absences).map(|absences| format!("endpoint_lost: no response from {absences}")),
         listed(elections).map(|elections| format!("new_leader: the cluster elected {elections}")),
         listed(proxies)
-            .map(|proxies| format!("proxied: several members answer at {proxies}, so the latencies include a proxy")),
+            .map(|proxies| format!("proxied: several members respond at {proxies}, so the latencies include a proxy")),
         report.is_denied.then(|| unknown.into()),
         (counts.expired > 0).then_some(expired),
     ];
@@ -256,7 +264,7 @@ mod tests {
         assert_eq!(warning("127.0.0.1:1", &report), None);
         report.counts.abandoned = 3;
         let text = warning("127.0.0.1:1", &report).expect("a warning");
-        assert!(text.contains("3 writes, whose keys may yet appear below /quorumbench; `etcdctl del"), "{text}");
+        assert!(text.contains("3 writes, whose keys may still appear below /quorumbench; `etcdctl del"), "{text}");
         assert_eq!(warning("auto", &report), None, "started members are removed with their keys");
     }
 }

@@ -12,7 +12,7 @@ use crate::registry::Requirement;
 pub(super) const TABLES: &[Table] = &[Table {
     section: "system",
     title: "From a write to each watcher",
-    legend: "",
+    legend: &[],
     needs: Needs::Own(&HAS_WATCHERS),
     figures: FIGURES,
 }];
@@ -21,9 +21,12 @@ const HAS_WATCHERS: Requirement = Requirement { text: "etcd.watchers", is_met: |
 
 #[rustfmt::skip]
 const FIGURES: &[Figure] = &[
-    less("watch-p50", "/system/watch/delay_ns/p50", Time, "median time until a watcher has a write, from its sending").rank(0).compared(),
-    less("watch-p99", "/system/watch/delay_ns/p99", Time, "99th percentile of the time until a watcher has a write").rank(0).compared(),
-    less("watch-max", "/system/watch/delay_ns/max", Time, "longest time until a watcher has a write").rank(1),
+    less("watch-p50", "/system/watch/delay_ns/p50", Time, "median time from sending a write until a watcher has it")
+        .rank(0).compared(),
+    less("watch-p99", "/system/watch/delay_ns/p99", Time, "p99 of the time from sending a write until a watcher has it")
+        .rank(0).compared(),
+    less("watch-max", "/system/watch/delay_ns/max", Time, "longest time from sending a write until a watcher has it")
+        .rank(1),
 ];
 
 /// The findings about the events of all watchers.

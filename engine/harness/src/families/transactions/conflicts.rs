@@ -55,7 +55,7 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
             time_text(settled.as_nanos() as f64)
         );
         let recheck = duration_text(point.transactions.recheck);
-        (&RECHECK, format!("{recheck}, so short that recovery would take running transactions for abandoned"), help)
+        (&RECHECK, format!("{recheck}, so short that recovery would treat running transactions as abandoned"), help)
     } else if cross == 0.0 && !point.transactions.rules.is_xa() && point.transactions.rollback > 0.0 {
         return excluded(
             point,

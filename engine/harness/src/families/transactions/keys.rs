@@ -53,10 +53,10 @@ table! {
         /// age at which any client completes an undecided transaction; clients look four times as often
         RECHECK = axis("recheck", duration(Duration::from_millis(1), MINUTE), "500ms")
             .only(WITH_RECOVERY) => transactions.recheck;
-        /// pause after a failed call, and mean pause of a user after a refusal; each further one doubles it, a user's five times at most
+        /// pause after a failed call, or a user's mean pause after a conflict; it doubles, a user's 5 times at most
         RETRY = axis("retry", duration(Duration::from_micros(1), MINUTE), "1ms")
             .only(WITH_RETRIES) => transactions.retry;
-        /// time of a branch's work, for which its first reply is held back
+        /// duration of a branch's work, which delays its first response
         STEP = axis("step", duration(Duration::ZERO, MINUTE), "0s").when(&MACHINE, Name(MachineName::Bank.name()));
         /// true to call the branches of a transfer in turn, as applications usually do
         SERIAL = axis("serial", Kind::Switch, "false")
@@ -69,7 +69,7 @@ table! {
         /// share of deliveries, confirms and cancels that fail, and are tried again after `retry`
         FAILURES = axis("failures", SHARE, "0.0")
             .only(across(|name| Scheme::named(name).is_some_and(|scheme| scheme.has_messages() || scheme == Scheme::Tcc)));
-        /// attempts until a notification is given up, or a confirm or cancel counts as a case for a person
+        /// attempts until a notification is given up, or a confirm or cancel needs manual repair
         TRIES = axis("tries", count(1, 1000), "5").only(across(|name| is_among(name, &[Scheme::Tcc, Scheme::Notify])));
         /// interval at which receivers fetch the notifications that were given up; with 0s these are lost
         RECONCILE = axis("reconcile", duration(Duration::ZERO, MINUTE), "0s").only(across(|name| name == Scheme::Notify.name()));

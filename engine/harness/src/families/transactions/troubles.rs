@@ -11,9 +11,10 @@ use crate::text::{thousands, time_text};
 #[rustfmt::skip]
 pub(super) const TROUBLES: &[Trouble] = &[
     warning("short_vote_timeout", "votes take longer than their timeout, so attempts abort", "raise transactions.vote_timeout").told(""),
-    warning("short_recheck", "many transactions take so long that others take them for abandoned", "raise transactions.recheck").told_last(),
-    harm(&["lost-notices"], None, "lost notices"),
-    harm(&["manual"], None, "needed a person"),
+    warning("short_recheck", "many transactions take so long that other clients treat them as abandoned",
+        "raise transactions.recheck").told_last(),
+    harm(&["lost-notices"], None, "lost notifications"),
+    harm(&["manual"], None, "needed manual repair"),
 ];
 
 pub(super) fn warnings(point: &Point, result: &PointResult) -> Vec<String> {
@@ -31,7 +32,8 @@ pub(super) fn warnings(point: &Point, result: &PointResult) -> Vec<String> {
         ));
     } else if is_common(transactions.counts.timeouts) {
         warnings.push(format!(
-            "short_vote_timeout: {} attempts lacked a vote after transactions.vote_timeout, {}, without a fault; raise it",
+            "short_vote_timeout: without any fault, {} attempts still lacked a vote after transactions.vote_timeout, \
+             {}; raise it",
             thousands(transactions.counts.timeouts as f64),
             duration_text(vote_timeout)
         ));
@@ -40,8 +42,8 @@ pub(super) fn warnings(point: &Point, result: &PointResult) -> Vec<String> {
         || is_common(transactions.in_doubt);
     if rules.scheme != Scheme::None && (is_slow || slowest.settled > recheck) {
         warnings.push(format!(
-            "short_recheck: transactions.recheck is {}, and shorter than many transactions, so that other clients would \
-             take them for abandoned; raise it",
+            "short_recheck: transactions.recheck is {}, which is shorter than many transactions, so other clients \
+             would treat them as abandoned; raise it",
             duration_text(recheck)
         ));
     }

@@ -5,7 +5,7 @@ use super::Finding;
 pub(super) fn findings(commit: &str, debug: bool) -> Vec<Finding> {
     let profile = if debug {
         Finding::warn("build.profile", "built without optimisation")
-            .costs("the code is several times slower, and unevenly so: no metric is representative")
+            .costs("the code is several times slower, and unevenly so: no result is representative")
             .todo("cargo build --release")
     } else {
         Finding::ok("build.profile", "built with optimisation")
@@ -14,7 +14,7 @@ pub(super) fn findings(commit: &str, debug: bool) -> Vec<Finding> {
         Finding::unknown("build.commit", "built outside of a repository")
     } else if let Some(commit) = commit.strip_suffix("-dirty") {
         Finding::note("build.commit", format!("built from {commit} with uncommitted changes"))
-            .costs("the build cannot be reproduced, so the metrics cannot be checked")
+            .costs("the build cannot be reproduced, so the results cannot be checked")
             .todo("git commit, and build again")
     } else {
         Finding::ok("build.commit", format!("built from {commit}"))

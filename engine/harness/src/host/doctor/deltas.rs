@@ -124,7 +124,8 @@ impl Deltas {
 
     fn steal(&self) -> Option<Finding> {
         let share = self.steal_share.filter(|&share| share >= MUCH_STOLEN)?;
-        let finding = Finding::warn("during.steal", format!("the host took {:.1} % of the cores' time", share * 100.0));
+        let finding =
+            Finding::warn("during.steal", format!("the hypervisor took {:.1} % of the CPU time", share * 100.0));
         Some(
             finding
                 .costs("stolen time dominates p99 and above")
@@ -138,7 +139,7 @@ impl Deltas {
             "during.throttling",
             format!("the process was throttled for {} ms in all, because its CPU quota was used up", us / 1000),
         );
-        Some(finding.costs("the metrics measure the quota").todo("run without a limit on CPU time"))
+        Some(finding.costs("the results measure the quota, not the cluster").todo("run without a limit on CPU time"))
     }
 
     fn heat(&self) -> Option<Finding> {

@@ -26,7 +26,7 @@ fn sleep(root: &Root) -> Finding {
         (Some(limit), _) if u64::from(limit) <= SHORT_US => {
             Finding::ok(check, format!("a program has limited the cores' wake-up latency to {limit} us"))
         }
-        (_, Some(_)) if halts => Finding::warn(check, "an idle core is handed back to the host")
+        (_, Some(_)) if halts => Finding::warn(check, "an idle core is handed back to the hypervisor")
             .costs("waking a halted virtual core was measured at about 20 us: a blocking round trip of 55 us takes 12 us where cores do not halt")
             .todo(hold),
         (_, Some(us)) if us > SHORT_US => Finding::note(check, format!("an idle core may need {us} us to wake"))

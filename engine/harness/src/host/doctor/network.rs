@@ -34,7 +34,7 @@ fn congestion(root: &Root) -> Finding {
                 Finding::warn(check, what).costs(cost)
             } else {
                 Finding::note(check, what)
-                    .costs("metrics are comparable only with runs that use the same congestion control")
+                    .costs("results are comparable only with runs that use the same congestion control")
             };
             let allowed = root.word(ALLOWED).unwrap_or_default();
             let all = format!("{allowed} {USUAL}");
@@ -63,8 +63,10 @@ const ENOUGH: u64 = 7_500_000;
 fn buffer(root: &Root, name: &str, check: &str) -> Finding {
     match root.number::<u64>(&format!("/proc/sys/net/core/{name}")) {
         None => Finding::unknown(check, "the kernel does not report the limit of a socket's buffer"),
-        Some(bytes) if bytes >= ENOUGH => Finding::ok(check, format!("a socket may hold {} KiB", bytes >> 10)),
-        Some(bytes) => Finding::note(check, format!("a socket may hold {} KiB", bytes >> 10))
+        Some(bytes) if bytes >= ENOUGH => {
+            Finding::ok(check, format!("a socket's buffer may grow to {} KiB", bytes >> 10))
+        }
+        Some(bytes) => Finding::note(check, format!("a socket's buffer may grow to {} KiB", bytes >> 10))
             .costs(
                 "datagrams that arrive while a node is busy are dropped, and QUIC treats that as congestion (quic-go, \
                  \"UDP Buffer Sizes\")",

@@ -11,7 +11,7 @@ const NET: &str = "/sys/class/net";
 pub(super) fn findings(root: &Root) -> Vec<Finding> {
     let cards = cards(root);
     if cards.is_empty() {
-        return vec![Finding::unknown("nic", "there is no network card").touching(Touches::OtherHosts)];
+        return vec![Finding::unknown("nic", "there is no NIC").touching(Touches::OtherHosts)];
     }
     let of_card = |card: &String| [card_itself(root, card), interrupts(root, card)];
     cards.iter().flat_map(of_card).map(|finding| finding.touching(Touches::OtherHosts)).collect()

@@ -34,12 +34,13 @@ fn steal(root: &Root) -> Finding {
     let check = "noise.steal";
     match deltas::stolen_since_boot(root) {
         None => Finding::unknown(check, "the kernel does not report stolen time"),
-        Some(share) if share < 0.001 => Finding::ok(check, "the host took none of this machine's time"),
-        Some(share) => {
-            Finding::note(check, format!("since boot, the host took {:.1} % of this machine's time", share * 100.0))
-                .costs("stolen time raises p99 and above, and cannot be prevented from within this machine")
-                .todo("a run's manifest records the time stolen during it; repeat runs that lost much")
-        }
+        Some(share) if share < 0.001 => Finding::ok(check, "the hypervisor took none of this machine's CPU time"),
+        Some(share) => Finding::note(
+            check,
+            format!("since boot, the hypervisor took {:.1} % of this machine's CPU time", share * 100.0),
+        )
+        .costs("stolen time raises p99 and above, and cannot be prevented from within this machine")
+        .todo("a run's manifest records the time stolen during it; repeat runs that lost much"),
     }
 }
 

@@ -126,8 +126,10 @@ impl<'a> Evidence<'a> {
         if !self.point.load.arrival.is_open() {
             return saturated;
         }
-        let late = self
-            .generator(format!("a tenth of the commands left {} late", time_text(self.result.send_lag_ns.p90 as f64)));
+        let late = self.generator(format!(
+            "a tenth of the commands were sent at least {} late",
+            time_text(self.result.send_lag_ns.p90 as f64)
+        ));
         (self.result.shortfall() == Some(Shortfall::Generator)).then(|| saturated.unwrap_or(late))
     }
 
@@ -135,7 +137,7 @@ impl<'a> Evidence<'a> {
         let remedy = if self.point.is_virtual() {
             "Raise load.clients"
         } else {
-            "Raise load.clients, with cores or hosts for them"
+            "Raise load.clients, and add cores or hosts for them"
         };
         Bottleneck::new(Resource::Generator, "the load generator", evidence, remedy)
     }
@@ -145,10 +147,10 @@ impl<'a> Evidence<'a> {
         let longest = stages.into_iter().flat_map(|stages| stages.mean.named()).max_by(|a, b| a.1.total_cmp(&b.1));
         let evidence = match longest {
             _ if self.point.load.timeout.is_some() && self.result.errors > 0 => {
-                "commands were given up after load.timeout".into()
+                "commands timed out after load.timeout".into()
             }
             Some((stage, ns)) => format!("the longest stage is {stage}, with {}", time_text(ns)),
-            None => "no resource that is measured was saturated".into(),
+            None => "no measured resource was saturated".into(),
         };
         Bottleneck::new(Resource::Unknown, "none found", evidence, "")
     }

@@ -23,7 +23,7 @@ pub(super) fn no_quorum(result: &PointResult, effects: &[Effect]) -> Option<Foun
     let group = effects.get(index).and_then(|effect| effect.group).map(|group| format!(" in group {group}"));
     let (group, after) = (group.unwrap_or_default(), event(result, effects, index));
     let groups = effects.iter().map(|effect| effect.groups_without_quorum).max().filter(|&groups| groups > 1);
-    let groups = groups.map(|groups| format!(", and {groups} groups had none at worst")).unwrap_or_default();
+    let groups = groups.map(|groups| format!(", and up to {groups} groups had none")).unwrap_or_default();
     let were = if result.faults[index].kind == FaultName::Cut.name() { "were connected" } else { "were up" };
     Some(Found { size: None, text: format!("no {quorum}{group}: {up} of {of} voters {were} after {after}{groups}") })
 }
@@ -38,27 +38,27 @@ pub(super) fn lacks_quorum(line: &Json) -> Option<Found> {
 }
 
 pub(super) fn lasting_outage(result: &PointResult, effects: &[Effect]) -> Option<Found> {
-    longest(result, effects, outages(result, effects).filter(|(_, outage)| outage.lasted), "no service")
+    longest(result, effects, outages(result, effects).filter(|(_, outage)| outage.lasted), "downtime of")
 }
 
 pub(super) fn outage(result: &PointResult, effects: &[Effect]) -> Option<Found> {
-    longest(result, effects, outages(result, effects).filter(|(_, outage)| !outage.lasted), "no service")
+    longest(result, effects, outages(result, effects).filter(|(_, outage)| !outage.lasted), "downtime of")
 }
 
 /// Finds an outage that no fault began.
 pub(super) fn other_outage(line: &Json) -> Option<Found> {
     let Outage { at_ns, length_ns, lasted, of } = Outage::deserialize(line.get("other_outage")?).ok()?;
-    let whom = if of.is_empty() { of } else { format!(" to {of}") };
-    let end = if lasted { " until the run ended" } else { "" };
+    let whom = if of.is_empty() { of } else { format!(" for {of}") };
+    let end = if lasted { ", until the run ended" } else { "" };
     let (length, at_s) = (time_text(length_ns as f64), at_ns as f64 / 1e9);
-    let text = format!("no service{whom} for {length}{end} (from {at_s:.2} s on, and not from a fault)");
+    let text = format!("downtime of {length}{whom}{end} (starting at {at_s:.2} s, and not caused by a fault)");
     Some(Found { size: Some(length_ns as f64), text })
 }
 
 pub(super) fn dead_client(result: &PointResult, _: &[Effect]) -> Option<Found> {
     let replicas = result.leaders.as_ref()?.start.len();
     let is_dead = |fault: &FaultLine| fault.kind == FaultName::Kill.name() && fault.target >= Some(replicas as u32);
-    let text = "a client died, and the commands of its schedule count as never answered".into();
+    let text = "a client died, and the commands that it would have sent count as errors".into();
     (result.errors > 0 && result.faults.iter().any(is_dead)).then_some(Found { size: None, text })
 }
 
@@ -87,7 +87,7 @@ pub(super) fn cut_off(result: &PointResult, effects: &[Effect]) -> Option<Found>
         let of = if outage.of.starts_with("writes") { "writes".into() } else { String::new() };
         Some((cause.unwrap_or(split), Outage { of, ..outage }))
     });
-    longest(result, effects, outages, "no service on the small side")
+    longest(result, effects, outages, "on the small side, downtime of")
 }
 
 /// Finds throughput that fell, unless commands were left unanswered anyway.
@@ -98,7 +98,7 @@ pub(super) fn fell(result: &PointResult, effects: &[Effect]) -> Option<Found> {
     let (index, from, to) = rates.min_by(|a, b| a.2.total_cmp(&b.2))?;
     let (expected, completed, after) = (rate_text(from), rate_text(to), event(result, effects, index));
     let text = if result.faults.iter().any(|fault| fault.kind == FaultName::Load.name()) {
-        format!("only {completed} of {expected} commands/s were answered after {after}")
+        format!("only {completed} of {expected} commands/s completed after {after}")
     } else {
         format!("throughput fell from {expected} to {completed} commands/s after {after}")
     };
@@ -109,7 +109,7 @@ pub(super) fn fell(result: &PointResult, effects: &[Effect]) -> Option<Found> {
 pub(super) fn unfinished(result: &PointResult, _: &[Effect]) -> Option<Found> {
     let text = |(fault, number): (&FaultLine, usize)| match (fault.at_ns, fault.until_ns) {
         (None, _) => Some(format!("fault {number} never began: it waited for its target, or for an earlier fault")),
-        (_, None) if is_change(fault) => Some(format!("the change of members (fault {number}) never ended")),
+        (_, None) if is_change(fault) => Some(format!("the membership change (fault {number}) never finished")),
         _ => None,
     };
     result.faults.iter().zip(1..).find_map(text).map(|text| Found { size: None, text })
@@ -131,13 +131,13 @@ fn longest(
         others.iter().take(MAX_OTHERS).map(|(index, outage)| format!("{} after fault {}", length(outage), index + 1));
     let more = (others.len() > MAX_OTHERS).then(|| format!("after {} more", others.len() - MAX_OTHERS));
     let others = joined(&said.chain(more).collect::<Vec<_>>(), "and");
-    let others = if others.is_empty() { others } else { format!(", and for {others}") };
-    let whom = if worst.of.is_empty() { String::new() } else { format!(" to {}", worst.of) };
+    let others = if others.is_empty() { others } else { format!(", and of {others}") };
+    let whom = if worst.of.is_empty() { String::new() } else { format!(" for {}", worst.of) };
     let end = if worst.lasted { ", until the run ended," } else { "" };
     let ahead_ns = result.faults[*index].at_ns.unwrap_or_default() as f64 - worst.at_ns as f64;
     let is_older = ahead_ns > (MIN_WAIT_NS + result.response_ns.p50) as f64 + usual_gap_ns(result);
-    let when = if is_older { "from before" } else { "after" };
-    let text = format!("{head}{whom} for {}{end} {when} {}{others}", length(worst), event(result, effects, *index));
+    let when = if is_older { "starting before" } else { "after" };
+    let text = format!("{head} {}{whom}{end} {when} {}{others}", length(worst), event(result, effects, *index));
     Some(Found { size: Some(worst.length_ns as f64), text })
 }
 
@@ -178,16 +178,16 @@ fn event(result: &PointResult, effects: &[Effect], index: usize) -> String {
     let event = match FaultName::named(&fault.kind) {
         Some(FaultName::Kill) => format!("{whom} died"),
         Some(FaultName::Restart) => format!("{whom} restarted"),
-        Some(FaultName::Pause) => format!("{whom} stood still"),
+        Some(FaultName::Pause) => format!("{whom} was paused"),
         Some(FaultName::Partition) => format!("{whom} was cut off"),
         Some(FaultName::SlowDisk) if !subject.is_empty() => format!("the disk of {whom} was slowed"),
         Some(FaultName::SlowLink) if !subject.is_empty() => format!("the link of {whom} was slowed"),
         Some(FaultName::SlowDisk) => format!("{whom}'s disk was slowed"),
         Some(FaultName::SlowLink) => format!("{whom}'s link was slowed"),
         Some(FaultName::Slow) => format!("{whom} was slowed"),
-        Some(FaultName::Transfer) => format!("{whom} was asked to hand over"),
+        Some(FaultName::Transfer) => format!("{whom} was asked to transfer leadership"),
         Some(FaultName::Split) => "the network partition".to_owned(),
-        Some(FaultName::PowerOff) => format!("{whom} lost its power"),
+        Some(FaultName::PowerOff) => format!("{whom} lost power"),
         Some(FaultName::Cut) if whom.starts_with("each link") => {
             whom.replacen("each link", "the links", 1) + " were cut"
         }
@@ -195,7 +195,7 @@ fn event(result: &PointResult, effects: &[Effect], index: usize) -> String {
         Some(FaultName::Loss) => format!("{whom} began to lose packets"),
         Some(FaultName::Load) => "the load changed".to_owned(),
         _ if fault.kind == OBSERVED => whom.to_owned(),
-        _ if is_change(fault) => "a change of members began".to_owned(),
+        _ if is_change(fault) => "a membership change began".to_owned(),
         _ => format!("the fault {}", fault.kind),
     };
     if result.faults.len() > 1 { format!("{event} (fault {} of {})", index + 1, result.faults.len()) } else { event }

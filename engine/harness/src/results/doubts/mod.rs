@@ -16,6 +16,7 @@ pub use trouble::{Found, Source, Telling, Trouble, TroubleSeverity, stored_stall
 pub(crate) use trouble::{found, harm, warning};
 
 /// A trouble that reaches a figure.
+#[derive(Clone)]
 #[doc(hidden)]
 pub struct Doubt {
     pub trouble: &'static Trouble,

@@ -15,7 +15,7 @@ pub fn list() -> String {
     for Trouble { code, meaning, .. } in warnings() {
         let _ = writeln!(text, "  {code:width$}  {meaning}");
     }
-    text + "\n`quorumbench list CODE` has the effect and the remedy of one."
+    text + "\n`quorumbench list CODE` shows the effect and the remedy of a warning."
 }
 
 /// Explains a warning or a harm; `None` for any other name.
@@ -64,7 +64,7 @@ fn effect(trouble: &Trouble) -> String {
     words.extend(trouble.compares_if_shared.then(|| "unless shared".into()));
     words.extend(trouble.is_of_generator.then(|| "of the generator".into()));
     words.extend(
-        trouble.measured_by.first().map(|_| format!("allowed by a limit on {}", joined(trouble.measured_by, "or"))),
+        trouble.measured_by.first().map(|_| format!("allowed by an SLO on {}", joined(trouble.measured_by, "or"))),
     );
     words.join(", ")
 }
@@ -76,12 +76,12 @@ fn name(severity: TroubleSeverity) -> String {
 const fn consequence(severity: TroubleSeverity) -> &'static str {
     match severity {
         TroubleSeverity::Note => "it changes no verdict",
-        TroubleSeverity::Doubtful => "the point does not win, and reports, compare and history mark it",
+        TroubleSeverity::Doubtful => "the point cannot win, and reports, compare and history mark it",
         TroubleSeverity::Disturbing => {
-            "the point and its rivals have no winner, and reports, compare and history mark it"
+            "no winner is named among the point and the other candidates, and reports, compare and history mark it"
         }
         TroubleSeverity::Failing => {
-            "the point does not compete, keeps no limit of --slo or tune, and reports, compare and history mark it"
+            "the point does not compete, misses every SLO of --slo or tune, and reports, compare and history mark it"
         }
     }
 }
@@ -99,10 +99,10 @@ A warning is a reason to doubt a result. Each has one effect, which [answers](an
 ";
 
 const RULES: &str = "
-- *Unless shared*: rivals still compare if each has at least half as much of it.
+- *Unless shared*: candidates are still compared if each of them has at least half as much of it.
 - *Of the generator*: `tune` calls the run [generator-limited](tune.md).
-- Overload and unanswered commands fail no limit on a metric of faults, such as `downtime`; overload none on `throughput`. A downtime
-  that lasts until the run ends is only a lower bound, and failing.
+- Overload and commands without a response do not fail an SLO on a metric of faults, such as `downtime`. Overload does
+  not fail one on `throughput`. A downtime that lasts until the run ends is only a lower bound, and counts as failing.
 - `compare` weighs `busy_machine` by how much both sides differ in it, and `history` leaves such runs out where most are quiet.
 
 ## Codes
@@ -112,10 +112,11 @@ const RULES: &str = "
 ";
 
 const HARMS: &str = "
-## Harms
+## Losses and violations
 
-A harm is a [metric](figures.md) that is above zero in any repetition. It has its effect on the point's other metrics. It is a result,
-so reports do not call the run doubtful, `history` does not mention it, and `compare` marks it only if one side has twice as much.
+These [metrics](figures.md) count errors, losses and violations. If one is above zero in any repetition, its effect
+applies to the point's other metrics. It is a result, so reports do not call the run doubtful, `history` does not
+mention it, and `compare` marks it only if one side has twice as much.
 
 | metric | meaning | effect |
 |---|---|---|

@@ -40,7 +40,7 @@ const GIVEN_UP: &str = "given_up";
 
 const ERRORS: &[&str] = &["errors", "availability"];
 const QUORUM: &str = "lost the quorum";
-const UNANSWERED: &str = "left commands unanswered";
+const UNANSWERED: &str = "left commands without a response";
 const DISTURBED: &str = "disturbed";
 const LESS_LOAD: &str = "lower load.rate, or let \"auto\" find the max throughput";
 
@@ -56,41 +56,51 @@ const SERVICE: &[Trouble] = &[
     found("outage", Commands(faults::outage)),
     found("cut_off", Commands(faults::cut_off)),
     found("other_outage", Line(faults::other_outage)).of_overload(),
-    warning("resend_limited", "an outage ended only when clients sent again", "lower load.resend").told(""),
-    warning(LIVELOCK, "proposers of basic Paxos overtook each other, and hardly decided anything", "raise cluster.backoff")
+    warning("resend_limited", "downtime ended only when clients resent their commands", "lower load.resend").told(""),
+    warning(LIVELOCK, "proposers of basic Paxos kept preempting each other, and decided almost nothing",
+        "raise cluster.backoff")
         .told("Livelock: "),
     found("void", Line(no_result)).marks(Failing, "without a valid result").of_overload().noise(),
-    warning(NOT_LINEARIZABLE, "--check found a violation that the point's settings allow", "use settings that promise linearizability")
+    warning(NOT_LINEARIZABLE, "--check found a violation that the point's settings allow",
+        "use settings that guarantee linearizability")
         .told("Not linearizable: "),
     warning(UNCHECKED, "--check found nothing that it can verify", "use a protocol with a log, or a load with reads that are not stale")
         .told("Not checked: "),
     harm(&["lost"], None, "lost writes"),
-    harm(&["split"], None, "broke transactions"),
+    harm(&["split"], None, "violated atomicity"),
     harm(&["anomalies"], Some("/transactions/counts/audits"), "failed audits"),
     found("overload", Commands(overload)).of_overload().noise(),
-    warning(OVERLOADED, "the rate was not sustained: a queue grew through the window, so latencies grow with the length of the run", LESS_LOAD)
+    warning(OVERLOADED,
+        "the rate was not sustained: a queue kept growing, so latencies depend on the length of the run", LESS_LOAD)
         .marks(Failing, OVERLOADED).reaches(|_, figure| figure.name != "throughput").of_overload().noise().after(loses_side),
     warning("early_overload", "the cluster fell behind before the first fault", LESS_LOAD)
         .marks(Failing, OVERLOADED).told("Overloaded: ").of_overload(),
     found("dead_client", Commands(faults::dead_client)),
     harm(ERRORS, Some("/commands"), UNANSWERED).of_overload(),
-    warning("unanswered", "commands were given up; their time so far is counted", "raise load.timeout, or lower the load")
+    warning("unanswered", "commands timed out; their latency is counted up to that moment",
+        "raise load.timeout, or lower the load")
         .marks(Failing, UNANSWERED).unless_shared().measured_by(ERRORS).of_overload(),
-    harm(&["shed", "availability"], Some("/commands"), "turned commands away").of_overload(),
-    found(GIVEN_UP, Source::Figure).marks(Failing, "counts commands that were given up").reaches(is_given_up).untold(),
+    harm(&["shed", "availability"], Some("/commands"), "rejected commands").of_overload(),
+    found(GIVEN_UP, Source::Figure).marks(Failing, "includes commands that timed out").reaches(is_given_up).untold(),
     harm(&["unsettled"], None, "left transactions unsettled").of_overload(),
     found("fell", Commands(faults::fell)),
     found("unfinished", Commands(faults::unfinished)),
     found("behind", Line(faults::not_caught_up)),
     found("deposed", Commands(deposed)).of_overload(),
-    warning("lag_grows", "a replica that a fault hit still fell back at the end", "lower the load, or raise batch.window").told(""),
-    stall(StallCause::Machine, "the state machine held up a replica", "lower batch.commands, or make the machine faster"),
-    stall(StallCause::Snapshot, "taking or restoring a snapshot held up a replica", "raise cluster.snapshot_slots"),
-    stall(StallCause::SnapshotWrite, "writing a snapshot held up the log", "raise cluster.snapshot_slots, or use a faster disk"),
-    stall(StallCause::Log, "writing the log held up a replica", "see what else uses the disk"),
-    stall(StallCause::Protocol, "one turn of the protocol, or a hypervisor during it, held up a replica", "lower batch.window or cluster.snapshot_slots").noise(),
-    stall(StallCause::Client, "one turn, or a hypervisor during it, held up a client", "raise load.clients, or lower batch.commands").noise(),
-    warning("replica_behind", "a replica without a fault fell far behind, so the metrics are those of a smaller cluster",
+    warning("lag_grows", "the lag of a replica that a fault hit was still growing at the end",
+        "lower the load, or raise batch.window").told(""),
+    stall(StallCause::Machine, "the state machine stalled a replica",
+        "lower batch.commands, or make the state machine faster"),
+    stall(StallCause::Snapshot, "taking or restoring a snapshot stalled a replica", "raise cluster.snapshot_slots"),
+    stall(StallCause::SnapshotWrite, "writing a snapshot stalled the log",
+        "raise cluster.snapshot_slots, or use a faster disk"),
+    stall(StallCause::Log, "writing the log stalled a replica", "see what else uses the disk"),
+    stall(StallCause::Protocol, "one turn of the protocol, or the hypervisor during it, stalled a replica",
+        "lower batch.window or cluster.snapshot_slots").noise(),
+    stall(StallCause::Client, "one turn of a client, or the hypervisor during it, stalled that client",
+        "raise load.clients, or lower batch.commands").noise(),
+    warning("replica_behind",
+        "a replica without a fault fell far behind, so the results are those of a smaller cluster",
         "lower the load, or check that replica's links and host")
         .marks(Failing, "ran without a replica").told("").of_overload(),
     warning("partly_preloaded", "not all keys were written before the load, so reads of the others found nothing",
@@ -105,23 +115,26 @@ const SERVICE: &[Trouble] = &[
 /// Troubles of the machine and of the measurement.
 #[rustfmt::skip]
 const MEASUREMENT: &[Trouble] = &[
-    warning(BUSY_MACHINE, "other programs, or the hypervisor, took at least 10 % of the time of the cores in use", "measure on an idle machine")
+    warning(BUSY_MACHINE, "other programs, or the hypervisor, took at least 10 % of the CPU time of the cores in use",
+        "measure on an idle machine")
         .marks(Disturbing, DISTURBED).unless_shared().noise().told("The machine was disturbed: "),
-    warning("late_rounds", "gossip nodes began turns more than half a cycle late", "raise gossip.interval")
+    warning("late_rounds", "gossip nodes began their rounds more than half a cycle late", "raise gossip.interval")
         .marks(Disturbing, DISTURBED).told("The machine was too slow: ").of_generator(),
-    warning("stalled_hosts", "a worker thread of gossip nodes stood still for more than half a cycle", "raise gossip.interval")
+    warning("stalled_hosts", "a worker thread of gossip nodes stalled for more than half a cycle",
+        "raise gossip.interval")
         .marks(Disturbing, DISTURBED).told("The machine was disturbed: "),
     warning("link_limited", "the packet forwarder of emulated links could not keep up", "lower the load, or set network.mover")
-        .marks(Disturbing, DISTURBED).told("The emulated links were the limit: ").of_overload().of_generator(),
+        .marks(Disturbing, DISTURBED).told("The emulated links were the bottleneck: ").of_overload().of_generator(),
     found("generator", Line(late_generator)).of_overload().noise(),
     warning(GENERATOR_LIMITED, "in an open loop, most of a percentile is send lag, and only such percentiles are marked; in a closed loop, a \
         client thread was over 90 % busy, or waited for a core over 10 % of the time although each node had one", "raise load.clients, or add hosts")
         .marks(Disturbing, "limited by the generator").unless_shared().reaches(is_late).of_overload().noise().of_generator(),
     warning("late", "commands waited because load.in_flight_limit was reached; their wait is counted", "raise load.in_flight_limit")
-        .marks(Disturbing, "held back by load.in_flight_limit").unless_shared().of_overload().noise(),
-    warning("limit_reached", "run.duration ended a point that waited for answers or for a fault", "raise run.duration")
-        .told("The limit was reached: "),
-    found(FLAGGED, Source::Figure).marks(Failing, "in doubt").reaches(is_flagged).untold(),
+        .marks(Disturbing, "throttled by load.in_flight_limit").unless_shared().of_overload().noise(),
+    warning("limit_reached", "run.duration ended a point that was still waiting for responses or for a fault",
+        "raise run.duration")
+        .told("The time limit was reached: "),
+    found(FLAGGED, Source::Figure).marks(Failing, "unfinished trials, or a doubtful baseline").reaches(is_flagged).untold(),
     found(POLLED, Source::Figure).marks(Doubtful, "lowered by polling").unless_shared().reaches(is_polled).untold(),
     found("no_tail", Source::Figure).marks(Doubtful, "too few commands").reaches(lacks_tail).untold(),
 ];
@@ -129,28 +142,39 @@ const MEASUREMENT: &[Trouble] = &[
 /// Warnings that change no verdict.
 #[rustfmt::skip]
 const NOTES: &[Trouble] = &[
-    warning("leader_changed", "another replica took over in the measured window", "without a fault, raise cluster.election_timeout")
+    warning("leader_changed", "another replica became the leader in the measured window",
+        "without a fault, raise cluster.election_timeout")
         .after(|fault| fault.leader_ns.is_some()),
-    warning("no_leader", "the leader was lost, and none led at the end", "raise run.duration or cluster.election_timeout"),
+    warning("no_leader", "the leader was lost, and there was no new one at the end",
+        "raise run.duration or cluster.election_timeout"),
     warning("littles_law", "throughput times latency differs from the commands in flight", "raise run.warmup").after(loses_side),
-    warning("no_steady_state", "throughput never stayed flat for half of the measured window", "raise run.warmup").after(loses_side),
+    warning("no_steady_state", "throughput was never steady for half of the measured window", "raise run.warmup")
+        .after(loses_side),
     warning("too_few_samples", "fewer than ten commands lie beyond a percentile, which tables mark with ~", "raise run.duration"),
-    warning("dropped_frames", "a full or absent link dropped frames", "without a fault, lower the load").after(cuts_off),
-    warning("disturbed", "connections were lost, or came from outside the cluster", "use ports that nothing else does").after(cuts_off),
+    warning("dropped_frames", "frames were dropped because a link was full or down", "without a fault, lower the load")
+        .after(cuts_off),
+    warning("disturbed", "connections were lost, or came from outside the cluster",
+        "use ports that no other program uses").after(cuts_off),
     warning("malformed_frames", "a node received frames that it could not read", "run one build on all hosts"),
-    warning("window_limited", "the window keeps a far replica behind, or a new leader below twice the load", "raise batch.window"),
-    warning("more_proposers", "clients of basic Paxos left their proposer, and others duelled", "raise load.resend"),
-    warning("coarse_link", "frames left late by over a tenth of an emulated delay", "set cluster.wait to \"spin\", or use longer delays"),
+    warning("window_limited",
+        "batch.window is too small for a distant replica to keep up, or for a new leader to commit twice the load",
+        "raise batch.window"),
+    warning("more_proposers", "clients of basic Paxos switched to other proposers, which then competed",
+        "raise load.resend"),
+    warning("coarse_link", "frames were sent late by over a tenth of an emulated delay",
+        "set cluster.wait to \"spin\", or use longer delays"),
     warning("shared_cores", "nodes shared cores, so latencies include waiting for one", "use more cores, or --hosts"),
     warning(CPU_QUOTA, "the nodes used up their CPU quota, so latencies include the time for which they were throttled", "raise the container's CPU limit"),
     warning("cores_moved", "the hypervisor moved the virtual cores during the point", "repeat the run, or use dedicated cores"),
     warning("idle_cpu", "nodes polled in an open loop, so CPU time includes their idle time", "set cluster.wait to \"block\""),
     warning("memory_disk", "the logs were in memory", "set storage.path to a disk").told_last(),
-    warning("fast_sync", "a sync was quicker than any device, so something does not wait for it", "check the disk's write cache").told_last(),
+    warning("fast_sync", "a sync was faster than any device, so some layer does not wait for the disk",
+        "check the disk's write cache").told_last(),
     warning("slow_floor", "a baseline was slower than the point, so there is no ratio to it", "measure on an idle machine"),
     warning("client_beside_replica", "clients shared the cores of a host with a replica", "add a host for the clients"),
     warning("small_datagrams", "QUIC's datagrams stayed far below transport.mtu", "lower it, or raise the network's MTU"),
-    warning("loose_clocks", "times between hosts are only as exact as their clocks", "run quorumbench on a host, or near them"),
+    warning("loose_clocks", "times measured across hosts are only as exact as the hosts' clocks",
+        "run quorumbench on one of the hosts, or on a machine close to them"),
     warning("debug_build", "the program was built without optimisation", "build it with --release"),
 ];
 
@@ -186,7 +210,7 @@ fn overload(result: &PointResult, effects: &[Effect]) -> Option<Found> {
     let offered =
         result.offered_per_s.filter(|_| result.is_warned(OVERLOADED) && !effects.iter().any(Effect::has_lasted))?;
     let [answered, of] = [result.completed_per_s, offered].map(rate_text);
-    let text = format!("{OVERLOADED}: {answered} of {of} commands/s were answered");
+    let text = format!("{OVERLOADED}: only {answered} of {of} commands/s completed");
     Some(Found { size: Some(1.0 - result.completed_per_s / offered), text })
 }
 
@@ -201,7 +225,7 @@ fn late_generator(line: &Json) -> Option<Found> {
     let is_limit = Bottleneck::in_line(line).is_none_or(|limit| limit.resource == Resource::Generator);
     Some(Found {
         size: None,
-        text: format!("the load generator was {}: {why}", if is_limit { "the limit" } else { "held up" }),
+        text: format!("the load generator was {}: {why}", if is_limit { "the bottleneck" } else { "delayed" }),
     })
 }
 

@@ -78,6 +78,7 @@ pub enum Telling {
 }
 
 /// A trouble in one repetition.
+#[derive(Clone)]
 #[doc(hidden)]
 pub struct Found {
     /// A measure by which the worst is chosen; `None` if there is none.

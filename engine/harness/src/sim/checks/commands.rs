@@ -176,7 +176,8 @@ impl Ledger {
         }
         if slot <= after {
             let detail = format!(
-                "batch {sequence} of client n{client} is in slot {slot}, and was sent after slot {after} was answered"
+                "batch {sequence} of client n{client} is in slot {slot}, but was sent after slot {after} was \
+                 acknowledged"
             );
             return Err(Violation::new(property::REAL_TIME_ORDER, detail));
         }
@@ -264,7 +265,7 @@ impl Ledger {
         slot: Slot,
         now: Nanos,
     ) -> Result<(), Violation> {
-        let what = format!("client n{client} got the answer to read batch {sequence} at {now}, as of slot {slot}");
+        let what = format!("client n{client} got the response to read batch {sequence} at {now}, as of slot {slot}");
         let slot = slot.0 as usize;
         let Some((after, Read { mode, body })) =
             self.batch(client, sequence).and_then(|batch| Some((batch.after, batch.read.clone()?)))
@@ -281,13 +282,13 @@ impl Ledger {
             return Err(Violation::new(property, detail));
         }
         if slot < after {
-            let detail = format!("{what}; the read was sent after slot {after} was answered");
+            let detail = format!("{what}; the read was sent after slot {after} was acknowledged");
             return Err(Violation::new(property, detail));
         }
         let head = BatchHead::read(&body).expect("a recorded batch has a valid head");
         let results = self.model.read(slot, Commands::new(&head, &body));
         if *results != *told {
-            let detail = format!("{what}; the answer is {told:?}, but applying the slots in order gives {results:?}");
+            let detail = format!("{what}; the response is {told:?}, but applying the slots in order gives {results:?}");
             return Err(Violation::new(property, detail));
         }
         // Stale reads do not oblige other clients' reads to be as new.

@@ -111,7 +111,9 @@ pub(in crate::spec) fn set<'a>(faults: &mut Vec<Given<'a>>, written: &Written<'a
     let meant: Vec<usize> =
         (0..faults.len()).filter(is_meant).filter(|&index| !faults[index].row.is_empty_case()).collect();
     if faults.is_empty() {
-        return refused(Complaint::new("is of a fault, and the config has none").help("write a `[[faults]]` table"));
+        return refused(
+            Complaint::new("is a key of a fault, and the config has none").help("write a `[[faults]]` table"),
+        );
     }
     if meant.is_empty() || meant.len() > 1 && values.len() > 1 {
         let complaint = Complaint::new(format!("needs the number of a fault, from 1 to {}", faults.len()));

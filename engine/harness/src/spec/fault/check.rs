@@ -152,7 +152,7 @@ fn by_itself(setting: &Setting<'_>) -> Option<Wrong> {
             Some((&EVERY, complaint.help("a fault must be over before it comes again")))
         }
         () if kind == FaultName::Transfer && setting.first().target != Target::Leader => {
-            let complaint = Complaint::new(format!("{KIND} \"{kind}\" of another than the leader"));
+            let complaint = Complaint::new(format!("{KIND} \"{kind}\" of a replica other than the leader"));
             Some((
                 &TARGET,
                 complaint.help(format!("only a leader can transfer leadership: set {TARGET} to \"{LEADER}\"")),
@@ -224,7 +224,7 @@ fn at_point(setting: &Setting<'_>, point: &Point, spares: usize) -> Option<Wrong
         }
         _ if protocol.is_floor() && loses => {
             let complaint =
-                Complaint::new(format!("{}, a baseline, which survives no fault", of_protocol(&KIND, kind.name())));
+                Complaint::new(format!("{}, a baseline, which tolerates no fault", of_protocol(&KIND, kind.name())));
             Some((&KIND, complaint.help("leave the baselines out, or use a kind that loses nothing")))
         }
         _ if kind == FaultName::Transfer && !protocol.hands_over() => {

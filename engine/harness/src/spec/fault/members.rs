@@ -44,7 +44,7 @@ fn unable(setting: &Setting<'_>, all: &[Fault], point: &Point) -> Option<Wrong> 
             format!("leave it out, or use {}", ProtocolName::Raft),
         ),
         FaultKind::Reconfigure { .. } if point.reads.followers || point.reads.mode == ReadsMode::Stale => (
-            "reads at every replica: clients would ask those that are no members".to_owned(),
+            "reads at every replica: clients would ask replicas that are not members".to_owned(),
             "read at the leader".to_owned(),
         ),
         FaultKind::Reconfigure { .. } if cluster.groups > 1 => {

@@ -88,7 +88,7 @@ pub(super) type Wrong = (&'static Key, Complaint);
 pub(in crate::spec) static LIST: List = List {
     name: "faults",
     one: "a fault",
-    about: "what is done to the cluster while it is measured",
+    about: "the faults that are injected while the cluster is measured",
     keys: KEYS,
     required: &[&AT, &KIND],
     assumed: &[],
@@ -106,19 +106,19 @@ const MILLISECOND: Duration = Duration::from_millis(1);
 
 keys_of_list! { "faults":
     CASE = key("case", Kind::Label { max: 32 }, "chained",
-        "the name of a case, to which the fault is confined; the cases make an axis");
+        "the name of the case that the fault belongs to; the cases make an axis");
     AT = axis("at", key::duration(Duration::ZERO, DAY), "5s",
-        "the time, from the start of the measured window");
+        "the time of the fault, from the start of the measured window");
     KIND = axis("kind", Kind::Choice(FaultName::CHOICES), "kill",
         "the kind of fault");
     TARGET = axis("target", Kind::Target(&[LEADER, FOLLOWER, ANY, CLIENT]), LEADER,
-        "the replicas, or the first client");
+        "the replicas that the fault hits, or the first client");
     FROM = axis("from", END, ANY,
         "one end of the links");
     TO = axis("to", END, ANY,
         "the other end of the links");
     ONE_WAY = axis("one_way", Kind::Switch, "true",
-        "spare the direction from `to` back to `from`");
+        "true to leave the direction from `to` back to `from` intact");
     FOR = axis("for", key::duration(MILLISECOND, DAY), "3s",
         "the duration, after which the fault is undone");
     EXTRA = axis("extra", key::duration(Duration::from_micros(1), MINUTE), "10ms",
@@ -126,11 +126,12 @@ keys_of_list! { "faults":
     FACTOR = axis("factor", Kind::Number { min: 0.001, max: 1000.0 }, "10",
         "the factor by which a node gets slower, or the rate of commands changes");
     RAMP = axis("ramp", key::duration(Duration::ZERO, DAY), "2s",
-        "the time in which the load reaches its new rate");
+        "the time that the load takes to reach its new rate");
     LOSS = axis("loss", keys::LOSS.kind, "0.05",
         "the share of packets that links lose");
     REPLICAS = axis("replicas", key::count(1, 62), "2",
-        "replicas on the target's side of a split (the largest minority), or added, removed or replaced (one)");
+        "replicas on the target's side of a network partition (by default the largest minority), or to add, remove or \
+         replace (by default one)");
     JOINT = axis("joint", Kind::Switch, "true",
         "change all voters at once, by joint consensus, instead of one at a time");
     EVERY = axis("every", key::duration(MILLISECOND, DAY), "5s",

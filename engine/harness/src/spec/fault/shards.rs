@@ -17,7 +17,7 @@ pub(super) fn of_client(setting: &Setting<'_>, point: &Point) -> Option<Wrong> {
         (format!("with {} \"{}\"", &KIND, setting.name()), "it can be \"kill\", \"restart\" or \"pause\"".into())
     } else if fault.kind == FaultKind::Kill && !fault.returns() && point.load.clients == 1 {
         let help = format!("set {} to at least 2, or set {}", &keys::CLIENTS, &FOR);
-        ("kills the only client: nobody would complete its transactions".into(), help)
+        ("kills the only client: no other would complete its transactions".into(), help)
     } else {
         return None;
     };

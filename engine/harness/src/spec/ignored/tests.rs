@@ -14,7 +14,7 @@ fn note(config: &str, overrides: &[&str]) -> String {
 #[test]
 fn a_prediction_that_moves_to_sockets_names_each_key_with_its_counterpart() {
     let config = "cluster.transport = 'sim'
-        network = { round_trips = 'a-b 60ms', jitter = '1ms', loss = 0.01, card = '1Gbit' }
+        network = { round_trips = 'a-b 60ms', jitter = '1ms', loss = 0.01, nic = '1Gbit' }
         cost = { sync = '5ms', turn = '1us' }
         disks = [{ replica = 1, sync = '9ms' }]
         links = [{ from = 0, to = 1, delay = '1ms' }]";
@@ -25,7 +25,7 @@ fn a_prediction_that_moves_to_sockets_names_each_key_with_its_counterpart() {
              \"packets\" emulates such links"
         ),
         format!("`network.loss` has no effect {tcp} {plain}; `network.emulation` \"packets\" emulates such links"),
-        format!("`network.card` has no effect {tcp}; real nodes have their machine's NIC"),
+        format!("`network.nic` has no effect {tcp}; real nodes have their machine's NIC"),
         format!("`cost.turn` has no effect {tcp}; real nodes take the CPU time"),
         format!("`cost.sync` has no effect {tcp}; `storage.durability` \"fsync\" writes to a real disk"),
         format!("`[[links]]` has no effect {tcp} {plain}; `network.emulation`"),

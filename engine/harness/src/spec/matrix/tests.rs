@@ -58,14 +58,14 @@ fn an_ambiguous_table_names_the_cell() {
         ("a,b,68\na,c,900us\nb,c,2ms", "`68` in line 1, column 3 has no unit"),
         ("a,b,68\na,b,69\na,c,1\nb,c,2", "`69` in line 2, column 3 are both from a to b"),
         ("a,b,68\nb,a,680\na,c,1\nb,c,2", "`680` in line 2, column 3 are the same round trip"),
-        ("a,b,68\na,c,fast\nb,c,2", "`fast` in line 2, column 3 is no time"),
-        ("a,b,68\na,c,-5\nb,c,2", "`-5` in line 2, column 3 is no time"),
+        ("a,b,68\na,c,fast\nb,c,2", "`fast` in line 2, column 3 is not a time"),
+        ("a,b,68\na,c,-5\nb,c,2", "`-5` in line 2, column 3 is not a time"),
         (",a,b,c\na,,68,-\nb,68,,3\nc,-,3,", "no time between a and c, only `-` in line 2, column 4"),
         ("from,to,p90,p99\na,b,1,2", "`p90` in line 1, column 3 and `p99` in line 1, column 4 may each be"),
-        ("one-way delay,a,b,c\na,,3,4\nb,3,,5", "`one-way delay` in line 1, column 1 speaks of one way"),
+        ("one-way delay,a,b,c\na,,3,4\nb,3,,5", "`one-way delay` in line 1, column 1 refers to one-way delays"),
         ("in seconds\nfrom,to,rtt (ms)\na,b,1\na,c,1\nb,c,1", "name different units"),
         ("a,b,68\nb,d,1", "no region `c`"),
-        ("from,to,Mbit/s\na,b,8\na,c,4\nb,c,2", "`Mbit/s` in line 1, column 3 speaks of no time"),
+        ("from,to,Mbit/s\na,b,8\na,c,4\nb,c,2", "`Mbit/s` in line 1, column 3 does not refer to a time"),
         ("hello", "neither a matrix"),
     ] {
         let error = read(text).expect_err(text);

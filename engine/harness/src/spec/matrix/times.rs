@@ -31,7 +31,7 @@ impl Notation {
                 notation.has_commas |= sign == Some(',');
                 notation.has_points |= sign == Some('.');
             } else if ["one way", "one-way", "one_way"].iter().any(|words| cell.text.to_lowercase().contains(words)) {
-                return Err(format!("{cell} speaks of one way, and the key takes round trips"));
+                return Err(format!("{cell} refers to one-way delays, but the key takes round trips"));
             } else if let Some((ns, _)) = cell.titled_unit() {
                 if let Some(first) = title.filter(|_| notation.titled_ns != Some(ns)) {
                     return Err(format!("{first} and {cell} name different units; keep one"));
@@ -42,14 +42,14 @@ impl Notation {
             }
         }
         match other_subject.filter(|_| title.is_none() && !has_units) {
-            Some(cell) => Err(format!("{cell} speaks of no time, and nothing names a unit of time")),
+            Some(cell) => Err(format!("{cell} does not refer to a time, and no unit of time is given")),
             None => Ok(notation),
         }
     }
 
     /// Returns the time in a cell. A number without any unit is in milliseconds.
     pub(super) fn time(&self, cell: &Cell) -> Result<Duration, String> {
-        let no_time = || format!("{cell} is no time");
+        let no_time = || format!("{cell} is not a time");
         let (number, unit) =
             Some(cell).filter(|cell| cell.kind == CellKind::Time).ok_or_else(no_time)?.number_and_unit();
         let sign = decimal_sign(number).or(self.decimal_sign_beside(number));

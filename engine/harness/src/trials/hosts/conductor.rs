@@ -123,7 +123,7 @@ impl<'a, F: Hosted> TrialConductor<'a, F> {
         if !silent.is_empty() {
             let names: Vec<_> = silent.iter().map(|&other| self.crew.name(other as usize)).collect();
             let what = format!(
-                "no answer from {} over {} for {} s; the link is cut, or a process is stopped",
+                "no response from {} over {} for {} s; the link is cut, or a process is stopped",
                 joined(&names, "and"),
                 self.point.cluster.transport,
                 PATIENCE.as_secs()

@@ -38,7 +38,7 @@ pub(in crate::families) static FAMILY: Family = Family {
     tables: &[Table {
         section: "forks",
         title: "Blocks and forks",
-        legend: "",
+        legend: &[],
         needs: Needs::Own(&IS_ITS),
         figures: FIGURES,
     }],
@@ -52,7 +52,7 @@ static CARD: Card = Card {
     role: Role::Chain { has_log: false },
     ..Card::unchecked::<Nakamoto>(
         NAKAMOTO,
-        "proof of work: the longest chain wins, and a batch is answered after some confirmations",
+        "proof of work: the longest chain wins, and a batch is acknowledged after some confirmations",
     )
 };
 
@@ -60,13 +60,14 @@ const IS_ITS: Requirement = Requirement { text: "cluster.protocol \"nakamoto\"",
 
 #[rustfmt::skip]
 const FIGURES: &[Figure] = &[
-    less("stale-blocks", "/forks/stale_blocks", Share, "public blocks that are not in the chain")
+    less("stale-blocks", "/forks/stale_blocks", Share, "share of published blocks that are not in the final chain")
         .rank(0).compared().theory("/forks/theory/stale_blocks"),
-    less("liar-share", "/forks/liar_share", Share, "blocks of the chain that replica 0 mined")
+    less("liar-share", "/forks/liar_share", Share, "share of the chain's blocks that replica 0 mined")
         .rank(0).theory("/forks/theory/liar_share"),
-    less("double-spends", "/forks/double_spends", Share, "attempts at a double spend that succeeded")
+    less("double-spends", "/forks/double_spends", Share, "share of double-spend attempts that succeeded")
         .rank(0).compared().theory("/forks/theory/double_spends"),
-    less("reverted", "/forks/reverted", Number, "confirmed blocks that left the chain").rank(1).summed().unless_zero(),
+    less("reverted", "/forks/reverted", Number, "confirmed blocks that were later reverted")
+        .rank(1).summed().unless_zero(),
 ];
 
 const TROUBLES: &[Trouble] = &[found("reverted", Source::Harm(Some("/forks/blocks")))];

@@ -36,7 +36,7 @@ pub(in crate::families) static FAMILY: Family = Family {
     tables: &[Table {
         section: "heights",
         title: "Heights of Tendermint",
-        legend: "",
+        legend: &[],
         needs: Needs::Own(&IS_ITS),
         figures: FIGURES,
     }],
@@ -52,7 +52,7 @@ static CARD: Card = Card {
     bears_twins: |point| 2 * point.get::<usize>(&WEIGHT) < point.cluster.replicas - 1,
     ..Card::unchecked::<Tendermint<Keys>>(
         TENDERMINT,
-        "proof of stake: Tendermint, which bears Byzantine replicas with less than a third of the weight",
+        "proof of stake: Tendermint, which tolerates Byzantine replicas with less than a third of the stake",
     )
 };
 
@@ -60,11 +60,12 @@ const IS_ITS: Requirement = Requirement { text: "cluster.protocol \"tendermint\"
 
 #[rustfmt::skip]
 const FIGURES: &[Figure] = &[
-    more("heights", "/heights/per_s", Number, "blocks that are decided a second").rank(0).compared(),
-    less("height-rounds", "/heights/rounds", Number, "mean rounds of a height").rank(0),
-    less("height-messages", "/heights/messages", Number, "proposals and votes of a height")
+    more("heights", "/heights/per_s", Number, "blocks decided per second").rank(0).compared(),
+    less("height-rounds", "/heights/rounds", Number, "mean consensus rounds per block").rank(0),
+    less("height-messages", "/heights/messages", Number, "proposals and votes per block")
         .rank(0).theory("/heights/theory/messages"),
-    less("double-votes", "/heights/double_votes", Number, "second votes of one signer in one step").rank(0).summed().unless_zero(),
+    less("double-votes", "/heights/double_votes", Number, "duplicate votes of one signer in one step")
+        .rank(0).summed().unless_zero(),
 ];
 
 /// The heights that were decided in the window. A replica that restarted counts nothing.

@@ -89,8 +89,8 @@ fn answers_come_in_time(point: &Point) -> Option<Conflict> {
     (interval < least).then(|| Conflict {
         keys: [&CONNECTION_LIMIT, &INTERVAL],
         message: format!(
-            "{CONNECTION_LIMIT} {limit} with {INTERVAL} {} over links of about {} one way: a request for a \
-             connection is not answered within its cycle",
+            "{CONNECTION_LIMIT} {limit} with {INTERVAL} {} over links of about {} one way: a connection request gets \
+             no response within its cycle",
             duration_text(interval),
             duration_text(trip(point))
         ),

@@ -16,7 +16,7 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
     let limit = Exclusion {
         holds: gossip.connection_limit.is_some(),
         key: &CONNECTION_LIMIT,
-        why: "set, which anti-entropy beside rumors would not observe",
+        why: "set, which the anti-entropy that backs up rumors would ignore",
         help: "leave one of them out",
     };
     let crashes = Exclusion {

@@ -183,7 +183,7 @@ async fn answer(
         _ => {
             // A proxy answers so while its server is away ("HTTP to gRPC Status Code Mapping").
             let code = if matches!(head.status.as_u16(), 429 | 502..=504) { UNAVAILABLE } else { UNIMPLEMENTED };
-            Err(GrpcStatus { code, message: format!("it answers HTTP {}, and no gRPC", head.status) })
+            Err(GrpcStatus { code, message: format!("it responds with HTTP {} instead of gRPC", head.status) })
         }
     })
 }

@@ -28,7 +28,9 @@ pub(super) fn variables() -> Result<Vec<(&'static str, String)>, String> {
     let endpoints =
         variable(ENDPOINTS).ok_or(format!("the variable {ENDPOINTS} is not set; set it, or name the endpoints"))?;
     if endpoints.contains('@') {
-        return Err(format!("{ENDPOINTS} has a login, which results would store; put that into ETCDCTL_USER"));
+        return Err(format!(
+            "{ENDPOINTS} contains credentials, which would be stored with the results; put them into ETCDCTL_USER"
+        ));
     }
     let is_plain = endpoints.to_ascii_lowercase().starts_with("http://");
     let files = [("ca", "ETCDCTL_CACERT"), ("cert", "ETCDCTL_CERT"), ("key", "ETCDCTL_KEY")];

@@ -17,7 +17,7 @@ use crate::systems::{MemberPlan, SystemSettings, find_program};
 pub(super) fn program(settings: &SystemSettings) -> Result<PathBuf, String> {
     find_program(settings.program.as_deref().unwrap_or(Path::new("etcd"))).ok_or_else(|| match &settings.program {
         Some(path) => {
-            format!("`etcd.program` {} is no program; Debian's package etcd-server has one", path.display())
+            format!("`etcd.program` {} is not an executable; Debian's package etcd-server has one", path.display())
         }
         None => "the program etcd is not in PATH: install Debian's package etcd-server, or set `etcd.program`".into(),
     })
@@ -123,8 +123,8 @@ fn refusal(flag: &Flag<'_>) -> Option<String> {
             Some(format!("has --{name}, with which etcd ignores the run's flags; write its settings as flags"))
         }
         _ if name.starts_with("listen-") => Some(format!(
-            "has --{name}, but members cannot share an address, and listen only on ports that the run reserves; leave it \
-             out: each serves /metrics and /health on its port for clients"
+            "has --{name}, but members cannot share an address, and listen only on ports that the run reserves; leave \
+             it out: each serves /metrics and /health on its client port"
         )),
         _ => None,
     }

@@ -54,25 +54,20 @@ const MEMORY: MemoryModel = MemoryModel {
 };
 
 const SETTINGS: [OwnSetting; 7] = [
-    OwnSetting::new(
-        "ca",
-        SettingForm::Path,
-        "auto",
-        "the certificate of the authority that signed those of the endpoints; auto for no TLS",
-    ),
+    OwnSetting::new("ca", SettingForm::Path, "auto", "the CA certificate that verifies the endpoints; auto for no TLS"),
     OwnSetting::new("cert", SettingForm::Path, "auto", "the client's certificate; auto for none"),
     OwnSetting::new("key", SettingForm::Path, "auto", "the private key of the client's certificate; auto for none"),
     OwnSetting::new(
         "user",
         SettingForm::Words,
         NOBODY,
-        "the user that logs in, with the password in the variable QUORUMBENCH_PASSWORD",
+        "the user to authenticate as, with the password in the variable QUORUMBENCH_PASSWORD",
     ),
     OwnSetting::new(
         "quota",
         SettingForm::Single,
         "0B",
-        "the quota of the database, at half of which the run stops; 0B for the one that etcd tells",
+        "the quota of the database, at half of which the run stops; 0B for the one that etcd reports",
     ),
     OwnSetting::new(
         "watchers",

@@ -162,7 +162,7 @@ impl EtcdSession {
             }
             Err(status) => Err(match reply_to_error(status, &self.prefix) {
                 SystemReply::Failed(why) => io::Error::new(ErrorKind::PermissionDenied, why),
-                other => io::Error::other(format!("the login failed: {other:?}")),
+                other => io::Error::other(format!("authentication failed: {other:?}")),
             }),
         }
     }
@@ -204,7 +204,7 @@ impl SystemSession for EtcdSession {
                 self.call(id, EtcdMethod::MoveLeader, true, &MoveLeaderRequest { target_id });
             }
             SystemRequest::Create(_) | SystemRequest::Insert(..) | SystemRequest::Delete(_) => {
-                buffers.replies.push((id, SystemReply::Failed(format!("etcd takes no {request:?}"))));
+                buffers.replies.push((id, SystemReply::Failed(format!("etcd does not support {request:?}"))));
             }
         }
     }
@@ -307,7 +307,7 @@ fn reply_to_error(GrpcStatus { code, message }: GrpcStatus, prefix: &str) -> Sys
     } else if let Some((_, remedy)) = LASTING.iter().find(|(text, _)| message.contains(text)) {
         SystemReply::Failed(format!("{message}; {remedy}"))
     } else if code == UNIMPLEMENTED {
-        SystemReply::Failed(format!("{message}; name a port for clients of etcd"))
+        SystemReply::Failed(format!("{message}; use a client port of etcd"))
     } else if ["etcdserver: no leader", "too many requests", OF_LEARNER].iter().any(|text| message.contains(text)) {
         SystemReply::Refused(message)
     } else {
@@ -319,7 +319,7 @@ fn reply_to_error(GrpcStatus { code, message }: GrpcStatus, prefix: &str) -> Sys
 const LASTING: [(&str, &str); 5] = [
     (
         "authentication failed",
-        "correct `etcd.user` and the password in QUORUMBENCH_PASSWORD, or the login in the variables of etcdctl",
+        "correct `etcd.user` and the password in QUORUMBENCH_PASSWORD, or the credentials in the variables of etcdctl",
     ),
     ("user name is empty", "set `etcd.user`, and its password in the variable QUORUMBENCH_PASSWORD"),
     ("database space exceeded", "compact and defragment the database, and disarm the alarm"),

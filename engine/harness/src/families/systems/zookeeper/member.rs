@@ -98,7 +98,7 @@ pub(super) fn accepts(settings: &SystemSettings) -> Result<(), SettingError> {
         let next = tick * timeout.as_nanos().div_ceil(tick.as_nanos()) as u32;
         let [timeout, tick, next] = [timeout, tick, next].map(duration_text);
         let reason = format!(
-            "{timeout} is no whole number of ZooKeeper's ticks, which are two heartbeats, {tick}; try \"{next}\""
+            "{timeout} is not a whole number of ZooKeeper's ticks, which are two heartbeats, {tick}; try \"{next}\""
         );
         return refuse("election_timeout", reason);
     }

@@ -71,7 +71,7 @@ impl ZooKeeperSession {
         }
         let (xid, _zxid, error) = (record.try_get_i32()?, record.try_get_i64()?, record.try_get_i32()?);
         let (_, op, id) =
-            self.open.pop_front().filter(|open| open.0 == xid).ok_or_else(|| invalid("it answers out of order"))?;
+            self.open.pop_front().filter(|open| open.0 == xid).ok_or_else(|| invalid("it responds out of order"))?;
         let swapped = self.swaps.remove(&id);
         let reply = match (op, error) {
             (OpCode::SetData, BAD_VERSION) => {
@@ -102,7 +102,7 @@ impl ZooKeeperSession {
             (OpCode::Create, NODE_EXISTS) => SystemReply::Exists,
             (_, NO_NODE) => SystemReply::Failed("a node of the run is gone".into()),
             (_, NO_AUTH | NEEDS_SASL) => SystemReply::Failed(format!(
-                "it refuses a client without a login; create {}, and give anyone all rights on it",
+                "it rejects clients without authentication; create {}, and give everyone all rights on it",
                 self.root
             )),
             (_, QUOTA_EXCEEDED) => SystemReply::Failed(format!(
@@ -148,7 +148,9 @@ impl SystemSession for ZooKeeperSession {
             | SystemRequest::DeleteAll(_)
             | SystemRequest::HandOver(_)
             | SystemRequest::Watch(..) => {
-                buffers.replies.push((id, SystemReply::Failed(format!("a session of ZooKeeper takes no {request:?}"))));
+                buffers
+                    .replies
+                    .push((id, SystemReply::Failed(format!("a ZooKeeper session does not support {request:?}"))));
             }
         }
     }
@@ -166,7 +168,7 @@ impl SystemSession for ZooKeeperSession {
         }
         while let Some(len) = buffers.input.first_chunk().map(|&prefix| u32::from_be_bytes(prefix) as usize) {
             if len > MAX_RECORD_BYTES {
-                return Err(invalid("its answer is not ZooKeeper's"));
+                return Err(invalid("its response is not ZooKeeper's"));
             }
             if buffers.input.len() < PREFIX_BYTES + len {
                 break;

@@ -43,7 +43,7 @@ impl SystemSession for StatusQuestion {
 
     fn exchange(&mut self, buffers: &mut SessionBuffers) -> io::Result<()> {
         if buffers.input.len() > MAX_BYTES {
-            return Err(io::Error::new(io::ErrorKind::InvalidData, "its answer is not ZooKeeper's"));
+            return Err(io::Error::new(io::ErrorKind::InvalidData, "its response is not ZooKeeper's"));
         }
         if let Some(reply) = (self.reply_in)(&String::from_utf8_lossy(&buffers.input)) {
             buffers.replies.extend(self.id.take().map(|id| (id, reply)));
@@ -62,7 +62,9 @@ fn reply_in(text: &str) -> Option<SystemReply> {
         return Some(SystemReply::Status(MemberStatus::default()));
     }
     if text.contains("not in the whitelist") {
-        return Some(SystemReply::Failed("it does not answer `srvr`; add that to its 4lw.commands.whitelist".into()));
+        return Some(SystemReply::Failed(
+            "it does not respond to `srvr`; add that to its 4lw.commands.whitelist".into(),
+        ));
     }
     let value = |name| value(text, name);
     let (mode, zxid) = (value("Mode: ")?, u64::from_str_radix(value("Zxid: 0x")?, 16).ok()?);

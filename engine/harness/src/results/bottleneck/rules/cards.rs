@@ -28,13 +28,13 @@ impl Evidence<'_> {
         let shares = cards.map(|(id, direction)| (id, direction, share(&nodes[id], direction)));
         let (id, direction, share) = shares.max_by(|a, b| a.2.total_cmp(&b.2))?;
         let (name, node, remedy) = match nodes[id].role {
-            NodeRole::Leader => ("the leader's card".into(), id, "Raise network.card"),
-            NodeRole::Client => ("a client's card".into(), id - self.point.cluster.replicas, "Raise load.clients"),
-            role => (format!("a {}'s card", role.name()), id, "Raise network.card"),
+            NodeRole::Leader => ("the leader's NIC".into(), id, "Raise network.nic"),
+            NodeRole::Client => ("a client's NIC".into(), id - self.point.cluster.replicas, "Raise load.clients"),
+            role => (format!("a {}'s NIC", role.name()), id, "Raise network.nic"),
         };
         let kind = if nodes[id].role == NodeRole::Client { "client" } else { "replica" };
         let verb = if direction == Direction::Sent { "sent" } else { "received" };
-        let evidence = format!("{kind} {node} {verb} at {} of its {bandwidth}/s", percent(share));
+        let evidence = format!("{kind} {node} {verb} at {} of its NIC bandwidth of {bandwidth}/s", percent(share));
         Some(Used { share, limit: Bottleneck::new(Resource::Card, &name, evidence, &self.or_fewer_bytes(remedy)) })
     }
 }

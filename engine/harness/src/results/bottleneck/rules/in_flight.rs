@@ -15,12 +15,12 @@ impl Evidence<'_> {
         let counts = self.measured.system.as_ref()?.counts;
         let share = Some(counts.held as f64 / counts.all as f64).filter(|&share| share >= MIN_FULL)?;
         let evidence = format!(
-            "the server allows {} at once, and {} of the requests waited for one",
+            "the server allows {} concurrent streams, and {} of the requests waited for one",
             counts.max_open,
             percent(share)
         );
-        let remedy = "Raise load.clients, or the limit of the server or its proxy";
-        Some(Bottleneck::new(Resource::Outstanding, "the streams of a connection", evidence, remedy))
+        let remedy = "Raise load.clients, or the stream limit of the server or its proxy";
+        Some(Bottleneck::new(Resource::Outstanding, "the stream limit of a connection", evidence, remedy))
     }
 
     /// Names the window or the outstanding commands, if the config's delays explain the time. Nothing then has a queue.
@@ -57,7 +57,7 @@ impl Evidence<'_> {
         // Faster cores speed up the follower too.
         let gain = |used: &Used| used.share + if used.limit.resource == Resource::Cpu { follower } else { 0.0 };
         let Used { limit, .. } = all.into_iter().max_by(|a, b| gain(a).total_cmp(&gain(b)))?;
-        let evidence = format!("{}, and otherwise waited, since the whole load moves together", limit.evidence);
+        let evidence = format!("{}, and the resources worked in turn instead of in parallel", limit.evidence);
         (sum >= MIN_CONVOY && took_ns >= MIN_CONVOY_GROWTH * fixed_ns).then(|| Bottleneck { evidence, ..limit.clone() })
     }
 
@@ -85,10 +85,12 @@ impl Evidence<'_> {
     fn window(&self) -> Option<Bottleneck> {
         let full = percent(self.measured.nodes.window_full?);
         let [commit, shortest] = self.commit_ns()?.map(time_text);
-        let idle = if commit == shortest { "as when idle".into() } else { format!("against {shortest} at best") };
-        let busy = self.measured.nodes.leader_busy.map(|busy| format!(". The leader was {} busy", percent(busy)));
-        let evidence =
-            format!("it was full {full} of the time, and a commit took {commit}, {idle}{}", busy.unwrap_or_default());
+        let idle = if commit == shortest { "as when idle".into() } else { format!("compared with {shortest} at best") };
+        let busy = self.measured.nodes.leader_busy.map(|busy| format!(", while the leader was {} busy", percent(busy)));
+        let evidence = format!(
+            "the window was full {full} of the time, and a commit took {commit}, {idle}{}",
+            busy.unwrap_or_default()
+        );
         let protocol = self.point.cluster.protocol;
         Some(if protocol.has_leader() || protocol.is_chain() {
             let key = self.batch_key().map(|key| format!(" or {key}")).unwrap_or_default();
@@ -109,8 +111,9 @@ impl Evidence<'_> {
         let is_known = !self.point.has_transactions() && !self.point.cluster.protocol.is_system();
         let service_ns = self.result.service_ns.mean;
         let batches = Some(self.result.cost.commands_per_slot).filter(|commands| commands.is_finite());
-        let batches = batches.map(|commands| format!(" with {} a batch", commands_text(commands))).unwrap_or_default();
-        let evidence = format!("an answer took {}{batches}, and nothing was saturated", time_text(service_ns));
+        let batches =
+            batches.map(|commands| format!(" with {} per batch", commands_text(commands))).unwrap_or_default();
+        let evidence = format!("a response took {}{batches}, and no resource was saturated", time_text(service_ns));
         (self.has_all_in_flight() && is_known && self.result.errors == 0)
             .then(|| Bottleneck::new(Resource::Outstanding, key, evidence, &format!("Raise {key}")))
     }

@@ -90,8 +90,9 @@ impl Evidence<'_> {
             Some(client) => format!("client {client}"),
             None => format!("replica {id}"),
         });
-        let evidence = format!("that from {from} to {to} carried {} of its {bandwidth}/s", percent(share));
-        let key = if self.point.network.links.is_empty() { "network.bandwidth" } else { "its bandwidth" };
+        let evidence =
+            format!("the link from {from} to {to} ran at {} of its bandwidth of {bandwidth}/s", percent(share));
+        let key = if self.point.network.links.is_empty() { "network.bandwidth" } else { "the link's bandwidth" };
         let name = if has_client { "a client's link" } else { "a link between replicas" };
         Some(Used {
             share,

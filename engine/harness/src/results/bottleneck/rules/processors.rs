@@ -19,13 +19,13 @@ impl Evidence<'_> {
         };
         if self.point.is_virtual() {
             let bandwidth = bytes_text(self.point.disk_of(id).bandwidth? as f64);
-            let evidence = format!("it wrote at its {bandwidth}/s for {} of the time", percent(share));
+            let evidence = format!("it was writing at its full {bandwidth}/s for {} of the time", percent(share));
             return Some(used(evidence, "Raise cost.disk_bandwidth"));
         }
         let outcome = &self.measured.outcome;
         let bytes = outcome.replicas.counters.file_bytes as f64 / outcome.log_writes.len().max(1) as f64;
         let [write, sync] = [outcome.log_writes.mean(), sync_ns].map(time_text);
-        let evidence = format!("a log's write of {} took {write}, and a small one {sync}", bytes_text(bytes));
+        let evidence = format!("a log write of {} took {write}, and a small one {sync}", bytes_text(bytes));
         (bytes >= MIN_LARGE_WRITE).then(|| used(evidence, "Set storage.path to a faster disk"))
     }
 
@@ -47,8 +47,8 @@ impl Evidence<'_> {
         };
         let commands = self.result.cost.commands_per_slot;
         let batches =
-            if commands.is_finite() { format!(", with {} a batch", commands_text(commands)) } else { String::new() };
-        let faster = if self.point.is_virtual() { "Lower the times in [cost]" } else { "Use faster cores" };
+            if commands.is_finite() { format!(", with {} per batch", commands_text(commands)) } else { String::new() };
+        let faster = if self.point.is_virtual() { "Lower the CPU times in [cost]" } else { "Use faster cores" };
         let remedy = self.or_larger_batches(faster, commands < MAX_SMALL_BATCH);
         let limit = Bottleneck::new(
             Resource::Cpu,
@@ -61,7 +61,7 @@ impl Evidence<'_> {
 
     pub(super) fn quota(&self) -> Option<Bottleneck> {
         let evidence = format!(
-            "the nodes used up the time of {} cores that it allows, and were throttled",
+            "the nodes used up their quota of {} cores, and were throttled",
             three_digits(self.measured.quota?.cores)
         );
         Some(Bottleneck::new(
@@ -97,11 +97,12 @@ impl Evidence<'_> {
             () if taken >= MIN_TAKEN && self.core_wait() >= MIN_CORE_WAIT => {
                 let [taken, waited] = [taken, self.core_wait()].map(percent);
                 format!(
-                    "other programs took {taken} of them, and the waits of the leader and a client add up to {waited} of the time"
+                    "other programs took {taken} of them, and the leader and a client together waited for a core \
+                     {waited} of the time"
                 )
             }
             () if runnable >= MIN_BUSY && is_scarce => {
-                format!("a thread ran or waited for one {} of the time", percent(runnable))
+                format!("a thread was running or waiting for a core {} of the time", percent(runnable))
             }
             // A thread that spins keeps its core for a whole time slice, however little it has to do.
             () if is_shared
@@ -141,7 +142,7 @@ impl Evidence<'_> {
         {
             return limit;
         }
-        let evidence = format!("{nodes} nodes took turns on them, and kept them {} busy", percent(self.cores_busy()));
+        let evidence = format!("{nodes} nodes shared them, and kept them {} busy", percent(self.cores_busy()));
         Bottleneck::new(Resource::Cores, "this machine's cores", evidence, MORE_CORES)
     }
 

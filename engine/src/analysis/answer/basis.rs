@@ -1,0 +1,148 @@
+//! The basis of an answer: its conditions, its precision and its caveats, and the choices in which its candidates are not equal.
+
+use quorumbench_harness::figures::ResultKind;
+use quorumbench_harness::results::doubts::{Telling, troubles};
+use quorumbench_harness::results::warnings::BUSY_MACHINE;
+use quorumbench_harness::results::{Coordinates, Resource, StoredRun, WORLD, warning_of};
+use quorumbench_harness::spec::{MAX_ROUNDS, ProtocolName};
+use serde_json::Value as Json;
+
+use super::IGNORED;
+use super::cells::Row;
+use super::comparisons::Compared;
+use super::findings::{Basis, Caveat, Inequality, Metric};
+use crate::analysis::conditions::Conditions;
+use crate::analysis::curves::Curve;
+use crate::analysis::lists::{distinct, grouped};
+use crate::analysis::places::Scope;
+use crate::analysis::points::{Group, Point, contenders};
+use crate::analysis::subjects;
+
+pub(super) fn of(run: &StoredRun, groups: &[Group], compared: &Compared<'_>) -> Basis {
+    let points = || groups.iter().flat_map(|group| &group.points);
+    let lines = || points().flat_map(|point| &point.lines);
+    let repetitions = || points().map(|point| point.repetitions);
+    let has_auto_repetitions = points().any(|point| point.has_auto_repetitions);
+    let rows = if has_auto_repetitions { compared.precisions() } else { Vec::new() };
+    let by_figure = grouped(&rows, |(figure, ..)| figure.name).into_iter();
+    let precisions: Vec<(Metric, f64)> =
+        by_figure.map(|(_, rows)| (Metric(rows[0].0), rows.iter().map(|row| row.2).fold(0.0, f64::max))).collect();
+    let is_short = precisions.iter().any(|&(_, it)| Some(it) > run.manifest["spec"]["run"]["precision"].as_f64());
+    let ignored = run.manifest[IGNORED].as_array().into_iter().flatten().filter_map(Json::as_str);
+
+    let mut caveats = Vec::new();
+    if compared.curves.iter().flat_map(|curves| &curves.all).any(|curve| curve.is_judged_without_faults) {
+        caveats.push(Caveat::MaxThroughputWithoutFaults);
+    }
+    let mut tops = compared.curves.iter().flat_map(|curves| &curves.all).filter_map(Curve::top);
+    if tops.any(|top| top.point().results[0].is_warned("shared_cores")) {
+        caveats.push(Caveat::SharedCores);
+    }
+    for group in groups {
+        caveats.extend(
+            [without_nics(group), short_windows(group), interference(group), slow_baseline(group)]
+                .into_iter()
+                .flatten(),
+        );
+        caveats.extend(simulated_bottlenecks(group));
+    }
+    let last = troubles().filter(|trouble| trouble.telling == Telling::Last);
+    let warnings = last.filter_map(|trouble| lines().find_map(|line| warning_of(line, trouble.code)));
+    caveats.extend(warnings.map(|text| Caveat::Warning { text: text.into() }));
+    Basis {
+        systems: subjects::sentences(run),
+        conditions: Conditions::of_runs(std::slice::from_ref(run)),
+        repetitions: repetitions().min().zip(repetitions().max()).map(Into::into),
+        trials: lines().filter_map(|line| line[ResultKind::of(line).key]["trials"].as_u64()).min(),
+        has_auto_repetitions,
+        has_ratio_of_one_seed: compared.has_ratio_of_one_seed(),
+        precisions,
+        ran_out_of_budget: is_short && repetitions().max() < Some(MAX_ROUNDS) && run.manifest["error"].is_null(),
+        ignored_settings: ignored.map(str::to_owned).collect(),
+        caveats,
+    }
+}
+
+/// Returns the settings that the program chose differently for candidates which the question compares, and the differences of
+/// libraries.
+pub(super) fn inequalities(run: &StoredRun, groups: &[Group], compared: &Compared<'_>) -> Vec<Inequality> {
+    let asked = || compared.studies.iter().map(|study| &study.0[0][0]).filter(|cells| cells.quantity().is_none());
+    let mut found = Vec::new();
+    for group in groups.iter().filter(|group| group.results().next().is_some()) {
+        let points = contenders(&group.points, |point| point);
+        let follower_reads = group.axis(FOLLOWER_READS).is_none().then_some(FOLLOWER_READS);
+        for name in group.choices().into_iter().chain(follower_reads) {
+            let values = |row: &Row<'_>| distinct(row.rivals().iter().filter_map(|cell| choice(cell.point, name)));
+            if !asked().flat_map(|cells| &cells.rows).any(|row| values(row).len() > 1) {
+                continue;
+            }
+            let chosen: Vec<_> = points.iter().filter_map(|point| Some((choice(point, name)?, &point.at))).collect();
+            let all: Vec<_> = chosen.iter().map(|&(_, place)| place).collect();
+            let with_scope = |(value, alike): (String, Vec<(String, &Coordinates)>)| {
+                let some: Vec<_> = alike.into_iter().map(|(_, place)| place).collect();
+                (value, Scope::of(&some, &all, &group.axes_but(&[WORLD])))
+            };
+            let values = grouped(chosen, |(value, _)| value.clone()).into_iter().map(with_scope).collect();
+            found.push(Inequality::Setting { name: name.into(), values });
+        }
+    }
+    for (name, about) in run.manifest["protocols"].as_object().into_iter().flatten() {
+        let differences = about["differences"].as_str().map(str::to_owned);
+        found.extend(differences.map(|differences| Inequality::Library { name: name.clone(), differences }));
+    }
+    found
+}
+
+/// Returns the value that the program or the protocol chose for a setting.
+fn choice(point: &Point, name: &str) -> Option<String> {
+    if name == FOLLOWER_READS {
+        // The key does not apply to a protocol whose followers always serve reads.
+        let always = ProtocolName::named(point.axis("protocol"))?.has_sync() && point.axis("mode") == "index";
+        return point.at.get(name).cloned().or_else(|| always.then(|| true.to_string()));
+    }
+    Some(point.setting(name)).filter(|value| !value.is_empty())
+}
+
+fn without_nics(group: &Group) -> Option<Caveat> {
+    let grows = |name: &&str| group.axis(name).is_some_and(|axis| axis.values.len() > 1);
+    let axis = ["replicas", "fanout"].into_iter().find(grows)?;
+    let has_nic = |point: &Point| point.lines[0]["hosts"].is_object() || !["", "off"].contains(&point.axis("card"));
+    let point = group.points.first().filter(|_| !group.points.iter().any(has_nic))?;
+    Some(Caveat::NoNic { axis, is_simulated: point.axis("transport") == "sim" })
+}
+
+fn short_windows(group: &Group) -> Option<Caveat> {
+    let points = group.points.iter().filter(|point| !point.is_closed() && point.has_noisy_windows());
+    let point = points.min_by_key(|point| point.results.len())?;
+    let window_ns = point.results.first()?.window_ns as f64;
+    let total_ns = window_ns * point.results.len() as f64;
+    (window_ns < MIN_LONG_WINDOW_NS).then_some(Caveat::ShortWindows { window_ns, total_ns })
+}
+
+/// Finds interference that single windows are too short to show.
+fn interference(group: &Group) -> Option<Caveat> {
+    let taken = group.results().filter_map(|result| result.interference);
+    let shares: Vec<f64> = taken.map(|taken| taken.others_share + taken.stolen_share).collect();
+    let share = shares.iter().sum::<f64>() / shares.len() as f64;
+    let is_problem = group.points.iter().any(|point| point.share_warned(BUSY_MACHINE) >= 0.5);
+    (group.points.iter().any(Point::has_many_windows) && share >= MIN_INTERFERENCE && !is_problem)
+        .then_some(Caveat::Interference { share })
+}
+
+fn slow_baseline(group: &Group) -> Option<Caveat> {
+    let points = group.points.iter().filter(|point| point.share_warned("slow_floor") > 0.5).count();
+    (points > 0).then_some(Caveat::SlowBaseline { points })
+}
+
+fn simulated_bottlenecks(group: &Group) -> Vec<Caveat> {
+    let curves = group.curves();
+    let simulated = curves.iter().filter(|curve| curve.lightest().is_virtual());
+    let resources: Vec<Resource> = simulated.filter_map(|curve| Some(curve.bottleneck()?.resource)).collect();
+    let caveats = [(Resource::Card, Caveat::SimulatedNic), (Resource::Cpu, Caveat::SimulatedCpu)];
+    caveats.into_iter().filter(|(resource, _)| resources.contains(resource)).map(|(_, caveat)| caveat).collect()
+}
+
+const FOLLOWER_READS: &str = "followers";
+const MIN_LONG_WINDOW_NS: f64 = 1e9;
+/// The mean share from which interference counts. The kernel's ticks alone make up some percent in short windows.
+const MIN_INTERFERENCE: f64 = 0.15;

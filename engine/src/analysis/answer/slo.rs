@@ -1,0 +1,117 @@
+//! The verdict of an SLO on a run.
+
+use quorumbench_harness::figures::Figure;
+use quorumbench_harness::results::WORLD;
+use serde_json::{Value as Json, json};
+
+use super::findings::{Metric, Miss, Slo, SloRate};
+use super::wording::miss_text;
+use crate::analysis::curves::{Curve, Step};
+use crate::analysis::limits::{Cause, Limit, Limits};
+use crate::analysis::places::{Place, Scope, curve_name, stored_axes};
+use crate::analysis::points::{Group, LED_BY, Point, RATE, contenders};
+
+/// Judges each limit at all points of its family. Floors count only where there is nothing else. A scouted curve is overloaded on
+/// purpose, and needs only one rate that meets all limits.
+pub(super) fn judge(limits: &Limits, groups: &[Group]) -> Slo {
+    let worst_miss = |limit: &Limit| worst_miss(limits, limit, groups.iter().find(|it| it.family.has(limit.figure))?);
+    let mut misses: Vec<Miss> = limits.limits().iter().filter_map(worst_miss).collect();
+    let mut rates = Vec::new();
+    for group in groups {
+        let curves = group.curves();
+        rates.extend(curves.iter().map(|curve| highest_rate(limits, group, curve)));
+        let scouted = contenders(&curves, |curve| curve.lightest()).into_iter().filter(|curve| curve.is_scouted());
+        let missing = scouted.filter(|curve| limits.highest_within(curve).is_none());
+        misses.extend(missing.map(|curve| closest_miss(limits, group, curve)));
+    }
+    let met_at = groups.iter().find_map(|group| {
+        let [some, all] = partly_met(limits, group)?.map(|points| points.iter().map(|it| &it.at).collect::<Vec<_>>());
+        Some(Scope::of(&some, &all, &group.axes_but(&[WORLD])))
+    });
+    Slo { conditions: limits.text().into(), misses, met_at, curves: rates }
+}
+
+/// Returns the verdict as the field `slo` of `--json` has it.
+pub(super) fn document(limits: &Limits, slo: &Slo, groups: &[Group]) -> Json {
+    let missed: Vec<String> = slo.misses.iter().map(miss_text).collect();
+    let mut document = json!({"limits": slo.conditions, "held": missed.is_empty(), "missed": missed});
+    let mut axes = Vec::new();
+    for group in groups {
+        let of_curves = group.axes_but(&[WORLD, RATE, LED_BY]);
+        axes.extend(group.curves().iter().map(|curve| stored_axes(curve.lightest(), &of_curves)));
+        if let Some([met, _]) = partly_met(limits, group) {
+            document["kept"] = met.iter().map(|point| json!(stored_axes(point, &group.axes_but(&[WORLD])))).collect();
+        }
+    }
+    if !axes.is_empty() {
+        let curve =
+            |(axes, it): (_, &SloRate)| json!({"axes": axes, "highest_rate": it.rate, "at_least": it.is_lower_bound});
+        document["curves"] = axes.into_iter().zip(&slo.curves).map(curve).collect();
+    }
+    document
+}
+
+fn worst_miss(limits: &Limits, limit: &Limit, group: &Group) -> Option<Miss> {
+    let (metric, axes) = (Some(Metric(limit.figure)), group.axes_but(&[WORLD]));
+    let mut judged: Vec<&Point> = contenders(&group.points, |point| point);
+    if judged.is_empty() {
+        let scope = Some(Scope::of(&[], &[], &axes));
+        return Some(Miss { metric, cause: Cause::NotMeasured, at: Place::default(), repetitions: 0, scope });
+    }
+    judged.retain(|point| !point.is_scouted);
+    let missing: Vec<_> = judged.iter().filter_map(|&point| Some((point, limits.missed_by(limit, point)?))).collect();
+    let &(point, cause) =
+        missing.iter().max_by(|a, b| excess(limit.figure, a.1).total_cmp(&excess(limit.figure, b.1)))?;
+    let some: Vec<_> = missing.iter().map(|(point, _)| &point.at).collect();
+    let scope = Some(Scope::of(&some, &judged.iter().map(|point| &point.at).collect::<Vec<_>>(), &axes));
+    Some(Miss { metric, cause, at: Place::of(&point.at, &axes), repetitions: point.lines.len(), scope })
+}
+
+/// Returns a number that is higher for a worse miss.
+fn excess(figure: Figure, cause: Cause) -> f64 {
+    match cause {
+        Cause::Value { value } | Cause::Invalid { value, .. } if figure.more_is_better => -value,
+        Cause::Value { value } | Cause::Invalid { value, .. } => value,
+        Cause::NeverEnded | Cause::UnfinishedTrials | Cause::Overloaded => f64::INFINITY,
+        Cause::NotMeasured | Cause::TooFewCommands { .. } => f64::MIN,
+    }
+}
+
+/// Returns the points that meet all limits and those that are judged, if only some meet them.
+fn partly_met<'a>(limits: &Limits, group: &'a Group) -> Option<[Vec<&'a Point>; 2]> {
+    let is_limited = |point: &&Point| limits.figures().any(|figure| !figure.is_of_absent_operation(&point.lines[0]));
+    let all = contenders(group.points.iter().filter(|point| !point.is_scouted).filter(is_limited), |point| point);
+    let meets = |point: &&Point| limits.limits().iter().all(|limit| limits.missed_by(limit, point).is_none());
+    let met: Vec<&Point> = all.iter().copied().filter(meets).collect();
+    (1..all.len()).contains(&met.len()).then_some([met, all])
+}
+
+fn highest_rate(limits: &Limits, group: &Group, curve: &Curve<'_>) -> SloRate {
+    let rate = limits.highest_within(curve).map(|step| step.rate);
+    let mut lower = curve.steps.iter().filter(|step| Some(step.rate) < rate && !needs_more_load(limits, step));
+    SloRate {
+        name: curve_name(curve, &group.axes_but(&[WORLD, RATE, LED_BY])),
+        rate,
+        is_lower_bound: rate >= Some(curve.highest_rate()) && curve.why_at_least().is_some(),
+        except: lower.rfind(|step| limits.first_miss(step).is_some()).map(|step| step.rate),
+    }
+}
+
+/// Returns the miss of a curve at the rate that comes closest. That is the lightest one at which no limit is missed for a lack of
+/// load, or else the top.
+fn closest_miss(limits: &Limits, group: &Group, curve: &Curve<'_>) -> Miss {
+    let closest = curve.steps.iter().find(|step| step.holds() && !needs_more_load(limits, step));
+    let step = closest.or(curve.top()).unwrap_or(&curve.steps[0]);
+    let (figure, cause) = limits.first_miss(step).unzip();
+    Miss {
+        metric: figure.map(Metric),
+        cause: cause.unwrap_or(Cause::Overloaded),
+        at: Place::of(&step.point().at, &group.axes_but(&[WORLD])),
+        repetitions: step.point().lines.len(),
+        scope: None,
+    }
+}
+
+fn needs_more_load(limits: &Limits, step: &Step<'_>) -> bool {
+    limits.limits().iter().any(|limit| limit.needs_more_load(step.point()))
+}

@@ -1,0 +1,127 @@
+//! The values that an answer gives: those of its cells, and latencies by region, by operation and by stage.
+
+use std::collections::BTreeSet;
+
+use quorumbench_harness::cluster::StageTimes;
+use quorumbench_harness::figures::Figure;
+use quorumbench_harness::results::WORLD;
+use quorumbench_harness::sorting::SharedSort;
+use quorumbench_harness::spec::Question;
+
+use super::cells::{Cell, Cells, Row};
+use super::comparisons::Compared;
+use super::curves::Curves;
+use super::findings::{Metric, Value, ValueRow, Values};
+use crate::analysis::breakdowns::{BREAKDOWNS, Breakdown};
+use crate::analysis::max_throughput::MAX_THROUGHPUT;
+use crate::analysis::places::Place;
+use crate::analysis::points::{Group, Point, contenders};
+
+pub(super) fn of(groups: &[Group], compared: &Compared<'_>, question: &Question) -> Vec<Values> {
+    let mut all = Vec::new();
+    for metrics in compared.studies.iter().map(|study| &study.0[0]) {
+        // Where nothing is compared, each value is the answer.
+        let is_single = metrics[0].comparisons == 0;
+        let telling = metrics.iter().filter(|cells| !cells.is_chance());
+        all.extend(telling.enumerate().map(|(index, cells)| of_cells(cells, question, is_single || index == 0)));
+    }
+    all.extend(compared.uncompared.iter().map(|cells| of_cells(cells, question, true)));
+    for (group, curves) in groups.iter().zip(&compared.curves) {
+        all.extend(BREAKDOWNS.iter().flat_map(|breakdown| by_parts(breakdown, group, curves, question)));
+        all.extend(by_stage(group));
+    }
+    all.retain_mut(|values| {
+        values.rows.retain(|row| !row.values.is_empty());
+        !values.rows.is_empty()
+    });
+    all
+}
+
+fn of_cells(cells: &Cells<'_>, question: &Question, is_main: bool) -> Values {
+    let Cells { figure, layout, .. } = cells;
+    let value = |cell: &Cell<'_>| {
+        let is_here = |(axis, value): &(&str, String)| {
+            cell.point.axis(axis) == value || cell.point.lines[0]["axes"][axis] == *value
+        };
+        let reference = question.reference.iter().find(|reference| reference.at.iter().all(is_here));
+        let has_reference =
+            is_main && cell.point.floor_axis().is_none() && question.figures.first().is_none_or(|it| it == figure);
+        Value {
+            is_bracket: figure.name == MAX_THROUGHPUT.name && cell.is_exact() && !cell.has_values(),
+            theory: cell.point.theory(*figure),
+            reference: reference.filter(|_| has_reference).map(|reference| reference.value),
+            ..cell.found()
+        }
+    };
+    let row = |row: &Row<'_>| ValueRow {
+        at: Place::of(&row.conditions, &layout.across),
+        values: row.cells.iter().filter(|cell| cell.estimate.is_some()).map(value).collect(),
+    };
+    Values {
+        metric: Metric(*figure),
+        part: layout.part.clone(),
+        is_main,
+        by: layout.compared.iter().map(|axis| axis.name.clone()).collect(),
+        is_quantity: cells.quantity().is_some(),
+        fixed: cells
+            .shown()
+            .map(|row| Place::of(&row.conditions, &layout.fixed))
+            .max_by_key(|it| it.0.len())
+            .unwrap_or_default(),
+        rows: cells.shown().map(row).collect(),
+    }
+}
+
+/// Returns the latencies of the parts of each point, and of a curve those at its lightest load.
+fn by_parts(breakdown: &Breakdown, group: &Group, curves: &Curves<'_>, question: &Question) -> Vec<Values> {
+    let heavier = curves.all.iter().flat_map(|curve| &curve.steps[1..]).flat_map(|step| &step.points);
+    let heavier: BTreeSet<_> = heavier.map(|point| &point.at).collect();
+    let points = contenders(group.points.iter().filter(|point| !heavier.contains(&point.at)), |point| point);
+    let mut figures: Vec<Figure> = breakdown.told.iter().map(|name| Figure::known(name)).collect();
+    if let Some(&asked) = question.figures.iter().find(|it| it.percentile().is_some()) {
+        figures.retain(|figure| *figure != asked);
+        figures.insert(0, asked);
+    }
+    let row = |figure: Figure, point: &Point| {
+        let value = |name: String| {
+            let cell = Cell::of(point, (breakdown.figure)(figure, &name)?);
+            cell.value().is_finite().then(|| Value { name, ..cell.found() })
+        };
+        let values = (breakdown.parts)(point).into_iter().filter_map(value).collect();
+        ValueRow { at: Place::of(&point.at, &group.axes_but(&[WORLD])), values }
+    };
+    let values = |(index, &figure): (usize, &Figure)| {
+        let rows = points.iter().map(|point| row(figure, point)).collect();
+        divided(figure, breakdown.noun, points.len() == 1 || index == 0 && points.len() <= MAX_MAIN_POINTS, rows)
+    };
+    figures.iter().enumerate().map(values).collect()
+}
+
+/// Returns the stages of the only point, unless it was overloaded. Those of its slowest commands are added if another stage leads.
+fn by_stage(group: &Group) -> Vec<Values> {
+    let [point] = contenders(&group.points, |point| point)[..] else { return Vec::new() };
+    let is_overloaded =
+        !point.is_closed() && point.bottleneck().is_some() || point.results.iter().any(|it| it.errors > 0);
+    let Some(stages) = point.stages().filter(|_| !is_overloaded) else { return Vec::new() };
+    let values = |times: StageTimes| {
+        let mut all = times.named();
+        all.retain(|&(_, ns)| ns > times.sum() / 10.0);
+        all.shared_sort_by(|a, b| b.1.total_cmp(&a.1));
+        let all = [("total", times.sum())].into_iter().chain(all);
+        let values = all.map(|(name, value)| Value { name: name.into(), value, ..Value::default() }).collect();
+        divided(Figure::known("mean"), "stage", true, vec![ValueRow { at: Place::default(), values }])
+    };
+    let longest = |values: &Values| values.rows[0].values.get(1).map(|value| value.name.clone());
+    let mean = values(stages.mean);
+    let slowest = stages.slowest.map(values).filter(|slowest| longest(slowest) != longest(&mean));
+    let slowest = slowest.map(|values| Values { part: "of the slowest 1 %".into(), ..values });
+    [mean].into_iter().chain(slowest).collect()
+}
+
+/// Most points whose parts are among the main values.
+const MAX_MAIN_POINTS: usize = 3;
+
+fn divided(figure: Figure, noun: &str, is_main: bool, rows: Vec<ValueRow>) -> Values {
+    let (metric, by) = (Metric(figure), vec![noun.into()]);
+    Values { metric, part: format!("by {noun}"), is_main, by, is_quantity: false, fixed: Place::default(), rows }
+}

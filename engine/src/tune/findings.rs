@@ -1,0 +1,151 @@
+//! The outcome of a search as labelled lines, in the form of a run's answer.
+
+use quorumbench_harness::spec::Point;
+use quorumbench_harness::text::thousands;
+
+use super::space::Space;
+use super::text::value_text;
+use super::{Contender, Goal, Plan, TuneConclusion, TuneOutcome};
+use crate::analysis::answer::capitalized;
+use crate::analysis::conditions::Conditions;
+use crate::analysis::lines::{Entry, Line, Role};
+
+/// Most settings that Basis names.
+const MAX_SETTINGS: usize = 8;
+
+/// Returns the lines of an outcome. `bottleneck` describes that of the best settings.
+pub(super) fn lines(outcome: &TuneOutcome, bottleneck: Option<&str>, space: &Space, plan: &Plan) -> Vec<Line> {
+    let confirmed = outcome.contenders.iter().filter_map(|each| Some((space.objective.worth(each.value()?), each)));
+    let best = match outcome.finding {
+        TuneConclusion::Found { .. } => outcome.recommended(),
+        TuneConclusion::NoBetter => outcome.contenders.iter().find(|each| each.is_default),
+        TuneConclusion::NotFound { .. } => None,
+        TuneConclusion::GeneratorLimited { .. } => confirmed.max_by(|a, b| a.0.total_cmp(&b.0)).map(|(_, each)| each),
+    };
+    let conditions = Conditions::of_config(&space.spec).text(MAX_SETTINGS);
+    let basis = format!("{conditions}; {} runs of each finalist", plan.repetitions);
+    let mut lines = vec![
+        Line::new("Recommended", recommendation(outcome, space, plan)),
+        Line::new("Problems", problem(outcome, space, plan).map(Entry::main)),
+        Line::new("SLO", slo(outcome, plan).map(Entry::main)),
+        Line::new(&capitalized(space.figures()[0].label()), best.map(|best| achieved(best, space)).unwrap_or_default()),
+        Line::new("Bottleneck", bottleneck.map(Entry::main)),
+        Line::new("Basis", [&basis].into_iter().chain(&outcome.notes).map(Entry::main)),
+    ];
+    lines.retain(|line| !line.entries.is_empty());
+    lines
+}
+
+fn recommendation(outcome: &TuneOutcome, space: &Space, plan: &Plan) -> Vec<Entry> {
+    match &outcome.finding {
+        TuneConclusion::Found { settings } => vec![Entry::new(Role::Command, settings.to_string())],
+        TuneConclusion::NoBetter if space.axes.is_empty() => Vec::new(),
+        TuneConclusion::NoBetter => {
+            let mut entries =
+                vec![Entry::main(format!("keep {}: no candidate beat these defaults", plan.default.text()))];
+            if outcome.contenders.iter().any(|each| may_be_better(each, space, plan)) {
+                let more = 2 * plan.repetitions;
+                entries.push(Entry::main(format!("more runs may show a difference: --set run.repetitions={more}")));
+            }
+            entries
+        }
+        TuneConclusion::NotFound { .. } | TuneConclusion::GeneratorLimited { .. } => vec![Entry::main("nothing")],
+    }
+}
+
+/// Returns true if the interval of a finalist's ratio to the default reaches a gain that would count.
+fn may_be_better(contender: &Contender, space: &Space, plan: &Plan) -> bool {
+    let gain = plan.least_gain(space.objective);
+    contender.versus_default.as_ref().is_some_and(|versus| match versus.interval {
+        [_, high] if space.objective.is_rate() => high.is_none_or(|high| high > 1.0 + gain),
+        [low, _] => low.is_none_or(|low| low < 1.0 - gain),
+    })
+}
+
+fn problem(outcome: &TuneOutcome, space: &Space, plan: &Plan) -> Option<String> {
+    match &outcome.finding {
+        TuneConclusion::NotFound { why } if plan.slo.under().is_empty() => {
+            Some(format!("No candidate sustains the load ({why}). Lower it, or list other values."))
+        }
+        TuneConclusion::GeneratorLimited { why } => {
+            let more = if plan.slo.accepts_send_lag() {
+                "relax the SLO"
+            } else {
+                "--accept-send-lag accepts runs that meet the SLO despite the lag"
+            };
+            let relief = relief_of_clients(space);
+            Some(format!(
+                "The load generator was the bottleneck, so the cluster was not measured ({why}). {relief}; {more}."
+            ))
+        }
+        _ => None,
+    }
+}
+
+fn slo(outcome: &TuneOutcome, plan: &Plan) -> Option<String> {
+    let remedy = if plan.goal == Goal::MaxThroughput { "lower the load" } else { "list other values" };
+    match &outcome.finding {
+        _ if plan.slo.under().is_empty() => None,
+        TuneConclusion::Found { .. } | TuneConclusion::NoBetter => Some(format!("{} is met", plan.slo)),
+        TuneConclusion::NotFound { why } => {
+            Some(format!("{} is missed by every candidate ({why}). Relax it, or {remedy}.", plan.slo))
+        }
+        TuneConclusion::GeneratorLimited { .. } => None,
+    }
+}
+
+/// Returns advice on making the clients faster. In virtual time each has a core of its own, and there is none to pin.
+fn relief_of_clients(space: &Space) -> &'static str {
+    if space.spec.points().iter().any(Point::is_virtual) {
+        "Share the load among more clients (load.clients)"
+    } else {
+        "Give clients cores of their own (cluster.pin), or fewer replicas"
+    }
+}
+
+/// Returns the value of a finalist, with its ratio to the default and the interval of its highest rate.
+fn achieved(contender: &Contender, space: &Space) -> Vec<Entry> {
+    let Some(value) = contender.value() else { return Vec::new() };
+    let value = value_text(space.figures()[0], value);
+    let value = match space.objective.rate {
+        _ if space.objective.is_rate() => format!("{value}/s is sustained"),
+        Some(rate) => format!("{value} at {} commands/s", thousands(rate)),
+        None => value,
+    };
+    let beside = match contender.versus_default.as_ref().map(|versus| (versus.ratio, versus.interval)) {
+        Some((Some(ratio), [Some(low), Some(high)])) => format!(", {ratio:.2}x the default's ({low:.2} to {high:.2})"),
+        Some((Some(ratio), _)) => format!(", {ratio:.2}x the default's"),
+        _ => String::new(),
+    };
+    let bracket = contender.ceiling.as_ref().and_then(|ceiling| ceiling.rate.zip(ceiling.beyond)).map(|(low, high)| {
+        format!("the highest rate that meets the SLO lies between {} and {}/s", thousands(low), thousands(high))
+    });
+    [value + &beside].into_iter().chain(bracket).map(Entry::main).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::tune::objective::Aim;
+
+    #[test]
+    fn clients_in_virtual_time_are_not_told_to_pin_cores() {
+        let relief = |transport: &str| {
+            let config = format!(
+                "name = 'x'\ntune = ['batch.window']\n[cluster]\ntransport = '{transport}'\n[batch]\nwindow = [1, 2]"
+            );
+            relief_of_clients(
+                &Space::new(
+                    &config,
+                    "x.toml",
+                    &[],
+                    Aim::Goal(Goal::MaxThroughput),
+                    &quorumbench_harness::spec::Value::Count(0),
+                )
+                .expect("a space"),
+            )
+        };
+        assert!(relief("mem").contains("cluster.pin"));
+        assert!(relief("sim").contains("load.clients") && !relief("sim").contains("pin"));
+    }
+}
