@@ -162,4 +162,4 @@ pub(super) fn stored_axes(point: &Point, axes: &[&Varied]) -> Map<String, Json> 
 
 /// Most values of one axis in a rule.
 const MAX_VALUES: usize = 4;
-const MAX_RULES: usize = 4;
+const MAX_RULES: usize = 8;

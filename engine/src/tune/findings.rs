@@ -103,7 +103,7 @@ fn relief_of_clients(space: &Space) -> &'static str {
     }
 }
 
-/// Returns the value of a finalist, with its ratio to the default and the interval of its highest rate.
+/// Returns the value of a finalist, with its ratio to the default and the rates between which its highest one lies.
 fn achieved(contender: &Contender, space: &Space) -> Vec<Entry> {
     let Some(value) = contender.value() else { return Vec::new() };
     let value = value_text(space.figures()[0], value);
@@ -117,8 +117,12 @@ fn achieved(contender: &Contender, space: &Space) -> Vec<Entry> {
         Some((Some(ratio), _)) => format!(", {ratio:.2}x the default's"),
         _ => String::new(),
     };
-    let bracket = contender.ceiling.as_ref().and_then(|ceiling| ceiling.rate.zip(ceiling.beyond)).map(|(low, high)| {
-        format!("the highest rate that meets the SLO lies between {} and {}/s", thousands(low), thousands(high))
+    // Confirming runs may have missed the SLO at rates that the search had passed.
+    let met = contender.level().and_then(|level| level.rate).filter(|_| space.objective.is_rate());
+    let higher = contender.levels.iter().filter_map(|level| level.rate).filter(|&rate| Some(rate) > met);
+    let missed = higher.chain(contender.ceiling.as_ref().and_then(|ceiling| ceiling.beyond)).reduce(f64::min);
+    let bracket = met.zip(missed).map(|(met, missed)| {
+        format!("the SLO was met at an offered {}/s, and not reliably at {}/s", thousands(met), thousands(missed))
     });
     [value + &beside].into_iter().chain(bracket).map(Entry::main).collect()
 }

@@ -183,6 +183,10 @@ impl Words<'_> {
         if clauses.len() > MAX_CLAUSES {
             clauses.splice(MAX_CLAUSES - 1..clauses.len() - 1, ["others follow".to_owned()]);
         }
+        // A candidate that is worse in some settings may still be the best in others.
+        for it in unclear.iter().filter(|it| !open.contains(&it.name)) {
+            clauses.push(format!("{} may be as good or better{} (too noisy to tell)", it.name, it.scope.suffix()));
+        }
         format!("{} {metric}{}: {leaders}; {}", self.best_end(), best.scope.full_suffix(MAX_PLACES), clauses.join("; "))
     }
 
@@ -208,7 +212,9 @@ impl Words<'_> {
     /// Words comparisons that have no verdict, of the metric `of` some values `over` another.
     fn unclear(&self, comparisons: &[&Comparison], scope: &Scope, of: &str, over: &str) -> String {
         let Self { metric, remedy, .. } = self;
-        let intervals = comparisons.iter().map(|it| it.ratios.and(it.interval)).collect::<Option<Vec<_>>>();
+        let is_telling = |&[low, high]: &[f64; 2]| high / low <= MAX_INTERVAL;
+        let intervals =
+            comparisons.iter().map(|it| it.ratios.and(it.interval).filter(is_telling)).collect::<Option<Vec<_>>>();
         let range = if let Some(intervals) = intervals {
             let [low, high] = bounds(intervals.concat()).map(|ratio| size([ratio; 2]));
             format!("{metric} {of} is between {low} and {high} than that {over}")
@@ -307,6 +313,8 @@ fn multiple(ratio: f64) -> String {
 
 /// The ratio from which a difference is a multiple, and no percentage.
 const MIN_MULTIPLE: f64 = 1.5;
+/// The widest interval, as the ratio of its ends, that says more than the values.
+const MAX_INTERVAL: f64 = 1000.0;
 /// Most places that are listed one by one.
 const MAX_PLACES: usize = 2;
 /// Most clauses about candidates that are worse than the best.
