@@ -136,7 +136,7 @@ fn ratios_are_those_to_the_floors(point: &PointResult, points: &[PointResult]) {
         let is_it =
             |other: &&PointResult| other.axis("protocol") == name && other.axis("machine") == point.axis("machine");
         let theirs = figures(points.iter().find(is_it).expect("the baseline ran"));
-        let is_slow = point.warnings.iter().any(|text| text.starts_with(&format!("slow_floor: {name} ")));
+        let is_slow = point.warnings.iter().any(|text| text.starts_with(&format!("slow_floor: the baseline {name} ")));
         let expected = [0, 1, 2].map(|at| (!is_slow && protocol != name).then(|| figures(point)[at] / theirs[at]));
         assert_eq!(ratios, expected, "{protocol} to {name}");
     }

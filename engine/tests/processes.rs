@@ -158,7 +158,7 @@ fn a_result_looks_the_same_as_with_threads() {
     expected.retain(is_of_any_run);
     assert_eq!(found, expected);
     assert!(threads["memory"]["replica_rss_bytes"].is_null(), "one process holds all: {threads}");
-    let is_slow = processes["warnings"].to_string().contains("slow_floor: echo ");
+    let is_slow = processes["warnings"].to_string().contains("slow_floor: the baseline echo ");
     assert_ne!(processes["floor"]["echo_p50_ratio"].is_f64(), is_slow, "a baseline of its own kind: {processes}");
 }
 

@@ -105,5 +105,5 @@ fn the_least_fanout_that_reaches_everyone_is_near_the_logarithm_of_nodes_and_odd
     let config = "cluster = { protocol = 'gossip', transport = 'population', nodes = 100 }
         gossip = { style = 'rumor', exchange = 'push', interest = 'blind', stop = 'counter', k = 1, trials = 1000 }";
     let (said, _) = searched(config, &["min-fanout", "--slo", "reached-all>=99%"]);
-    assert!((9..=10).any(|fanout| said.contains(&format!("is met Fanout {fanout};"))), "{said}");
+    assert!((9..=10).any(|fanout| said.contains(&format!("is met Fanout {fanout} Basis"))), "{said}");
 }

@@ -56,17 +56,18 @@ fn precisions(document: &Json) -> Vec<f64> {
 #[ignore = "long unless optimised"]
 fn rounds_go_only_to_the_rows_that_need_them_until_all_ratios_are_known() {
     let desk = Desk::new(QUEUES);
-    let document = run(&desk, &[]);
+    let document = run(&desk, &["rate=10,11,150"]);
     let rounds = repetitions(&document, "raft", "rate");
-    assert!(rounds[0] == 10 && rounds[1] > 10, "{rounds:?}");
+    // The lowest rate needs further rounds only for its ratio to the highest.
+    assert!(rounds[1] == 10 && rounds[0] > 10 && rounds[2] > 10, "{rounds:?}");
     assert_eq!(repetitions(&document, "paxos", "rate"), rounds);
     let precisions = precisions(&document);
-    assert!(precisions.len() == 2 && precisions.iter().all(|&precision| precision <= 0.05), "{precisions:?}");
-    assert_eq!(document["findings"]["basis"]["repetitions"][1], rounds[1]);
+    assert!(precisions.len() == 3 && precisions.iter().all(|&precision| precision <= 0.05), "{precisions:?}");
+    assert_eq!(document["findings"]["basis"]["repetitions"][1], rounds[2]);
     assert_eq!(document["findings"]["basis"]["ran_out_of_budget"], false);
     assert!(document["answer"].to_string().contains("Basis: known to within "), "{}", document["answer"]);
     let manifest = manifest(&desk.only_run("results"));
-    assert_eq!(manifest["planned_points"], 2 * (rounds[0] + rounds[1]));
+    assert_eq!(manifest["planned_points"], 2 * rounds.iter().sum::<usize>());
     assert_eq!(manifest["finished_points"], manifest["planned_points"]);
 }
 
@@ -143,8 +144,8 @@ fn max_throughput_is_the_cluster_s_and_no_step_of_the_ladder() {
     let [low, high] = [0, 1].map(|end| curve["max_throughput_interval"][end].as_f64().expect("an interval"));
     assert!(low <= max && max <= high && high < 1.05 * low, "{curve}");
     let rounds = repetitions(&document, "raft", "rate");
-    assert_eq!(rounds.iter().filter(|&&rounds| rounds == 3).count(), rounds.len() - 1, "{rounds:?}");
-    assert!(rounds.contains(&10), "{rounds:?}");
+    // The answer has values of two rates: max throughput, and p50 at low load.
+    assert_eq!(Vec::from_iter(rounds.into_iter().filter(|&rounds| rounds != 3)), [10, 10]);
 }
 
 #[test]

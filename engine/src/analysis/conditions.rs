@@ -10,7 +10,7 @@ use serde_json::Value as Json;
 
 use super::lists::distinct;
 use super::places::{Place, Settings, axis_text};
-use super::points::value_text;
+use super::points::setting_text;
 
 #[derive(Debug, Default, Serialize)]
 pub(crate) struct Conditions {
@@ -75,8 +75,8 @@ impl Conditions {
             (true, true) => format!("partly simulated, partly measured{machine}"),
         };
         let setting = |(axis, value): &(String, String)| {
-            let unit = if BANDWIDTHS.contains(&axis.as_str()) { "/s" } else { "" };
-            format!("{}={}{unit}", axis_text(axis), brief(&value_text(value)))
+            let unit = if axis == "disk_bandwidth" { "/s" } else { "" };
+            format!("{}={}{unit}", axis_text(axis), brief(&setting_text(axis, value)))
         };
         let mut settings: Vec<String> = self.settings.0.iter().map(setting).collect();
         if settings.len() > max_settings {
@@ -101,7 +101,8 @@ fn machine(host: &Json) -> Option<String> {
 
 fn fault_kinds(spec: &Json) -> Vec<String> {
     let kinds = spec["faults"].as_array().into_iter().flatten().map(|fault| &fault["kind"]);
-    kinds.flat_map(|kind| kind.as_array().map_or(std::slice::from_ref(kind), Vec::as_slice)).map(json_text).collect()
+    let kinds = kinds.flat_map(|kind| kind.as_array().map_or(std::slice::from_ref(kind), Vec::as_slice));
+    kinds.map(|kind| if kind == "split" { "network-partition".into() } else { json_text(kind) }).collect()
 }
 
 fn shared_settings(points: &[&Coordinates]) -> Place {
@@ -122,4 +123,3 @@ fn shared_settings(points: &[&Coordinates]) -> Place {
 /// Settings that are named even at their defaults.
 const MAIN: [&str; 5] = ["protocol", "replicas", "nodes", "transport", "payload"];
 const LOADS: [&str; 2] = ["rate", "outstanding"];
-const BANDWIDTHS: [&str; 3] = ["card", "bandwidth", "disk_bandwidth"];

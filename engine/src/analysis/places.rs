@@ -10,7 +10,7 @@ use serde_json::{Map, Value as Json};
 
 use super::curves::Curve;
 use super::lists::{distinct, listed};
-use super::points::{LED_BY, Point, Varied, value_text};
+use super::points::{LED_BY, Point, Varied, setting_text};
 
 /// A value for each of some axes, in the order of a config.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -136,7 +136,7 @@ fn rule(some: &[&Coordinates], all: &[&Coordinates], axes: &[&Varied]) -> Option
 
 /// Returns words such as `loss=0.01 or 0.05`.
 pub(super) fn coordinate(axis: &str, values: &[impl AsRef<str>]) -> String {
-    let values = joined(&values.iter().map(|value| value_text(value.as_ref())).collect::<Vec<_>>(), "or");
+    let values = joined(&values.iter().map(|value| setting_text(axis, value.as_ref())).collect::<Vec<_>>(), "or");
     format!("{}={values}", axis_text(axis).replace(' ', "_"))
 }
 

@@ -266,6 +266,18 @@ pub(super) fn value_text(value: &str) -> String {
     number.or_else(|| SyncTimes::abridged(value)).unwrap_or_else(|| value.to_owned())
 }
 
+/// Returns the same for the value of an axis. A network's bandwidth is stored in bytes, and usually named in bits.
+pub(super) fn setting_text(axis: &str, value: &str) -> String {
+    let Some(bytes) = size_bytes(value).filter(|&bytes| bytes > 0 && ["card", "bandwidth"].contains(&axis)) else {
+        return value_text(value);
+    };
+    let bits = 8 * u128::from(bytes);
+    match [(1_000_000_000, "Gbit"), (1_000_000, "Mbit")].into_iter().find(|(unit, _)| bits % unit == 0) {
+        Some((unit, name)) => format!("{}{name}", bits / unit),
+        None => format!("{value}/s"),
+    }
+}
+
 /// Parses a number, a time or a size; `None` for any other text.
 pub(super) fn amount(text: &str) -> Option<f64> {
     let number = text.parse::<f64>().ok().filter(|number| number.is_finite());

@@ -49,6 +49,12 @@ impl LogSample {
         around(self.mean, self.variance(), self.kept - 1, 1)
     }
 
+    /// Returns the ends that one further value passes, each with a chance of 5 %.
+    pub(super) fn prediction_interval(&self) -> [f64; 2] {
+        let half = student(self.kept - 1, 2.0 * ERROR_RATE) * (self.variance() * (self.kept + 1) as f64).sqrt();
+        [self.mean - half, self.mean + half].map(libm::exp)
+    }
+
     /// Returns the interval of `other` over this sample, whose values are pairs in the same order. With so many `comparisons`, all
     /// their intervals hold together (Bonferroni).
     pub(super) fn paired_interval(&self, other: &Self, comparisons: usize) -> [f64; 2] {
@@ -122,6 +128,14 @@ mod tests {
 
     fn sample(values: &[f64]) -> LogSample {
         LogSample::of(values).expect("positive values")
+    }
+
+    /// The logarithms -1, 0 and 1 have a standard deviation of 1, and t with two degrees of freedom exceeds 2.920 in 5 % of cases.
+    #[test]
+    fn a_further_value_is_predicted_with_the_spread_of_the_values_and_of_their_mean() {
+        let [low, high] = sample(&[-1.0, 0.0, 1.0].map(f64::exp)).prediction_interval();
+        let half = 2.920 * (4.0_f64 / 3.0).sqrt();
+        assert!((high.ln() - half).abs() < 1e-3 && (low.ln() + half).abs() < 1e-3, "{low} {high}");
     }
 
     #[test]

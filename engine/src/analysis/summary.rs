@@ -2,7 +2,6 @@
 
 use quorumbench_harness::figures::{COMMANDS, Figure};
 use quorumbench_harness::results::StoredRun;
-use quorumbench_harness::spec::Question;
 use quorumbench_harness::text::terminal::wrap;
 
 use super::answer::Curves;
@@ -53,7 +52,7 @@ impl Summary {
                 first.insert_str(0, "Simulated, and not comparable with measured results:\n");
             }
             summary.tables.extend(tables);
-            let curves = Curves::of(group, &Question::in_resolved(&run.manifest["spec"]));
+            let curves = Curves::of(group, &super::answer::question_of(run));
             summary.tables.extend(curves::texts(&curves, asked, width));
             summary.warnings.extend(layout(group));
         }

@@ -28,7 +28,10 @@ pub(super) fn lines(outcome: &TuneOutcome, bottleneck: Option<&str>, space: &Spa
         Line::new("Recommended", recommendation(outcome, space, plan)),
         Line::new("Problems", problem(outcome, space, plan).map(Entry::main)),
         Line::new("SLO", slo(outcome, plan).map(Entry::main)),
-        Line::new(&capitalized(space.figures()[0].label()), best.map(|best| achieved(best, space)).unwrap_or_default()),
+        Line::new(
+            &capitalized(space.figures()[0].label()),
+            best.map(|best| achieved(best, space, plan)).unwrap_or_default(),
+        ),
         Line::new("Bottleneck", bottleneck.map(Entry::main)),
         Line::new("Basis", [&basis].into_iter().chain(&outcome.notes).map(Entry::main)),
     ];
@@ -104,7 +107,7 @@ fn relief_of_clients(space: &Space) -> &'static str {
 }
 
 /// Returns the value of a finalist, with its ratio to the default and the rates between which its highest one lies.
-fn achieved(contender: &Contender, space: &Space) -> Vec<Entry> {
+fn achieved(contender: &Contender, space: &Space, plan: &Plan) -> Vec<Entry> {
     let Some(value) = contender.value() else { return Vec::new() };
     let value = value_text(space.figures()[0], value);
     let value = match space.objective.rate {
@@ -112,9 +115,12 @@ fn achieved(contender: &Contender, space: &Space) -> Vec<Entry> {
         Some(rate) => format!("{value} at {} commands/s", thousands(rate)),
         None => value,
     };
+    let default = plan.default.text();
     let beside = match contender.versus_default.as_ref().map(|versus| (versus.ratio, versus.interval)) {
-        Some((Some(ratio), [Some(low), Some(high)])) => format!(", {ratio:.2}x the default's ({low:.2} to {high:.2})"),
-        Some((Some(ratio), _)) => format!(", {ratio:.2}x the default's"),
+        Some((Some(ratio), [Some(low), Some(high)])) => {
+            format!(", {ratio:.2}x ({low:.2} to {high:.2}) that of the default, {default}")
+        }
+        Some((Some(ratio), _)) => format!(", {ratio:.2}x that of the default, {default}"),
         _ => String::new(),
     };
     // Confirming runs may have missed the SLO at rates that the search had passed.

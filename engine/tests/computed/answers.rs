@@ -83,8 +83,8 @@ fn an_outage_is_blamed_on_the_fault_that_began_it_and_on_the_role_at_that_time()
 fn a_harmless_fault_is_no_outage_and_has_no_winner() {
     let faults = "faults = [{ at = '1s', kind = 'kill', target = 'follower' }]";
     let ran = Answered::of_cluster(faults, &["rate=20", "protocol=raft,zab", "repetitions=4"]);
-    ran.says("No fault caused downtime");
-    ran.never_says("Downtime");
+    ran.says("Downtime: none: after each fault");
+    assert_eq!(ran.answer.iter().filter(|text| text.contains("Downtime")).count(), 1);
     assert!(!ran.document["findings"]["what_matters"].to_string().contains("no-service"));
 }
 
@@ -328,8 +328,8 @@ fn an_slo_passes_or_fails_a_run() {
     let words = missed.out.split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(
         missed.code == Some(4)
-            && words.contains("is missed; it is met at election_timeout=150ms downtime is ")
-            && words.contains("at election_timeout=600ms; 1 of 2 points miss it"),
+            && words.contains("is missed at 1 of 2 points, and met at election_timeout=150ms downtime is ")
+            && words.contains(" ms at election_timeout=600ms"),
         "{missed:?}"
     );
     let uncounted = run("lost<=0");

@@ -236,7 +236,7 @@ fn a_resumed_run_keeps_its_rates_and_scouts_only_if_it_has_none() {
         fs::write(dir.join("points.jsonl"), text.concat()).expect("written");
         let said = desk.run(&["run", "--json", "--resume", &dir.to_string_lossy()]);
         assert_eq!(whole(&said.out)["curves"], first["curves"]);
-        said.err.contains("scouted")
+        said.err.contains("searched")
     };
     assert!(!resume(3));
     edit_manifest(&dir, |manifest| {

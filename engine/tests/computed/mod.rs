@@ -10,6 +10,7 @@ mod client;
 mod compare;
 mod convergence;
 mod curves;
+mod decisions;
 mod defaults;
 mod doubts;
 mod drawn;

@@ -39,7 +39,7 @@ fn a_missed_slo_leads_the_report_and_is_a_line_in_the_charts_of_its_metric() {
     assert_eq!(desk.run(&["run", "x.toml", "--quiet", "--slo", "p99<10ms"]).code, Some(4));
     let report = report_of(&desk);
     let answer = &report.document().answer;
-    assert_eq!(answer[0], "SLO: p99<10ms is missed; it is met at sync=1ms");
+    assert_eq!(answer[0], "SLO: p99<10ms is missed at 1 of 2 points, and met at sync=1ms");
     assert!(answer[1].starts_with("SLO: p99 is ") && answer[1].contains("sync=8ms"), "{answer:?}");
     assert_eq!(charts_with(&report, "SLO: p99 < 10.0 ms"), ["answer-2", "sweep-1-2"]);
     let charts: BTreeMap<_, _> = report.charts().into_iter().collect();
@@ -103,6 +103,6 @@ fn every_saved_chart_says_that_it_is_simulated_and_under_which_conditions() {
     let desk = Desk::new(DISKS);
     assert_eq!(desk.run(&["run", "x.toml", "--quiet", "--set", "nic=1Gbit"]).code, Some(0));
     let report = report_of(&desk);
-    let caption = "Simulated, with protocol=raft, replicas=3, rate=1,000, payload=16B and nic=125MB/s.";
+    let caption = "Simulated, with protocol=raft, replicas=3, rate=1,000, payload=16B and nic=1Gbit.";
     assert_eq!(charts_with(&report, caption).len(), report.charts().len(), "{}", report.charts()[0].1);
 }

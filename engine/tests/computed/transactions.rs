@@ -347,7 +347,7 @@ fn coordinator_dies_answers_with_the_stored_doubts_and_waits() {
     assert!((1.0..1.3).contains(&doubt_s), "a little more than `recheck`: {doubt_s}");
     assert!(story.said.contains(&format!(" {doubt_s:.2} s")), "{}", story.said);
     let [two_phase, three_phase, implicit] = ["2pc", "3pc", "implicit"].map(|scheme| of(scheme).counts.blocked);
-    let waits = format!("Blocked 2pc {two_phase}*, 3pc {three_phase}*, implicit {implicit}* ");
+    let waits = format!("Blocked 2pc {two_phase}*, 3pc {three_phase}*, implicit {implicit}*; ");
     assert!(two_phase > 0 && implicit > 0 && story.said.contains(&waits), "{}", story.said);
     let [two_phase, implicit] = [two_phase, implicit].map(|blocked| blocked as f64 / three_phase as f64);
     story.says(&format!("lowest blocked: 3pc; implicit is {implicit:.1}x higher; 2pc is {two_phase:.1}x higher"));

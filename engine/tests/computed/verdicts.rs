@@ -55,11 +55,11 @@ fn settings_that_do_harm_neither_win_nor_tie_and_a_worse_one_does_not_win_in_the
 fn a_quantity_has_a_growth_and_no_winner() {
     let delays = Answered::of_cluster("", &["delay=1ms,2ms,5ms", "rate=100", "duration=500ms", "repetitions=4"]);
     delays.says("What matters: delay: from 1ms to 5ms, p50 is 4.8x higher");
-    delays.says("each further 1 ms raises p50 by 2.00 ms");
+    delays.says("each step of 1 ms raises p50 by 2.00 ms");
     let batches =
         ["commands=1,4,16,64", "window=1", "arrival=closed", "outstanding=16", "delay=1ms", "client_delay=0us"];
     let free = ["cost.turn=0us", "cost.frame=0us", "cost.kib=0us", "duration=200ms"];
-    Answered::of_cluster("", &[&batches[..], &free].concat()).says("beyond 16, throughput gains less than 5 %");
+    Answered::of_cluster("", &[&batches[..], &free].concat()).says("from 16 on, throughput stays the same");
     let nodes = Answered::bundled("gossip-scale", &["nodes=[100,1000,10_000]", "trials=30"]);
     nodes.says("each tenfold increase of nodes raises rounds by 5.");
     [delays, nodes].iter().for_each(|ran| ran.never_says("lowest"));
@@ -81,7 +81,7 @@ fn a_terminal_has_every_problem_and_the_labels_in_their_order() {
     let answer = said.out.rsplit("\n\n").nth(1).expect("the paragraph before the paths");
     let labels: Vec<&str> =
         answer.lines().map(|line| line[..line.len().min(16)].trim()).filter(|it| !it.is_empty()).collect();
-    assert_eq!(labels, ["Problems", "Downtime", "What matters", "Bottleneck", "Basis"], "{answer}");
+    assert_eq!(labels, ["Problems", "Downtime", "What matters", "Basis"], "{answer}");
     let words = answer.split_whitespace().collect::<Vec<_>>().join(" ");
     let stored: Json = serde_json::from_str(&desk.stored("findings.json")).expect("findings");
     let problems = stored["findings"]["problems"].as_array().expect("problems");

@@ -25,6 +25,8 @@ pub(super) struct Meter {
     looked_at: Nanos,
     /// True once the point has stopped, so that peers close their connections.
     pub(super) is_stopped: bool,
+    /// The time of each reading that showed a further lost connection, and the counters of the reading before it.
+    losses: Vec<(Nanos, Counters)>,
     /// Resources that earlier threads of the same node used.
     carried: CounterSnapshot,
     /// Peers that a replica sent to, added up over its turns.
@@ -77,6 +79,11 @@ impl CounterSnapshot {
         }
     }
 
+    const fn take_losses_from(&mut self, earlier: Counters) {
+        self.counters.lost_connections = earlier.lost_connections;
+        self.counters.dropped_frames = earlier.dropped_frames;
+    }
+
     /// Returns the reading to subtract for a node that started within the window: zeros. A node whose first turn came only
     /// after the window subtracts all its counters, and its CPU time in proportion to its running time after the window.
     fn of_newborn(self, born: Nanos, window: Window, now: Nanos) -> Self {
@@ -122,19 +129,26 @@ impl Meter {
             stats: self.carried.stats.plus(stats),
             groups_led,
         };
-        // An idle replica may sleep through the end of the window, and wake only when its peers hang up.
-        if self.is_stopped
-            && let Some(latest) = &self.latest
-        {
-            reading.counters.lost_connections = latest.counters.lost_connections;
-            reading.counters.dropped_frames = latest.counters.dropped_frames;
+        if let Some(latest) = &self.latest {
+            if reading.counters.lost_connections > latest.counters.lost_connections {
+                self.losses.push((now, latest.counters));
+            }
+            // An idle replica may sleep through the end of the window, and wake only when its peers hang up.
+            if self.is_stopped {
+                reading.take_losses_from(latest.counters);
+            }
         }
         if opens {
             self.before =
                 Some(if window.contains(self.born) { reading.of_newborn(self.born, window, now) } else { reading });
         }
         if closes {
-            self.after = Some(reading);
+            // A peer in another process may hang up before this one learns that the window was shortened, or the point stopped.
+            let mut after = reading;
+            if let Some(&(_, earlier)) = self.losses.iter().find(|&&(at, _)| at >= window.until) {
+                after.take_losses_from(earlier);
+            }
+            self.after = Some(after);
         }
         (self.latest, self.looked_at) = (Some(reading), now);
         true
@@ -254,6 +268,19 @@ mod tests {
         }
         let counters = meter.report(NodeStats::default()).usage.counters;
         assert_eq!((counters.lost_connections, counters.sent_bytes), (1, 20));
+    }
+
+    #[test]
+    fn connections_that_close_after_a_shortened_window_are_not_lost_although_the_node_learns_of_it_late() {
+        let mut meter = Meter::default();
+        let shortened = Window { until: Nanos(1500 * MS), ..WINDOW };
+        for (at, window, lost_connections) in
+            [(1000, WINDOW, 0), (1400, WINDOW, 1), (1510, WINDOW, 2), (1520, shortened, 3)]
+        {
+            let counters = Counters { lost_connections, ..Counters::default() };
+            meter.turn(Nanos(at * MS), Some(window), || counters, Default::default);
+        }
+        assert_eq!(meter.report(NodeStats::default()).usage.counters.lost_connections, 1);
     }
 
     /// Until its first turn, the node read its log.

@@ -39,7 +39,7 @@ pub struct NodeUse {
     pub window_full: Option<f64>,
     pub sent_bytes_per_s: Option<f64>,
     pub received_bytes_per_s: Option<f64>,
-    /// The share of the window for which its card sent; absent without `network.card`.
+    /// The share of the window for which its NIC sent; absent without `network.nic`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub card_sent: Option<f64>,
     /// The same for receiving.

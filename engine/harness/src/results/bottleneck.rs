@@ -31,7 +31,7 @@ pub enum Resource {
     /// The CPU of a replica.
     Cpu,
     Link,
-    /// A network card.
+    /// A NIC.
     Card,
     Window,
     Disk,

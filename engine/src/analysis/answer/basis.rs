@@ -71,7 +71,7 @@ pub(super) fn inequalities(run: &StoredRun, groups: &[Group], compared: &Compare
     for group in groups.iter().filter(|group| group.results().next().is_some()) {
         let points = contenders(&group.points, |point| point);
         let follower_reads = group.axis(FOLLOWER_READS).is_none().then_some(FOLLOWER_READS);
-        for name in group.choices().into_iter().chain(follower_reads) {
+        for name in group.choices().into_iter().chain(follower_reads).chain([CONSISTENCY]) {
             let values = |row: &Row<'_>| distinct(row.rivals().iter().filter_map(|cell| choice(cell.point, name)));
             if !asked().flat_map(|cells| &cells.rows).any(|row| values(row).len() > 1) {
                 continue;
@@ -95,6 +95,11 @@ pub(super) fn inequalities(run: &StoredRun, groups: &[Group], compared: &Compare
 
 /// Returns the value that the program or the protocol chose for a setting.
 fn choice(point: &Point, name: &str) -> Option<String> {
+    if name == CONSISTENCY {
+        // A chain's consistency depends on its confirmations, and on the share of Byzantine replicas.
+        let protocol = ProtocolName::named(point.axis("protocol")).filter(|protocol| !protocol.is_chain())?;
+        return Some(if protocol.merges() { "eventual" } else { "strong" }.into());
+    }
     if name == FOLLOWER_READS {
         // The key does not apply to a protocol whose followers always serve reads.
         let always = ProtocolName::named(point.axis("protocol"))?.has_sync() && point.axis("mode") == "index";
@@ -142,6 +147,8 @@ fn simulated_bottlenecks(group: &Group) -> Vec<Caveat> {
     caveats.into_iter().filter(|(resource, _)| resources.contains(resource)).map(|(_, caveat)| caveat).collect()
 }
 
+/// No key, but a property of the protocol: replicas either agree on an order, or merge their writes.
+const CONSISTENCY: &str = "consistency";
 const FOLLOWER_READS: &str = "followers";
 const MIN_LONG_WINDOW_NS: f64 = 1e9;
 /// The mean share from which interference counts. The kernel's ticks alone make up some percent in short windows.

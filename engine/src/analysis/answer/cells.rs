@@ -17,7 +17,7 @@ use crate::analysis::estimate::Estimate;
 use crate::analysis::lists::{distinct, grouped};
 use crate::analysis::max_throughput::MAX_THROUGHPUT;
 use crate::analysis::places::{axis_text, coordinate};
-use crate::analysis::points::{Group, LED_BY, LOAD, Point, Varied, contenders, value_text};
+use crate::analysis::points::{Group, LED_BY, LOAD, Point, Varied, contenders, setting_text};
 
 /// The cells of one figure.
 pub(in crate::analysis) struct Cells<'a> {
@@ -362,7 +362,7 @@ impl<'a> Layout<'a> {
             let is_clear = index == 0
                 && (!PLAIN_WORDS.contains(&value.as_str()) || point.floor_axis().is_some())
                 && (!axis.is_quantity() || quantity(&self.compared).is_some());
-            Some(if is_clear { value_text(value) } else { coordinate(&axis.name, &[value]) })
+            Some(if is_clear { setting_text(&axis.name, value) } else { coordinate(&axis.name, &[value]) })
         };
         let mut words: Vec<String> = self.compared.iter().enumerate().filter_map(word).collect();
         words.extend(self.compared.first().filter(|_| words.is_empty()).map(|axis| format!("no {}", axis.name)));

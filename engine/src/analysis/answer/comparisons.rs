@@ -1,6 +1,9 @@
 //! The comparisons that an answer states, and how well each is known.
 
+use std::collections::BTreeMap;
+
 use quorumbench_harness::figures::Figure;
+use quorumbench_harness::sorting::InsertAll;
 use quorumbench_harness::spec::Question;
 use serde_json::{Value as Json, json};
 
@@ -52,21 +55,32 @@ impl<'a> Compared<'a> {
         self.studies.iter().flat_map(|study| &study.0).flatten()
     }
 
-    /// Returns each row that further rounds would improve, with its figure and its precision.
-    pub(super) fn precisions(&self) -> Vec<(Figure, &Row<'a>, f64)> {
-        let mut rows = Vec::new();
-        for cells in self.all() {
-            for row in cells.stated() {
-                let precision = if cells.comparisons > 0 {
-                    comparisons(cells, row).iter().filter_map(|(_, difference)| difference.precision()).reduce(f64::max)
-                } else {
-                    let estimate = row.first_rival().and_then(|cell| cell.estimate.as_ref());
-                    estimate.and_then(|estimate| estimate.precision(cells.figure))
-                };
-                rows.extend(precision.map(|precision| (cells.figure, row, precision)));
+    /// Returns each row's figure and precision, if further rounds would improve that, and the cells that get those rounds.
+    pub(super) fn precisions(&self) -> Vec<(Figure, Vec<&Cell<'a>>, f64)> {
+        let mut precisions = Vec::new();
+        for study in &self.studies {
+            for (index, asked) in study.0[0].iter().enumerate() {
+                // The candidates of the question get all rounds together, also those for a ratio along another axis.
+                let rows = asked.rows.iter().flat_map(|row| row.cells.iter().map(move |cell| (&cell.point.at, row)));
+                let row_of: BTreeMap<_, _> = rows.insert_all();
+                for cells in study.0.iter().map(|metrics| &metrics[index]) {
+                    for row in cells.stated() {
+                        let Some((compared, precision)) = precision(cells, row) else { continue };
+                        let rows: Vec<&Row<'a>> = if std::ptr::eq(cells, asked) {
+                            vec![row]
+                        } else {
+                            compared.iter().filter_map(|cell| row_of.get(&cell.point.at).copied()).collect()
+                        };
+                        precisions.push((
+                            cells.figure,
+                            rows.into_iter().flat_map(|row| &row.cells).collect(),
+                            precision,
+                        ));
+                    }
+                }
             }
         }
-        rows
+        precisions
     }
 
     pub(super) fn has_ratio_of_one_seed(&self) -> bool {
@@ -104,6 +118,16 @@ impl<'a> Study<'a> {
         let others: Vec<Vec<Cells<'a>>> = asked[0].layout.others.iter().map(along).collect();
         Self(std::iter::once(asked).chain(others).collect())
     }
+}
+
+/// Returns the cells of a row's least certain ratio, and its precision. In an answer without any ratio, a value stands for it.
+fn precision<'a>(cells: &Cells<'_>, row: &'a Row<'a>) -> Option<(Vec<&'a Cell<'a>>, f64)> {
+    if cells.comparisons == 0 {
+        let cell = row.first_rival()?;
+        return Some((vec![cell], cell.estimate.as_ref()?.precision(cells.figure)?));
+    }
+    let known = comparisons(cells, row).into_iter().filter_map(|(pair, it)| Some((pair.to_vec(), it.precision()?)));
+    known.max_by(|a, b| a.1.total_cmp(&b.1))
 }
 
 /// Returns the comparisons of a row, each the second cell over the first: the ends of a trend, or the best and each other candidate

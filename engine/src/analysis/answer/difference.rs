@@ -86,7 +86,11 @@ impl Difference {
             let evidence = if reach > MIN_DIFFERENCE_OF_ONE_SEED { Evidence::Differs } else { Evidence::Same(reach) };
             Self { ratio, interval: None, evidence, basis: Basis::OneSeed }
         } else if let Some(interval) = interval(figure, [base, other], circumstances) {
-            within(interval, Basis::Rounds)
+            let difference = within(interval, Basis::Rounds);
+            match range_if_far_apart([base, other]) {
+                Some(range) if difference.evidence == Evidence::Noisy => within(range, Basis::Rounds),
+                _ => difference,
+            }
         } else {
             Self { ratio, interval: None, evidence: by_ranks([base, other], circumstances), basis: Basis::Other }
         }
@@ -150,6 +154,15 @@ fn interval(figure: Figure, estimates: [&Estimate; 2], circumstances: Circumstan
     Some(base?.independent_interval(&other?, circumstances.comparisons))
 }
 
+/// Returns the range of the ratios of any two repetitions, if all are far from 1. A few values of a heavy tail can have a Student's
+/// interval that includes 1, although each is many times those of the other cell.
+fn range_if_far_apart(estimates: [&Estimate; 2]) -> Option<[f64; 2]> {
+    let [[low, high], [least, most]] = estimates.map(|estimate| bounds(estimate.values.iter().copied()));
+    let range = [ratio(high, least), ratio(low, most)];
+    let has_enough = estimates.iter().all(|estimate| estimate.values.len() > 2);
+    (has_enough && (range[0] >= MIN_FAR_APART || range[1] <= MIN_FAR_APART.recip())).then_some(range)
+}
+
 /// Returns the values of the rounds that both estimates have, in the same order.
 fn pairs([base, other]: [&Estimate; 2]) -> [Vec<f64>; 2] {
     let theirs: BTreeMap<u64, f64> = other.rounds.iter().copied().zip(other.values.iter().copied()).insert_all();
@@ -176,6 +189,8 @@ fn by_ranks(estimates: [&Estimate; 2], circumstances: Circumstances) -> Evidence
 const MIN_DIFFERENCE: f64 = 0.01;
 /// The same for a single seed, with which a smaller one may be luck.
 const MIN_DIFFERENCE_OF_ONE_SEED: f64 = 0.05;
+/// Smallest factor between the nearest repetitions of two cells that is a difference, whatever their spread is.
+const MIN_FAR_APART: f64 = 2.0;
 /// Largest share within which two values are called the same.
 const MAX_SAME: f64 = 0.25;
 

@@ -74,7 +74,29 @@ pub(super) struct Slo {
     pub(super) misses: Vec<Miss>,
     /// The points that meet it, if only some do.
     pub(super) met_at: Option<Scope>,
+    /// The best of those by the first metric of the question on which the SLO has no condition.
+    pub(super) best: Option<Measurement>,
+    /// The number of others that are within 5 % of it.
+    pub(super) near_best: usize,
+    /// For each condition, the points that meet the SLO but might not in another repetition.
+    pub(super) narrow: Vec<NarrowMargin>,
     pub(super) curves: Vec<SloRate>,
+}
+
+/// The value of a metric at one point.
+#[derive(Debug, Serialize)]
+pub(super) struct Measurement {
+    pub(super) metric: Metric,
+    pub(super) at: Place,
+    pub(super) value: f64,
+}
+
+#[derive(Debug, Serialize)]
+pub(super) struct NarrowMargin {
+    /// The repetition that comes closest to the threshold.
+    pub(super) closest: Measurement,
+    pub(super) repetitions: usize,
+    pub(super) scope: Scope,
 }
 
 #[derive(Debug, Serialize)]
@@ -82,6 +104,8 @@ pub(super) struct Miss {
     /// `None` for a curve that sustains no rate.
     pub(super) metric: Option<Metric>,
     pub(super) cause: Cause,
+    /// True if the value of the cause is only a lower bound, such as a downtime that lasted until the run ended.
+    pub(super) is_lower_bound: bool,
     pub(super) at: Place,
     pub(super) repetitions: usize,
     /// The points that miss the condition; `None` for a curve, of which `at` is the rate that comes closest.
@@ -243,7 +267,7 @@ pub(super) struct Shape {
 pub(super) enum Law {
     /// This value inside the range is the best.
     Optimum { at: String },
-    /// Beyond this value, more gains less than a share.
+    /// Beyond this value, more gains less than a share; zero if the metric stays the same.
     Plateau { from: String, gain: f64 },
     /// Each step adds the same.
     Linear { step: String, adds: f64 },
@@ -275,6 +299,8 @@ pub(super) struct NoRecommendation {
 pub(super) enum Obstacle {
     AllRuledOut {
         doubts: Vec<String>,
+        /// The candidates that had their doubt in fewer than half of the repetitions.
+        seldom: Vec<String>,
     },
     /// The candidates that compete are worse than this one, which does not.
     BestRuledOut {

@@ -5,7 +5,7 @@
 
 use quorumbench_harness::figures::{COMMANDS, Figure};
 use quorumbench_harness::results::{StoredRun, replace_record};
-use quorumbench_harness::spec::Question;
+use quorumbench_harness::spec::{Question, Spec};
 use serde_json::{Value as Json, json};
 
 use super::curves::{Curve, provoked_overloads};
@@ -31,7 +31,7 @@ mod values;
 mod wording;
 
 pub(super) use cells::Cells;
-use cells::{Layout, Row};
+use cells::{Cell, Layout};
 use comparisons::Compared;
 pub(super) use curves::Curves;
 use findings::{Findings, Metric};
@@ -60,7 +60,7 @@ pub(crate) struct Answer {
 impl Answer {
     pub(crate) fn of(run: &StoredRun, limits: Option<&Limits>) -> Result<Self, BadLine> {
         let groups = groups(std::slice::from_ref(run))?;
-        let question = Question::in_resolved(&run.manifest["spec"]);
+        let question = question_of(run);
         let parts = parts(&groups, &question);
         let cells = parts.iter().flatten().flat_map(documents).collect();
         let mut figures: Vec<Figure> = parts.iter().flatten().map(|cells| cells.figure).collect();
@@ -70,7 +70,7 @@ impl Answer {
 
         let compared = Compared::of(&groups, &question, parts);
         let with_curves = || groups.iter().zip(&compared.curves);
-        let slo = limits.map(|limits| slo::judge(limits, &groups));
+        let slo = limits.map(|limits| slo::judge(limits, &groups, &question));
         let slo_document = limits.zip(slo.as_ref()).map(|(limits, slo)| slo::document(limits, slo, &groups));
         let findings = Findings {
             unfinished: problems::unfinished(run),
@@ -131,13 +131,28 @@ pub(crate) struct RowPrecision {
 /// Returns the precision of each row that further rounds would improve.
 pub(crate) fn precisions(run: &StoredRun) -> Result<Vec<RowPrecision>, BadLine> {
     let groups = groups(std::slice::from_ref(run))?;
-    let question = Question::in_resolved(&run.manifest["spec"]);
+    let question = question_of(run);
     let compared = Compared::of(&groups, &question, parts(&groups, &question));
-    let with_lines = |(_, row, precision): (Figure, &Row<'_>, f64)| RowPrecision {
+    let with_lines = |(_, cells, precision): (Figure, Vec<&Cell<'_>>, f64)| RowPrecision {
         precision,
-        lines: row.cells.iter().filter(|cell| cell.has_values()).map(|cell| cell.point.lines[0].clone()).collect(),
+        lines: cells.iter().filter(|cell| cell.has_values()).map(|cell| cell.point.lines[0].clone()).collect(),
     };
     Ok(compared.precisions().into_iter().map(with_lines).collect())
+}
+
+/// Returns the question of a run. A name that several keys have, such as `sync`, means the one that varies.
+pub(super) fn question_of(run: &StoredRun) -> Question {
+    let mut question = Question::in_resolved(&run.manifest["spec"]);
+    let varies = |axis: &str| {
+        let mut values = run.points.keys().filter_map(|at| at.get(axis));
+        values.next().is_some_and(|first| values.any(|value| value != first))
+    };
+    for axis in question.by.iter_mut().flatten().filter(|axis| !varies(axis)) {
+        if let Some(key) = Spec::keys().iter().find(|key| key.name == axis && varies(key.coordinate)) {
+            *axis = key.coordinate.to_owned();
+        }
+    }
+    question
 }
 
 /// Returns the number of repetitions that answered nothing, and leave the run valid.
@@ -186,8 +201,8 @@ pub(super) fn charted<'a>(groups: &'a [Group], question: &Question, mut parts: V
 /// Returns the cells of a figure as JSON, each point once.
 fn documents(cells: &Cells<'_>) -> Vec<Json> {
     let points = grouped(cells.shown().flat_map(|row| &row.cells), |cell| &cell.point.at);
-    let document = |(_, alike): (_, Vec<&cells::Cell<'_>>)| {
-        let cells::Cell { point, estimate, .. } = alike[0];
+    let document = |(_, alike): (_, Vec<&Cell<'_>>)| {
+        let Cell { point, estimate, .. } = alike[0];
         json!({
             "figure": cells.figure.name,
             "axes": stored_axes(point, &cells.layout.axes),

@@ -44,7 +44,7 @@ impl<'a> Ranking<'a> {
             cost(cell) < cost(best) && Difference::of(cells, [cell, best]).evidence == Evidence::Differs
         };
         let obstacle = match (sound.first(), ruled_out.first()) {
-            (None, _) => Some(Obstacle::AllRuledOut { doubts: distinct(ruled_out.iter().map(|(_, doubt)| doubt)) }),
+            (None, _) => Some(all_ruled_out(&ruled_out)),
             // Nobody wins because the others are out.
             (Some(best), Some(&(cell, doubt))) if beats(cell, best) => {
                 Some(Obstacle::BestRuledOut { name: cell.name.clone(), doubt })
@@ -59,6 +59,16 @@ impl<'a> Ranking<'a> {
         let others = self.sound.iter().skip(1).zip(&self.differences);
         let level = others.filter(|(_, difference)| difference.evidence != Evidence::Differs).map(|(cell, _)| cell);
         self.sound.first().into_iter().chain(level).copied()
+    }
+}
+
+fn all_ruled_out(cells: &[(&Cell<'_>, &'static str)]) -> Obstacle {
+    let is_seldom = |(cell, _): &&(&Cell<'_>, _)| {
+        cell.doubts.iter().all(|doubt| doubt.trouble.severity != TroubleSeverity::Failing || doubt.share < 0.5)
+    };
+    Obstacle::AllRuledOut {
+        doubts: distinct(cells.iter().map(|(_, doubt)| doubt)),
+        seldom: distinct(cells.iter().filter(is_seldom).map(|(cell, _)| &cell.name)),
     }
 }
 

@@ -1,19 +1,23 @@
 //! The verdict of an SLO on a run.
 
-use quorumbench_harness::figures::Figure;
+use quorumbench_harness::figures::{Combine, Figure};
 use quorumbench_harness::results::WORLD;
+use quorumbench_harness::spec::Question;
 use serde_json::{Value as Json, json};
 
-use super::findings::{Metric, Miss, Slo, SloRate};
+use super::cells::Cell;
+use super::findings::{Measurement, Metric, Miss, NarrowMargin, Slo, SloRate};
+use super::trends::MIN_GAIN;
 use super::wording::miss_text;
 use crate::analysis::curves::{Curve, Step};
 use crate::analysis::limits::{Cause, Limit, Limits};
 use crate::analysis::places::{Place, Scope, curve_name, stored_axes};
-use crate::analysis::points::{Group, LED_BY, Point, RATE, contenders};
+use crate::analysis::points::{Group, LED_BY, LOAD, Point, RATE, amount, contenders};
+use crate::analysis::ratios::LogSample;
 
 /// Judges each limit at all points of its family. Floors count only where there is nothing else. A scouted curve is overloaded on
 /// purpose, and needs only one rate that meets all limits.
-pub(super) fn judge(limits: &Limits, groups: &[Group]) -> Slo {
+pub(super) fn judge(limits: &Limits, groups: &[Group], question: &Question) -> Slo {
     let worst_miss = |limit: &Limit| worst_miss(limits, limit, groups.iter().find(|it| it.family.has(limit.figure))?);
     let mut misses: Vec<Miss> = limits.limits().iter().filter_map(worst_miss).collect();
     let mut rates = Vec::new();
@@ -28,7 +32,20 @@ pub(super) fn judge(limits: &Limits, groups: &[Group]) -> Slo {
         let [some, all] = partly_met(limits, group)?.map(|points| points.iter().map(|it| &it.at).collect::<Vec<_>>());
         Some(Scope::of(&some, &all, &group.axes_but(&[WORLD])))
     });
-    Slo { conditions: limits.text().into(), misses, met_at, curves: rates }
+    let (best, near_best) = groups.iter().find_map(|group| best_of_met(limits, group, question)).unzip();
+    let narrow = groups
+        .iter()
+        .flat_map(|group| limits.limits().iter().filter_map(|it| narrow_margin(limits, it, group)))
+        .collect();
+    Slo {
+        conditions: limits.text().into(),
+        misses,
+        met_at,
+        best,
+        near_best: near_best.unwrap_or_default(),
+        narrow,
+        curves: rates,
+    }
 }
 
 /// Returns the verdict as the field `slo` of `--json` has it.
@@ -56,7 +73,8 @@ fn worst_miss(limits: &Limits, limit: &Limit, group: &Group) -> Option<Miss> {
     let mut judged: Vec<&Point> = contenders(&group.points, |point| point);
     if judged.is_empty() {
         let scope = Some(Scope::of(&[], &[], &axes));
-        return Some(Miss { metric, cause: Cause::NotMeasured, at: Place::default(), repetitions: 0, scope });
+        let (cause, at) = (Cause::NotMeasured, Place::default());
+        return Some(Miss { metric, cause, is_lower_bound: false, at, repetitions: 0, scope });
     }
     judged.retain(|point| !point.is_scouted);
     let missing: Vec<_> = judged.iter().filter_map(|&point| Some((point, limits.missed_by(limit, point)?))).collect();
@@ -64,26 +82,85 @@ fn worst_miss(limits: &Limits, limit: &Limit, group: &Group) -> Option<Miss> {
         missing.iter().max_by(|a, b| excess(limit.figure, a.1).total_cmp(&excess(limit.figure, b.1)))?;
     let some: Vec<_> = missing.iter().map(|(point, _)| &point.at).collect();
     let scope = Some(Scope::of(&some, &judged.iter().map(|point| &point.at).collect::<Vec<_>>(), &axes));
-    Some(Miss { metric, cause, at: Place::of(&point.at, &axes), repetitions: point.lines.len(), scope })
+    let is_lower_bound = !Cell::of(point, limit.figure).is_exact();
+    Some(Miss { metric, cause, is_lower_bound, at: Place::of(&point.at, &axes), repetitions: point.lines.len(), scope })
 }
 
 /// Returns a number that is higher for a worse miss.
 fn excess(figure: Figure, cause: Cause) -> f64 {
     match cause {
-        Cause::Value { value } | Cause::Invalid { value, .. } if figure.more_is_better => -value,
-        Cause::Value { value } | Cause::Invalid { value, .. } => value,
+        Cause::Value { value } | Cause::Invalid { value, .. } => cost(figure, value),
         Cause::NeverEnded | Cause::UnfinishedTrials | Cause::Overloaded => f64::INFINITY,
         Cause::NotMeasured | Cause::TooFewCommands { .. } => f64::MIN,
     }
 }
 
-/// Returns the points that meet all limits and those that are judged, if only some meet them.
-fn partly_met<'a>(limits: &Limits, group: &'a Group) -> Option<[Vec<&'a Point>; 2]> {
+/// Returns the points that meet all limits, and those that are judged.
+fn met<'a>(limits: &Limits, group: &'a Group) -> [Vec<&'a Point>; 2] {
     let is_limited = |point: &&Point| limits.figures().any(|figure| !figure.is_of_absent_operation(&point.lines[0]));
     let all = contenders(group.points.iter().filter(|point| !point.is_scouted).filter(is_limited), |point| point);
     let meets = |point: &&Point| limits.limits().iter().all(|limit| limits.missed_by(limit, point).is_none());
-    let met: Vec<&Point> = all.iter().copied().filter(meets).collect();
-    (1..all.len()).contains(&met.len()).then_some([met, all])
+    [all.iter().copied().filter(meets).collect(), all]
+}
+
+/// Returns the same, if only some points meet the limits.
+fn partly_met<'a>(limits: &Limits, group: &'a Group) -> Option<[Vec<&'a Point>; 2]> {
+    Some(met(limits, group)).filter(|[met, all]| (1..all.len()).contains(&met.len()))
+}
+
+/// Returns the best point that meets the limits, and how many others are near it; `None` unless several meet them, and others do not.
+fn best_of_met(limits: &Limits, group: &Group, question: &Question) -> Option<(Measurement, usize)> {
+    let [met, _] = partly_met(limits, group).filter(|[met, _]| met.len() > 1)?;
+    // The load is given, and the lightest would win.
+    if LOAD.iter().filter_map(|name| group.axis(name)).any(|axis| axis.varies(&met)) {
+        return None;
+    }
+    let figure = *question.figures.iter().find(|&&asked| limits.figures().all(|limited| limited != asked))?;
+    let values = met.into_iter().map(|point| Some((point, point.value(figure)?))).collect::<Option<Vec<_>>>()?;
+    let &(point, value) = values.iter().min_by(|a, b| cost(figure, a.1).total_cmp(&cost(figure, b.1)))?;
+    let near = values.iter().filter(|(_, other)| (other - value).abs() <= MIN_GAIN * value).count();
+    let at = Place::of(&point.at, &group.axes_but(&[WORLD]));
+    Some((Measurement { metric: Metric(figure), at, value }, near.saturating_sub(1)))
+}
+
+fn narrow_margin(limits: &Limits, limit: &Limit, group: &Group) -> Option<NarrowMargin> {
+    let (figure, axes) = (limit.figure, group.axes_but(&[WORLD]));
+    let [met, all] = met(limits, group);
+    let narrow: Vec<_> = met.into_iter().filter_map(|point| Some((point, worst_if_narrow(limit, point)?))).collect();
+    let &(point, value) = narrow.iter().max_by(|a, b| cost(figure, a.1).total_cmp(&cost(figure, b.1)))?;
+    let some: Vec<_> = narrow.iter().map(|(point, _)| &point.at).collect();
+    Some(NarrowMargin {
+        closest: Measurement { metric: Metric(figure), at: Place::of(&point.at, &axes), value },
+        repetitions: point.lines.len(),
+        scope: Scope::of(&some, &all.iter().map(|point| &point.at).collect::<Vec<_>>(), &axes),
+    })
+}
+
+/// Returns the worst value of a point that meets a limit, if one more repetition might miss it.
+fn worst_if_narrow(limit: &Limit, point: &Point) -> Option<f64> {
+    let figure = limit.figure;
+    let values: Vec<f64> = point.lines.iter().filter_map(|line| figure.limited_value(line)).collect();
+    let next = match values[..] {
+        _ if figure.combine == Combine::Sum || figure.is_share() => return None,
+        [only] if figure.is_of_faults() => [only, only + longer_election_ns(point)?],
+        [_, _, _, ..] => LogSample::of(&values)?.prediction_interval(),
+        _ => return None,
+    };
+    if next.iter().all(|&end| limit.admits(end)) {
+        return None;
+    }
+    values.into_iter().reduce(|a, b| figure.worse(a, b))
+}
+
+/// Returns how much longer an election that waited for a timeout could have taken: timeouts are drawn up to twice the setting.
+fn longer_election_ns(point: &Point) -> Option<f64> {
+    let (timeout, took) = (amount(point.axis("election_timeout"))?, point.value(Figure::known("new-leader"))?);
+    (timeout / 2.0..2.0 * timeout).contains(&took).then_some(2.0 * timeout - took)
+}
+
+/// Returns a number that is higher for a worse value.
+fn cost(figure: Figure, value: f64) -> f64 {
+    if figure.more_is_better { -value } else { value }
 }
 
 fn highest_rate(limits: &Limits, group: &Group, curve: &Curve<'_>) -> SloRate {
@@ -106,6 +183,7 @@ fn closest_miss(limits: &Limits, group: &Group, curve: &Curve<'_>) -> Miss {
     Miss {
         metric: figure.map(Metric),
         cause: cause.unwrap_or(Cause::Overloaded),
+        is_lower_bound: false,
         at: Place::of(&step.point().at, &group.axes_but(&[WORLD])),
         repetitions: step.point().lines.len(),
         scope: None,

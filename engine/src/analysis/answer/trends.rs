@@ -22,7 +22,7 @@ pub(super) struct Trend<'a> {
     pub(super) row: &'a Row<'a>,
     /// The cells that show it, by rising amount.
     pub(super) line: Vec<&'a Cell<'a>>,
-    /// The cells whose figure tells only how long an overloaded run was, each with that doubt.
+    /// The cells whose figure tells only how long an overloaded run was, and a last one that is too noisy, each with that doubt.
     pub(super) left_out: Vec<(&'a Cell<'a>, &'static str)>,
     /// The first cell and the last. If these do not differ, the second is the one that is least like the first.
     pub(super) ends: [&'a Cell<'a>; 2],
@@ -54,6 +54,12 @@ impl<'a> Trend<'a> {
         };
         let least_like = all.iter().max_by(|a, b| unlikeness(a).partial_cmp(&unlikeness(b)).unwrap_or(Ordering::Equal));
         let &(last, difference) = all.last().filter(|(_, it)| it.evidence == Evidence::Differs).or(least_like)?;
+        // A statement about a part of the range must not hide a larger change beyond it.
+        if let Some(&(end, _)) = all.last().filter(|(_, it)| it.evidence == Evidence::Noisy)
+            && difference.evidence == Evidence::Differs
+        {
+            left_out.push((end, "too noisy to tell"));
+        }
         Some(Self { row, line, left_out, ends: [first, last], difference })
     }
 
@@ -74,7 +80,8 @@ impl<'a> Trend<'a> {
         } else if gains(last, knee) && Difference::of(cells, [knee, last]).evidence == Evidence::Differs {
             Some(Law::Optimum { at: knee.name.clone() })
         } else {
-            Some(Law::Plateau { from: knee.name.clone(), gain: MIN_GAIN })
+            let is_level = line[enough..].iter().all(|cell| cell.value().total_cmp(&knee.value()).is_eq());
+            Some(Law::Plateau { from: knee.name.clone(), gain: if is_level { 0.0 } else { MIN_GAIN } })
         }
     }
 

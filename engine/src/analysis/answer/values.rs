@@ -23,7 +23,12 @@ pub(super) fn of(groups: &[Group], compared: &Compared<'_>, question: &Question)
         // Where nothing is compared, each value is the answer.
         let is_single = metrics[0].comparisons == 0;
         let telling = metrics.iter().filter(|cells| !cells.is_chance());
-        all.extend(telling.enumerate().map(|(index, cells)| of_cells(cells, question, is_single || index == 0)));
+        for (index, cells) in telling.enumerate() {
+            let is_short_and_asked = cells.shown().count() == 1 && question.figures.contains(&cells.figure);
+            let mut values = of_cells(cells, question, is_single || index == 0);
+            values.is_main |= is_short_and_asked;
+            all.push(values);
+        }
     }
     all.extend(compared.uncompared.iter().map(|cells| of_cells(cells, question, true)));
     for (group, curves) in groups.iter().zip(&compared.curves) {

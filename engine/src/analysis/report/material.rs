@@ -11,7 +11,8 @@ use super::document::LegendEntry;
 use super::doubts::Overloads;
 use super::style::COLOURS;
 use crate::analysis::lists::grouped;
-use crate::analysis::points::{Group, LED_BY, LOAD, Point, RUN, Varied, value_text};
+use crate::analysis::places::axis_text;
+use crate::analysis::points::{Group, LED_BY, LOAD, Point, RUN, Varied, setting_text};
 
 /// Points with the same values on some axes.
 pub(super) struct Facet<'a> {
@@ -224,7 +225,7 @@ pub(super) fn label(point: &Point, axes: &[&Varied]) -> String {
         } else if SPEAK_FOR_THEMSELVES.contains(&axis.name.as_str()) {
             value.clone()
         } else {
-            format!("{}={}", axis.name, value_text(value))
+            format!("{}={}", axis_text(&axis.name), setting_text(&axis.name, value))
         })
     };
     axes.iter().filter_map(named).collect::<Vec<_>>().join(", ")

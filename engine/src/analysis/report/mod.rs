@@ -199,7 +199,7 @@ fn caption(conditions: &Conditions) -> String {
 
 /// Returns the first run's question, under which several runs are compared with each other.
 fn question(runs: &[StoredRun]) -> Question {
-    let mut question = runs.first().map(|run| Question::in_resolved(&run.manifest["spec"])).unwrap_or_default();
+    let mut question = runs.first().map(super::answer::question_of).unwrap_or_default();
     if !question.by.is_empty() {
         question.by.insert(0, vec![RUN.to_owned()]);
     }

@@ -11,7 +11,7 @@ use crate::analysis::answer::Curves;
 use crate::analysis::curves::{Curve, Step};
 use crate::analysis::lists::distinct;
 use crate::analysis::places::{Place, axis_text, curve_name};
-use crate::analysis::points::{Point, value_text};
+use crate::analysis::points::{Point, setting_text};
 
 /// Returns the plots and the table. The first percentile that is `asked` for is drawn, and other figures get a column.
 pub(super) fn texts(curves: &Curves<'_>, asked: &[Figure], width: usize) -> Vec<String> {
@@ -93,7 +93,7 @@ fn table(curves: &Curves<'_>, asked: &[Figure], width: usize) -> String {
 }
 
 fn name(point: &Point, axis: &str) -> String {
-    value_text(point.axis(axis)) + if point.floor_axis() == Some(axis) { " (baseline)" } else { "" }
+    setting_text(axis, point.axis(axis)) + if point.floor_axis() == Some(axis) { " (baseline)" } else { "" }
 }
 
 fn max_throughput(curve: &Curve<'_>) -> String {

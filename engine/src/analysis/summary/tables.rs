@@ -12,7 +12,7 @@ use super::doubts::{Doubts, Marks};
 use crate::analysis::estimate::Estimate;
 use crate::analysis::lists::distinct;
 use crate::analysis::places::axis_text;
-use crate::analysis::points::{Group, LED_BY, Point, Varied, value_text};
+use crate::analysis::points::{Group, LED_BY, Point, Varied, setting_text};
 use crate::analysis::rows::{Row, columns, rows};
 
 /// Tables of some points of a group.
@@ -146,7 +146,7 @@ impl<'a> Tables<'a> {
                     }
                     () => "",
                 };
-                value_text(&row.point.setting(axis)) + floor
+                setting_text(axis, &row.point.setting(axis)) + floor
             };
             Column::names(axis_text(axis), rows.iter().map(name))
         };

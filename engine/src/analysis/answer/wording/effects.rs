@@ -3,7 +3,7 @@
 use quorumbench_harness::figures::Figure;
 use quorumbench_harness::text::{joined, percent_text, thousands, three_digits};
 
-use super::values::{amount, name, with_unit};
+use super::values::{amount, best_end, name, with_unit};
 use crate::analysis::answer::findings::{
     Axis, Best, Comparison, Doubted, Effect, Findings, Law, NoRecommendation, Obstacle, Shape, Verdict,
 };
@@ -113,8 +113,9 @@ impl Words<'_> {
             |factor: f64| format!("each {} of {axis}", if factor > 2.0 { "tenfold increase" } else { "doubling" });
         let text = match law {
             Law::Optimum { at } => format!("{metric} is best at {at}"),
+            Law::Plateau { from, gain } if *gain == 0.0 => format!("from {from} on, {metric} stays the same"),
             Law::Plateau { from, gain } => format!("beyond {from}, {metric} gains less than {}", percent_text(*gain)),
-            Law::Linear { step, adds } => format!("each further {step} {}", added(*adds)),
+            Law::Linear { step, adds } => format!("each step of {step} {}", added(*adds)),
             Law::Logarithmic { factor, adds } => format!("{} {}", multiplied(*factor), added(*adds)),
             Law::Power { factor, times } => {
                 format!("{} multiplies {metric} by {}", multiplied(*factor), three_digits(*times))
@@ -184,10 +185,16 @@ impl Words<'_> {
             clauses.splice(MAX_CLAUSES - 1..clauses.len() - 1, ["others follow".to_owned()]);
         }
         // A candidate that is worse in some settings may still be the best in others.
-        for it in unclear.iter().filter(|it| !open.contains(&it.name)) {
-            clauses.push(format!("{} may be as good or better{} (too noisy to tell)", it.name, it.scope.suffix()));
+        for (place, alike) in grouped(unclear.iter().filter(|it| !open.contains(&it.name)), |it| it.scope.suffix()) {
+            let names = joined(&distinct(alike.iter().map(|it| &it.name)), "and");
+            clauses.push(format!("{names} may be as good or better{place} (too noisy to tell)"));
         }
-        format!("{} {metric}{}: {leaders}; {}", self.best_end(), best.scope.full_suffix(MAX_PLACES), clauses.join("; "))
+        format!(
+            "{} {metric}{}: {leaders}; {}",
+            best_end(self.figure),
+            best.scope.full_suffix(MAX_PLACES),
+            clauses.join("; ")
+        )
     }
 
     /// Returns words such as `18 % lower (12 to 24 %)`, for a candidate beside the one that is the best in this scope.
@@ -232,11 +239,18 @@ impl Words<'_> {
 
     fn no_recommendation(&self, NoRecommendation { obstacle, scope, next }: &NoRecommendation) -> String {
         let why = match obstacle {
-            Obstacle::AllRuledOut { doubts } => format!("all are ruled out ({})", joined(doubts, "or")),
+            Obstacle::AllRuledOut { doubts, seldom } if seldom.is_empty() => {
+                format!("all are ruled out ({})", joined(doubts, "or"))
+            }
+            Obstacle::AllRuledOut { doubts, seldom } => format!(
+                "all are ruled out ({}), though {} in fewer than half of the repetitions",
+                joined(doubts, "or"),
+                joined(seldom, "and")
+            ),
             Obstacle::BestRuledOut { name, doubt } => {
                 let next =
                     listed(next, |it| format!("{} is {}", it.name, self.behind(it, scope, &interval(it))), ", and ");
-                format!("{name} has the {}, but is ruled out ({doubt}); of the rest, {next}", self.best_end())
+                format!("{name} has the {}, but is ruled out ({doubt}); of the rest, {next}", best_end(self.figure))
             }
             Obstacle::Doubted { name, doubt } => format!("the value of {name} is in doubt ({doubt})"),
             Obstacle::NoFiniteValue => "no candidate reached a finite value".into(),
@@ -255,10 +269,6 @@ impl Words<'_> {
             format!("{ratios} {metric} of the baseline {}", all[index].name)
         };
         Some(format!("{candidate} has {}", listed(0..all.len(), clause, ", and ")))
-    }
-
-    const fn best_end(&self) -> &'static str {
-        if self.figure.more_is_better { "highest" } else { "lowest" }
     }
 }
 

@@ -3,7 +3,10 @@
 use quorumbench_harness::figures::Combine;
 use quorumbench_harness::text::{joined, percent_text, rate_text, short_time_text, thousands, time_text};
 
-use super::findings::{Basis, Caveat, Findings, Inequality, Knee, Miss, Problem, Saturation, Slo, SloRate, Unfinished};
+use super::findings::{
+    Basis, Caveat, Findings, Inequality, Knee, Measurement, Metric, Miss, NarrowMargin, Problem, Saturation, Slo,
+    SloRate, Unfinished,
+};
 use crate::analysis::limits::Cause;
 use crate::analysis::lines::{Entry, Line, Role};
 use crate::analysis::lists::{grouped, listed};
@@ -15,9 +18,15 @@ mod values;
 pub(super) const SLO: &str = "SLO";
 /// Most settings that Basis names. The report's section on the config has all.
 const MAX_SETTINGS: usize = 8;
+/// Most places that meet an SLO and are listed, if the best of them is named anyway.
+const MAX_PLACES: usize = 3;
 
 pub(super) fn lines(findings: &Findings) -> Vec<Line> {
     let mut lines = vec![Line::new("Problems", problems(findings)), Line::new(SLO, findings.slo.iter().flat_map(slo))];
+    if findings.faults_were_harmless {
+        let text = "none: after each fault, the gaps between responses were usual for this load";
+        lines.push(Line::new("Downtime", [Entry::main(text)]));
+    }
     lines.extend(findings.metrics.iter().map(values::line));
     lines.push(Line::new("Sustained", findings.knee.iter().map(|it| Entry::main(knee(it)))));
     lines.push(Line::new("What matters", effects::entries(findings)));
@@ -43,9 +52,6 @@ fn problems(findings: &Findings) -> Vec<Entry> {
     let absent: Vec<String> = findings.not_measured.iter().map(|metric| metric.0.as_absent()).collect();
     if !absent.is_empty() {
         texts.push(format!("Not measured at any point: {}.", joined(&absent, "and")));
-    }
-    if findings.faults_were_harmless {
-        texts.push("No fault caused downtime: the gaps between responses are usual at this load.".into());
     }
     texts.iter().map(Entry::main).collect()
 }
@@ -78,25 +84,47 @@ fn problem(problem: &Problem) -> String {
         format!("{what}. Seen at {worst_at}{repetitions}.")
     } else if problem.is_alike_everywhere {
         format!("{what}. Seen at {points}{repetitions}.")
-    } else if problem.size.is_some() {
-        format!("{what}. Seen at {points}; this is the worst, at {worst_at}{repetitions}.")
+    } else if problem.size.is_none() {
+        format!("{what}. This example is at {worst_at}{repetitions}; {points} are affected.")
     } else {
-        format!("{what}. Seen at {points}; this example is at {worst_at}{repetitions}.")
+        let repetitions = if count == all { "" } else { &repetitions };
+        format!("{what}. This is the worst case, at {worst_at}{repetitions}; {points} are affected.")
     }
 }
 
 fn slo(slo: &Slo) -> Vec<Entry> {
     let verdict = match &slo.met_at {
         _ if slo.misses.is_empty() => "met".into(),
-        Some(scope) if scope.at.is_empty() && scope.except.is_none() => {
-            format!("missed; {} of {} points meet it", scope.count, scope.of)
+        Some(Scope { except: Some(rule), .. }) => format!("missed at {rule}, and met elsewhere"),
+        Some(scope) if scope.at.is_empty() || scope.at.len() > MAX_PLACES && slo.best.is_some() => {
+            format!("missed at {} of {} points, and met at the others", scope.of - scope.count, scope.of)
         }
-        Some(scope) => format!("missed; it is met{}", scope.full_suffix(usize::MAX)),
+        Some(scope) => {
+            format!(
+                "missed at {} of {} points, and met{}",
+                scope.of - scope.count,
+                scope.of,
+                scope.full_suffix(usize::MAX)
+            )
+        }
         None if slo.curves.iter().any(|curve| curve.rate.is_some()) => "missed by some curves".into(),
         None => "missed".into(),
     };
     let mut entries = vec![Entry::main(format!("{} is {verdict}", slo.conditions))];
-    entries.extend(slo.misses.iter().map(|miss| Entry::new(Role::Item, miss_text(miss))));
+    // The verdict has already counted the points that miss a single condition.
+    let text = if slo.met_at.is_some() && slo.misses.len() == 1 { worst_case } else { miss_text };
+    entries.extend(slo.misses.iter().map(|miss| Entry::new(Role::Item, text(miss))));
+    entries.extend(slo.narrow.iter().map(|narrow| Entry::main(narrow_margin(narrow))));
+    if let Some(Measurement { metric: Metric(figure), at, value }) = &slo.best {
+        let (end, name) = (values::best_end(*figure), figure.label());
+        let near = match slo.near_best {
+            0 => String::new(),
+            1 => "; another is within 5 %".into(),
+            count => format!("; {count} others are within 5 %"),
+        };
+        let value = values::with_unit(*figure, *value);
+        entries.push(Entry::main(format!("of the points that meet it, {at} has the {end} {name}: {value}{near}")));
+    }
     let rate = |curve: &&SloRate| (curve.rate.map(f64::to_bits), curve.is_lower_bound, curve.except.map(f64::to_bits));
     for (_, alike) in grouped(&slo.curves, rate) {
         let SloRate { rate: Some(rate), is_lower_bound, except, .. } = *alike[0] else { continue };
@@ -108,7 +136,28 @@ fn slo(slo: &Slo) -> Vec<Entry> {
     entries
 }
 
+fn narrow_margin(NarrowMargin { closest, repetitions, scope }: &NarrowMargin) -> String {
+    let (figure, place) = (closest.metric.0, closest.at.suffix());
+    let (name, value) = (figure.label(), values::with_unit(figure, closest.value));
+    let repetitions = if *repetitions == 1 {
+        "a single repetition".into()
+    } else {
+        format!("the worst of {repetitions} repetitions")
+    };
+    let others = if scope.count > 1 { format!("; {} points are that close", scope.count) } else { String::new() };
+    format!("the margin is narrow{place}: {name} is {value} in {repetitions}, and another may miss the SLO{others}")
+}
+
 pub(super) fn miss_text(miss: &Miss) -> String {
+    let text = worst_case(miss);
+    match &miss.scope {
+        None if miss.metric.is_some() => format!("no rate of a curve meets it: {text}"),
+        Some(Scope { count, of: of @ 2.., .. }) => format!("{text}; {count} of {of} points miss it"),
+        _ => text,
+    }
+}
+
+fn worst_case(miss: &Miss) -> String {
     let Some(figure) = miss.metric.map(|metric| metric.0) else {
         return format!("no rate is sustained, not even{}", miss.at.suffix());
     };
@@ -119,8 +168,9 @@ pub(super) fn miss_text(miss: &Miss) -> String {
         all => format!(" (the worst of {all} repetitions)"),
     };
     let place = miss.at.suffix();
-    let text = match miss.cause {
-        Cause::Value { value } => format!("{name} is {}{place}{repetitions}", values::with_unit(figure, value)),
+    let bound = if miss.is_lower_bound { "at least " } else { "" };
+    match miss.cause {
+        Cause::Value { value } => format!("{name} is {bound}{}{place}{repetitions}", values::with_unit(figure, value)),
         Cause::Invalid { value, doubt, allowed_by } => {
             let allowing =
                 allowed_by.map(|name| format!("; a condition on {name} would allow that")).unwrap_or_default();
@@ -136,11 +186,6 @@ pub(super) fn miss_text(miss: &Miss) -> String {
             let [commands, needed] = [commands, needed].map(|count| thousands(count as f64));
             format!("{name} needs {needed} commands, and there were {commands}{place}")
         }
-    };
-    match &miss.scope {
-        None => format!("no rate of a curve meets it: {text}"),
-        Some(Scope { count, of: of @ 2.., .. }) => format!("{text}; {count} of {of} points miss it"),
-        Some(_) => text,
     }
 }
 

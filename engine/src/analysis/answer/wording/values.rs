@@ -10,7 +10,7 @@ use crate::analysis::lines::{Entry, Line, Role};
 use crate::analysis::lists::{distinct, listed};
 use crate::analysis::max_throughput::MAX_THROUGHPUT;
 use crate::analysis::places::axis_text;
-use crate::analysis::points::value_text;
+use crate::analysis::points::setting_text;
 
 pub(super) fn line(values: &Values) -> Line {
     let figure = values.metric.0;
@@ -40,6 +40,10 @@ pub(super) fn line(values: &Values) -> Line {
 /// Returns the name of a metric in a sentence.
 pub(super) fn name(figure: Figure) -> &'static str {
     if figure.name == MAX_THROUGHPUT.name { "max throughput" } else { figure.label() }
+}
+
+pub(super) const fn best_end(figure: Figure) -> &'static str {
+    if figure.more_is_better { "highest" } else { "lowest" }
 }
 
 pub(super) fn with_unit(figure: Figure, value: f64) -> String {
@@ -90,7 +94,7 @@ fn table(values: &Values) -> Vec<Vec<String>> {
     let mut wide = vec![axes.iter().map(|axis| axis_text(axis).to_owned()).chain(titles).collect::<Vec<_>>()];
     for row in &values.rows {
         let setting = |axis: &String| {
-            row.at.0.iter().find(|it| it.0 == *axis).map_or_else(|| NONE.into(), |it| value_text(&it.1))
+            row.at.0.iter().find(|it| it.0 == *axis).map_or_else(|| NONE.into(), |it| setting_text(axis, &it.1))
         };
         wide.push(axes.iter().map(setting).chain(names.iter().map(|name| text(row, name))).collect());
     }

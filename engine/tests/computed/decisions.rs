@@ -1,0 +1,79 @@
+//! The statements of an answer without which a reader would decide wrongly.
+
+use super::answered::{Answered, LEADER_DIES};
+use crate::support::desk::Desk;
+
+#[test]
+#[ignore = "long unless optimised"]
+fn an_slo_that_another_election_may_miss_has_a_narrow_margin() {
+    let set = ["rate=500", "election_timeout=150ms,300ms", "repetitions=4", "slo=downtime<600ms"];
+    let ran = Answered::of_cluster(LEADER_DIES, &set);
+    ran.says("downtime<600ms is met");
+    ran.says("the margin is narrow at election_timeout=300ms: downtime is ");
+    assert_eq!(ran.document["findings"]["slo"]["narrow"][0]["scope"]["count"], 1);
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn one_repetition_has_a_narrow_margin_only_if_an_election_decides_it() {
+    let paused = |timeout: &str| {
+        let fault = "faults = [{ at = '500ms', kind = 'pause', for = '400ms' }]";
+        Answered::of_cluster(fault, &["rate=500", "slo=downtime<450ms", timeout])
+    };
+    paused("election_timeout=230ms").says("in a single repetition, and another may miss the SLO");
+    paused("election_timeout=1s").never_says("narrow");
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn of_the_quorums_without_stale_reads_the_fastest_is_named() {
+    const CONFIG: &str = "name = 'x'
+        cluster = { protocol = 'nwr', transport = 'sim', machine = 'kv' }
+        quorum = { write = [1, 3], read = [1, 3] }
+        network = { delay = '1ms', jitter = '1ms' }
+        load = { rate = 2000, clients = 3, reads = 0.8, keys = 'uniform:2' }
+        run = { warmup = '50ms', duration = '500ms' }
+        question = { metrics = ['mean', 'stale-reads'], slo = 'stale-reads<=0' }";
+    let desk = Desk::new(CONFIG);
+    let said = desk.run(&["run", "x.toml", "--quiet", "--json"]);
+    assert_eq!(said.code, Some(4), "{}", said.err);
+    // Most commands are reads, so these should be the cheap ones.
+    assert!(said.out.contains("of the points that meet it, write=3, read=1 has the lowest mean: "), "{}", said.out);
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn a_cliff_counts_however_much_its_repetitions_vary() {
+    const CONFIG: &str = "name = 'x'
+        cluster.transport = 'sim'
+        load.rate = 1000
+        network = { delay = '1ms', loss = [0, 0.01, 0.05] }
+        run = { warmup = '100ms', duration = '1s', repetitions = 4 }
+        question.metrics = ['p99']";
+    Answered::of(CONFIG, &[]).says("from 0 to 0.05, p99 is ");
+}
+
+#[test]
+fn a_name_of_several_keys_compares_the_one_that_varies() {
+    const CONFIG: &str = "name = 'x'
+        cluster = { protocol = 'crdt', nodes = 4, transport = 'sim' }
+        crdt = { sync = ['state', 'delta'], topology = ['ring', 'full'] }
+        replication = { updates = 10, trials = 2 }
+        question = { metrics = ['bytes-per-update'], by = ['sync', 'topology'] }";
+    let ran = Answered::of(CONFIG, &[]);
+    assert_eq!(ran.document["findings"]["metrics"][0]["by"][0], "crdt_sync");
+    assert_eq!(ran.cells().len(), 4);
+}
+
+#[test]
+fn a_store_that_merges_is_not_equal_to_consensus() {
+    let set = ["protocol=raft,crdt-store", "machine=kv", "rate=50", "duration=200ms"];
+    let ran = Answered::of_cluster("", &set);
+    ran.says("Not equal: consistency=strong at protocol=raft; consistency=eventual at protocol=crdt-store");
+}
+
+#[test]
+fn a_nic_is_named_in_bits_per_second() {
+    let ran = Answered::of_cluster("", &["rate=100", "duration=200ms", "payload=4KiB", "nic=100Mbit,1250MB"]);
+    ran.says("nic: from 100Mbit to 10Gbit, ");
+}
