@@ -145,7 +145,7 @@ fn max_throughput_is_the_cluster_s_and_no_step_of_the_ladder() {
     assert!(low <= max && max <= high && high < 1.05 * low, "{curve}");
     let rounds = repetitions(&document, "raft", "rate");
     // The answer has values of two rates: max throughput, and p50 at low load.
-    assert_eq!(Vec::from_iter(rounds.into_iter().filter(|&rounds| rounds != 3)), [10, 10]);
+    assert_eq!(rounds.into_iter().filter(|&rounds| rounds != 3).collect::<Vec<_>>(), [10, 10]);
 }
 
 #[test]
