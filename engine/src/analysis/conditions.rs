@@ -102,7 +102,10 @@ fn machine(host: &Json) -> Option<String> {
 fn fault_kinds(spec: &Json) -> Vec<String> {
     let kinds = spec["faults"].as_array().into_iter().flatten().map(|fault| &fault["kind"]);
     let kinds = kinds.flat_map(|kind| kind.as_array().map_or(std::slice::from_ref(kind), Vec::as_slice));
-    kinds.map(|kind| if kind == "split" { "network-partition".into() } else { json_text(kind) }).collect()
+    kinds
+        .filter(|kind| !kind.is_null())
+        .map(|kind| if kind == "split" { "network-partition".into() } else { json_text(kind) })
+        .collect()
 }
 
 fn shared_settings(points: &[&Coordinates]) -> Place {

@@ -1,12 +1,12 @@
 //! The doubts about the figures of a point, over its repetitions.
 
-use quorumbench_harness::figures::{Combine, Figure};
+use quorumbench_harness::figures::{Combine, Figure, Scale};
 use quorumbench_harness::results::doubts::{Doubt, FLAGGED, POLLED, Trouble, doubts, warned};
 use quorumbench_harness::results::warning_of;
 use quorumbench_harness::results::warnings::{GENERATOR_LIMITED, OVERLOADED};
 use quorumbench_harness::spec::MIN_ROUNDS;
 
-use super::points::Point;
+use super::points::{Point, amount};
 
 impl Point {
     pub(super) fn doubts(&self, figure: Figure) -> Vec<Doubt> {
@@ -31,6 +31,20 @@ impl Point {
     /// Returns true if the point was measured often enough for a trimmed mean.
     pub(super) fn has_many_windows(&self) -> bool {
         !self.is_virtual() && self.lines.len() >= MIN_ROUNDS
+    }
+
+    /// Returns the range that a time of a single repetition could have had with another seed. It is wide if the time includes an
+    /// election that waited for a timeout, because each is drawn between the setting and twice that.
+    pub(super) fn range_over_seeds(&self, figure: Figure, value: f64) -> [f64; 2] {
+        let election = amount(self.axis("election_timeout")).zip(self.value(Figure::known("new-leader")));
+        match election {
+            Some((timeout, took))
+                if figure.scale == Scale::Time && took.is_finite() && took.min(value) >= timeout / 2.0 =>
+            {
+                [value - (took - timeout).max(0.0), value + (2.0 * timeout - took).max(0.0)]
+            }
+            _ => [value; 2],
+        }
     }
 
     /// Returns the share of the repetitions with a warning.

@@ -140,9 +140,13 @@ pub(super) fn coordinate(axis: &str, values: &[impl AsRef<str>]) -> String {
     format!("{}={values}", axis_text(axis).replace(' ', "_"))
 }
 
-/// Returns the usual name of an axis. Results store the NIC under its released name.
+/// Returns the usual name of an axis. Results store some under an older one.
 pub(super) fn axis_text(axis: &str) -> &str {
-    if axis == "card" { "nic" } else { axis }
+    match axis {
+        "card" => "nic",
+        "liar" => "byzantine",
+        _ => axis,
+    }
 }
 
 /// Names a curve by its values on these axes, such as `raft replicas=5`; by its protocol if it has none.

@@ -329,7 +329,7 @@ fn an_slo_passes_or_fails_a_run() {
     assert!(
         missed.code == Some(4)
             && words.contains("is missed at 1 of 2 points, and met at election_timeout=150ms downtime is ")
-            && words.contains(" ms at election_timeout=600ms"),
+            && words.contains("downtime is 1.01 s at election_timeout=600ms"),
         "{missed:?}"
     );
     let uncounted = run("lost<=0");

@@ -1,7 +1,7 @@
 //! The statements of an answer without which a reader would decide wrongly.
 
-use super::answered::{Answered, LEADER_DIES};
-use crate::support::desk::Desk;
+use super::answered::{Answered, FOLLOWERS_DIE, LEADER_DIES};
+use crate::support::desk::{Desk, whole};
 
 #[test]
 #[ignore = "long unless optimised"]
@@ -51,6 +51,53 @@ fn a_cliff_counts_however_much_its_repetitions_vary() {
         run = { warmup = '100ms', duration = '1s', repetitions = 4 }
         question.metrics = ['p99']";
     Answered::of(CONFIG, &[]).says("from 0 to 0.05, p99 is ");
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn one_election_decides_only_differences_beyond_the_range_of_its_timeout() {
+    let ran = Answered::of_cluster(LEADER_DIES, &["rate=200,1000", "election_timeout=150ms,600ms", "metrics=downtime"]);
+    ran.says("election_timeout: from 150ms to 600ms, downtime is ");
+    ran.never_says("rate: from 200 to 1,000, downtime");
+    ran.says("rate: too noisy to tell");
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn a_rate_with_rejected_commands_is_not_sustained_and_an_slo_says_why_it_is_missed() {
+    const CONFIG: &str = "name = 'x'
+        cluster.transport = 'sim'
+        network.delay = '1ms'
+        batch = { commands = 1, window = 2 }
+        load = { rate = [500, 1500], timeout = '250ms' }
+        shedding = { policy = ['none', 'queue'], max_queue = 50 }
+        run = { warmup = '200ms', duration = '1s' }";
+    let ran = Answered::of(CONFIG, &[]);
+    assert_eq!(ran.document["findings"]["metrics"][0]["metric"], "availability");
+    ran.never_says("Max throughput");
+    let said = ran.desk.run(&["run", "x.toml", "--quiet", "--json", "--slo", "p99<100ms"]);
+    let missed = whole(&said.out)["slo"]["missed"].clone();
+    assert!(missed[0].to_string().contains("at least 250 ms at rate=1,500, policy=none"), "{missed}");
+    assert!(missed[1].to_string().contains("policy=queue, but that does not count (rejected commands; "), "{missed}");
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn a_store_that_is_down_on_the_small_side_does_not_have_the_lowest_downtime() {
+    let split = "faults = [{ at = '500ms', kind = 'split', target = 0, replicas = 2, for = '1s' }]";
+    let set = ["protocol=nwr,crdt-store", "replicas=5", "machine=kv", "rate=500", "clients=5", "load.timeout=300ms"];
+    let ran = Answered::of_cluster(split, &set);
+    ran.says("ruled out: nwr (down on the small side)");
+    ran.says("* (large side), crdt-store ");
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn a_downtime_says_if_reads_went_on() {
+    let set = ["machine=kv", "reads=0.9", "mode=log,stale", "replicas=3", "rate=500", "metrics=downtime"];
+    let ran = Answered::of_cluster(FOLLOWERS_DIE, &set);
+    let values = &ran.document["findings"]["metrics"][0]["rows"][0]["values"];
+    assert!(values[0]["extent"].is_null() && values[1]["extent"] == "writes", "{values}");
 }
 
 #[test]

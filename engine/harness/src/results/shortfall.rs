@@ -20,13 +20,13 @@ pub enum Shortfall {
 }
 
 impl PointResult {
-    /// Returns why an open loop did not sustain its rate; `None` if it did. A rate is sustained if every command is answered, and
+    /// Returns why an open loop did not sustain its rate; `None` if it did. A rate is sustained if every command completes, and
     /// the cluster [does not fall behind](Self::is_behind).
     #[doc(hidden)]
     pub fn shortfall(&self) -> Option<Shortfall> {
         let is_behind = self.is_behind();
         match () {
-            () if !is_behind && self.errors == 0 => None,
+            () if !is_behind && self.errors + self.shed == 0 => None,
             () if self.is_warned("link_limited") => Some(Shortfall::Emulation),
             () if is_behind && self.queues_in_generator() && !self.lacks_cores() => Some(Shortfall::Generator),
             () => Some(Shortfall::Cluster),

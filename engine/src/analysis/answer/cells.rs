@@ -10,8 +10,8 @@ use quorumbench_harness::sorting::{InsertAll, SharedSort};
 use quorumbench_harness::spec::{MAX_FIGURES, Question};
 use quorumbench_harness::text::joined;
 
-use super::findings::Value;
-use super::problems::has_outage;
+use super::findings::{Extent, Value};
+use super::problems::{self, extent_of_downtime};
 use super::wording::capitalized;
 use crate::analysis::estimate::Estimate;
 use crate::analysis::lists::{distinct, grouped};
@@ -50,6 +50,7 @@ pub(in crate::analysis) struct Cell<'a> {
     pub(super) doubts: Vec<Doubt>,
     /// True if the value is a lower bound, whatever the doubts say.
     pub(super) is_bound: bool,
+    pub(super) extent: Option<Extent>,
 }
 
 impl<'a> Cells<'a> {
@@ -76,7 +77,7 @@ impl<'a> Cells<'a> {
 
     /// Returns true for times without service that are only the gaps between arrivals.
     pub(super) fn is_chance(&self) -> bool {
-        self.figure.name == "no-service" && self.all().all(|cell| !has_outage(cell.point))
+        self.figure.name == DOWNTIME && self.all().all(|cell| cell.extent == Some(Extent::NoOutage))
     }
 
     /// Returns the compared axis, if its values are amounts and no rivals.
@@ -132,7 +133,8 @@ impl<'a> Row<'a> {
 impl<'a> Cell<'a> {
     pub(super) fn of(point: &'a Point, figure: Figure) -> Self {
         let (estimate, doubts) = (point.estimate(figure), point.doubts(figure));
-        Self { name: String::new(), point, estimate, doubts, is_bound: false }
+        let extent = if figure.name == DOWNTIME { extent_of_downtime(point) } else { None };
+        Self { name: String::new(), point, estimate, doubts, is_bound: false, extent }
     }
 
     /// Returns the value, or else not a number.
@@ -148,6 +150,7 @@ impl<'a> Cell<'a> {
             is_lower_bound: !self.is_exact(),
             interval: self.estimate.as_ref().and_then(|estimate| estimate.interval),
             doubts: self.marks(),
+            extent: self.extent,
             ..Value::default()
         }
     }
@@ -200,6 +203,10 @@ pub(super) struct Layout<'a> {
     pub(super) others: Vec<Vec<&'a Varied>>,
 }
 
+const DOWNTIME: &str = "no-service";
+/// Troubles that the usual metrics do not show, each with the metric that does.
+const MEASURES: [(&str, &str); 3] =
+    [("shed", "availability"), ("dead_client", "longest-doubt"), ("dead_client", "blocked")];
 /// Values that would be read as a word of the sentence around them.
 const PLAIN_WORDS: [&str; 9] = ["true", "false", "none", "off", "on", "auto", "all", "any", "never"];
 /// The largest share of the repetitions by which noise may hit one rival more often than another.
@@ -282,8 +289,10 @@ impl<'a> Layout<'a> {
             self.family.main.iter().map(|name| Figure::known(name)).partition(|figure| figure.is_of_faults());
         let is_here = |family: &&registry::Family| family.tables.iter().flat_map(|table| table.figures).any(has);
         let own = registry::families().filter(is_here).flat_map(|family| family.main).map(|name| Figure::known(name));
+        let is_troubled = |(code, _): &(&str, &str)| points.iter().any(|point| problems::has(point, code));
+        let of_troubles = MEASURES.into_iter().filter(is_troubled).map(|(_, name)| Figure::known(name));
         let mut figures: Vec<Figure> = Vec::new();
-        for figure in of_faults.into_iter().chain(own).chain(others).filter(tells) {
+        for figure in of_troubles.chain(of_faults).chain(own).chain(others).filter(tells) {
             figures.extend(Some(figure).filter(|figure| !figures.contains(figure) && figures.len() < MAX_FIGURES));
         }
         figures

@@ -28,12 +28,13 @@ pub(in crate::analysis) struct Curves<'a> {
 }
 
 impl<'a> Curves<'a> {
-    /// Takes all scouted curves. Listed rates count only without faults, under which a rate may fail for other causes than its
-    /// load, and only if they go past some top.
+    /// Takes all scouted curves. Listed rates count only if they go past some top, and only without faults and shedding, under
+    /// which a rate may fail for other causes than the cluster's capacity.
     pub(in crate::analysis) fn of(group: &'a Group, question: &Question) -> Self {
         let mut all = group.curves();
         all.retain(|curve| curve.is_scouted() || curve.lightest().results[0].faults.is_empty());
-        if !all.iter().any(|curve| curve.is_scouted() || curve.top().is_some() && curve.limit().is_some()) {
+        let has_end = |curve: &Curve<'_>| curve.is_scouted() || curve.top().is_some() && curve.limit().is_some();
+        if !all.iter().any(has_end) || group.results().any(|result| result.shed > 0) {
             all.clear();
         }
         let points: Vec<&Point> = all.iter().map(Curve::lightest).collect();
@@ -122,5 +123,6 @@ fn max_throughput_cell<'a>(curve: &Curve<'_>, point: &'a Point) -> Cell<'a> {
         estimate: curve.max_throughput(),
         doubts,
         is_bound: curve.why_at_least().is_some(),
+        extent: None,
     }
 }

@@ -58,7 +58,16 @@ impl Difference {
         let estimates = cells.map(|cell| cell.estimate.as_ref().expect("it has a value"));
         if cells.iter().all(|cell| cell.is_exact()) {
             let is_simulated = cells.iter().all(|cell| cell.point.is_virtual());
-            return Self::between(all.figure, estimates, Circumstances { is_simulated, comparisons: all.comparisons });
+            let difference =
+                Self::between(all.figure, estimates, Circumstances { is_simulated, comparisons: all.comparisons });
+            if difference.is_of_one_seed() && difference.evidence == Evidence::Differs {
+                let [[low, high], [least, most]] =
+                    cells.map(|cell| cell.point.range_over_seeds(all.figure, cell.value()));
+                if least < high && low < most {
+                    return Self { evidence: Evidence::Noisy, ..difference };
+                }
+            }
+            return difference;
         }
         // A lower bound has no ratio, and differs only from a value below it.
         let ratio = ratio(estimates[0].value, estimates[1].value);

@@ -70,13 +70,13 @@ pub(super) struct Problem {
 pub(super) struct Slo {
     /// The conditions as they were written.
     pub(super) conditions: String,
-    /// The worst miss of each condition, and each curve that meets them at no rate. The SLO is met if there is none.
+    /// The worst miss of each condition by its value and by a warning, and each curve that meets them at no rate. The SLO is met if there is none.
     pub(super) misses: Vec<Miss>,
     /// The points that meet it, if only some do.
     pub(super) met_at: Option<Scope>,
     /// The best of those by the first metric of the question on which the SLO has no condition.
     pub(super) best: Option<Measurement>,
-    /// The number of others that are within 5 % of it.
+    /// The number of others that come within 5 % of it in some repetition.
     pub(super) near_best: usize,
     /// For each condition, the points that meet the SLO but might not in another repetition.
     pub(super) narrow: Vec<NarrowMargin>,
@@ -157,9 +157,22 @@ pub(super) struct Value {
     pub(super) is_bracket: bool,
     /// The warnings and violations that reach it.
     pub(super) doubts: Vec<String>,
+    pub(super) extent: Option<Extent>,
     pub(super) theory: Option<f64>,
     /// The value from `question.reference`.
     pub(super) reference: Option<f64>,
+}
+
+/// What a downtime covers, if it is not an outage of the whole service.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Extent {
+    /// The value is a usual gap between two responses.
+    NoOutage,
+    /// Reads went on in most repetitions.
+    Writes,
+    /// The small side of a network partition was down too, and is not in the value.
+    LargeSide,
 }
 
 /// The tail latency of a curve near its max throughput.

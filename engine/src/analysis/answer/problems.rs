@@ -6,8 +6,9 @@ use quorumbench_harness::figures::{Combine, Figure};
 use quorumbench_harness::results::doubts::{Found, Source, Telling, Trouble, named, stored_stall, troubles};
 use quorumbench_harness::results::warnings::NOT_LINEARIZABLE;
 use quorumbench_harness::results::{Coordinates, PointResult, StoredRun, WORLD};
+use quorumbench_node::measure::Effect;
 
-use super::findings::{Problem, Unfinished};
+use super::findings::{Extent, Problem, Unfinished};
 use crate::analysis::curves::{Curve, Step};
 use crate::analysis::places::{Place, Scope};
 use crate::analysis::points::{Group, Point};
@@ -57,9 +58,33 @@ pub(super) fn is_served(point: &Point) -> bool {
 }
 
 pub(super) fn has_outage(point: &Point) -> bool {
-    let mut outages = ["lasting_outage", "outage", "cut_off"].into_iter().filter_map(named);
-    outages.any(|trouble| in_point(trouble, point).is_some())
+    ["lasting_outage", "outage", CUT_OFF].into_iter().any(|code| has(point, code))
 }
+
+/// Returns true if a point has the trouble with this code.
+pub(super) fn has(point: &Point, code: &str) -> bool {
+    named(code).is_some_and(|trouble| in_point(trouble, point).is_some())
+}
+
+/// Returns what a point's downtime covers, if that is not an outage of the whole service.
+pub(super) fn extent_of_downtime(point: &Point) -> Option<Extent> {
+    let is_of_writes = |effects: &&Vec<Effect>| {
+        let longest = effects.iter().filter_map(|effect| effect.outage.as_ref()).max_by_key(|it| it.length_ns);
+        longest.is_some_and(|outage| outage.of == "writes")
+    };
+    if has(point, CUT_OFF) {
+        Some(Extent::LargeSide)
+    } else if 2 * point.effects.iter().filter(is_of_writes).count() > point.effects.len() {
+        Some(Extent::Writes)
+    } else if has_outage(point) {
+        None
+    } else {
+        Some(Extent::NoOutage)
+    }
+}
+
+/// The code of an outage on the small side of a network partition.
+const CUT_OFF: &str = "cut_off";
 
 /// Returns the points of a curve at which a trouble is no news. Near a top that the run has sought, some repetitions hold
 /// and others do not; and a rate that holds is not overloaded, whatever a stall at a window's end suggests.

@@ -6,7 +6,7 @@ use quorumbench_harness::sorting::SharedSort;
 
 use super::cells::{Cell, Cells, Row};
 use super::difference::{Difference, Evidence};
-use super::findings::Obstacle;
+use super::findings::{Extent, Obstacle};
 use crate::analysis::lists::distinct;
 use crate::analysis::max_throughput::MAX_THROUGHPUT;
 
@@ -34,7 +34,9 @@ impl<'a> Ranking<'a> {
             |it: &Trouble| it.severity == TroubleSeverity::Failing && !(figure.is_of_faults() && it.is_of_overload);
         let (mut sound, mut ruled_out) = (Vec::new(), Vec::new());
         for &cell in &rivals {
-            match cell.handicap(&rivals, rules_out) {
+            let is_cut_off = |cell: &&Cell<'_>| cell.extent == Some(Extent::LargeSide);
+            let cut_off = (is_cut_off(&cell) && !rivals.iter().all(is_cut_off)).then_some("down on the small side");
+            match cell.handicap(&rivals, rules_out).or(cut_off) {
                 Some(doubt) => ruled_out.push((cell, doubt)),
                 None => sound.push(cell),
             }

@@ -12,14 +12,17 @@ use super::wording::miss_text;
 use crate::analysis::curves::{Curve, Step};
 use crate::analysis::limits::{Cause, Limit, Limits};
 use crate::analysis::places::{Place, Scope, curve_name, stored_axes};
-use crate::analysis::points::{Group, LED_BY, LOAD, Point, RATE, amount, contenders};
+use crate::analysis::points::{Group, LED_BY, LOAD, Point, RATE, contenders};
 use crate::analysis::ratios::LogSample;
 
 /// Judges each limit at all points of its family. Floors count only where there is nothing else. A scouted curve is overloaded on
 /// purpose, and needs only one rate that meets all limits.
 pub(super) fn judge(limits: &Limits, groups: &[Group], question: &Question) -> Slo {
-    let worst_miss = |limit: &Limit| worst_miss(limits, limit, groups.iter().find(|it| it.family.has(limit.figure))?);
-    let mut misses: Vec<Miss> = limits.limits().iter().filter_map(worst_miss).collect();
+    let mut misses = Vec::new();
+    for limit in limits.limits() {
+        let group = groups.iter().find(|it| it.family.has(limit.figure));
+        misses.extend(group.into_iter().flat_map(|group| worst_misses(limits, limit, group)));
+    }
     let mut rates = Vec::new();
     for group in groups {
         let curves = group.curves();
@@ -68,22 +71,31 @@ pub(super) fn document(limits: &Limits, slo: &Slo, groups: &[Group]) -> Json {
     document
 }
 
-fn worst_miss(limits: &Limits, limit: &Limit, group: &Group) -> Option<Miss> {
+/// Returns the worst of the points whose value misses a limit, and the worst of those whose value would meet it.
+fn worst_misses(limits: &Limits, limit: &Limit, group: &Group) -> Vec<Miss> {
     let (metric, axes) = (Some(Metric(limit.figure)), group.axes_but(&[WORLD]));
     let mut judged: Vec<&Point> = contenders(&group.points, |point| point);
     if judged.is_empty() {
-        let scope = Some(Scope::of(&[], &[], &axes));
-        let (cause, at) = (Cause::NotMeasured, Place::default());
-        return Some(Miss { metric, cause, is_lower_bound: false, at, repetitions: 0, scope });
+        let (cause, at, scope) = (Cause::NotMeasured, Place::default(), Some(Scope::of(&[], &[], &axes)));
+        return vec![Miss { metric, cause, is_lower_bound: false, at, repetitions: 0, scope }];
     }
     judged.retain(|point| !point.is_scouted);
-    let missing: Vec<_> = judged.iter().filter_map(|&point| Some((point, limits.missed_by(limit, point)?))).collect();
-    let &(point, cause) =
-        missing.iter().max_by(|a, b| excess(limit.figure, a.1).total_cmp(&excess(limit.figure, b.1)))?;
-    let some: Vec<_> = missing.iter().map(|(point, _)| &point.at).collect();
-    let scope = Some(Scope::of(&some, &judged.iter().map(|point| &point.at).collect::<Vec<_>>(), &axes));
-    let is_lower_bound = !Cell::of(point, limit.figure).is_exact();
-    Some(Miss { metric, cause, is_lower_bound, at: Place::of(&point.at, &axes), repetitions: point.lines.len(), scope })
+    let all: Vec<_> = judged.iter().map(|point| &point.at).collect();
+    let worst = |missing: Vec<(&Point, Cause)>| {
+        let &(point, cause) =
+            missing.iter().max_by(|a, b| excess(limit.figure, a.1).total_cmp(&excess(limit.figure, b.1)))?;
+        Some(Miss {
+            metric,
+            cause,
+            is_lower_bound: !Cell::of(point, limit.figure).is_exact(),
+            at: Place::of(&point.at, &axes),
+            repetitions: point.lines.len(),
+            scope: Some(Scope::of(&missing.iter().map(|(point, _)| &point.at).collect::<Vec<_>>(), &all, &axes)),
+        })
+    };
+    let missing = judged.iter().filter_map(|&point| Some((point, limits.missed_by(limit, point)?)));
+    let (invalid, others) = missing.partition(|(_, cause)| matches!(cause, Cause::Invalid { .. }));
+    [others, invalid].into_iter().filter_map(worst).collect()
 }
 
 /// Returns a number that is higher for a worse miss.
@@ -118,9 +130,13 @@ fn best_of_met(limits: &Limits, group: &Group, question: &Question) -> Option<(M
     let figure = *question.figures.iter().find(|&&asked| limits.figures().all(|limited| limited != asked))?;
     let values = met.into_iter().map(|point| Some((point, point.value(figure)?))).collect::<Option<Vec<_>>>()?;
     let &(point, value) = values.iter().min_by(|a, b| cost(figure, a.1).total_cmp(&cost(figure, b.1)))?;
-    let near = values.iter().filter(|(_, other)| (other - value).abs() <= MIN_GAIN * value).count();
+    let is_near = |(other, _): &&(&Point, f64)| {
+        let mut repetitions = other.lines.iter().filter_map(|line| figure.limited_value(line));
+        other.at != point.at && repetitions.any(|it| cost(figure, it) <= cost(figure, value) + MIN_GAIN * value)
+    };
+    let near = values.iter().filter(is_near).count();
     let at = Place::of(&point.at, &group.axes_but(&[WORLD]));
-    Some((Measurement { metric: Metric(figure), at, value }, near.saturating_sub(1)))
+    Some((Measurement { metric: Metric(figure), at, value }, near))
 }
 
 fn narrow_margin(limits: &Limits, limit: &Limit, group: &Group) -> Option<NarrowMargin> {
@@ -142,7 +158,7 @@ fn worst_if_narrow(limit: &Limit, point: &Point) -> Option<f64> {
     let values: Vec<f64> = point.lines.iter().filter_map(|line| figure.limited_value(line)).collect();
     let next = match values[..] {
         _ if figure.combine == Combine::Sum || figure.is_share() => return None,
-        [only] if figure.is_of_faults() => [only, only + longer_election_ns(point)?],
+        [only] => point.range_over_seeds(figure, only),
         [_, _, _, ..] => LogSample::of(&values)?.prediction_interval(),
         _ => return None,
     };
@@ -150,12 +166,6 @@ fn worst_if_narrow(limit: &Limit, point: &Point) -> Option<f64> {
         return None;
     }
     values.into_iter().reduce(|a, b| figure.worse(a, b))
-}
-
-/// Returns how much longer an election that waited for a timeout could have taken: timeouts are drawn up to twice the setting.
-fn longer_election_ns(point: &Point) -> Option<f64> {
-    let (timeout, took) = (amount(point.axis("election_timeout"))?, point.value(Figure::known("new-leader"))?);
-    (timeout / 2.0..2.0 * timeout).contains(&took).then_some(2.0 * timeout - took)
 }
 
 /// Returns a number that is higher for a worse value.

@@ -7,6 +7,7 @@ use super::values::{amount, best_end, name, with_unit};
 use crate::analysis::answer::findings::{
     Axis, Best, Comparison, Doubted, Effect, Findings, Law, NoRecommendation, Obstacle, Shape, Verdict,
 };
+use crate::analysis::answer::trends::MIN_GAIN;
 use crate::analysis::lines::{Entry, Role};
 use crate::analysis::lists::{bounds, distinct, grouped, listed};
 use crate::analysis::places::{Scope, axis_text};
@@ -152,8 +153,8 @@ impl Words<'_> {
             );
         }
         // A candidate that is never shown to be worse may be the best.
-        let open =
-            distinct(unclear.iter().map(|it| &it.name).filter(|name| differing.iter().all(|it| it.name != **name)));
+        let is_open = |it: &&Comparison| differing.iter().all(|other| other.name != it.name);
+        let mut open = distinct(unclear.iter().copied().filter(is_open).map(|it| &it.name));
         if differing.is_empty() {
             let Some(widest) = unclear.iter().max_by_key(|it| it.scope.count) else {
                 return self.no_effect(best.within, &best.scope);
@@ -165,6 +166,9 @@ impl Words<'_> {
                 &format!("of {}", best.name),
             );
         }
+        // One whose value is far from the best must not stand among the leaders, ahead of a nearer one that is shown to be worse.
+        let is_far = |it: &Comparison| it.ratios.is_some_and(is_large);
+        open.retain(|name| !unclear.iter().any(|it| it.name == *name && is_far(it)));
         let level: Vec<&String> = [&best.name].into_iter().chain(&best.tied).collect();
         let leaders = if !open.is_empty() {
             let all: Vec<&String> = level.into_iter().chain(&open).collect();
@@ -185,7 +189,17 @@ impl Words<'_> {
             clauses.splice(MAX_CLAUSES - 1..clauses.len() - 1, ["others follow".to_owned()]);
         }
         // A candidate that is worse in some settings may still be the best in others.
-        for (place, alike) in grouped(unclear.iter().filter(|it| !open.contains(&it.name)), |it| it.scope.suffix()) {
+        let (far, near): (Vec<&Comparison>, Vec<_>) =
+            unclear.iter().filter(|it| !open.contains(&it.name)).partition(|it| {
+                is_far(it) || it.ratios.is_some_and(|ratios| ratios.iter().any(|&ratio| is_gain(self.figure, ratio)))
+            });
+        let place =
+            |it: &Comparison| if it.scope.count == best.scope.count { String::new() } else { it.scope.suffix() };
+        for it in far {
+            let [best, own] = it.values.each_ref().map(|value| amount(self.figure, value));
+            clauses.push(format!("too noisy to tell for {}{} ({own} against {best})", it.name, place(it)));
+        }
+        for (place, alike) in grouped(near, |it| place(it)) {
             let names = joined(&distinct(alike.iter().map(|it| &it.name)), "and");
             clauses.push(format!("{names} may be as good or better{place} (too noisy to tell)"));
         }
@@ -296,6 +310,11 @@ fn interval(comparison: &Comparison) -> String {
 fn peak(comparison: &Comparison) -> String {
     let varies = comparison.ratios.is_some_and(|[low, high]| high / low >= MIN_MULTIPLE);
     if varies { format!(", most{}", comparison.largest_at.suffix()) } else { String::new() }
+}
+
+/// Returns true for a ratio to the best candidate that is noticeably in favour of the other.
+fn is_gain(figure: Figure, ratio: f64) -> bool {
+    (if figure.more_is_better { ratio } else { ratio.recip() }) > 1.0 + MIN_GAIN
 }
 
 fn is_large(ratios: [f64; 2]) -> bool {

@@ -119,8 +119,8 @@ fn slo(slo: &Slo) -> Vec<Entry> {
         let (end, name) = (values::best_end(*figure), figure.label());
         let near = match slo.near_best {
             0 => String::new(),
-            1 => "; another is within 5 %".into(),
-            count => format!("; {count} others are within 5 %"),
+            1 => "; another may be as good".into(),
+            count => format!("; {count} others may be as good"),
         };
         let value = values::with_unit(*figure, *value);
         entries.push(Entry::main(format!("of the points that meet it, {at} has the {end} {name}: {value}{near}")));
@@ -144,8 +144,9 @@ fn narrow_margin(NarrowMargin { closest, repetitions, scope }: &NarrowMargin) ->
     } else {
         format!("the worst of {repetitions} repetitions")
     };
-    let others = if scope.count > 1 { format!("; {} points are that close", scope.count) } else { String::new() };
-    format!("the margin is narrow{place}: {name} is {value} in {repetitions}, and another may miss the SLO{others}")
+    let closest = if scope.count > 1 { place.as_str() } else { "" };
+    let place = if scope.count > 1 { scope.suffix() } else { place.clone() };
+    format!("the margin is narrow{place}: {name} is {value}{closest} in {repetitions}, and another may miss the SLO")
 }
 
 pub(super) fn miss_text(miss: &Miss) -> String {

@@ -5,7 +5,7 @@ use quorumbench_harness::text::terminal::visible;
 use quorumbench_harness::text::{NONE, joined, percent_text};
 
 use super::capitalized;
-use crate::analysis::answer::findings::{Value, ValueRow, Values};
+use crate::analysis::answer::findings::{Extent, Value, ValueRow, Values};
 use crate::analysis::lines::{Entry, Line, Role};
 use crate::analysis::lists::{distinct, listed};
 use crate::analysis::max_throughput::MAX_THROUGHPUT;
@@ -88,7 +88,7 @@ fn table(values: &Values) -> Vec<Vec<String>> {
         row.values
             .iter()
             .find(|value| value.name == *name)
-            .map_or_else(|| NONE.into(), |it| cell(values.metric.0, it).0)
+            .map_or_else(|| NONE.into(), |it| with_notes(&cell(values.metric.0, it).0, extent(it).as_slice()))
     };
     let titles = names.iter().enumerate().map(|(index, name)| title(values, index, name));
     let mut wide = vec![axes.iter().map(|axis| axis_text(axis).to_owned()).chain(titles).collect::<Vec<_>>()];
@@ -126,7 +126,16 @@ fn cell(figure: Figure, value: &Value) -> (String, Vec<String>) {
         let percent = (100.0 * (value.value / reference - 1.0)).round() as i64;
         format!("{percent:+} % against the reference of {}", figure.short_text(reference))
     });
-    (text, theory.into_iter().chain(reference).collect())
+    (text, extent(value).into_iter().chain(theory).chain(reference).collect())
+}
+
+fn extent(value: &Value) -> Option<String> {
+    let text = match value.extent? {
+        Extent::NoOutage => "no outage",
+        Extent::Writes => "writes only",
+        Extent::LargeSide => "large side",
+    };
+    Some(text.into())
 }
 
 fn with_notes(text: &str, notes: &[String]) -> String {
