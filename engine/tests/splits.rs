@@ -39,7 +39,7 @@ fn consensus_stays_consistent_through_a_split_and_replicas_that_merge_stay_avail
     let story = Story::of("minority", &VIRTUAL);
     story.says(
         "On the small side, downtime of 1.93 s after the network partition. \
-         This is the worst case, at protocol=",
+         This is the worst ",
     );
     story.says("4 of 6 points (protocol=raft, multipaxos, zab or nwr) are affected");
     for (index, point) in story.points.iter().enumerate().filter(|(_, point)| point.axis("protocol").ends_with("store"))

@@ -65,7 +65,7 @@ fn rounds_go_only_to_the_rows_that_need_them_until_all_ratios_are_known() {
     assert!(precisions.len() == 3 && precisions.iter().all(|&precision| precision <= 0.05), "{precisions:?}");
     assert_eq!(document["findings"]["basis"]["repetitions"][1], rounds[2]);
     assert_eq!(document["findings"]["basis"]["ran_out_of_budget"], false);
-    assert!(document["answer"].to_string().contains("Basis: known to within "), "{}", document["answer"]);
+    assert!(document["answer"].to_string().contains("Basis: results are known to within "), "{}", document["answer"]);
     let manifest = manifest(&desk.only_run("results"));
     assert_eq!(manifest["planned_points"], 2 * rounds.iter().sum::<usize>());
     assert_eq!(manifest["finished_points"], manifest["planned_points"]);

@@ -3,7 +3,7 @@
 
 use quorumbench_harness::results::{Coordinates, StoredRun, WORLD};
 use quorumbench_harness::spec::{Key, Kind, Point, Spec};
-use quorumbench_harness::text::{joined, json_text};
+use quorumbench_harness::text::{joined, json_text, three_digits};
 use quorumbench_node::settings::quoting::brief;
 use serde::Serialize;
 use serde_json::Value as Json;
@@ -99,13 +99,22 @@ fn machine(host: &Json) -> Option<String> {
     })
 }
 
+/// Returns the kind of each fault, with its strength unless that is an axis.
 fn fault_kinds(spec: &Json) -> Vec<String> {
-    let kinds = spec["faults"].as_array().into_iter().flatten().map(|fault| &fault["kind"]);
-    let kinds = kinds.flat_map(|kind| kind.as_array().map_or(std::slice::from_ref(kind), Vec::as_slice));
-    kinds
-        .filter(|kind| !kind.is_null())
-        .map(|kind| if kind == "split" { "network-partition".into() } else { json_text(kind) })
-        .collect()
+    let mut texts = Vec::new();
+    for fault in spec["faults"].as_array().into_iter().flatten() {
+        let strength = match (&fault["extra"], &fault["factor"]) {
+            _ if fault["kind"].is_array() => String::new(),
+            (Json::String(extra), _) => format!(" +{extra}"),
+            (_, Json::Number(factor)) => format!(" {}x", three_digits(factor.as_f64().unwrap_or_default())),
+            _ => String::new(),
+        };
+        let kinds = fault["kind"].as_array().map_or(std::slice::from_ref(&fault["kind"]), Vec::as_slice);
+        for kind in kinds.iter().filter_map(Json::as_str) {
+            texts.push(format!("{}{strength}", if kind == "split" { "network-partition" } else { kind }));
+        }
+    }
+    texts
 }
 
 fn shared_settings(points: &[&Coordinates]) -> Place {

@@ -370,6 +370,7 @@ impl<'a> Layout<'a> {
                 point.at.get(&axis.name).filter(|&value| axis.name != LED_BY || value != point.axis("leader"))?;
             let is_clear = index == 0
                 && (!PLAIN_WORDS.contains(&value.as_str()) || point.floor_axis().is_some())
+                && self.axes.iter().all(|other| other.name != *value)
                 && (!axis.is_quantity() || quantity(&self.compared).is_some());
             Some(if is_clear { setting_text(&axis.name, value) } else { coordinate(&axis.name, &[value]) })
         };

@@ -11,10 +11,11 @@ use super::cells::{Cell, Cells, Row};
 use super::comparisons::Study;
 use super::difference::{Difference, Evidence};
 use super::findings::{
-    Axis, Baseline, Best, Comparison, Doubted, Effect, Law, Metric, NoRecommendation, Obstacle, Shape, Verdict,
+    Axis, Baseline, Best, Comparison, Doubted, Effect, Law, MIN_GAIN, Metric, NoRecommendation, Obstacle, Shape,
+    Verdict,
 };
 use super::ranking::Ranking;
-use super::trends::{MIN_GAIN, Trend};
+use super::trends::Trend;
 use crate::analysis::lists::{bounds, distinct, grouped};
 use crate::analysis::places::{Place, Scope};
 use crate::analysis::points::{LED_BY, Varied};

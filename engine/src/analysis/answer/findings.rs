@@ -10,6 +10,9 @@ use crate::analysis::conditions::Conditions;
 use crate::analysis::limits::Cause;
 use crate::analysis::places::{Place, Scope};
 
+/// Smallest change that counts as a gain.
+pub(super) const MIN_GAIN: f64 = 0.05;
+
 #[derive(Debug, Default, Serialize)]
 pub(crate) struct Findings {
     pub(super) unfinished: Option<Unfinished>,

@@ -6,8 +6,7 @@ use quorumbench_harness::spec::Question;
 use serde_json::{Value as Json, json};
 
 use super::cells::Cell;
-use super::findings::{Measurement, Metric, Miss, NarrowMargin, Slo, SloRate};
-use super::trends::MIN_GAIN;
+use super::findings::{MIN_GAIN, Measurement, Metric, Miss, NarrowMargin, Slo, SloRate};
 use super::wording::miss_text;
 use crate::analysis::curves::{Curve, Step};
 use crate::analysis::limits::{Cause, Limit, Limits};

@@ -8,12 +8,10 @@ use quorumbench_harness::text::{bytes_text, short_time_text, three_digits};
 
 use super::cells::{Cell, Cells, Row};
 use super::difference::{Difference, Evidence};
-use super::findings::Law;
+use super::findings::{Law, MIN_GAIN};
 use crate::analysis::lists::bounds;
 use crate::analysis::points::{amount, contenders};
 
-/// Smallest change that counts as a gain.
-pub(super) const MIN_GAIN: f64 = 0.05;
 /// Greatest distance of a value from a law of growth, as a share of the range of all values.
 const MAX_MISFIT: f64 = 0.05;
 

@@ -1,13 +1,12 @@
 //! The effects of the axes in words.
 
-use quorumbench_harness::figures::Figure;
+use quorumbench_harness::figures::{Combine, Figure};
 use quorumbench_harness::text::{joined, percent_text, thousands, three_digits};
 
 use super::values::{amount, best_end, name, with_unit};
 use crate::analysis::answer::findings::{
-    Axis, Best, Comparison, Doubted, Effect, Findings, Law, NoRecommendation, Obstacle, Shape, Verdict,
+    Axis, Best, Comparison, Doubted, Effect, Findings, Law, MIN_GAIN, NoRecommendation, Obstacle, Shape, Verdict,
 };
-use crate::analysis::answer::trends::MIN_GAIN;
 use crate::analysis::lines::{Entry, Role};
 use crate::analysis::lists::{bounds, distinct, grouped, listed};
 use crate::analysis::places::{Scope, axis_text};
@@ -157,7 +156,7 @@ impl Words<'_> {
         let mut open = distinct(unclear.iter().copied().filter(is_open).map(|it| &it.name));
         if differing.is_empty() {
             let Some(widest) = unclear.iter().max_by_key(|it| it.scope.count) else {
-                return self.no_effect(best.within, &best.scope);
+                return self.tie(best);
             };
             return self.unclear(
                 &unclear,
@@ -225,9 +224,22 @@ impl Words<'_> {
         )
     }
 
-    fn no_effect(&self, within: f64, scope: &Scope) -> String {
-        let within = if within > 0.0 { format!(" (within {})", percent_text(within)) } else { String::new() };
-        format!("no effect on {}{}{within}", self.metric, scope.suffix())
+    /// Words a tie of all candidates that compete. The axis has no effect only if none is ruled out.
+    fn tie(&self, best: &Best) -> String {
+        if self.effect.ruled_out.is_empty() || best.tied.is_empty() {
+            return self.no_effect(best.within, &best.scope);
+        }
+        let names = joined(&[&best.name].into_iter().chain(&best.tied).collect::<Vec<_>>(), "and");
+        format!("{names} have the same {}{}{}", self.metric, best.scope.suffix(), within(best.within))
+    }
+
+    fn no_effect(&self, share: f64, scope: &Scope) -> String {
+        let text = format!("no effect on {}{}{}", self.metric, scope.suffix(), within(share));
+        let mut values = self.effect.comparisons.iter().flat_map(|it| &it.values);
+        if self.figure.combine == Combine::Sum && values.all(|it| it.value == 0.0) {
+            return format!("{text}: this run had no case, which does not exclude one under other faults");
+        }
+        text
     }
 
     /// Words comparisons that have no verdict, of the metric `of` some values `over` another.
@@ -254,10 +266,10 @@ impl Words<'_> {
     fn no_recommendation(&self, NoRecommendation { obstacle, scope, next }: &NoRecommendation) -> String {
         let why = match obstacle {
             Obstacle::AllRuledOut { doubts, seldom } if seldom.is_empty() => {
-                format!("all are ruled out ({})", joined(doubts, "or"))
+                format!("every candidate has a problem ({})", joined(doubts, "or"))
             }
             Obstacle::AllRuledOut { doubts, seldom } => format!(
-                "all are ruled out ({}), though {} in fewer than half of the repetitions",
+                "every candidate has a problem ({}), though {} in fewer than half of the repetitions",
                 joined(doubts, "or"),
                 joined(seldom, "and")
             ),
@@ -284,6 +296,10 @@ impl Words<'_> {
         };
         Some(format!("{candidate} has {}", listed(0..all.len(), clause, ", and ")))
     }
+}
+
+fn within(share: f64) -> String {
+    if share > 0.0 { format!(" (within {})", percent_text(share)) } else { String::new() }
 }
 
 fn doubted(head: &str, axis: &str, Doubted { names, doubt, scope }: &Doubted) -> String {

@@ -86,8 +86,9 @@ fn problem(problem: &Problem) -> String {
         format!("{what}. Seen at {points}{repetitions}.")
     } else if problem.size.is_none() {
         format!("{what}. This example is at {worst_at}{repetitions}; {points} are affected.")
+    } else if count == all && !repetitions.is_empty() {
+        format!("{what}. This is the worst single repetition, at {worst_at}; {points} are affected.")
     } else {
-        let repetitions = if count == all { "" } else { &repetitions };
         format!("{what}. This is the worst case, at {worst_at}{repetitions}; {points} are affected.")
     }
 }
@@ -259,12 +260,15 @@ fn basis(basis: &Basis) -> Vec<Entry> {
 fn precision(basis: &Basis) -> Option<String> {
     let worst = basis.precisions.iter().map(|&(_, precision)| precision).reduce(f64::max)?;
     if !basis.ran_out_of_budget {
-        return Some(format!("known to within {}", percent_text(worst)));
+        return Some(format!("results are known to within {}", percent_text(worst)));
     }
     // A tail is far noisier than a median, and would hide how well the main metric is known.
     let each =
         basis.precisions.iter().map(|(metric, it)| format!("{} for {}", percent_text(*it), values::name(metric.0)));
-    Some(format!("known to within {}; raise run.budget to narrow that", joined(&each.collect::<Vec<_>>(), "and")))
+    Some(format!(
+        "results are known to within {}; raise run.budget to narrow that",
+        joined(&each.collect::<Vec<_>>(), "and")
+    ))
 }
 
 fn caveat(caveat: &Caveat) -> String {
