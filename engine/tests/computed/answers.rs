@@ -458,9 +458,12 @@ fn every_fan_out_that_misses_nodes_is_marked() {
 #[ignore = "long"]
 fn the_cheapest_digest_depends_on_the_rate_of_updates() {
     let ran = Answered::bundled("gossip-digests", &[]);
-    ran.says("the best for bytes-per-update depends on update_rate");
-    ran.says("lowest bytes-per-update at update_rate=0.1 or 1: recent recent_window=5; ");
-    ran.says("lowest bytes-per-update at update_rate=5");
+    // With many updates, peeling back ties with the best window.
+    ran.says(
+        "lowest bytes-per-update: recent recent_window=5; peel-back is 1.42x to 2.9x higher at update_rate=0.1 or 1;",
+    );
+    let [.., recent, _, peel_back] = ran.values("bytes-per-update")[..] else { panic!("{:?}", ran.cells()) };
+    assert!((0.9..1.0).contains(&(peel_back / recent)), "{peel_back} {recent}");
 }
 
 #[test]

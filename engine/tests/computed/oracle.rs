@@ -232,8 +232,9 @@ impl Oracle {
         let is_minority = |fault: &Json| 2.0 * number(&fault["voters"]["up"]) <= number(&fault["voters"]["of"]);
         // Tendermint needs more than two thirds.
         let lacks_quorum = |line: &Json| {
-            let share = if line["axes"]["protocol"] == "tendermint" { 2.0 / 3.0 } else { 0.5 };
-            faults(line).any(|fault| number(&fault["voters"]["up"]) / number(&fault["voters"]["of"]) <= share)
+            let mut voters =
+                list(&line["effects"]).iter().map(|effect| [0, 1].map(|at| number(&effect["no_quorum"][at])));
+            line["axes"]["protocol"] == "tendermint" && voters.any(|[up, of]| 3.0 * up <= 2.0 * of)
         };
         // Writes must stop if no later fault or end of one can bring the majority back.
         let is_lost_for_good = |line: &Json| {
@@ -250,7 +251,7 @@ impl Oracle {
         let is_named = |line: &Json| number(&line["agreement"]["disagreements"]) > 0.0;
         let is_void = |line: &Json| line["response_ns"]["count"] == 0;
         let expected = [
-            ("majority", has(&lacks_quorum), &["no_quorum"][..]),
+            ("majority", any_fault(&is_minority) || has(&lacks_quorum), &["no_quorum"][..]),
             ("outage", has(&|line| !is_served(line) && !has_pauses(line) && has_silence(line)), &OUTAGES),
             ("partial outage", has(&|line| is_lost_for_good(line) && is_served(line)), &OUTAGES),
             ("errors", has(&|line| number(&line["errors"]) > 0.0 && !self.is_past_top(line)), &["errors"]),
