@@ -168,8 +168,9 @@ fn interval(figure: Figure, estimates: [&Estimate; 2], circumstances: Circumstan
 fn range_if_far_apart(estimates: [&Estimate; 2]) -> Option<[f64; 2]> {
     let [[low, high], [least, most]] = estimates.map(|estimate| bounds(estimate.values.iter().copied()));
     let range = [ratio(high, least), ratio(low, most)];
-    let has_enough = estimates.iter().all(|estimate| estimate.values.len() > 2);
-    (has_enough && (range[0] >= MIN_FAR_APART || range[1] <= MIN_FAR_APART.recip())).then_some(range)
+    let has_three = estimates.iter().all(|estimate| estimate.values.len() > 2);
+    let factor = if has_three { MIN_FAR_APART } else { MIN_FAR_APART_OF_TWO };
+    (range[0] >= factor || range[1] <= factor.recip()).then_some(range)
 }
 
 /// Returns the values of the rounds that both estimates have, in the same order.
@@ -200,6 +201,8 @@ const MIN_DIFFERENCE: f64 = 0.01;
 const MIN_DIFFERENCE_OF_ONE_SEED: f64 = 0.05;
 /// Smallest factor between the nearest repetitions of two cells that is a difference, whatever their spread is.
 const MIN_FAR_APART: f64 = 2.0;
+/// The same for two repetitions, which say little about their spread.
+const MIN_FAR_APART_OF_TWO: f64 = 10.0;
 /// Largest share within which two values are called the same.
 const MAX_SAME: f64 = 0.25;
 

@@ -129,3 +129,19 @@ fn every_interval_has_a_verdict_in_numbers() {
     assert_eq!(Evidence::of(1.1, [0.9, 1.3]), Evidence::Noisy);
     assert!(matches!(Evidence::of(1.005, [1.004, 1.006]), Evidence::Same(share) if share < 0.01));
 }
+
+#[test]
+fn repetitions_that_are_far_apart_differ_however_much_they_vary() {
+    let figure = Figure::known("throughput");
+    let evidence = |samples: [&[f64]; 2]| {
+        let [base, other] = samples.map(|values| {
+            let lines: Vec<_> = values.iter().map(|value| json!({"completed_per_s": value})).collect();
+            Estimate::of_lines(figure, &lines).expect("values")
+        });
+        Difference::between(figure, [&base, &other], Circumstances { is_simulated: false, comparisons: 20 }).evidence
+    };
+    assert_eq!(evidence([&[1.0, 2.0, 3.0], &[6.0, 60.0, 600.0]]), Evidence::Differs);
+    assert_eq!(evidence([&[1.0, 2.0, 3.0], &[5.0, 60.0, 600.0]]), Evidence::Noisy);
+    assert_eq!(evidence([&[30.0, 90.0], &[1.0, 3.0]]), Evidence::Differs);
+    assert_eq!(evidence([&[20.0, 90.0], &[1.0, 3.0]]), Evidence::Noisy);
+}
