@@ -147,7 +147,7 @@ fn simulated_bottlenecks(group: &Group) -> Vec<Caveat> {
     caveats.into_iter().filter(|(resource, _)| resources.contains(resource)).map(|(_, caveat)| caveat).collect()
 }
 
-/// No key, but a property of the protocol: replicas either agree on an order, or merge their writes.
+/// A property of the protocol, and not a config key: replicas either agree on an order, or merge their writes.
 const CONSISTENCY: &str = "consistency";
 const FOLLOWER_READS: &str = "followers";
 const MIN_LONG_WINDOW_NS: f64 = 1e9;

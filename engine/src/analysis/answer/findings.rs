@@ -73,7 +73,8 @@ pub(super) struct Problem {
 pub(super) struct Slo {
     /// The conditions as they were written.
     pub(super) conditions: String,
-    /// The worst miss of each condition by its value and by a warning, and each curve that meets them at no rate. The SLO is met if there is none.
+    /// For each condition, the worst point that exceeds it, and the worst that misses it only because of a warning. Each curve that
+    /// meets the conditions at no rate is a miss too. The SLO is met if there is none.
     pub(super) misses: Vec<Miss>,
     /// The points that meet it, if only some do.
     pub(super) met_at: Option<Scope>,
@@ -166,7 +167,7 @@ pub(super) struct Value {
     pub(super) reference: Option<f64>,
 }
 
-/// What a downtime covers, if it is not an outage of the whole service.
+/// The extent of a downtime that is not an outage of the whole service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Extent {

@@ -27,7 +27,7 @@ impl<'a> Ranking<'a> {
     pub(super) fn of(cells: &Cells<'_>, row: &'a Row<'a>) -> Option<Self> {
         let (figure, mut rivals) = (cells.figure, row.rivals());
         rivals.get(1)?;
-        let cost = |cell: &Cell<'_>| if figure.more_is_better { -cell.value() } else { cell.value() };
+        let cost = |cell: &Cell<'_>| cost(figure, cell.value());
         rivals.shared_sort_by(|a, b| cost(a).total_cmp(&cost(b)));
         // The figures of a fault measure just the service that it cost.
         let rules_out =
@@ -64,9 +64,15 @@ impl<'a> Ranking<'a> {
     }
 }
 
+/// Returns a number that is higher for a worse value.
+pub(super) fn cost(figure: Figure, value: f64) -> f64 {
+    if figure.more_is_better { -value } else { value }
+}
+
 fn all_ruled_out(cells: &[(&Cell<'_>, &'static str)]) -> Obstacle {
     let is_seldom = |(cell, _): &&(&Cell<'_>, _)| {
-        cell.doubts.iter().all(|doubt| doubt.trouble.severity != TroubleSeverity::Failing || doubt.share < 0.5)
+        let failing = cell.doubts.iter().filter(|doubt| doubt.trouble.severity == TroubleSeverity::Failing);
+        failing.map(|doubt| doubt.share).reduce(f64::max).is_some_and(|share| share < 0.5)
     };
     Obstacle::AllRuledOut {
         doubts: distinct(cells.iter().map(|(_, doubt)| doubt)),

@@ -7,6 +7,7 @@ use serde_json::{Value as Json, json};
 
 use super::cells::Cell;
 use super::findings::{MIN_GAIN, Measurement, Metric, Miss, NarrowMargin, Slo, SloRate};
+use super::ranking::cost;
 use super::wording::miss_text;
 use crate::analysis::curves::{Curve, Step};
 use crate::analysis::limits::{Cause, Limit, Limits};
@@ -165,11 +166,6 @@ fn worst_if_narrow(limit: &Limit, point: &Point) -> Option<f64> {
         return None;
     }
     values.into_iter().reduce(|a, b| figure.worse(a, b))
-}
-
-/// Returns a number that is higher for a worse value.
-fn cost(figure: Figure, value: f64) -> f64 {
-    if figure.more_is_better { -value } else { value }
 }
 
 fn highest_rate(limits: &Limits, group: &Group, curve: &Curve<'_>) -> SloRate {

@@ -165,7 +165,7 @@ impl Words<'_> {
                 &format!("of {}", best.name),
             );
         }
-        // One whose value is far from the best must not stand among the leaders, ahead of a nearer one that is shown to be worse.
+        // A noisy candidate far from the best is not listed as a leader: it would rank above closer ones that are known to be worse.
         let is_far = |it: &Comparison| it.ratios.is_some_and(is_large);
         open.retain(|name| !unclear.iter().any(|it| it.name == *name && is_far(it)));
         let level: Vec<&String> = [&best.name].into_iter().chain(&best.tied).collect();
@@ -236,7 +236,9 @@ impl Words<'_> {
     fn no_effect(&self, share: f64, scope: &Scope) -> String {
         let text = format!("no effect on {}{}{}", self.metric, scope.suffix(), within(share));
         let mut values = self.effect.comparisons.iter().flat_map(|it| &it.values);
-        if self.figure.combine == Combine::Sum && values.all(|it| it.value == 0.0) {
+        // Points that are not compared may have had cases.
+        let has_all_points = self.effect.ruled_out.is_empty() && self.effect.no_recommendation.is_empty();
+        if self.figure.combine == Combine::Sum && has_all_points && values.all(|it| it.value == 0.0) {
             return format!("{text}: this run had no case, which does not exclude one under other faults");
         }
         text
