@@ -65,12 +65,21 @@ impl<'a> Curve<'a> {
     /// not sustained even if they sustained it by luck, and a failed step counts as limited by the cluster.
     pub(super) fn with_max_throughput(mut self) -> Self {
         self.saturated = self.find_saturated();
-        if let Some(max) = self.overloaded_throughput()
-            && max.values.len() >= MIN_ROUNDS
-            && !self.lightest().is_virtual()
-            && [self.limit(), self.saturated().and_then(|step| step.shortfall)].contains(&Some(Shortfall::Cluster))
-        {
-            let failed = self.steps.iter_mut().skip(1).filter(|step| step.rate > max.value || !step.holds());
+        if self.lightest().is_virtual() {
+            return self;
+        }
+        let Some(max) = self.overloaded_throughput() else { return self };
+        let is_known = max.values.len() >= MIN_ROUNDS;
+        let is_cluster_limited = if is_known {
+            [self.limit(), self.saturated().and_then(|step| step.shortfall)].contains(&Some(Shortfall::Cluster))
+        } else {
+            // A lower bound gets no further rounds, so one stall of the generator in the first three must not make it one.
+            self.lightest().has_auto_repetitions
+                && self.past_top().iter().any(|step| step.shortfall == Some(Shortfall::Cluster))
+        };
+        if is_cluster_limited {
+            let failed =
+                self.steps.iter_mut().skip(1).filter(|step| is_known && step.rate > max.value || !step.holds());
             failed.for_each(|step| step.shortfall = Some(Shortfall::Cluster));
         }
         self
@@ -239,7 +248,7 @@ const ONE_STEP: f64 = 1.12;
 mod tests {
     use std::path::Path;
 
-    use quorumbench_harness::results::{CommandCost, POINT_SCHEMA, StoredRun};
+    use quorumbench_harness::results::{CommandCost, POINT_SCHEMA, Shortfall, StoredRun};
     use serde_json::{Value as Json, json};
 
     use crate::analysis::points::groups;
@@ -311,6 +320,30 @@ mod tests {
         let [zab, paxos] = [(Some(1.8e6), None), (Some(7.1e5), None)];
         assert_eq!(overloads(&[1_400_000]), [(Some(1.4e6), Some(1.8e6)), zab, paxos]);
         assert_eq!(overloads(&[1_400_000, 1_800_000]), [zab, zab, paxos]);
+    }
+
+    #[test]
+    fn ten_windows_and_not_three_tell_that_the_generator_is_the_bottleneck() {
+        let limit = |lagging: &[u32], rounds: usize| {
+            let rates = [(100_000, 3), (900_000, 3), (1_250_000, 3), (1_800_000, rounds)];
+            let lines = rates.into_iter().flat_map(|(rate, rounds)| {
+                (0..rounds).map(move |round| {
+                    let mut line = window(rate, round, 1_000_000);
+                    if lagging.contains(&rate) {
+                        line["send_lag_ns"]["p90"] = line["response_ns"]["p90"].clone();
+                    }
+                    line
+                })
+            });
+            let run = StoredRun::of_lines(Path::new("x"), json!({"spec": {"run": {"repetitions": "auto"}}}), lines);
+            let groups = groups(&[run]).expect("valid lines");
+            let curve = groups[0].curves().remove(0);
+            (curve.limit(), curve.max_throughput().expect("a rate is sustained").values.len())
+        };
+        assert_eq!(limit(&[1_250_000], 3), (Some(Shortfall::Cluster), 3));
+        assert_eq!(limit(&[1_250_000], 10), (Some(Shortfall::Cluster), 10));
+        assert_eq!(limit(&[1_250_000, 1_800_000], 3), (Some(Shortfall::Generator), 0));
+        assert_eq!(limit(&[1_250_000, 1_800_000], 10), (Some(Shortfall::Generator), 0));
     }
 
     #[test]
