@@ -135,7 +135,9 @@ fn interference(group: &Group) -> Option<Caveat> {
 }
 
 fn slow_baseline(group: &Group) -> Option<Caveat> {
-    let points = group.points.iter().filter(|point| point.share_warned("slow_floor") > 0.5).count();
+    // The single rates of a measured curve are not compared with the baseline's, and have too few windows for that.
+    let compared = group.points.iter().filter(|point| point.is_virtual() || !point.is_scouted);
+    let points = compared.filter(|point| point.share_warned("slow_floor") > 0.5).count();
     (points > 0).then_some(Caveat::SlowBaseline { points })
 }
 
