@@ -148,10 +148,31 @@ impl Conductor for Outlet {
 
 /// Sends a replica's traces, which an agent holds until the point is over.
 pub(super) fn send_applied(outlet: &Outlet, traces: &[ReplicaTrace]) -> io::Result<()> {
-    traces.iter().try_for_each(|&ReplicaTrace { group, ref applied, ref skipped, ref stored, .. }| {
-        let applied = applied.chunks(PIECE).map(|piece| ToConductor::Applied(group, piece.into()));
-        let skipped = skipped.chunks(PIECE).map(|piece| ToConductor::Skipped(group, piece.into()));
-        let stored = stored.chunks(PIECE).map(|piece| ToConductor::Stored(group, piece.into()));
-        applied.chain(skipped).chain(stored).try_for_each(|message| outlet.send_for_later(&message))
-    })
+    traces.iter().flat_map(trace_messages).try_for_each(|message| outlet.send_for_later(&message))
+}
+
+/// Returns the messages of a trace. A kill may cut them off anywhere, so snapshots come first: without its snapshot, a batch that was
+/// applied after it would seem to have skipped slots.
+fn trace_messages(trace: &ReplicaTrace) -> impl Iterator<Item = ToConductor<'_>> {
+    let group = trace.group;
+    let skipped = trace.skipped.chunks(PIECE).map(move |piece| ToConductor::Skipped(group, piece.into()));
+    let applied = trace.applied.chunks(PIECE).map(move |piece| ToConductor::Applied(group, piece.into()));
+    let stored = trace.stored.chunks(PIECE).map(move |piece| ToConductor::Stored(group, piece.into()));
+    skipped.chain(applied).chain(stored)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_trace_that_a_kill_cuts_off_has_the_snapshot_before_each_applied_batch() {
+        let trace = ReplicaTrace {
+            skipped: vec![Skipped { after: 0, upto: 40 }],
+            applied: vec![Applied { slot: 41, sequence: 40, client: 3, commands: 1, content: 0 }],
+            ..ReplicaTrace::default()
+        };
+        let messages: Vec<_> = trace_messages(&trace).collect();
+        assert!(matches!(messages[..], [ToConductor::Skipped(..), ToConductor::Applied(..)]), "{messages:?}");
+    }
 }
