@@ -26,7 +26,7 @@ pub(super) struct Watchers {
 struct Progress {
     /// Watches that a member has confirmed.
     begun: u64,
-    /// The last version of each prefix, once the load is over, and the time until which watchers wait for them.
+    /// The last version of each prefix, once the load is over, and the time from which watchers wait for them.
     goal: Option<(Vec<u64>, Instant)>,
 }
 
@@ -35,6 +35,7 @@ struct Watcher {
     progress: Arc<Mutex<Progress>>,
     /// The last version of each prefix that it knows of; `None` until its watch is confirmed, and 0 to go on from now.
     seen: Vec<Option<u64>>,
+    last_event_at: Option<Instant>,
     report: WatcherReport,
 }
 
@@ -48,6 +49,7 @@ impl Watchers {
                 seen: vec![None; service.layout.folders as usize],
                 service,
                 progress,
+                last_event_at: None,
                 report: WatcherReport::default(),
             };
             let start = || spawn_named(format!("watcher {index}"), move || watcher.run(index));
@@ -75,7 +77,7 @@ impl Watchers {
             let last = &mut versions[(write.key % service.layout.folders) as usize];
             *last = write.version.unwrap_or_default().max(*last);
         }
-        self.progress.lock().goal = Some((versions, Instant::now() + PATIENCE));
+        self.progress.lock().goal = Some((versions, Instant::now()));
         let ended: Vec<_> = self.threads.drain(..).map(join).collect();
         if !ended.is_empty() && service.point.is_attached() {
             // Until a member has noticed their end, it would send them an event for each key that is removed.
@@ -127,7 +129,7 @@ impl Watcher {
 
     fn take_replies(&mut self, connection: &mut MemberConnection) -> io::Result<()> {
         let at_ns = self.service.control.clock().now().0;
-        let mut has_ended = false;
+        let (mut has_ended, events) = (false, self.report.events.len());
         for (folder, reply) in connection.replies().drain(..) {
             let seen = &mut self.seen[folder as usize];
             match reply {
@@ -148,18 +150,24 @@ impl Watcher {
                 _ => has_ended = true,
             }
         }
+        if self.report.events.len() > events {
+            self.last_event_at = Some(Instant::now());
+        }
         if has_ended { Err(ErrorKind::ConnectionAborted.into()) } else { Ok(()) }
     }
 
     fn is_done(&self) -> bool {
-        let is_reached = |(versions, until): &(Vec<u64>, Instant)| {
-            Instant::now() > *until || versions.iter().zip(&self.seen).all(|(&last, seen)| seen.unwrap_or(0) >= last)
+        let is_reached = |(versions, since): &(Vec<u64>, Instant)| {
+            // A watcher that is still catching up has lost nothing.
+            let silent_since = self.last_event_at.unwrap_or(*since).max(*since);
+            silent_since.elapsed() > PATIENCE
+                || versions.iter().zip(&self.seen).all(|(&last, seen)| seen.unwrap_or(0) >= last)
         };
         self.progress.lock().goal.as_ref().is_some_and(is_reached)
     }
 }
 
-/// The longest wait for the last events.
+/// The longest wait for the next event, once the load is over.
 const PATIENCE: Duration = Duration::from_secs(20);
 const CLOSING_TIME: Duration = Duration::from_millis(250);
 const PAUSE: Duration = Duration::from_millis(20);

@@ -76,7 +76,12 @@ pub(super) fn examine(
                 None if *has_gap => found.missing += 1,
                 None => {
                     found.missing += 1;
-                    note(write.key, version, "is missing at");
+                    let is_last = version > last[(write.key % prefixes) as usize];
+                    note(
+                        write.key,
+                        version,
+                        if is_last { "is missing, like all later ones, at" } else { "is missing at" },
+                    );
                 }
             }
         }
@@ -116,9 +121,12 @@ mod tests {
 
     #[test]
     fn an_event_that_is_missing_repeated_or_out_of_order_is_named() {
-        for (versions, what) in
-            [(&[1, 2, 4][..], "3 is missing"), (&[1, 2, 3, 3, 4], "3 was repeated"), (&[3, 1, 2, 4], "1 came out")]
-        {
+        for (versions, what) in [
+            (&[2, 3, 4][..], "1 is missing at"),
+            (&[1, 2, 4], "3 is missing, like all later ones, at"),
+            (&[1, 2, 3, 3, 4], "3 was repeated"),
+            (&[3, 1, 2, 4], "1 came out"),
+        ] {
             assert!(found(versions).violation.is_some_and(|violation| violation.contains(what)), "{versions:?}");
         }
     }
