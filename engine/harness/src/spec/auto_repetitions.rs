@@ -82,6 +82,7 @@ mod tests {
         assert!(error.contains("`run.budget` does nothing with `run.repetitions` 4"), "{error}");
         let spec = parse("run = { repetitions = 'auto', budget = '5s' }", &["repetitions=3"]).expect("valid");
         assert_eq!((spec.run().repetitions, spec.stopping_rule()), (3, None));
+        assert_eq!(spec.changes(), ["[run] repetitions=3"]);
     }
 
     #[test]

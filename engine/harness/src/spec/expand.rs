@@ -373,9 +373,7 @@ pub(super) fn idle(settings: &[Vec<Value>], is_overridden: impl Fn(&Key) -> bool
         let unset = key.default_value().is_some_and(|default| *values == [default]);
         let passed_over = !is_overridden(key) && rules.iter().any(|rule| is_overridden(rule.key));
         (!passed_over && !unset).then(|| {
-            let namesakes = point_keys().iter().copied().filter(|other| other.name == key.name);
-            let other =
-                namesakes.chain(guesses::meant(key.section, key.name)).find(|other| has_effect(other, settings));
+            let other = alternative(key, settings);
             let meant = other.map_or_else(String::new, |other| format!("set {other} if you mean that, or "));
             Conflict {
                 keys: [key, decides],
@@ -384,6 +382,17 @@ pub(super) fn idle(settings: &[Vec<Value>], is_overridden: impl Fn(&Key) -> bool
             }
         })
     })
+}
+
+/// Returns the key that a user may have meant by one that has no effect.
+fn alternative(key: &Key, settings: &[Vec<Value>]) -> Option<&'static Key> {
+    let namesakes = point_keys().iter().copied().filter(|other| other.name == key.name);
+    let effective = namesakes.chain(guesses::meant(key.section, key.name)).find(|other| has_effect(other, settings));
+    if effective.is_some() || settings[keys::position(&keys::PROTOCOL)].contains(&Value::Choice(key.section)) {
+        return effective;
+    }
+    // A key that needs a further setting is still closer than one of another protocol.
+    guesses::meant(key.section, key.name).find(|other| other.section != key.section)
 }
 
 /// Names the settings that break these rules.

@@ -92,6 +92,7 @@ mod tests {
         assert!(help(SIMULATED, "cluster.nodes = 5").starts_with("set `cluster.replicas` if you mean that"));
         assert!(help(GOSSIP, "cluster.replicas = 5").starts_with("set `cluster.nodes` if you mean that"));
         assert!(help(SIMULATED, "gossip.latency = '1ms'").starts_with("set `network.delay` if you mean that"));
+        assert!(help("", "gossip.latency = '1ms'").starts_with("set `network.delay` if you mean that"));
     }
 
     #[test]

@@ -524,8 +524,8 @@ impl Spec {
         let is_changed =
             |(key, values): &(&Key, &Vec<Value>)| key.default_value().is_some_and(|usual| **values != [usual]);
         let ignored = self.ignored();
-        let changed: Vec<_> =
-            self.written().filter(is_changed).filter(|(key, _)| !ignored.contains(&key.full_label())).collect();
+        let has_effect = |key: &Key| !ignored.contains(&key.full_label()) && expand::has_effect(key, &self.settings);
+        let changed: Vec<_> = self.written().filter(is_changed).filter(|(key, _)| has_effect(key)).collect();
         let setting = |(key, values): &(&Key, &Vec<Value>)| {
             format!("{}={}", key.label(), values.iter().map(Value::to_string).collect::<Vec<_>>().join(","))
         };
