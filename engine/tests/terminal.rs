@@ -17,7 +17,9 @@ use rustix::fs::{Mode, OFlags};
 use rustix::process::Signal;
 use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
 use rustix::termios::{LocalModes, Winsize, tcgetattr, tcsetwinsize};
-use support::desk::{Desk, MANY_POINTS, PATIENCE, one_server, signal};
+#[cfg(feature = "tui")]
+use support::desk::MANY_POINTS;
+use support::desk::{Desk, PATIENCE, one_server, signal};
 
 /// A pseudo-terminal whose other end the test controls.
 struct Terminal {
@@ -120,13 +122,14 @@ fn two_points() -> String {
 #[test]
 fn a_terminal_gets_a_bar_with_figures() {
     let (desk, terminal) = (Desk::new(&two_points()), Terminal::new());
-    let child = terminal.run(&desk, &[&["run", "x.toml", "--set", "until_answered=500"][..], &MANY_POINTS].concat());
-    for part in ["/2000 points", "measuring  rate=1000", "measuring  rate=2000", "/s, p99 ", " left"] {
+    // Of more than a hundred points, only a few get a line of their own.
+    let child = terminal.run(&desk, &["run", "x.toml", "--set", "until_answered=1000", "--set", "repetitions=50"]);
+    for part in ["/100 points", "measuring  rate=1000", "measuring  rate=2000", "/s, p99 ", " left"] {
         terminal.shows(part);
     }
     terminal.shows("rate=1000: ");
     terminal.shows(" commands/s, p50 ");
-    let is_later = |done: u32| terminal.text().contains(&format!(" {done}/2000 points"));
+    let is_later = |done: u32| terminal.text().contains(&format!(" {done}/100 points"));
     wait_until("the bar advances", || (1..100).any(is_later));
     signal(&child, Signal::INT);
     assert_eq!(code(child, &terminal), Some(1));

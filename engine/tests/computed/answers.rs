@@ -456,7 +456,7 @@ fn every_fan_out_that_misses_nodes_is_marked() {
 
 #[test]
 #[ignore = "long"]
-fn the_cheapest_digest_depends_on_the_rate_of_updates() {
+fn a_short_window_is_the_cheapest_digest_and_peeling_back_ties_under_many_updates() {
     let ran = Answered::bundled("gossip-digests", &[]);
     // With many updates, peeling back ties with the best window.
     ran.says(

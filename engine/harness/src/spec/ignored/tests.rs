@@ -147,13 +147,12 @@ fn no_key_vanishes_on_any_transport() {
             untried.push(key.full());
             continue;
         };
-        let config = toml_text(&config);
+        let (config, name) = (toml_text(&config), key.full_label());
         for transport in TRANSPORTS {
             // A refusal loses nothing either.
             let Ok(spec) = Spec::parse(&config, "x.toml", &[format!("transport={}", transport.name)]) else { continue };
             let is_kept = changed(&spec.settings).any(|each| is(each, key)) && spec.uses(key);
-            let is_named =
-                spec.ignored().contains(&key.full()) && spec.note().unwrap_or_default().contains(&key.full());
+            let is_named = spec.ignored().contains(&name) && spec.note().unwrap_or_default().contains(&name);
             let is_needless = is(key, &EMULATION) && transport.name == TransportName::Sim.name();
             assert!(is_kept != is_named || is_needless, "{key} over {}:\n{config}", transport.name);
         }
