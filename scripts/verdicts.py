@@ -3,10 +3,11 @@
 
     scripts/verdicts.py PROGRAM [PART...]
 
-| part | runs ten times | goal |
+| part | runs | goal |
 |---|---|---|
-| `default` | `quorumbench run` | each takes at most 90 s, and has a result and a bottleneck; its ratios are known to 7 %; the mean ratio lies in eight intervals |
-| `copies` | Raft against a copy of itself | called different at most once; with 15 % less throughput in the copy's windows, found nine times |
+| `default` | `quorumbench run`, ten times | each takes at most 90 s, and has a result and a bottleneck; its ratios are known to 7 %; the mean ratio lies in eight intervals |
+| `copies` | Raft against a copy of itself, ten times | called different at most once; with 15 % less throughput in the copy's windows, found nine times |
+| `windows` | `quorumbench run`, and then windows of 5 s | most are sustained at 0.8 of a protocol's max throughput, and most are not at 1.25 of it |
 """
 
 import json
@@ -22,6 +23,7 @@ from pathlib import Path
 RUNS = 10
 MAX_SECONDS = 90
 MAX_PRECISION = 0.07
+LONG_WINDOWS = 3
 # The election timeout changes nothing without a fault.
 COPIES = ["--set", "protocol=raft", "--set", "election_timeout=300ms,301ms", "--set", "question.by=election_timeout",
           "--set", "budget=40s"]
@@ -95,8 +97,27 @@ def copies(program: str, out: str) -> list[str]:
     return [] if different <= 1 and found >= RUNS - 1 else ["the error rates for a copy are too high"]
 
 
+def long_windows(program: str, out: str) -> list[str]:
+    """Returns the goals that were missed."""
+    missed = []
+    for curve in run(program, "--out", out)["curves"]:
+        protocol = curve["axes"]["protocol"]
+        if protocol == "star":
+            continue
+        rates = [round(share * curve["max_throughput"]) for share in (0.8, 1.25)]
+        settings = [f"protocol={protocol}", f"rate={rates[0]},{rates[1]}", "duration=5s", f"repetitions={LONG_WINDOWS}"]
+        points = run(program, "--out", out, *(f"--set={setting}" for setting in settings))["points"]
+        sustained = [point for point in points if not any(text.startswith("overloaded") for text in point["warnings"])]
+        below, above = (sum(point["axes"]["rate"] == rate for point in sustained) for rate in rates)
+        text = f"{protocol} sustained {rates[0]:,}/s in {below} of {LONG_WINDOWS} windows, and {rates[1]:,}/s in {above}"
+        print(text, flush=True)
+        if not above < LONG_WINDOWS / 2 < below:
+            missed.append(text)
+    return missed
+
+
 def main() -> None:
-    parts = {"default": default_runs, "copies": copies}
+    parts = {"default": default_runs, "copies": copies, "windows": long_windows}
     program, *chosen = sys.argv[1:] or [""]
     if not program or set(chosen) - set(parts):
         sys.exit(__doc__)
