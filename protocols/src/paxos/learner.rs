@@ -58,6 +58,10 @@ pub(super) struct Other {
     durable: Slot,
     /// The progress last sent to this node as an answer since the last heartbeat.
     answered: Slot,
+    /// The slot that the node last asked for.
+    asked: Slot,
+    /// The last slot sent in answer to that.
+    sent: Slot,
     /// The snapshot being sent to the node.
     pub(super) transfer: Option<Transfer>,
     /// Heartbeats since the node last acknowledged a part of the snapshot.
@@ -118,6 +122,8 @@ impl Learner {
         let slot = self.next();
         let known = accepted.is_some_and(|accepted| accepted.ballot == ballot);
         let (message, value) = if known {
+            // Only a node that takes part again is sure to have caught up: what it hears of the others may be old.
+            self.asked.patience = 1;
             (Message::Chosen(Chosen { slot, ballot, durable: Slot::ZERO }), Payload::EMPTY)
         } else {
             (Message::Learn(Proposal { slot, ballot }), body.clone())
@@ -140,6 +146,12 @@ impl Learner {
         }
     }
 
+    /// Notes the arrival of a slot that this node has already. It has asked too soon, and the next answer queues behind such copies.
+    pub(super) fn on_copy(&mut self, now: Nanos) {
+        self.asked.patience = MAX_PATIENCE;
+        self.asked.again_at = now.later(MAX_PATIENCE * self.heartbeat);
+    }
+
     pub(super) fn on_standing(&mut self, from: NodeId, chosen: &Chosen) {
         let other = &mut self.others[from.0 as usize];
         other.durable = other.durable.max(chosen.durable);
@@ -151,6 +163,9 @@ impl Learner {
     }
 
     /// Sends a window of slots with their values.
+    ///
+    /// A node that has made progress since its last request may still be receiving the answer, so it gets only what follows that.
+    /// If a slot was lost, it asks for the same one again.
     pub(super) fn on_ask(&mut self, site: &Site, from: NodeId, slot: Slot, out: &mut Outbox) {
         let other = &mut self.others[from.0 as usize];
         other.silent = 0;
@@ -164,7 +179,9 @@ impl Learner {
         other.transfer = None;
         (self.sending, self.lacking) = (self.sending.without(from), self.lacking.without(from));
         let last = self.log.last().0.min(slot.0 + self.window as u64 - 1);
-        for slot in (slot.0..=last).map(Slot) {
+        let first = if slot > other.asked { slot.max(other.sent + 1) } else { slot };
+        (other.asked, other.sent) = (slot, Slot(last));
+        for slot in (first.0..=last).map(Slot) {
             let Some(entry) = self.log.get(slot) else { return };
             let Some(ballot) = Ballot::read(entry.stamp) else { return };
             site.send(Recipients::One(from), Message::Learn(Proposal { slot, ballot }), entry.body.clone(), out);
@@ -195,7 +212,7 @@ impl Learner {
     fn ask(&mut self, site: &Site, now: Nanos, out: &mut Outbox) {
         let last = self.log.last();
         let Some((slot, whom)) = self.ahead.filter(|&(slot, _)| slot > last) else {
-            (self.ahead, self.asked.patience) = (None, 1);
+            self.ahead = None;
             return;
         };
         let asked = &mut self.asked;

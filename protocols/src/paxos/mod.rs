@@ -164,6 +164,8 @@ impl Paxos {
             Message::Learn(Proposal { slot, ballot }) => {
                 if slot == self.slot() {
                     self.learn(ballot, &frame.body, out);
+                } else if slot < self.slot() {
+                    self.learner.on_copy(now);
                 } else if !self.site.is_voter() {
                     self.learner.hear(from, slot);
                 }

@@ -21,7 +21,7 @@ pub(super) struct CatchingUp {
     stalled: u32,
     /// Heartbeats since its last request, or the last decision that a peer sent.
     unasked: u64,
-    /// Requests since then. Each doubles the wait for the next, because an answer of many blocks takes long.
+    /// Requests since it fell behind. Each doubles the wait for the next, because a large block takes long.
     tries: u32,
     chunk: usize,
     prng: Prng,
@@ -83,9 +83,10 @@ impl CatchingUp {
         }
     }
 
-    /// Notes that a peer has sent a decision, which more may follow.
+    /// Notes that a peer has sent a decision, which more may follow. One that it has already counts too: another request would
+    /// only add more copies to that queue.
     pub(super) fn on_decision(&mut self) {
-        (self.unasked, self.tries) = (0, self.tries.min(1));
+        self.unasked = 0;
     }
 
     pub(super) fn on_received(&mut self, from: NodeId, [slot, offset, ..]: [u64; 6]) {

@@ -155,6 +155,8 @@ impl<C: Cryptography> Tendermint<C> {
         }
         if kind == Kind::Status {
             self.catching_up.on_status(from, height, detail);
+        } else if kind == Kind::Decided {
+            self.catching_up.on_decision();
         }
         Ok(())
     }

@@ -29,7 +29,6 @@ impl<C: Cryptography> Tendermint<C> {
                 self.check_certificate(&votes, Precommit, block.id)?;
                 self.add_votes(now, &votes);
                 self.decide(now, &block, votes, out);
-                self.catching_up.on_decision();
                 if detail == 1 {
                     self.catching_up.ask(self.site, from, self.height.number, out);
                 }
