@@ -26,9 +26,9 @@ fn leader_dies(transport: &str, more: &[&str]) -> (Outcome, Trace) {
 /// The election timeout outlasts the test, so only the closed connections can start the election.
 #[test]
 #[ignore = "long"]
-fn zab_elects_when_the_connections_of_its_leader_close() {
+fn followers_can_elect_when_the_connections_of_their_leader_close() {
     for transport in ["transport=mem", "transport=tokio-tcp", "transport=tcp"] {
-        let set = [transport, "protocol=zab", "election_timeout=10m", "resend=10m"];
+        let set = [transport, "protocol=zab", "on_disconnect=elect", "election_timeout=10m", "resend=10m"];
         let (outcome, _) = checked(&set, &[Fault::new(Duration::ZERO, FaultKind::Kill)]);
         support::assert_succeeded(&outcome);
         assert!(outcome.faults[0].leader_ns.is_some(), "{transport}: {:?}", outcome.events);

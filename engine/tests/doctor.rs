@@ -162,6 +162,7 @@ const BAD: &[(&str, &str, &str, Severity)] = &[
     ("/proc/sys/net/core/rmem_max", "212992", "network.receive_buffer", Severity::Note),
     ("/proc/sys/net/core/wmem_max", "212992", "network.send_buffer", Severity::Note),
     ("/proc/sys/net/ipv4/tcp_rmem", "4096 87380 174760", "network.tcp_buffer", Severity::Note),
+    ("/proc/sys/net/ipv4/tcp_wmem", "4096 16384 131072", "network.tcp_buffer", Severity::Note),
     ("/proc/sys/net/ipv4/tcp_slow_start_after_idle", "1", "network.slow_start", Severity::Note),
     ("/proc/irq/31/smp_affinity_list", "0", "nic.interrupts", Severity::Note),
     ("/proc/sys/kernel/io_uring_disabled", "2", "io_uring.allowed", Severity::Note),

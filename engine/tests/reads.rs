@@ -54,7 +54,7 @@ fn leadership_that_is_handed_over_answers_no_read_wrongly() {
 /// In ZAB, followers and observers ask the leader which slot a read must see.
 #[test]
 fn under_zab_every_replica_answers_linearizable_reads() {
-    let set = ["protocol=zab", "mode=index", "transport=sim", "observers=1", "duration=30ms"];
+    let set = ["protocol=zab", "mode=index", "followers=true", "transport=sim", "observers=1", "duration=30ms"];
     let (outcome, _) = support::checked::checked(&set, &[]);
     assert!(outcome.totals.iter().all(|replica| replica.reads > 0), "{:?}", outcome.totals);
 }
@@ -67,7 +67,7 @@ fn under_zab_followers_answer_linearizable_reads_on_real_threads() {
     for (world, observers, faults) in
         [(MEM, "observers=1", &[][..]), (TCP, "observers=1", &[]), (MEM, "observers=0", &[death])]
     {
-        let set = [world, &["protocol=zab", "mode=index", observers]].concat();
+        let set = [world, &["protocol=zab", "mode=index", "followers=true", observers]].concat();
         let (outcome, _) = support::checked::checked(&set, faults);
         let reading = outcome.totals.iter().filter(|replica| replica.reads > 0).count();
         assert!(reading >= 2, "{set:?}: {:?}", outcome.totals);

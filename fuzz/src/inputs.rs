@@ -5,7 +5,7 @@ use std::fs;
 use std::path::Path;
 
 use bytes::BytesMut;
-use quorumbench::fuzzing::{is_printed, is_trace};
+use quorumbench::fuzzing::{is_printed, is_slot, is_trace};
 use quorumbench::host::doctor::{Counts, examine};
 use quorumbench::host::{Root, Tuning};
 use quorumbench::machine::{Kv, Machine};
@@ -43,6 +43,8 @@ pub const PARSERS: &[Parser] = &[
     ("Tcp: OutSegs RetransSegs\nTcp: 1000 5\n  30: 1 0 eth0-rx-0\nMax open files  64  64  files\n", is_host),
     ("0-1,4", is_host),
     ("", |mut bytes| Sessions::decode(&mut bytes).is_some()),
+    // The head of a bundle of two batches.
+    ("", |bytes| is_slot(&[&[0xff; 4][..], &2_u32.to_le_bytes(), &[0xff; 8], &[0; 8], bytes].concat())),
     ("", restores::<Kv>),
     ("", restores::<Bank>),
     ("", decodes::<LwwMap>),

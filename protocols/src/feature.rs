@@ -20,5 +20,8 @@ crate::names! {
         OrderedLinks = "ordered-links": "frames between two nodes may be lost, but must not be reordered or repeated",
         CommitNotice = "commit-notice": "the leader announces commits at once or with its next message, as its \
                                          settings say",
+        OnDisconnect = "on-disconnect": "followers start an election when the leader's connection closes, if their \
+                                         settings say so",
+        FastLinks = "fast-links": "its leader may change again and again if bulk data delays its heartbeats",
     }
 }

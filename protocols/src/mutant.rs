@@ -221,6 +221,10 @@ mutants! {
     MPO: "an observer's acceptance is counted in a quorum", seen in "our own",
         found as "only what is chosen is learned" | "committed slots never change" | "state machine safety"
             | "nothing acknowledged is lost", in "multipaxos";
+    MPC: "a follower starts an election while the leader's heartbeats queue behind its catch-up", seen in "our own",
+        found as "recovery under one leader", in "multipaxos";
+    MPR: "each repeated prepare brings all accepted values again, and votes queue behind them", seen in "our own",
+        found as "recovery under one leader", in "multipaxos";
     P5a: "a new leader does not take the highest ballot's value of a slot", seen in "our own",
         found as "only one value is chosen" | "committed slots never change" | "state machine safety", in "multipaxos";
     P5b: "a new leader leaves holes", seen in "our own",

@@ -46,8 +46,10 @@ crate::names! {
     }
 }
 
-/// The name of that setting. A protocol's own keys have no dot.
+// Names of the settings that several protocols share. A protocol's own keys have no dot.
 const COMMIT_NOTICE: &str = "cluster.commit_notice";
+const ON_DISCONNECT: &str = "cluster.on_disconnect";
+const FOLLOWER_READS: &str = "reads.followers";
 
 impl Settings {
     /// Sets the value of a key.
@@ -67,6 +69,29 @@ impl Settings {
     /// Returns the time at which followers hear of a commit; `None` leaves it to the protocol.
     pub fn commit_notice(&self) -> Option<CommitNotice> {
         CommitNotice::named(self.text(COMMIT_NOTICE).ok()?)
+    }
+
+    /// Sets whether a follower starts an election as soon as its leader's connection closes.
+    #[must_use]
+    pub fn with_election_on_disconnect(self, elects: bool) -> Self {
+        self.with(ON_DISCONNECT, Setting::Switch(elects))
+    }
+
+    /// Returns whether a follower starts an election as soon as its leader's connection closes, in a protocol that lists
+    /// [`Feature::OnDisconnect`](crate::Feature::OnDisconnect); `None` leaves it to the protocol.
+    pub fn elects_on_disconnect(&self) -> Option<bool> {
+        self.switch(ON_DISCONNECT).ok()
+    }
+
+    /// Sets whether followers of ZAB serve linearizable reads. Without this they do, whatever their [`Config`](crate::Config) says.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_follower_reads(self, serves: bool) -> Self {
+        self.with(FOLLOWER_READS, Setting::Switch(serves))
+    }
+
+    pub(crate) fn follower_reads(&self) -> Option<bool> {
+        self.switch(FOLLOWER_READS).ok()
     }
 
     /// Returns the value of a key whose default is `true` or `false`.

@@ -18,6 +18,8 @@ pub(crate) struct ElectionTimer {
     /// The time until which this node supports only elections that the leader asked for. A leader that it no longer
     /// remembers may rely on its last answer for a lease.
     quiet_until: Nanos,
+    /// True if a follower gives up its leader as soon as their connection closes.
+    pub(crate) elects_on_disconnect: bool,
 }
 
 /// A node's part in the very first election of its cluster.
@@ -32,6 +34,11 @@ enum FirstElection {
 /// Election timeouts for which the others wait for the preferred first leader, which may start later than they do.
 pub(crate) const FIRST_TIMEOUTS: u64 = 5;
 
+/// Returns the time that an election leaves all voters to notice it: a heartbeat, up to `ZooKeeper`'s *finalizeWait* of 200 ms.
+pub(crate) fn election_delay(heartbeat: u64) -> u64 {
+    heartbeat.min(200_000_000)
+}
+
 impl ElectionTimer {
     /// Creates a timer that has already expired, since the time is not known yet; the first timeout arms it.
     pub(crate) fn new(shortest: Nanos, seed: u64) -> Self {
@@ -42,6 +49,7 @@ impl ElectionTimer {
             first: None,
             recovered: false,
             quiet_until: Nanos::ZERO,
+            elects_on_disconnect: false,
         }
     }
 
@@ -83,6 +91,13 @@ impl ElectionTimer {
         self.at = now.later(self.shortest.saturating_add(self.prng.below(self.shortest)));
     }
 
+    /// Shortens the timeout after the leader's connection has closed. All followers see that at once, so each draws its own time
+    /// around the [`election_delay`], or they would split the vote.
+    pub(crate) fn hurry(&mut self, now: Nanos, heartbeat: u64) {
+        let delay = election_delay(heartbeat).max(1);
+        self.at = self.at.min(now.later(delay / 2 + self.prng.below(delay)));
+    }
+
     /// Starts waiting for a leader at `now`. The first election has its own timing if nobody has led yet and there is a
     /// preferred leader.
     pub(crate) fn await_leader(&mut self, now: Nanos, nobody_has_led: bool) {
@@ -104,6 +119,12 @@ impl ElectionTimer {
     /// Returns whether the timer was ever armed.
     pub(crate) fn is_armed(&self) -> bool {
         self.at > Nanos::ZERO
+    }
+
+    /// The time for which a follower that has answered its leader votes for no other node. A connection can close while the leader
+    /// lives, so followers that react to that grant no lease.
+    pub(crate) fn lease(&self) -> u64 {
+        if self.elects_on_disconnect { 0 } else { self.shortest }
     }
 
     /// The shortest timeout. For that long after its last message, no node may consider a leader dead.

@@ -20,6 +20,8 @@ pub(super) struct Breakdown {
     pub(super) bar: &'static str,
     /// The figures that an answer gives, after the question's percentile.
     pub(super) told: &'static [&'static str],
+    /// True if an answer also gives them at a curve's highest sustained rate, because the parts queue for different resources.
+    pub(super) is_told_under_load: bool,
     /// The columns of the report's table; none if the table of figures has them.
     pub(super) columns: &'static [&'static str],
     /// Returns the names of a point's parts; none unless there are several.
@@ -35,6 +37,7 @@ pub(super) const BREAKDOWNS: [Breakdown; 2] = [
         title: "Regions",
         bar: "the commands of one region's clients",
         told: &["p50"],
+        is_told_under_load: false,
         columns: &["p50", "p99", "mean", "max", "errors"],
         parts: Point::client_regions,
         figure: Figure::in_region,
@@ -45,6 +48,7 @@ pub(super) const BREAKDOWNS: [Breakdown; 2] = [
         title: "Operations",
         bar: "one kind of operation",
         told: &["p50", "p99"],
+        is_told_under_load: true,
         columns: &[],
         parts: Point::operations,
         figure: Figure::of_operation,

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorumbench_harness::figures::Figure;
-use quorumbench_harness::results::{Coordinates, PointResult, Shortfall, setting_of};
+use quorumbench_harness::results::{Coordinates, PointResult, Resource, Shortfall, setting_of};
 use quorumbench_harness::sorting::SharedSort;
 use serde_json::Value as Json;
 
@@ -193,6 +193,14 @@ impl<'a> Step<'a> {
         }
         let kinds = grouped(shortfalls, |&shortfall| shortfall);
         let (commonest, _) = kinds.into_iter().max_by_key(|(shortfall, alike)| (alike.len(), *shortfall))?;
+        // In virtual time the bottleneck knows better: a client whose NIC is full sends on time, and one that is late may still
+        // saturate the cluster.
+        let bottleneck = if self.point().is_virtual() { self.point().bottleneck() } else { None };
+        let commonest = match bottleneck.map(|bottleneck| bottleneck.resource) {
+            Some(Resource::Generator) => Shortfall::Generator,
+            Some(Resource::Cpu) if commonest == Shortfall::Generator => Shortfall::Cluster,
+            _ => commonest,
+        };
         // The scout has tried a higher limit.
         let is_capped = match self.point().scouted_end {
             Some(probe) => probe.shortfall == Some(Shortfall::InFlightLimit),

@@ -6,12 +6,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::LazyLock;
 
-use quorumbench_harness::results::{Coordinates, StoredRun, THREADS, setting_of};
+use quorumbench_harness::results::{Coordinates, Resource, StoredRun, THREADS, setting_of};
 use quorumbench_harness::sorting::InsertAll;
-use quorumbench_harness::spec::keys::PRELOAD;
+use quorumbench_harness::spec::keys::{self, PRELOAD};
 use quorumbench_harness::spec::value::AUTO;
-use quorumbench_harness::spec::{Key, PreloadName, Spec};
+use quorumbench_harness::spec::{Key, PreloadName, ProtocolName, Spec};
 use quorumbench_harness::text::json_text;
+use serde::Deserialize;
 use serde_json::Value as Json;
 
 use super::lists::distinct;
@@ -50,7 +51,12 @@ impl Defaults {
             let defaults: BTreeMap<_, _> =
                 keys.iter().filter_map(|key| Some((key.coordinate, default_in(run, key)?))).insert_all();
             let open = &open[run.name()];
+            let has_default_reads = default_in(run, &keys::FOLLOWERS).is_some();
             let aligned = |(mut at, lines): (Coordinates, Vec<Json>)| {
+                // Before ZAB had the key, its points lacked this coordinate.
+                if lines[0]["axes"]["protocol"] == ProtocolName::Zab.name() && lines[0]["axes"]["mode"] == "index" {
+                    at.entry(FOLLOWER_READS.into()).or_insert_with(|| (!has_default_reads).to_string());
+                }
                 at.retain(|axis, value| defaults.get(axis.as_str()) != Some(value));
                 at.extend(
                     choices(&lines[0]).filter(|&name| open.contains(name)).map(|name| (name.into(), AUTO.into())),
@@ -80,6 +86,15 @@ impl Defaults {
             let key = Spec::keys().iter().find(|key| key.coordinate == name);
             changed.push(ChangedDefault { name: key.map_or(name, |key| key.full()), values });
         }
+        for key in keys_with_effect(lines) {
+            let name = key.coordinate;
+            let values = [0, 1].map(|side| recorded(side, name).or(implied_choice(lines[side], name).map(Into::into)));
+            let is_new_default =
+                |side: usize| recorded(1 - side, name).is_none() && default_in(runs[side], key).is_some();
+            if is_new_default(0) || is_new_default(1) {
+                changed.push(ChangedDefault { name: key.full(), values });
+            }
+        }
         changed.retain(|default| default.values[0] != default.values[1]);
         changed
     }
@@ -90,6 +105,36 @@ pub(super) fn default_in(run: &StoredRun, key: &Key) -> Option<String> {
     let default = run.manifest.get("defaults").unwrap_or(&UNRECORDED)[key.section].get(key.name)?;
     (run.manifest["spec"][key.section][key.name] == *default).then(|| json_text(default))
 }
+
+/// Returns the keys that an older program lacked, and whose defaults can change the results of these lines.
+fn keys_with_effect(lines: [&Json; 2]) -> impl Iterator<Item = &'static Key> {
+    let has_faults = lines[0]["faults"][0].is_object();
+    let mut limits = lines.into_iter().flat_map(|line| [&line["limit"], &line["saturated"]]);
+    let fills_connection =
+        limits.any(|limit| Resource::deserialize(&limit["resource"]).ok() == Some(Resource::Connection));
+    let all = [(&keys::FOLLOWERS, true), (&keys::ON_DISCONNECT, has_faults), (&keys::SEND_BUFFER, fills_connection)];
+    all.into_iter().filter_map(|(key, has_effect)| has_effect.then_some(key))
+}
+
+/// Returns how a line's protocol behaves by itself: if it has no such key, or the program was older than the key.
+pub(super) fn implied_choice(line: &Json, name: &str) -> Option<&'static str> {
+    let protocol = ProtocolName::named(line["axes"]["protocol"].as_str()?)?;
+    let is_zab = protocol == ProtocolName::Zab;
+    match name {
+        FOLLOWER_READS if line["axes"]["mode"] == "index" && (is_zab || protocol.has_sync()) => Some("true"),
+        FOLLOWER_READS if ["index", "lease"].contains(&line["axes"]["mode"].as_str()?) => Some("false"),
+        ON_DISCONNECT if protocol.card().elects_on_disconnect => Some("elect"),
+        ON_DISCONNECT if protocol.has_leader() => Some("wait"),
+        FORMED_BY if protocol.is_leaderless() => Some("client"),
+        SEND_BUFFER => Some("off"),
+        _ => None,
+    }
+}
+
+pub(super) const FOLLOWER_READS: &str = "followers";
+pub(super) const FORMED_BY: &str = "formed_by";
+pub(super) const ON_DISCONNECT: &str = "on_disconnect";
+const SEND_BUFFER: &str = "send_buffer";
 
 /// Returns the way in which a line's protocol worked before that became a setting.
 fn unrecorded_choice(line: &Json, name: &str) -> Option<&'static Json> {

@@ -177,7 +177,7 @@ fn evaluate(job: &mut Job<'_>, examined: Examined) -> Result<(PointResult, Measu
     result.warnings.extend(early_overload(point, outcome).filter(|_| !result.is_warned(OVERLOADED)));
     result.warnings.extend(warnings.iter().find_map(malformed_frames));
     result.warnings.extend(unchecked(point, &result).filter(|_| experiment.check));
-    result.warnings.extend(placed::replica_behind(point, outcome, hosts.as_ref()));
+    result.warnings.extend(placed::replica_behind(point, &measured));
     let own: Vec<String> = registry::families().flat_map(|family| (family.warnings)(point, &result)).collect();
     result.warnings.extend(own);
     result.warnings.extend(settings::warnings(point, outcome, &result));
@@ -230,7 +230,7 @@ fn examine(
     }
     if has_logs {
         let claim = Claim::of(point, outcome.recording.tally.completed).under(point.faults(), point);
-        match trace.verify_claim(point.cluster.machine, claim) {
+        match trace.verify_point(point, claim) {
             Ok(verified) => (sum.checked_commands, sum.excuses) = (Some(verified.commands), false),
             Err(violation) if sum.excuses => {
                 sum.checked_commands = Some(claim.answered);

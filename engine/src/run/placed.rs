@@ -1,6 +1,6 @@
 //! The places of the nodes of a point, and warnings about them.
 
-use quorumbench_harness::cluster::{EventKind, Outcome};
+use quorumbench_harness::cluster::{EventKind, Measured, Outcome};
 use quorumbench_harness::remote::{HostsReport, LOOSE_NS, UNLISTED};
 use quorumbench_harness::results::HostsLine;
 use quorumbench_harness::sorting::SharedSort;
@@ -102,8 +102,10 @@ fn has_served(point: &Point, outcome: &Outcome, id: usize) -> bool {
     has_taken_commands || may_have_read || outcome.totals[id].reads > 0 || point.is_entry(id)
 }
 
-/// Warns of a replica that got far fewer commands than another, although no fault hit it.
-pub(super) fn replica_behind(point: &Point, outcome: &Outcome, hosts: Option<&HostsReport>) -> Option<String> {
+/// Warns of a replica that stored far fewer commands than another, although no fault hit it.
+pub(super) fn replica_behind(point: &Point, measured: &Measured) -> Option<String> {
+    let Measured { outcome, hosts, nodes, .. } = measured;
+    let stored = |id: usize| outcome.totals[id].commands.saturating_sub(nodes.each[id].unsynced_commands);
     let protocol = point.cluster.protocol;
     let has_one_log = protocol.has_log() && !protocol.is_system() && point.liar() == LiarName::None;
     let hits_any =
@@ -123,16 +125,17 @@ pub(super) fn replica_behind(point: &Point, outcome: &Outcome, hosts: Option<&Ho
         // A replica with other groups has other commands.
         let alike = members.clone().filter(|&other| groups[other].iter().all(|group| groups[id].contains(group)));
         // A replica that the quorum needs is behind the leader, and still a part of the cluster.
-        let mut counts: Vec<u64> = alike.map(|other| outcome.totals[other].commands).collect();
+        let mut counts: Vec<u64> = alike.map(stored).collect();
         counts.shared_sort_by(|a, b| b.cmp(a));
         let needed = if has_one_log && !protocol.is_floor() { point.quorums().phase2().min(counts.len()) } else { 1 };
         let most = *counts.get(needed.checked_sub(1)?)? as f64;
-        let own = outcome.totals[id].commands as f64;
+        let own = stored(id) as f64;
+        let suspect = if 2.0 * nodes.each[id].unsynced_commands as f64 > most - own { "disk" } else { "links" };
         (most - own > on_the_way.max(MAX_MISSING_SHARE * most)).then(|| {
             format!(
-                "replica_behind: replica {id}{} fell behind, and got only {} of {} commands, so the results are those \
-                 of a smaller cluster; check that replica and its links",
-                hosts.map(|hosts| format!(" on {}", hosts.names[id])).unwrap_or_default(),
+                "replica_behind: replica {id}{} fell behind, and stored only {} of {} commands, so the results are those \
+                 of a smaller cluster; check that replica and its {suspect}",
+                hosts.as_ref().map(|hosts| format!(" on {}", hosts.names[id])).unwrap_or_default(),
                 thousands(own),
                 thousands(most)
             )

@@ -1,12 +1,13 @@
 //! A run in virtual time, with its answer.
 
 use std::fs;
+use std::ops::Range;
 
 use quorumbench::bundled::CONFIGS;
 use serde_json::Value as Json;
 
 use crate::support::desk::Desk;
-use crate::support::reported::{answer_of, inside};
+use crate::support::reported::{answer_of, inside, lines};
 use crate::support::{edit_points, set_arguments};
 
 /// A run with `--json`, and its report.
@@ -25,6 +26,11 @@ impl Answered {
     /// Runs a cluster in virtual time, with these further lines in its config.
     pub(super) fn of_cluster(lines: &str, set: &[&str]) -> Self {
         Self::of(&format!("{CLUSTER}{lines}"), set)
+    }
+
+    /// Runs Raft, Multi-Paxos and ZAB in virtual time, with these further lines in their config.
+    pub(super) fn of_protocols(lines: &str, set: &[&str]) -> Self {
+        Self::of(&format!("{THREE_PROTOCOLS}{lines}"), set)
     }
 
     pub(super) fn of(config: &str, set: &[&str]) -> Self {
@@ -67,6 +73,30 @@ impl Answered {
         self.cells().iter().filter(|cell| cell["figure"] == figure).filter_map(|cell| cell["value"].as_f64()).collect()
     }
 
+    /// Returns a number of each stored line, by its JSON pointer.
+    #[track_caller]
+    pub(super) fn numbers(&self, place: &str) -> Vec<f64> {
+        self.lines().iter().map(|line| line.pointer(place).and_then(Json::as_f64).expect(place)).collect()
+    }
+
+    pub(super) fn lines(&self) -> Vec<Json> {
+        lines(&self.desk.only_run("results"))
+    }
+
+    /// Returns the most elections that any point had after its first.
+    pub(super) fn elections(&self) -> usize {
+        let count =
+            |line: &Json| line["events"].as_array().expect("events").iter().filter(|it| it["kind"] == "leader").count();
+        self.lines().iter().map(count).max().expect("a point") - 1
+    }
+
+    /// Checks that a number of every stored line is in a range.
+    #[track_caller]
+    pub(super) fn has(&self, place: &str, range: Range<f64>) {
+        let numbers = self.numbers(place);
+        assert!(numbers.iter().all(|number| range.contains(number)), "{place}: {numbers:?}, not in {range:?}");
+    }
+
     #[track_caller]
     pub(super) fn begins(&self, words: &str) {
         assert!(self.answer[0].starts_with(words), "{:#?}", self.answer);
@@ -93,6 +123,8 @@ impl Answered {
 
 pub(super) const CLUSTER: &str =
     "name = 'x'\ncluster.transport = 'sim'\nload.resend = '50ms'\nrun.warmup = '100ms'\nrun.duration = '2s'\n";
+pub(super) const THREE_PROTOCOLS: &str =
+    "name = 'x'\ncluster.transport = 'sim'\ncluster.protocol = ['raft', 'multipaxos', 'zab']\n";
 pub(super) const OPEN: &str = "rate=400";
 pub(super) const CLOSED: [&str; 3] = ["arrival=closed", "outstanding=4", "client_delay=5ms"];
 pub(super) const LEADER_DIES: &str = "faults = [{ at = '500ms', kind = 'kill' }]";

@@ -493,7 +493,13 @@ fn a_trade_off_has_both_sides_in_the_terminal() {
 #[test]
 fn reads_at_the_followers_of_one_candidate_are_not_equal() {
     let set = ["protocol=raft,zab", "machine=kv", "load.reads=0.5", "mode=index", "rate=100", "duration=200ms"];
-    Answered::of_cluster("", &set).says("Not equal: followers=false at protocol=raft; followers=true at protocol=zab");
+    // A stored run may be older than the key for ZAB.
+    let answer = Answered::of_cluster("", &set).after_edit(|_, line| {
+        if line["axes"]["protocol"] == "zab" {
+            line["axes"].as_object_mut().expect("axes").remove("followers");
+        }
+    });
+    assert!(answer.contains("Not equal: followers=false at protocol=raft; followers=true at protocol=zab"), "{answer}");
     Answered::of_cluster("", &[&set[..], &["followers=true"]].concat()).never_says("followers=false");
 }
 

@@ -123,6 +123,27 @@ fn the_remedy_names_the_key_that_limits_batches() {
     run.says("Raise batch.window or batch.bytes.");
 }
 
+#[test]
+fn the_bottleneck_is_found_in_any_group_and_the_remedy_names_the_key_in_effect() {
+    let shards = format!("{LARGE}\ncluster.replicas = 6\ncluster.groups = 2\ncluster.copies = 3");
+    let disks = "disks = [{ replica = 4, disk_bandwidth = '500KB' }, { replica = 5, disk_bandwidth = '500KB' }]";
+    Run::of(&format!("{shards}\n{disks}")).says("Raise disk_bandwidth in [[disks]]");
+    let links = [3, 4, 5].map(|from| format!("{{ from = {from}, to = 'replicas', bandwidth = '500KB' }}")).join(", ");
+    Run::of(&format!("{shards}\nlinks = [{links}]")).says("Raise its bandwidth in [[links]]");
+    Run::of(&format!("{LARGE}\ncost.command = '1ms'")).says("Lower cost.command.");
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn the_nic_of_a_single_client_makes_max_throughput_a_lower_bound() {
+    let config = "name = 'x'\ncluster = { transport = 'sim', replicas = 5, machine = 'kv' }\nnetwork.nic = '20Mbit'
+        reads.mode = 'stale'\nload = { payload = '2000B', reads = 1.0, keys = 'uniform:10', rate = [800, 2000] }
+        run = { warmup = '200ms', duration = '1s' }";
+    let ran = super::answered::Answered::of(config, &[]);
+    ran.says("a client's NIC");
+    assert_eq!(ran.document["curves"][0]["limit"], "generator");
+}
+
 /// Returns the text after the label `Bottleneck` in a terminal's output, up to the end of that line.
 fn bottleneck(out: &str) -> &str {
     out.lines().find_map(|line| line.strip_prefix("Bottleneck")).unwrap_or_default().trim_start()

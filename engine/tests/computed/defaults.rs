@@ -95,6 +95,29 @@ fn the_notice_of_commits_is_named_only_for_protocols_that_changed_it() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
+fn the_habits_that_zab_had_before_they_became_keys_are_named() {
+    let desk = measured(&format!(
+        "{CONFIG}cluster.protocol = ['raft', 'zab']\ncluster.machine = 'kv'\nreads.mode = 'index'
+        faults = [{{ at = '50ms', kind = 'kill', target = 'follower' }}]"
+    ));
+    edit_points(&night(&desk, 1, 1), |_, line| {
+        let axes = line["axes"].as_object_mut().expect("an object");
+        axes.remove("on_disconnect");
+        if axes["protocol"] == "zab" {
+            axes.remove("followers");
+        }
+    });
+    night(&desk, 2, 2);
+    let document = whole(&compare(&desk).out);
+    for change in
+        ["on_disconnect changed from elect to wait in 1 of 2", "followers changed from true to false in 1 of 2"]
+    {
+        assert!(document["notes"].to_string().contains(change), "{document}");
+    }
+}
+
+#[test]
 fn a_value_that_a_config_sets_is_no_default() {
     let desk = measured(CONFIG);
     night(&desk, 1, 1);

@@ -26,8 +26,15 @@ fn warns(point: &PointResult, name: &str) -> bool {
 
 #[test]
 fn zab_leaves_a_killed_leader_at_once_and_a_silent_one_after_its_timeout() {
-    let zookeeper =
-        ["protocol=zab", "election_timeout=10s", "heartbeat=1s", "duration=13s", "rate=50", "arrival=constant"];
+    let zookeeper = [
+        "protocol=zab",
+        "on_disconnect=elect",
+        "election_timeout=10s",
+        "heartbeat=1s",
+        "duration=13s",
+        "rate=50",
+        "arrival=constant",
+    ];
     let ran = through("{ at = '1s', kind = ['kill', 'pause', 'power-off'], for = '11500ms' }", &zookeeper);
     let [killed, paused, powered_off] = ["kill", "pause", "power-off"].map(|kind| gap_ms(ran.at("fault_kind", kind)));
     assert!((200..300).contains(&killed), "one wait for a better vote: {killed}");
@@ -51,7 +58,15 @@ fn waiting_commands_are_answered_within_a_few_round_trips_of_a_new_leader() {
 #[test]
 #[ignore = "long unless optimised"]
 fn clients_leave_a_silent_reader_or_proposer_long_before_they_would_resend() {
-    let reads = ["protocol=zab", "leader=2", "machine=kv", "load.reads=0.5", "keys=uniform:1000", "mode=[index,stale]"];
+    let reads = [
+        "protocol=zab",
+        "followers=true",
+        "leader=2",
+        "machine=kv",
+        "load.reads=0.5",
+        "keys=uniform:1000",
+        "mode=[index,stale]",
+    ];
     for set in [&reads[..], &["protocol=paxos"]] {
         for point in through("{ at = '1s', kind = ['pause', 'partition'], target = 0, for = '1500ms' }", set).points {
             assert!(point.errors == 0 && point.response_ns.max < 250 * MS, "{:?}: {:?}", point.axes, point.response_ns);

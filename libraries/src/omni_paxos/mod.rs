@@ -223,7 +223,7 @@ impl OmniPaxos {
 impl Protocol for OmniPaxos {
     const SNAPSHOT_RECORD: Option<u8> = Some(store::SNAPSHOT);
     const FEATURES: &'static [Feature] =
-        &[Feature::StaleReads, Feature::PartialLinks, Feature::NeedsPeers, Feature::OrderedLinks];
+        &[Feature::StaleReads, Feature::PartialLinks, Feature::NeedsPeers, Feature::OrderedLinks, Feature::FastLinks];
 
     fn new(config: &Config, seed: u64) -> Self {
         Self::start(config, seed, Store::new(config), Journal::default(), true)

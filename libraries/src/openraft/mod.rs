@@ -179,7 +179,7 @@ impl OpenRaft {
 impl Protocol for OpenRaft {
     const SNAPSHOT_RECORD: Option<u8> = Some(store::SNAPSHOT);
     const FEATURES: &'static [Feature] =
-        &[Feature::IndexReads, Feature::StaleReads, Feature::Transfer, Feature::PartialLinks];
+        &[Feature::IndexReads, Feature::StaleReads, Feature::Transfer, Feature::PartialLinks, Feature::FastLinks];
 
     fn new(config: &Config, seed: u64) -> Self {
         let mut node = Self::recover(config, seed, &[]).expect("no record is malformed");

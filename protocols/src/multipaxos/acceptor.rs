@@ -212,10 +212,13 @@ impl Replica {
         }
         let Some(from) = self.promise_due.take() else { return };
         let (ballot, to) = (self.promised, Recipients::One(self.promised.node));
+        let owes_reports = std::mem::take(&mut self.owes_reports);
         let mut count = 0;
         for (slot, accepted) in self.acceptor.iter().filter(|&(slot, _)| slot >= from) {
-            let report = Report { ballot, slot, accepted: accepted.ballot, kind: accepted.kind };
-            out.transmit(to, self.head(Message::Report(report)), accepted.body.clone());
+            if owes_reports {
+                let report = Report { ballot, slot, accepted: accepted.ballot, kind: accepted.kind };
+                out.transmit(to, self.head(Message::Report(report)), accepted.body.clone());
+            }
             count += 1;
         }
         self.send(to, Message::Promise(Promise { ballot, decided: self.log.last(), from, count }), out);

@@ -50,7 +50,7 @@ impl MultiPaxos {
     }
 
     /// Phase 1a at an acceptor (*Paxos Made Simple*, section 2.2).
-    pub(super) fn on_prepare(&mut self, now: Nanos, prepare: &Prepare, out: &mut Outbox) {
+    pub(super) fn on_prepare(&mut self, now: Nanos, prepare: &Prepare, is_reminder: bool, out: &mut Outbox) {
         let Prepare { ballot, from, transfer } = *prepare;
         if ballot < self.replica.promised {
             self.replica.preempt_due = self.replica.preempt_due.with(ballot.node);
@@ -58,12 +58,14 @@ impl MultiPaxos {
             // The candidate asks again. If it is already this node's leader, the frame is late and needs no answer.
             if !matches!(&self.state, State::Follower(follower) if follower.leader.is_some()) {
                 self.replica.promise_due = Some(from);
+                self.replica.owes_reports |= !is_reminder || self.replica.mutant.is(Mutant::MPR);
             }
         } else if !transfer && self.outbids(now, ballot, false) {
             self.campaign(now, false, out);
         } else if transfer || !self.is_led(now) || self.leader_is(ballot.node) {
             self.replica.promise(ballot, out);
             self.replica.promise_due = Some(from);
+            self.replica.owes_reports = true;
             self.replica.timer.rearm(now);
             self.state = State::Follower(super::Follower::new(None, now));
         }

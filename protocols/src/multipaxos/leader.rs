@@ -1,6 +1,7 @@
 //! The leader: phase 2 for as many slots at once as the window allows (*Paxos Made Simple*, section 3; PMMC, figure 7).
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use super::commander::Commanders;
 use super::message::{Accept, Decided, Message, Votes};
@@ -60,6 +61,8 @@ struct Peer {
     passed: Slot,
     /// The first of the decided slots that the node last asked for, and the first round after they were sent.
     taught: Option<Sent>,
+    /// The slot after the last decided one that the node was sent.
+    taught_until: Slot,
 }
 
 /// A slot that was sent before a round of heartbeats.
@@ -87,6 +90,7 @@ impl Leader {
             checked: None,
             passed: Slot::ZERO,
             taught: None,
+            taught_until: Slot::ZERO,
         };
         let mut leader = Self {
             ballot: replica.promised,
@@ -98,7 +102,7 @@ impl Leader {
             lossy: PeerSet::EMPTY,
             due: true,
             round: 0,
-            lease: Lease::new(replica.timer.shortest(), replica.clock_drift),
+            lease: Lease::new(replica.timer.lease(), replica.clock_drift),
             recount: Recount::new(),
             heartbeat_at: now.later(replica.heartbeat),
             handover: Handover::default(),
@@ -172,14 +176,30 @@ impl Leader {
         Ok(())
     }
 
-    /// Notes that a node asks for the decided slots from `first` on. Returns `false` if they are still on their way to it.
-    pub(super) fn begin_teaching(&mut self, to: NodeId, first: Slot) -> bool {
-        let peer = &mut self.peers[to.0 as usize];
-        let is_on_its_way = peer.taught.is_some_and(|sent| sent.slot == first && peer.round < sent.round);
-        if !is_on_its_way {
-            peer.taught = Some(Sent { slot: first, round: self.round + 1 });
+    /// Notes that an acceptor is still sending its values of phase 1. Its votes queue behind them.
+    pub(super) fn on_late_report(&mut self, replica: &Replica, now: Nanos, from: NodeId, ballot: Ballot) {
+        if ballot == self.ballot && !replica.mutant.is(Mutant::MPR) {
+            self.peers[from.0 as usize].heard_at = now;
         }
-        !is_on_its_way
+    }
+
+    /// Notes that a node asks for the decided slots from `first` on. Returns those to send; `None` if they are still on their way.
+    ///
+    /// Where one answer per round trip would hardly outpace the load, the leader sends some of the next answers in advance.
+    pub(super) fn begin_teaching(&mut self, replica: &Replica, to: NodeId, first: Slot) -> Option<Range<Slot>> {
+        let peer = &mut self.peers[to.0 as usize];
+        if peer.taught.is_some_and(|sent| sent.slot == first && peer.round < sent.round) {
+            return None;
+        }
+        let asked = replica.slots_taught() as u64;
+        // A node that asks again before it has a whole answer has lost a part of it.
+        let continues = peer.taught.is_some_and(|sent| first >= sent.slot + asked);
+        let start = if continues { first.max(peer.taught_until) } else { first };
+        let ahead = slots_sent(self.commanders.len(), MAX_WINDOWS_SENT) as u64;
+        let end = (first + asked.max(ahead)).min(replica.log.last() + 1).max(start);
+        peer.taught = Some(Sent { slot: first, round: self.round + 1 });
+        peer.taught_until = end;
+        Some(start..end)
     }
 
     /// Starts a transfer of leadership: the target prepares, and learns in phase 1 all that it lacks. Repeating the

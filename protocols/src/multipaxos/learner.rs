@@ -69,7 +69,7 @@ impl Replica {
         self.learner.asked = Slot::ZERO;
     }
 
-    /// Asks the node `of` for missing decided slots, a window at a time.
+    /// Asks the node `of` for missing decided slots, a few windows at a time.
     pub(super) fn ask(&mut self, of: NodeId, out: &mut Outbox) {
         let last = self.log.last();
         if last < self.learner.heard && self.learner.asked <= last {

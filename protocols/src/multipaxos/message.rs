@@ -208,6 +208,19 @@ pub(super) const OF_OBSERVERS: [u8; 5] = [ACCEPTED, PREEMPTED, LEARN, RECEIVED, 
 /// leader, or a lease may answer.
 const FLAG: u8 = 1;
 
+/// The word that is 1 in a reminder, and 0 in any other prepare.
+const REMINDER_WORD: usize = 2;
+
+/// Marks a prepare as a reminder. An acceptor that has sent its reports for this ballot repeats only its promise.
+pub(super) const fn as_reminder(mut prepare: Head) -> Head {
+    prepare.words[REMINDER_WORD] = 1;
+    prepare
+}
+
+pub(super) const fn is_reminder(prepare: &Head) -> bool {
+    prepare.words[REMINDER_WORD] == 1
+}
+
 impl Chunk {
     pub(super) fn part(&self) -> Part {
         Part { slot: self.slot, stamp: self.stamp.word(), offset: self.offset, total: self.total }

@@ -39,6 +39,7 @@ use crate::feature::Feature;
 use crate::follower_reads::{FollowerReads, IndexRequest};
 use crate::io::{Config, Deliver, DeliveryKind, Input, Outbox, Protocol, Record, Refusal, Snapshot, flush_halves};
 use crate::log::{LogSize, SlotLog};
+use crate::mutant::Mutant;
 use crate::paxos::{Accepted, Ballot};
 use crate::reads::Reads;
 use crate::settings::{SettingError, Settings};
@@ -195,12 +196,12 @@ impl MultiPaxos {
                 }
             }
             Message::Decided(decided) => self.on_decided(now, &decided, out),
-            Message::Prepare(prepare) => self.on_prepare(now, &prepare, out),
-            Message::Report(report) => {
-                if let State::Scout(scout) = &mut self.state {
-                    scout.on_report(&self.replica, from, &report, &frame.body);
-                }
-            }
+            Message::Prepare(prepare) => self.on_prepare(now, &prepare, message::is_reminder(&frame.head), out),
+            Message::Report(report) => match &mut self.state {
+                State::Scout(scout) => scout.on_report(&self.replica, from, &report, &frame.body),
+                State::Leader(leader) => leader.on_late_report(&self.replica, now, from, report.ballot),
+                State::Follower(_) => {}
+            },
             Message::Promise(promise) => self.on_promise(now, from, &promise),
             Message::Preempted { ballot, led } => {
                 self.replica.seen = self.replica.seen.max(ballot);
@@ -210,11 +211,13 @@ impl MultiPaxos {
             // A leader ignores these: it knows all that is decided, and proposes the rest itself.
             Message::Learned(learned) => {
                 if self.role() != Role::Leader {
+                    self.on_catch_up(now, from);
                     self.replica.on_learned(&learned, &frame.body, out);
                 }
             }
             Message::Chunk(chunk) => {
                 if self.role() != Role::Leader {
+                    self.on_catch_up(now, from);
                     self.replica.on_chunk(from, &chunk, frame, out);
                 }
             }
@@ -241,13 +244,29 @@ impl MultiPaxos {
 
     /// Handles a request for decided slots, which a follower repeats with each heartbeat until they come.
     fn on_learn(&mut self, now: Nanos, from: NodeId, first: Slot, out: &mut Outbox) {
-        if let State::Leader(leader) = &mut self.state
-            && first > self.replica.log.trimmed()
-            && !leader.begin_teaching(from, first)
-        {
-            return;
+        let slots = match &mut self.state {
+            State::Leader(leader) if first > self.replica.log.trimmed() => {
+                leader.begin_teaching(&self.replica, from, first)
+            }
+            _ => Some(first..first + self.replica.slots_taught() as u64),
+        };
+        if let Some(slots) = slots {
+            self.replica.on_learn(now, from, first, slots, out);
         }
-        self.replica.on_learn(now, from, first, out);
+    }
+
+    /// Counts a decided slot or a snapshot chunk from the leader as a heartbeat, because the real heartbeats queue behind them. The
+    /// leader in turn needs a response now and then, or it would miss this node in its quorum.
+    fn on_catch_up(&mut self, now: Nanos, from: NodeId) {
+        if let State::Follower(follower) = &mut self.state
+            && follower.leader == Some(from)
+            && now >= follower.heard_at.later(self.replica.heartbeat)
+            && !self.replica.mutant.is(Mutant::MPC)
+        {
+            self.replica.timer.rearm(now);
+            follower.heard_at = now;
+            follower.answer_due = true;
+        }
     }
 
     fn on_decided(&mut self, now: Nanos, decided: &Decided, out: &mut Outbox) {
@@ -338,6 +357,7 @@ impl Protocol for MultiPaxos {
         Feature::Quorums,
         Feature::PartialLinks,
         Feature::CommitNotice,
+        Feature::OnDisconnect,
     ];
 
     fn new(config: &Config, seed: u64) -> Self {
@@ -358,7 +378,15 @@ impl Protocol for MultiPaxos {
 
     fn configure(&mut self, settings: &Settings) -> Result<(), SettingError> {
         self.replica.commit_notice = settings.commit_notice().unwrap_or(self.replica.commit_notice);
+        self.replica.timer.elects_on_disconnect = settings.elects_on_disconnect().unwrap_or(false);
         Ok(())
+    }
+
+    fn connection(&mut self, now: Nanos, peer: NodeId, up: bool, _out: &mut Outbox) {
+        if !up && self.replica.timer.elects_on_disconnect && self.leader() == Some(peer) {
+            self.become_follower(now);
+            self.replica.timer.hurry(now, self.replica.heartbeat);
+        }
     }
 
     fn step(&mut self, now: Nanos, input: Input<'_>, out: &mut Outbox) -> Result<(), Malformed> {

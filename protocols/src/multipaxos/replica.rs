@@ -46,6 +46,8 @@ pub(super) struct Replica {
     pub(super) timer: ElectionTimer,
     /// The first slot to report in phase 1b, if the promised ballot still needs its answer.
     pub(super) promise_due: Option<Slot>,
+    /// Set if that answer must include the accepted values. Otherwise they may still be on their way.
+    pub(super) owes_reports: bool,
     /// Nodes that used an outdated ballot, and must be told so.
     pub(super) preempt_due: PeerSet,
     pub(super) mutant: Switch,
@@ -75,6 +77,7 @@ impl Replica {
             delivered: Slot::ZERO,
             timer: ElectionTimer::new(config.election_timeout, seed).of_first_leader(config),
             promise_due: None,
+            owes_reports: false,
             preempt_due: PeerSet::EMPTY,
             mutant: config.mutant,
         }

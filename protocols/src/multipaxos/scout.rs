@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::message::{Message, Prepare, Promise, Report};
+use super::message::{Message, Prepare, Promise, Report, as_reminder};
 use super::replica::Replica;
 use crate::io::Outbox;
 use crate::mutant::Mutant;
@@ -21,7 +21,7 @@ pub(super) struct Scout {
     retry_at: Nanos,
     /// Number of times that the candidate asked.
     tries: usize,
-    /// The reports and decided slots that the candidate had when it last asked.
+    /// The reports and decided slots that the candidate had when it last announced its progress.
     progress: u64,
     /// The answers by node id.
     answers: Vec<Answer>,
@@ -35,6 +35,8 @@ struct Answer {
     reported: BTreeSet<Slot>,
     /// Set if a new report came since the last question. Another question would bring all of them again.
     is_arriving: bool,
+    /// Set if a promise came since the last question.
+    has_ended: bool,
 }
 
 impl Answer {
@@ -62,7 +64,7 @@ impl Scout {
             asked: false,
             retry_at: now.later(replica.heartbeat),
             tries: 0,
-            progress: 0,
+            progress: replica.log.last().0,
             answers: vec![Answer::default(); replica.voters.end()],
             adopted: BTreeMap::new(),
         }
@@ -95,7 +97,9 @@ impl Scout {
 
     pub(super) fn on_promise(&mut self, replica: &mut Replica, from: NodeId, promise: &Promise) {
         if promise.ballot == self.ballot || replica.mutant.is(Mutant::MP4) {
-            self.answers[from.0 as usize].promise = Some(*promise);
+            let answer = &mut self.answers[from.0 as usize];
+            answer.promise = Some(*promise);
+            answer.has_ended = true;
             replica.hear_of(promise.decided);
         }
     }
@@ -109,7 +113,10 @@ impl Scout {
         if now >= self.retry_at {
             self.retry_at = now.later(replica.heartbeat);
             self.asked = false;
-            replica.lose_patience();
+            // Each request for decided slots brings all of them, and a large one takes longer than a heartbeat.
+            if (self.tries as u64).is_multiple_of(heartbeats_of_patience(replica)) {
+                replica.lose_patience();
+            }
         }
     }
 
@@ -123,26 +130,36 @@ impl Scout {
         }
         if !std::mem::replace(&mut self.asked, true) {
             self.tries += 1;
-            let silent: PeerSet =
-                replica.peers.iter().filter(|id| self.answers[id.0 as usize].take_silence()).collect();
-            if !silent.is_empty() {
-                let from = replica.log.last() + 1;
-                let prepare = Prepare { ballot: self.ballot, from, transfer: self.transfer };
-                replica.send(Recipients::Peers(silent), Message::Prepare(prepare), out);
-            }
+            self.prepare(replica, out);
             self.announce_progress(replica, out);
         }
         self.is_promised(replica) || self.catch_up(replica, out)
+    }
+
+    /// Asks the acceptors whose answers are incomplete, and have stopped arriving. A clock cannot tell lost reports from large ones,
+    /// but a promise comes after its reports. So only an acceptor whose promise has arrived is asked for the reports again.
+    fn prepare(&mut self, replica: &Replica, out: &mut Outbox) {
+        let silent: PeerSet = replica.peers.iter().filter(|id| self.answers[id.0 as usize].take_silence()).collect();
+        let unheard: PeerSet =
+            silent.iter().filter(|id| !std::mem::take(&mut self.answers[id.0 as usize].has_ended)).collect();
+        let prepare = Prepare { ballot: self.ballot, from: replica.log.last() + 1, transfer: self.transfer };
+        let head = replica.head(Message::Prepare(prepare));
+        for (to, head) in [(unheard, as_reminder(head)), (silent.minus(unheard), head)] {
+            if !to.is_empty() {
+                out.transmit(Recipients::Peers(to), head, Payload::EMPTY);
+            }
+        }
     }
 
     /// Keeps the acceptors from campaigning in a long phase 1, for as long as values arrive. Large values take longer than an
     /// election timeout, and each new candidate would be sent all of them again. The message is this node's own promise.
     fn announce_progress(&mut self, replica: &Replica, out: &mut Outbox) {
         let reports: usize = self.answers.iter().map(|answer| answer.reported.len()).sum();
-        let before = std::mem::replace(&mut self.progress, replica.log.last().0 + reports as u64);
+        let progress = replica.log.last().0 + reports as u64;
         let is_long =
             self.tries > 1 && replica.heartbeat.saturating_mul(self.tries as u64) > replica.timer.shortest() / 2;
-        if is_long && self.progress > before {
+        if is_long && progress > self.progress {
+            self.progress = progress;
             let (decided, from) = (replica.log.last(), replica.acceptor.next());
             let promise = Promise { ballot: self.ballot, decided, from, count: 0 };
             replica.send(Recipients::Peers(replica.peers), Message::Promise(promise), out);
@@ -165,7 +182,8 @@ impl Scout {
             promise.is_some_and(|promise| promise.decided > replica.log.last())
         };
         let teachers: PeerSet = replica.peers.iter().filter(more).collect();
-        if let Some(teacher) = teachers.iter().nth(self.tries % teachers.len().max(1)) {
+        let turn = self.tries.div_ceil(heartbeats_of_patience(replica) as usize);
+        if let Some(teacher) = teachers.iter().nth(turn % teachers.len().max(1)) {
             replica.ask(teacher, out);
         }
         false
@@ -182,6 +200,11 @@ impl Scout {
     }
 }
 
+/// Returns the heartbeats for which a candidate waits for a decided slot before it asks again: half an election timeout.
+fn heartbeats_of_patience(replica: &Replica) -> u64 {
+    (replica.timer.shortest() / 2 / replica.heartbeat).max(1)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -190,7 +213,7 @@ mod tests {
     fn a_report_of_an_earlier_answer_does_not_stand_in_for_one_that_was_lost() {
         let promise = |from, count| Promise { ballot: Ballot::ZERO, decided: Slot(28), from: Slot(from), count };
         let reported = [38, 39, 40, 42].map(Slot).into_iter().collect();
-        let mut answer = Answer { promise: Some(promise(38, 5)), reported, is_arriving: false };
+        let mut answer = Answer { promise: Some(promise(38, 5)), reported, ..Answer::default() };
         assert!(!answer.is_complete());
         answer.promise = Some(promise(39, 4));
         assert!(!answer.is_complete(), "41 is missing, and 38 was not asked for again");

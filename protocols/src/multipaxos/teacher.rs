@@ -1,13 +1,15 @@
 //! The other side of catch-up (*Paxos Made Live*, section 5.1): any node sends the slots that it knows to be decided, and
 //! its snapshot to nodes that lack trimmed slots.
 
+use std::ops::Range;
+
 use super::message::{Chunk, Learned, Message};
 use super::replica::Replica;
 use crate::io::Outbox;
 use crate::log::Entry;
 use crate::paxos::Ballot;
 use crate::transfer::{Part, Transfer};
-use crate::window::MAX_SLOTS_TAUGHT;
+use crate::window::{MAX_SLOTS_TAUGHT, MAX_WINDOWS_SENT, slots_sent};
 use crate::wire::{Head, Nanos, NodeId, PeerSet, Recipients, Slot};
 
 #[derive(Clone, Debug, Default)]
@@ -26,8 +28,8 @@ struct Lesson {
 }
 
 impl Replica {
-    /// Answers with a window of decided slots, or starts sending a snapshot if they were trimmed.
-    pub(super) fn on_learn(&mut self, now: Nanos, from: NodeId, first: Slot, out: &mut Outbox) {
+    /// Answers a node that lacks `first` with these decided `slots`, or starts sending a snapshot if it was trimmed.
+    pub(super) fn on_learn(&mut self, now: Nanos, from: NodeId, first: Slot, slots: Range<Slot>, out: &mut Outbox) {
         if first <= self.log.trimmed() {
             let lessons = &mut self.teacher.lessons;
             if let Some(lesson) = lessons.iter_mut().find(|lesson| lesson.to == from) {
@@ -41,15 +43,16 @@ impl Replica {
         self.snapshots.follow_receivers(|id| (id == from).then(|| first - 1));
         self.teacher.lacking = self.teacher.lacking.without(from);
         self.teacher.lessons.retain(|lesson| lesson.to != from);
-        for slot in (first.0..=self.log.last().0).take(self.slots_taught()).map(Slot) {
+        for slot in (slots.start.0..slots.end.0).map(Slot) {
             let Some(entry) = self.log.get(slot) else { return };
             out.transmit(Recipients::One(from), self.learned_head(slot, entry), entry.body.clone());
         }
     }
 
-    /// The most slots in the answer to one request.
+    /// The slots that one request asks for: as many as Raft and ZAB send ahead. One window per round trip would only
+    /// keep pace with the load.
     pub(super) fn slots_taught(&self) -> usize {
-        self.window.min(MAX_SLOTS_TAUGHT)
+        slots_sent(self.window, MAX_WINDOWS_SENT).min(MAX_SLOTS_TAUGHT)
     }
 
     /// The head under which a decided slot is sent to another node, or recorded in this node's journal.

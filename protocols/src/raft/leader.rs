@@ -47,7 +47,7 @@ impl Leader {
             lacking: PeerSet::EMPTY,
             installing: PeerSet::EMPTY,
             round: 0,
-            lease: Lease::new(replica.timer.shortest(), replica.clock_drift),
+            lease: Lease::new(replica.timer.lease(), replica.clock_drift),
             recount: Recount::new(),
             heartbeat_at: now.later(replica.heartbeat),
             handover: Handover::default(),

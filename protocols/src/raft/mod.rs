@@ -325,6 +325,7 @@ impl Protocol for Raft {
         Feature::Observers,
         Feature::PartialLinks,
         Feature::CommitNotice,
+        Feature::OnDisconnect,
     ];
 
     fn new(config: &Config, seed: u64) -> Self {
@@ -349,7 +350,15 @@ impl Protocol for Raft {
 
     fn configure(&mut self, settings: &Settings) -> Result<(), SettingError> {
         self.replica.commit_notice = settings.commit_notice().unwrap_or(self.replica.commit_notice);
+        self.replica.timer.elects_on_disconnect = settings.elects_on_disconnect().unwrap_or(false);
         Ok(())
+    }
+
+    fn connection(&mut self, now: Nanos, peer: NodeId, up: bool, _out: &mut Outbox) {
+        if !up && self.replica.timer.elects_on_disconnect && self.leader() == Some(peer) {
+            self.become_follower(now);
+            self.replica.timer.hurry(now, self.replica.heartbeat);
+        }
     }
 
     fn step(&mut self, now: Nanos, input: Input<'_>, out: &mut Outbox) -> Result<(), Malformed> {

@@ -79,7 +79,12 @@ impl Leader {
             Flow::Lacking | Flow::Snap(_) => {}
             // A late repetition: the follower has been synchronized since.
             Flow::Stream if channel.synchronized => return,
-            _ => channel.flow = Flow::Accepted(ack.last),
+            // The follower asks with each heartbeat, and a round trip may take several. Each answer has the whole DIFF.
+            Flow::Stream if now < channel.accepted_at.later(replica.patience) => {}
+            _ => {
+                channel.flow = Flow::Accepted(ack.last);
+                channel.accepted_at = now;
+            }
         }
         self.syncing = self.syncing.with(from);
         if !votes || self.phase > Phase::Discovery {

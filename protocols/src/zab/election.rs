@@ -17,11 +17,8 @@ use super::{State, Zab};
 use crate::io::Outbox;
 use crate::mutant::Mutant;
 use crate::quorum;
-use crate::timer::FIRST_TIMEOUTS;
+use crate::timer::{FIRST_TIMEOUTS, election_delay};
 use crate::wire::{Nanos, NodeId, PeerSet};
-
-/// `ZooKeeper`'s *finalizeWait*.
-const MAX_FINALIZE_WAIT_NS: u64 = 200_000_000;
 
 #[derive(Clone, Debug)]
 pub(super) struct Election {
@@ -244,12 +241,12 @@ impl Zab {
 }
 
 impl Replica {
-    /// Time to wait for a better vote once a quorum agrees: a heartbeat, up to [`MAX_FINALIZE_WAIT_NS`]. It is longer in the
+    /// Time to wait for a better vote once a quorum agrees: the [`election_delay`]. It is longer in the
     /// very first election of a cluster, when the [first leader](crate::io::Config::first_leader) may not even have started.
     fn finalize_wait(&self) -> u64 {
         let is_first = self.round == 1 && self.accepted == 0;
         let awaits = is_first && self.first_leader.is_some_and(|first| self.vote.is_none_or(|vote| vote.id != first));
-        if awaits { self.patience.saturating_mul(FIRST_TIMEOUTS) } else { self.heartbeat.min(MAX_FINALIZE_WAIT_NS) }
+        if awaits { self.patience.saturating_mul(FIRST_TIMEOUTS) } else { election_delay(self.heartbeat) }
     }
 
     /// Returns whether `vote` is greater than this node's `own`.

@@ -48,8 +48,8 @@ pub(super) struct Follower {
     pub(super) sync: u64,
     /// True while that SYNC is unanswered.
     pub(super) syncing: bool,
-    /// Answer to that SYNC.
-    pub(super) synced: Option<Slot>,
+    /// The latest SYNC that was answered since the last flush, and its answer.
+    pub(super) synced: Option<(u64, Slot)>,
 }
 
 /// Progress of a connection.

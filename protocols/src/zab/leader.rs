@@ -1,5 +1,7 @@
 //! A leader's side: its epoch, and a channel to each follower and observer.
 
+use std::collections::VecDeque;
+
 use super::reads::SyncPoint;
 use super::replica::Replica;
 use super::zxid::Zxid;
@@ -61,6 +63,8 @@ pub(super) struct Channel {
     /// Number of the follower's connection; 0 for none.
     pub(super) session: u64,
     pub(super) heard_at: Nanos,
+    /// The time of the ACKEPOCH that began the synchronization.
+    pub(super) accepted_at: Nanos,
     /// LEADERINFO is due.
     pub(super) info_due: bool,
     pub(super) flow: Flow,
@@ -80,6 +84,8 @@ pub(super) struct Channel {
     pub(super) round: u64,
     /// The follower's last SYNC.
     pub(super) sync: SyncPoint,
+    /// The follower's SYNCs that wait for an answer, oldest first.
+    pub(super) open_syncs: VecDeque<SyncPoint>,
 }
 
 /// Kind of data that a follower is sent.
@@ -102,6 +108,7 @@ impl Channel {
         Self {
             session,
             heard_at: now,
+            accepted_at: Nanos::ZERO,
             info_due: false,
             flow: Flow::Closed,
             window: Window::of_follower(window, Slot::ZERO),
@@ -113,6 +120,7 @@ impl Channel {
             told: Slot::ZERO,
             round: 0,
             sync: SyncPoint::default(),
+            open_syncs: VecDeque::new(),
         }
     }
 

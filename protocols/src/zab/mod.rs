@@ -149,7 +149,7 @@ impl Zab {
             (ReadMode::Index, State::Leading(leader)) if leader.is_established() => {
                 self.reads.ask(leader.epoch, id, mode, out);
             }
-            (ReadMode::Index, State::Following(follower)) if follower.up_to_date => {
+            (ReadMode::Index, State::Following(follower)) if follower.up_to_date && self.replica.follower_reads => {
                 if self.replica.mutant.is(Mutant::ZS) {
                     out.reads.push(ReadAnswer { id, outcome: ReadOutcome::At(self.replica.delivered) });
                 } else {
@@ -264,10 +264,11 @@ impl Protocol for Zab {
     const FEATURES: &'static [Feature] = &[
         Feature::IndexReads,
         Feature::StaleReads,
-        Feature::SyncedReads,
+        Feature::FollowerReads,
         Feature::Observers,
         Feature::PartialLinks,
         Feature::CommitNotice,
+        Feature::OnDisconnect,
     ];
 
     fn new(config: &Config, seed: u64) -> Self {
@@ -282,6 +283,8 @@ impl Protocol for Zab {
 
     fn configure(&mut self, settings: &Settings) -> Result<(), SettingError> {
         self.replica.commit_notice = settings.commit_notice().unwrap_or(self.replica.commit_notice);
+        self.replica.elects_on_disconnect = settings.elects_on_disconnect().unwrap_or(true);
+        self.replica.follower_reads = settings.follower_reads().unwrap_or(true);
         Ok(())
     }
 
@@ -307,7 +310,9 @@ impl Protocol for Zab {
         match &mut self.state {
             _ if !self.replica.others.contains(peer) => {}
             State::Looking(election) => election.on_connection(&mut self.replica, now, peer, up),
-            State::Following(follower) => follower.leaves |= !up && follower.leader == peer,
+            State::Following(follower) => {
+                follower.leaves |= !up && follower.leader == peer && self.replica.elects_on_disconnect;
+            }
             State::Leading(_) => {}
         }
     }

@@ -60,14 +60,15 @@ impl Leader {
             return;
         };
         channel.heard_at = now;
-        let last = channel.sync.number;
-        if number > last {
+        let is_new = number > channel.sync.number;
+        if is_new {
             channel.sync = SyncPoint { number, slot: replica.committed, round };
-            self.ping_due = true;
         }
-        if number >= last {
+        if is_new || number == channel.sync.number && channel.open_syncs.is_empty() {
+            channel.open_syncs.push_back(channel.sync);
             self.asking = self.asking.with(from);
         }
+        self.ping_due |= is_new;
     }
 
     /// Answers each SYNC whose round a quorum has answered, after the COMMITs of this flush.
@@ -75,10 +76,14 @@ impl Leader {
         let (epoch, confirmed) = (self.epoch, self.confirmed(replica));
         for id in self.asking.iter() {
             let channel = self.channel(id);
-            let (session, SyncPoint { number, slot, round }) = (channel.session, channel.sync);
-            if round <= confirmed {
-                self.asking = self.asking.without(id);
+            let session = channel.session;
+            let ready = channel.open_syncs.partition_point(|sync| sync.round <= confirmed);
+            // An answer holds for all earlier SYNCs too.
+            if let Some(SyncPoint { number, slot, .. }) = channel.open_syncs.drain(..ready).next_back() {
                 replica.send(Recipients::One(id), Message::Synced { epoch, session, number, slot }, out);
+            }
+            if channel.open_syncs.is_empty() {
+                self.asking = self.asking.without(id);
             }
         }
     }
@@ -93,21 +98,21 @@ impl Follower {
         if number > self.sync {
             return Err("the answered SYNC was never sent");
         }
-        if self.syncing && number == self.sync {
-            self.synced = Some(slot);
+        if self.syncing {
+            self.synced = self.synced.max(Some((number, slot)));
         }
         Ok(())
     }
 
-    /// Sends one SYNC at a time, for all reads that came since the one before, and repeats it until it is answered.
-    /// Waiting reads are refused when the connection ends.
+    /// Sends a SYNC for all reads that came since the last flush, without waiting for earlier ones, as a follower of Raft asks for
+    /// its read index. Repeats the last one until it is answered. Waiting reads are refused when the connection ends.
     pub(super) fn flush_sync(&mut self, replica: &Replica, reads: &mut Reads, now: Nanos, out: &mut Outbox) {
         reads.enter(self.session, out);
-        if let Some(slot) = self.synced.take() {
-            self.syncing = false;
-            reads.confirm_at(self.sync, slot, out);
+        if let Some((number, slot)) = self.synced.take() {
+            self.syncing = number < self.sync;
+            reads.confirm_at(number, slot, out);
         }
-        if !self.syncing && reads.index(Slot::ZERO, self.sync + 1, false, out) {
+        if reads.index(Slot::ZERO, self.sync + 1, false, out) {
             (self.sync, self.syncing) = (self.sync + 1, true);
             (self.ask_due, self.ask_at) = (true, now.later(replica.heartbeat));
         }

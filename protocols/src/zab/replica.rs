@@ -24,6 +24,10 @@ pub(super) struct Replica {
     pub(super) others: PeerSet,
     pub(super) window: usize,
     pub(super) commit_notice: CommitNotice,
+    /// True if a follower gives up its leader as soon as their connection closes.
+    pub(super) elects_on_disconnect: bool,
+    /// True if followers and observers serve linearizable reads.
+    pub(super) follower_reads: bool,
     pub(super) heartbeat: u64,
     /// Silence after which a node counts as gone, in nanoseconds.
     pub(super) patience: u64,
@@ -65,6 +69,8 @@ impl Replica {
             others: (config.voters | config.observers).without(config.id),
             window: config.window,
             commit_notice: CommitNotice::Immediate,
+            elects_on_disconnect: true,
+            follower_reads: true,
             heartbeat: config.heartbeat.0.max(1),
             patience: config.election_timeout.0.max(1),
             accepted: 0,

@@ -3,7 +3,9 @@
 use std::io;
 
 use quorumbench_node::replica::machine::AnyMachine;
-use quorumbench_node::replica::node::{MemoryLog, Node, Shedding, SnapshotPolicy, StorageMode};
+use quorumbench_node::replica::node::{
+    LeaderBatching, MemoryLog, Node, Shedding, SnapshotPolicy, StorageMode, TurnBudget,
+};
 use quorumbench_protocols::twins::{LIAR, Twins};
 use quorumbench_protocols::{Config, Malformed, Nanos, NodeId, Prng, Protocol, Record, SettingError};
 use serde::{Deserialize, Serialize};
@@ -18,7 +20,7 @@ use super::work::Prices;
 use crate::spec::keys::{MAX_BURST, MAX_QUEUE, MAX_RATE, POLICY};
 use crate::spec::liar::LiarName;
 use crate::spec::shedding::Policy;
-use crate::spec::{EntryName, MachineName, Point};
+use crate::spec::{Batch, EntryName, MachineName, Point};
 
 /// The functions that build replicas of one protocol.
 #[derive(Clone, Copy, Debug)]
@@ -206,18 +208,26 @@ fn node<P: Protocol>(
     storage: StorageMode,
     mut protocol: P,
 ) -> Node<P, AnyMachine> {
-    protocol.configure(&point.settings).expect("the protocol took these settings when the config was read");
+    let settings = point.settings.clone().with_follower_reads(point.reads.followers);
+    protocol.configure(&settings).expect("the protocol took these settings when the config was read");
     let mut node = Node::with_storage(id, protocol, storage)
         .in_group(group)
         .with_snapshots(snapshots(point, id))
         .with_forwarding(point.cluster.entry == EntryName::Forward);
     *node.machine_mut() = machine(point.cluster.machine);
     node.shedding = shedding(point).map(Box::new);
+    if point.batches_at_leader() {
+        let Batch { commands, bytes, linger, .. } = point.batch;
+        node.batching = Some(Box::new(LeaderBatching::new(commands, bytes, linger)));
+    }
     // With the other machines, commands take less time than a further turn. In virtual time their costs decide.
     if point.is_virtual() {
-        let Prices { turn, slot, command, .. } = Prices::of(point);
-        let commands = turn.checked_div(slot + command).filter(|&commands| commands <= MAX_COMMANDS_BEFORE_OUTPUT);
-        node.max_commands_before_output = commands.map(|commands| commands.max(1));
+        let prices @ Prices { turn, slot, command, .. } = Prices::of(point);
+        if slot + command > 0 {
+            let turn_ns = prices.work_per_turn_ns(point) / point.groups_of(id).len() as u64;
+            let slots = TurnBudget::new(slot, command, turn_ns).before_output(turn);
+            node.limit_turns(slots, TurnBudget::new(0, command, turn_ns));
+        }
     } else if point.cluster.machine == MachineName::Kv {
         node.max_commands_before_output = Some(MAX_COMMANDS_BEFORE_OUTPUT);
         node.step_pause_ns = STEP_PAUSE_NS;

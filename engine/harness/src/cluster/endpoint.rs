@@ -6,7 +6,7 @@ use std::io;
 use std::net::{SocketAddr, TcpListener};
 
 use hdrhistogram::Histogram;
-use quorumbench_node::load::CommandStream;
+use quorumbench_node::load::{CommandStream, bundle};
 use quorumbench_node::measure::histogram;
 use quorumbench_node::replica::machine::bank::commands::{MAX_COMMAND_BYTES, max_answer_bytes};
 use quorumbench_node::replica::machine::{Kv, Version};
@@ -209,7 +209,9 @@ fn bytes_on_the_way(point: &Point) -> usize {
     let value = if point.has_transactions() { MAX_COMMAND_BYTES } else { point.load.payload };
     let command = point.command_overhead().max(Batch::PREFIX_BYTES + CommandStream::KV_OVERHEAD) + value;
     let frame = Head::BYTES + Batch::HEADER_BYTES;
-    let batch = point.batch.bytes.min(Batch::HEADER_BYTES + point.batch.commands * command);
+    // In a slot that the leader has filled, each command may be a batch of its own.
+    let in_slot = command + if point.batches_at_leader() { Batch::HEADER_BYTES + bundle::LENGTH_BYTES } else { 0 };
+    let batch = point.batch.bytes.min(Batch::HEADER_BYTES + point.batch.commands * in_slot);
     let slots = slots_on_the_way(point);
     (slots.saturating_mul(frame + batch)).max(commands_in_flight(point).saturating_mul(frame + command))
 }

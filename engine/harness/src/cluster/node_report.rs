@@ -74,6 +74,8 @@ pub(super) struct NodeReport {
     pub(super) stats: NodeStats,
     /// Statistics from start to end.
     pub(super) total: NodeStats,
+    /// Commands among them that were not durable on the node at the end.
+    pub(super) unsynced_commands: u64,
     /// Consensus groups that the node led when the window opened, and when it closed; 0 while it was down.
     pub(super) groups_led: [u32; 2],
     /// Peak memory, if the node had a process of its own.

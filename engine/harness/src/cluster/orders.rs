@@ -33,7 +33,7 @@ pub(super) enum Order {
     Cut { links: Links, on: bool },
     /// Work towards these voters whenever this replica leads.
     Reconfigure(WantedVoters),
-    /// Report when this slot is delivered. The other replicas had reached it when this one's fault ended.
+    /// Report when this slot is delivered and durable. The other replicas had reached it when this one's fault ended.
     CatchUp { slot: u64 },
 }
 
@@ -77,8 +77,10 @@ impl Orders {
 /// Progress of a replica, reported by itself; the sum over its consensus groups.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct ReplicaStatus {
-    /// The last delivered slot, which is also the number of delivered slots.
+    /// The last slot that is delivered and durable on this replica, which is also the number of such slots.
     pub(super) delivered: u64,
+    /// Commands that are applied, and not durable here yet.
+    pub(super) unsynced_commands: u64,
     /// Size of the log kept in memory.
     pub(super) kept: LogSize,
     /// Commands that were uncommitted when the last split ended.
@@ -96,7 +98,13 @@ impl ReplicaStatus {
             uncommitted: self.rollback.uncommitted + other.rollback.uncommitted,
             rolled_back: self.rollback.rolled_back + other.rollback.rolled_back,
         };
-        Self { delivered: self.delivered + other.delivered, kept, rollback, ..Self::default() }
+        Self {
+            delivered: self.delivered + other.delivered,
+            unsynced_commands: self.unsynced_commands + other.unsynced_commands,
+            kept,
+            rollback,
+            ..Self::default()
+        }
     }
 }
 

@@ -143,8 +143,10 @@ impl<P: Protocol + Send, M: Machine> Replica for Node<P, M> {
     }
 
     fn status(&self) -> ReplicaStatus {
+        let durable = self.durable_position();
         ReplicaStatus {
-            delivered: self.delivered().0,
+            delivered: durable.slot.0,
+            unsynced_commands: self.stats().commands - durable.commands,
             kept: self.protocol().kept(),
             rollback: self.tail.counts,
             reconfiguration: self.reconfiguration,

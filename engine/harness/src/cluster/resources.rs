@@ -17,6 +17,7 @@ pub(super) fn resources_of(point: &Point, client: usize) -> Vec<Resource> {
         batch_ns: sharers * (frame_ns + batch_bytes * byte_ns),
         command_ns: sharers * command_bytes * byte_ns,
         round_ns,
+        sharers,
     };
     let groups = f64::from(point.cluster.groups);
     // Leaders of several groups are spread over the replicas.

@@ -1,5 +1,7 @@
 //! Settings from which a node is made, in any thread or process.
 
+use std::time::Duration;
+
 use quorumbench_node::client::{Client, ClientOptions, Pace};
 use quorumbench_node::load::keys::KeyChooser;
 use quorumbench_node::load::planner::{PlannedMix, Planner};
@@ -93,7 +95,7 @@ pub(super) fn client(point: &Point, id: NodeId, seed: u64, record: RecordOptions
         groups: point.cluster.groups,
         batch_commands: batch.commands,
         batch_bytes: batch.bytes,
-        linger: batch.linger,
+        linger: if point.batches_at_leader() { Duration::ZERO } else { batch.linger },
         resend: load.resend,
         in_flight_limit: load.in_flight_limit.div_ceil(load.clients),
         // A coordinator's queries decide nothing, so stale reads are enough for them.
@@ -155,6 +157,9 @@ pub(super) fn client(point: &Point, id: NodeId, seed: u64, record: RecordOptions
     if let Some(entry) = point.entry_of(index) {
         client = client.entering_at(NodeId(entry as u32));
     }
+    if point.batches_at_leader() {
+        return client;
+    }
     // Reads beside the log would wait for a share of the writes' time.
     let bounds_batches = point.has_auto_window && point.reads_apart().is_none();
     let usual_window = if bounds_batches { batch.window.min(PARTIAL_BATCHES * load.clients) } else { batch.window };
@@ -207,7 +212,12 @@ fn planner(point: &Point, client: usize, seed: u64) -> Option<Planner> {
         KeyPattern::Plain(_) => groups == 1,
         _ => false,
     };
-    if has_plain_keys && point.has_plain_operations() {
+    // A stream decides between reads and writes only when a batch leaves, so its reads would wait while writes are spaced.
+    let is_mixed = point.reads_apart().is_some() && point.load.reads > 0.0 && point.load.reads < 1.0;
+    let is_spaced = point.load.arrival.is_open()
+        && !point.cluster.protocol.merges()
+        && (point.has_links() || !point.has_auto_window);
+    if has_plain_keys && point.has_plain_operations() && !(is_mixed && is_spaced) {
         return None;
     }
     let mix = PlannedMix {

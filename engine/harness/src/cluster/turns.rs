@@ -176,6 +176,7 @@ impl RunningNode for RunningReplica {
             applied,
             notes,
             leading: self.replica.take_leading(),
+            unsynced_commands: self.replica.status().unsynced_commands,
             ..counted
         }
     }

@@ -45,6 +45,9 @@ pub struct NodeUse {
     /// The same for receiving.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub card_received: Option<f64>,
+    /// Commands that it had applied at the end, and that were not on its disk yet.
+    #[serde(skip)]
+    pub unsynced_commands: u64,
     #[serde(skip)]
     pub(crate) unstored: Unstored,
 }
@@ -148,6 +151,7 @@ impl NodeUse {
             received_bytes_per_s: Some(per_s(usage.counters.received_bytes)).filter(|_| !protocol.is_system()),
             card_sent,
             card_received,
+            unsynced_commands: node.unsynced_commands,
             unstored: Unstored {
                 runnable: thread_busy.unwrap_or_default() + core_wait.unwrap_or_default(),
                 peer_bytes_per_s: per_s(node.stats.message_bytes),

@@ -2,7 +2,8 @@
 //! network has the delays of `[network]`, and work costs what `[cost]` says.
 //!
 //! Each link keeps the order of frames, as a connection does, and sends lost packets again as TCP does. A node takes one
-//! turn at a time, with all frames that have arrived. The frames it sends leave when the turn's cost is over. Its records
+//! turn at a time, with the frames that have arrived, as far as the turn has [time](intake) for them.
+//! The frames it sends leave when the turn's cost is over. Its records
 //! go to the disk at that time too, and the disk works in parallel with the network. A
 //! snapshot costs only its bytes on the disk. No code here reads a clock, so the same seed gives the same result on every
 //! machine.
@@ -11,8 +12,9 @@ use quorumbench_node::client::Client;
 use quorumbench_node::virtual_time::disk::Written;
 use quorumbench_node::virtual_time::network::Network;
 use quorumbench_node::virtual_time::queue::Queue;
+use quorumbench_node::virtual_time::send_buffer::SendBuffer;
 use quorumbench_node::virtual_time::streams::Streams;
-use quorumbench_protocols::{Frame, Head, Lsn, Nanos, NodeId, Prng, Transmit};
+use quorumbench_protocols::{Frame, Head, Lsn, Nanos, NodeId, Prng};
 use quorumbench_transports::ConnectionChange;
 
 use super::control::{Begun, Control, Notice};
@@ -29,6 +31,8 @@ use crate::packets::LinkLoss;
 use crate::process::error::DriveError;
 use crate::spec::{Fault, FaultKind, Point};
 
+mod connections;
+mod intake;
 mod member;
 
 use member::{Actor, Member};
@@ -49,6 +53,8 @@ pub(super) struct World {
     streams: Option<Streams<Planned>>,
     /// The time from which each node is connected to each, by sender and then by receiver.
     connected_at: Vec<Nanos>,
+    /// The send buffers, in the same order.
+    buffers: Vec<SendBuffer<Planned>>,
     record: RecordOptions,
     prices: Prices,
     has_cards: bool,
@@ -65,11 +71,26 @@ struct Planned {
     /// The member's deaths when the event was planned.
     deaths: u32,
     what: What,
+    /// Set if the event is an arrival over a connection.
+    carried: Option<Carried>,
+}
+
+/// Bytes that take room in the send buffer of a member.
+#[derive(Clone, Copy)]
+struct Carried {
+    from: usize,
+    bytes: usize,
 }
 
 enum What {
     Turn,
     Frame(Frame),
+    /// Bytes that complete no frame.
+    Bytes,
+    /// The member's send buffer for a peer has room again.
+    Room {
+        to: usize,
+    },
     Connection(ConnectionChange),
     Write(Written),
     Synced(Lsn),
@@ -124,6 +145,7 @@ impl World {
             network: Network::emulated(nodes, links),
             streams,
             connected_at: vec![Nanos::ZERO; nodes * nodes],
+            buffers: connections::buffers(point),
             record,
             prices: Prices::of(point),
             has_cards: point.card().is_some(),
@@ -172,24 +194,29 @@ impl World {
         if next_at == until {
             return false;
         }
-        let Some((at, Planned { index, deaths, what })) = self.queue.pop() else { return false };
+        let Some((at, Planned { index, deaths, what, carried })) = self.queue.pop() else { return false };
+        if let Some(Carried { from, bytes }) = carried {
+            self.acknowledge(from, index, bytes);
+        }
         let member = &mut self.members[index];
         let is_void = member.down || member.deaths != deaths;
         match what {
             What::Frame(frame) if is_void || member.faults.loses(frame.head.from, NodeId(index as u32)) => {
                 self.members[frame.head.from.0 as usize].reading.counters.dropped_frames += 1;
             }
+            What::Room { to } => self.drain(index, to),
             _ if is_void => {}
             What::Frame(frame) => self.arrive(index, frame),
             What::Connection(change) => {
                 if change.up || !member.faults.loses(change.peer, NodeId(index as u32)) {
+                    member.intake.iter_mut().for_each(|intake| intake.flush_peers(member.actor.inbox()));
                     member.changes.push(change);
                     self.wake(index);
                 }
             }
             What::Turn if member.turn_at == at => self.turn(index),
-            // The turn has been moved to an earlier time.
-            What::Turn => {}
+            // Such a turn has been moved to an earlier time.
+            What::Turn | What::Bytes => {}
             What::Write(written) => {
                 if let Some(disk) = &mut member.disk {
                     disk.write(written);
@@ -202,14 +229,21 @@ impl World {
     }
 
     fn plan(&mut self, at: Nanos, index: usize, what: What) {
-        self.queue.push(at, Planned { index, deaths: self.members[index].deaths, what });
+        self.queue.push(at, self.planned(index, what));
+    }
+
+    fn planned(&self, index: usize, what: What) -> Planned {
+        Planned { index, deaths: self.members[index].deaths, what, carried: None }
     }
 
     fn arrive(&mut self, to: usize, frame: Frame) {
         let member = &mut self.members[to];
         member.reading.counters.received_frames += 1;
         member.reading.counters.received_bytes += (Head::BYTES + frame.body.len()) as u64;
-        member.actor.inbox().push(frame);
+        match &mut member.intake {
+            Some(intake) => intake.push(frame, member.actor.inbox()),
+            None => member.actor.inbox().push(frame),
+        }
         self.wake(to);
     }
 
@@ -287,7 +321,10 @@ impl World {
             }
         }
         let (departs, written) = (member.busy_until, member.actor.take_written());
-        let deadline = if member.changes.is_empty() { member.actor.deadline() } else { now };
+        let deadline = member.actor.deadline();
+        let has_frames =
+            member.intake.as_mut().is_some_and(|intake| intake.refill(&work, deadline <= now, member.actor.inbox()));
+        let deadline = if member.changes.is_empty() && !has_frames { deadline } else { now };
         member.changes.drain(..).for_each(|change| member.actor.connection(now, change));
         let leaves = departs + member.faults.link_extra.as_nanos() as u64;
         if let Some(written) = written {
@@ -311,70 +348,9 @@ impl World {
         }
     }
 
-    fn send(&mut self, from: usize, departs: Nanos, transmit: &Transmit) {
-        let bytes = Head::BYTES + transmit.body.len();
-        for to in transmit.to.iter() {
-            let frame = Frame { head: transmit.head, body: transmit.body.clone() };
-            let passes = self.pass(departs, from, to.0 as usize, bytes, What::Frame(frame));
-            let counters = &mut self.members[from].reading.counters;
-            if passes {
-                counters.sent_frames += 1;
-                counters.sent_bytes += bytes as u64;
-            } else {
-                counters.dropped_frames += 1;
-            }
-        }
-    }
-
-    /// Puts something on the connection from one member to another. Returns false if it is lost.
-    fn pass(&mut self, departs: Nanos, from: usize, to: usize, bytes: usize, what: What) -> bool {
-        let ids = [from, to].map(|index| NodeId(index as u32));
-        // A real sender spends none of its card on a peer that acknowledges nothing.
-        let is_deaf = self.has_cards && (self.members[to].down || self.members[to].faults.loses(ids[0], ids[1]));
-        let passes = departs >= self.connected_at[from * self.members.len() + to]
-            && !self.members[from].faults.loses(ids[0], ids[1])
-            && !is_deaf;
-        if passes {
-            self.carry(departs, from, to, bytes, what);
-        }
-        passes
-    }
-
-    /// Carries something over a link, behind all that was put on it before.
-    fn carry(&mut self, departs: Nanos, from: usize, to: usize, bytes: usize, what: What) {
-        let planned = Planned { index: to, deaths: self.members[to].deaths, what };
-        if let Some(streams) = &mut self.streams {
-            streams.send(departs, from, to, bytes, planned);
-        } else {
-            // Steady links neither lose nor duplicate a frame.
-            let [arrives, _] = self.network.send(departs, NodeId(from as u32), NodeId(to as u32), bytes);
-            self.queue.push(arrives, planned);
-        }
-    }
-
-    /// Closes the connections of a replica, after its last frames.
-    fn close(&mut self, index: usize) {
-        let closed = ConnectionChange::new(NodeId(index as u32), false);
-        for peer in (0..self.members.len()).filter(|&peer| peer != index) {
-            self.pass(self.now, index, peer, 0, What::Connection(closed));
-        }
-    }
-
-    /// Connects a replica that has restarted. The greetings leave after two round trips, and never overtake the close.
-    fn connect(&mut self, index: usize) {
-        let nodes = self.members.len();
-        for peer in (0..nodes).filter(|&peer| peer != index) {
-            let at = self.now + 2 * self.point.round_trip(index, peer, 1).as_nanos() as u64;
-            for (to, from) in [(index, peer), (peer, index)] {
-                self.connected_at[from * nodes + to] = at;
-                self.carry(at, from, to, 0, What::Connection(ConnectionChange::new(NodeId(from as u32), true)));
-            }
-        }
-    }
-
     /// Stops a replica at once. Frames that have left its card still arrive.
     fn stop(&mut self, index: usize, closes: bool) {
-        self.streams.iter_mut().for_each(|streams| streams.discard(index));
+        self.discard(index);
         if closes {
             self.close(index);
         }
@@ -383,6 +359,7 @@ impl World {
         // Other faults end with the replica's incarnation.
         member.faults = ActiveFaults::default();
         member.actor.inbox().clear();
+        member.intake.iter_mut().for_each(intake::Intake::clear);
         member.changes.clear();
         self.order(index, Order::Die);
     }
@@ -446,6 +423,7 @@ impl Cluster for World {
             match member.actor {
                 Actor::Replica(mut replica) => {
                     node.total = member.past_stats.plus(replica.stats());
+                    node.unsynced_commands = replica.status().unsynced_commands;
                     node.writes = replica.writes();
                     node.notes = replica.take_notes();
                     node.leading = replica.take_leading();
@@ -531,6 +509,9 @@ impl FaultTarget for World {
         }
         if let Some(disk) = &mut member.disk {
             disk.slow_down(member.faults.disk_extra);
+        }
+        for (from, bytes) in std::mem::take(&mut member.unread) {
+            self.acknowledge(from, index, bytes);
         }
         if let Some(kind) = event {
             self.note(index, kind);

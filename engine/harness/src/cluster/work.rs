@@ -3,8 +3,8 @@
 use quorumbench_protocols::{NodeId, PeerSet, Recipients, Transmit};
 
 use super::node_report::NodeReport;
-use crate::spec::Point;
-use crate::spec::keys::{COMMAND, SEND, SLOT};
+use crate::spec::keys::{COMMAND, FRAME, KIB, SEND, SLOT, TURN};
+use crate::spec::{Key, Point};
 
 /// The work of a node, in a turn or in the window.
 #[derive(Clone, Copy, Debug)]
@@ -45,16 +45,44 @@ impl Prices {
     }
 
     pub(super) fn cpu_ns(&self, work: &Work) -> u64 {
-        self.turn * work.turns
-            + self.frame * work.frames
-            + self.kib * work.bytes / 1024
-            + self.send * work.sends
-            + self.slot * work.slots
-            + self.command * work.commands
+        self.parts_ns(work).iter().sum()
+    }
+
+    /// Returns the time that a replica's turn spends at most on each kind of work: frames of peers, requests, slots and reads.
+    /// It is long enough to hide the fixed costs of a turn, and short enough for heartbeats to leave in time.
+    pub(super) fn work_per_turn_ns(&self, point: &Point) -> u64 {
+        let peers = (point.copies() - 1 + point.load.clients.min(MAX_CLIENTS_PER_TURN)) as u64;
+        let fixed_ns = self.turn + peers * (self.send + 2 * self.frame);
+        let election_ns = point.cluster.election_timeout.as_nanos() as u64;
+        (WORK_PER_FIXED_COST * fixed_ns).max(MIN_WORK_NS).min(election_ns / 8)
+    }
+
+    fn parts_ns(&self, work: &Work) -> [u64; 6] {
+        [
+            self.turn * work.turns,
+            self.frame * work.frames,
+            self.kib * work.bytes / 1024,
+            self.send * work.sends,
+            self.slot * work.slots,
+            self.command * work.commands,
+        ]
     }
 }
 
+/// The work of a full turn, as a multiple of the costs that any turn has.
+const WORK_PER_FIXED_COST: u64 = 32;
+/// Shorter turns would only make the simulation slow.
+const MIN_WORK_NS: u64 = 100_000;
+/// With more clients, responses are a cost of each batch, and no longer one of each turn.
+const MAX_CLIENTS_PER_TURN: usize = 8;
+
 impl Work {
+    /// Returns the key of `[cost]` that accounts for most of this work's CPU time.
+    pub(crate) fn costliest(&self, point: &Point) -> &'static Key {
+        let parts = [&TURN, &FRAME, &KIB, &SEND, &SLOT, &COMMAND].into_iter().zip(Prices::of(point).parts_ns(self));
+        parts.max_by_key(|&(_, ns)| ns).map_or(&TURN, |(key, _)| key)
+    }
+
     pub(super) fn of(NodeReport { usage, stats, sends, .. }: &NodeReport) -> Self {
         Self {
             turns: stats.turns,

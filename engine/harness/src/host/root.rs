@@ -54,6 +54,12 @@ impl Root {
         self.bytes(path).map(|bytes| String::from_utf8_lossy(&bytes).trim().to_owned())
     }
 
+    /// Reads the limit of a TCP buffer in bytes, from the sysctl `tcp_rmem` or `tcp_wmem`.
+    pub(crate) fn max_tcp_buffer(&self, name: &str) -> Option<usize> {
+        // The fields are the minimum, the default and the maximum.
+        self.text(&format!("/proc/sys/net/ipv4/{name}"))?.split_whitespace().nth(2)?.parse().ok()
+    }
+
     /// Reads a file that holds a few printable words.
     pub fn word(&self, path: &str) -> Option<String> {
         self.text(path).and_then(|text| word(&text))

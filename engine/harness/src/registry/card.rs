@@ -17,6 +17,7 @@ use crate::systems::{System, SystemSession, SystemSettings};
 /// The description of a protocol: its name, what it can do, and the functions that build and check it.
 #[derive(Clone, Copy, Debug)]
 #[doc(hidden)]
+#[expect(clippy::struct_excessive_bools, reason = "independent properties")]
 pub struct Card {
     pub name: &'static str,
     pub purpose: &'static str,
@@ -34,6 +35,9 @@ pub struct Card {
     pub(crate) bears_twins: fn(&Point) -> bool,
     /// The time at which followers hear of a commit, where the protocol leaves no choice.
     pub(crate) commit_notice: Option<CommitNotice>,
+    /// True if followers start an election when the leader's connection closes: in this system, or in the one that the protocol
+    /// comes from.
+    pub elects_on_disconnect: bool,
     pub(crate) checker: Option<Checker>,
     /// True if the protocol's code is not this project's: a library, or that of a program.
     pub is_guest: bool,
@@ -218,6 +222,7 @@ impl Card {
             is_quorum: None,
             bears_twins: |_| false,
             commit_notice: None,
+            elects_on_disconnect: false,
             checker: None,
             is_guest: false,
             version: None,

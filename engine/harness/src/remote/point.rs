@@ -1,5 +1,6 @@
 //! The hosts while one point runs on them: ports, logs and clocks of its nodes.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
 use std::os::unix::net::UnixStream;
@@ -49,6 +50,16 @@ pub struct HostsReport {
     pub clock_error_ns: u64,
     /// Size that datagrams reached on all connections; `None` unless the transport has datagrams.
     pub datagram_bytes: Option<u16>,
+    /// The shortest round trip between two hosts, by their indices, of the links that were tried.
+    round_trips: BTreeMap<[usize; 2], u64>,
+}
+
+impl HostsReport {
+    /// Returns the shortest round trip between the hosts of two nodes, if their link was tried.
+    pub(crate) fn round_trip_ns(&self, a: usize, b: usize) -> Option<u64> {
+        let [a, b] = [*self.places.get(a)?, *self.places.get(b)?];
+        self.round_trips.get(&[a, b]).or_else(|| self.round_trips.get(&[b, a])).copied()
+    }
 }
 
 /// A moment that a host has noted on its own clock.
@@ -263,6 +274,7 @@ impl PointHosts {
             cores: cores.min().unwrap_or_default(),
             client_clock_error_ns,
             datagram_bytes,
+            round_trips: self.hosts.round_trips.lock().clone(),
             clock_error_ns: of_host.iter().map(|&(_, error)| error).max().unwrap_or_default(),
         })
     }

@@ -37,6 +37,10 @@ pub enum Resource {
     Disk,
     /// `load.outstanding`, or in an open loop `load.in_flight_limit`.
     Outstanding,
+    /// The send buffer, the flow-control window or the congestion window of one connection.
+    Connection,
+    /// `batch.linger`, in a closed loop.
+    Linger,
     /// No single limit was found.
     Unknown,
 }

@@ -8,8 +8,8 @@ use crate::host::Interference;
 use crate::host::disk::Disk;
 use crate::registry::{self, usual_wait_ns};
 use crate::results::Real;
-use crate::spec::{Point, ProtocolName, Wait, size_text};
-use crate::text::{rate_text, thousands, time_or_none, time_text};
+use crate::spec::{Point, ProtocolName, Wait};
+use crate::text::{bytes_text, rate_text, thousands, time_or_none, time_text};
 
 // The codes that several files name. `analysis::doubts` has the table of all.
 #[doc(hidden)]
@@ -104,7 +104,7 @@ pub enum Warning {
     #[error(
         "lag_grows: replica {replica} was {slots} slots behind, and its lag was still growing; by then the others \
          kept {} of log in memory",
-        size_text(*kept_bytes)
+        bytes_text(*kept_bytes as f64)
     )]
     LagGrows { replica: u32, slots: u64, kept_bytes: u64 },
     /// Frames left so late (at p99) that the shortest emulated link was noticeably longer than its one-way delay.
@@ -357,7 +357,7 @@ fn generator_limited(point: &Point, outcome: &Outcome) -> Option<Warning> {
 
 fn sent_late(point: &Point, outcome: &Outcome) -> Option<String> {
     // Lingering batches are late on purpose.
-    let linger = point.batch.linger.as_nanos() as u64;
+    let linger = if point.batches_at_leader() { 0 } else { point.batch.linger.as_nanos() as u64 };
     let late = |&(name, quantile): &(&str, f64)| {
         let response = outcome.recording.response.value_at_quantile(quantile);
         let lag = outcome.recording.send_lag.value_at_quantile(quantile).saturating_sub(linger);

@@ -479,7 +479,7 @@ impl<P: CheckedProtocol> World<P> {
     }
 
     /// Returns whether these nodes can make progress without the others.
-    fn suffice(&self, nodes: PeerSet) -> bool {
+    pub(super) fn suffice(&self, nodes: PeerSet) -> bool {
         if let Some(referee) = &self.referee {
             return referee.suffice(nodes);
         }

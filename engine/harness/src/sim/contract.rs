@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorumbench_node::load::batch::BatchHead;
+use quorumbench_node::load::bundle;
 use quorumbench_protocols::{
     Config, Delivery, DeliveryKind, Feature, Head, Input, Lsn, NodeId, Outbox, Payload, PeerSet, Record, SettingError,
     Slot, Transmit,
@@ -70,7 +70,9 @@ impl Contract {
 
     pub(super) fn on_input(&mut self, input: Input<'_>) {
         match input {
-            Input::Submit(batch) => self.submitted.extend(name_of(batch).map(|name| (name, batch.clone()))),
+            Input::Submit(batch) => {
+                self.submitted.extend(bundle::batches(batch).map(|(head, body)| ((head.client, head.sequence), body)));
+            }
             Input::Read { id, .. } => _ = self.unanswered_reads.insert(id),
             _ => {}
         }
@@ -165,7 +167,7 @@ impl Contract {
     fn on_record(&mut self, Record { lsn, head, body }: &Record) -> Result<(), Breach> {
         let expected = self.last_record + 1;
         self.last_record = *lsn;
-        self.has_recorded_batch |= name_of(body).is_some();
+        self.has_recorded_batch |= bundle::batches(body).next().is_some();
         let what = if *lsn != expected {
             format!("gives a record the number {lsn} instead of {expected}")
         } else if head.body_len as usize != body.len() {
@@ -184,19 +186,15 @@ impl Contract {
         if *slot < expected || *slot > expected && *kind != DeliveryKind::Snapshot {
             return Err((2, format!("delivers slot {slot} instead of slot {expected}")));
         }
-        let is_unchanged = |submitted: Payload| same(&commands_of(&submitted), &commands_of(body));
-        if *kind != DeliveryKind::Batch
-            || name_of(body).is_some_and(|name| self.submitted.remove(&name).is_none_or(is_unchanged))
-        {
+        let unchanged = bundle::batches(body).map(|(head, batch)| {
+            let submitted = self.submitted.remove(&(head.client, head.sequence));
+            submitted.is_none_or(|submitted| same(&commands_of(&submitted), &commands_of(&batch)))
+        });
+        if *kind != DeliveryKind::Batch || unchanged.reduce(|a, b| a && b) == Some(true) {
             return Ok(());
         }
         Err((2, format!("delivers other bytes in slot {slot} than a client has submitted")))
     }
-}
-
-/// Returns the client and the sequence of a batch.
-fn name_of(batch: &Payload) -> Option<(u32, u64)> {
-    BatchHead::read(batch).map(|head| (head.client, head.sequence))
 }
 
 /// Returns a batch without its head, which may change when a client sends it again.

@@ -45,6 +45,7 @@ mod machine;
 mod members;
 mod opaque;
 mod progress;
+mod recovery;
 mod referee;
 mod replica;
 mod swarm;

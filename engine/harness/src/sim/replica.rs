@@ -1,6 +1,8 @@
 //! Simulated replica: the [`Node`] that is measured, with a virtual clock and disk. It can crash and restart.
 
-use quorumbench_node::replica::node::{Node, SnapshotPolicy, StorageMode};
+use std::time::Duration;
+
+use quorumbench_node::replica::node::{LeaderBatching, Node, SnapshotPolicy, StorageMode, TurnBudget};
 use quorumbench_node::virtual_time::disk::{Disk, Rotten};
 use quorumbench_protocols::{CommitNotice, Config, Lsn, Malformed, Nanos, NodeId, Prng, Protocol, Settings, Slot};
 
@@ -19,8 +21,12 @@ pub(super) struct Replica<P> {
     pub(super) config: Config,
     /// Settings of a protocol from elsewhere.
     pub(super) guest: Option<Settings>,
-    /// The setting of a built-in protocol, which alternates with the seed.
-    commit_notice: CommitNotice,
+    /// The settings of a built-in protocol, which vary with the seed.
+    settings: Settings,
+    /// Set if the leader forms the batches.
+    batching: Option<LeaderBatching>,
+    /// True if a turn has time for only a few commands, as on a slow CPU.
+    has_short_turns: bool,
     snapshots: SnapshotPolicy,
     /// True if snapshots and deliveries take several turns, as they do with a large map.
     has_small_steps: bool,
@@ -90,7 +96,11 @@ impl<P: CheckedProtocol> Replica<P> {
         let mut replica = Self {
             config,
             guest: guest.cloned(),
-            commit_notice: CommitNotice::ALL[scenario.seed as usize % CommitNotice::ALL.len()],
+            settings: Settings::default()
+                .with_commit_notice(CommitNotice::ALL[scenario.seed as usize % CommitNotice::ALL.len()])
+                .with_election_on_disconnect(root.fork(26).below(3) == 0),
+            batching: if P::LEADERLESS { None } else { batching(scenario, &mut root.fork(27)) },
+            has_short_turns: root.fork(28).below(8) == 0,
             snapshots: SnapshotPolicy { slots: scenario.snapshot_slots, ..SnapshotPolicy::NEVER },
             has_small_steps: root.fork(25).below(3) == 0,
             node: None,
@@ -120,6 +130,12 @@ impl<P: CheckedProtocol> Replica<P> {
 
     pub(super) fn is_up(&self) -> bool {
         self.node.is_some()
+    }
+
+    /// Gives each batch a slot of its own. Call it before the first turn.
+    pub(super) fn stop_batching(&mut self) {
+        self.batching = None;
+        self.node.iter_mut().for_each(|node| node.batching = None);
     }
 
     /// Stops the replica, which loses everything that it held in memory.
@@ -152,12 +168,16 @@ impl<P: CheckedProtocol> Replica<P> {
                 contract.on_refusal(&error, self.config.voters.len());
             }
         } else {
-            let settings = Settings::default().with_commit_notice(self.commit_notice);
-            protocol.protocol.configure(&settings).expect("built-in protocols refuse no setting");
+            protocol.protocol.configure(&self.settings).expect("built-in protocols refuse no setting");
         }
         let mut node: Node<_, Watched> =
             Node::with_storage(self.config.id, protocol, StorageMode::Deferred).with_snapshots(self.snapshots);
         node.machine_mut().kv.mutant = self.config.mutant;
+        node.batching = self.batching.clone().map(Box::new);
+        if self.has_short_turns && !self.has_small_steps {
+            node.limit_turns(TurnBudget::new(1, 1, 8), TurnBudget::new(0, 1, 8));
+            node.step_pause_ns = self.config.heartbeat.0 / 200;
+        }
         if self.has_small_steps {
             node.machine_mut().kv.step_bytes = SMALL_STEP_BYTES;
             node.max_commands_before_output = Some(1);
@@ -196,6 +216,12 @@ impl<P: CheckedProtocol> Replica<P> {
     pub(super) fn leads(&self) -> bool {
         self.view().is_some_and(|view| view.leads)
     }
+}
+
+/// Lets the leader form the batches in one of four scenarios. A slot has room for two full batches of clients.
+fn batching(scenario: &Scenario, prng: &mut Prng) -> Option<LeaderBatching> {
+    let linger = Duration::from_nanos(prng.below(2) * scenario.cluster.heartbeat_ns / 2);
+    (prng.below(4) == 0).then(|| LeaderBatching::new(2 * scenario.cluster.commands, usize::MAX, linger))
 }
 
 /// With this, a step of a snapshot visits one or two keys.

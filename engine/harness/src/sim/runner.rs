@@ -76,9 +76,28 @@ pub(crate) fn run_refereed<P: CheckedProtocol>(
     }
     let mut world = World::<P>::of(scenario.clone(), guest, print);
     world.referee = referee;
+    let violation = violation_in(&mut world, &World::run);
+    let history = history::of(world.operations());
+    let mut violation = violation.or_else(|| history::judge(&history).err());
+    let stats = world.stats();
+    if violation.is_none()
+        && let Some(second) = world.for_recovery()
+    {
+        world = second;
+        violation = violation_in(&mut world, &|world| world.run_recovery(scenario.strengths[SimFault::Crash] > 0));
+    }
+    let failure =
+        violation.map(|violation| Failure { violation, states: world.states(), last_events: world.last_events() });
+    SeedOutcome { scenario, stats, history, failure }
+}
+
+/// Runs a world, and returns the property that it violates.
+fn violation_in<P: CheckedProtocol>(
+    world: &mut World<P>,
+    run: &dyn Fn(&mut World<P>) -> Result<(), Violation>,
+) -> Option<Violation> {
     // Protocols assert their own assumptions. A panic is therefore a finding like any other, with a seed to replay.
-    let ended = catch_unwind(AssertUnwindSafe(|| world.run()));
-    let violation = match ended {
+    match catch_unwind(AssertUnwindSafe(|| run(world))) {
         Ok(Ok(())) => None,
         Ok(Err(violation)) => Some(world.explained(violation)),
         Err(panic) => {
@@ -86,12 +105,7 @@ pub(crate) fn run_refereed<P: CheckedProtocol>(
             let text = text.or_else(|| panic.downcast_ref::<&str>().map(|&text| text.to_owned()));
             Some(Violation::new(property::NO_PANIC, text.unwrap_or_else(|| "a panic without a message".into())))
         }
-    };
-    let history = history::of(world.operations());
-    let violation = violation.or_else(|| history::judge(&history).err());
-    let failure =
-        violation.map(|violation| Failure { violation, states: world.states(), last_events: world.last_events() });
-    SeedOutcome { scenario, stats: world.stats(), history, failure }
+    }
 }
 
 /// Runs `count` seeds from `first` on with `run_seed`, on `jobs` threads. Passes the outcomes to `each` in the order of the

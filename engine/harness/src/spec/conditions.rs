@@ -43,6 +43,13 @@ pub(crate) const WITH_COMMIT_NOTICE: Condition = when(
             .is_some_and(|each| each.has(Feature::CommitNotice) && each.card().commit_notice.is_none())
     }),
 );
+pub(crate) const WITH_DISCONNECTS: Condition =
+    when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(|each| each.has(Feature::OnDisconnect))));
+/// The leader is a node of this program, and no member of a system.
+pub(crate) const WITH_OWN_LEADER: Condition = when(
+    &PROTOCOL,
+    Names(|name| ProtocolName::named(name).is_some_and(|each| each.has_leader() && each.card().builder.is_some())),
+);
 pub(crate) const WITH_QUORUMS: Condition =
     when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(ProtocolName::has_quorums)))
         .released_as(Applies::Quorums);

@@ -12,8 +12,8 @@ use super::conflict::{Conflict, excluded};
 use super::key::{BATCH_BYTES, Draft, Key, MAX_POINTS};
 use super::keys::{
     self, ARRIVAL, BASE_PORT, BIND, BYTES, CARD, CLIENT_DELAY, CLIENTS, DELAY, DISK_BANDWIDTH, DURABILITY,
-    ELECTION_TIMEOUT, EMULATION, GROUPS, HEARTBEAT, HOSTS, KEYS, LOSS, MODE, OBSERVERS, PAYLOAD, PHASE1, PHASE2,
-    PLACEMENT, PROPOSERS, PROTOCOL, REORDER, REPLICAS, SYNC, TRANSPORT, TURN, point_keys,
+    ELECTION_TIMEOUT, EMULATION, GROUPS, HEARTBEAT, HOSTS, KEYS, LOSS, MODE, OBSERVERS, ON_DISCONNECT, PAYLOAD, PHASE1,
+    PHASE2, PLACEMENT, PROPOSERS, PROTOCOL, REORDER, REPLICAS, SYNC, TRANSPORT, TURN, point_keys,
 };
 use super::links::{emulations, lost_from_streams};
 use super::names::{Durability, Emulation, MachineName, Placement, ProtocolName, ReadsMode, TransportName};
@@ -79,6 +79,7 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
         .or_else(|| heartbeat_in_time(point))
         .or_else(|| ports_exist(point))
         .or_else(|| reads_exist(point))
+        .or_else(|| leases_hold(point))
         .or_else(|| proposers_exist(point))
         .or_else(|| stores_have_no_log(point))
         .or_else(|| somebody_votes(point))
@@ -169,6 +170,16 @@ fn reads_exist(point: &Point) -> Option<Conflict> {
     };
     let message = format!("{MODE} \"{mode}\" with {PROTOCOL} \"{protocol}\", {why}");
     Some(Conflict { keys: [&MODE, &PROTOCOL], message, help })
+}
+
+fn leases_hold(point: &Point) -> Option<Conflict> {
+    (point.reads.mode == ReadsMode::Lease && point.settings.elects_on_disconnect() == Some(true)).then(|| Conflict {
+        keys: [&ON_DISCONNECT, &MODE],
+        message: format!(
+            "{ON_DISCONNECT} \"elect\" with {MODE} \"lease\": an early election would break the leader's lease"
+        ),
+        help: format!("set {ON_DISCONNECT} to \"wait\", or {MODE} to \"index\""),
+    })
 }
 
 /// Names the ways to read that a point's protocol has, and that no family refuses.

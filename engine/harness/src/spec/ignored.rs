@@ -7,7 +7,7 @@ use super::expand::{cause, hindrance};
 use super::key::Key;
 use super::keys::{
     self, BANDWIDTH, CARD, DELAY, DISK_BANDWIDTH, DURABILITY, EMULATION, JITTER, LOSS, OUTSTANDING, PROTOCOL, RATE,
-    REPETITIONS, SYNC, TRANSPORT, TURN, point_keys,
+    REPETITIONS, SEND_BUFFER, SYNC, TRANSPORT, TURN, point_keys,
 };
 use super::links::emulations;
 use super::names::{Durability, Emulation, TransportName, transport_named};
@@ -61,7 +61,8 @@ impl Ignored {
                 }
             }
             // A list of emulations asks for points without these links.
-            if count > 0 && (settings[keys::position(&EMULATION)].len() == 1 || is(key, &CARD)) {
+            if count > 0 && (settings[keys::position(&EMULATION)].len() == 1 || is(key, &CARD) || is(key, &SEND_BUFFER))
+            {
                 let place =
                     format!("at {count} of {} points, those with {TRANSPORT} {}", points.len(), listed(&lacking));
                 let mut there = settings.to_vec();
@@ -136,6 +137,8 @@ fn counterpart(key: &Key, settings: &[Vec<Value>]) -> Option<String> {
         "real nodes take the CPU time that they need".into()
     } else if is_real && is(key, &CARD) {
         format!("real nodes have their machine's NIC, and {BANDWIDTH} limits each emulated link")
+    } else if is_real && is(key, &SEND_BUFFER) {
+        "the sysctl net.ipv4.tcp_wmem limits real TCP, and `transport.window` limits QUIC".into()
     } else if is_real && is_of_links && !is_emulated {
         format!("{EMULATION} {} emulates such links", emulations(key, settings))
     } else if is_real || is_simulated {

@@ -11,12 +11,13 @@ use serde_json::{Map, Value as Json};
 
 use super::condition::Allows::{Auto, Name, Names};
 use super::conditions::{
-    WITH_CLIENT_LINKS, WITH_CLOSED_LOOP, WITH_COMMIT_NOTICE, WITH_DISK, WITH_ELECTIONS, WITH_GROUPS, WITH_HOSTS,
-    WITH_JITTER, WITH_KV, WITH_LEADER, WITH_LEADER_READS, WITH_LIARS, WITH_LOG, WITH_LOSS, WITH_NODE_LINKS,
-    WITH_NODE_SOCKETS, WITH_OBSERVERS, WITH_OPEN_LOOP, WITH_PACKETS, WITH_PROPOSERS, WITH_QUIC, WITH_QUORUMS,
-    WITH_REAL_LINKS, WITH_REAL_TIME, WITH_REGIONS, WITH_REORDER, WITH_SHEDDING, WITH_SOCKETS, WITH_STREAMS, WITH_SYNCS,
-    WITH_TCP, WITH_TRIALS, WITH_URING, WITH_VIRTUAL_LINKS, WITH_VIRTUAL_TIME,
+    WITH_CLIENT_LINKS, WITH_CLOSED_LOOP, WITH_COMMIT_NOTICE, WITH_DISCONNECTS, WITH_DISK, WITH_ELECTIONS, WITH_GROUPS,
+    WITH_HOSTS, WITH_JITTER, WITH_KV, WITH_LEADER, WITH_LEADER_READS, WITH_LIARS, WITH_LOG, WITH_LOSS, WITH_NODE_LINKS,
+    WITH_NODE_SOCKETS, WITH_OBSERVERS, WITH_OPEN_LOOP, WITH_OWN_LEADER, WITH_PACKETS, WITH_PROPOSERS, WITH_QUIC,
+    WITH_QUORUMS, WITH_REAL_LINKS, WITH_REAL_TIME, WITH_REGIONS, WITH_REORDER, WITH_SHEDDING, WITH_SOCKETS,
+    WITH_STREAMS, WITH_SYNCS, WITH_TCP, WITH_TRIALS, WITH_URING, WITH_VIRTUAL_LINKS, WITH_VIRTUAL_TIME,
 };
+use super::implementation::{FormedBy, NoticeName, OnDisconnect};
 use super::key::{
     BATCH_BYTES, DAY, HOUR, Key, MAX_ROUNDS, MIN_ROUNDS, MINUTE, SECOND, Syntax, axis, count, duration, key, places,
     size, sync_times, table,
@@ -26,7 +27,6 @@ use super::names::{
     ArrivalName, Cipher, CounterName, Durability, Emulation, EntryName, JitterDistribution, MachineName, Mover, Pin,
     Placement, ProtocolName, QuicCongestion, QuicStreams, ReadsMode, SnapshotBasis, TCP, TRANSPORTS, ThreadsName, Wait,
 };
-use super::notice::NoticeName;
 use super::operations::PreloadName;
 use super::own_keys::own_key;
 use super::point::{Arrival, MAX_HOSTS, Point};
@@ -45,6 +45,12 @@ impl Point {
         let chosen_here = |(name, value): &&(&str, Value)| !is_left_open(name, value);
         let given = self.coordinates.iter().filter(chosen_here);
         given.map(|(name, value)| ((*name).to_owned(), value.to_json())).collect()
+    }
+
+    /// Returns whether the leader puts the batches of several clients into one slot.
+    #[doc(hidden)]
+    pub fn batches_at_leader(&self) -> bool {
+        self.get::<FormedBy>(&FORMED_BY) == FormedBy::Leader
     }
 }
 
@@ -160,6 +166,13 @@ table! {
                     to.point.set_commit_notice(value.get());
                 }
             });
+        /// what a follower does when its connection to the leader closes
+        ON_DISCONNECT = axis("on_disconnect", Kind::Choice(OnDisconnect::CHOICES), "wait").only(WITH_DISCONNECTS)
+            .applied_by(|to, value| {
+                if ON_DISCONNECT.applies_to(&to.point) {
+                    to.point.set_on_disconnect(value.get());
+                }
+            });
         /// slots after which a replica takes a snapshot and trims its log
         SNAPSHOT_SLOTS = axis("snapshot_slots", count(1, 1 << 40), "1_048_576") => cluster.snapshot_slots;
         /// bytes of batches after which a replica takes a snapshot
@@ -182,6 +195,8 @@ table! {
         LINGER = axis("linger", duration(Duration::ZERO, Duration::from_secs(1)), "0us") => batch.linger;
         /// slots in flight: the pipeline's depth; 0 for enough to fit all of the clients' commands, up to 512 MiB
         WINDOW = axis("window", count(0, MAX_SLOTS as u64), "0") => batch.window;
+        /// where commands are batched; commands, bytes and linger apply there
+        FORMED_BY = axis("formed_by", Kind::Choice(FormedBy::CHOICES), "client").only(WITH_OWN_LEADER).of_family();
     }
     "load" {
         /// the schedule of the clients
@@ -249,7 +264,7 @@ table! {
     "reads" {
         /// how reads are served; if they bypass the log, a batch has only reads or only writes
         MODE = axis("mode", Kind::Choice(ReadsMode::CHOICES), "log").only(WITH_KV) => reads.mode;
-        /// true if followers and observers serve linearizable reads too, after asking the leader, as under zab
+        /// true if followers and observers serve linearizable reads too, after asking the leader
         FOLLOWERS = axis("followers", Kind::Switch, "false").only(WITH_LEADER_READS) => reads.followers;
     }
     "quorum" {
@@ -369,6 +384,9 @@ table! {
         /// NIC bandwidth: bytes per second that a node can send, and receive, over all links, packet headers included
         CARD = Key { usual_name: Some("nic"), ..axis("card", Kind::SizeOrOff { min: 1000, max: 1 << 50 }, "off") }
             .only(WITH_VIRTUAL_LINKS).of_trials();
+        /// the send buffer of each simulated TCP connection, as Linux's tcp_wmem; 80 % of it can be in flight
+        SEND_BUFFER = axis("send_buffer", Kind::SizeOrOff { min: 4 << 10, max: 1 << 40 }, "4MiB")
+            .only(WITH_VIRTUAL_TIME).of_family();
         /// regions, and the round-trip times between them
         ROUND_TRIPS = axis("round_trips", Kind::Regions, "off")
             .only(WITH_NODE_LINKS).without_commands() => network.round_trips;

@@ -74,8 +74,8 @@ mod ycsb;
 
 // The type of a key, and the parsing of its values.
 pub(crate) mod condition;
+pub(crate) mod implementation;
 pub(crate) mod key;
-mod notice;
 mod own_keys;
 mod scalar;
 mod tables;

@@ -187,8 +187,8 @@ impl Flights {
         }
     }
 
-    /// Calls `show` with each intended time in a batch and the number of its commands. In a closed loop, commands are
-    /// intended when they are sent.
+    /// Calls `show` with each intended time in a batch and the number of its commands. In a closed loop without a linger,
+    /// commands are intended when they are sent.
     pub(super) fn each_intended(&self, sequence: u64, mut show: impl FnMut(Nanos, u64)) {
         let flight = self.get(sequence);
         let first = (flight.first_command - self.intended_from) as usize;

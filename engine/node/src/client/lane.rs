@@ -64,6 +64,8 @@ pub struct Lane {
     due_since: Nanos,
     /// The time at which the last batch was sent.
     left_at: Nanos,
+    /// The time from which the distance to the next batch counts. Planned reads beside the log keep no distance.
+    spaced_from: Nanos,
     /// The distance between an open loop's batches, if the client adapts it to the leader's window.
     spacing: Option<Spacing>,
     /// The load of the leader's window, from the last answer that reported it.
@@ -125,6 +127,7 @@ impl Lane {
             planned: Planned::default(),
             due_since: Nanos::ZERO,
             left_at: Nanos::ZERO,
+            spaced_from: Nanos::ZERO,
             spacing: None,
             window_load: WindowLoad::default(),
             load_changed_at: Nanos::ZERO,
@@ -184,7 +187,7 @@ impl Lane {
 
     /// Spaces batches from now on. `arrival_ns` is the mean time between two commands.
     pub(super) fn keep_distance(&mut self, limits: &Limits, arrival_ns: f64, is_even: bool, shared: &Shared) {
-        // Planned reads and writes leave together.
+        // Of planned operations, only the batches for the log are spaced.
         let has_writes = |planner: &Planner| f64::from(planner.mix().shares.of(OperationKind::Read) < 1.0);
         let logged = shared.planner.as_deref().map_or(0.0, has_writes).max(self.commands.logged_share());
         let spacing = limits.spacing(arrival_ns, logged);
@@ -211,17 +214,31 @@ impl Lane {
         } else if self.due.len() >= shared.full_batch {
             Nanos::ZERO
         } else {
-            let spaced_ns = self.spacing.map_or(0, |spacing| spacing.least_ns(self.window_load));
-            self.left_at + spaced_ns.max(self.outage_distance_ns(shared))
+            let earliest = self.left_at + self.outage_distance_ns(shared);
+            if self.has_due_reads(shared) { earliest } else { earliest.max(self.spaced_until()) }
         }
     }
 
+    /// The time until which a batch that is not full keeps its distance from the last one.
+    fn spaced_until(&self) -> Nanos {
+        self.spaced_from + self.spacing.map_or(0, |spacing| spacing.least_ns(self.window_load))
+    }
+
     /// The distance between batches while the oldest waits unusually long. It grows with the wait, so that an outage leaves few
-    /// and large batches, which the next leader commits in a few rounds. Reads that any replica answers are not held up.
+    /// and large batches, which the next leader commits in a few rounds. Reads that are still served are not held up.
     fn outage_distance_ns(&self, shared: &Shared) -> u64 {
         let waited_ns = self.flights.oldest().map_or(0, |(flight, _)| self.left_at.saturating_since(flight.sent));
         let is_outage = shared.usual_wait_ns.is_some_and(|usual_ns| waited_ns > usual_ns);
-        if is_outage && !shared.options.anywhere { waited_ns / WAIT_PER_DISTANCE } else { 0 }
+        if !is_outage || shared.options.anywhere || self.has_due_reads(shared) && self.serves_reads(shared) {
+            return 0;
+        }
+        waited_ns / WAIT_PER_DISTANCE
+    }
+
+    /// Returns whether the leader has served a read lately.
+    fn serves_reads(&self, shared: &Shared) -> bool {
+        self.read_progress[self.route.target.0 as usize]
+            .is_some_and(|(_, served_at)| Some(self.left_at.saturating_since(served_at)) <= shared.usual_wait_ns)
     }
 
     /// Builds a batch of at most `most` commands. Returns it with the number of its commands, and whether it consists of
@@ -298,7 +315,11 @@ impl Lane {
         if open > 0 {
             self.flights.add_intended(self.due.drain(..open));
         }
-        (self.left_at, self.due_since) = (now, now);
+        self.left_at = now;
+        if !reads || shared.planner.is_none() {
+            self.spaced_from = now;
+            self.due_since = now;
+        }
     }
 
     #[inline(always)]

@@ -57,10 +57,8 @@ pub struct Client {
     reserve: usize,
     /// `None` unless batches are spaced.
     limits: Option<Limits>,
-    /// Open loop: commands that are due and not assigned to a group yet.
+    /// Commands that are due and not assigned to a group yet. A closed loop has them only while they linger.
     due: VecDeque<Nanos>,
-    /// Closed loop: the time since which commands could be sent and were not.
-    free_since: Option<Nanos>,
     /// Open loop: set if the last turn reached the limit in flight. Commands that have come due since then are late.
     full: bool,
     /// The recording of kinds of operations, until the load begins.
@@ -146,7 +144,6 @@ impl Client {
             pool: Pool::new(chunk_bytes, CHUNKS),
             chunk: None,
             due: VecDeque::new(),
-            free_since: None,
             full: false,
             timeline: false,
             slot: None,
@@ -337,17 +334,14 @@ impl Client {
     /// The latest time for the next turn if nothing arrives.
     pub fn deadline(&self) -> Nanos {
         let linger_ns = self.shared.options.linger.as_nanos() as u64;
+        let lingering = self.due.front().map(|&first| first + linger_ns);
         let due = match &self.shared.stage {
             Stage::Loading { pace: Pace::Open(arrivals), window, .. } => {
-                let lingering = self.due.front().map(|&first| first + linger_ns);
                 let next = Some(arrivals.next()).filter(|&next| self.room() > 0 && next < window.until);
                 let leaving = self.lanes.iter().map(|lane| lane.leaves_at(&self.shared)).min();
                 [lingering, next, leaving].into_iter().flatten().min().unwrap_or(Nanos::NEVER)
             }
-            Stage::Loading { pace: Pace::Closed { .. }, window, .. } => {
-                let lingering = self.free_since.map(|since| since + linger_ns);
-                lingering.filter(|&until| until < window.until).unwrap_or(Nanos::NEVER)
-            }
+            Stage::Loading { pace: Pace::Closed { .. }, .. } => lingering.unwrap_or(Nanos::NEVER),
             Stage::Searching if self.lanes.iter().any(Lane::is_to_search) => Nanos::ZERO,
             Stage::Searching => Nanos::NEVER,
         };
@@ -430,9 +424,9 @@ impl Client {
             Stage::Loading { window, give_up_at, pace, .. } => {
                 let owing = match pace {
                     Pace::Closed { .. } => false,
-                    Pace::Open(arrivals) => arrivals.next() < window.until || !self.due.is_empty(),
+                    Pace::Open(arrivals) => arrivals.next() < window.until,
                 };
-                let is_idle = now >= window.until && !owing && self.shared.in_flight == 0;
+                let is_idle = now >= window.until && !owing && self.due.is_empty() && self.shared.in_flight == 0;
                 now >= *give_up_at || is_idle && self.workload.as_ref().is_none_or(|workload| workload.is_done())
             }
         }
@@ -512,12 +506,11 @@ impl Client {
         }
         let Stage::Loading { pace, window, .. } = &mut self.shared.stage else { return };
         match pace {
-            Pace::Closed { outstanding } if now < window.until => {
-                let full = (*outstanding).min(self.shared.options.batch_commands);
+            Pace::Closed { .. } if now < window.until => {
                 self.continue_planned(now);
-                self.send_freed(now, full);
+                self.send_freed(now);
             }
-            Pace::Closed { .. } => self.continue_planned(now),
+            Pace::Closed { .. } => self.send_batches(now),
             Pace::Open(_) => self.send_due(now),
         }
     }

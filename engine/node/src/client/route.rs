@@ -140,6 +140,11 @@ impl Route {
     /// Presumes that the next replica leads.
     pub(super) fn leave(&mut self, now: Nanos) {
         self.left = Some(self.target);
+        self.ask_next(now);
+    }
+
+    /// Turns to the next replica, and believes it if it names the present target as the leader.
+    pub(super) fn ask_next(&mut self, now: Nanos) {
         (self.target, self.trusted_at) = (self.next_replica(self.target), now);
     }
 

@@ -5,18 +5,14 @@ use quorumbench_protocols::Nanos;
 use super::{Client, Pace, Stage, TURN_COMMANDS};
 
 impl Client {
-    /// Keeps a closed loop full with batches of `full` commands. Smaller ones linger for more commands.
-    pub(super) fn send_freed(&mut self, now: Nanos, full: usize) {
-        let linger = self.shared.options.linger.as_nanos() as u64;
-        while self.room() > 0 {
-            let since = *self.free_since.get_or_insert(now);
-            if self.room() < full && now < since + linger {
-                return;
-            }
-            if !self.send_next(now, self.room().min(full)) {
-                return;
-            }
-            self.free_since = None;
+    /// Keeps a closed loop full.
+    pub(super) fn send_freed(&mut self, now: Nanos) {
+        if self.shared.options.linger.is_zero() {
+            while self.room() > 0 && self.send_next(now, self.room().min(self.shared.options.batch_commands)) {}
+        } else {
+            // A user's next command is due as soon as the last one has completed, so its latency includes the linger.
+            self.due.extend(std::iter::repeat_n(now, self.room()));
+            self.send_batches(now);
         }
     }
 
@@ -35,10 +31,19 @@ impl Client {
             self.due.push_back(intended);
         }
         self.full = self.room() == 0;
+        self.send_batches(now);
+    }
+
+    /// Sends the due commands that fill a batch, or have lingered long enough.
+    pub(super) fn send_batches(&mut self, now: Nanos) {
         let linger = self.shared.options.linger.as_nanos() as u64;
         while let Some(&first) = self.due.front() {
-            let batch = self.due.len().min(self.shared.options.batch_commands);
-            if batch < self.shared.options.batch_commands && first + linger > now {
+            let batch = if first + linger > now {
+                self.shared.full_batch
+            } else {
+                self.due.len().min(self.shared.options.batch_commands)
+            };
+            if batch > self.due.len() {
                 break;
             }
             if self.shared.planner.is_some() {
@@ -114,7 +119,7 @@ impl Client {
         }
     }
 
-    /// Sends a group's next due operations; reads beside the log leave together with the writes among them. Returns `false` if
+    /// Sends a group's next due operations; reads beside the log and the writes among them leave as two batches. Returns `false` if
     /// they have to wait for answers.
     #[inline(never)]
     fn send_planned(&mut self, now: Nanos, lane: usize) -> bool {

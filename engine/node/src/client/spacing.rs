@@ -25,6 +25,8 @@ pub struct Resource {
     pub command_ns: f64,
     /// The time for each sync or turn, which serves all batches that have waited.
     pub round_ns: f64,
+    /// The number of sessions whose times these are.
+    pub sharers: f64,
 }
 
 /// The distance between one client's batches to one consensus group.
@@ -74,7 +76,21 @@ impl Resource {
     /// and takes load off a group commit, whose 1.5 rounds last `round / (1 - load)` each. The root is where both balance.
     fn best_ns(&self, arrival_ns: f64) -> f64 {
         let idle = (1.0 - self.command_ns / arrival_ns).max(MIN_IDLE_SHARE);
-        (RESOURCE_HEADROOM * self.batch_ns + (3.0 * self.round_ns * self.batch_ns).sqrt()) / idle
+        let distance_ns = (RESOURCE_HEADROOM * self.batch_ns + (3.0 * self.round_ns * self.batch_ns).sqrt()) / idle;
+        // Each of many sessions would keep a long distance, and still find few commands to share a batch.
+        let spaced_wait_ns = distance_ns / 2.0 * (distance_ns / arrival_ns).min(1.0);
+        if 2.0 * self.unspaced_wait_ns(arrival_ns) < spaced_wait_ns { 0.0 } else { distance_ns }
+    }
+
+    /// Returns the mean wait for the resource if each command is a batch of its own: that of an M/D/1 queue, and the time by
+    /// which rounds grow.
+    fn unspaced_wait_ns(&self, arrival_ns: f64) -> f64 {
+        let all_ns = self.batch_ns + self.command_ns;
+        let load = all_ns / arrival_ns;
+        if load * RESOURCE_HEADROOM >= 1.0 {
+            return f64::INFINITY;
+        }
+        load / (1.0 - load) * (all_ns / self.sharers / 2.0 + 1.5 * self.round_ns)
     }
 }
 
@@ -148,7 +164,7 @@ mod tests {
 
     #[test]
     fn batches_fit_into_the_time_that_commands_leave_of_the_slowest_resource() {
-        let link = |batch_ns| Resource { batch_ns, command_ns: 500.0, round_ns: 0.0 };
+        let link = |batch_ns| Resource { batch_ns, command_ns: 500.0, round_ns: 0.0, sharers: 1.0 };
         let limits = Limits::new(4096, 1).with(vec![link(800.0), link(8_000.0)]);
         assert_eq!(limits.spacing(1_000.0, 1.0).least_ns(IDLE), 20_000);
     }

@@ -72,8 +72,7 @@ impl BatchHead {
     #[cold]
     fn gather(body: &Payload) -> Option<Self> {
         let mut head = Self::default();
-        let copy = |from: usize, bytes: &[u8]| head.as_mut_bytes()[from..from + bytes.len()].copy_from_slice(bytes);
-        Reader::new(body).read(Self::BYTES, copy).then_some(head)
+        Reader::new(body).fill(head.as_mut_bytes()).then_some(head)
     }
 }
 
@@ -201,8 +200,7 @@ impl<'a> Commands<'a> {
     fn next_across_pieces(&mut self) -> Option<&[u8]> {
         self.left = self.left.checked_sub(1)?;
         let mut prefix = [0; BatchHead::PREFIX];
-        let whole =
-            self.reader.read(BatchHead::PREFIX, |from, bytes| prefix[from..from + bytes.len()].copy_from_slice(bytes));
+        let whole = self.reader.fill(&mut prefix);
         let len = u32::from_le_bytes(prefix) as usize;
         if !whole || len > self.reader.left() {
             self.left = 0;
@@ -240,6 +238,11 @@ impl<'a> Reader<'a> {
         let (taken, piece) = self.piece.split_at_checked(len)?;
         self.piece = piece;
         Some(taken)
+    }
+
+    /// Copies the next bytes into `buffer`. Returns false if there are too few.
+    pub(super) fn fill(&mut self, buffer: &mut [u8]) -> bool {
+        self.read(buffer.len(), |from, bytes| buffer[from..from + bytes.len()].copy_from_slice(bytes))
     }
 
     /// Passes the next `len` bytes to `sink` in contiguous runs, each with its offset. Returns false if there are fewer.

@@ -5,6 +5,7 @@
 
 mod arrivals;
 pub mod batch;
+pub mod bundle;
 pub mod command;
 mod commands;
 pub mod keys;

@@ -49,7 +49,7 @@ pub use window::{INTERVAL_NS, Window};
 ///
 /// Only commands *intended* inside the measured window count. The *response time* runs from the intended time of sending,
 /// the *service time* from the actual one. Their difference is the *send lag*: the load generator's own delay, without the
-/// time that a batch was held back for room in the leader's window. In a closed loop a command is intended when it is sent.
+/// time that a batch was held back for room in the leader's window. In a closed loop a command is intended when its user is free.
 /// If it was in flight during the whole window it counts too, because it kept others from being sent.
 #[derive(Debug)]
 pub struct Recorder {

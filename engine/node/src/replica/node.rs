@@ -7,15 +7,12 @@ use std::collections::BTreeMap;
 
 use quorumbench_protocols::mutant::Switch;
 use quorumbench_protocols::{
-    Change, Frame, Head, Input, Lsn, Nanos, NodeId, Outbox, Payload, Protocol, Recipients, Record, Refusal, Slot,
-    Transmit,
+    Change, Frame, Head, Input, Lsn, Nanos, NodeId, Outbox, Payload, Protocol, Record, Refusal, Slot, Transmit,
 };
-use quorumbench_transports::combine;
-use serde::{Deserialize, Serialize};
-use zerocopy::{FromBytes, Immutable, IntoBytes};
 
 use super::reconfiguration::Reconfiguration;
 use crate::load::batch::BatchHead;
+use crate::load::bundle;
 use crate::load::probe::LeaderProbe;
 use crate::load::request::Request;
 use crate::replica::machine::Machine;
@@ -25,7 +22,10 @@ use crate::replica::session::{Seen, Sessions};
 mod admission;
 mod answers;
 mod backlog;
+mod batching;
+mod budget;
 mod counters;
+mod durability;
 mod forwarding;
 mod members;
 mod memory_log;
@@ -36,11 +36,16 @@ mod service;
 mod shedding;
 mod snapshots;
 mod stages;
+mod stats;
 mod trace;
 mod work;
 
+pub use batching::LeaderBatching;
+pub use budget::TurnBudget;
 pub use counters::Counts;
 use counters::OwnCounters;
+use durability::DurableProgress;
+pub use durability::LogPosition;
 use forwarding::Forwarding;
 pub use memory_log::MemoryLog;
 use reads::ReadQueue;
@@ -49,6 +54,7 @@ pub use shedding::Shedding;
 pub use snapshots::SnapshotPolicy;
 use stages::StageTimer;
 pub use stages::{LeaderTimes, Leading};
+pub use stats::NodeStats;
 pub use work::TurnWork;
 
 // Former name.
@@ -73,6 +79,9 @@ pub struct Node<P, M> {
     /// `None` if a leader takes every batch.
     #[doc(hidden)]
     pub shedding: Option<Box<Shedding>>,
+    /// `None` if each batch gets a slot of its own.
+    #[doc(hidden)]
+    pub batching: Option<Box<LeaderBatching>>,
     /// The node that an operator wants as the leader.
     transfer_to: Option<NodeId>,
     /// The membership change that an operator wants.
@@ -87,6 +96,7 @@ pub struct Node<P, M> {
     storage: StorageMode,
     /// The last record reported durable since the last turn.
     durable: Option<Lsn>,
+    progress: DurableProgress,
     snapshots: SnapshotPolicy,
     /// Set when a snapshot was requested.
     wants_snapshot: bool,
@@ -117,64 +127,6 @@ pub enum StorageMode {
     Deferred,
 }
 
-/// Counters of a node since its creation.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, FromBytes, IntoBytes, Immutable)]
-#[repr(C)]
-pub struct NodeStats {
-    /// Turns taken.
-    pub turns: u64,
-    /// Slots delivered with a batch, except those replayed after a restart.
-    pub slots: u64,
-    /// Commands in these slots, including repeated ones.
-    pub commands: u64,
-    /// Commands applied to the state machine, each at most once.
-    pub applied: u64,
-    /// Reads answered without the log.
-    pub reads: u64,
-    /// Batches delivered again and not applied again.
-    pub duplicates: u64,
-    /// Frames that no correct peer sends.
-    pub malformed: u64,
-    /// Batches refused because too many are waiting, or beyond the limit of `[shedding]`.
-    pub busy: u64,
-    /// Times the node saw leadership move to another node.
-    pub leader_changes: u64,
-    /// Rounds of phase 1 that the protocol began for a slot.
-    pub rounds: u64,
-    /// Snapshots taken.
-    pub snapshots: u64,
-    /// Snapshots received and restored.
-    pub restored: u64,
-    /// Protocol frames sent to other replicas, including heartbeats, counted once per recipient.
-    pub messages: u64,
-    /// Bytes of these frames, including their heads.
-    pub message_bytes: u64,
-}
-
-impl NodeStats {
-    /// Counts a turn's frames to other replicas, without answers to clients.
-    #[inline]
-    pub(super) fn count_messages(&mut self, transmits: &[Transmit]) {
-        for Transmit { to, body, .. } in transmits.iter().filter(|sent| sent.head.kind < Head::FIRST_FOREIGN_KIND) {
-            let messages = if let Recipients::Peers(peers) = to { peers.len() as u64 } else { 1 };
-            self.messages += messages;
-            self.message_bytes += messages * (Head::BYTES + body.len()) as u64;
-        }
-    }
-
-    /// Returns the increase since `earlier`.
-    #[must_use]
-    pub fn since(self, earlier: Self) -> Self {
-        combine(self, &earlier, |now, then| now - then)
-    }
-
-    /// Returns the sum of two nodes' counters.
-    #[must_use]
-    pub fn plus(self, other: Self) -> Self {
-        combine(self, &other, |a, b| a + b)
-    }
-}
-
 /// The most batches that may wait for the window before clients are told "busy". Clients bound their commands in flight, so
 /// a correct client never sees this.
 const MAX_WAITING: usize = 1 << 17;
@@ -197,6 +149,7 @@ impl<P: Protocol, M: Machine> Node<P, M> {
             reads: ReadQueue::default(),
             forwarding: None,
             shedding: None,
+            batching: None,
             transfer_to: None,
             change: None,
             reconfiguration: Reconfiguration::None,
@@ -204,6 +157,7 @@ impl<P: Protocol, M: Machine> Node<P, M> {
             memory_log: None,
             storage,
             durable: None,
+            progress: DurableProgress::default(),
             snapshots: SnapshotPolicy::NEVER,
             wants_snapshot: false,
             step_pause_ns: 0,
@@ -243,6 +197,13 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         self
     }
 
+    /// Limits the time of each turn for applying slots, and for serving reads.
+    #[doc(hidden)]
+    pub fn limit_turns(&mut self, slots: TurnBudget, reads: TurnBudget) {
+        self.service.budget = Some(Box::new(slots));
+        self.reads.budget = Some(Box::new(reads));
+    }
+
     /// Leaves slots up to `slot` out of the counters: they were counted before a restart.
     #[doc(hidden)]
     pub fn count_from(&mut self, slot: Slot) {
@@ -255,6 +216,10 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         let led_by = self.protocol.leader();
         self.stats.turns += 1;
         self.turn_start = (now, self.handled());
+        let applied_before = self.applied_position();
+        if let Some(budget) = &mut self.service.budget {
+            budget.begin_turn();
+        }
         let reads_records = self.service.tracer.is_on() || self.memory_log.is_some();
         self.outbox.merges_records = self.storage == StorageMode::Immediate && !reads_records;
         self.step_inbox(now);
@@ -289,13 +254,17 @@ impl<P: Protocol, M: Machine> Node<P, M> {
             {
                 continue;
             }
-            let admissible = !self.service.waiting.is_empty() && self.protocol.room() > 0;
+            let admissible =
+                !self.service.waiting.is_empty() && self.protocol.room() > 0 && self.lingers_until() <= Some(now);
             let settled = self.outbox.records.is_empty() || self.storage == StorageMode::Deferred;
             if settled && !admissible {
                 break;
             }
         }
         self.trace_records();
+        if let Some(last) = self.outbox.records.last() {
+            self.progress.on_written(last.lsn, applied_before);
+        }
         if let Some(log) = &mut self.memory_log {
             log.write(&self.outbox.records);
             log.release(self.outbox.release.unwrap_or_default());
@@ -323,12 +292,13 @@ impl<P: Protocol, M: Machine> Node<P, M> {
 
     /// The latest time for the next turn if nothing arrives.
     pub fn deadline(&self) -> Nanos {
-        if !self.has_steps() {
-            return self.protocol.deadline();
+        let deadline = self.protocol.deadline().min(self.lingers_until().unwrap_or(Nanos::NEVER));
+        if !self.has_steps() && !self.reads.waits_for_cpu() {
+            return deadline;
         }
         // Clients wait for the backlog of a leader.
         let pause_ns = if self.service.backlog.is_some() && self.leads() { 0 } else { self.step_pause_ns };
-        self.protocol.deadline().min(self.turn_start.0 + pause_ns)
+        deadline.min(self.turn_start.0 + pause_ns)
     }
 
     /// Frames to send after the last turn. The transport empties the list.
@@ -351,6 +321,7 @@ impl<P: Protocol, M: Machine> Node<P, M> {
     /// Reports all records up to and including `lsn` as durable; the protocol learns of it in the next turn.
     pub fn durable(&mut self, lsn: Lsn) {
         self.durable = self.durable.max(Some(lsn));
+        self.progress.on_durable(lsn);
         if let Some(log) = &mut self.memory_log {
             log.on_durable(lsn);
         }
@@ -392,6 +363,12 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         self.service.delivered
     }
 
+    /// The position up to which the log is applied, and durable on this node.
+    #[doc(hidden)]
+    pub fn durable_position(&self) -> LogPosition {
+        self.progress.of(self.applied_position())
+    }
+
     /// The protocol, for inspection.
     pub fn protocol(&self) -> &P {
         &self.protocol
@@ -424,12 +401,17 @@ impl<P: Protocol, M: Machine> Node<P, M> {
     pub fn last_turn(&self) -> TurnWork {
         let (began, handled) = self.turn_start;
         let has_snapshot = self.service.last_snapshot_turn == self.stats.turns;
-        TurnWork { began, commands: self.handled() - handled, has_snapshot }
+        TurnWork { began, commands: self.handled().saturating_sub(handled), has_snapshot }
     }
 
-    /// Returns the number of commands delivered, replayed or read.
+    /// Returns the number of commands delivered, replayed or read, or paid for in advance.
     fn handled(&self) -> u64 {
-        self.stats.commands + self.service.replayed + self.stats.reads
+        let prepaid: u64 = self.service.budget.iter().chain(&self.reads.budget).map(|budget| budget.prepaid).sum();
+        self.stats.commands + self.service.replayed + self.stats.reads + prepaid
+    }
+
+    fn applied_position(&self) -> LogPosition {
+        LogPosition { slot: self.service.delivered, commands: self.stats.commands }
     }
 
     fn step(&mut self, now: Nanos, input: Input<'_>) {
@@ -517,6 +499,9 @@ impl<P: Protocol, M: Machine> Node<P, M> {
 
     #[inline(never)]
     fn admit(&mut self, now: Nanos) {
+        if self.batching.is_some() {
+            return self.admit_together(now);
+        }
         while !self.service.waiting.is_empty() && self.protocol.room() > 0 {
             let Some(batch) = self.service.waiting.pop_front() else { return };
             self.timer.dequeued += 1;
@@ -527,6 +512,30 @@ impl<P: Protocol, M: Machine> Node<P, M> {
                 self.stats.malformed += 1;
             }
         }
+    }
+
+    /// Fills the window with slots of several batches each.
+    #[inline(never)]
+    fn admit_together(&mut self, now: Nanos) {
+        while !self.service.waiting.is_empty()
+            && self.protocol.room() > 0
+            && let Some(count) = self.batching.as_mut().and_then(|it| it.take_slot(now, &self.service.waiting))
+        {
+            let waiting = &mut self.service.waiting;
+            self.timer.dequeued += count as u64;
+            if let Some(admission) = &mut self.service.admission {
+                admission.on_submitted(now, &waiting[0]);
+            }
+            let single = if count == 1 { waiting.pop_front() } else { None };
+            let slot = single.unwrap_or_else(|| bundle::join(waiting.drain(..count)));
+            self.step(now, Input::Submit(&slot));
+        }
+    }
+
+    /// The time until which a slot waits for more batches, if the window has room for it.
+    fn lingers_until(&self) -> Option<Nanos> {
+        let due_at = self.batching.as_ref()?.due_at()?;
+        (self.protocol.room() > 0).then_some(due_at)
     }
 
     /// Without a disk, reports all written records as durable at once. They are kept only for a restart, because they
@@ -549,19 +558,16 @@ impl<P: Protocol, M: Machine> Node<P, M> {
     }
 
     fn deliver(&mut self, now: Nanos) {
-        self.service.defers_from = self.defers_from();
+        let has_output = !self.outbox.transmits.is_empty() || !self.outbox.records.is_empty();
+        // A stale read would be redirected for a slot that waits.
+        self.service.has_urgent_output = has_output && self.reads.is_empty();
+        self.service.defers_from = match self.max_commands_before_output {
+            _ if self.service.may_defer_any() => 0,
+            Some(max) if self.service.has_urgent_output => self.stats.commands + max,
+            _ => u64::MAX,
+        };
         let ((protocol, outbox), mut applier) = self.applier(now);
         protocol.end_flush(outbox, &mut applier);
-    }
-
-    fn defers_from(&self) -> u64 {
-        let has_output = || !self.outbox.transmits.is_empty() || !self.outbox.records.is_empty();
-        match self.max_commands_before_output {
-            _ if self.service.backlog.is_some() => 0,
-            // A stale read would be redirected for a slot that waits.
-            Some(max) if has_output() && self.reads.is_empty() => self.stats.commands + max,
-            _ => u64::MAX,
-        }
     }
 
     /// Divides the node into the source of deliveries and their receiver.

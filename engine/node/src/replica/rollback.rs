@@ -6,6 +6,7 @@ use quorumbench_protocols::{DeliveryKind, Payload, Slot};
 use serde::{Deserialize, Serialize};
 
 use crate::load::batch::BatchHead;
+use crate::load::bundle;
 
 /// Follows the uncommitted batches of one moment until their slots are delivered.
 #[derive(Debug, Default)]
@@ -27,7 +28,7 @@ pub struct Rollback {
 impl UncommittedTail {
     pub fn new(slots: &[(Slot, Payload)]) -> Self {
         let batches: VecDeque<_> =
-            slots.iter().filter_map(|(slot, body)| Some((*slot, BatchHead::read(body)?))).collect();
+            slots.iter().flat_map(|(slot, body)| bundle::batches(body).map(|(head, _)| (*slot, head))).collect();
         let uncommitted = batches.iter().map(|(_, head)| u64::from(head.commands)).sum();
         Self { batches, counts: Rollback { uncommitted, rolled_back: 0 } }
     }
@@ -41,9 +42,10 @@ impl UncommittedTail {
 
     #[cold]
     fn settle(&mut self, delivered: Slot, kind: DeliveryKind, body: &Payload) {
+        let mut heads = bundle::batches(body).map(|(head, _)| head);
         while let Some(&(_, head)) = self.batches.front().filter(|(slot, _)| *slot <= delivered) {
             self.batches.pop_front();
-            if kind != DeliveryKind::Batch || BatchHead::read(body) != Some(head) {
+            if kind != DeliveryKind::Batch || heads.next() != Some(head) {
                 self.counts.rolled_back += u64::from(head.commands);
             }
         }

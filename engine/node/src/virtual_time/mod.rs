@@ -6,5 +6,6 @@ pub mod disk;
 pub mod fault;
 pub mod network;
 pub mod queue;
+pub mod send_buffer;
 mod sender;
 pub mod streams;

@@ -69,6 +69,8 @@ struct Link {
 #[doc(hidden)]
 pub struct Network {
     nodes: usize,
+    /// The number of nodes, from the first one on, whose links to each other have the bandwidth of the options.
+    pub narrow_nodes: usize,
     options: LinkOptions,
     /// Links by sender, then by receiver.
     links: Vec<Link>,
@@ -84,7 +86,7 @@ impl Network {
     /// Creates a network whose faults are drawn from `prng`.
     pub fn new(nodes: usize, options: LinkOptions, prng: Prng) -> Self {
         let links = (0..nodes * nodes).map(|_| Link::default()).collect();
-        Self { nodes, options, links, prng, injected: Injected::default() }
+        Self { nodes, narrow_nodes: nodes, options, links, prng, injected: Injected::default() }
     }
 
     /// Creates a network of emulated links without faults. They are in the order of their senders, then of their receivers.
@@ -114,7 +116,7 @@ impl Network {
             injected[SimFault::Loss] += 1;
             return LOST;
         }
-        if options.ns_per_kib > 0 {
+        if options.ns_per_kib > 0 && (from.max(to).0 as usize) < self.narrow_nodes {
             let waits = link.free_at.saturating_since(arrives);
             injected[SimFault::Bandwidth] += u64::from(waits > 0);
             if waits > options.backlog_ns {

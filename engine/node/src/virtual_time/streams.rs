@@ -2,7 +2,7 @@
 //!
 //! Every frame arrives, and in order. A lost packet costs a retransmission, holds up all frames behind it, and shrinks its
 //! sender's window. Each packet is acknowledged at once, over the link back. Headers take only the time of cards,
-//! acknowledgements none, and buffers have no limit.
+//! and acknowledgements none. The [send buffer](super::send_buffer) comes before all this.
 
 use std::collections::{BTreeMap, VecDeque};
 

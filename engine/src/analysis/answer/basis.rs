@@ -13,6 +13,7 @@ use super::comparisons::Compared;
 use super::findings::{Basis, Caveat, Inequality, Metric};
 use crate::analysis::conditions::Conditions;
 use crate::analysis::curves::Curve;
+use crate::analysis::defaults::{FOLLOWER_READS, FORMED_BY, ON_DISCONNECT, implied_choice};
 use crate::analysis::lists::{distinct, grouped};
 use crate::analysis::places::Scope;
 use crate::analysis::points::{Group, Point, contenders};
@@ -70,8 +71,9 @@ pub(super) fn inequalities(run: &StoredRun, groups: &[Group], compared: &Compare
     let mut found = Vec::new();
     for group in groups.iter().filter(|group| group.results().next().is_some()) {
         let points = contenders(&group.points, |point| point);
-        let follower_reads = group.axis(FOLLOWER_READS).is_none().then_some(FOLLOWER_READS);
-        for name in group.choices().into_iter().chain(follower_reads).chain([CONSISTENCY]) {
+        let optional = [FOLLOWER_READS, ON_DISCONNECT, FORMED_BY].into_iter();
+        let optional = optional.filter(|&name| distinct(points.iter().filter_map(|it| it.at.get(name))).len() <= 1);
+        for name in group.choices().into_iter().chain(optional).chain([CONSISTENCY]) {
             let values = |row: &Row<'_>| distinct(row.rivals().iter().filter_map(|cell| choice(cell.point, name)));
             if !asked().flat_map(|cells| &cells.rows).any(|row| values(row).len() > 1) {
                 continue;
@@ -100,12 +102,13 @@ fn choice(point: &Point, name: &str) -> Option<String> {
         let protocol = ProtocolName::named(point.axis("protocol")).filter(|protocol| !protocol.is_chain())?;
         return Some(if protocol.merges() { "eventual" } else { "strong" }.into());
     }
-    if name == FOLLOWER_READS {
-        // The key does not apply to a protocol whose followers always serve reads.
-        let always = ProtocolName::named(point.axis("protocol"))?.has_sync() && point.axis("mode") == "index";
-        return point.at.get(name).cloned().or_else(|| always.then(|| true.to_string()));
+    let line = &point.lines[0];
+    if name == ON_DISCONNECT && line["faults"][0].is_null() {
+        return None;
     }
-    Some(point.setting(name)).filter(|value| !value.is_empty())
+    Some(point.setting(name))
+        .filter(|value| !["", "native"].contains(&value.as_str()))
+        .or_else(|| implied_choice(line, name).map(Into::into))
 }
 
 fn without_nics(group: &Group) -> Option<Caveat> {
@@ -151,7 +154,6 @@ fn simulated_bottlenecks(group: &Group) -> Vec<Caveat> {
 
 /// A property of the protocol, and not a config key: replicas either agree on an order, or merge their writes.
 const CONSISTENCY: &str = "consistency";
-const FOLLOWER_READS: &str = "followers";
 const MIN_LONG_WINDOW_NS: f64 = 1e9;
 /// The mean share from which interference counts. The kernel's ticks alone make up some percent in short windows.
 const MIN_INTERFERENCE: f64 = 0.15;

@@ -13,6 +13,7 @@ use super::comparisons::Compared;
 use super::curves::Curves;
 use super::findings::{Metric, Value, ValueRow, Values};
 use crate::analysis::breakdowns::{BREAKDOWNS, Breakdown};
+use crate::analysis::curves::Curve;
 use crate::analysis::max_throughput::MAX_THROUGHPUT;
 use crate::analysis::places::Place;
 use crate::analysis::points::{Group, Point, contenders};
@@ -80,7 +81,12 @@ fn of_cells(cells: &Cells<'_>, question: &Question, is_main: bool) -> Values {
 /// Returns the latencies of the parts of each point, and of a curve those at its lightest load.
 fn by_parts(breakdown: &Breakdown, group: &Group, curves: &Curves<'_>, question: &Question) -> Vec<Values> {
     let heavier = curves.all.iter().flat_map(|curve| &curve.steps[1..]).flat_map(|step| &step.points);
-    let heavier: BTreeSet<_> = heavier.map(|point| &point.at).collect();
+    let mut heavier: BTreeSet<_> = heavier.map(|point| &point.at).collect();
+    if breakdown.is_told_under_load {
+        for top in curves.all.iter().filter_map(Curve::top) {
+            heavier.remove(&top.point().at);
+        }
+    }
     let points = contenders(group.points.iter().filter(|point| !heavier.contains(&point.at)), |point| point);
     let mut figures: Vec<Figure> = breakdown.told.iter().map(|name| Figure::known(name)).collect();
     if let Some(&asked) = question.figures.iter().find(|it| it.percentile().is_some()) {

@@ -79,14 +79,20 @@ fn the_highest_rate_is_drawn_over_the_replicas() {
     let report = report(&[&sizes().finished.dir]);
     let chart = &section(&report, "capacity").figures[0].charts[0];
     let tops: Vec<[f64; 2]> = chart.series.iter().flat_map(|line| &line.dots).map(|dot| [dot.x, dot.y]).collect();
-    assert_eq!(tops, [[3.0, 500.0], [9.0, 100.0]].repeat(2));
+    assert_eq!(tops, [[3.0, 616.0], [9.0, 100.0], [3.0, 584.0], [9.0, 100.0]]);
     assert_eq!(chart.series[0].dots[0].label, "did not sustain 2,000 /s");
 }
 
 #[test]
 #[ignore = "long unless optimised"]
 fn coinciding_lines_differ_without_colour() {
-    let svg = image(&report(&[&sizes().finished.dir]), "capacity-1");
+    let ran = sizes();
+    edit_points(&ran.finished.dir, |_, line| {
+        if line["axes"]["replicas"] == 3 && line["axes"]["rate"] == 2000 {
+            line["completed_per_s"] = 600.0.into();
+        }
+    });
+    let svg = image(&report(&[&ran.finished.dir]), "capacity-1");
     let read = roxmltree::Document::parse(&svg).expect("XML");
     let markers = read.descendants().filter(|node| node.attribute("class") == Some("marker"));
     let shapes: BTreeSet<&str> = markers.clone().map(|node| node.tag_name().name()).collect();

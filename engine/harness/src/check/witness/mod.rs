@@ -7,7 +7,7 @@
 //! | property | what must hold |
 //! |---|---|
 //! | state machine safety | replicas applied the same batch in each slot, with the same commands; none skipped a batch that another applied, except after its own last one, or where it received a snapshot instead |
-//! | slot order | slots only increase |
+//! | slot order | slots only increase; several batches share one only if the leader forms the batches |
 //! | no invention | every applied batch was sent, by that client, with these commands |
 //! | at most once | no batch was applied twice |
 //! | nothing acknowledged is lost | every answered batch was applied; and if the run's [`Claim`] is known, a quorum had it in their logs, whether they survived or not |
@@ -155,7 +155,7 @@ impl Trace {
     /// # Errors
     /// The first [`WitnessViolation`], in the order of the table above.
     pub fn verify(&self, machine: MachineName) -> Result<Verified, WitnessViolation> {
-        self.verify_groups(machine, None)
+        self.verify_groups(machine, None, false)
     }
 
     /// Verifies the trace as [`verify`](Self::verify) does, and against `claim`. A trace that lacks commands fails, because
@@ -164,17 +164,22 @@ impl Trace {
     /// # Errors
     /// As [`verify`](Self::verify).
     pub fn verify_claim(&self, machine: MachineName, claim: Claim) -> Result<Verified, WitnessViolation> {
-        let verified = self.verify_groups(machine, Some(claim))?;
-        if verified.commands < claim.answered {
-            return Err(WitnessViolation::Unrecorded { answered: claim.answered, recorded: verified.commands });
-        }
-        Ok(verified)
+        self.verify_groups(machine, Some(claim), false)
+    }
+
+    /// Verifies the trace of a point as [`verify_claim`](Self::verify_claim) does. If the point's leader forms the batches,
+    /// several of them may share a slot.
+    ///
+    /// # Errors
+    /// As [`verify`](Self::verify).
+    pub fn verify_point(&self, point: &Point, claim: Claim) -> Result<Verified, WitnessViolation> {
+        self.verify_groups(point.cluster.machine, Some(claim), point.batches_at_leader())
     }
 
     /// Returns each group's batches in the order of its log, with what their clients saw.
     pub(crate) fn logs(&self) -> Result<BTreeMap<u16, Vec<(Applied, Asked)>>, WitnessViolation> {
         let log = |(group, trace): (u16, GroupTrace<'_>)| {
-            let order = trace.agreed_order()?;
+            let order = trace.agreed_order(true)?;
             trace.exactly_once(&order)?;
             Ok((group, order.into_iter().map(|batch| (batch, trace.asked(&batch))).collect()))
         };
@@ -188,7 +193,12 @@ impl Trace {
         groups
     }
 
-    fn verify_groups(&self, machine: MachineName, claim: Option<Claim>) -> Result<Verified, WitnessViolation> {
+    fn verify_groups(
+        &self,
+        machine: MachineName,
+        claim: Option<Claim>,
+        shares_slots: bool,
+    ) -> Result<Verified, WitnessViolation> {
         let groups = self.groups();
         let several = groups.len() > 1;
         let mut sum = Verified::default();
@@ -196,10 +206,15 @@ impl Trace {
             let in_group = |violation| {
                 if several { WitnessViolation::InGroup { group, breach: Box::new(violation) } } else { violation }
             };
-            let Verified { batches, commands } = trace.verify(machine, claim).map_err(in_group)?;
+            let Verified { batches, commands } = trace.verify(machine, claim, shares_slots).map_err(in_group)?;
             sum = Verified { batches: sum.batches + batches, commands: sum.commands + commands };
         }
-        Ok(sum)
+        match claim {
+            Some(Claim { answered, .. }) if sum.commands < answered => {
+                Err(WitnessViolation::Unrecorded { answered, recorded: sum.commands })
+            }
+            _ => Ok(sum),
+        }
     }
 }
 
@@ -211,8 +226,13 @@ struct GroupTrace<'a> {
 }
 
 impl GroupTrace<'_> {
-    fn verify(&self, machine: MachineName, claim: Option<Claim>) -> Result<Verified, WitnessViolation> {
-        let order = self.agreed_order()?;
+    fn verify(
+        &self,
+        machine: MachineName,
+        claim: Option<Claim>,
+        shares_slots: bool,
+    ) -> Result<Verified, WitnessViolation> {
+        let order = self.agreed_order(shares_slots)?;
         self.exactly_once(&order)?;
         if let Some(claim) = claim {
             self.stored_by_quorum(&order, claim)?;
@@ -255,9 +275,9 @@ impl GroupTrace<'_> {
         whole
     }
 
-    /// Merges what the replicas applied into one order. For each slot, every replica must have applied the same batch, or
-    /// have it in a snapshot.
-    fn agreed_order(&self) -> Result<Vec<Applied>, WitnessViolation> {
+    /// Merges what the replicas applied into one order. For each slot, every replica must have applied the same batches, or
+    /// have them in a snapshot.
+    fn agreed_order(&self, shares_slots: bool) -> Result<Vec<Applied>, WitnessViolation> {
         let longest = self.replicas.iter().map(|replica| replica.applied.len()).max();
         let mut order: Vec<Applied> = Vec::with_capacity(longest.unwrap_or_default());
         let mut at = vec![0; self.replicas.len()];
@@ -281,7 +301,8 @@ impl GroupTrace<'_> {
             }
             order.push(batch);
         }
-        match order.windows(2).find(|pair| pair[0].slot >= pair[1].slot) {
+        match order.windows(2).find(|pair| pair[0].slot > pair[1].slot || pair[0].slot == pair[1].slot && !shares_slots)
+        {
             Some(pair) => Err(WitnessViolation::SlotsOutOfOrder { earlier: pair[0], later: pair[1] }),
             None => Ok(order),
         }

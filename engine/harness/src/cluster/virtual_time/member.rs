@@ -1,5 +1,6 @@
 //! A replica or a client in virtual time.
 
+use std::collections::BTreeMap;
 use std::io;
 
 use quorumbench_node::client::Client;
@@ -8,6 +9,7 @@ use quorumbench_node::virtual_time::disk::{Disk, Written};
 use quorumbench_protocols::{Frame, Nanos, NodeId, Prng, Transmit};
 use quorumbench_transports::ConnectionChange;
 
+use super::intake::Intake;
 use crate::check::witness::ReplicaTrace;
 use crate::cluster::build::{self, Incarnations};
 use crate::cluster::faults::ActiveFaults;
@@ -20,6 +22,8 @@ use crate::spec::Point;
 /// A node with its disk and its faults.
 pub(super) struct Member {
     pub(super) actor: Actor,
+    /// `None` for a client, which takes all its frames at once.
+    pub(super) intake: Option<Intake>,
     /// Disk of a replica; `None` where records are durable at once.
     pub(super) disk: Option<Disk>,
     /// The time in the window that the disk spent on bytes.
@@ -35,6 +39,8 @@ pub(super) struct Member {
     pub(super) reading: CounterSnapshot,
     /// Connections that have changed since the last turn.
     pub(super) changes: Vec<ConnectionChange>,
+    /// Bytes that have arrived during a pause, by their senders.
+    pub(super) unread: BTreeMap<usize, usize>,
     seed: u64,
     /// Number of deaths so far. Events that were planned before the last one are void.
     pub(super) deaths: u32,
@@ -74,6 +80,7 @@ impl Member {
             Actor::Client(Box::new(setup::client(point, id, seed, record)))
         };
         Self {
+            intake: matches!(actor, Actor::Replica(_)).then(|| Intake::of(point)),
             actor,
             disk,
             disk_ns: 0,
@@ -84,6 +91,7 @@ impl Member {
             leads: false,
             reading: CounterSnapshot::default(),
             changes: Vec::new(),
+            unread: BTreeMap::new(),
             seed,
             deaths: 0,
             is_off: false,

@@ -48,10 +48,13 @@ pub(crate) static RAFT: Card =
     Card::checked::<Raft>("raft", "consensus: Raft, a leader replicates each batch to a majority");
 pub(crate) static MULTIPAXOS: Card =
     Card::checked::<MultiPaxos>("multipaxos", "consensus: Multi-Paxos, slots are decided in any order by any quorum");
-pub(crate) static ZAB: Card = Card::checked::<Zab>(
-    "zab",
-    "atomic broadcast: ZAB, as ZooKeeper has it: a primary proposes, a quorum acknowledges, a COMMIT follows",
-);
+pub(crate) static ZAB: Card = Card {
+    elects_on_disconnect: true,
+    ..Card::checked::<Zab>(
+        "zab",
+        "atomic broadcast: ZAB, as ZooKeeper has it: a primary proposes, a quorum acknowledges, a COMMIT follows",
+    )
+};
 pub(crate) static PAXOS: Card = Card {
     commit_notice: Some(CommitNotice::Immediate),
     ..Card::checked::<Paxos>("paxos", "consensus: basic Paxos, every slot decided from scratch, any replica proposes")

@@ -77,18 +77,17 @@ fn buffer(root: &Root, name: &str, check: &str) -> Finding {
 
 fn tcp_buffer(root: &Root) -> Finding {
     let check = "network.tcp_buffer";
-    // The fields are the minimum, the default and the maximum.
-    let most =
-        root.text("/proc/sys/net/ipv4/tcp_rmem").and_then(|text| text.split_whitespace().nth(2)?.parse::<u64>().ok());
-    match most {
-        None => Finding::unknown(check, "the kernel does not report the limit of TCP's receive buffer"),
-        Some(bytes) if bytes >= 4 << 20 => {
-            Finding::ok(check, format!("a receive buffer may grow to {} KiB", bytes >> 10))
-        }
-        Some(bytes) => Finding::note(check, format!("a receive buffer may grow to {} KiB only", bytes >> 10))
-            .costs("a connection carries at most one buffer per round trip, which limits throughput over long links")
-            .todo("sysctl -w net.ipv4.tcp_rmem='4096 131072 6291456'"),
+    let buffers = [("receive", "tcp_rmem", "4096 131072 6291456"), ("send", "tcp_wmem", "4096 16384 4194304")];
+    let limits = buffers.into_iter().filter_map(|buffer| Some((root.max_tcp_buffer(buffer.1)?, buffer)));
+    let Some((bytes, (direction, name, default))) = limits.min() else {
+        return Finding::unknown(check, "the kernel does not report the limits of TCP's buffers");
+    };
+    if bytes >= 4 << 20 {
+        return Finding::ok(check, format!("a {direction} buffer may grow to {} KiB", bytes >> 10));
     }
+    Finding::note(check, format!("a {direction} buffer may grow to {} KiB only", bytes >> 10))
+        .costs("a connection carries at most one buffer per round trip, which limits throughput over long links")
+        .todo(format!("sysctl -w net.ipv4.{name}='{default}'"))
 }
 
 fn slow_start(root: &Root) -> Finding {

@@ -10,15 +10,17 @@
 //! 1. The disk, if it spends 85 % of its time on bytes, syncs left out.
 //! 2. A link, if committed batches, or answers, take 85 % of its configured bandwidth.
 //! 3. The leader's card, if it sends 97 % of the time, and no follower of the quorum is as busy.
-//! 4. `batch.window`, or the outstanding commands, if they are used up, and the config's delays and syncs explain the
+//! 4. A connection's send buffer or QUIC window, if 85 % of it is in flight; or `batch.linger`, if a closed loop's commands
+//!    spend a quarter of their time on it; or `batch.window`, or the outstanding commands, if they are used up, and the config's delays and syncs explain the
 //!    time within 30 %.
 //! 5. The generator, if commands queue before they are sent, or a closed loop's client is 90 % busy; unless a replica
 //!    is as saturated and busier.
 //! 6. A replica's CPU, if it is 90 % busy.
 //! 7. The cores, if nodes outnumber them and they are 75 % busy with any program, or if the leader or a client runs or
 //!    waits for one 90 % of the time; or if the two wait half of the time, while other programs take 30 %.
-//! 8. A link between replicas or the leader's card, if all frames take 85 % of it; or the disk, if bytes take 60 % of
-//!    its time.
+//! 8. The congestion window, if a lossy link carries half of what that allows; or a link between replicas or
+//!    the leader's card, if all frames take 85 % of it; or the disk, if bytes take 60 % of
+//!    its time; or a connection's window, if 60 % of it is in flight and commands queue.
 //! 9. A client's link, another card or a client's CPU, if the window has room, and the link or card is offered 85 % of
 //!    its bandwidth, or the client is 90 % busy.
 //!
@@ -48,6 +50,7 @@ use crate::spec::{Batch, OperationKind, Point, ProtocolName};
 use crate::text::{thousands, time_text};
 
 mod cards;
+mod connections;
 mod in_flight;
 mod links;
 mod processors;
@@ -79,8 +82,8 @@ impl<'a> Evidence<'a> {
         let [commits, peers, requests] =
             [self.link_with_commits(), self.link_between_replicas(), self.link_from_clients()];
         let [card, other_card] = [self.card_of_leader(), self.other_card()];
-        let follower =
-            self.needed(0, |_, node| node.busy.filter(|_| node.role == NodeRole::Follower).unwrap_or_default());
+        let connection = self.connection_window();
+        let follower = self.needed(|_, node| node.busy.filter(|_| node.role == NodeRole::Follower).unwrap_or_default());
         let above = |used: &Option<Used>, min: f64| {
             used.as_ref().filter(|used| used.share >= min).map(|used| used.limit.clone())
         };
@@ -91,14 +94,18 @@ impl<'a> Evidence<'a> {
             .or_else(|| above(&commits, MIN_SATURATED))
             .or_else(|| above(&card, MIN_BACKLOGGED).filter(|_| follower.is_none_or(|(_, busy)| busy < MIN_BACKLOGGED)))
             .or_else(|| self.forwarder())
+            .or_else(|| above(&connection, MIN_SATURATED))
+            .or_else(|| self.linger())
             .or_else(|| self.behind_delays())
             .or_else(|| above(&replica, MIN_BUSY).filter(|_| !is_client_busier))
             .or_else(|| self.late_generator(above(&client, MIN_BUSY)))
             .or_else(|| above(&replica, MIN_BUSY))
             .or_else(|| self.cores())
+            .or_else(|| self.congestion_window())
             .or_else(|| above(&peers, MIN_SATURATED))
             .or_else(|| above(&card, MIN_SATURATED))
             .or_else(|| above(&disk, MIN_WRITING))
+            .or_else(|| above(&connection, MIN_WINDOW_USED))
             .or_else(|| {
                 above(&requests, MIN_SATURATED)
                     .or_else(|| above(&other_card, MIN_SATURATED))
@@ -188,8 +195,14 @@ impl<'a> Evidence<'a> {
         Some([mean_ns as f64, min_ns as f64])
     }
 
+    /// Returns the voter with the highest `utilisation` that the quorum of any group needs, with that utilisation.
+    fn needed(&self, utilisation: impl Fn(usize, &NodeUse) -> f64) -> Option<(usize, f64)> {
+        let of_groups = (0..self.point.cluster.groups).filter_map(|group| self.needed_by(group, &utilisation));
+        of_groups.max_by(|a, b| a.1.total_cmp(&b.1))
+    }
+
     /// Returns the voter with the highest `utilisation` in the least utilised quorum of a group, with that utilisation.
-    fn needed(&self, group: u16, utilisation: impl Fn(usize, &NodeUse) -> f64) -> Option<(usize, f64)> {
+    fn needed_by(&self, group: u16, utilisation: &dyn Fn(usize, &NodeUse) -> f64) -> Option<(usize, f64)> {
         let voters = self.point.voters_of(group).iter().map(|id| id.0 as usize);
         let mut all: Vec<_> = voters.map(|id| (id, utilisation(id, &self.measured.nodes.each[id]))).collect();
         all.shared_sort_by(|a, b| a.1.total_cmp(&b.1));
@@ -236,5 +249,7 @@ const MIN_SATURATED: f64 = 0.85;
 const MIN_BACKLOGGED: f64 = 0.97;
 /// The share of its time on bytes from which a disk gains more from speed than from larger writes.
 const MIN_WRITING: f64 = 0.6;
+/// The share of its window from which a connection that has a queue counts as limited by it.
+const MIN_WINDOW_USED: f64 = 0.6;
 const MIN_BUSY: f64 = 0.9;
 const MIN_NEARLY_BUSY: f64 = 0.8;

@@ -101,7 +101,7 @@ const SERVICE: &[Trouble] = &[
         "raise load.clients, or lower batch.commands").noise(),
     warning("replica_behind",
         "a replica without a fault fell far behind, so the results are those of a smaller cluster",
-        "lower the load, or check that replica's links and host")
+        "lower the load, or check that replica's disk, links and host")
         .marks(Failing, "ran without a replica").told("").of_overload(),
     warning("partly_preloaded", "not all keys were written before the load, so reads of the others found nothing",
         "raise load.preload_limit, or lower load.keys")

@@ -3,6 +3,7 @@
 use std::hash::Hasher;
 
 use quorumbench_node::load::batch::{BatchHead, Commands};
+use quorumbench_node::load::bundle;
 use quorumbench_protocols::{Nanos, NodeId, Payload, PeerSet, ReadMode, Slot};
 use rustc_hash::FxHasher;
 
@@ -154,17 +155,20 @@ impl Ledger {
         batches.push(Batch { after, chosen: None, read, stored: PeerSet::EMPTY });
     }
 
-    /// Returns whether a client sent this batch. An empty one is a no-op, which no client needs to send.
+    /// Returns whether clients sent the batches in this slot. An empty one is a no-op, which no client needs to send.
     pub(super) fn was_asked(&mut self, body: &Payload) -> bool {
-        let asked = |head: BatchHead| self.batch(head.client, head.sequence).is_some();
-        body.is_empty() || BatchHead::read(body).is_some_and(asked)
+        let asked = bundle::batches(body).map(|(head, _)| self.batch(head.client, head.sequence).is_some());
+        asked.reduce(|a, b| a && b).unwrap_or(body.is_empty())
     }
 
-    /// Checks the batch in the next chosen slot.
+    /// Checks the batches in the next chosen slot.
     pub(super) fn on_chosen(&mut self, body: &Payload) -> Result<(), Violation> {
         self.chosen += 1;
+        bundle::batches(body).try_for_each(|(head, batch)| self.on_chosen_batch(head, &batch))
+    }
+
+    fn on_chosen_batch(&mut self, head: BatchHead, body: &Payload) -> Result<(), Violation> {
         let slot = self.chosen;
-        let Some(head) = BatchHead::read(body) else { return Ok(()) };
         let (client, sequence) = (head.client, head.sequence);
         let Some(batch) = self.batch(client, sequence) else {
             let detail = format!("slot {slot} has batch {sequence} of client n{client}, who never sent it");

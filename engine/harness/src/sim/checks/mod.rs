@@ -38,6 +38,7 @@
 //! | contract of a protocol | a protocol from elsewhere keeps the numbered rules of `Protocol` | the node's wrapper |
 //! | no panic | a protocol's own assertions hold | the runner |
 //! | liveness | a healed majority answers everything, with one leader | the world |
+//! | recovery under one leader | after a fault, all replicas catch up over narrow links under load, with few elections | a second world |
 //!
 //! In Paxos, "election safety" means that a ballot has at most one leader.
 //!
@@ -48,6 +49,7 @@
 use std::collections::VecDeque;
 
 use quorumbench_node::load::batch::BatchHead;
+use quorumbench_node::load::bundle;
 use quorumbench_protocols::{
     Delivery, DeliveryKind, Feature, Frame, Lsn, Nanos, NodeId, PeerSet, Record, Slot, Transmit,
 };
@@ -298,7 +300,7 @@ impl Checks {
 /// Returns the batches in these records.
 fn batches<P: CheckedProtocol>(records: &[Record]) -> impl Iterator<Item = (Lsn, BatchHead)> {
     let records = records.iter().filter(|record| Some(record.head.kind) != P::SNAPSHOT_RECORD);
-    records.filter_map(|record| Some((record.lsn, BatchHead::read(&record.body)?)))
+    records.flat_map(|record| bundle::batches(&record.body).map(|(head, _)| (record.lsn, head)))
 }
 
 /// Checks that a learner does not lead. It has no vote, so it must not campaign either.

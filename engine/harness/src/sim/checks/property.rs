@@ -56,6 +56,8 @@ pub const UNDECIDED: &str = "linearizability is decided";
 pub const WELL_FORMED: &str = "correct nodes are well-formed";
 /// A healed majority makes progress.
 pub const LIVENESS: &str = "liveness";
+/// Once a fault has ended and the links have room, all replicas catch up under one leader.
+pub(crate) const RECOVERY: &str = "recovery under one leader";
 /// No code of a protocol panics.
 pub const NO_PANIC: &str = "no panic";
 /// A protocol from elsewhere keeps the numbered rules of [`Protocol`](quorumbench_protocols::Protocol).

@@ -21,6 +21,8 @@ use crate::measure::{OutcomeCounts, Recorder};
 pub(super) struct Planned {
     /// Operations whose intended times are due in the lane, in the same order.
     due: VecDeque<Progress>,
+    /// The number of them whose next command is a read.
+    due_reads: usize,
     /// Operations of each batch in flight, by its sequence.
     sent: FxHashMap<u64, Vec<Progress>>,
 }
@@ -45,9 +47,11 @@ impl Lane {
         due.for_each(|(operation, intended)| self.add_due(now, Progress { operation, intended, start: None }));
     }
 
-    /// Sends the first due operations that can share a batch. Returns whether it has passed over any.
+    /// Sends the first due operations that can share a batch. Returns whether it has passed over any that may leave too.
     pub(in crate::client) fn send_planned(&mut self, now: Nanos, chunk: &mut BytesMut, shared: &mut Shared) -> bool {
-        let (reads, mut batch, has_passed) = self.next_planned(shared);
+        // Reads beside the log need none of the resources for which writes are spaced.
+        let overtakes = self.has_due_reads(shared) && self.due.len() < shared.full_batch && now < self.spaced_until();
+        let (reads, mut batch, has_passed) = self.next_planned(overtakes, shared);
         let Some(planner) = &shared.planner else { return false };
         let sequence = self.flights.next_sequence();
         let mut writer = self.begin_batch(chunk, reads, &shared.options);
@@ -63,8 +67,14 @@ impl Lane {
         if let Stage::Loading { recorder, .. } = &mut shared.stage {
             recorder.sent(now, begun as u64);
         }
+        self.planned.due_reads -= batch.iter().filter(|it| it.is_read()).count();
         self.planned.sent.insert(sequence, batch);
-        has_passed
+        has_passed && !overtakes
+    }
+
+    /// Returns whether planned reads are due that bypass the log.
+    pub(super) fn has_due_reads(&self, shared: &Shared) -> bool {
+        self.planned.due_reads > 0 && shared.options.reads.is_some()
     }
 
     /// Records the operations that an answer ends, and makes the next commands of the others due.
@@ -76,7 +86,7 @@ impl Lane {
         let (mut outcomes, mut counts, mut ended) = (outcomes(results), OutcomeCounts::default(), 0);
         for progress in &batch {
             let outcome = outcomes.next().unwrap_or_default();
-            counts.reads += u64::from(progress.operation.command.verb == Verb::Get);
+            counts.reads += u64::from(progress.is_read());
             counts.empty_reads += u64::from(outcome.status == Status::Absent);
             counts.swaps += u64::from(matches!(progress.operation.command.verb, Verb::Swap(_)));
             counts.conflicts += u64::from(outcome.status == Status::Conflict);
@@ -122,15 +132,16 @@ impl Lane {
 
     fn add_due(&mut self, now: Nanos, progress: Progress) {
         self.take_due(now, std::iter::once(progress.intended));
+        self.planned.due_reads += usize::from(progress.is_read());
         self.planned.due.push_back(progress);
     }
 
     /// Takes the operations of the next batch, and moves their intended times to the front. Returns whether they are reads beside
     /// the log, the operations, and whether others were passed over.
-    fn next_planned(&mut self, Shared { options, .. }: &Shared) -> (bool, Vec<Progress>, bool) {
-        let is_apart = |it: &Progress| options.reads.is_some() && it.operation.command.verb == Verb::Get;
+    fn next_planned(&mut self, reads_first: bool, Shared { options, .. }: &Shared) -> (bool, Vec<Progress>, bool) {
+        let is_apart = |it: &Progress| options.reads.is_some() && it.is_read();
         let due = &mut self.planned.due;
-        let reads = due.front().is_some_and(is_apart);
+        let reads = reads_first || due.front().is_some_and(is_apart);
         let most = due.len().min(options.batch_commands);
         let (mut batch, mut passed, mut bytes) = (Vec::with_capacity(most), Vec::new(), BatchHead::BYTES);
         for &next in due.range(..most) {
@@ -152,6 +163,10 @@ impl Lane {
 }
 
 impl Progress {
+    fn is_read(&self) -> bool {
+        self.operation.command.verb == Verb::Get
+    }
+
     fn end(&self, now: Nanos, recorder: &mut Recorder) {
         let Start { sent, held_ns } = self.start.expect("an answered command was sent");
         recorder.answered(now, sent, 1);

@@ -243,14 +243,19 @@ impl Lane {
     /// is presumed to lead.
     pub(in crate::client) fn resend(&mut self, now: Nanos, shared: &mut Shared) {
         let pause = self.patience_ns(shared);
-        let timed_out = self.take_timed_out(now, pause);
+        let timed_out = self.take_timed_out(now, pause, shared);
         // A refusal is an answer, and may have named another replica to try.
         let anywhere = shared.options.anywhere;
         let silent = |flight: &Flight| now >= flight.sent + pause && !flight.refused && flight.needs_leader(anywhere);
         if now >= self.route.trusted_at + pause
             && timed_out.iter().any(|&sequence| self.flights.get_mut(sequence).is_some_and(|flight| silent(flight)))
         {
-            self.route.leave(now);
+            // Probes would have found another leader, so this one may only be slow.
+            if self.probes_known_leader(shared) {
+                self.route.ask_next(now);
+            } else {
+                self.route.leave(now);
+            }
             // Without an echo, the client itself may be cut off, and its copies are lost.
             if self.liveness.take_echo() {
                 self.backoff_ns = 2 * pause;
@@ -261,6 +266,11 @@ impl Lane {
             self.send_again(now, sequence, was_refused, shared);
         }
         shared.retry_by(self.retries.next_at());
+    }
+
+    /// Returns whether the client knows a leader, and would learn by its probes if that one lacked a batch, or had a successor.
+    fn probes_known_leader(&self, shared: &Shared) -> bool {
+        shared.usual_wait_ns.is_some() && self.route.home.is_none() && !self.is_leaderless
     }
 
     /// Resends the unanswered batches that are `lost`, without waiting for their time-outs.
@@ -364,7 +374,12 @@ impl Lane {
 
     /// Removes the batches that are due to be sent again, in order. While answers arrive, batches after the last answered
     /// one are still in a queue, and get more time.
-    fn take_timed_out(&mut self, now: Nanos, pause: u64) -> Vec<u64> {
+    ///
+    /// Of the batches at a leader, only the oldest is sent again, as in TCP (RFC 6298, section 5.4). A leader that lacks them
+    /// says so when it is probed, and copies would only add to the load of a slow one.
+    fn take_timed_out(&mut self, now: Nanos, pause: u64, shared: &Shared) -> Vec<u64> {
+        let is_probed = self.probes_known_leader(shared);
+        let oldest = self.flights.unanswered().find(|(_, flight)| !flight.reads).map(|(sequence, _)| sequence);
         let mut timed_out = Vec::new();
         while let Some((at, sequence)) = self.retries.take_due(now) {
             let Some(flight) = self.flights.get_mut(sequence) else { continue };
@@ -373,7 +388,10 @@ impl Lane {
             }
             let progress = if flight.reads { self.read_progress[flight.to.0 as usize] } else { self.progress };
             let in_line = progress.filter(|&(last, _)| sequence > last && !flight.refused);
-            match in_line.map(|(_, answered_at)| answered_at + pause) {
+            let is_at_leader = is_probed && Some(flight.to) == self.leader && !flight.reads && !flight.refused;
+            let waits_from =
+                if is_at_leader && Some(sequence) != oldest { Some(now) } else { in_line.map(|(_, at)| at) };
+            match waits_from.map(|from| from + pause) {
                 Some(later) if later > now => {
                     flight.retry_at = later;
                     self.retries.add(later, sequence);

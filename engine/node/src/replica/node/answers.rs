@@ -27,6 +27,7 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         }
         self.timer.abandon(self.turn_start.0);
         self.shedding.iter_mut().for_each(|shedding| shedding.on_deposed());
+        self.batching.iter_mut().for_each(|batching| batching.on_deposed());
         let early = self.service.admission.take().into_iter().flat_map(Admission::into_early);
         for batch in std::mem::take(&mut self.service.waiting).into_iter().chain(early) {
             self.redirect(&batch);

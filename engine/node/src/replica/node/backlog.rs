@@ -5,7 +5,9 @@ use std::collections::VecDeque;
 
 use quorumbench_protocols::{Delivery, DeliveryKind, Payload, Slot};
 
+use super::budget::TurnBudget;
 use crate::load::batch::BatchHead;
+use crate::load::bundle;
 use crate::replica::session::Sessions;
 
 /// Deliveries that have not reached the state machine.
@@ -16,6 +18,8 @@ pub(super) struct Backlog {
     slots: VecDeque<Delivery>,
     /// Bytes of the slots that came since the last step.
     new_bytes: usize,
+    /// Bytes that the present step may still apply.
+    step_bytes: usize,
 }
 
 impl Backlog {
@@ -29,15 +33,24 @@ impl Backlog {
         self.slots.push_back(Delivery { slot, kind, body: body.clone() });
     }
 
-    /// Takes the slots of the next step: none before the snapshot is restored, and then twice as many as have come since the last step,
-    /// so that the backlog ends under any load.
-    pub(super) fn take_step(&mut self) -> impl Iterator<Item = Delivery> {
-        let mut budget = 2 * std::mem::take(&mut self.new_bytes) + STEP_BYTES;
-        std::iter::from_fn(move || {
-            let delivery = (budget > 0 && self.snapshot.is_none()).then(|| self.slots.pop_front())??;
-            budget = budget.saturating_sub(cost(&delivery.body));
-            Some(delivery)
-        })
+    /// Begins a step. Without a budget, it may apply twice the bytes that have come since the last one, so that the backlog ends
+    /// under any load.
+    pub(super) fn begin_step(&mut self) {
+        self.step_bytes = 2 * std::mem::take(&mut self.new_bytes) + STEP_BYTES;
+    }
+
+    /// Takes the next slot of the step. There is none before the snapshot is restored.
+    pub(super) fn take_next(&mut self, budget: Option<&mut TurnBudget>) -> Option<Delivery> {
+        let Delivery { body, .. } = self.slots.front()?;
+        if self.snapshot.is_some() || !budget.map_or(self.step_bytes > 0, |budget| budget.pay(bundle::commands(body))) {
+            return None;
+        }
+        self.step_bytes = self.step_bytes.saturating_sub(cost(body));
+        self.slots.pop_front()
+    }
+
+    pub(super) fn last_slot(&self) -> Option<Slot> {
+        self.slots.back().map(|delivery| delivery.slot)
     }
 
     pub(super) fn is_empty(&self) -> bool {

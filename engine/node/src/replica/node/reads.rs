@@ -10,7 +10,9 @@ use std::collections::VecDeque;
 use quorumbench_protocols::{Frame, Head, Input, Nanos, Protocol, ReadAnswer, ReadMode, ReadOutcome, Recipients, Slot};
 
 use super::Node;
+use super::budget::TurnBudget;
 use crate::load::batch::{BatchHead, Commands};
+use crate::load::bundle;
 use crate::load::request::Request;
 use crate::replica::machine::Machine;
 
@@ -28,6 +30,10 @@ pub(super) struct ReadQueue {
     last_id: u64,
     /// An empty list kept for its capacity.
     spare: Vec<Frame>,
+    /// `None` unless the time of serving a read is known.
+    pub(super) budget: Option<Box<TurnBudget>>,
+    /// Batches that may be served, and wait for a turn that has time for them.
+    ready: VecDeque<Frame>,
 }
 
 #[derive(Debug)]
@@ -45,6 +51,10 @@ const MAX_WAITING: usize = 1 << 17;
 impl ReadQueue {
     pub(super) fn is_empty(&self) -> bool {
         self.waiting == 0
+    }
+
+    pub(super) fn waits_for_cpu(&self) -> bool {
+        !self.ready.is_empty()
     }
 
     /// Queues a batch. Returns `false` if too many are waiting.
@@ -122,17 +132,37 @@ impl<P: Protocol, M: Machine> Node<P, M> {
             && let Some((outcome, mut frames)) = self.reads.take_settled(self.service.delivered)
         {
             for frame in frames.drain(..) {
-                self.answer_read(outcome, &frame);
+                self.answer_read(outcome, frame);
             }
             self.reads.spare = frames;
         }
+        if self.reads.waits_for_cpu() && !self.service.is_restoring() {
+            self.serve_within_budget();
+        }
     }
 
-    fn answer_read(&mut self, outcome: ReadOutcome, frame: &Frame) {
+    fn answer_read(&mut self, outcome: ReadOutcome, frame: Frame) {
         let seen_less = |request| matches!(request, Request::Read { least, .. } if least <= self.service.delivered);
         match outcome {
-            ReadOutcome::At(_) if Request::read(&frame.head).is_some_and(seen_less) => self.serve(frame),
+            ReadOutcome::At(_) if Request::read(&frame.head).is_some_and(seen_less) => {
+                if self.reads.budget.is_some() {
+                    self.reads.ready.push_back(frame);
+                } else {
+                    self.serve(&frame);
+                }
+            }
             ReadOutcome::At(_) | ReadOutcome::Refused => self.redirect(&frame.body),
+        }
+    }
+
+    #[inline(never)]
+    fn serve_within_budget(&mut self) {
+        self.reads.budget.iter_mut().for_each(|budget| budget.begin_turn());
+        while let (Some(budget), Some(next)) = (&mut self.reads.budget, self.reads.ready.front())
+            && budget.pay(bundle::commands(&next.body))
+            && let Some(frame) = self.reads.ready.pop_front()
+        {
+            self.serve(&frame);
         }
     }
 

@@ -10,8 +10,10 @@ use quorumbench_protocols::{Deliver, Delivery, DeliveryKind, LogSize, Nanos, Nod
 use super::NodeStats;
 use super::admission::Admission;
 use super::backlog::{Backlog, split_sessions};
+use super::budget::TurnBudget;
 use super::trace::Tracer;
 use crate::load::batch::BatchHead;
+use crate::load::bundle;
 use crate::replica::machine::Machine;
 use crate::replica::rollback::UncommittedTail;
 use crate::replica::session::{Seen, Sessions};
@@ -34,6 +36,12 @@ pub(super) struct Service<M> {
     /// The last slot that has reached the state machine.
     pub(super) delivered: Slot,
     pub(super) taking: Option<Taking>,
+    /// The slot in the backlog after which a snapshot begins.
+    pub(super) snapshot_at: Option<Slot>,
+    /// `None` unless the time of applying a slot is known.
+    pub(super) budget: Option<Box<TurnBudget>>,
+    /// True if frames or records should leave before the slots of this flush are applied.
+    pub(super) has_urgent_output: bool,
     /// A snapshot that is being restored, and slots that wait for the state machine.
     pub(super) backlog: Option<Box<Backlog>>,
     /// The count of delivered commands from which the slots of this flush wait for the next turn.
@@ -70,6 +78,11 @@ impl<M> Service<M> {
     /// Returns whether the state machine has only a part of a snapshot.
     pub(super) fn is_restoring(&self) -> bool {
         self.backlog.as_ref().is_some_and(|backlog| backlog.snapshot.is_some())
+    }
+
+    /// Returns whether even the first slot of a flush may have to wait.
+    pub(super) fn may_defer_any(&self) -> bool {
+        self.backlog.is_some() || self.budget.is_some()
     }
 
     /// Adds an answer, merged with the previous one if it follows directly and neither has results.
@@ -117,10 +130,15 @@ impl<M: Machine> Applier<'_, M> {
     fn defer(&mut self, slot: Slot, kind: DeliveryKind, body: &Payload) {
         if kind == DeliveryKind::Snapshot {
             self.begin_restore(slot, body);
+        } else if self.service.backlog.is_none()
+            && let Some(budget) = &mut self.service.budget
+            && budget.pay_in_full(bundle::commands(body), self.service.has_urgent_output)
+        {
+            self.apply_slot(slot, kind, body);
         } else {
             self.service.backlog.get_or_insert_default().push(slot, kind, body);
         }
-        self.service.defers_from = if self.service.backlog.is_some() { 0 } else { u64::MAX };
+        self.service.defers_from = if self.service.may_defer_any() { 0 } else { u64::MAX };
     }
 
     #[inline(always)]
@@ -128,21 +146,30 @@ impl<M: Machine> Applier<'_, M> {
         self.service.delivered = slot;
         self.service.since.slots += 1;
         if kind == DeliveryKind::Batch {
-            self.apply(slot, body);
+            match BatchHead::read(body) {
+                Some(head) => self.apply(slot, head, body, true),
+                None => self.apply_bundle(slot, body),
+            }
+        }
+    }
+
+    #[inline(never)]
+    fn apply_bundle(&mut self, slot: Slot, body: &Payload) {
+        for (index, (head, batch)) in bundle::batches(body).enumerate() {
+            self.apply(slot, head, &batch, index == 0);
         }
     }
 
     /// Applies a batch at most once, and answers it if its client still waits.
     #[inline(always)]
-    fn apply(&mut self, slot: Slot, body: &Payload) {
-        let Some(head) = BatchHead::read(body) else { return };
+    fn apply(&mut self, slot: Slot, head: BatchHead, body: &Payload, is_first_of_slot: bool) {
         let service = &mut *self.service;
         let spoiled = (service.mutant.is(Mutant::Q7) && !self.leads).then(|| spoiled(body));
         let body = spoiled.as_ref().unwrap_or(body);
         service.since.bytes += body.len() as u64;
         let counts = slot > service.counted;
         if counts {
-            self.stats.slots += 1;
+            self.stats.slots += u64::from(is_first_of_slot);
             self.stats.commands += u64::from(head.commands);
         } else {
             service.replayed += u64::from(head.commands);
@@ -176,6 +203,10 @@ impl<M: Machine> Applier<'_, M> {
     fn begin_restore(&mut self, slot: Slot, body: &Payload) {
         let Some((sessions, state)) = split_sessions(body) else { self.fail() };
         self.service.taking = None;
+        self.service.snapshot_at = None;
+        if let Some(budget) = &mut self.service.budget {
+            budget.prepaid = 0;
+        }
         let progress = self.service.machine.begin_restore(&state);
         let mut backlog = Box::new(Backlog::of_snapshot(slot, sessions));
         self.on_progress(&mut backlog, progress);
@@ -190,7 +221,12 @@ impl<M: Machine> Applier<'_, M> {
             let progress = self.service.machine.restore_step();
             self.on_progress(&mut backlog, progress);
         }
-        backlog.take_step().for_each(|Delivery { slot, kind, body }| self.apply_slot(slot, kind, &body));
+        backlog.begin_step();
+        while self.service.snapshot_at != Some(self.service.delivered)
+            && let Some(Delivery { slot, kind, body }) = backlog.take_next(self.service.budget.as_deref_mut())
+        {
+            self.apply_slot(slot, kind, &body);
+        }
         self.service.backlog = (!backlog.is_empty()).then_some(backlog);
     }
 

@@ -38,16 +38,34 @@ impl SnapshotPolicy {
 impl<P: Protocol, M: Machine> Node<P, M> {
     /// Begins a snapshot of the sessions and the state machine, if the policy or the protocol wants one.
     pub(super) fn snapshot(&mut self, now: Nanos) {
-        // The protocol may have trimmed the slot of a state machine that is behind.
-        if self.service.backlog.is_some() {
-            return;
-        }
-        let asked = std::mem::take(&mut self.wants_snapshot) || self.protocol.wants_snapshot();
-        // Only a snapshot releases the records in memory.
-        let kept = if self.memory_log.is_some() { self.service.since } else { self.protocol.kept() };
-        if (asked || self.snapshots.is_due(self.service.since, kept)) && self.service.taking.is_none() {
+        if self.service.backlog.is_some() || self.service.snapshot_at.is_some() {
+            self.snapshot_after_backlog(now);
+        } else if self.is_snapshot_due() {
             self.begin_snapshot(now);
         }
+    }
+
+    /// Plans a snapshot for the last slot that waits, and begins it once that slot is applied. The protocol may have trimmed the
+    /// earlier ones, and the backlog of a saturated replica never ends.
+    #[inline(never)]
+    fn snapshot_after_backlog(&mut self, now: Nanos) {
+        if self.service.snapshot_at == Some(self.service.delivered) {
+            self.service.snapshot_at = None;
+            self.begin_snapshot(now);
+        } else if self.service.snapshot_at.is_none() && !self.service.is_restoring() && self.is_snapshot_due() {
+            let last = self.service.backlog.as_ref().and_then(|backlog| backlog.last_slot());
+            if self.protocol.keep_log_after(last) {
+                self.service.snapshot_at = last;
+            }
+        }
+    }
+
+    #[inline]
+    fn is_snapshot_due(&self) -> bool {
+        let asked = self.wants_snapshot || self.protocol.wants_snapshot();
+        // Only a snapshot releases the records in memory.
+        let kept = if self.memory_log.is_some() { self.service.since } else { self.protocol.kept() };
+        (asked || self.snapshots.is_due(self.service.since, kept)) && self.service.taking.is_none()
     }
 
     /// Returns whether a snapshot is being taken, or deliveries wait.
@@ -88,6 +106,7 @@ impl<P: Protocol, M: Machine> Node<P, M> {
             }
         }
         self.stats.snapshots += 1;
+        self.wants_snapshot = false;
         self.step(now, Input::Snapshot { slot: taking.slot, body: &taking.bytes.freeze().into() });
         self.protocol.keep_log_after(None);
     }

@@ -5,6 +5,7 @@ use crate::load::batch::Writer;
 use crate::replica::machine::{Kv, KvCommand, Null};
 use crate::settings::SnapshotBasis;
 use bytes::{Bytes, BytesMut};
+use quorumbench_protocols::Recipients;
 use quorumbench_protocols::floors::{Echo, Star};
 use quorumbench_protocols::raft::Raft;
 use quorumbench_protocols::raft::membership::RaftMembers;

@@ -6,6 +6,7 @@ use quorumbench_protocols::{Lsn, Payload, Protocol, Slot};
 
 use super::Node;
 use crate::load::batch::BatchHead;
+use crate::load::bundle;
 use crate::replica::machine::Machine;
 use crate::replica::trace::{Applied, ReplicaTrace, Skipped, Stored, content};
 
@@ -63,10 +64,10 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         if !self.service.tracer.is_on() {
             return;
         }
-        let batches = self.outbox.records.iter().filter(|record| Some(record.head.kind) != P::SNAPSHOT_RECORD);
-        self.service.tracer.unsynced.extend(batches.filter_map(|record| {
-            let BatchHead { client, sequence, .. } = BatchHead::read(&record.body)?;
-            Some((record.lsn, Stored { sequence, client }))
-        }));
+        for record in self.outbox.records.iter().filter(|record| Some(record.head.kind) != P::SNAPSHOT_RECORD) {
+            for (BatchHead { client, sequence, .. }, _) in bundle::batches(&record.body) {
+                self.service.tracer.unsynced.push_back((record.lsn, Stored { sequence, client }));
+            }
+        }
     }
 }

@@ -17,6 +17,7 @@ use crate::systems::{MemberPlan, System, SystemSession, SystemSettings};
 
 pub(super) static CARD: Card = Card {
     features: &[Feature::IndexReads, Feature::SyncedReads, Feature::StaleReads],
+    elects_on_disconnect: true,
     differences: Some("a whole service, which also keeps sessions and a tree of nodes, in a JVM"),
     ..Card::of_system(
         "zookeeper",

@@ -14,7 +14,7 @@ impl Evidence<'_> {
     pub(super) fn other_card(&self) -> Option<Used> {
         let both = |id: usize| [(id, Direction::Sent), (id, Direction::Received)];
         let fuller = |_, node: &NodeUse| share(node, Direction::Sent).max(share(node, Direction::Received));
-        let replicas = self.serving().map(|(id, _)| id).chain(self.needed(0, fuller).map(|(id, _)| id));
+        let replicas = self.serving().map(|(id, _)| id).chain(self.needed(fuller).map(|(id, _)| id));
         let of_replicas = self.fullest_card(replicas.flat_map(both));
         // A client's card is as full as that of a replica to which it alone sends.
         let of_clients = self.fullest_card((self.point.cluster.replicas..self.point.nodes()).flat_map(both));
@@ -35,7 +35,8 @@ impl Evidence<'_> {
         let kind = if nodes[id].role == NodeRole::Client { "client" } else { "replica" };
         let verb = if direction == Direction::Sent { "sent" } else { "received" };
         let evidence = format!("{kind} {node} {verb} at {} of its NIC bandwidth of {bandwidth}/s", percent(share));
-        Some(Used { share, limit: Bottleneck::new(Resource::Card, &name, evidence, &self.or_fewer_bytes(remedy)) })
+        let resource = if nodes[id].role == NodeRole::Client { Resource::Generator } else { Resource::Card };
+        Some(Used { share, limit: Bottleneck::new(resource, &name, evidence, &self.or_fewer_bytes(remedy)) })
     }
 }
 

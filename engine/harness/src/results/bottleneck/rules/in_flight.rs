@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::{Bottleneck, Evidence, Resource, Used, commands_text, percent};
 use crate::cluster::{NodeRole, StageTimes};
 use crate::spec::Placement;
-use crate::spec::keys::SEND;
+use crate::spec::keys::{FORMED_BY, SEND};
 use crate::text::time_text;
 
 impl Evidence<'_> {
@@ -21,6 +21,22 @@ impl Evidence<'_> {
         );
         let remedy = "Raise load.clients, or the stream limit of the server or its proxy";
         Some(Bottleneck::new(Resource::Outstanding, "the stream limit of a connection", evidence, remedy))
+    }
+
+    /// Names the linger of a closed loop whose users spend much of their time in batches that wait for more commands.
+    pub(super) fn linger(&self) -> Option<Bottleneck> {
+        let Self { point, measured, .. } = self;
+        let mean = measured.stages?.mean;
+        let waited_ns = if point.batches_at_leader() { mean.queue_ns? } else { mean.client_ns };
+        let lingered_ns = waited_ns.min(point.batch.linger.as_nanos() as f64);
+        let is_queued = point.batches_at_leader() && self.is_window_full();
+        let is_saturated = measured.nodes.leader_busy >= Some(MIN_FULL);
+        if point.load.arrival.is_open() || is_queued || is_saturated || lingered_ns < MIN_LINGERING * mean.sum() {
+            return None;
+        }
+        let [lingered, total] = [lingered_ns, mean.sum()].map(time_text);
+        let evidence = format!("commands waited {lingered} of their {total} for a batch to fill");
+        Some(Bottleneck::new(Resource::Linger, "batch.linger", evidence, "Lower batch.linger or batch.commands"))
     }
 
     /// Names the window or the outstanding commands, if the config's delays explain the time. Nothing then has a queue.
@@ -50,8 +66,7 @@ impl Evidence<'_> {
         let fixed_ns = delay_ns + unknown_ns + node_ns * (point.cluster.replicas + 1) as f64;
         let of_clients = of_clients.iter().filter(|_| !self.is_window_full());
         let all: Vec<&Used> = of_commit.iter().chain(of_clients).copied().flatten().collect();
-        let follower =
-            self.needed(0, |_, node| node.busy.filter(|_| node.role == NodeRole::Follower).unwrap_or_default());
+        let follower = self.needed(|_, node| node.busy.filter(|_| node.role == NodeRole::Follower).unwrap_or_default());
         let (_, follower) = follower?;
         let sum = all.iter().map(|used| used.share).sum::<f64>() + follower;
         // Faster cores speed up the follower too.
@@ -93,7 +108,14 @@ impl Evidence<'_> {
         );
         let protocol = self.point.cluster.protocol;
         Some(if protocol.has_leader() || protocol.is_chain() {
-            let key = self.batch_key().map(|key| format!(" or {key}")).unwrap_or_default();
+            let key = match self.batch_key() {
+                Some(key) => format!(" or {key}"),
+                None if self.point.batches_at_leader() => " or batch.linger".into(),
+                None if self.point.load.clients > 1 && self.point.coordinate(&FORMED_BY).is_some() => {
+                    ", or set batch.formed_by to \"leader\"".into()
+                }
+                None => String::new(),
+            };
             Bottleneck::new(Resource::Window, "batch.window", evidence, &format!("Raise batch.window{key}"))
         } else {
             Bottleneck::new(
@@ -123,12 +145,12 @@ impl Evidence<'_> {
     }
 
     /// Returns the time for which a batch holds its limited place, and the part of it that links and syncs take when idle.
-    fn time_in_flight_ns(&self) -> Option<(f64, f64)> {
+    pub(super) fn time_in_flight_ns(&self) -> Option<(f64, f64)> {
         let Self { point, .. } = self;
         let (leader, _) = self.serving().next()?;
         let of_links = |trip: Duration| if point.has_links() { trip.as_nanos() as f64 } else { 0.0 };
         let sync_ns = if point.is_virtual() {
-            self.needed(0, |id, _| point.disk_of(id).sync.median().as_nanos() as f64)?.1
+            self.needed(|id, _| point.disk_of(id).sync.median().as_nanos() as f64)?.1
         } else {
             self.disk.map_or(0.0, |disk| disk.together.mean())
         };
@@ -143,6 +165,8 @@ impl Evidence<'_> {
 }
 
 const MIN_FULL: f64 = 0.9;
+/// The share of the latency from which a linger is the bottleneck.
+const MIN_LINGERING: f64 = 0.25;
 /// The factor by which turns lengthen the delays, where nothing queues.
 const MAX_DELAY_GROWTH: f64 = 1.3;
 /// The factor by which commits grow without any queue. Group commit alone doubles them.

@@ -8,44 +8,64 @@ use crate::text::bytes_text;
 
 /// The load of one link.
 #[derive(Clone, Copy)]
-struct Traffic {
-    from: usize,
-    to: usize,
-    bytes_per_s: f64,
+pub(super) struct Traffic {
+    pub(super) from: usize,
+    pub(super) to: usize,
+    pub(super) bytes_per_s: f64,
 }
+
+/// Returns the share of some capacity that a link's traffic takes.
+pub(super) type Utilisation<'a> = &'a dyn Fn(Traffic) -> f64;
 
 impl Evidence<'_> {
     /// Returns the link that is fullest of committed batches, or of answers. Nothing after a full one can be slower.
     pub(super) fn link_with_commits(&self) -> Option<Used> {
-        let committed = self.committed_bytes_per_s();
-        let led = |id: usize| f64::from(self.measured.outcome.groups_led[id][1]);
-        let peers = self.between_replicas().map(|link| link.at_most(committed * led(link.from)));
-        let of_client = committed / self.point.load.clients as f64;
-        let requests = self.of_clients(true).map(|link| link.at_most(of_client * led(link.to)));
-        self.fullest(peers.chain(requests).chain(self.of_clients(false)))
+        self.fullest(self.with_commits(&|link| self.utilisation(link)))
     }
 
     pub(super) fn link_between_replicas(&self) -> Option<Used> {
-        self.fullest(self.between_replicas().chain(self.towards_leader()))
+        let from_leaders = self.between_replicas(&|link| self.utilisation(link));
+        self.fullest(from_leaders.into_iter().chain(self.towards_leader()))
     }
 
     pub(super) fn link_from_clients(&self) -> Option<Used> {
         self.fullest(self.of_clients(true))
     }
 
-    /// Returns for each replica that clients send to the narrowest link that its quorum needs.
-    fn between_replicas(&self) -> impl Iterator<Item = Traffic> {
-        self.serving().filter(|_| self.waits_for_peers()).filter_map(|(from, node)| {
-            let group = *self.point.groups_of(NodeId(from as u32)).first()?;
-            let peers = if self.point.is_sharded() {
-                self.point.copies()
-            } else {
-                self.point.cluster.replicas - self.point.cluster.spares
-            };
-            let bytes_per_s = node.unstored.peer_bytes_per_s / peers.saturating_sub(1).max(1) as f64;
-            let (to, _) = self.needed(group, |to, _| self.utilisation(Traffic { from, to, bytes_per_s }))?;
-            Some(Traffic { from, to, bytes_per_s })
-        })
+    /// Returns the links that commands need, each with its bytes of committed batches or of answers.
+    pub(super) fn with_commits(&self, utilisation: Utilisation<'_>) -> impl Iterator<Item = Traffic> {
+        let committed = self.committed_bytes_per_s();
+        let led = |id: usize| f64::from(self.measured.outcome.groups_led[id][1]);
+        let peers = self.between_replicas(utilisation).into_iter();
+        let peers = peers.map(move |link| link.at_most(committed * led(link.from)));
+        let of_client = committed / self.point.load.clients as f64;
+        let requests = self.of_clients(true).map(move |link| link.at_most(of_client * led(link.to)));
+        peers.chain(requests).chain(self.of_clients(false))
+    }
+
+    /// Returns for each replica that clients send to the narrowest links that its quorums need.
+    fn between_replicas(&self, utilisation: Utilisation<'_>) -> Vec<Traffic> {
+        let Self { point, .. } = self;
+        let copies = if point.is_sharded() { point.copies() } else { point.cluster.replicas - point.cluster.spares };
+        let mut links = Vec::new();
+        for (from, node) in self.serving().filter(|_| self.waits_for_peers()) {
+            let bytes_per_s = node.unstored.peer_bytes_per_s / copies.saturating_sub(1).max(1) as f64;
+            for group in self.groups_served_by(from) {
+                let needed = self.needed_by(group, &|to, _| utilisation(Traffic { from, to, bytes_per_s }));
+                links.extend(needed.map(|(to, _)| Traffic { from, to, bytes_per_s }));
+            }
+        }
+        links
+    }
+
+    /// Returns the groups that a replica led from the start, or else all of its groups.
+    fn groups_served_by(&self, replica: usize) -> Vec<u16> {
+        let mut groups = self.point.groups_of(NodeId(replica as u32));
+        let leads = |group: &u16| self.point.first_leader(*group) == Some(replica);
+        if groups.iter().any(leads) {
+            groups.retain(leads);
+        }
+        groups
     }
 
     /// Returns the links to an only leader from the followers that forward to it, and the fullest that its quorum needs.
@@ -57,7 +77,7 @@ impl Evidence<'_> {
             to,
             bytes_per_s: self.measured.nodes.each[from].sent_bytes_per_s.unwrap_or_default(),
         };
-        let needed = self.needed(0, |from, _| self.utilisation(link(from))).map(|(from, _)| from);
+        let needed = self.needed(|from, _| self.utilisation(link(from))).map(|(from, _)| from);
         needed.into_iter().chain(self.serving().map(|(from, _)| from)).map(link).collect()
     }
 
@@ -70,7 +90,8 @@ impl Evidence<'_> {
                 Some(replica) if self.point.cluster.groups == 1 => vec![replica],
                 _ => self.serving().map(|(id, _)| id).collect(),
             };
-            let is_spread = self.point.reads.mode.is_anywhere(self.point.cluster.protocol);
+            let is_spread =
+                self.point.reads.followers || self.point.reads.mode.is_anywhere(self.point.cluster.protocol);
             let links = if is_spread { self.point.cluster.replicas } else { replicas.len() };
             let bytes_per_s = if is_outbound { node.sent_bytes_per_s } else { node.received_bytes_per_s };
             let bytes_per_s = bytes_per_s.unwrap_or_default() / links as f64;
@@ -86,18 +107,24 @@ impl Evidence<'_> {
         let (Traffic { from, to, .. }, share) = links.max_by(|a, b| a.1.total_cmp(&b.1))?;
         let bandwidth = bytes_text(self.point.way(from, to).bandwidth? as f64);
         let has_client = from.max(to) >= self.point.cluster.replicas;
-        let [from, to] = [from, to].map(|id| match id.checked_sub(self.point.cluster.replicas) {
-            Some(client) => format!("client {client}"),
-            None => format!("replica {id}"),
-        });
         let evidence =
-            format!("the link from {from} to {to} ran at {} of its bandwidth of {bandwidth}/s", percent(share));
-        let key = if self.point.network.links.is_empty() { "network.bandwidth" } else { "the link's bandwidth" };
+            format!("the link {} ran at {} of its bandwidth of {bandwidth}/s", self.ends(from, to), percent(share));
+        let is_usual = self.point.way(from, to).bandwidth == self.point.network.usual.bandwidth;
+        let key = if is_usual { "network.bandwidth" } else { "its bandwidth in [[links]]" };
         let name = if has_client { "a client's link" } else { "a link between replicas" };
         Some(Used {
             share,
             limit: Bottleneck::new(Resource::Link, name, evidence, &self.or_fewer_bytes(&format!("Raise {key}"))),
         })
+    }
+
+    /// Returns words such as `from client 0 to replica 2`.
+    pub(super) fn ends(&self, from: usize, to: usize) -> String {
+        let [from, to] = [from, to].map(|id| match id.checked_sub(self.point.cluster.replicas) {
+            Some(client) => format!("client {client}"),
+            None => format!("replica {id}"),
+        });
+        format!("from {from} to {to}")
     }
 
     fn utilisation(&self, Traffic { from, to, bytes_per_s }: Traffic) -> f64 {

@@ -3,6 +3,7 @@
 use super::{Bottleneck, Evidence, MIN_BUSY, Resource, Used, commands_text, percent};
 use crate::cluster::{NodeRole, NodeUse};
 use crate::results::warnings::BUSY_MACHINE;
+use crate::spec::keys::{COMMAND, KIB};
 use crate::spec::{Placement, Wait};
 use crate::text::{bytes_text, three_digits, time_text};
 
@@ -11,8 +12,7 @@ impl Evidence<'_> {
     pub(super) fn disk(&self) -> Option<Used> {
         let sync_ns = self.disk.map(|disk| disk.together.mean()).into_iter();
         let sync_ns = sync_ns.chain(self.commit_ns().map(|[_, min_ns]| min_ns)).reduce(f64::min).unwrap_or_default();
-        let (id, share) =
-            self.needed(0, |_, node| node.unstored.writing - node.unstored.writes_per_s * sync_ns / 1e9)?;
+        let (id, share) = self.needed(|_, node| node.unstored.writing - node.unstored.writes_per_s * sync_ns / 1e9)?;
         let used = |evidence, remedy: &str| Used {
             share,
             limit: Bottleneck::new(Resource::Disk, "the disk", evidence, &self.or_fewer_bytes(remedy)),
@@ -20,7 +20,10 @@ impl Evidence<'_> {
         if self.point.is_virtual() {
             let bandwidth = bytes_text(self.point.disk_of(id).bandwidth? as f64);
             let evidence = format!("it was writing at its full {bandwidth}/s for {} of the time", percent(share));
-            return Some(used(evidence, "Raise cost.disk_bandwidth"));
+            if self.point.disk_of(id).bandwidth == self.point.cost.disk_bandwidth {
+                return Some(used(evidence, "Raise cost.disk_bandwidth"));
+            }
+            return Some(used(evidence, &format!("Raise disk_bandwidth in [[disks]], such as that of replica {id}")));
         }
         let outcome = &self.measured.outcome;
         let bytes = outcome.replicas.counters.file_bytes as f64 / outcome.log_writes.len().max(1) as f64;
@@ -38,9 +41,13 @@ impl Evidence<'_> {
     pub(super) fn replica(&self) -> Option<Used> {
         let busy = |node: &NodeUse| node.busy.unwrap_or_default();
         let serving = self.serving().map(|(id, node)| (id, busy(node)));
-        let needed = self.needed(0, |_, node| busy(node)).into_iter().chain(serving);
+        let needed = self.needed(|_, node| busy(node)).into_iter().chain(serving);
+        // All replicas apply the same commands, so a follower that is busier only by chance is not named.
+        let rank = |&(id, share): &(usize, f64)| {
+            share + if self.measured.nodes.each[id].role == NodeRole::Leader { 0.02 } else { 0.0 }
+        };
         let (id, share) =
-            needed.max_by(|a, b| a.1.total_cmp(&b.1)).filter(|_| !self.point.cluster.protocol.is_system())?;
+            needed.max_by(|a, b| rank(a).total_cmp(&rank(b))).filter(|_| !self.point.cluster.protocol.is_system())?;
         let name = match self.measured.nodes.each[id].role {
             NodeRole::Leader => "the leader's CPU".into(),
             role => format!("a {}'s CPU", role.name()),
@@ -48,8 +55,11 @@ impl Evidence<'_> {
         let commands = self.result.cost.commands_per_slot;
         let batches =
             if commands.is_finite() { format!(", with {} per batch", commands_text(commands)) } else { String::new() };
-        let faster = if self.point.is_virtual() { "Lower the CPU times in [cost]" } else { "Use faster cores" };
-        let remedy = self.or_larger_batches(faster, commands < MAX_SMALL_BATCH);
+        let costliest =
+            if self.point.is_virtual() { Some(self.measured.work[id].0.costliest(self.point)) } else { None };
+        let faster = costliest.map_or_else(|| "Use faster cores".into(), |key| format!("Lower {}", key.full()));
+        let is_per_batch = costliest.is_none_or(|key| ![COMMAND.name, KIB.name].contains(&key.name));
+        let remedy = self.or_larger_batches(&faster, is_per_batch && commands < MAX_SMALL_BATCH);
         let limit = Bottleneck::new(
             Resource::Cpu,
             &name,

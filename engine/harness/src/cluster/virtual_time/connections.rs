@@ -1,0 +1,134 @@
+//! The connections between the members of a world: a send buffer, and then a link.
+
+use quorumbench_node::virtual_time::send_buffer::{BufferedWrite, SendBuffer};
+use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Transmit};
+use quorumbench_transports::ConnectionChange;
+
+use super::{Carried, Planned, What, World};
+use crate::spec::Point;
+use crate::spec::keys::SEND_BUFFER;
+
+/// Returns the send buffers of all connections, by sender and then by receiver.
+pub(super) fn buffers(point: &Point) -> Vec<SendBuffer<Planned>> {
+    let nodes = point.nodes();
+    let size = point.get(&SEND_BUFFER);
+    let ways_back = (0..nodes * nodes).map(|link| point.way(link % nodes, link / nodes));
+    ways_back.map(|way| SendBuffer::new(size, (way.delay + way.jitter).as_nanos() as u64)).collect()
+}
+
+impl World {
+    pub(super) fn send(&mut self, from: usize, departs: Nanos, transmit: &Transmit) {
+        let bytes = Head::BYTES + transmit.body.len();
+        for to in transmit.to.iter() {
+            let frame = Frame { head: transmit.head, body: transmit.body.clone() };
+            let passes = self.pass(departs, from, to.0 as usize, bytes, What::Frame(frame));
+            let counters = &mut self.members[from].reading.counters;
+            if passes {
+                counters.sent_frames += 1;
+                counters.sent_bytes += bytes as u64;
+            } else {
+                counters.dropped_frames += 1;
+            }
+        }
+    }
+
+    /// Puts something on the connection from one member to another. Returns false if it is lost.
+    fn pass(&mut self, departs: Nanos, from: usize, to: usize, bytes: usize, what: What) -> bool {
+        let ids = [from, to].map(|index| NodeId(index as u32));
+        // A real sender spends none of its card on a peer that acknowledges nothing.
+        let is_deaf = self.has_cards && (self.members[to].down || self.members[to].faults.loses(ids[0], ids[1]));
+        let passes = departs >= self.connected_at[from * self.members.len() + to]
+            && !self.members[from].faults.loses(ids[0], ids[1])
+            && !is_deaf;
+        if passes {
+            self.write(departs, from, to, bytes, what);
+        }
+        passes
+    }
+
+    /// Writes something into a connection's send buffer, behind all that was written before.
+    fn write(&mut self, departs: Nanos, from: usize, to: usize, bytes: usize, what: What) {
+        let planned = self.planned(to, what);
+        let buffer = &mut self.buffers[from * self.members.len() + to];
+        if buffer.try_write(self.now, bytes) {
+            self.carry(departs, from, bytes, planned);
+        } else {
+            buffer.queue(departs, bytes, planned);
+            self.drain(from, to);
+        }
+    }
+
+    /// Frees the room of bytes that have arrived, once their acknowledgement is back. A paused replica reads nothing, so its
+    /// peers can send it only one buffer.
+    pub(super) fn acknowledge(&mut self, from: usize, to: usize, bytes: usize) {
+        if self.members[to].faults.paused {
+            *self.members[to].unread.entry(from).or_default() += bytes;
+            return;
+        }
+        self.buffers[from * self.members.len() + to].on_arrival(self.now, bytes);
+        self.await_room(from, to);
+    }
+
+    /// Sends what waits for a send buffer, as far as that has room.
+    pub(super) fn drain(&mut self, from: usize, to: usize) {
+        let link = from * self.members.len() + to;
+        let is_cut = self.members[from].faults.loses(NodeId(from as u32), NodeId(to as u32));
+        while let Some(BufferedWrite { departs, bytes, item }) = self.buffers[link].next_write(self.now) {
+            let planned = match item {
+                Some(planned) if !is_cut || !matches!(planned.what, What::Frame(_)) => planned,
+                _ => self.planned(to, What::Bytes),
+            };
+            self.carry(departs, from, bytes, planned);
+        }
+        self.await_room(from, to);
+    }
+
+    fn await_room(&mut self, from: usize, to: usize) {
+        if let Some(at) = self.buffers[from * self.members.len() + to].next_wake() {
+            self.plan(at.max(self.now), from, What::Room { to });
+        }
+    }
+
+    /// Carries something over a link, behind all that was put on it before.
+    fn carry(&mut self, departs: Nanos, from: usize, bytes: usize, planned: Planned) {
+        let to = planned.index;
+        let planned = Planned { carried: Some(Carried { from, bytes }), ..planned };
+        if let Some(streams) = &mut self.streams {
+            streams.send(departs, from, to, bytes, planned);
+        } else {
+            // Steady links neither lose nor duplicate a frame.
+            let [arrives, _] = self.network.send(departs, NodeId(from as u32), NodeId(to as u32), bytes);
+            self.queue.push(arrives, planned);
+        }
+    }
+
+    /// Forgets all that has not left its sender yet, from a replica and to it.
+    pub(super) fn discard(&mut self, index: usize) {
+        self.streams.iter_mut().for_each(|streams| streams.discard(index));
+        let nodes = self.members.len();
+        for peer in 0..nodes {
+            self.buffers[index * nodes + peer].reset();
+            self.buffers[peer * nodes + index].reset();
+        }
+    }
+
+    /// Closes the connections of a replica, after its last frames.
+    pub(super) fn close(&mut self, index: usize) {
+        let closed = ConnectionChange::new(NodeId(index as u32), false);
+        for peer in (0..self.members.len()).filter(|&peer| peer != index) {
+            self.pass(self.now, index, peer, 0, What::Connection(closed));
+        }
+    }
+
+    /// Connects a replica that has restarted. The greetings leave after two round trips, and never overtake the close.
+    pub(super) fn connect(&mut self, index: usize) {
+        let nodes = self.members.len();
+        for peer in (0..nodes).filter(|&peer| peer != index) {
+            let at = self.now + 2 * self.point.round_trip(index, peer, 1).as_nanos() as u64;
+            for (to, from) in [(index, peer), (peer, index)] {
+                self.connected_at[from * nodes + to] = at;
+                self.write(at, from, to, 0, What::Connection(ConnectionChange::new(NodeId(from as u32), true)));
+            }
+        }
+    }
+}

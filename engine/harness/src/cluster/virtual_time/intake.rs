@@ -1,0 +1,150 @@
+//! Frames that have reached a replica, and wait for a turn that has time for them.
+//!
+//! A real replica reads a limited amount from each socket in a turn, so a flood of requests does not hold up the frames of its
+//! peers. Here clients and peers have a queue each, and a turn takes a limited CPU time from both.
+//!
+//! A replica whose state machine falls behind takes requests only as fast as it completes them. Without that backpressure, an
+//! overloaded leader would spend its CPU on commands that it never gets to apply.
+
+use std::collections::VecDeque;
+
+use quorumbench_node::load::batch::BatchHead;
+use quorumbench_node::load::request::Request;
+use quorumbench_protocols::{Frame, Head};
+
+use crate::cluster::work::{Prices, Work};
+use crate::spec::Point;
+use crate::spec::keys::POLICY;
+use crate::spec::shedding::Policy;
+
+/// The frames that do not fit into a replica's next turn.
+#[derive(Debug)]
+pub(super) struct Intake {
+    prices: Prices,
+    /// The number of times that a leader handles a request: once to receive it, and once for each follower.
+    copies: u64,
+    /// The mean bytes that a read returns.
+    value_bytes: u64,
+    peers: FrameQueue,
+    clients: FrameQueue,
+    /// The last turns that took no requests, because frames of peers were waiting.
+    skipped_turns: u64,
+}
+
+#[derive(Debug)]
+struct FrameQueue {
+    frames: VecDeque<(FrameCost, Frame)>,
+    /// The cost of the frames in the next turn, and the state machine's work that was taken and is not done.
+    taken: FrameCost,
+    max: FrameCost,
+}
+
+/// The CPU time that frames cause.
+#[derive(Clone, Copy, Debug, Default)]
+struct FrameCost {
+    /// Receiving them, and sending what follows from them.
+    turn_ns: u64,
+    /// Applying or reading their commands later.
+    machine_ns: u64,
+}
+
+impl Intake {
+    pub(super) fn of(point: &Point) -> Self {
+        let prices = Prices::of(point);
+        let max = FrameCost { turn_ns: prices.work_per_turn_ns(point), machine_ns: MAX_BACKLOG_NS };
+        // A leader that sheds load must see all of it.
+        let unlimited = FrameCost { turn_ns: u64::MAX, machine_ns: u64::MAX };
+        Self {
+            // Where requests share a slot, a single one adds next to nothing of its cost.
+            prices: if point.batches_at_leader() { Prices { slot: 0, ..prices } } else { prices },
+            copies: point.copies() as u64,
+            value_bytes: point.payloads().mean() as u64,
+            skipped_turns: 0,
+            peers: FrameQueue::new(max),
+            clients: FrameQueue::new(if point.get::<Policy>(&POLICY) == Policy::None { max } else { unlimited }),
+        }
+    }
+
+    /// Adds a frame to the inbox of the next turn, or lets it wait.
+    pub(super) fn push(&mut self, frame: Frame, inbox: &mut Vec<Frame>) {
+        let request = Request::read(&frame.head);
+        let cost = self.cost(&frame, request);
+        let is_response =
+            matches!(request, Some(Request::Applied { .. } | Request::Redirect { .. } | Request::Busy { .. }));
+        let is_of_peer = frame.head.kind < Head::FIRST_FOREIGN_KIND || is_response;
+        let queue = if is_of_peer { &mut self.peers } else { &mut self.clients };
+        if queue.has_room() {
+            queue.take(cost, frame, inbox);
+        } else {
+            queue.frames.push_back((cost, frame));
+        }
+    }
+
+    /// Fills the inbox again after a turn that has `done` some work, and left more if the replica `is_behind`. Returns whether
+    /// any frame has waited.
+    pub(super) fn refill(&mut self, done: &Work, is_behind: bool, inbox: &mut Vec<Frame>) -> bool {
+        let done_ns = self.prices.slot * done.slots + self.prices.command * done.commands;
+        let machine_ns = if is_behind { self.clients.taken.machine_ns.saturating_sub(done_ns) } else { 0 };
+        self.peers.refill(FrameCost::default(), inbox);
+        // The leader of one group follows in others. Its own requests must not take the time that their slots need.
+        let skips = !self.peers.frames.is_empty() && self.skipped_turns < 2 * self.copies;
+        self.skipped_turns = if skips { self.skipped_turns + 1 } else { 0 };
+        self.clients.refill(FrameCost { turn_ns: if skips { self.clients.max.turn_ns } else { 0 }, machine_ns }, inbox);
+        !inbox.is_empty()
+    }
+
+    /// Adds all frames of peers to the inbox. They must come before the news that a connection has closed.
+    pub(super) fn flush_peers(&mut self, inbox: &mut Vec<Frame>) {
+        inbox.extend(self.peers.frames.drain(..).map(|(_, frame)| frame));
+    }
+
+    pub(super) fn clear(&mut self) {
+        for queue in [&mut self.peers, &mut self.clients] {
+            *queue = FrameQueue::new(queue.max);
+        }
+    }
+
+    fn cost(&self, frame: &Frame, request: Option<Request>) -> FrameCost {
+        let Prices { frame: frame_ns, kib, slot, command, .. } = self.prices;
+        let bytes = (Head::BYTES + frame.body.len()) as u64;
+        let (frames, bytes, machine_ns) = match request {
+            Some(Request::Submit) => (self.copies, self.copies * bytes, slot + command * commands(frame)),
+            Some(Request::Read { .. }) => (2, bytes + commands(frame) * self.value_bytes, command * commands(frame)),
+            _ => (1, bytes, 0),
+        };
+        FrameCost { turn_ns: frame_ns * frames + kib * bytes / 1024, machine_ns }
+    }
+}
+
+impl FrameQueue {
+    fn new(max: FrameCost) -> Self {
+        Self { frames: VecDeque::new(), taken: FrameCost::default(), max }
+    }
+
+    /// Begins a turn that has `taken` so much already.
+    fn refill(&mut self, taken: FrameCost, inbox: &mut Vec<Frame>) {
+        self.taken = taken;
+        while self.has_room()
+            && let Some((cost, frame)) = self.frames.pop_front()
+        {
+            self.take(cost, frame, inbox);
+        }
+    }
+
+    fn take(&mut self, cost: FrameCost, frame: Frame, inbox: &mut Vec<Frame>) {
+        self.taken.turn_ns += cost.turn_ns;
+        self.taken.machine_ns += cost.machine_ns;
+        inbox.push(frame);
+    }
+
+    fn has_room(&self) -> bool {
+        self.taken.turn_ns < self.max.turn_ns && self.taken.machine_ns < self.max.machine_ns
+    }
+}
+
+fn commands(request: &Frame) -> u64 {
+    BatchHead::read(&request.body).map_or(0, |head| head.commands.into())
+}
+
+/// The work by which requests may get ahead of a busy state machine. Bursts of a load that it sustains stay below it.
+const MAX_BACKLOG_NS: u64 = 50_000_000;
