@@ -49,6 +49,19 @@ fn two_builds_take_turns_on_the_hosts() {
     }
 }
 
+#[test]
+#[ignore = "long"]
+fn automatic_repetitions_run_whole_rounds_on_the_hosts() {
+    let set = ["protocol=raft,multipaxos", "repetitions=auto", "budget=1s", "warmup=10ms", "until_answered=50"];
+    let said = here(&[&["run", "x.toml", "--json"][..], &support::set_arguments(&set)].concat());
+    assert_eq!(said.code, Some(0), "{said:?}");
+    let document = whole(&said.out);
+    let points = document["points"].as_array().expect("points");
+    let rounds = |protocol: &str| points.iter().filter(|point| point["axes"]["protocol"] == protocol).count();
+    assert!(rounds("raft") >= 10 && rounds("raft") == rounds("multipaxos"), "{}", said.err);
+    assert!(points.iter().all(|point| point["hosts"].is_object()));
+}
+
 /// The search is interrupted, because its findings depend on the machine's speed. `tune.rs` checks findings in virtual time.
 #[test]
 #[ignore = "long"]

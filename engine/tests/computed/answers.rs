@@ -143,6 +143,11 @@ fn a_generator_that_waits_for_the_replicas_cores_is_limited_by_the_machine() {
     let ran =
         Answered::of_cluster("", &["rate=[100,1000]", "commands=1", "cost.turn=1ms", "cost.frame=1ms", "duration=1s"]);
     let answer = ran.after_edit(|_, line| line["send_lag_ns"] = line["response_ns"].clone());
+    assert!(!answer.contains("lower bound"), "a late generator still saturated the leader: {answer}");
+    let answer = ran.after_edit(|_, line| {
+        line["send_lag_ns"] = line["response_ns"].clone();
+        line.as_object_mut().expect("a point").remove("limit");
+    });
     assert!(answer.contains("only a lower bound: the load generator was the bottleneck"), "{answer}");
     let run = ran.desk.only_run("results");
     edit_points(&run, |_, line| {

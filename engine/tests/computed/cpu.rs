@@ -1,4 +1,4 @@
-//! Where a CPU is the bottleneck, throughput is what its costs allow: leader and followers work at the same time.
+//! CPU-bound throughput is what the costs allow: leader and followers work at the same time.
 
 use quorumbench_protocols::Prng;
 

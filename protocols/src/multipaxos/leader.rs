@@ -185,7 +185,7 @@ impl Leader {
 
     /// Notes that a node asks for the decided slots from `first` on. Returns those to send; `None` if they are still on their way.
     ///
-    /// Where one answer per round trip would hardly outpace the load, the leader sends some of the next answers in advance.
+    /// The leader sends some of the next answers in advance if one answer per round trip would hardly outpace the load.
     pub(super) fn begin_teaching(&mut self, replica: &Replica, to: NodeId, first: Slot) -> Option<Range<Slot>> {
         let peer = &mut self.peers[to.0 as usize];
         if peer.taught.is_some_and(|sent| sent.slot == first && peer.round < sent.round) {

@@ -103,7 +103,7 @@ mod tests {
         );
         let needs = "unless you set `cluster.transport` to \"sim\", or `network.emulation` to \"packets\"";
         assert_eq!(help("", "network.packet_loss = 0.1"), format!("`network.loss` has no effect {needs}"));
-        assert_eq!(help("", "batch.sits = 8"), "keys of [batch] are commands, bytes, linger, window");
+        assert_eq!(help("", "batch.sits = 8"), "keys of [batch] are commands, bytes, linger, window, formed_by");
         assert_eq!(help("", "gossip.xyz = 8"), "no key of [gossip] has an effect in this config");
     }
 }

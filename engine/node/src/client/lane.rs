@@ -187,7 +187,7 @@ impl Lane {
 
     /// Spaces batches from now on. `arrival_ns` is the mean time between two commands.
     pub(super) fn keep_distance(&mut self, limits: &Limits, arrival_ns: f64, is_even: bool, shared: &Shared) {
-        // Of planned operations, only the batches for the log are spaced.
+        // Planned operations are spaced only if they go through the log.
         let has_writes = |planner: &Planner| f64::from(planner.mix().shares.of(OperationKind::Read) < 1.0);
         let logged = shared.planner.as_deref().map_or(0.0, has_writes).max(self.commands.logged_share());
         let spacing = limits.spacing(arrival_ns, logged);

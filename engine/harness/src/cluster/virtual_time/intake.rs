@@ -55,7 +55,7 @@ impl Intake {
         // A leader that sheds load must see all of it.
         let unlimited = FrameCost { turn_ns: u64::MAX, machine_ns: u64::MAX };
         Self {
-            // Where requests share a slot, a single one adds next to nothing of its cost.
+            // Requests that share a slot also share its cost.
             prices: if point.batches_at_leader() { Prices { slot: 0, ..prices } } else { prices },
             copies: point.copies() as u64,
             value_bytes: point.payloads().mean() as u64,

@@ -375,7 +375,7 @@ impl Lane {
     /// Removes the batches that are due to be sent again, in order. While answers arrive, batches after the last answered
     /// one are still in a queue, and get more time.
     ///
-    /// Of the batches at a leader, only the oldest is sent again, as in TCP (RFC 6298, section 5.4). A leader that lacks them
+    /// A leader gets only the oldest open batch again, as in TCP (RFC 6298, section 5.4). A leader that lacks them
     /// says so when it is probed, and copies would only add to the load of a slow one.
     fn take_timed_out(&mut self, now: Nanos, pause: u64, shared: &Shared) -> Vec<u64> {
         let is_probed = self.probes_known_leader(shared);
