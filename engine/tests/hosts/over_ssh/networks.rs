@@ -27,7 +27,7 @@ fn a_follower_that_is_cut_off_is_named() {
         kill -INT $!
         cat results/*/points.jsonl";
     let Some(said) = lab(&format!("{DEAFEN}{script}")) else { return };
-    assert!(said.out.contains("replica_behind: replica 2 on n3 fell behind, and got only"), "{said:?}");
+    assert!(said.out.contains("replica_behind: replica 2 on n3 fell behind, and stored only"), "{said:?}");
 }
 
 #[test]
