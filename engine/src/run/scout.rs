@@ -171,10 +171,13 @@ impl Scout<'_> {
             // A window of the program's choice has room only for the limit as it was.
             point.batch.window *= 2;
         }
-        let result = self.open_loop(&point, Duration::from_nanos(probe.window_ns))?;
-        // In real time, a rate may also hold by luck.
-        let used_room = result.is_virtual() || probe.rate * result.service_ns.mean / 1e9 > limit as f64 / 2.0;
-        let shortfall = result.shortfall().or(used_room.then_some(Shortfall::InFlightLimit)).or(probe.shortfall);
+        let mut try_raised = || {
+            let result = self.open_loop(&point, Duration::from_nanos(probe.window_ns))?;
+            // In real time, a rate may also hold by luck.
+            let used_room = result.is_virtual() || probe.rate * result.service_ns.mean / 1e9 > limit as f64 / 2.0;
+            Ok(result.shortfall().or(used_room.then_some(Shortfall::InFlightLimit)).or(probe.shortfall))
+        };
+        let shortfall = if point.is_virtual() { try_raised()? } else { confirmed_shortfall(try_raised)? };
         Ok(Some(Probe { shortfall, ..probe }))
     }
 
@@ -227,6 +230,23 @@ impl Scout<'_> {
     }
 }
 
+/// Returns the shortfall of a `probe` with a raised `load.in_flight_limit`, and blames that limit only if most further probes agree.
+///
+/// Near the max throughput, one short window can hold with a long queue by chance. The curve would then end as a lower bound.
+fn confirmed_shortfall(
+    mut probe: impl FnMut() -> Result<Option<Shortfall>, DriveError>,
+) -> Result<Option<Shortfall>, DriveError> {
+    let first = probe()?;
+    if first != Some(Shortfall::InFlightLimit) {
+        return Ok(first);
+    }
+    let mut agreeing = 0;
+    for _ in 0..CONFIRMING_PROBES {
+        agreeing += usize::from(probe()? == first);
+    }
+    Ok(if 2 * agreeing > CONFIRMING_PROBES { first } else { Some(Shortfall::Cluster) })
+}
+
 fn usual_length(point: &Point, run: Run) -> Duration {
     match () {
         // A duration that only limits the wait for answers is no measure.
@@ -244,6 +264,7 @@ fn warmup(point: &Point, run: Run, length: Duration) -> Duration {
 const USUAL_PROBES: u32 = 8;
 const MIN_SATURATING_PROBES: usize = 3;
 const MAX_SATURATING_PROBES: usize = 8;
+const CONFIRMING_PROBES: usize = 3;
 const IDLE_RATE: f64 = 100.0;
 const IDLE_COMMANDS: u64 = 5;
 /// Batches that the closed loop has in flight, and the most bytes in them.
@@ -272,3 +293,22 @@ const MAX_SLOTS: f64 = 2e7;
 const MAX_SLOTS_PER_S: f64 = 2e6;
 /// The end of a curve whose commands take no time, so that higher rates would show nothing new.
 const MAX_TIMELESS_RATE: f64 = 20_000.0;
+
+#[cfg(test)]
+mod tests {
+    use super::Shortfall::{Cluster, InFlightLimit};
+    use super::confirmed_shortfall;
+
+    #[test]
+    fn one_lucky_probe_does_not_blame_the_in_flight_limit() {
+        for (probes, expected) in [
+            (&[Cluster][..], Cluster),
+            (&[InFlightLimit, Cluster, InFlightLimit, Cluster], Cluster),
+            (&[InFlightLimit, Cluster, InFlightLimit, InFlightLimit], InFlightLimit),
+        ] {
+            let mut left = probes.iter().copied();
+            let shortfall = confirmed_shortfall(|| Ok(Some(left.next().expect("no needless probe"))));
+            assert_eq!(shortfall.expect("no probe fails"), Some(expected), "{probes:?}");
+        }
+    }
+}
