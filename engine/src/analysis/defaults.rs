@@ -42,8 +42,7 @@ impl Defaults {
     /// the coordinate `auto`.
     pub(super) fn align(runs: &mut [StoredRun]) -> Self {
         runs.iter_mut().for_each(add_arguments);
-        let differs = |key: &&Key| distinct(runs.iter().filter_map(|run| default_in(run, key))).len() > 1;
-        let keys: Vec<&Key> = Spec::keys().iter().copied().filter(differs).collect();
+        let keys = keys_with_several_defaults(runs);
         let mut open: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
         runs.iter()
             .for_each(|run| open.entry(run.name().into()).or_default().extend(open_axes(run).map(str::to_owned)));
@@ -98,6 +97,17 @@ impl Defaults {
         changed.retain(|default| default.values[0] != default.values[1]);
         changed
     }
+}
+
+/// Returns the keys whose defaults differ between runs. Reads each manifest once, since a long history fits into no CPU cache.
+fn keys_with_several_defaults(runs: &[StoredRun]) -> Vec<&'static Key> {
+    let mut defaults: Vec<_> = Spec::keys().iter().map(|&key| (key, BTreeSet::new())).collect();
+    for run in runs {
+        for (key, values) in &mut defaults {
+            values.extend(default_in(run, key));
+        }
+    }
+    defaults.into_iter().filter(|(_, values)| values.len() > 1).map(|(key, _)| key).collect()
 }
 
 /// Returns the value of a key in a run, if that was the default of the run's program.
