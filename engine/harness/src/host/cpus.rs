@@ -106,9 +106,14 @@ impl CpuChoice {
                 self.taken += 1;
                 continue;
             }
-            // Another run has this core. The rest keep their order, so that this run stays on its socket.
             self.busy.insert(id);
-            self.order[self.taken..].rotate_left(1);
+            if self.taken == 0 {
+                // Another run has begun on this socket, so a different one may have more room.
+                self.order = by_preference(&self.cpus, &self.busy);
+            } else {
+                // The rest keep their order, so that this run stays on its socket.
+                self.order[self.taken..].rotate_left(1);
+            }
         }
         self.order[..count].to_vec()
     }
@@ -151,8 +156,18 @@ mod tests {
         assert_eq!(second.take(3), [3, 4, 5]);
         assert_eq!(first.take(4), [0, 2, 6, 7]);
         assert_eq!(first.take(3), [0, 2, 6]);
-        assert_eq!(second.take(5), [3, 4, 5, 1, 0], "without a free core, runs share");
+        assert_eq!(second.take(5), [3, 4, 5, 0, 1], "without a free core, runs share");
         drop(first);
         assert_eq!(choice(&prefix, &[]).take(3), [0, 1, 2], "the claims of an ended run are gone");
+    }
+
+    #[test]
+    fn two_runs_that_begin_together_take_a_socket_each() {
+        let prefix = random_name();
+        let mut cpus = choice(&prefix, &[]).cpus;
+        cpus.iter_mut().for_each(|cpu| cpu.socket = cpu.id / 4);
+        let [mut first, mut second] = [(); 2].map(|()| CpuChoice::new(cpus.clone(), BTreeSet::new(), prefix.clone()));
+        assert_eq!(first.take(3), [0, 1, 2]);
+        assert_eq!(second.take(3), [4, 5, 6]);
     }
 }
