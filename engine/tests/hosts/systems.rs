@@ -116,6 +116,7 @@ fn members_their_children_and_their_files_end_however_the_run_ends() {
         ("run", Signal::INT, "interrupted"),
         ("run", Signal::KILL, ""),
         ("keeper", Signal::KILL, "a: the process that watches member 0 was killed by signal 9"),
+        ("keeper of a stopped sweeper", Signal::KILL, "was killed by signal 9"),
         ("agent", Signal::KILL, "a: the connection was closed"),
     ] {
         let desk = desk(CONFIG);
@@ -129,12 +130,29 @@ fn members_their_children_and_their_files_end_however_the_run_ends() {
         match target {
             "run" => signal(&child, stop),
             "keeper" => kill_process(keeper, stop).expect("it runs"),
+            "keeper of a stopped sweeper" => {
+                stop_sweeper(keeper);
+                kill_process(keeper, stop).expect("it runs");
+            }
             _ => kill_process(agent, stop).expect("it runs"),
         }
         let said = end(child);
         assert!(said.err.contains(cause), "{target}: {said:?}");
         wait_until("no process and no file is left", || !ids.iter().copied().any(is_alive) && !has_logs(&desk));
     }
+}
+
+/// Stops the first child of a keeper, once that handles SIGHUP.
+fn stop_sweeper(keeper: Pid) {
+    let children = fs::read_to_string(format!("/proc/{0}/task/{0}/children", keeper.as_raw_pid())).expect("it runs");
+    let sweeper: i32 = children.split_whitespace().next().and_then(|id| id.parse().ok()).expect("a sweeper");
+    let status = |field: &str| {
+        let all = fs::read_to_string(format!("/proc/{sweeper}/status")).expect("it runs");
+        all.lines().find_map(|line| line.strip_prefix(field)).expect("a field").trim().to_owned()
+    };
+    wait_until("it handles SIGHUP", || u64::from_str_radix(&status("SigCgt:"), 16).is_ok_and(|mask| mask & 1 == 1));
+    kill_process(Pid::from_raw(sweeper).expect("an id"), Signal::STOP).expect("it runs");
+    wait_until("it is stopped", || status("State:").starts_with('T'));
 }
 
 #[test]

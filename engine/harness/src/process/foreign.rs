@@ -5,11 +5,12 @@
 
 use std::ffi::OsString;
 use std::fs::{self, File};
-use std::io;
+use std::io::{self, Read as _, Write as _};
 use std::os::unix::ffi::OsStringExt as _;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
+use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
@@ -67,6 +68,7 @@ impl Drop for Sweeper {
 }
 
 /// Starts a command in a folder and in a process group of its own, with its output in `log`. The calling thread must outlive it.
+/// It waits for [`release`].
 pub(crate) fn start(command: &Command, folder: &Path, log: &Path) -> io::Result<Child> {
     let log = File::options().create(true).append(true).open(log)?;
     let mut member = Command::new(std::path::absolute(child::program()?)?);
@@ -77,7 +79,15 @@ pub(crate) fn start(command: &Command, folder: &Path, log: &Path) -> io::Result<
             None => member.env_remove(name),
         };
     }
-    member.current_dir(folder).process_group(0).stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log).spawn()
+    member.current_dir(folder).process_group(0).stdin(Stdio::piped()).stdout(log.try_clone()?).stderr(log).spawn()
+}
+
+/// Lets a member run, once the sweeper knows its process group. Children that it had started earlier could outlive the run.
+pub(crate) fn release(member: &mut Child) {
+    if let Some(mut input) = member.stdin.take() {
+        // The next check finds a member that has ended already.
+        let _ = input.write_all(&[0]);
+    }
 }
 
 /// Sends a signal to a process group.
@@ -92,13 +102,16 @@ pub fn member(run: i32, command: &[OsString]) -> Result<(), ChildError> {
     set_parent_process_death_signal(Some(Signal::KILL)).map_err(io::Error::from)?;
     let (program, arguments) =
         command.split_first().filter(|_| getppid() == Pid::from_raw(run.max(0))).ok_or(by_hand(MEMBER))?;
-    let error = Command::new(program).args(arguments).exec();
+    io::stdin().read_exact(&mut [0])?;
+    let error = Command::new(program).args(arguments).stdin(Stdio::null()).exec();
     note(&format!("cannot run {}: {error}", program.display()));
     Err(ChildError::Failed)
 }
 
 /// Waits for the end of the run at standard input, and clears up after it.
 pub fn sweep() -> Result<(), ChildError> {
+    // If the run ends while this process is stopped, the kernel sends SIGHUP to its orphaned group, and then SIGCONT.
+    signal_hook::flag::register(signal_hook::consts::SIGHUP, Arc::default())?;
     let mut inlet = Inlet::new(child::standard_input().ok_or(by_hand(SWEEPER))?);
     let mut last = None;
     while let Ok(Some(leftovers)) = inlet.receive() {

@@ -75,6 +75,7 @@ impl MemberProcesses for LocalMembers {
         let child = network.at(NodeId(id as u32), || foreign::start(&command, &folder, &self.log(id)))??;
         self.processes[id].child = Some(child);
         self.tell_sweeper()?;
+        self.processes[id].child.iter_mut().for_each(foreign::release);
         let words = [command.get_program()].into_iter().chain(command.get_args());
         Ok(words.map(|word| word.to_string_lossy().into_owned()).collect())
     }
