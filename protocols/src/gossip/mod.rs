@@ -61,6 +61,8 @@
 //! ```
 
 mod antientropy;
+#[doc(hidden)]
+pub mod broadcast;
 mod choice;
 mod config;
 mod interest;
