@@ -8,7 +8,7 @@ use quorumbench::fuzzing::feed;
 use quorumbench::spec::{Point, Spec};
 use quorumbench_protocols::{Frame, Head, NodeId};
 
-const CONFIGS: [&str; 7] = [
+const CONFIGS: [&str; 8] = [
     "cluster = { protocol = ['raft', 'multipaxos', 'zab', 'paxos', 'star', 'echo'], machine = 'kv', entry = 'forward' }",
     "cluster = { replicas = 1, machine = ['kv', 'null'] }",
     "cluster = { replicas = 1, machine = 'bank' }\ntransactions.cross = 0.0",
@@ -16,6 +16,9 @@ const CONFIGS: [&str; 7] = [
     "cluster = { protocol = ['crdt-store', 'gossip-store', 'nwr'], machine = 'kv' }",
     "cluster = { protocol = 'gossip', transport = 'mem', nodes = 8, hosts = 2 }
      gossip = { style = ['rumor', 'anti-entropy', 'median-counter', 'plumtree'], exchange = 'push-pull' }",
+    "cluster = { protocol = 'gossip', transport = 'mem', nodes = 8, hosts = 2 }
+     load = { stream = [false, true], rate = 10 }
+     gossip = { style = ['mesh', 'rumor'], interest = 'blind', max_message = '1kB', interval = '10ms' }",
     "cluster = { protocol = 'swim', transport = 'mem', nodes = 8, hosts = 2 }",
 ];
 

@@ -40,16 +40,14 @@ impl Conditions {
     }
 
     /// Returns the conditions of a search over this config.
-    pub(crate) fn of_config(spec: &Spec) -> Self {
+    pub(crate) fn of_config(spec: &Spec, tuned: &[&Key]) -> Self {
         let points = spec.points();
         let mut places = Vec::new();
         for point in &points {
             let mut at = Coordinates::new();
             at.extend(point.axes().into_iter().map(|(axis, value)| (axis, json_text(&value))));
             // A search chooses these itself.
-            at.retain(|axis, _| {
-                !LOADS.contains(&axis.as_str()) && spec.tuned().iter().all(|key| key.coordinate != axis)
-            });
+            at.retain(|axis, _| !LOADS.contains(&axis.as_str()) && tuned.iter().all(|key| key.coordinate != axis));
             places.push(at);
         }
         let simulated = points.iter().all(Point::is_computed);

@@ -8,10 +8,12 @@ use quorumbench_harness::spec::{OperationKind, Question, Spec, duration_ns, figu
 use quorumbench_harness::text::terminal::visible;
 use quorumbench_harness::text::{folded, joined};
 use serde::Serialize;
+use serde_json::Value as Json;
 
 use super::curves::{Curve, Step};
 use super::lists::distinct;
 use super::points::Point;
+use super::shares::ShareEstimate;
 
 /// A limit on one figure: an upper one if less is better, and otherwise a lower one.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -51,6 +53,15 @@ impl Limit {
         }
     }
 
+    /// Returns the further limits that these imply: a time meets its limit only if nearly all trials come to it.
+    pub(crate) fn implied_by(limits: &[Self]) -> Vec<Self> {
+        let shares = distinct(limits.iter().filter_map(|limit| limit.figure.finished_in));
+        let unlimited = shares.iter().filter(|&name| limits.iter().all(|limit| limit.figure.name != name));
+        unlimited
+            .map(|name| Self { figure: Figure::known(name), inclusive: true, value: Figure::MIN_FINISHED })
+            .collect()
+    }
+
     pub(crate) fn admits(&self, value: f64) -> bool {
         let [low, high] = if self.figure.more_is_better { [self.value, value] } else { [value, self.value] };
         low < high || self.inclusive && low <= high
@@ -76,11 +87,19 @@ impl Limit {
         }
     }
 
+    /// Returns true if trials are added until the limit's confidence bound decides it.
+    pub(crate) fn may_add_trials(&self) -> bool {
+        !self.is_absolute() && (self.figure.is_share_of_trials || self.figure.is_share() && self.figure.is_mean())
+    }
+
+    /// Returns the estimate whose confidence bound must meet the limit. No number of trials proves one that allows no case.
+    pub(crate) fn share_in(&self, line: &Json) -> Option<ShareEstimate> {
+        if self.may_add_trials() { ShareEstimate::of(self.figure, line) } else { None }
+    }
+
     /// Refuses a config that cannot have the figure.
     pub(crate) fn check(&self, spec: &Spec) -> Result<(), String> {
-        let needs = self.figure.needs();
-        let why = || format!("{} needs {}, which {} does not have", self.figure.name, needs.text(), spec.name());
-        spec.has(needs).then_some(()).ok_or_else(why)?;
+        check_needs(self.figure, spec)?;
         let points = spec.points();
         if let Some(kind) = self.figure.operation().and_then(|(kind, _)| OperationKind::named(kind)) {
             let why = || format!("{} needs {}, which {} does not have", self.figure.name, kind.purpose(), spec.name());
@@ -126,9 +145,42 @@ impl Limit {
         if !self.admits(value) {
             return Some(Cause::Value { value });
         }
+        let mut shares = point.lines.iter().filter_map(|line| self.share_in(line));
+        if let Some(share) = shares.find(|share| !self.admits(share.worst)) {
+            return Some(Cause::Unproven { value: share.value, bound: share.worst, trials: share.trials });
+        }
         let trouble = failing(&point.lines, figure, limited)?.trouble;
         Some(Cause::Invalid { value, doubt: trouble.mark, allowed_by: trouble.measured_by.first().copied() })
     }
+}
+
+/// Refuses a config that lacks the protocol or setting that a figure needs.
+pub(crate) fn check_needs(figure: Figure, spec: &Spec) -> Result<(), String> {
+    let needs = figure.needs();
+    if needs.iter().any(|&needs| spec.has(needs)) {
+        return Ok(());
+    } else if !COMMANDS.has(figure) && spec.points().iter().all(quorumbench_harness::spec::Point::is_stream) {
+        let own = "p50, p99, stream-residue and stream-bytes-per-second";
+        return Err(format!("{} is a metric of trials; a stream has {own}", figure.name));
+    }
+    let texts: Vec<_> = needs.iter().map(|needs| needs.text()).collect();
+    Err(format!("{} needs {}, which {} does not have", figure.name, joined(&texts, "or"), spec.name()))
+}
+
+/// Returns the trials that a line should have to decide on these limits; `None` if it has enough, or misses one anyway.
+pub(crate) fn wanted_trials(limits: &[Limit], line: &Json) -> Option<usize> {
+    let mut wanted = None;
+    for limit in limits {
+        let share = limit.share_in(line);
+        let best = share.map(|share| share.best).or_else(|| limit.figure.limited_value(line));
+        let stays_unfinished = limit.figure.finished_in.is_none() && limit.figure.is_unfinished(line);
+        if best.is_some_and(|best| !limit.admits(best)) || stays_unfinished {
+            return None;
+        }
+        let open = share.filter(|share| !limit.admits(share.worst));
+        wanted = wanted.max(open.map(|share| share.trials_to_decide(limit.value)));
+    }
+    wanted
 }
 
 /// The reason for which a point misses a limit.
@@ -143,6 +195,12 @@ pub(super) enum Cause {
         value: f64,
         doubt: &'static str,
         allowed_by: Option<&'static str>,
+    },
+    /// A share meets the limit, but its confidence bound does not.
+    Unproven {
+        value: f64,
+        bound: f64,
+        trials: u64,
     },
     NeverEnded,
     UnfinishedTrials,
@@ -166,7 +224,9 @@ fn amount(text: &str, scale: Scale) -> Result<f64, String> {
     match (scale, text.strip_suffix('%')) {
         (Scale::Time, _) => duration_ns(text).map(|ns| ns as f64),
         (Scale::Share | Scale::Percent, Some(percent)) => plain(percent).map(|percent| percent / 100.0),
-        (Scale::Bytes, _) => size_bytes(text).map_or_else(|| plain(text), |bytes| Ok(bytes as f64)),
+        (Scale::Bytes, _) => {
+            size_bytes(text.trim_end_matches("/s")).map_or_else(|| plain(text), |bytes| Ok(bytes as f64))
+        }
         (Scale::PerSecond, _) => plain(text.trim_end_matches("/s")),
         (Scale::Times, _) => plain(text.trim_end_matches('x')),
         _ => plain(text),
@@ -184,7 +244,9 @@ impl Limits {
     /// Parses limits that are separated by commas.
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
         let limits = text.split(',').map(|part| Limit::parse(part, "p99<5ms,downtime<2s", Figure::named));
-        Ok(Self { text: text.to_owned(), limits: limits.collect::<Result<_, _>>()? })
+        let mut limits = limits.collect::<Result<Vec<_>, _>>()?;
+        limits.extend(Limit::implied_by(&limits));
+        Ok(Self { text: text.to_owned(), limits })
     }
 
     /// Parses the SLO of a config; `None` if it has none.
@@ -203,7 +265,7 @@ impl Limits {
         &self.text
     }
 
-    pub(super) fn limits(&self) -> &[Limit] {
+    pub(crate) fn limits(&self) -> &[Limit] {
         &self.limits
     }
 

@@ -23,6 +23,7 @@ pub(crate) mod ratios;
 pub mod report;
 mod rows;
 mod runs;
+mod shares;
 mod subjects;
 pub mod summary;
 mod tops;

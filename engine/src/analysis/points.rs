@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorumbench_harness::figures::{COMMANDS, RESULT_KINDS, ResultKind};
+use quorumbench_harness::figures::{COMMANDS, Figure, RESULT_KINDS, ResultKind};
 use quorumbench_harness::results::scouted::{Probe, ScoutedCurve};
 use quorumbench_harness::results::{Coordinates, PointResult, StoredRun, WORLD, warnings_of};
 use quorumbench_harness::sorting::{InsertAll, SharedSort};
@@ -182,6 +182,11 @@ impl Point {
     /// Returns the value of a setting for a table: the coordinate, or else the program's choice.
     pub(super) fn setting(&self, name: &str) -> String {
         self.at.get(name).cloned().or_else(|| self.chosen(name)).unwrap_or_default()
+    }
+
+    /// Returns the unit of its throughput, such as `commands/s`.
+    pub(super) fn rate_unit(&self) -> String {
+        Figure::known("throughput").title_in(&self.lines[0])
     }
 
     pub(super) fn is_closed(&self) -> bool {

@@ -86,7 +86,7 @@ fn around(log: f64, variance: f64, freedom: usize, comparisons: usize) -> [f64; 
 }
 
 /// Returns the value that Student's t exceeds, on either side, with this chance.
-fn student(freedom: usize, chance: f64) -> f64 {
+pub(super) fn student(freedom: usize, chance: f64) -> f64 {
     let (mut low, mut high) = (0.0, FRAC_PI_2);
     for _ in 0..50 {
         let angle = f64::midpoint(low, high);

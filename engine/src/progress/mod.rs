@@ -320,7 +320,7 @@ fn figures_text(result: &impl Serialize) -> String {
     let line = json!(result);
     let text = |name: &&str| {
         let figure = Figure::known(name);
-        let (title, value) = (figure.title(), figure.short_text(figure.of(&line)?));
+        let (title, value) = (figure.title_in(&line), figure.short_text(figure.of(&line)?));
         Some(if figure.unit == Unit::PerSecond { format!("{value} {title}") } else { format!("{title} {value}") })
     };
     let figures: Vec<String> = ResultKind::of(&line).progress.iter().filter_map(text).collect();

@@ -47,6 +47,7 @@ pub use resume::StoppedRun;
 use sweep::{Sweep, described_points, hosts_of};
 
 use crate::analysis::answer::IGNORED;
+use crate::analysis::limits::Limit;
 
 /// Runs every point, after finding the rates if `load.rate` is `auto`. Points that cannot be measured are skipped and listed in
 /// [`Finished::failed`]. Setting `interrupted` ends the run after cleaning up; finished points stay on disk.
@@ -59,7 +60,17 @@ pub fn run(
     interrupted: &AtomicBool,
     observer: &mut dyn Observer,
 ) -> Result<Finished, RunError> {
-    let mut sweep = begin(experiment, observer)?;
+    run_to_prove(experiment, Vec::new(), interrupted, observer)
+}
+
+/// Runs every point, with as many trials as it takes to decide on these limits.
+pub(crate) fn run_to_prove(
+    experiment: &Experiment<'_>,
+    to_prove: Vec<Limit>,
+    interrupted: &AtomicBool,
+    observer: &mut dyn Observer,
+) -> Result<Finished, RunError> {
+    let mut sweep = Sweep { to_prove, ..begin(experiment, observer)? };
     sweep.scout(interrupted, &mut |_, _| ());
     Ok(sweep.run(None, interrupted, observer))
 }
@@ -88,7 +99,18 @@ fn begin<'a>(experiment: &'a Experiment<'a>, observer: &mut dyn Observer) -> Res
     observer.found(&watch.lines(&points));
     let experiment = Experiment { command_line: experiment.command_line.clone(), ..*experiment };
     let (folder, references) = (PathBuf::new(), References::default());
-    Ok(Sweep { experiment, spec: spec.clone(), folder, plan, dir, finished, references, watch, began: Instant::now() })
+    Ok(Sweep {
+        experiment,
+        spec: spec.clone(),
+        folder,
+        plan,
+        dir,
+        finished,
+        references,
+        watch,
+        began: Instant::now(),
+        to_prove: Vec::new(),
+    })
 }
 
 /// Returns the counter of instructions that the points ask for, if this machine has it.

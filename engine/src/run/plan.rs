@@ -1,18 +1,21 @@
 //! The text of `run --dry-run`: what would be measured, for how long, and where.
 
 use std::fmt::Write as _;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use quorumbench_harness::cluster::CpuLayout;
 use quorumbench_harness::host::core_ids;
+use quorumbench_harness::sorting::SharedSort;
 use quorumbench_harness::spec::{Placement, Point, Run, Spec, StoppingRule, duration_text};
 use quorumbench_harness::text::terminal::{fill, visible, wrap};
 use quorumbench_harness::text::{joined, share_text};
 use serde_json::{Map, Value as Json};
 
+use super::commands::runner_of;
 use super::order::{first_rounds, lasts};
 use super::rates::USUAL_RATES;
 use super::scout;
+use crate::analysis::limits::{Limit, Limits};
 
 /// Returns a summary for one screen: the settings that are not the defaults, and where the nodes go. `on_hosts` has the places
 /// of each point, and is empty without `--hosts`.
@@ -56,9 +59,12 @@ pub(super) fn details(spec: &Spec, on_hosts: &[String], width: usize) -> String 
 fn heading(spec: &Spec, width: usize) -> String {
     let (points, run) = (spec.points(), spec.run());
     let rounds = first_rounds(spec, spec.has_auto_rate());
+    let lengths = lengths(&points, run);
     let seconds = |is_simulated: bool| {
-        let alike = points.iter().filter(|point| (point.is_virtual() && point.estimate().is_none()) == is_simulated);
-        alike.map(|point| whole_time(point, Run { repetitions: rounds, ..run })).sum::<Duration>().as_secs_f64()
+        let all = points.iter().zip(&lengths);
+        let alike = all.filter(|(point, _)| (point.is_virtual() && point.estimate().is_none()) == is_simulated);
+        let run = Run { repetitions: rounds, ..run };
+        alike.map(|(point, &length)| whole_time(point, length, run)).sum::<Duration>().as_secs_f64()
     };
     let times = [(seconds(false), ""), (seconds(true), " of simulated time")].into_iter();
     let times: Vec<_> =
@@ -76,8 +82,11 @@ fn heading(spec: &Spec, width: usize) -> String {
         );
         return wrap(&text, width, "  ") + "\n";
     }
+    let slo = Limits::of_config(spec).ok().flatten();
+    let may_add_trials = slo.is_some_and(|slo| slo.limits().iter().any(Limit::may_add_trials));
+    let added = if may_add_trials { "  more trials follow where the SLO needs them\n" } else { "" };
     format!(
-        "{}: {} x {} repetitions, {about} {}\n",
+        "{}: {} x {} repetitions, {about} {}\n{added}",
         spec.name(),
         count_text(&points),
         run.repetitions,
@@ -85,9 +94,33 @@ fn heading(spec: &Spec, width: usize) -> String {
     )
 }
 
+/// Returns the time of one repetition of each point. The longest simulated trials are sampled, since their estimates know
+/// neither the speed nor the cores of this machine; the others are corrected by what those have shown.
+fn lengths(points: &[Point], run: Run) -> Vec<Duration> {
+    let mut lengths: Vec<Duration> = points.iter().map(|point| lasts(point, run)).collect();
+    let mut order: Vec<usize> =
+        (0..points.len()).filter(|&at| points[at].is_computed() && points[at].estimate().is_some()).collect();
+    if order.iter().map(|&at| lengths[at]).sum::<Duration>() * (run.repetitions as u32) < MIN_SAMPLED_RUN {
+        return lengths;
+    }
+    order.shared_sort_by_key(|&at| std::cmp::Reverse(lengths[at]));
+    let began = Instant::now();
+    let (mut estimated, mut sampled) = (Duration::ZERO, Duration::ZERO);
+    for at in order {
+        let pilot = if began.elapsed() < MAX_SAMPLING { runner_of(&points[at]).pilot(&points[at]) } else { None };
+        if let Some(length) = pilot {
+            estimated += std::mem::replace(&mut lengths[at], length);
+            sampled += length;
+        } else if !estimated.is_zero() {
+            lengths[at] = lengths[at].mul_f64(sampled.div_duration_f64(estimated));
+        }
+    }
+    lengths
+}
+
 /// Returns the time of all repetitions of a point, or of the curve that it stands for.
-fn whole_time(point: &Point, run: Run) -> Duration {
-    let repeated = lasts(point, run).saturating_mul(run.repetitions as u32);
+fn whole_time(point: &Point, length: Duration, run: Run) -> Duration {
+    let repeated = length.saturating_mul(run.repetitions as u32);
     if point.has_auto_rate() { scout::lasts(point, run) + USUAL_RATES * repeated } else { repeated }
 }
 
@@ -166,6 +199,9 @@ fn object_text(object: &Map<String, Json>, width: usize) -> String {
     format!("{{{}}}", fill(members.iter().map(String::as_str), "", BEGIN.len(), width - 1, &indent))
 }
 
+/// The estimated time of trials from which they are sampled, and the time after which no further sample begins.
+const MIN_SAMPLED_RUN: Duration = Duration::from_secs(3);
+const MAX_SAMPLING: Duration = Duration::from_secs(1);
 /// Most lines of settings and of places in a summary, before they are wrapped.
 const MAX_TABLES: usize = 10;
 const MAX_PLACES: usize = 4;

@@ -10,11 +10,13 @@
 use std::sync::atomic::AtomicBool;
 
 use quorumbench_harness::cluster::DriveError;
+use quorumbench_harness::figures::Figure;
 use quorumbench_harness::results::Shortfall;
 use quorumbench_harness::results::scouted::ScoutedCurve;
 use quorumbench_harness::runner::finished::RunError;
 use quorumbench_harness::spec::{CurveRates, Point, Run, Spec};
 use quorumbench_harness::text::three_digits;
+use serde_json::json;
 
 use super::ahead::{Ahead, threads_for};
 use super::ladder::{self, SATURATING};
@@ -47,6 +49,8 @@ pub(super) fn scouted(
             // A curve without an end has no bend to show.
             _ if curve.end.is_none() => &[0],
             Some(around) => around,
+            // A stream has few updates in a window, so the step above its top may be sustained by chance.
+            None if point.is_virtual() && point.is_stream() => &[-2, -1, 0, 1, 2],
             None if point.is_virtual() || !point.faults().is_empty() => &[-2, -1, 0, 1],
             None if spec.stopping_rule().is_some() => &[-2, 0, SATURATING],
             None => &[-2, -1, 0, 1, SATURATING],
@@ -121,7 +125,8 @@ fn finding(curve: &ScoutedCurve, run: Run) -> String {
         Some(_) if top * run.duration.as_secs_f64() < 10.0 * MIN_COMMANDS => "; raise run.duration for so low a rate",
         Some(_) => "",
     };
-    format!("{about} {} commands/s, in {probes} probes{advice}", three_digits(top))
+    let unit = Figure::known("throughput").title_in(&json!({"axes": curve.axes}));
+    format!("{about} {} {unit}, in {probes} probes{advice}", three_digits(top))
 }
 
 /// Fewest commands in the window of a light rate.

@@ -138,6 +138,7 @@ impl StoppedRun {
             references,
             watch,
             began: Instant::now(),
+            to_prove: Vec::new(),
         })
     }
 

@@ -16,9 +16,11 @@ use quorumbench_harness::cluster::{self, DriveError, Extras, Measured};
 use quorumbench_harness::results::scouted::{Probe, ScoutedCurve};
 use quorumbench_harness::results::warnings::warnings;
 use quorumbench_harness::results::{PointResult, Shortfall};
+use quorumbench_harness::runner::Prober;
 use quorumbench_harness::runner::job::PointRun;
 use quorumbench_harness::spec::{Arrival, CurveRates, Point, Run, Spec};
 
+use super::commands::runner_of;
 use super::figures;
 use super::ladder::{self, DOUBLE, SATURATING, STEPS, Search};
 use crate::analysis::compare::statistics::median;
@@ -32,6 +34,9 @@ pub(super) fn scout(
 ) -> Result<ScoutedCurve, DriveError> {
     let mut scout =
         Scout { spec, point, run: spec.run(), interrupted, probing, round_trip: Duration::ZERO, probed: Vec::new() };
+    if let Some(prober) = runner_of(point).prober() {
+        return scout.by_whole_points(prober);
+    }
     scout.round_trip = scout.idle_round_trip()?;
     // A stall can fail a measured probe. Short ones need no second try, because others correct their top.
     let failures = if point.is_virtual() || usual_length(point, spec.run()) < MIN_LENGTH { 1 } else { 2 };
@@ -56,6 +61,9 @@ pub(super) fn with_rates(spec: &Spec, rates: &CurveRates) -> Result<Spec, DriveE
 
 /// Estimates the time that the probes of a curve take.
 pub(super) fn lasts(point: &Point, run: Run) -> Duration {
+    if let Some(whole) = point.estimate() {
+        return whole * if point.is_virtual() { 2 } else { USUAL_PROBES };
+    }
     let length = usual_length(point, run).max(MIN_ROUND_TRIPS * 2 * point.longest_way());
     USUAL_PROBES * (warmup(point, run, length) + length)
 }
@@ -80,6 +88,21 @@ struct Probed {
 }
 
 impl Scout<'_> {
+    /// Scouts a curve without clients. In virtual time, the guess comes from arithmetic, and is close.
+    fn by_whole_points(&mut self, prober: &dyn Prober) -> Result<ScoutedCurve, DriveError> {
+        let (stride, failures) = if self.point.is_virtual() { (1, 1) } else { (DOUBLE, 2) };
+        let mut probes = Vec::new();
+        let top = Search { guess: ladder::step(prober.guess(self.point)), stride, failures }.top(|step| {
+            let rate = ladder::rate(step);
+            let point = self.point_at(rate)?;
+            let result = prober.probe(&point, self.run.seed, self.interrupted, &mut || (self.probing)(Some(rate)))?;
+            probes.push(Probe { rate, window_ns: result.window_ns, shortfall: result.shortfall() });
+            Ok::<_, DriveError>(result.shortfall().is_none())
+        })?;
+        let end = probes.iter().rfind(|probe| Some(ladder::step(probe.rate) - 1) == top).copied();
+        Ok(ScoutedCurve { axes: self.point.axes(), probes, top: top.map(ladder::rate), end })
+    }
+
     fn idle_round_trip(&mut self) -> Result<Duration, DriveError> {
         let mut point = self.point.clone();
         point.load.arrival = Arrival::Constant { rate: IDLE_RATE };
@@ -184,7 +207,10 @@ impl Scout<'_> {
     /// Returns the curve's point as a config with this rate has it, since the program's choices may depend on the rate.
     fn point_at(&self, rate: f64) -> Result<Point, DriveError> {
         let points = with_rates(self.spec, &[(self.point.curve_id(), vec![rate])].into())?.points();
-        let mut point = points.into_iter().find(|point| point.load.arrival.is_open()).expect("the curve has this rate");
+        let mut point = points
+            .into_iter()
+            .find(|point| point.has_load() && point.load.arrival.is_open())
+            .expect("the curve has this rate");
         point.storage.path.clone_from(&self.point.storage.path);
         point.until_answered = None;
         Ok(point)

@@ -13,7 +13,7 @@ use quorumbench_harness::remote::{self, Hosts};
 use quorumbench_harness::results::scouted::SCOUTED;
 use quorumbench_harness::results::{Ending, RunDir, StoredRun};
 use quorumbench_harness::runner::finished::{Finished, RunError};
-use quorumbench_harness::runner::job::{Experiment, Job, PointRun};
+use quorumbench_harness::runner::job::{Experiment, Job, PointRun, WantedTrials};
 use quorumbench_harness::runner::references::References;
 use quorumbench_harness::spec::{MIN_ROUNDS, Placement, Point, Run, Spec, StoppingRule};
 use quorumbench_harness::text::json_text;
@@ -25,7 +25,7 @@ use super::order::{RunOrder, first_rounds, lasts, rounds_in};
 use super::rates;
 use crate::analysis::answer::precisions;
 use crate::analysis::gaps::{Wanted, gaps};
-use crate::analysis::limits::Limits;
+use crate::analysis::limits::{Limit, Limits, wanted_trials};
 use crate::analysis::ratios::next_check;
 use crate::progress::{Observer, Planned, Scouting};
 
@@ -43,6 +43,8 @@ pub(super) struct Sweep<'a> {
     pub(super) watch: Watch,
     /// The moment from which `run.budget` counts.
     pub(super) began: Instant,
+    /// The limits for which points get more trials.
+    pub(super) to_prove: Vec<Limit>,
 }
 
 impl Sweep<'_> {
@@ -68,6 +70,7 @@ impl Sweep<'_> {
         interrupted: &AtomicBool,
         observer: &mut dyn Observer,
     ) -> Finished {
+        self.to_prove.extend(limits.iter().flat_map(|limits| limits.limits()));
         if let Err(error) = self.measure_all(limits, interrupted, observer) {
             self.finished.failure = Some(error);
         }
@@ -242,8 +245,21 @@ impl Sweep<'_> {
         interrupted: &AtomicBool,
         observer: &mut dyn Observer,
     ) -> Result<(), RunError> {
-        let Self { experiment, dir, finished, references, .. } = self;
-        let job = Job { experiment, point, point_run, label, interrupted, observer, dir, finished, references };
+        let Self { experiment, dir, finished, references, to_prove, .. } = self;
+        let wanted: &WantedTrials<'_> = &|line| wanted_trials(to_prove, line);
+        let wanted_trials = (!to_prove.is_empty()).then_some(wanted);
+        let job = Job {
+            experiment,
+            point,
+            point_run,
+            label,
+            interrupted,
+            observer,
+            dir,
+            finished,
+            references,
+            wanted_trials,
+        };
         let stored = match computed {
             Some(computed) => computed.and_then(|examined| commands::store(job, examined)),
             None => commands::runner_of(point).run(job),

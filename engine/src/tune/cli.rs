@@ -1,5 +1,6 @@
 //! The command `quorumbench tune`.
 
+use std::collections::BTreeMap;
 use std::fs::{File, TryLockError};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -10,7 +11,7 @@ use clap::Args;
 use quorumbench_harness::host::fingerprint::differences_to;
 use quorumbench_harness::results::{self, StoreError};
 use quorumbench_harness::sorting::InsertAll;
-use quorumbench_harness::spec::keys::TRANSPORT;
+use quorumbench_harness::spec::keys::{NODES, TRANSPORT};
 use quorumbench_harness::spec::{Point, Spec, Value, protocols_with_trials};
 use quorumbench_harness::text::console::{CommandError, exit, note, print, say, stop_on_signals, typed};
 use quorumbench_harness::text::files::MAX_RECORD;
@@ -24,7 +25,8 @@ use super::measured::{Measured, Progress, TrialError};
 use super::objective::Aim;
 use super::page::Searched;
 use super::search::search_for;
-use super::space::Space;
+use super::sizes::{self, SizeOutcome};
+use super::space::{Space, SpaceRules};
 use super::{Goal, Plan, Slo, TuneConclusion, TuneOutcome, bottleneck, findings, text};
 use crate::analysis::compare::cli::percent;
 use crate::analysis::lines::as_texts;
@@ -94,13 +96,15 @@ Examples:
   quorumbench tune tune-raft --goal max-throughput --slo 'p99<5ms'
   quorumbench tune tune-raft --goal min-p99 --set rate=50000
   quorumbench tune tune-gossip --goal min-traffic --slo 'rounds-p99<12'
+  quorumbench tune gossip-tradeoff --goal min-bytes-per-second --slo 'time-to-99<2s'
   quorumbench tune CONFIG --goal min-fanout --slo 'reached-all>=99%'
   quorumbench tune tune-raft --goal max-throughput --slo 'p99<5ms' --dry-run
   quorumbench tune CONFIG --goal G --slo S --set 'batch.window=[8,32,128]'
   quorumbench tune --resume results/20261120T101500Z-tune-raft-tune
 
 A key with a list of values is tried at these; any other at powers of two around what the config says. Without
-keys in `tune`, max-throughput finds the highest rate of the config as it is.
+keys in `tune`, max-throughput finds the highest rate of the config as it is. A list of cluster.nodes gets a search
+for each size.
 
 Exit codes: 0 done, with a recommendation or with the default as good as any; 1 it failed or was interrupted; 2 bad usage
 or config; 4 no candidate meets the SLO; 5 the load generator was the bottleneck, so the result is inconclusive";
@@ -129,14 +133,42 @@ struct Request {
     /// Absent in searches of older versions, which lowered the rate for a limit on instructions.
     #[serde(default)]
     counts_last: bool,
+    /// Absent in searches of older versions, which knew neither the time nor the bandwidth of gossip.
+    #[serde(default)]
+    knows_trade_offs: bool,
 }
 
 impl Request {
     fn space(&self) -> Result<Space, CommandError> {
         let file = self.config.display().to_string();
-        let usual_window = Value::Count(if self.has_auto_window { 0 } else { 32 });
+        let rules = SpaceRules { has_auto_window: self.has_auto_window, knows_trade_offs: self.knows_trade_offs };
         let aim = self.lowered.as_deref().map_or(Ok(Aim::Goal(self.goal)), Aim::parse).map_err(CommandError::usage)?;
-        Space::new(&self.config_text, &file, &self.overrides, aim, &usual_window).map_err(CommandError::usage)
+        let mut space =
+            Space::new(&self.config_text, &file, &self.overrides, aim, rules).map_err(CommandError::usage)?;
+        space.objective.weigh_against(&self.slo()?);
+        Ok(space)
+    }
+
+    fn spec(&self) -> Result<Spec, CommandError> {
+        Spec::parse(&self.config_text, &self.config.display().to_string(), &self.overrides).map_err(CommandError::usage)
+    }
+
+    /// Returns a request for each cluster size; none if this is a single search.
+    fn by_size(&self) -> Result<Vec<(u64, Self)>, CommandError> {
+        let of_size = |nodes| {
+            let mut request = self.clone();
+            request.overrides.push(format!("{}={nodes}", NODES.full()));
+            (nodes, request)
+        };
+        Ok(sizes::listed(&self.spec()?, self.lowered.as_deref()).into_iter().map(of_size).collect())
+    }
+
+    fn prepare(&self) -> Result<(Space, Plan), CommandError> {
+        let space = self.space()?;
+        let slo = self.slo()?;
+        slo.check(&space.spec).map_err(CommandError::usage)?;
+        let plan = space.plan(slo, self.tolerance);
+        Ok((space, plan))
     }
 
     fn slo(&self) -> Result<Slo, CommandError> {
@@ -152,29 +184,33 @@ impl Request {
     }
 }
 
+/// The reason for which a search has ended early.
+type Stop = JournalError<TrialError>;
+
 impl TuneArgs {
     pub(crate) fn execute(&self) -> Result<u8, CommandError> {
         let (mut request, before) = self.request()?;
-        let slo = request.slo()?;
-        let mut space = request.space()?;
-        slo.check(&space.spec).map_err(CommandError::usage)?;
-        if slo.names("rounds_mean") {
+        let by_size = request.by_size()?;
+        let (mut space, mut plan) = by_size.first().map_or(&request, |(_, first)| first).prepare()?;
+        if plan.slo.names("rounds_mean") {
             note(
                 "note: in tune, rounds_mean means the metric `rounds`, until the last node is informed; `rounds-mean` \
                  is a different metric",
             );
         }
-        let mut plan = space.plan(slo.clone(), request.tolerance);
         if self.dry_run {
             announce(&space);
-            return Ok(print(&text::plan(&space, &plan)));
+            let each = if by_size.is_empty() {
+                String::new()
+            } else {
+                format!("one such search for each of {} cluster sizes\n", by_size.len())
+            };
+            return Ok(print(&(text::plan(&space, &plan) + &each)));
         }
-        if let Some(folder) = before.as_ref().filter(|folder| folder.document["state"] == "complete") {
-            let unreadable = |error| format!("{}: its outcome cannot be read: {error}", folder.path.display());
-            let outcome = TuneOutcome::deserialize(&folder.document["outcome"]).map_err(unreadable);
-            return Ok(self.show(&outcome.map_err(CommandError::usage)?, folder, &space, &plan));
+        if let Some(folder) = before.as_ref().filter(|folder| folder.is_complete()) {
+            return self.show(&request, folder);
         }
-        let spec = &space.spec;
+        let spec = &request.spec()?;
         self.hosts.check_placement(spec).map_err(CommandError::usage)?;
         if let (_, Some(left_out)) = self.hosts.fitting(spec.clone()).map_err(CommandError::usage)? {
             return Err(CommandError::usage(left_out));
@@ -186,8 +222,7 @@ impl TuneArgs {
         let mut settled = [spec.clone()];
         if before.is_none() && settle_tcp(&mut settled) {
             request.overrides.push(settled[0].override_of(&TRANSPORT));
-            space = request.space()?;
-            plan = space.plan(slo, request.tolerance);
+            (space, plan) = request.by_size()?.first().map_or(&request, |(_, first)| first).prepare()?;
         }
         let spec = &space.spec;
         if let Some(Folder { path, document }) = &before {
@@ -196,12 +231,66 @@ impl TuneArgs {
         }
         announce(&space);
         let interrupted = stop_on_signals()?;
-        let mut folder = before.map_or_else(|| Folder::create(&self.out, &request, &space, &plan), Ok)?;
+        let create = || -> Result<Folder, StoreError> {
+            let path = results::stamped_folder(&self.out, &format!("{}-tune", spec.name()), SystemTime::now())?;
+            Ok(Folder::new(path, &request, &space, &plan))
+        };
+        let mut folder = before.map_or_else(create, Ok)?;
+        let stopped = if by_size.is_empty() {
+            self.complete(&request, &mut folder, &interrupted)?
+        } else {
+            self.complete_sizes(&request, &mut folder, &interrupted)?
+        };
+        match stopped {
+            Some(error) => folder.abandon(&error),
+            None => self.show(&request, &folder),
+        }
+    }
+
+    /// Runs the search of each cluster size in a folder of its own. Returns the error that has stopped one.
+    fn complete_sizes(
+        &self,
+        request: &Request,
+        folder: &mut Folder,
+        interrupted: &AtomicBool,
+    ) -> Result<Option<Stop>, CommandError> {
         let _lock = folder.lock()?;
         folder.write("running")?;
-        let (outcome, limit) = match self.search(&space, &plan, &request.config, &folder.path, &interrupted) {
+        let mut searches = Vec::new();
+        for (nodes, request) in request.by_size()? {
+            let path = folder.of_size(nodes);
+            std::fs::create_dir_all(&path).map_err(|source| StoreError { path: path.clone(), source })?;
+            if !self.quiet {
+                note(&format!("{}={nodes}", NODES.full()));
+            }
+            // The journal answers for a size that was finished before an interruption.
+            let (space, plan) = request.prepare()?;
+            let mut own = Folder::new(path, &request, &space, &plan);
+            if let Some(error) = self.complete(&request, &mut own, interrupted)? {
+                return Ok(Some(error));
+            }
+            let own = &own.document;
+            searches.push(json!({"nodes": nodes, "run": own["run"], "recommendation": own["recommendation"], "outcome": own["outcome"]}));
+        }
+        folder.document["searches"] = searches.into();
+        folder.document["answer"] = json!(as_texts(&sizes::lines(&folder.size_outcomes(request)?)));
+        folder.write("complete")?;
+        Ok(None)
+    }
+
+    /// Runs a single search, and stores its outcome. Returns the error that has stopped it.
+    fn complete(
+        &self,
+        request: &Request,
+        folder: &mut Folder,
+        interrupted: &AtomicBool,
+    ) -> Result<Option<Stop>, CommandError> {
+        let (space, plan) = request.prepare()?;
+        let _lock = folder.lock()?;
+        folder.write("running")?;
+        let (outcome, limit) = match self.search(&space, &plan, &request.config, &folder.path, interrupted) {
             Ok(found) => found,
-            Err(error) => return folder.abandon(&error),
+            Err(error) => return Ok(Some(error)),
         };
         folder.document["outcome"] = json!(outcome);
         folder.document["recommendation"] = json!(outcome.recommended().map(|each| each.settings.to_string()));
@@ -211,7 +300,7 @@ impl TuneArgs {
         if let Err(failure) = page(&folder.path).and_then(|report| store(&report, &report_in(&folder.path))) {
             note(&format!("note: there is no report: {}", failure.message));
         }
-        Ok(self.show(&outcome, &folder, &space, &plan))
+        Ok(None)
     }
 
     /// Returns the request of the command line, or that of the resumed search with its folder.
@@ -245,6 +334,7 @@ impl TuneArgs {
             has_lowest_rate: true,
             has_auto_window: true,
             counts_last: true,
+            knows_trade_offs: true,
         };
         Ok((request, None))
     }
@@ -257,13 +347,25 @@ impl TuneArgs {
         config: &Path,
         dir: &Path,
         interrupted: &AtomicBool,
-    ) -> Result<(TuneOutcome, Option<String>), JournalError<TrialError>> {
+    ) -> Result<(TuneOutcome, Option<String>), Stop> {
         let (slo, progress) = (&plan.slo, Progress::new(self.quiet));
         let path = dir.join(STEPS);
-        let bench = Measured { space, slo, config, dir: dir.to_owned(), next: 0, progress, interrupted };
+        let bench = Measured {
+            space,
+            slo,
+            config,
+            dir: dir.to_owned(),
+            next: 0,
+            proofs: BTreeMap::new(),
+            progress,
+            interrupted,
+        };
         let mut journal = Journal::open(&path, slo, bench)?;
         let done = journal.steps().len();
         journal.bench().next = done;
+        for step in journal.steps().to_owned() {
+            journal.bench().remember(&step.trial.settings, &step.seen);
+        }
         if done > 0 && !self.quiet {
             note(&format!("{done} runs are already finished"));
         }
@@ -273,14 +375,23 @@ impl TuneArgs {
     }
 
     /// Prints the outcome of a search. Returns the exit code.
-    fn show(&self, outcome: &TuneOutcome, Folder { path: dir, document }: &Folder, space: &Space, plan: &Plan) -> u8 {
-        let text = text::outcome(outcome, document["limit"].as_str(), space, plan, dir);
+    fn show(&self, request: &Request, folder: &Folder) -> Result<u8, CommandError> {
+        let Folder { path, document } = folder;
+        let sizes = folder.size_outcomes(request)?;
+        let (text, outcomes) = if sizes.is_empty() {
+            let (space, plan) = request.prepare()?;
+            let outcome = folder.read(&document["outcome"])?;
+            (text::outcome(&outcome, document["limit"].as_str(), &space, &plan, path), vec![outcome])
+        } else {
+            (sizes::text(&sizes, path), sizes.into_iter().map(|size| size.outcome).collect())
+        };
         let printed = print(&if self.json { format!("{document}\n") } else { text });
-        match outcome.finding {
+        let codes = outcomes.iter().map(|outcome| match outcome.finding {
             TuneConclusion::Found { .. } | TuneConclusion::NoBetter => printed,
             TuneConclusion::NotFound { .. } => exit::SLO_MISSED,
             TuneConclusion::GeneratorLimited { .. } => exit::INVALID,
-        }
+        });
+        Ok(codes.fold(printed, u8::max))
     }
 }
 
@@ -298,9 +409,8 @@ struct Folder {
 }
 
 impl Folder {
-    fn create(out: &Path, request: &Request, space: &Space, plan: &Plan) -> Result<Self, StoreError> {
+    fn new(path: PathBuf, request: &Request, space: &Space, plan: &Plan) -> Self {
         let (name, started) = (space.spec.name(), SystemTime::now());
-        let path = results::stamped_folder(out, &format!("{name}-tune"), started)?;
         let axes: serde_json::Map<_, _> = space
             .axes
             .iter()
@@ -319,7 +429,36 @@ impl Folder {
             "default": plan.default,
             "host": described(&space.spec.points()),
         });
-        Ok(Self { path, document })
+        Self { path, document }
+    }
+
+    fn is_complete(&self) -> bool {
+        self.document["state"] == "complete"
+    }
+
+    fn of_size(&self, nodes: u64) -> PathBuf {
+        self.path.join(format!("nodes-{nodes}"))
+    }
+
+    fn read(&self, outcome: &Json) -> Result<TuneOutcome, CommandError> {
+        TuneOutcome::deserialize(outcome).map_err(|error| {
+            CommandError::usage(format!("{}: its outcome cannot be read: {error}", self.path.display()))
+        })
+    }
+
+    /// Returns the stored outcome for each cluster size; none for a single search.
+    fn size_outcomes(&self, request: &Request) -> Result<Vec<SizeOutcome>, CommandError> {
+        let mut sizes = Vec::new();
+        for (index, (nodes, request)) in request.by_size()?.into_iter().enumerate() {
+            let (space, plan) = request.prepare()?;
+            sizes.push(SizeOutcome {
+                nodes,
+                space,
+                plan,
+                outcome: self.read(&self.document["searches"][index]["outcome"])?,
+            });
+        }
+        Ok(sizes)
     }
 
     /// Locks the folder against other searches, until the returned file is dropped or the process ends.
@@ -338,7 +477,7 @@ impl Folder {
     }
 
     /// Records and reports why the search ended early. Returns the exit code.
-    fn abandon(&mut self, error: &JournalError<TrialError>) -> Result<u8, CommandError> {
+    fn abandon(&mut self, error: &Stop) -> Result<u8, CommandError> {
         let interrupted = matches!(error, JournalError::Bench(TrialError::Run(RunError::Interrupted)));
         self.document["error"] = json!(error.to_string());
         self.write(if interrupted { "interrupted" } else { "failed" })?;
@@ -391,6 +530,13 @@ pub(crate) fn report(dir: &Path) -> Option<Result<Report, CommandError>> {
 
 fn page(dir: &Path) -> Result<Report, CommandError> {
     let (request, document) = resumed(dir)?;
+    if let Some(&(nodes, _)) = request.by_size()?.first() {
+        let first = Folder { path: dir.to_owned(), document }.of_size(nodes);
+        return Err(CommandError::usage(format!(
+            "each cluster size has a report of its own, as in {}",
+            first.display()
+        )));
+    }
     let space = &request.space()?;
     let plan = &space.plan(request.slo()?, request.tolerance);
     let path = dir.join(STEPS);

@@ -2,7 +2,7 @@
 
 use quorumbench_harness::sorting::SharedSort;
 use quorumbench_protocols::Prng;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 
 use super::objective::Objective;
 use super::rates::{Ceiling, rounded};
@@ -36,6 +36,7 @@ pub struct LoadLevel {
     /// Commands offered per second; null for gossip.
     pub rate: Option<f64>,
     /// Commands per second that each run answered, whether or not the SLO held; for gossip, the traffic of each run.
+    #[serde(deserialize_with = "numbers_or_infinity")]
     pub values: Vec<f64>,
     /// Runs in which the SLO held.
     pub held: usize,
@@ -43,7 +44,8 @@ pub struct LoadLevel {
     pub generator_limited: usize,
     /// Runs in which the generator was late, whether or not that was accepted.
     pub late_generator: usize,
-    /// Median over the runs of the p99 in nanoseconds, or for gossip of the mean rounds until the last arrival.
+    /// Median over the runs of the p99 in nanoseconds, or for gossip of the mean rounds or time until the last arrival.
+    #[serde(deserialize_with = "number_or_infinity")]
     pub delay: f64,
 }
 
@@ -174,6 +176,15 @@ fn run<B: Bench>(
 ) -> Result<(Observation, SloVerdict), B::Error> {
     let seconds = if search.plan.goal == Goal::MinTraffic { 0.0 } else { search.plan.full };
     search.run(SearchPhase::Confirming, settings, load, seconds)
+}
+
+/// Reads a figure. One that a run lacked is infinite, and null in JSON.
+pub(super) fn number_or_infinity<'de, D: Deserializer<'de>>(from: D) -> Result<f64, D::Error> {
+    Ok(Option::deserialize(from)?.unwrap_or(f64::INFINITY))
+}
+
+fn numbers_or_infinity<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<f64>, D::Error> {
+    Ok(Vec::<Option<f64>>::deserialize(from)?.into_iter().map(|value| value.unwrap_or(f64::INFINITY)).collect())
 }
 
 /// Next lower rate, as a share of the last.

@@ -7,7 +7,6 @@ use super::space::Space;
 use super::text::value_text;
 use super::{Contender, Goal, Plan, TuneConclusion, TuneOutcome};
 use crate::analysis::answer::capitalized;
-use crate::analysis::conditions::Conditions;
 use crate::analysis::lines::{Entry, Line, Role};
 
 /// Most settings that Basis names.
@@ -22,7 +21,7 @@ pub(super) fn lines(outcome: &TuneOutcome, bottleneck: Option<&str>, space: &Spa
         TuneConclusion::NotFound { .. } => None,
         TuneConclusion::GeneratorLimited { .. } => confirmed.max_by(|a, b| a.0.total_cmp(&b.0)).map(|(_, each)| each),
     };
-    let conditions = Conditions::of_config(&space.spec).text(MAX_SETTINGS);
+    let conditions = space.conditions().text(MAX_SETTINGS);
     let basis = format!("{conditions}; {} runs of each finalist", plan.repetitions);
     let mut lines = vec![
         Line::new("Recommended", recommendation(outcome, space, plan)),
@@ -37,6 +36,14 @@ pub(super) fn lines(outcome: &TuneOutcome, bottleneck: Option<&str>, space: &Spa
     ];
     lines.retain(|line| !line.entries.is_empty());
     lines
+}
+
+/// Returns the recommendation, or why there is none.
+pub(super) fn conclusion(outcome: &TuneOutcome, space: &Space, plan: &Plan) -> Vec<Entry> {
+    match outcome.finding {
+        TuneConclusion::Found { .. } | TuneConclusion::NoBetter => recommendation(outcome, space, plan),
+        _ => problem(outcome, space, plan).into_iter().chain(slo(outcome, plan)).map(Entry::main).collect(),
+    }
 }
 
 fn recommendation(outcome: &TuneOutcome, space: &Space, plan: &Plan) -> Vec<Entry> {
@@ -150,7 +157,7 @@ mod tests {
                     "x.toml",
                     &[],
                     Aim::Goal(Goal::MaxThroughput),
-                    &quorumbench_harness::spec::Value::Count(0),
+                    crate::tune::space::SpaceRules { has_auto_window: true, knows_trade_offs: true },
                 )
                 .expect("a space"),
             )

@@ -30,6 +30,22 @@ pub fn grid(key: &Key, base: &Value) -> Result<Vec<Value>, String> {
     Ok(values)
 }
 
+/// Returns closer values than [`grid`] does, for simulated trials, which are cheap: each count up to 20, or round times from a
+/// twentieth of `base` to five times it. Other kinds of keys have none.
+pub(super) fn fine_grid(base: &Value) -> Option<Vec<Value>> {
+    match *base {
+        Value::Count(base) => Some((1..=20).chain((base > 20).then_some(base)).map(Value::Count).collect()),
+        Value::Duration(base) => {
+            let round =
+                (2..12).flat_map(|power| [10, 15, 20, 25, 30, 40, 50, 75].map(|digits| digits * 10_u64.pow(power)));
+            let near = round.map(Duration::from_nanos).filter(|time| (base / 20..=base * 5).contains(time));
+            let (shorter, longer): (Vec<_>, Vec<_>) = near.filter(|&time| time != base).partition(|&time| time < base);
+            Some(shorter.into_iter().chain([base]).chain(longer).map(Value::Duration).collect())
+        }
+        _ => None,
+    }
+}
+
 /// Exponents of the powers of two by which `base` is multiplied.
 const STEPS: [i32; 8] = [-4, -3, -2, -1, 0, 1, 2, 3];
 

@@ -16,9 +16,9 @@ use serde_json::Value as Json;
 
 use super::journal::run_folder;
 use super::objective::Aim;
-use super::slo::{FAILED, OWN_NAMES, Slo, SloVerdict};
+use super::slo::{BOUND, FAILED, OWN_NAMES, PROOF_TRIALS, Slo, SloVerdict};
 use super::space::Space;
-use super::{Bench, Observation, SearchPhase, TrialLoad, TuneTrial};
+use super::{Bench, Observation, SearchPhase, Settings, TrialLoad, TuneTrial};
 use crate::run::{self, Experiment, NoObserver, RunError};
 
 /// Bench that stores its runs in the folder of a search.
@@ -30,6 +30,8 @@ pub(super) struct Measured<'a> {
     pub(super) dir: PathBuf,
     /// Step of the next trial.
     pub(super) next: usize,
+    /// The confidence bounds of the settings that have had enough trials. Their confirming runs need not repeat those.
+    pub(super) proofs: BTreeMap<Settings, BTreeMap<String, f64>>,
     pub(super) progress: Progress,
     pub(super) interrupted: &'a AtomicBool,
 }
@@ -76,6 +78,17 @@ pub(super) enum TrialError {
     Run(#[from] RunError),
 }
 
+impl Measured<'_> {
+    /// Keeps the confidence bounds of a run, if it has any.
+    pub(super) fn remember(&mut self, settings: &Settings, seen: &Observation) {
+        let mut bounds = seen.figures.clone();
+        bounds.retain(|name, _| name.starts_with(BOUND));
+        if !bounds.is_empty() {
+            self.proofs.insert(settings.clone(), bounds);
+        }
+    }
+}
+
 impl Bench for Measured<'_> {
     type Error = TrialError;
 
@@ -90,16 +103,24 @@ impl Bench for Measured<'_> {
         // Only a check counts the writes that a log has lost.
         let check = self.slo.names("lost");
         let experiment = Experiment { spec: &spec, config: self.config, out, command_line: typed(), check };
-        let finished = run::run(&experiment, self.interrupted, &mut NoObserver)?;
+        let proof = self.proofs.get(&trial.settings);
+        // Short runs only rank the candidates.
+        let to_prove =
+            if trial.phase == SearchPhase::Halving || proof.is_some() { Vec::new() } else { self.slo.limits() };
+        let finished = run::run_to_prove(&experiment, to_prove.clone(), self.interrupted, &mut NoObserver)?;
         if let Some(failure) = finished.failure {
             return Err(TrialError::Run(failure));
         }
-        let mut seen = observed(
-            finished.lines().first().expect("a successful run has a point"),
-            finished.points.first(),
-            self.slo,
-            self.space.objective.aim,
-        );
+        let stored = finished.lines().into_iter().next().expect("a successful run has a point");
+        let mut seen = observed(&stored, finished.points.first(), self.slo, self.space.objective.aim);
+        seen.figures.extend(proof.cloned().unwrap_or_default());
+        for limit in &to_prove {
+            if let Some(share) = limit.share_in(&stored) {
+                seen.figures.insert(format!("{BOUND}{}", limit.figure.name), share.worst);
+                seen.figures.insert(PROOF_TRIALS.into(), share.trials as f64);
+            }
+        }
+        self.remember(&trial.settings, &seen);
         if let Aim::Key(key) = self.space.objective.aim {
             seen.figures.extend(trial.settings.number(key).map(|value| (key.coordinate.to_owned(), value)));
         }

@@ -57,6 +57,7 @@ mod outcome;
 mod page;
 mod rates;
 mod search;
+mod sizes;
 mod slo;
 mod space;
 mod text;

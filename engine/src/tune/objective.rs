@@ -2,10 +2,10 @@
 
 use std::fmt;
 
-use quorumbench_harness::figures::{COMMANDS, Figure};
+use quorumbench_harness::figures::{COMMANDS, Figure, Scale};
 use quorumbench_harness::spec::{Key, Kind, Spec, figure_help};
 
-use super::{Goal, Observation, TrialLoad};
+use super::{Goal, Observation, Slo, TrialLoad};
 
 /// A value of `--goal`.
 #[derive(Clone, Copy, Debug)]
@@ -46,7 +46,7 @@ impl Aim {
         let has_commands = match self {
             Self::Goal(goal) => return goal,
             Self::Metric(figure) => COMMANDS.has(figure),
-            Self::Key(_) => spec.points()[0].cluster.protocol.orders(),
+            Self::Key(_) => spec.points()[0].has_load(),
         };
         if has_commands { Goal::MaxThroughput } else { Goal::MinTraffic }
     }
@@ -78,11 +78,21 @@ pub(super) struct Objective {
     pub(super) aim: Aim,
     /// Commands offered per second in every run; `None` if the search sets the rate, or runs trials.
     pub(super) rate: Option<f64>,
+    /// The figure that is weighed against the aim, if that is not the usual one.
+    pub(super) second: Option<&'static str>,
 }
 
 impl Objective {
     pub(super) const fn of(goal: Goal) -> Self {
-        Self { aim: Aim::Goal(goal), rate: None }
+        Self { aim: Aim::Goal(goal), rate: None, second: None }
+    }
+
+    /// Makes the time that an SLO limits the second figure, in place of another time of a trade-off.
+    pub(super) fn weigh_against(&mut self, slo: &Slo) {
+        let is_time = |figure: &Figure| figure.scale == Scale::Time;
+        if self.second.map(Figure::known).as_ref().is_some_and(is_time) {
+            self.second = slo.figures().find(is_time).map(|figure| figure.name).or(self.second);
+        }
     }
 
     /// Returns true if the search raises the rate. All others lower a figure.
@@ -102,6 +112,9 @@ impl Objective {
 
     /// Returns the name of the figure that is weighed against it.
     pub(super) fn second_name(self) -> &'static str {
+        if let Some(name) = self.second {
+            return name;
+        }
         match (self.is_rate() || self.rate.is_some(), self.name()) {
             (true, "p99") => "p50",
             (true, _) => "p99",

@@ -7,12 +7,12 @@ use quorumbench_harness::sorting::SharedSort;
 use quorumbench_harness::text::thousands;
 use serde::{Deserialize, Serialize};
 
-use super::confirm::Contender;
+use super::confirm::{Contender, number_or_infinity};
 use super::objective::Objective;
 use super::rates::rounded;
 use super::search::Whole;
 use super::slo::SloVerdict;
-use super::{Plan, Settings, TrialLoad};
+use super::{Plan, SearchPhase, Settings, TrialLoad};
 use crate::analysis::compare::statistics::median;
 
 /// Outcome of a search.
@@ -58,8 +58,10 @@ pub struct Tradeoff {
     /// Settings of these runs.
     pub settings: Settings,
     /// Commands answered per second, or traffic: the median of all runs of these settings at full length.
+    #[serde(deserialize_with = "number_or_infinity")]
     pub value: f64,
-    /// p99 in nanoseconds, or mean rounds until the last arrival: the median of the same runs.
+    /// p99 in nanoseconds, or the mean rounds or time until the last arrival: the median of the same runs.
+    #[serde(deserialize_with = "number_or_infinity")]
     pub delay: f64,
     /// Number of these runs.
     pub runs: usize,
@@ -77,6 +79,7 @@ impl TuneOutcome {
         ]
         .into_iter()
         .flatten()
+        .chain(proof_notes(plan, &finding, whole))
         .chain(notes(&finding, &contenders))
         .collect();
         let is_refuted = |settings: &Settings| {
@@ -186,6 +189,27 @@ fn lowest_rate_note(plan: &Plan, contenders: &[Contender]) -> Option<String> {
     ))
 }
 
+/// States the confidence bounds of the chosen settings, and names those that were too close to a limit to decide.
+fn proof_notes(plan: &Plan, finding: &TuneConclusion, whole: &[Whole]) -> Vec<String> {
+    let chosen = match finding {
+        TuneConclusion::Found { settings } => settings,
+        TuneConclusion::NoBetter => &plan.default,
+        _ => return Vec::new(),
+    };
+    let proof = whole.iter().filter(|run| run.trial.settings == *chosen).find_map(|run| plan.slo.proof(&run.seen));
+    let earlier = whole.iter().take_while(|run| run.trial.settings != *chosen);
+    let unproven =
+        earlier.filter(|run| run.trial.phase == SearchPhase::Searching && plan.slo.is_unproven_by(&run.seen));
+    let unproven = unproven.filter_map(|run| {
+        Some(format!(
+            "{} may meet the SLO too, but all that is known is: {}",
+            run.trial.settings.text(),
+            plan.slo.proof(&run.seen)?
+        ))
+    });
+    proof.map(|proof| format!("with 95 % confidence, {proof}")).into_iter().chain(unproven).collect()
+}
+
 /// Names the machine as a cause, if other programs took much of it in runs at full length.
 fn busy_note(whole: &[Whole]) -> Option<String> {
     let shares = whole.iter().filter_map(|run| run.seen.figures.get("other-programs").copied());
@@ -262,7 +286,7 @@ fn front(objective: Objective, whole: &[Whole]) -> Vec<Tradeoff> {
 mod tests {
     use super::*;
     use crate::tune::confirm::{LoadLevel, Versus};
-    use crate::tune::{Goal, Observation, SearchPhase, Slo, TuneTrial};
+    use crate::tune::{Goal, Observation, Slo, TuneTrial};
 
     /// Creates runs of one setting at one rate from their p99 in milliseconds.
     fn runs(batch: u32, rate: f64, p99_ms: &[f64]) -> Vec<Whole> {

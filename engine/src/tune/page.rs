@@ -10,7 +10,6 @@ use super::space::Space;
 use super::text::{value_text, versus_cells};
 use super::{Contender, Plan, SearchPhase, Settings, TrialLoad, TuneOutcome, findings};
 use crate::analysis::compare::statistics::median;
-use crate::analysis::conditions::Conditions;
 use crate::analysis::lines::{Entry, Line};
 use crate::analysis::lists::grouped;
 use crate::analysis::report::document::{
@@ -47,7 +46,7 @@ impl Searched<'_> {
         );
         let subject = format!("{} runs of {} candidates", steps.len(), plan.candidates.len());
         let mut report = Report::new(title, subject, Vec::new(), Vec::new());
-        report.set_findings(lines, &Conditions::of_config(&space.spec));
+        report.set_findings(lines, &space.conditions());
         let text = if matches!(space.objective.aim, Aim::Key(_)) {
             "Candidates run from the lowest value on, until three meet the SLO. These run in turn with the default."
         } else {

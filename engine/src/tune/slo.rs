@@ -6,6 +6,7 @@ use quorumbench_harness::figures::{COMMANDS, Figure};
 use quorumbench_harness::results::doubts::named;
 use quorumbench_harness::results::warnings::OVERLOADED;
 use quorumbench_harness::spec::Spec;
+use quorumbench_harness::text::{joined, thousands};
 use serde::{Deserialize, Serialize};
 
 use super::Observation;
@@ -79,6 +80,11 @@ pub(super) const OWN_NAMES: [(&str, &str); 4] = [
 /// The beginning of a name in an [`Observation`] that is no figure, but the code of a trouble for which the run keeps no limit.
 pub(super) const FAILED: &str = "failed:";
 
+/// The beginning of the name of a share's confidence bound in an [`Observation`].
+pub(super) const BOUND: &str = "bound:";
+/// The name of the number of trials that these bounds come from.
+pub(super) const PROOF_TRIALS: &str = "bound:trials";
+
 /// Figure that counts the commands never answered.
 const ERRORS: &str = "errors";
 
@@ -108,7 +114,10 @@ impl Slo {
     /// `p99<0ms`, `coverage>1`.
     pub fn parse(text: &str, goal: Goal) -> Result<Self, SloError> {
         let conditions = text.split(',').map(|part| condition(part.trim(), goal)).collect::<Result<Vec<_>, _>>()?;
-        Ok(Self { conditions, text: text.to_owned(), ..Self::without_limits() })
+        let mut slo = Self { conditions, text: text.to_owned(), ..Self::without_limits() };
+        let implied = Limit::implied_by(&slo.limits()).into_iter();
+        slo.conditions.extend(implied.map(|limit| Condition { limit, name: limit.figure.name }));
+        Ok(slo)
     }
 
     /// Creates an SLO that any run holds if it carries its load.
@@ -182,6 +191,28 @@ impl Slo {
         self.conditions.iter().any(|condition| condition.limit.is_absolute() && !condition.holds(seen))
     }
 
+    pub(super) fn limits(&self) -> Vec<Limit> {
+        self.conditions.iter().map(|condition| condition.limit).collect()
+    }
+
+    /// Describes the confidence bounds that a run has, such as `reached-all is at least 99.91 %, by 614,400 trials`.
+    pub(super) fn proof(&self, seen: &Observation) -> Option<String> {
+        let trials = thousands(*seen.figures.get(PROOF_TRIALS)?);
+        let bounds = self.conditions.iter().filter_map(|condition| {
+            let figure = condition.limit.figure;
+            let side = if figure.more_is_better { "least" } else { "most" };
+            Some(format!("{} is at {side} {}", figure.name, figure.text(condition.bound(seen)?)))
+        });
+        Some(format!("{}, by {trials} trials", joined(&bounds.collect::<Vec<_>>(), "and")))
+    }
+
+    /// Returns whether a run meets the SLO by its values, but not by their confidence bounds.
+    pub(super) fn is_unproven_by(&self, seen: &Observation) -> bool {
+        let mut values = seen.clone();
+        values.figures.retain(|name, _| !name.starts_with(BOUND));
+        self.verdict(&values) == SloVerdict::Held && self.verdict(seen) != SloVerdict::Held
+    }
+
     pub(super) fn figures(&self) -> impl Iterator<Item = Figure> {
         self.conditions.iter().map(|condition| condition.limit.figure)
     }
@@ -224,7 +255,11 @@ impl fmt::Display for Slo {
 
 impl Condition {
     fn holds(&self, seen: &Observation) -> bool {
-        seen.figures.get(self.name).is_some_and(|&value| self.limit.admits(value))
+        seen.figures.get(self.name).is_some_and(|&value| self.limit.admits(self.bound(seen).unwrap_or(value)))
+    }
+
+    fn bound(&self, seen: &Observation) -> Option<f64> {
+        seen.figures.get(&format!("{BOUND}{}", self.name)).copied()
     }
 
     fn excess(&self, seen: &Observation) -> f64 {
@@ -237,6 +272,11 @@ impl Condition {
     /// Describes the value that missed the condition.
     fn found(&self, seen: &Observation) -> String {
         match seen.figures.get(self.name) {
+            Some(&value) if self.limit.admits(value) => format!(
+                "{} is too close to its limit for {} trials to decide",
+                self.name,
+                thousands(seen.figure(PROOF_TRIALS))
+            ),
             Some(&value) => format!("{} {}", self.name, self.limit.figure.text(value)),
             None => format!("no {}", self.name),
         }

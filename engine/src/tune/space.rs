@@ -3,16 +3,18 @@
 use std::error::Error;
 use std::time::Duration;
 
-use quorumbench_harness::figures::{Figure, RESULT_KINDS, Scale, less};
+use quorumbench_harness::figures::{Figure, RESULT_KINDS, ResultKind, Scale, TradeOff, less};
 use quorumbench_harness::spec::keys::{CLIENTS, COMMANDS, RATE, WINDOW};
 use quorumbench_harness::spec::{
     Arrival, FaultName, Key, Kind, Point, Spec, SpecError, Value, duration_text, protocols_with_trials,
 };
 
-use super::grid::grid;
+use super::grid::{fine_grid, grid};
 use super::objective::{Aim, Objective};
 use super::slo::Slo;
 use super::{Goal, Plan, SearchPhase, Settings, TrialLoad, TuneTrial};
+use crate::analysis::conditions::Conditions;
+use crate::analysis::limits::check_needs;
 
 /// A config with tuned keys.
 #[derive(Clone, Debug)]
@@ -30,8 +32,18 @@ pub(super) struct Space {
     pub(super) candidates: Vec<Settings>,
 }
 
+/// The rules that searches of older versions lacked, and must lack again when they resume.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct SpaceRules {
+    /// False for a default window of 32.
+    pub(super) has_auto_window: bool,
+    pub(super) knows_trade_offs: bool,
+}
+
 /// Most combinations to try. In a larger grid, the longest axes are thinned out.
 const MAX_CANDIDATES: usize = 64;
+/// The same for simulated trials that trade time for bandwidth.
+const MAX_FINE_CANDIDATES: usize = 512;
 
 /// Most combinations in a search for the lowest value of a key.
 const MAX_ORDERED: usize = 4096;
@@ -45,14 +57,13 @@ const LINGER: &str = "batch.linger";
 const DRIVEN: [&str; 3] = ["arrival", "rate", "outstanding"];
 
 impl Space {
-    /// Fails with a message for the user if the config is invalid, or cannot be tuned. `usual_window` stands for the default of
-    /// `batch.window`.
+    /// Fails with a message for the user if the config is invalid, or cannot be tuned.
     pub(super) fn new(
         text: &str,
         file: &str,
         overrides: &[String],
         aim: Aim,
-        usual_window: &Value,
+        rules: SpaceRules,
     ) -> Result<Self, Box<dyn Error>> {
         let spec = Spec::parse(text, file, overrides)?;
         let mut tuned = spec.tuned();
@@ -61,21 +72,32 @@ impl Space {
         if !tuned.iter().any(|key| is_lowered(key)) {
             tuned.extend(lowered);
         }
+        let trade_off = if rules.knows_trade_offs { kind_of(&spec).trade_off() } else { None };
+        let traded = if let (Some(trade_off), Aim::Metric(_)) = (trade_off, aim) { trade_off.axes } else { &[] };
+        if tuned.is_empty() {
+            tuned.extend(Spec::keys().iter().filter(|key| traded.contains(&key.coordinate) && spec.uses(key)));
+        }
         check(&spec, &tuned, overrides, aim)?;
-        let objective = Objective { aim, rate: own_rate(&spec, aim)? };
+        let second = trade_off.map(|trade_off| second_figure(trade_off, &spec, &tuned, aim)).transpose()?.flatten();
+        let objective = Objective { aim, rate: own_rate(&spec, aim)?, second };
+        let is_fine = !traded.is_empty() && spec.points().iter().all(Point::is_computed);
+        let usual_window = Value::Count(if rules.has_auto_window { 0 } else { 32 });
         let mut axes = Vec::new();
         let mut default = Settings::default();
         for key in tuned {
             let own =
                 if key.coordinate == WINDOW.coordinate { Some(usual_window.clone()) } else { key.default_value() };
-            let (usual, values) = axis(key, own, &spec, is_lowered(key))?;
+            let (usual, mut values) = axis(key, own, &spec, is_lowered(key))?;
+            if is_fine && traded.contains(&key.coordinate) && !spec.is_list(key) {
+                values = fine_grid(&usual).unwrap_or(values);
+            }
             default = default.with(key.full(), usual.to_string());
             axes.push((key, values, usual));
         }
         let combinations = axes.iter().map(|(_, values, _)| values.len()).product();
         // Candidates for the lowest value of a key are not all run, and none may be missing.
         if lowered.is_none() {
-            thin(&mut axes);
+            thin(&mut axes, if is_fine { MAX_FINE_CANDIDATES } else { MAX_CANDIDATES });
         } else if combinations > MAX_ORDERED {
             return Err(format!("{aim} has {combinations} candidates, more than {MAX_ORDERED}: tune fewer keys").into());
         }
@@ -207,7 +229,7 @@ impl Space {
 
     /// Returns the figure that the search optimises, and the delay that it weighs against that.
     pub(super) fn figures(&self) -> [Figure; 2] {
-        let kind = RESULT_KINDS.iter().find(|kind| self.spec.has(kind.tables[0].needs)).expect("a point has results");
+        let kind = kind_of(&self.spec);
         let second = match self.objective.second_name() {
             "rounds_mean" => kind.delay,
             "traffic" => kind.goal,
@@ -221,6 +243,11 @@ impl Space {
         [first, Figure::known(second)]
     }
 
+    /// Returns the conditions that all candidates share.
+    pub(super) fn conditions(&self) -> Conditions {
+        Conditions::of_config(&self.spec, &self.axes.iter().map(|(key, _)| *key).collect::<Vec<_>>())
+    }
+
     fn point(&self) -> Point {
         self.spec.points().swap_remove(0)
     }
@@ -228,6 +255,28 @@ impl Space {
 
 /// Fewest confirming runs. With fewer, chance could pass for a difference, because three contenders are judged at once.
 const MIN_REPETITIONS: usize = 5;
+
+fn kind_of(spec: &Spec) -> &'static ResultKind {
+    RESULT_KINDS.iter().find(|kind| spec.has(kind.tables[0].needs)).expect("a point has results")
+}
+
+/// Returns the figure that a search weighs against its aim, in place of traffic or rounds. Refuses to lower rounds whose length
+/// differs between the candidates.
+fn second_figure(trade_off: &TradeOff, spec: &Spec, tuned: &[&Key], aim: Aim) -> Result<Option<&'static str>, String> {
+    let lengths_differ = |figure: Figure| {
+        let Some(axis) = figure.unit_axis else { return false };
+        let having = spec.points().iter().filter(|point| point.axes().contains_key(axis)).count();
+        tuned.iter().any(|key| key.coordinate == axis) || (1..spec.points().len()).contains(&having)
+    };
+    match aim {
+        Aim::Metric(figure) if lengths_differ(figure) => {
+            Err(format!("the goal {aim} would compare rounds of different lengths: use min-{}", trade_off.time))
+        }
+        Aim::Metric(figure) if figure.scale == Scale::Time => Ok(Some(trade_off.cost)),
+        Aim::Metric(figure) if figure.scale == Scale::Bytes => Ok(Some(trade_off.time)),
+        _ => Ok(lengths_differ(Figure::known(kind_of(spec).delay)).then_some(trade_off.time)),
+    }
+}
 
 /// Returns the last part of the key that an override sets.
 fn name_of(set: &str) -> &str {
@@ -247,9 +296,15 @@ fn check(spec: &Spec, tuned: &[&'static Key], overrides: &[String], aim: Aim) ->
     }
     let points = spec.points();
     let protocol = points[0].cluster.protocol;
+    if points[0].is_stream() && (matches!(aim, Aim::Goal(_)) || aim.kind(spec) == Goal::MinTraffic) {
+        return Err(format!(
+            "the goal {aim} does not work with load.stream: `run --set rate=auto --slo SLO` finds the highest rate of each \
+             setting, and goals such as min-p99 or min-fanout work at one rate"
+        ));
+    }
     let (fits, other) = match aim.kind(spec) {
         Goal::MaxThroughput => {
-            (protocol.orders(), "commands, which only consensus protocols and baselines have".into())
+            (points[0].has_load(), "commands, which only consensus protocols and baselines have".into())
         }
         Goal::MinTraffic => (!protocol.orders(), format!("trials, which only {} have", protocols_with_trials())),
     };
@@ -296,13 +351,11 @@ fn own_rate(spec: &Spec, aim: Aim) -> Result<Option<f64>, String> {
              or min-shed"
         ));
     }
+    if let Aim::Metric(figure) = aim {
+        check_needs(figure, spec)?;
+    }
     if matches!(aim, Aim::Goal(_)) || aim.kind(spec) == Goal::MinTraffic {
         return Ok(None);
-    }
-    if let Aim::Metric(figure) = aim
-        && !spec.has(figure.needs())
-    {
-        return Err(format!("{} needs {}, which {} does not have", figure.name, figure.needs().text(), spec.name()));
     }
     let is_one = !spec.varied().contains(&RATE.coordinate)
         && spec.values(&RATE).iter().all(|rate| matches!(rate, Value::Number(_)));
@@ -342,8 +395,8 @@ fn quorum_sizes(usual: &Value, voters: u64) -> Vec<Value> {
 
 /// Drops every other value of the longest axes, until there are few enough combinations. Defaults stay, and so do all named
 /// values, because these have no order.
-fn thin(axes: &mut [(&'static Key, Vec<Value>, Value)]) {
-    while axes.iter().map(|(_, values, _)| values.len()).product::<usize>() > MAX_CANDIDATES {
+fn thin(axes: &mut [(&'static Key, Vec<Value>, Value)], most: usize) {
+    while axes.iter().map(|(_, values, _)| values.len()).product::<usize>() > most {
         let ordered = axes.iter_mut().filter(|(key, values, _)| {
             !matches!(key.kind, Kind::Choice(_) | Kind::Switch) && !key.takes_words && values.len() > 2
         });
@@ -361,8 +414,14 @@ mod tests {
     fn space(text: &str, set: &[&str]) -> Result<Space, String> {
         let set: Vec<String> = set.iter().map(ToString::to_string).collect();
         let goal = if text.contains("gossip") { Goal::MinTraffic } else { Goal::MaxThroughput };
-        Space::new(&format!("name = 'x'\n{text}"), "x.toml", &set, Aim::Goal(goal), &Value::Count(0))
-            .map_err(|error| error.to_string())
+        Space::new(
+            &format!("name = 'x'\n{text}"),
+            "x.toml",
+            &set,
+            Aim::Goal(goal),
+            SpaceRules { has_auto_window: true, knows_trade_offs: true },
+        )
+        .map_err(|error| error.to_string())
     }
 
     #[test]

@@ -64,6 +64,7 @@ pub(super) fn value_text(figure: Figure, value: f64) -> String {
     match figure.scale {
         Scale::Number if value.fract() == 0.0 => thousands(value),
         Scale::Number if value.is_finite() => digits(value),
+        Scale::Bytes => figure.text(value),
         _ => figure.short_text(value),
     }
 }

@@ -98,7 +98,7 @@ fn a_dead_follower_takes_none_of_the_leaders_card() {
 fn a_sweep_without_a_card_says_what_it_leaves_out() {
     run("", &[&["replicas=3,5", "rate=100"]]).says("another replica costs a sender no bandwidth; set network.nic");
     let gossip = "name = 'x'\ncluster = { protocol = 'gossip', transport = 'sim', nodes = 50 }\ngossip.trials = 2";
-    Answered::of(gossip, &["fanout=1,2"]).says("a larger fan-out costs a sender no bandwidth");
+    Answered::of(gossip, &["fanout=1,2"]).says("a larger fan-out costs a sender no time");
 }
 
 #[test]

@@ -21,6 +21,7 @@ mod editing;
 mod equal_choices;
 mod export;
 mod gate;
+mod gossip;
 mod libraries;
 mod oracle;
 mod outages;

@@ -257,7 +257,15 @@ fn the_config_has_only_keys_that_apply() {
     for key in ["[gossip] fanout", "[gossip] k", "[cluster] nodes", "[run] seed"] {
         assert!(shown.iter().any(|each| each == key), "{key}: {shown:?}");
     }
-    for key in ["[swim]", "[crdt]", "[load]", "[batch]", "[cluster] election_timeout", "[gossip] graft_timeout"] {
+    for key in [
+        "[swim]",
+        "[crdt]",
+        "[load] rate",
+        "[load] clients",
+        "[batch]",
+        "[cluster] election_timeout",
+        "[gossip] graft_timeout",
+    ] {
         assert!(!shown.iter().any(|each| each.starts_with(key)), "{key}: {shown:?}");
     }
 }

@@ -48,6 +48,35 @@ fn a_point_stores_the_host_of_each_process() {
 }
 
 #[test]
+fn a_mesh_forwards_large_updates_over_each_transport() {
+    let config = "name = 'x'
+        cluster = { protocol = 'gossip', transport = ['tcp', 'quic'], nodes = 6, hosts = 2 }
+        gossip = { style = 'mesh', payload = '40kB', trials = 2 }";
+    for point in points(config, &[]) {
+        assert!(point["epidemic"]["residue"]["max"] == 0.0 && point["real"]["malformed"] == 0, "{point}");
+        assert!(point["real"]["travelled"].as_f64() > Some(0.4) && point["timed"]["all"]["reached"] == 1.0, "{point}");
+    }
+}
+
+#[test]
+#[ignore = "long"]
+fn each_update_of_a_stream_reaches_the_nodes_of_all_hosts() {
+    for gossip in ["style = 'eager-push'", "interest = 'blind', interval = '20ms', max_message = '1kB'"] {
+        let config = format!(
+            "name = 'x'
+            cluster = {{ protocol = 'gossip', transport = ['tcp', 'quic'], nodes = 8, hosts = 2 }}
+            load = {{ stream = true, arrival = 'constant', rate = 40 }}
+            gossip = {{ fanout = 7, {gossip} }}
+            run = {{ warmup = '210ms', duration = '500ms' }}"
+        );
+        for point in points(&config, &["--hosts", "here,here"]) {
+            assert!(point["commands"] == 20 && point["response_ns"]["count"] == 20 * 7, "{point}");
+            assert_eq!(point["stream"]["hosts"]["names"], json!(["here", "here"]), "{point}");
+        }
+    }
+}
+
+#[test]
 fn a_dry_run_says_where_the_nodes_go() {
     let said = Desk::new(SWIM).run(&["run", "x.toml", "--dry-run", "--hosts", "n[1-3]"]);
     assert!(said.code == Some(0) && said.out.contains("nodes on n1, n2, n3, in turn"), "{said:?}");

@@ -11,6 +11,7 @@ use crate::text::{NONE, bytes_text, folded, rate_text, share_text, thousands, th
 
 /// A figure of stored results, with its name, its place and its unit.
 #[derive(Clone, Copy, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a property of its own")]
 pub struct Figure {
     /// Name, as in `--metric`.
     pub name: &'static str,
@@ -49,6 +50,17 @@ pub struct Figure {
     is_awaited: fn(&Json, usize) -> bool,
     /// A setting or flag without which the figure is not measured; empty if its table's needs suffice.
     pub(super) option: &'static str,
+    /// The axis that sets the length of its unit, such as a round. Values at different settings of that axis do not compare.
+    #[doc(hidden)]
+    pub unit_axis: Option<&'static str>,
+    /// True for a share of the trials.
+    #[doc(hidden)]
+    pub is_share_of_trials: bool,
+    /// For a time that some trials never come to, the name of the share of the trials that do.
+    #[doc(hidden)]
+    pub finished_in: Option<&'static str>,
+    /// True in a table that lists the figure of an earlier kind of results again.
+    pub(super) is_repeated: bool,
 }
 
 /// Unit of a figure.
@@ -153,6 +165,10 @@ pub const fn less(name: &'static str, place: &'static str, scale: Scale, definit
         also_limited: None,
         is_awaited: |_, _| false,
         option: "",
+        unit_axis: None,
+        is_share_of_trials: false,
+        finished_in: None,
+        is_repeated: false,
     }
 }
 
@@ -162,6 +178,10 @@ pub const fn more(name: &'static str, place: &'static str, scale: Scale, definit
 }
 
 impl Figure {
+    /// The least share of the trials that must come to a time for it to meet a limit. See [`Self::finished_in`].
+    #[doc(hidden)]
+    pub const MIN_FINISHED: f64 = 0.95;
+
     #[doc(hidden)]
     #[must_use]
     pub const fn rank(self, rank: u8) -> Self {
@@ -218,6 +238,28 @@ impl Figure {
 
     pub(crate) const fn only_with(self, option: &'static str) -> Self {
         Self { option, ..self }
+    }
+
+    pub(crate) const fn in_units_of(self, axis: &'static str) -> Self {
+        Self { unit_axis: Some(axis), ..self }
+    }
+
+    pub(crate) const fn of_trials(self) -> Self {
+        Self { is_share_of_trials: true, ..self }
+    }
+
+    pub(crate) const fn finished_in(self, share: &'static str) -> Self {
+        Self { finished_in: Some(share), ..self }
+    }
+
+    pub(crate) const fn repeated(self) -> Self {
+        Self { is_repeated: true, ..self }
+    }
+
+    /// Returns true for a mean over trials, or over commands.
+    #[doc(hidden)]
+    pub fn is_mean(self) -> bool {
+        self.place.ends_with("/mean")
     }
 
     /// Returns this latency, or the errors, of the clients in one region; `None` for any other figure.
@@ -322,7 +364,7 @@ impl Figure {
     /// Returns half of the 95 % interval, if the figure is a mean over trials.
     #[doc(hidden)]
     pub fn half_interval(self, line: &Json) -> Option<f64> {
-        line.pointer(self.place.strip_suffix("/mean")?)?.get("half_interval")?.as_f64()
+        self.places().find_map(|place| line.pointer(place.strip_suffix("/mean")?)?.get("half_interval")?.as_f64())
     }
 
     /// Returns the percentile's key in a distribution, such as `p99_9`, if the figure is a response time.
@@ -391,10 +433,20 @@ impl Figure {
         }
     }
 
+    /// Returns the head of the figure's column above this line. The load of a stream of gossip is updates.
+    #[doc(hidden)]
+    pub fn title_in(self, line: &Json) -> String {
+        if self.name == "throughput" && line["axes"]["stream"] == true { "updates/s".into() } else { self.title() }
+    }
+
     /// Formats a value with its unit.
     pub fn text(self, value: f64) -> String {
         let text = self.short_text(value);
-        if self.scale == Scale::PerSecond { text + " /s" } else { text }
+        match self.scale {
+            Scale::PerSecond => text + " /s",
+            Scale::Bytes if self.name.ends_with("per-second") && value.is_finite() => text + "/s",
+            _ => text,
+        }
     }
 
     /// Formats a value for a column, whose head tells that it is a rate.

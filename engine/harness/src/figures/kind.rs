@@ -58,6 +58,18 @@ pub struct Growth {
     pub text: &'static str,
 }
 
+/// A time, and the cost at which a shorter one comes. Both are names of figures.
+#[derive(Debug)]
+#[doc(hidden)]
+pub struct TradeOff {
+    pub time: &'static str,
+    pub cost: &'static str,
+    /// The axes that trade one for the other, by their coordinates.
+    pub axes: &'static [&'static str],
+    /// The title of its chart.
+    pub title: &'static str,
+}
+
 /// Figures that stand side by side.
 #[derive(Clone, Copy, Debug)]
 #[doc(hidden)]

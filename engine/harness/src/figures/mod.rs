@@ -21,7 +21,7 @@ pub(crate) use figure::ON_REQUEST;
 pub use figure::{Combine, IN_REPORTS, Scale, less, more};
 pub use figure::{Figure, Unit};
 pub(crate) use kind::{Curve, Growth};
-pub use kind::{Needs, ResultKind, Table};
+pub use kind::{Needs, ResultKind, Table, TradeOff};
 
 /// All kinds of results, in the order of their tables.
 pub const RESULT_KINDS: &[&ResultKind] = flattened!(&ResultKind, [&[&COMMANDS], registry::RESULT_KINDS]);
@@ -40,6 +40,11 @@ impl ResultKind {
         RESULT_KINDS.iter().copied().find(|kind| line.get(kind.key).is_some()).unwrap_or(&COMMANDS)
     }
 
+    /// Returns what users of this kind of experiment weigh against each other, if its family says so.
+    pub fn trade_off(&self) -> Option<&'static TradeOff> {
+        registry::families().find(|family| family.results.iter().any(|kind| kind.key == self.key))?.trade_off.as_ref()
+    }
+
     /// Returns whether lines of this kind can have a figure. Those of regions and counters are in no table.
     pub fn has(&self, figure: Figure) -> bool {
         let is_open = figure.region().is_some() || figure.is_of_counter();
@@ -52,9 +57,12 @@ impl Figure {
     pub const ALL: [Self; count()] = {
         #[expect(clippy::large_stack_arrays, reason = "the compiler fills it")]
         let mut all = [COMMANDS.tables[0].figures[0]; count()];
-        let mut index = 0;
+        let (mut index, mut filled) = (0, 0);
         while let Some(figure) = nth(index) {
-            all[index] = figure;
+            if !figure.is_repeated {
+                all[filled] = figure;
+                filled += 1;
+            }
             index += 1;
         }
         all
@@ -90,7 +98,7 @@ impl Figure {
 
     #[doc(hidden)]
     pub fn all() -> impl Iterator<Item = Self> {
-        RESULT_KINDS.iter().copied().flat_map(ResultKind::figures)
+        RESULT_KINDS.iter().copied().flat_map(ResultKind::figures).filter(|figure| !figure.is_repeated)
     }
 
     /// Returns the figures, with the instructions of each role after those of all: a change in one role is small in the sum.
@@ -103,16 +111,16 @@ impl Figure {
         all
     }
 
-    /// Returns what a point must have for this figure.
+    /// Returns the needs of each table with this figure. A point must meet one of them.
     #[doc(hidden)]
-    pub fn needs(self) -> Needs {
+    pub fn needs(self) -> Vec<Needs> {
         if self.region().is_some() {
-            return Needs::Regions;
+            return vec![Needs::Regions];
         } else if self.is_of_counter() {
-            return Needs::Commands;
+            return vec![Needs::Commands];
         }
-        let mut tables = RESULT_KINDS.iter().copied().flat_map(|kind| kind.tables);
-        tables.find(|table| table.figures.contains(&self)).expect("each metric is in a table").needs
+        let tables = RESULT_KINDS.iter().copied().flat_map(|kind| kind.tables);
+        tables.filter(|table| table.figures.contains(&self)).map(|table| table.needs).collect()
     }
 }
 
@@ -222,9 +230,10 @@ const fn nth(mut index: usize) -> Option<Figure> {
 }
 
 const fn count() -> usize {
-    let mut count = 0;
-    while nth(count).is_some() {
-        count += 1;
+    let (mut index, mut count) = (0, 0);
+    while let Some(figure) = nth(index) {
+        count += !figure.is_repeated as usize;
+        index += 1;
     }
     count
 }

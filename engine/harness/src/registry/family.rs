@@ -12,7 +12,7 @@ use super::Card;
 use crate::bundled::BundledConfig;
 use crate::check::witness::{Trace, WitnessViolation};
 use crate::cluster::{Measured, Outcome};
-use crate::figures::{ResultKind, Table};
+use crate::figures::{ResultKind, Table, TradeOff};
 use crate::results::PointResult;
 use crate::results::doubts::Trouble;
 use crate::runner::Runner;
@@ -59,6 +59,8 @@ pub struct Family {
     pub title: &'static str,
     /// Kinds of result lines that only it has, with their figures.
     pub(crate) results: &'static [&'static ResultKind],
+    /// What users weigh against each other in those results.
+    pub(crate) trade_off: Option<TradeOff>,
     /// Its warnings and harms.
     pub(crate) troubles: &'static [Trouble],
     /// The figures of an answer without a question, where a point has any of its `tables`.
@@ -88,6 +90,7 @@ impl Family {
         tables: &[],
         title: "",
         results: &[],
+        trade_off: None,
         troubles: &[],
         main: &[],
     };

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::percentiles::Percentiles;
 use super::point::{PointResult, code_of};
-use super::warnings::{CPU_QUOTA, OVERLOADED};
+use super::warnings::{CPU_QUOTA, OVERLOADED, SATURATED};
 
 /// The cause for which a rate did not hold. Only the first says anything about the protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -37,7 +37,7 @@ impl PointResult {
     #[doc(hidden)]
     pub fn is_behind(&self) -> bool {
         let lacks_answers = self.is_overloaded() || self.commands >= MANY_COMMANDS && self.missing_share() > 0.01;
-        self.completed_per_s == 0.0 || lacks_answers && self.has_growing_queue()
+        self.completed_per_s == 0.0 || self.is_warned(SATURATED) || lacks_answers && self.has_growing_queue()
     }
 
     /// Returns whether fewer commands were answered in the window than were due in it, beyond chance.

@@ -24,6 +24,8 @@ pub const LIVELOCK: &str = "livelock";
 pub const NOT_LINEARIZABLE: &str = "not_linearizable";
 #[doc(hidden)]
 pub const OVERLOADED: &str = "overloaded";
+/// The code of a resource that is too small for the offered rate.
+pub(crate) const SATURATED: &str = "saturated";
 #[doc(hidden)]
 pub const UNCHECKED: &str = "unchecked";
 

@@ -2,10 +2,15 @@
 
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
+use std::time::Duration;
 
-use super::finished::Finished;
+use serde::Serialize;
+use serde_json::{Value as Json, json};
+
+use super::finished::{Finished, RunError};
 use super::observer::Observer;
 use super::references::References;
+use crate::cluster::DriveError;
 use crate::results::RunDir;
 use crate::spec::{Point, Spec};
 
@@ -45,4 +50,32 @@ pub struct Job<'a> {
     pub dir: &'a mut RunDir,
     pub finished: &'a mut Finished,
     pub references: &'a mut References,
+    pub wanted_trials: Option<&'a WantedTrials<'a>>,
 }
+
+/// Returns the trials that a result line should have to decide on an SLO; `None` if it has enough.
+pub type WantedTrials<'a> = dyn Fn(&Json) -> Option<usize> + 'a;
+
+impl Job<'_> {
+    /// Measures the trials of the point, and starts again with more for as long as more are wanted and affordable.
+    pub(crate) fn with_enough_trials<L: Serialize>(
+        &mut self,
+        measure: fn(&mut Job<'_>, &Point) -> Result<L, DriveError>,
+    ) -> Result<L, RunError> {
+        let mut point = self.point.clone();
+        loop {
+            let line = measure(self, &point).map_err(|source| RunError::of_point(self.label, source))?;
+            let Some(wanted) = self.wanted_trials.and_then(|wanted| wanted(&json!(line))) else { return Ok(line) };
+            let (_, trials) = point.trials();
+            // The estimate decides, and not the clock, so that a seed gives the same result on every machine.
+            let affordable = trials as f64 * MAX_PROOF_TIME.div_duration_f64(point.estimate().unwrap_or_default());
+            point = point.with_trials(wanted.min(affordable as usize));
+            if 4 * point.trials().1 < 5 * trials {
+                return Ok(line);
+            }
+        }
+    }
+}
+
+/// The longest that the trials of a point may take on one core, where they are more than its config asks for.
+const MAX_PROOF_TIME: Duration = Duration::from_secs(120);

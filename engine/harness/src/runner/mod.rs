@@ -1,10 +1,15 @@
 //! The interface between a run and a kind of experiment.
 
+use std::sync::atomic::AtomicBool;
+use std::time::Duration;
+
 use serde_json::Value as Json;
 
 use self::finished::{Finished, RunError};
 use self::job::Job;
 use self::references::References;
+use crate::cluster::DriveError;
+use crate::results::PointResult;
 use crate::spec::Point;
 
 pub mod finished;
@@ -25,4 +30,29 @@ pub trait Runner: Sync {
         finished: &mut Finished,
         references: &mut References,
     ) -> serde_json::Result<()>;
+
+    /// Returns its own way to probe a curve; `None` if clients and a cluster do that.
+    fn prober(&self) -> Option<&dyn Prober> {
+        None
+    }
+
+    /// Times a small sample of a simulated point. Returns how long the whole point would take on this machine.
+    fn pilot(&self, _: &Point) -> Option<Duration> {
+        None
+    }
+}
+
+/// The probes that find the max throughput of a curve without clients.
+pub trait Prober {
+    /// Returns a first guess at the max throughput.
+    fn guess(&self, point: &Point) -> f64;
+
+    /// Measures a point without storing it, and calls `progress` every few milliseconds.
+    fn probe(
+        &self,
+        point: &Point,
+        seed: u64,
+        interrupted: &AtomicBool,
+        progress: &mut dyn FnMut(),
+    ) -> Result<PointResult, DriveError>;
 }

@@ -2,10 +2,11 @@
 
 use quorumbench_protocols::Feature;
 
-use super::condition::Allows::{AboveDefault, Name, Names};
+use super::condition::Allows::{AboveDefault, Name, Names, Switch};
 use super::condition::{Condition, when};
 use super::keys::{
-    ARRIVAL, DURABILITY, EMULATION, GROUPS, JITTER, LOSS, MACHINE, MODE, PROTOCOL, REORDER, ROUND_TRIPS, TRANSPORT,
+    ARRIVAL, DURABILITY, EMULATION, GROUPS, JITTER, LOSS, MACHINE, MODE, PROTOCOL, REORDER, ROUND_TRIPS, STREAM,
+    TRANSPORT,
 };
 use super::names::{
     ArrivalName, Durability, Emulation, MachineName, ProtocolName, ReadsMode, TransportName, transport_named,
@@ -15,6 +16,7 @@ use crate::released::Applies;
 pub(crate) const WITH_COMMANDS: Condition =
     when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(ProtocolName::orders)))
         .released_as(Applies::Ordered);
+pub(crate) const WITH_LOAD: Condition = WITH_COMMANDS.or(&STREAM, Switch(true));
 pub(crate) const WITH_TRIALS: Condition =
     when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(|each| !each.orders())))
         .released_as(Applies::Unordered);

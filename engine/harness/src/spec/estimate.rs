@@ -2,9 +2,11 @@
 
 use std::time::Duration;
 
-use super::key::Key;
+use super::key::{Draft, Key};
+use super::keys::STREAM;
 use super::names::ProtocolName;
 use super::point::Point;
+use super::value::{Kind, Value};
 use crate::registry;
 use crate::text::joined;
 
@@ -15,6 +17,30 @@ pub fn protocols_with_trials() -> String {
 }
 
 impl Point {
+    /// Returns whether updates of gossip begin at a rate.
+    #[doc(hidden)]
+    pub fn is_stream(&self) -> bool {
+        self.cluster.protocol.is_gossip() && self.get(&STREAM)
+    }
+
+    /// Returns whether the point measures throughput and latency under a load. Others run trials.
+    #[doc(hidden)]
+    pub fn has_load(&self) -> bool {
+        self.cluster.protocol.orders() || self.is_stream()
+    }
+
+    /// Returns the point with so many trials, or with the most that its key takes.
+    pub(crate) fn with_trials(&self, trials: usize) -> Self {
+        let (key, _) = self.trials();
+        let most = if let Kind::Count { max, .. } = key.kind { max } else { u64::MAX };
+        let value = Value::Count(most.min(trials as u64));
+        let mut draft = Draft { point: self.clone(), ..Draft::blank() };
+        key.apply(&mut draft, &value);
+        draft.point.family_values.retain(|(coordinate, _)| coordinate != key.coordinate);
+        draft.point.family_values.push((key.coordinate.into(), value.to_toml()));
+        draft.point
+    }
+
     /// Returns the key for the number of trials, and its value. The protocol must run trials.
     #[doc(hidden)]
     pub fn trials(&self) -> (&'static Key, usize) {

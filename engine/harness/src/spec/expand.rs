@@ -414,6 +414,9 @@ pub(super) fn cause(rules: &[Rule], settings: &[Vec<Value>]) -> String {
 
 /// Names the settings that would keep one of the rules that hinder a key. The text completes "set ...".
 pub(super) fn remedy(key: &Key, rules: &[Rule], settings: &[Vec<Value>]) -> String {
+    // A user of gossip wants a stream, and not another protocol.
+    let stream = rules.iter().find(|rule| rule.key.coordinate == keys::STREAM.coordinate);
+    let rules = stream.map_or(rules, std::slice::from_ref);
     let each = rules.iter().map(|rule| {
         let is_any_emulation = std::ptr::eq(rule.key, &raw const EMULATION) && rules.len() > 1;
         format!("{} to {}", rule.key, if is_any_emulation { emulations(key, settings) } else { rule.allowed() })
@@ -489,7 +492,9 @@ pub(super) fn hindrance(key: &Key, settings: &[Vec<Value>]) -> Option<Vec<Rule>>
         for rule in rules.iter().filter(allows) {
             why = Some(hindrance(rule.key, settings)?);
         }
-        why.or(Some(rules))
+        // A stream is no remedy for a protocol that has none.
+        let is_open = |rule: &Rule| rule.key.coordinate != keys::STREAM.coordinate || has_effect(rule.key, settings);
+        why.or_else(|| Some(rules.iter().copied().filter(|rule| rules.len() == 1 || is_open(rule)).collect()))
     })
 }
 

@@ -47,6 +47,8 @@ pub struct Key {
     pub(crate) is_of_family: bool,
     /// True if only protocols that order commands have it, whatever its condition.
     pub(crate) needs_commands: bool,
+    /// True if a stream of gossip has it too, although it `needs_commands`.
+    pub(crate) is_of_streams: bool,
     pub(crate) syntax: Syntax,
     pub(crate) condition: Option<Condition>,
     /// Stores a value in the field that the engine reads.
@@ -155,6 +157,11 @@ impl Key {
         Self { needs_commands: false, ..self }
     }
 
+    /// Lets a stream of gossip have the key too.
+    pub(super) const fn with_streams(self) -> Self {
+        Self { is_of_streams: true, ..self }
+    }
+
     /// Marks a key that [`Point::get`] reads, of a family whose clients send commands, or beside a released struct.
     pub(crate) const fn of_family(self) -> Self {
         Self { is_of_family: true, ..self }
@@ -242,6 +249,7 @@ pub(crate) const fn key(name: &'static str, kind: Kind, default: &'static str) -
         takes_auto: false,
         is_of_family: false,
         needs_commands: true,
+        is_of_streams: false,
         syntax: Syntax::Plain,
         condition: None,
         apply: |_, _| (),

@@ -199,11 +199,13 @@ table! {
         FORMED_BY = axis("formed_by", Kind::Choice(FormedBy::CHOICES), "client").only(WITH_OWN_LEADER).of_family();
     }
     "load" {
+        /// true if updates of gossip begin at random nodes all the time, at load.rate; false for trials
+        STREAM = axis("stream", Kind::Switch, "false").when(&PROTOCOL, Name(ProtocolName::Gossip.name())).of_trials();
         /// the schedule of the clients
-        ARRIVAL = axis("arrival", Kind::Choice(ArrivalName::CHOICES), "poisson")
+        ARRIVAL = axis("arrival", Kind::Choice(ArrivalName::CHOICES), "poisson").with_streams()
             .applied_by(|to, value| to.point.load.arrival = Arrival::unset(value.get()));
-        /// offered load, in commands per second; auto chooses each curve's rates, up to and past its max throughput
-        RATE = axis("rate", Kind::Number { min: 0.001, max: 1e9 }, "10_000").or_auto().only(WITH_OPEN_LOOP)
+        /// offered load, in commands or updates per second; auto chooses each curve's rates, up to and past its max throughput
+        RATE = axis("rate", Kind::Number { min: 0.001, max: 1e9 }, "10_000").or_auto().only(WITH_OPEN_LOOP).with_streams()
             .applied_by(|to, value| to.point.load.arrival.set_rate(value.get()));
         /// commands in flight, over all clients
         OUTSTANDING = axis("outstanding", count(1, IN_FLIGHT), "1024").only(WITH_CLOSED_LOOP)
@@ -275,10 +277,10 @@ table! {
     }
     "run" {
         /// duration of the load before the measurement
-        WARMUP = key("warmup", duration(Duration::ZERO, DAY), "1s")
+        WARMUP = key("warmup", duration(Duration::ZERO, DAY), "1s").with_streams().of_family()
             .applied_by(|to, value| to.run.warmup = value.duration());
         /// duration of the measurement
-        DURATION = key("duration", duration(Duration::from_millis(1), DAY), "5s")
+        DURATION = key("duration", duration(Duration::from_millis(1), DAY), "5s").with_streams().of_family()
             .applied_by(|to, value| to.run.duration = value.duration());
         /// completed commands that end the measurement early; a fault waits for as many to start or end; 0 for off
         UNTIL_ANSWERED = key("until_answered", count(0, i64::MAX as u64), "0")

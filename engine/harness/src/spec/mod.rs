@@ -276,8 +276,8 @@ impl Spec {
         spec.points = Self::from_resolved(&spec.resolved(), &self.name)?.points;
         let before: BTreeSet<String> = self.points.iter().map(Point::curve_id).collect();
         let is_kept = |point: &Point| match point.load.arrival.rate() {
-            Some(rate) => rates.get(&point.curve_id()).is_some_and(|rates| rates.contains(&rate)),
-            None => before.contains(&point.curve_id()),
+            Some(rate) if point.has_load() => rates.get(&point.curve_id()).is_some_and(|rates| rates.contains(&rate)),
+            _ => before.contains(&point.curve_id()),
         };
         let places: Vec<usize> = (0..spec.points.len()).filter(|&place| is_kept(&spec.points[place])).collect();
         Ok(spec.only(&places))
@@ -335,7 +335,7 @@ impl Spec {
         self.points.iter().any(|point| {
             let (kind, faults) = (point.cluster.protocol.experiment(), point.faults());
             match needs {
-                Needs::Commands => kind == ExperimentKind::Commands,
+                Needs::Commands => point.has_load(),
                 Needs::Counting => point.counter != CounterName::Off,
                 Needs::Regions => point.has_clients_in_several_regions(),
                 Needs::Keys => kind == ExperimentKind::Commands && point.cluster.machine == MachineName::Kv,

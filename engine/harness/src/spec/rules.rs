@@ -1,7 +1,7 @@
 //! The evaluation of conditions: whether a key has an effect, and the values that would give it one.
 
 use super::condition::{Allows, Rule, when};
-use super::conditions::WITH_COMMANDS;
+use super::conditions::{WITH_COMMANDS, WITH_LOAD};
 use super::key::Key;
 use super::keys::PROTOCOL;
 use super::names::ProtocolName;
@@ -12,7 +12,7 @@ impl Key {
     /// Returns the conditions under which the key has an effect, the widest first. Each needs one rule that holds.
     pub(super) fn clauses(&self) -> impl Iterator<Item = Vec<Rule>> {
         let mut all: Vec<_> = std::iter::successors(self.condition, |inner| inner.outer.copied()).collect();
-        all.extend(self.needs_commands.then_some(WITH_COMMANDS));
+        all.extend(self.needs_commands.then_some(if self.is_of_streams { WITH_LOAD } else { WITH_COMMANDS }));
         all.extend(self.is_own.then(|| when(&PROTOCOL, Allows::Name(self.section))));
         all.into_iter().rev().map(|condition| condition.rules().collect())
     }

@@ -28,7 +28,10 @@ pub(crate) struct Links {
     cards: Option<(usize, Vec<[Nanos; 2]>)>,
     held: Queue<Held>,
     held_frames: usize,
+    /// Bytes of the frames whose bodies are not shared.
     held_bytes: usize,
+    /// Tells whether the sender keeps a frame's body anyway.
+    is_shared: fn(&Head) -> bool,
     /// Seeds each link that is opened.
     dice: Prng,
     passed: Passed,
@@ -54,8 +57,8 @@ pub(crate) struct Passed {
     pub(crate) full: u64,
 }
 
-/// Most frames that a host holds, and most bytes of them. Frames beyond that are dropped.
-const MAX_FRAMES: usize = 1 << 20;
+/// Most frames that a host holds, and most bytes of those whose bodies are not shared. Frames beyond that are dropped.
+pub(crate) const MAX_FRAMES: usize = 1 << 22;
 const MAX_BYTES: usize = 256 << 20;
 
 /// Open links below which closing those at rest is not worth the effort.
@@ -77,17 +80,24 @@ impl Links {
             held: Queue::new(),
             held_frames: 0,
             held_bytes: 0,
+            is_shared: |_| false,
             dice: Prng::new(seed),
             passed: Passed::default(),
             lateness: small_histogram(),
         })
     }
 
+    /// Exempts the frames whose bodies are shared from the limit on bytes.
+    pub(crate) fn sharing(self, is_shared: fn(&Head) -> bool) -> Self {
+        Self { is_shared, ..self }
+    }
+
     /// Sends a frame over its link. Returns whether it will arrive.
     pub(crate) fn take(&mut self, now: Nanos, frame: Frame) -> bool {
         let bytes = bytes(&frame);
+        let own_bytes = self.own_bytes(&frame);
         self.passed.frames += 1;
-        if self.held_frames >= MAX_FRAMES || self.held_bytes + bytes > MAX_BYTES {
+        if self.held_frames >= MAX_FRAMES || self.held_bytes + own_bytes > MAX_BYTES {
             self.passed.full += 1;
             return false;
         }
@@ -95,7 +105,7 @@ impl Links {
         match self.link(now, &frame.head).pass(through_card.map_or(now, |(_, left)| left), bytes) {
             Fate::Arrives(at) | Fate::HeldBack(at) => {
                 self.held_frames += 1;
-                self.held_bytes += bytes;
+                self.held_bytes += own_bytes;
                 match through_card {
                     Some((ns, _)) => self.held.push(Nanos(at.0 - ns), Held::BeforeCard(frame)),
                     None => self.held.push(at, Held::Arriving(frame)),
@@ -114,6 +124,10 @@ impl Links {
         let (ns, free_at) = (card_ns(bytes as u64, *card), &mut free_at.get_mut(node.0 as usize)?[port]);
         *free_at = now.max(*free_at) + ns;
         Some((ns, *free_at))
+    }
+
+    fn own_bytes(&self, frame: &Frame) -> usize {
+        if (self.is_shared)(&frame.head) { 0 } else { bytes(frame) }
     }
 
     fn link(&mut self, now: Nanos, head: &Head) -> &mut LinkState {
@@ -144,7 +158,7 @@ impl Links {
             }
         };
         self.held_frames -= 1;
-        self.held_bytes -= bytes(&frame);
+        self.held_bytes -= self.own_bytes(&frame);
         self.lateness.record(now.saturating_since(at)).expect("the histogram grows");
         Some(frame)
     }

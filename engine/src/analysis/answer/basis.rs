@@ -23,6 +23,7 @@ pub(super) fn of(run: &StoredRun, groups: &[Group], compared: &Compared<'_>) -> 
     let points = || groups.iter().flat_map(|group| &group.points);
     let lines = || points().flat_map(|point| &point.lines);
     let repetitions = || points().map(|point| point.repetitions);
+    let trials = || lines().filter_map(|line| line[ResultKind::of(line).key]["trials"].as_u64());
     let has_auto_repetitions = points().any(|point| point.has_auto_repetitions);
     let rows = if has_auto_repetitions { compared.precisions() } else { Vec::new() };
     let by_figure = grouped(&rows, |(figure, ..)| figure.name).into_iter();
@@ -54,7 +55,8 @@ pub(super) fn of(run: &StoredRun, groups: &[Group], compared: &Compared<'_>) -> 
         systems: subjects::sentences(run),
         conditions: Conditions::of_runs(std::slice::from_ref(run)),
         repetitions: repetitions().min().zip(repetitions().max()).map(Into::into),
-        trials: lines().filter_map(|line| line[ResultKind::of(line).key]["trials"].as_u64()).min(),
+        trials: trials().min(),
+        most_trials: trials().max().filter(|&most| Some(most) != trials().min()),
         has_auto_repetitions,
         has_ratio_of_one_seed: compared.has_ratio_of_one_seed(),
         precisions,

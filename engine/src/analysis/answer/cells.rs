@@ -275,7 +275,12 @@ impl<'a> Layout<'a> {
     pub(super) fn figures(&self, question: &Question) -> Vec<Figure> {
         let points = self.points();
         let has = |figure: &Figure| points.iter().any(|point| point.estimate(*figure).is_some());
-        let asked: Vec<Figure> = question.figures.iter().copied().filter(has).collect();
+        let mut asked = Vec::new();
+        for figure in question.figures.iter().map(|&figure| self.comparable(figure, &points)).filter(has) {
+            if !asked.contains(&figure) {
+                asked.push(figure);
+            }
+        }
         if !asked.is_empty() {
             return asked;
         }
@@ -292,10 +297,33 @@ impl<'a> Layout<'a> {
         let is_troubled = |(code, _): &(&str, &str)| points.iter().any(|point| problems::has(point, code));
         let of_troubles = MEASURES.into_iter().filter(is_troubled).map(|(_, name)| Figure::known(name));
         let mut figures: Vec<Figure> = Vec::new();
-        for figure in of_troubles.chain(of_faults).chain(own).chain(others).filter(tells) {
+        for figure in of_troubles
+            .chain(of_faults)
+            .chain(own)
+            .chain(others)
+            .filter(tells)
+            .map(|figure| self.comparable(figure, &points))
+        {
             figures.extend(Some(figure).filter(|figure| !figures.contains(figure) && figures.len() < MAX_FIGURES));
         }
         figures
+    }
+
+    /// Returns a figure, or the family's time in place of rounds whose length differs between these points.
+    fn comparable(&self, figure: Figure, points: &[&Point]) -> Figure {
+        let differs = |axis| points.iter().any(|point| point.axis(axis) != points[0].axis(axis));
+        match self.family.trade_off() {
+            Some(trade_off) if figure.unit_axis.is_some_and(differs) => {
+                // Older runs have no other time.
+                let time = Figure::known(trade_off.time);
+                if points.iter().any(|point| point.estimate(time).is_some()) {
+                    time
+                } else {
+                    Figure::known("rounds-time")
+                }
+            }
+            _ => figure,
+        }
     }
 
     pub(super) fn cells(&self, figure: Figure) -> Cells<'a> {

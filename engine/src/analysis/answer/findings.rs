@@ -373,6 +373,9 @@ pub(super) struct Basis {
     pub(super) repetitions: Option<[usize; 2]>,
     /// The fewest trials of a repetition, for families that have trials.
     pub(super) trials: Option<u64>,
+    /// The most trials of a repetition, if that is another number.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) most_trials: Option<u64>,
     pub(super) has_auto_repetitions: bool,
     /// True if some ratio comes from a single simulated repetition, and so has no interval.
     pub(super) has_ratio_of_one_seed: bool,

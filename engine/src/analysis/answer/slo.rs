@@ -20,8 +20,13 @@ use crate::analysis::ratios::LogSample;
 pub(super) fn judge(limits: &Limits, groups: &[Group], question: &Question) -> Slo {
     let mut misses = Vec::new();
     for limit in limits.limits() {
-        let group = groups.iter().find(|it| it.family.has(limit.figure));
-        misses.extend(group.into_iter().flat_map(|group| worst_misses(limits, limit, group)));
+        let mut having: Vec<&Group> = groups.iter().filter(|it| it.family.has(limit.figure)).collect();
+        if having.iter().any(|group| !group.points.is_empty()) {
+            having.retain(|group| !group.points.is_empty());
+        } else {
+            having.truncate(1);
+        }
+        misses.extend(having.into_iter().flat_map(|group| worst_misses(limits, limit, group)));
     }
     let mut rates = Vec::new();
     for group in groups {
@@ -94,14 +99,15 @@ fn worst_misses(limits: &Limits, limit: &Limit, group: &Group) -> Vec<Miss> {
         })
     };
     let missing = judged.iter().filter_map(|&point| Some((point, limits.missed_by(limit, point)?)));
-    let (invalid, others) = missing.partition(|(_, cause)| matches!(cause, Cause::Invalid { .. }));
+    let (invalid, others) =
+        missing.partition(|(_, cause)| matches!(cause, Cause::Invalid { .. } | Cause::Unproven { .. }));
     [others, invalid].into_iter().filter_map(worst).collect()
 }
 
 /// Returns a number that is higher for a worse miss.
 fn excess(figure: Figure, cause: Cause) -> f64 {
     match cause {
-        Cause::Value { value } | Cause::Invalid { value, .. } => cost(figure, value),
+        Cause::Value { value } | Cause::Invalid { value, .. } | Cause::Unproven { value, .. } => cost(figure, value),
         Cause::NeverEnded | Cause::UnfinishedTrials | Cause::Overloaded => f64::INFINITY,
         Cause::NotMeasured | Cause::TooFewCommands { .. } => f64::MIN,
     }
@@ -122,7 +128,11 @@ fn partly_met<'a>(limits: &Limits, group: &'a Group) -> Option<[Vec<&'a Point>; 
 
 /// Returns the best point that meets the limits, and how many others are near it; `None` unless several meet them, and others do not.
 fn best_of_met(limits: &Limits, group: &Group, question: &Question) -> Option<(Measurement, usize)> {
-    let [met, _] = partly_met(limits, group).filter(|[met, _]| met.len() > 1)?;
+    let [mut met, _] = partly_met(limits, group).filter(|[met, _]| met.len() > 1)?;
+    // The number of nodes is given. Settings that serve the most are the ones to know.
+    let nodes = |point: &Point| point.lines[0]["axes"]["nodes"].as_u64();
+    let most = met.iter().filter_map(|point| nodes(point)).max();
+    met.retain(|point| nodes(point) == most);
     // The load is given, and the lightest would win.
     if LOAD.iter().filter_map(|name| group.axis(name)).any(|axis| axis.varies(&met)) {
         return None;

@@ -54,7 +54,11 @@ impl<'a> Pair<'a> {
             // Results of commands have no metrics of epidemics, and vice versa.
             (!base.is_empty() && !new.is_empty()).then_some(Sample { pair: self, metric, base, new })
         };
-        let compares = |metric: &&Metric| !metric.is_counted() || self.other_counters().is_none();
+        let differs =
+            |axis: &str| self.base.iter().zip(self.new).any(|(base, new)| base["axes"][axis] != new["axes"][axis]);
+        let compares = |metric: &&Metric| {
+            (!metric.is_counted() || self.other_counters().is_none()) && !metric.unit_axis.is_some_and(differs)
+        };
         let repeats = |metric: &&Metric| self.new.iter().all(|line| metric.repeats_any(metrics, line));
         metrics.iter().filter(compares).filter(|metric| !repeats(metric)).filter_map(sample).collect()
     }

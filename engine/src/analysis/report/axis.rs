@@ -209,7 +209,11 @@ impl ReportUnit {
             Self::Seconds => format!("{} s", trimmed(&format!("{value:.3}"))),
             Self::Bytes if value % 1_048_576.0 == 0.0 => format!("{} MiB", value / 1_048_576.0),
             Self::Bytes if value % 1024.0 == 0.0 && value % 1000.0 != 0.0 => format!("{} KiB", value / 1024.0),
-            Self::Bytes => format!("{} B", Self::Number.tick(value)),
+            Self::Bytes => {
+                let text = Self::Number.tick(value);
+                let (number, prefix) = text.split_at(text.trim_end_matches(['k', 'M', 'G']).len());
+                format!("{number} {prefix}B")
+            }
             Self::Nanoseconds => short_time_text(value),
             Self::Share => format!("{} %", trimmed(&format!("{:.6}", value * 100.0))),
             Self::Number if value >= 0.001 => trimmed(&format!("{value:.4}")),
@@ -287,7 +291,7 @@ mod tests {
             (ReportUnit::Share, 0.2, "20 %"),
             (ReportUnit::Number, 0.5, "0.5"),
             (ReportUnit::Seconds, 1.5, "1.5 s"),
-            (ReportUnit::Bytes, 20_000.0, "20k B"),
+            (ReportUnit::Bytes, 20_000.0, "20 kB"),
             (ReportUnit::Bytes, 16_384.0, "16 KiB"),
             (ReportUnit::Number, 16_384.0, "16384"),
         ];

@@ -46,7 +46,7 @@ fn plot(arrangement: &Arrangement<'_>, quantity: &Quantity<'_>, curves: &Curves<
     }
     dots(&contents).next()?;
     let rates: Vec<f64> = dots(&contents).map(|dot| dot.y).collect();
-    let y = Axis::fitting("commands/s", ReportUnit::PerSecond, &rates);
+    let y = Axis::fitting(&arrangement.points().next()?.rate_unit(), ReportUnit::PerSecond, &rates);
     Some(Plot::new(format!("Max throughput by {}", quantity.axis.label), &quantity.axis, &y, contents))
 }
 

@@ -92,7 +92,9 @@ fn of_group(group: &Group, figures: &[&str], is: &dyn Fn(&Point) -> bool) -> Vec
     for Facet { title: name, points } in group.apart(&group.axes_but(&[&down.name, &across.name])) {
         let points: Vec<&Point> = points.into_iter().filter(|point| is(point)).collect();
         if down.varies(&points) && across.varies(&points) {
-            let figures = figures.iter().map(|name| Figure::known(name));
+            let has_one_unit =
+                |figure: &Figure| figure.unit_axis.is_none_or(|axis| axis != down.name && axis != across.name);
+            let figures = figures.iter().map(|name| Figure::known(name)).filter(has_one_unit);
             let figures = figures.filter(|&figure| points.iter().any(|point| point.value(figure) > Some(0.0)));
             tables.extend(figures.map(|figure| heatmap(figure, &name, &points, down, across)));
         }

@@ -51,7 +51,8 @@ fn plot(
 ) -> Plot {
     let contents: Vec<Content> = panels.iter().map(|panel| content(panel, legend, measure, overloads)).collect();
     let rates = dots(&contents).map(|dot| Spread { value: dot.x, range: dot.x_range, is_overloaded: false });
-    let x = Axis::fitting("commands/s completed", ReportUnit::PerSecond, &extent::of(ReportUnit::PerSecond, rates));
+    let label = format!("{} completed", panels[0].lines[0].points[0].rate_unit());
+    let x = Axis::fitting(&label, ReportUnit::PerSecond, &extent::of(ReportUnit::PerSecond, rates));
     let unit = ReportUnit::of(measure);
     let mut heights = extent::of_heights(unit, dots(&contents));
     let slo = slo.line(measure, &mut heights);

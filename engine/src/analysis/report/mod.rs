@@ -65,7 +65,8 @@ use tables::Precedence;
 pub(crate) const SEARCH: &str = "search";
 
 /// First parts of the ids of figures: the ids of sections that have figures, except those of trials.
-const FIGURES: [&str; 11] = [
+const FIGURES: [&str; 12] = [
+    sweep::TRADE_OFF,
     SEARCH,
     "history",
     stages::STAGES,
@@ -116,10 +117,12 @@ impl Report {
         let capacity = capacity::section(commands, &mut layout);
         let sweep = sweep::section(&sweeps, &mut layout);
         let growths: Vec<Section> = sweeps.iter().filter_map(|sweep| sweep.growth(&mut layout)).collect();
-        let answering =
-            growths.iter().filter(|growth| precedence.answered.iter().any(|figure| figure.name == growth.id));
+        let trade_off = sweeps.iter().find_map(|sweep| sweep.trade_off(&mut layout));
+        let (second, later) = growths.split_at(if trade_off.is_some() { growths.len() } else { 0 });
+        let answering = later.iter().filter(|growth| precedence.answered.iter().any(|figure| figure.name == growth.id));
         // A sweep shows one rate at a time, and so says less than the highest rates.
-        let leading = latency.iter().chain(capacity.as_ref().or(sweep.as_ref())).chain(answering);
+        let first = latency.iter().chain(&trade_off).chain(second);
+        let leading = first.chain(capacity.as_ref().or(sweep.as_ref())).chain(answering);
         layout.leading = leading.map(|section| section.id).collect();
         let mut sections = vec![
             bars::section(&charted(&groups, &question, parts), &Overloads::of(commands), &slo, &mut layout),
@@ -127,6 +130,7 @@ impl Report {
         ];
         sections.extend(BREAKDOWNS.iter().map(|breakdown| breakdowns::section(breakdown, commands)));
         sections.extend([course_of_fault, latency, percentiles::section(commands, &mut layout), course]);
+        sections.push(trade_off);
         sections.extend(of_trials.iter().map(|group| trials::coverage(group, &mut layout)));
         sections.extend([capacity, sweep].into_iter().chain(growths.into_iter().map(Some)));
         sections.extend([stages::section(commands), stages::limits(commands)]);

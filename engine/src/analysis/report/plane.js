@@ -78,6 +78,7 @@ class Plane {
       this.drawArrows(sheet, series);
     }
     this.drawMarkers(sheet);
+    this.drawCaptions(sheet);
   }
 
   drawMinorTicks(sheet) {
@@ -171,6 +172,21 @@ class Plane {
     }
   }
 
+  /** Writes the setting of each dot beside it, where there is room. Only a chart over a cost in bytes has no axis for that. */
+  drawCaptions(sheet) {
+    const [width, height] = CAPTION_SIZE;
+    const taken = [];
+    for (const dot of [...this.series].reverse().flatMap(({ dots }) => dots)) {
+      const caption = this.x.unit === "bytes" && dot.label?.split("=")[1];
+      if (!caption || !this.shows(dot)) continue;
+      const [middle, y] = this.place(dot.x, dot.y);
+      const x = Math.min(middle, this.left + this.width - 6 * caption.length);
+      if (taken.some(([left, top]) => Math.abs(left - x) <= width && Math.abs(top - y) <= height)) continue;
+      taken.push([x, y]);
+      sheet.text([x + 3, y - 6], caption, SMALL);
+    }
+  }
+
   /** Returns the dots that get a marker. Dense lines take turns, and need none without a rival. */
   marked({ key, dense, dots }) {
     const isToldApart = !dense || this.series.some((other) => other.key !== key && this.keys[other.key].marker);
@@ -180,6 +196,8 @@ class Plane {
   }
 }
 
+/** The room that a caption keeps free of others. */
+const CAPTION_SIZE = [36, 24];
 const SWATCH_WIDTH = 34;
 
 /** Draws a piece of a line for a legend. */

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use quorumbench_harness::figures::Figure;
+use quorumbench_harness::figures::{Figure, Scale};
 use quorumbench_harness::results::Coordinates;
 use quorumbench_harness::sorting::SharedSort;
 use quorumbench_harness::spec::Question;
 
-use super::document::{Axis, Dot, LegendEntry, ReportUnit, Section};
+use super::document::{Axis, ChartSeries, Dot, LegendEntry, ReportUnit, Section};
 use super::doubts::{OVERLOADED, Overloads};
 use super::layout::PageLayout;
 use super::material::{Arrangement, Line};
@@ -20,6 +20,8 @@ use crate::analysis::points::{Group, LED_BY, LOAD, Point};
 
 /// Axis for the number of nodes.
 const NODES: &str = "nodes";
+/// Id of the charts of a time over its cost.
+pub(super) const TRADE_OFF: &str = "tradeoff";
 /// Most lines whose theories each have an entry in the legend.
 const MAX_THEORIES: usize = 3;
 
@@ -82,6 +84,53 @@ impl<'a> Sweep<'a> {
         for cell in cells.shown().flat_map(|row| &row.cells) {
             self.cells.insert((cells.figure.name, &cell.point.at), cell.marks());
         }
+    }
+
+    /// Returns the section with the family's time over its cost. Lines run along the axes that trade one for the other.
+    pub(super) fn trade_off(&self, layout: &mut PageLayout) -> Option<Section> {
+        let trade_off = self.group.family.trade_off()?;
+        let mut along: Vec<_> =
+            self.quantities.iter().filter(|quantity| trade_off.axes.contains(&quantity.name)).collect();
+        if along.is_empty() {
+            along.extend(self.quantities.iter().find(|quantity| quantity.name != NODES));
+        }
+        let asked = self.figures.iter().copied().find(|figure| figure.scale == Scale::Time);
+        let figures = [Figure::known(trade_off.cost), asked.unwrap_or_else(|| Figure::known(trade_off.time))];
+        let mut drawn = Vec::new();
+        for quantity in along {
+            for arrangement in quantity.arrange(self.group, &[]) {
+                drawn.push((Vec::from_iter(self.time_over_cost(figures, quantity, &arrangement)), arrangement));
+            }
+        }
+        let text =
+            "Each marker is one setting. Those to the lower left spread an update sooner, and with less bandwidth.";
+        Section { figures: layout.add(TRADE_OFF, drawn), ..Section::new(TRADE_OFF, trade_off.title, &[text]) }
+            .unless_empty()
+    }
+
+    fn time_over_cost(
+        &self,
+        [cost, time]: [Figure; 2],
+        along: &Quantity<'_>,
+        arrangement: &Arrangement<'_>,
+    ) -> Option<Plot> {
+        let dot = |point: &&Point| {
+            let label = format!("{}={}", along.name, point.axis(along.name));
+            Some(Dot { label, ..self.dot(time, point, point.value(cost).filter(|cost| cost.is_finite())?)? })
+        };
+        let series = |line: &Line<'_>| ChartSeries {
+            key: line.key,
+            dense: false,
+            dots: line.points.iter().filter_map(dot).collect(),
+        };
+        let contents: Vec<Content> =
+            arrangement.panels.iter().map(|panel| panel.lines.iter().map(series).collect()).collect();
+        dots(&contents).next()?;
+        let costs: Vec<f64> = dots(&contents).map(|dot| dot.x).collect();
+        let over = Quantity { name: along.name, axis: Axis::fitting(cost.definition, ReportUnit::of(cost), &costs) };
+        let values = &self.group.axis(along.name)?.values;
+        let title = format!("Time by bandwidth, for {} {} to {}", along.axis.label, values.first()?, values.last()?);
+        self.plot(title, time.name, time, &over, contents)
     }
 
     /// Returns the family's own section of a figure by the number of nodes.

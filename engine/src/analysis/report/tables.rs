@@ -103,7 +103,7 @@ fn filled(group: &Group, precedence: &Precedence, table: &figures::Table) -> Opt
         }
     };
     let column = |&(figure, is_theory): &(Figure, bool)| Column {
-        title: if is_theory { "theory".into() } else { figure.title() },
+        title: if is_theory { "theory".into() } else { figure.title_in(&group.points[0].lines[0]) },
         unit: ReportUnit::of(figure),
     };
     let chosen = choices.iter().map(|&name| name.to_owned());

@@ -32,7 +32,7 @@ fn plots(curves: &Curves<'_>, figure: Figure, width: usize) -> Vec<String> {
         rivals.retain(|curve| curve.steps.iter().filter(|step| step.holds()).count() > 1);
         for some in rivals.chunks(MAX_LINES) {
             let mut title = vec![
-                format!("Latency ({}) over throughput (commands/s)", figure.name),
+                format!("Latency ({}) over throughput ({})", figure.name, some[0].lightest().rate_unit()),
                 Place::of(&shared, &curves.axes).to_string(),
             ];
             title.extend(some[0].lightest().is_virtual().then(|| "simulated".to_owned()));

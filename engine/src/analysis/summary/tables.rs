@@ -91,7 +91,7 @@ impl<'a> Tables<'a> {
             let has_spread = figure == first || self.asked.first() == Some(&figure) && table.needs != Needs::Commands;
             let mut marks = Marks::default();
             let column = Column::figures(
-                &figure.title(),
+                &figure.title_in(&rows[0].point.lines[0]),
                 rank,
                 rows.iter().map(|row| cell(row, figure, has_spread, &mut marks)),
             );

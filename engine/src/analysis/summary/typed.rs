@@ -60,9 +60,11 @@ pub fn fault_table(rows: &[SummaryRow<'_>], spec: &Spec) -> Option<String> {
     (!tables.is_empty()).then(|| tables.join("\n\n"))
 }
 
-/// Formats a table with a row for each point, without empty columns; `None` if no point gossips.
+/// Formats the tables of rounds and of measured times, with a row for each point and without empty columns; `None` if no point gossips.
 pub fn epidemic_table(results: &[EpidemicResult], spec: &Spec) -> Option<String> {
-    first_table(results, spec)
+    let group = group(results, &spec.resolved())?;
+    let tables: Vec<String> = group.family.tables[..2].iter().filter_map(|table| whole(&group).bare(table)).collect();
+    Some(tables.join("\n\n"))
 }
 
 /// Formats a table like [`epidemic_table`]; `None` if no replicas reconciled.

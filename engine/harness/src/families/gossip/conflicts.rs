@@ -1,5 +1,6 @@
 //! `[gossip]`: combinations of settings that are refused.
 
+mod broadcasts;
 mod links;
 mod newcomers;
 mod takes;
@@ -21,6 +22,7 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
     let gossips = point.cluster.protocol.is_gossip();
     runs_there(point).or_else(|| {
         let checks = [
+            broadcasts::conflict,
             machines_fit,
             hosts_exist,
             partners_exist,

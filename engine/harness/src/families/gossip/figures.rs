@@ -1,9 +1,10 @@
 //! Figures of epidemics.
 
 use crate::figures::Scale::{Bytes, Number, Share, Time};
-use crate::figures::{Curve, Figure, Growth, Needs, ON_REQUEST, ResultKind, Table, less, more};
+use crate::figures::{Curve, Figure, Growth, Needs, ON_REQUEST, ResultKind, Table, TradeOff, less, more};
 use crate::registry::Requirement;
 use crate::results::EPIDEMIC_SCHEMA;
+use crate::spec::Point;
 
 pub(super) const EPIDEMICS: ResultKind = ResultKind {
     key: "epidemic",
@@ -11,9 +12,9 @@ pub(super) const EPIDEMICS: ResultKind = ResultKind {
     subject: "gossip",
     benchmark: "Epidemic",
     void: |line| line.pointer("/epidemic/rounds_last/mean")?.is_null().then_some("no node was reached"),
-    main: &["newcomers-told", "newcomer-wait", "residue", "rounds", "traffic"],
+    main: &["newcomers-told", "newcomer-wait", "residue", "time", "bytes-per-second", "rounds", "traffic"],
     progress: &["rounds", "residue", "traffic"],
-    history: &["rounds", "traffic"],
+    history: &["time", "bytes-per-second", "rounds", "traffic"],
     goal: "traffic",
     delay: "rounds",
     tables: &[
@@ -28,6 +29,20 @@ pub(super) const EPIDEMICS: ResultKind = ResultKind {
             ],
             needs: Needs::Own(&GOSSIPS),
             figures: SPREAD,
+        },
+        Table {
+            section: "epidemics",
+            title: "Time and bandwidth, means over the trials",
+            legend: &[
+                (&["time"], "time: until the update stopped reaching new nodes"),
+                (
+                    &["time-to-half"],
+                    "time to half, 99, all: until that share of the nodes had it, if most trials got so far",
+                ),
+                (&["bytes-per-second"], "bytes: of all messages that a node sent, with headers and digests"),
+            ],
+            needs: Needs::Own(&GOSSIPS),
+            figures: TIMES,
         },
         Table {
             section: "epidemics",
@@ -53,8 +68,21 @@ pub(super) const EPIDEMICS: ResultKind = ResultKind {
     }),
 };
 
-const GOSSIPS: Requirement =
-    Requirement { text: "cluster.protocol \"gossip\"", is_met: |point| point.cluster.protocol.is_gossip() };
+pub(super) const TRADE_OFF: TradeOff =
+    TradeOff { time: "time", cost: "bytes-per-second", axes: &["fanout", "interval"], title: "Time and bandwidth" };
+
+pub(super) const STREAM_TABLES: &[Table] = &[Table {
+    section: "stream",
+    title: "The stream of updates",
+    legend: &[(&["stream-residue"], "residue: share of nodes that an update never reached; they have no latency")],
+    needs: Needs::Own(&Requirement { text: "load.stream", is_met: Point::is_stream }),
+    figures: STREAM,
+}];
+
+const GOSSIPS: Requirement = Requirement {
+    text: "cluster.protocol \"gossip\"",
+    is_met: |point| point.cluster.protocol.is_gossip() && !point.is_stream(),
+};
 const HAS_NEWCOMERS: Requirement = Requirement {
     text: "gossip.newcomers",
     is_met: |point| point.cluster.protocol.is_gossip() && point.gossip.newcomers > 0,
@@ -62,15 +90,15 @@ const HAS_NEWCOMERS: Requirement = Requirement {
 
 #[rustfmt::skip]
 const SPREAD: &[Figure] = &[
-    less("rounds", "/epidemic/rounds_last/mean", Number, "rounds until the update stopped reaching new nodes")
+    rounds("rounds", "/epidemic/rounds_last/mean", "rounds until the update stopped reaching new nodes")
         .rank(0).compared().theory("/epidemic/theory/rounds_last"),
-    less("rounds-p99", "/epidemic/rounds_last/p99", Number, "p99 of the rounds to spread the update").rank(7),
-    less("rounds-max", "/epidemic/rounds_last/max", Number, "rounds to spread the update in the slowest trial")
+    rounds("rounds-p99", "/epidemic/rounds_last/p99", "p99 of the rounds to spread the update").rank(7),
+    rounds("rounds-max", "/epidemic/rounds_last/max", "rounds to spread the update in the slowest trial")
         .rank(ON_REQUEST),
-    less("rounds-mean", "/epidemic/rounds_mean/mean", Number, "mean rounds until a node got the update").rank(8),
+    rounds("rounds-mean", "/epidemic/rounds_mean/mean", "mean rounds until a node got the update").rank(8),
     less("residue", "/epidemic/residue/mean", Share, "share of nodes that never got the update")
         .rank(0).compared().theory("/epidemic/theory/residue"),
-    more("reached-all", "/reach/complete", Share, "share of trials that reached every node").rank(1),
+    more("reached-all", "/reach/complete", Share, "share of trials that reached every node").rank(1).of_trials(),
     less("never-started", "/reach/never_started", Number, "trials whose origin crashed before it sent the update")
         .rank(3).summed().unless_zero(),
     less("residue-max", "/epidemic/residue/max", Share, "share of nodes that never got the update, in the worst trial")
@@ -90,24 +118,58 @@ const SPREAD: &[Figure] = &[
         .only_with(REAL),
     less("rounds-time", "/epidemic/last_ns", Time, "time to spread the update, as rounds times the gossip interval")
         .rank(2),
-    less("time", "/real/last_ns/mean", Time, "measured time to spread the update").rank(2).compared()
-        .only_with(TIMED),
-    less("time-p99", "/real/last_ns/p99", Time, "p99 of the measured time to spread the update").rank(12)
-        .only_with(TIMED),
+];
+
+#[rustfmt::skip]
+const TIMES: &[Figure] = &[
+    // Older lines have a time only on real transports.
+    less("time", "/timed/last_ns/mean", Time, "time to spread the update").or_larger("/real/last_ns/mean").rank(0).compared(),
+    less("time-p99", "/timed/last_ns/p99", Time, "p99 of the time to spread the update").or_larger("/real/last_ns/p99").rank(12),
+    less("time-mean", "/timed/mean_ns/mean", Time, "mean time until a node got the update").rank(3),
+    less("time-to-half", "/timed/half/ns/mean", Time, "time until half of the nodes had the update")
+        .rank(1).doubted_if("/timed/half/unfinished").finished_in("reached-half")
+        .only_with("a majority of trials that reach half of the nodes"),
+    less("time-to-95", "/timed/p95/ns/mean", Time, "time until 95 % of the nodes had the update")
+        .doubted_if("/timed/p95/unfinished").finished_in("reached-95")
+        .only_with("a majority of trials that reach 95 % of the nodes"),
+    less("time-to-99", "/timed/p99/ns/mean", Time, "time until 99 % of the nodes had the update")
+        .rank(0).doubted_if("/timed/p99/unfinished").finished_in("reached-99")
+        .only_with("a majority of trials that reach 99 % of the nodes"),
+    less("time-to-all", "/timed/all/ns/mean", Time, "time until all nodes had the update")
+        .rank(1).doubted_if("/timed/all/unfinished").finished_in("reached-all")
+        .only_with("a majority of trials that reach all nodes"),
+    more("reached-half", "/timed/half/reached", Share, "share of trials that reached half of the nodes")
+        .rank(ON_REQUEST).of_trials(),
+    more("reached-95", "/timed/p95/reached", Share, "share of trials that reached 95 % of the nodes")
+        .rank(ON_REQUEST).of_trials(),
+    more("reached-99", "/timed/p99/reached", Share, "share of trials that reached 99 % of the nodes")
+        .rank(4).of_trials(),
+    less("bytes-per-second", "/timed/bytes_per_s/mean", Bytes, "bytes sent per node and second").rank(0).compared(),
+    less("sent-bytes", "/timed/bytes/mean", Bytes, "bytes of all messages, per node and update").rank(2),
+];
+
+#[rustfmt::skip]
+const STREAM: &[Figure] = &[
+    less("stream-residue", "/stream/residue", Share, "share of nodes that an update of a stream never reached").rank(0).compared(),
+    less("stream-bytes-per-second", "/stream/bytes_per_s", Bytes, "bytes sent per node and second in a stream").rank(0),
+    more("updates-per-message", "/stream/updates_per_message", Number, "updates that shared a message").rank(1),
 ];
 
 #[rustfmt::skip]
 const NEWCOMERS: &[Figure] = &[
     more("newcomers-told", "/epidemic/newcomers/coverage/mean", Share,
         "share of newly joined nodes that got the update").rank(0),
-    less("newcomer-wait", "/epidemic/newcomers/wait/mean", Number,
+    rounds("newcomer-wait", "/epidemic/newcomers/wait/mean",
         "rounds from joining until a new node got the update").rank(0).compared(),
     less("others-residue", "/epidemic/newcomers/others_residue/mean", Share,
         "share of the original nodes that never got the update").rank(2),
-    less("others-rounds-mean", "/epidemic/newcomers/others_rounds_mean/mean", Number,
+    rounds("others-rounds-mean", "/epidemic/newcomers/others_rounds_mean/mean",
         "mean rounds until an original node got the update")
         .rank(1),
 ];
 
 const REAL: &str = "a real transport";
-const TIMED: &str = "a real transport; simulated runs have rounds-time";
+
+const fn rounds(name: &'static str, place: &'static str, definition: &'static str) -> Figure {
+    less(name, place, Number, definition).in_units_of("interval")
+}

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use quorumbench_protocols::gossip::{Acts, Exchange, Interest, Judging, Pulls, Stop, Toss};
 
-use super::settings::{PartnerChoice, Style, View};
-use crate::spec::condition::Allows::{AboveDefault, Name, Names, Numbers};
+use super::settings::{EagerStyle, PartnerChoice, Style, StyleChoice, View};
+use crate::spec::condition::Allows::{AboveDefault, Name, Names, Numbers, Switch};
 use crate::spec::condition::{Condition, when};
-use crate::spec::key::{BATCH_BYTES, HOUR, Key, axis, count, duration, key, size, table};
-use crate::spec::keys::{PROTOCOL, TRANSPORT};
+use crate::spec::key::{BATCH_BYTES, HOUR, Key, MINUTE, axis, count, duration, key, size, table};
+use crate::spec::keys::{PROTOCOL, STREAM, TRANSPORT};
 use crate::spec::names::transport_named;
 use crate::spec::{Applies, Kind, ProtocolName, Rounds};
 
@@ -16,7 +16,8 @@ table! {
     Key::of_trials;
     "gossip" {
         /// the style in which an update spreads
-        STYLE = axis("style", Kind::Choice(Style::CHOICES), "rumor").only(WITH_GOSSIP) => gossip.style;
+        STYLE = axis("style", Kind::Choice(StyleChoice::CHOICES), "rumor").only(WITH_GOSSIP)
+            .applied_by(|to, value| to.point.gossip.style = value.get::<StyleChoice>().style);
         /// the direction of updates in a contact
         EXCHANGE = axis("exchange", Kind::Choice(Exchange::CHOICES), "push").only(WITH_CONTACTS) => gossip.exchange;
         /// the events that make a node lose interest
@@ -26,8 +27,8 @@ table! {
         STOP = axis("stop", Kind::Choice(Stop::CHOICES), "counter").only(WITH_RUMORS) => gossip.stop;
         /// useless contacts (blind: cycles) until interest is lost, for certain or on average
         K = axis("k", count(1, 1000), "2").only(WITH_RUMORS) => gossip.k;
-        /// partners that a node chooses in a cycle; fewer than there are others
-        FANOUT = axis("fanout", count(1, 1024), "1").only(WITH_PARTNERS) => gossip.fanout;
+        /// partners that a node chooses in a cycle, or with eager-push for each update; fewer than there are others
+        FANOUT = axis("fanout", count(1, 1024), "1").only(WITH_FANOUT) => gossip.fanout;
         /// the partners that a node chooses
         PARTNERS = axis("partners", Kind::Choice(PartnerChoice::CHOICES), "uniform")
             .only(WITH_PARTNERS) => gossip.partners;
@@ -36,8 +37,8 @@ table! {
             .when(&PARTNERS, Names(|name| PartnerChoice::named(name).is_some_and(PartnerChoice::is_spatial)))
             .released_as(Applies::Spatial) => gossip.exponent;
         /// the nodes that a node may talk to
-        VIEW = axis("view", Kind::Choice(View::CHOICES), "full").only(WITH_PARTNERS) => gossip.view;
-        /// nodes in the active view, which a node talks to
+        VIEW = axis("view", Kind::Choice(View::CHOICES), "full").only(WITH_FANOUT) => gossip.view;
+        /// nodes in the active view, which a node talks to: the degree of a mesh
         VIEW_SIZE = axis("view_size", count(1, 64), "5").only(WITH_VIEWS) => gossip.view_size;
         /// nodes in the passive view, which replace lost active ones
         PASSIVE_SIZE = axis("passive_size", count(1, 1024), "30").only(WITH_VIEWS) => gossip.passive_size;
@@ -50,7 +51,7 @@ table! {
         /// mean delay of a message; each takes up to twice as long, at random
         LATENCY = axis("latency", duration(Duration::ZERO, HOUR), "0s").only(WITH_DELAYS) => gossip.latency;
         /// updates that spread at once, and share contacts
-        RUMORS = axis("rumors", count(1, 1024), "1").only(WITH_CONTACTS) => gossip.rumors;
+        RUMORS = axis("rumors", count(1, 1024), "1").only(WITH_SEVERAL_UPDATES) => gossip.rumors;
         /// share of the nodes that crash in a cycle
         CRASH = axis("crash", Kind::Number { min: 0.0, max: 0.9 }, "0.0")
             .only(WITH_GOSSIP)
@@ -94,16 +95,34 @@ table! {
         ACTS = axis("acts", Kind::Choice(Acts::CHOICES), "next-cycle").only(WITH_CYCLES) => gossip.acts;
         /// duration of a cycle
         INTERVAL = axis("interval", duration(Duration::from_micros(1), HOUR), "1s")
-            .only(WITH_GOSSIP) => gossip.interval;
-        /// epidemics of each point, each with randomness of its own
-        TRIALS = key("trials", count(1, 1_000_000), "100").only(WITH_GOSSIP) => gossip.trials;
+            .when(&STYLE, Names(|name| !is_eager(name))).released_as(Applies::Gossip) => gossip.interval;
+        /// epidemics of each point, each with randomness of its own; an SLO on a share adds more
+        TRIALS = key("trials", count(1, 1_000_000), "100").when(&STREAM, Switch(false)).released_as(Applies::Gossip) => gossip.trials;
         /// bytes of the update
         GOSSIP_PAYLOAD = axis("payload", size(0, BATCH_BYTES), "64B").known_as("gossip_payload")
             .only(WITH_GOSSIP) => gossip.payload;
         /// share of updates sent that are lost
         GOSSIP_LOSS = axis("loss", Kind::Number { min: 0.0, max: 0.99 }, "0.0").known_as("gossip_loss")
             .only(WITH_GOSSIP) => gossip.loss;
+        /// most bytes that a node sends to a partner in a cycle, as memberlist's UDPBufferSize; other updates wait
+        MAX_MESSAGE = axis("max_message", Kind::SizeOrOff { min: 1, max: BATCH_BYTES }, "off").when(&STYLE, Name(Style::Rumor.name()));
+        /// random nodes that the origin sends to, as with gossipsub's flood publishing; 0 to forward like any other node
+        ORIGIN_FANOUT = axis("origin_fanout", count(0, 1024), "0").when(&STYLE, Names(is_eager));
+        /// time that the origin takes to sign an update, before it sends it
+        SIGNING = axis("signing", duration(Duration::ZERO, MINUTE), "0s").when(&STYLE, Names(is_eager));
+        /// time that a node takes to validate a new update, one at a time, before it delivers and forwards it
+        VALIDATION = axis("validation", duration(Duration::ZERO, MINUTE), "0s").when(&STYLE, Names(is_eager))
+            // This is the last key, so no default overwrites the rules.
+            .applied_by(|to, _| {
+                if let Some(eager) = to.point.coordinate(&STYLE).and_then(|style| style.get::<StyleChoice>().eager) {
+                    to.point.gossip.push_eagerly(eager);
+                }
+            });
     }
+}
+
+fn is_eager(style: &str) -> bool {
+    EagerStyle::named(style).is_some()
 }
 
 const WITH_GOSSIP: Condition = when(&PROTOCOL, Name(ProtocolName::Gossip.name())).released_as(Applies::Gossip);
@@ -113,6 +132,11 @@ const WITH_CONTACTS: Condition =
     when(&STYLE, Names(|name| Style::named(name).is_some_and(Style::has_contacts))).released_as(Applies::Epidemic);
 const WITH_PARTNERS: Condition =
     when(&STYLE, Names(|name| Style::named(name).is_some_and(Style::chooses_partners))).released_as(Applies::Partners);
+const WITH_FANOUT: Condition =
+    when(&STYLE, Names(|name| Style::named(name).map_or(name == EagerStyle::Push.name(), Style::chooses_partners)))
+        .released_as(Applies::Partners);
+const WITH_SEVERAL_UPDATES: Condition =
+    when(&STYLE, Names(|name| Style::named(name).is_none_or(Style::has_contacts))).released_as(Applies::Epidemic);
 const WITH_RUMORS: Condition = when(&STYLE, Name(Style::Rumor.name())).released_as(Applies::Rumor);
 const WITH_TREE: Condition = when(&STYLE, Name(Style::Plumtree.name())).released_as(Applies::Tree);
 const WITH_GROWN_TREE: Condition =
@@ -122,8 +146,9 @@ const WITH_GROWN_TREE: Condition =
 const WITH_CYCLES: Condition = when(&ROUNDS, Name(Rounds::Synchronous.name())).released_as(Applies::Cycles);
 const WITH_DELAYS: Condition =
     when(&ROUNDS, Name(Rounds::Asynchronous.name())).within(&WITH_COMPUTED_TRIALS).released_as(Applies::Delayed);
-const WITH_VIEWS: Condition =
-    when(&VIEW, Name(View::Partial.name())).or(&STYLE, Name(Style::Plumtree.name())).released_as(Applies::PartialView);
+const WITH_VIEWS: Condition = when(&VIEW, Name(View::Partial.name()))
+    .or(&STYLE, Names(|name| [Style::Plumtree.name(), EagerStyle::Mesh.name()].contains(&name)))
+    .released_as(Applies::PartialView);
 const WITH_DIGESTS: Condition =
     when(&STYLE, Name(Style::AntiEntropy.name())).or(&ANTI_ENTROPY_EVERY, AboveDefault).released_as(Applies::Digests);
 const WITH_FEEDBACK: Condition = when(&INTEREST, Name(Interest::Feedback.name()));

@@ -1,6 +1,8 @@
 //! Gossip: an update spreads from node to node.
 
+mod broadcast;
 mod conflicts;
+mod duration;
 pub mod epidemic;
 mod figures;
 pub(crate) mod hosts;
@@ -9,6 +11,8 @@ pub mod population;
 pub(crate) mod results;
 mod run;
 pub(crate) mod settings;
+mod simulation;
+mod stream;
 mod troubles;
 
 use crate::bundled::configs;
@@ -19,10 +23,21 @@ use crate::trials::hosts::serve;
 pub(super) static FAMILY: Family = Family {
     protocols: &[&GOSSIP],
     results: &[&figures::EPIDEMICS],
+    trade_off: Some(figures::TRADE_OFF),
+    part: Some(stream::PART),
+    tables: figures::STREAM_TABLES,
+    title: "Stream of gossip",
+    run_notes: duration::notes,
     troubles: troubles::TROUBLES,
     keys: keys::ROWS,
     conflict: conflicts::conflict,
-    runner: |point| point.cluster.protocol.is_gossip().then_some(&run::Epidemics),
+    runner: |point| {
+        if point.is_stream() {
+            Some(&stream::Streams)
+        } else {
+            point.cluster.protocol.is_gossip().then_some(&run::Epidemics)
+        }
+    },
     trials: Some(Trials {
         count: &keys::TRIALS,
         estimate: |point| point.gossip.takes(point),
@@ -34,7 +49,7 @@ pub(super) static FAMILY: Family = Family {
     subject: "gossip",
     configs: configs! {
         "tune-gossip" "gossip-demers" "gossip-fanout" "gossip-real" "gossip-far" "gossip-scale" "gossip-loss-churn"
-        "gossip-latency" "gossip-broadcast-trees" "gossip-newcomers"
+        "gossip-latency" "gossip-broadcast-trees" "gossip-newcomers" "gossip-tradeoff" "gossip-waku" "gossip-curves"
     },
     ..Family::EMPTY
 };

@@ -51,6 +51,41 @@ pub struct EpidemicLine {
     pub(super) result: EpidemicResult,
     /// Absent in lines of older versions.
     pub(super) reach: Option<Reach>,
+    /// Absent in lines of older versions.
+    pub(super) timed: Option<Timed>,
+}
+
+/// Times and bandwidth over all trials. Times count from the start of the first round.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[schemars(rename = "EpidemicTimes")]
+pub(crate) struct Timed {
+    /// The last arrival of any update; null if there was none.
+    pub(super) last_ns: Option<Spread>,
+    /// The mean time of an arrival.
+    pub(super) mean_ns: Option<Spread>,
+    /// The time until half of the nodes had an update.
+    pub(super) half: TimeToShare,
+    /// The same for 95 % of them.
+    pub(super) p95: TimeToShare,
+    /// The same for 99 %.
+    pub(super) p99: TimeToShare,
+    /// The same for all.
+    pub(super) all: TimeToShare,
+    /// Bytes that a node sent for each update: all messages, with their heads.
+    pub(super) bytes: Option<Spread>,
+    /// Bytes that a node sent in a second, while the trial lasted.
+    pub(super) bytes_per_s: Option<Spread>,
+}
+
+/// The time until a share of the nodes had an update.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub(super) struct TimeToShare {
+    /// The time in the trials that reached the share; null if fewer than half did.
+    pub(super) ns: Option<Spread>,
+    /// The share of the trials that reached it.
+    pub(super) reached: f64,
+    /// The number of the other trials, if they are over 5 %; otherwise 0.
+    pub(super) unfinished: usize,
 }
 
 /// The trials that reached all nodes, or none.

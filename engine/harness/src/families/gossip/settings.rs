@@ -5,8 +5,10 @@ use std::time::Duration;
 use quorumbench_protocols::gossip::{Acts, Exchange, Interest, Judging, Pulls, Stop, Toss};
 use serde::{Deserialize, Serialize};
 
-use crate::spec::Rounds;
+use crate::registry::flattened;
 use crate::spec::names::{choices, names};
+use crate::spec::value::FromValue;
+use crate::spec::{Choice, Rounds, Value};
 
 /// Rules by which an update spreads, described in `docs/gossip.md`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -102,6 +104,18 @@ impl Gossip {
         self.join > 0.0 && (self.has_digests() || self.style == Style::DirectMail)
     }
 
+    /// Sets the rules that follow from eager push, whose keys have no effect there.
+    pub(super) fn push_eagerly(&mut self, style: EagerStyle) {
+        self.interest = Interest::Blind;
+        self.k = 1;
+        // There are no rounds. Hosts look this often whether a trial is over.
+        self.interval = Duration::from_millis(50);
+        if style == EagerStyle::Mesh {
+            self.view = View::Partial;
+            self.fanout = self.view_size;
+        }
+    }
+
     /// Returns whether nodes know only some of the others.
     pub fn is_partial(&self) -> bool {
         self.view == View::Partial || self.style == Style::Plumtree
@@ -117,6 +131,32 @@ names! {
         MedianCounter = "median-counter":
             "each node calls another, and both send the update, until counters show that it is old",
         Plumtree = "plumtree": "a spanning tree of the overlay carries the update, and the other links announce it",
+    }
+}
+
+names! {
+    /// Algorithm in which a node forwards an update as soon as it arrives.
+    EagerStyle {
+        Push = "eager-push": "each node forwards the update at once, to fanout random nodes",
+        Mesh = "mesh": "each node forwards the update at once to its peers in an overlay, as in libp2p's gossipsub",
+    }
+}
+
+/// A value of `gossip.style`. [`Style`] is released, and has no variants for eager push: there it is a rumor that is sent once.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct StyleChoice {
+    pub(super) style: Style,
+    pub(super) eager: Option<EagerStyle>,
+}
+
+impl StyleChoice {
+    pub(super) const CHOICES: &[Choice] = flattened!(Choice, [Style::CHOICES, EagerStyle::CHOICES]);
+}
+
+impl FromValue for StyleChoice {
+    fn from_value(value: &Value) -> Option<Self> {
+        let eager = EagerStyle::from_value(value);
+        Some(Self { style: if eager.is_some() { Style::Rumor } else { Style::from_value(value)? }, eager })
     }
 }
 

@@ -1,11 +1,62 @@
 //! Troubles of epidemics, which every answer names.
 
-use crate::results::doubts::{Source, Trouble, found, harm, warning};
+use serde_json::Value as Json;
+
+use super::broadcast::Broadcast;
+use crate::figures::Figure;
+use crate::results::Real;
+use crate::results::doubts::{Found, Source, Trouble, TroubleSeverity, found, harm, warning};
+use crate::results::warnings::{SATURATED, Warning, of_epidemic};
+use crate::spec::Point;
+use crate::text::share_text;
 
 #[rustfmt::skip]
 pub(super) const TROUBLES: &[Trouble] = &[
-    harm(&["residue", "residue-max", "coverage", "reached-all", "others-residue", "newcomers-told"], None, "missed nodes"),
+    harm(REACH, None, "missed nodes"),
     found("never-started", Source::Harm(Some("/epidemic/trials"))),
     warning("split_view", "the overlay was not connected, so some nodes could not be reached", "raise gossip.view_size")
         .told(""),
+    found("stream-residue", Source::Line(missed_by_stream))
+        .marks(TroubleSeverity::Failing, "missed nodes").unless_shared().measured_by(&["stream-residue"]).reaches(hides_missed_nodes),
+    warning("local_hops", "over a tenth of the messages of eager push stayed within a worker, where they take no time",
+        "raise cluster.hosts, or set network.emulation and a delay").told_last(),
+    warning(SATURATED, "the rate of a stream of gossip needs more than all of some resource", "lower load.rate").of_overload(),
 ];
+
+/// The share of messages on the transport below which those in memory decide the time of eager push.
+const MIN_TRAVELLED: f64 = 0.9;
+
+/// The figures that say how many nodes an update must reach.
+#[rustfmt::skip]
+const REACH: &[&str] = &[
+    "residue", "residue-max", "coverage", "reached-all", "others-residue", "newcomers-told", "time-to-half", "time-to-95", "time-to-99",
+    "time-to-all",
+];
+
+/// Returns the warnings about a point on a real transport.
+pub(super) fn warnings(point: &Point, real: Option<&Real>) -> Vec<String> {
+    let is_eager = Broadcast::of(point).is_some_and(|broadcast| broadcast.eager.is_some());
+    let mut warnings = of_epidemic(real);
+    if is_eager || point.is_stream() {
+        // These workers are late by their own load, which is what their times measure.
+        warnings.retain(|warning| !matches!(warning, Warning::StalledHosts { .. } | Warning::LateRounds { .. }));
+    }
+    let mut texts: Vec<String> = warnings.iter().map(ToString::to_string).collect();
+    if is_eager && real.is_some_and(|real| real.link.is_none() && real.travelled < MIN_TRAVELLED) {
+        texts.push(
+            "local_hops: messages within a worker overtake those on the transport, so times are too short; raise cluster.hosts, \
+             or set network.emulation and a delay".into(),
+        );
+    }
+    texts
+}
+
+fn missed_by_stream(line: &Json) -> Option<Found> {
+    let residue = line["stream"]["residue"].as_f64().filter(|&residue| residue > 0.0)?;
+    Some(Found { size: Some(residue), text: format!("updates missed {} of the nodes", share_text(residue)) })
+}
+
+/// Returns true for a percentile that would be infinite if it counted the nodes that an update never reached.
+fn hides_missed_nodes(line: &Json, figure: Figure) -> bool {
+    figure.quantile().is_some_and(|quantile| line["stream"]["residue"].as_f64() > Some(1.0 - quantile))
+}

@@ -16,7 +16,7 @@ pub(super) struct Reconciliation;
 
 impl Runner for Reconciliation {
     fn run(&self, mut job: Job<'_>) -> Result<(), RunError> {
-        let result = measure(&mut job).map_err(|source| RunError::of_point(job.label, source))?;
+        let result = job.with_enough_trials(measure)?;
         job.dir.append_convergence(&result)?;
         job.observer.converged(&result);
         job.finished.convergences.push(result);
@@ -28,8 +28,8 @@ impl Runner for Reconciliation {
     }
 }
 
-fn measure(job: &mut Job<'_>) -> Result<ConvergenceResult, DriveError> {
-    let Job { point, point_run: PointRun { seed, repetition, .. }, interrupted, .. } = *job;
+fn measure(job: &mut Job<'_>, point: &Point) -> Result<ConvergenceResult, DriveError> {
+    let Job { point_run: PointRun { seed, repetition, .. }, interrupted, .. } = *job;
     let progress = &mut |finished| job.observer.trials(finished, point.replication.trials);
     Ok(ConvergenceResult {
         schema: CONVERGENCE_SCHEMA.into(),

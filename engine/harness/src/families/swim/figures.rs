@@ -123,7 +123,7 @@ const DETECTION: &[Figure] = &[
     less("all-know-time-p99", "/timed/all_know_ns/p99", Time, "p99 of the time until all members knew of a crash")
         .doubted_if(UNFINISHED),
     less("messages-per-second", "/timed/messages_per_s/mean", Number, "messages sent per node and second"),
-    less("bytes-per-second", "/timed/bytes_per_s/mean", Bytes, "bytes sent per node and second"),
+    less("bytes-per-second", "/timed/bytes_per_s/mean", Bytes, "bytes sent per node and second").repeated(),
 ];
 
 #[rustfmt::skip]
@@ -137,7 +137,7 @@ const HEALING: &[Figure] = &[
         .rank(0).compared().doubted_if("/healing/agreement/unfinished"),
     more("reunited", "/healing/agreement/reached", Share,
         "share of trials in which membership was complete again at the end")
-        .rank(0).compared(),
+        .rank(0).of_trials().compared(),
 ];
 
 #[rustfmt::skip]
@@ -145,7 +145,7 @@ const JOINING: &[Figure] = &[
     less("join-time", "/joining/time_ns/mean", Time, "time until all members knew all newcomers")
         .rank(0).compared().doubted_if("/joining/unfinished"),
     more("joined", "/joining/reached", Share, "share of trials in which all members knew all newcomers at the end")
-        .rank(0).compared(),
+        .rank(0).of_trials().compared(),
 ];
 
 /// Places of the numbers of crashes that the times of each stage leave out.

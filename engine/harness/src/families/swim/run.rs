@@ -20,7 +20,7 @@ pub(super) struct FailureDetection;
 
 impl Runner for FailureDetection {
     fn run(&self, mut job: Job<'_>) -> Result<(), RunError> {
-        let line = measure(&mut job).map_err(|source| RunError::of_point(job.label, source))?;
+        let line = job.with_enough_trials(measure)?;
         job.dir.append_trials(&line)?;
         let result = line.result.result;
         job.observer.detected(&result);
@@ -33,8 +33,8 @@ impl Runner for FailureDetection {
     }
 }
 
-fn measure(job: &mut Job<'_>) -> Result<TrialsLine<DetectionLine>, DriveError> {
-    let Job { point, point_run: PointRun { seed, repetition, .. }, interrupted, .. } = *job;
+fn measure(job: &mut Job<'_>, point: &Point) -> Result<TrialsLine<DetectionLine>, DriveError> {
+    let Job { point_run: PointRun { seed, repetition, .. }, interrupted, .. } = *job;
     let progress = &mut |finished| job.observer.trials(finished, point.swim.trials);
     let (tally, costs) = if point.is_virtual() {
         (in_virtual_time(point, seed, cores(), interrupted, progress).ok_or(DriveError::Interrupted)?, None)

@@ -148,7 +148,7 @@ impl Trouble {
         Self { telling: Telling::Never, ..self }
     }
 
-    pub(super) const fn of_overload(self) -> Self {
+    pub(crate) const fn of_overload(self) -> Self {
         Self { is_of_overload: true, ..self }
     }
 

@@ -33,6 +33,11 @@ pub(crate) trait Hosted: Sized + 'static {
     /// Returns the most bytes of a frame's body, if that may exceed the transport's default.
     fn max_body(point: &Point) -> usize;
 
+    /// Returns the most frames that a host may send to another at once, if that may exceed the transport's default.
+    fn queued_frames(_: &Point) -> usize {
+        0
+    }
+
     /// Returns the time that each node adds to the preparation of a trial, beyond its creation.
     fn extra_node_ns(_: &Point) -> u64 {
         0

@@ -22,7 +22,7 @@ use std::sync::atomic::AtomicBool;
 
 use hdrhistogram::Histogram;
 use quorumbench_node::measure::{Window, histogram};
-use quorumbench_protocols::Nanos;
+use quorumbench_protocols::{Config, Nanos};
 
 use crate::cluster::{DriveError, tcp_congestion};
 use crate::host::{CoreTimes, Root, core_ids, cpus, process_cpu_ns};
@@ -48,6 +48,8 @@ pub(crate) struct Costs {
     pub(crate) machines: Option<NodeHosts>,
 }
 
+type Watch<'a, T> = dyn FnMut(usize, Option<&Record<T>>) + 'a;
+
 /// Starts the hosts, and one trial after the other. `watch` receives a trial's index every few milliseconds while it runs,
 /// and once with its record.
 pub(crate) fn conduct<F: Hosted>(
@@ -55,7 +57,7 @@ pub(crate) fn conduct<F: Hosted>(
     seed: u64,
     trials: usize,
     interrupted: &AtomicBool,
-    watch: &mut impl FnMut(usize, Option<&Record<F::Observed>>),
+    watch: &mut Watch<'_, F::Observed>,
 ) -> Result<Costs, DriveError> {
     let point = &as_cluster::<F>(point);
     let tcp_congestion = tcp_congestion(point)?;
@@ -102,6 +104,9 @@ pub(crate) fn feed<F: Hosted>(point: &Point, frames: &[quorumbench_protocols::Fr
 fn as_cluster<F: Hosted>(point: &Point) -> Point {
     let mut point = remote::of(point).map_or_else(|| point.on_cores(1, core_ids().len()), |all| all.as_cluster(point));
     point.batch.bytes = F::max_body(&point);
+    // These size the transport's send queues, which must take the messages of many nodes at once.
+    point.batch.window = point.batch.window.max(F::queued_frames(&point) / Config::MAX_WINDOWS_BEHIND);
+    point.load.payload = point.load.payload.max(point.batch.bytes);
     point
 }
 

@@ -181,6 +181,13 @@ fn worst_case(miss: &Miss) -> String {
                 values::with_unit(figure, value)
             )
         }
+        Cause::Unproven { value, bound, trials } => {
+            let [value, bound] = [value, bound].map(|share| figure.text(share));
+            format!(
+                "{name} is {value}{place}, but {} trials only prove {bound}; raise the trials",
+                thousands(trials as f64)
+            )
+        }
         Cause::NeverEnded => format!("{name} never reached a finite value{place}"),
         Cause::UnfinishedTrials => format!("{name} was not reached in every trial{place}"),
         Cause::NotMeasured | Cause::Overloaded => format!("there is no value of {}{place}", figure.as_absent()),
@@ -238,9 +245,10 @@ fn basis(basis: &Basis) -> Vec<Entry> {
         _ if fewest == most => format!("{most} {noun}s"),
         _ => format!("up to {most} {noun}s"),
     };
+    let up_to = basis.most_trials.map(|most| format!(" to {}", thousands(most as f64))).unwrap_or_default();
     match basis.trials {
-        Some(trials) if most == 1 => amount = format!("{} trials", thousands(trials as f64)),
-        Some(trials) => amount = format!("{amount} of {} trials", thousands(trials as f64)),
+        Some(trials) if most == 1 => amount = format!("{}{up_to} trials", thousands(trials as f64)),
+        Some(trials) => amount = format!("{amount} of {}{up_to} trials", thousands(trials as f64)),
         None if most == 1 && basis.has_ratio_of_one_seed => amount += ", so ratios have no interval",
         None => {}
     }
@@ -274,9 +282,10 @@ fn precision(basis: &Basis) -> Option<String> {
 fn caveat(caveat: &Caveat) -> String {
     match *caveat {
         Caveat::NoNic { axis, is_simulated } => {
-            let more = if axis == "fanout" { "a larger fan-out" } else { "another replica" };
+            let (more, cost) =
+                if axis == "fanout" { ("a larger fan-out", "time") } else { ("another replica", "bandwidth") };
             let remedy = if is_simulated { "set network.nic" } else { "simulate with transport=sim and network.nic" };
-            format!("nodes have no NIC here, so {more} costs a sender no bandwidth; {remedy}")
+            format!("nodes have no NIC here, so {more} costs a sender no {cost}; {remedy}")
         }
         Caveat::MaxThroughputWithoutFaults => {
             "requests failed at every rate, so max throughput was measured without faults, and latency with them".into()

@@ -4,7 +4,7 @@ use quorumbench_harness::sorting::SharedSort;
 
 use super::labels::{self, LANE_HEIGHT};
 use super::sheet::{PALETTE, PAPER, Pen, Place, SMALL, SOFT, Sheet};
-use crate::analysis::report::document::{Chart, ChartSeries, Dot, LegendEntry};
+use crate::analysis::report::document::{Chart, ChartSeries, Dot, LegendEntry, ReportUnit};
 use crate::analysis::report::style::Style;
 
 /// A chart, and the area between its axes.
@@ -30,6 +30,7 @@ impl Plane<'_> {
             self.draw_arrows(sheet, series);
         }
         self.draw_markers(sheet);
+        self.draw_captions(sheet);
     }
 
     pub(super) fn place(&self, x: f64, y: f64) -> Place {
@@ -153,6 +154,22 @@ impl Plane<'_> {
         }
     }
 
+    /// Writes the setting of each dot beside it, where there is room. Only a chart over a cost in bytes has no axis for that.
+    fn draw_captions(&self, sheet: &mut Sheet) {
+        let [width, height] = CAPTION_SIZE;
+        let mut taken: Vec<Place> = Vec::new();
+        let dots = self.chart.series.iter().rev().flat_map(|series| &series.dots);
+        for dot in dots.filter(|_| self.chart.x.unit == ReportUnit::Bytes) {
+            let Some((_, caption)) = dot.label.split_once('=') else { continue };
+            let [x, y] = self.place(dot.x, dot.y);
+            let x = x.min(self.left + self.width - 6.0 * caption.len() as f64);
+            if taken.iter().all(|[left, top]| (left - x).abs() > width || (top - y).abs() > height) {
+                taken.push([x, y]);
+                sheet.text([x + 3.0, y - 6.0], caption, SMALL);
+            }
+        }
+    }
+
     /// Returns the dots that get a marker. Dense lines take turns, and need none without a rival.
     fn marked<'s>(&self, series: &'s ChartSeries) -> impl Iterator<Item = &'s Dot> {
         let count = series.dots.len();
@@ -165,6 +182,8 @@ impl Plane<'_> {
 }
 
 pub(super) const MARKER_SIZE: f64 = 3.0;
+/// The room that a caption keeps free of others.
+const CAPTION_SIZE: [f64; 2] = [36.0, 24.0];
 /// Distance between a panel and the labels above it.
 pub(super) const HEADROOM: f64 = 14.0;
 /// Area that a marker gains for each that covers it, as a multiple of its own.

@@ -26,21 +26,24 @@ impl Point {
         if !self.gossips_over_links() {
             return 1.0;
         }
-        let cycles = f64::from(TRIPS) * trip(self).as_secs_f64() / self.gossip.interval.as_secs_f64();
+        let cycles = f64::from(TRIPS) * self.gossip_trip().as_secs_f64() / self.gossip.interval.as_secs_f64();
         (1.0 + cycles) / (1.0 - self.network.usual.loss).powi(TRIPS.cast_signed())
     }
-}
 
-/// Estimates the longest one-way trip between two nodes, rounded up to a microsecond.
-fn trip(point: &Point) -> Duration {
-    let usual = &point.network.usual;
-    let bytes = (Head::BYTES + point.gossip.payload) as f64;
-    let line = usual.bandwidth.map_or(0.0, |bandwidth| bytes / bandwidth as f64);
-    let card_ns = point.card().map_or(0, |card| card_ns(bytes as u64, card) * point.gossip.fanout as u64);
-    let held_back = usual.reorder_delay.mul_f64(usual.reorder);
-    let way =
-        point.longest_way() + usual.jitter + held_back + Duration::from_secs_f64(line) + Duration::from_nanos(card_ns);
-    Duration::from_micros(way.as_nanos().div_ceil(1000) as u64)
+    /// Estimates the longest one-way trip between two nodes, rounded up to a microsecond.
+    pub(crate) fn gossip_trip(&self) -> Duration {
+        let usual = &self.network.usual;
+        let bytes = (Head::BYTES + self.gossip.payload) as f64;
+        let line = usual.bandwidth.map_or(0.0, |bandwidth| bytes / bandwidth as f64);
+        let card_ns = self.card().map_or(0, |card| card_ns(bytes as u64, card) * self.gossip.fanout as u64);
+        let held_back = usual.reorder_delay.mul_f64(usual.reorder);
+        let way = self.longest_way()
+            + usual.jitter
+            + held_back
+            + Duration::from_secs_f64(line)
+            + Duration::from_nanos(card_ns);
+        Duration::from_micros(way.as_nanos().div_ceil(1000) as u64)
+    }
 }
 
 /// Finds a property of the links that gossip does not support.
@@ -85,14 +88,14 @@ fn trees_keep_connections(point: &Point) -> Option<Conflict> {
 /// cycle, and may send it in the middle.
 fn answers_come_in_time(point: &Point) -> Option<Conflict> {
     let (interval, limit) = (point.gossip.interval, point.gossip.connection_limit?);
-    let least = 4 * trip(point);
+    let least = 4 * point.gossip_trip();
     (interval < least).then(|| Conflict {
         keys: [&CONNECTION_LIMIT, &INTERVAL],
         message: format!(
             "{CONNECTION_LIMIT} {limit} with {INTERVAL} {} over links of about {} one way: a connection request gets \
              no response within its cycle",
             duration_text(interval),
-            duration_text(trip(point))
+            duration_text(point.gossip_trip())
         ),
         help: format!("set {INTERVAL} to at least {}, or leave the limit out", duration_text(least)),
     })

@@ -4,22 +4,34 @@ use std::time::Duration;
 
 use quorumbench_protocols::gossip::{Acts, Interest};
 
+use crate::families::gossip::broadcast::Broadcast;
 use crate::families::gossip::keys::TRIALS;
 use crate::families::gossip::settings::{Gossip, PartnerChoice, Style};
 use crate::spec::conflict::Conflict;
+use crate::spec::keys::{DURATION, NODES, RATE};
 use crate::spec::{Point, Rounds, TransportName};
+use crate::text::rate_text;
 use crate::trials::limits::too_long;
 
 impl Gossip {
     /// Estimates the time for all trials, to the order of magnitude.
     pub fn takes(&self, point: &Point) -> Duration {
+        if let Some(broadcast) = Broadcast::of(point) {
+            return broadcast.takes();
+        }
         let cluster = &point.cluster;
         let trial_ns = match cluster.transport {
             TransportName::Population => self.contacts_ns(cluster.nodes, 1.0) + self.wheels_ns(cluster.nodes),
             // A contact is a few messages between state machines, and each new partner is compared with those chosen before.
             TransportName::Sim => {
                 let crowded = 1.0 + (self.fanout as f64 / 32.0).powi(2);
-                self.contacts_ns(cluster.nodes, 50.0 * crowded) * point.stretch()
+                let cycles = self.cycles(cluster.nodes) * point.stretch();
+                if self.only_pushes() && self.interest == Interest::Blind {
+                    // Slow links add no messages here, but each cycle ends with a look at every node.
+                    self.contacts_ns(cluster.nodes, 50.0 * crowded) + cycles * cluster.nodes as f64
+                } else {
+                    self.contacts_ns(cluster.nodes, 50.0 * crowded) * point.stretch()
+                }
             }
             // A trial waits for its cycles, after a short start-up; a tree has only one broadcast.
             _ => {
@@ -63,6 +75,10 @@ impl Gossip {
         (cycles + backup + absence).min(most)
     }
 
+    fn only_pushes(&self) -> bool {
+        self.style == Style::Rumor && !self.exchange.pulls() && !self.has_digests() && self.newcomers == 0
+    }
+
     /// Turns in which a node spreads a rumor. With feedback, it learns nothing from lost messages, and nothing yet from
     /// those in flight.
     fn turns_of_interest(&self) -> f64 {
@@ -80,9 +96,7 @@ impl Gossip {
             // Updates, announcements and grafts, over every link.
             Style::Plumtree => 2.0 * (self.view_size * self.broadcasts) as f64,
             // With push alone, a node acts only in its own turns, which are few.
-            Style::Rumor if !self.exchange.pulls() && !self.has_digests() && self.newcomers == 0 => {
-                self.turns_of_interest().min(self.cycles(nodes))
-            }
+            _ if self.only_pushes() => self.turns_of_interest().min(self.cycles(nodes)),
             _ => self.cycles(nodes),
         };
         // A simple contact takes a few nanoseconds, others a cache miss.
@@ -111,9 +125,58 @@ impl Gossip {
     }
 }
 
-pub(super) fn conflict(point: &Point) -> Option<Conflict> {
-    too_long(point, point.gossip.takes(point), &TRIALS, point.gossip.trials)
+impl Broadcast<'_> {
+    fn takes(&self) -> Duration {
+        let (gossip, nodes) = (&self.point.gossip, self.point.cluster.nodes as f64);
+        let views_s = if gossip.is_partial() { 30e-6 * nodes } else { 0.0 };
+        let update_s = nodes * self.copies() * if self.eager.is_some() { 1e-6 } else { 0.4e-6 };
+        let seconds = match (self.rate, self.point.is_virtual()) {
+            (Some(_), true) => views_s + self.updates() * update_s,
+            (Some(_), false) => views_s + self.phases().total().as_secs_f64(),
+            (None, true) => gossip.trials as f64 * (views_s + gossip.rumors as f64 * update_s),
+            (None, false) => {
+                let backlog_s = self.capacity().map_or(0.0, |capacity| gossip.rumors as f64 / capacity);
+                gossip.trials as f64
+                    * (2.0 * views_s + backlog_s + (self.spreading_time() + 2 * gossip.interval).as_secs_f64())
+            }
+        };
+        Duration::try_from_secs_f64(seconds).unwrap_or(Duration::MAX)
+    }
+
+    /// Returns the updates of a stream. A simulated curve stands for one at its max throughput.
+    fn updates(&self) -> f64 {
+        let rate = if self.point.has_auto_rate() { self.capacity() } else { self.rate };
+        rate.unwrap_or_default() * self.phases().total().as_secs_f64()
+    }
 }
+
+pub(super) fn conflict(point: &Point) -> Option<Conflict> {
+    let takes = point.gossip.takes(point);
+    let Some(stream) = Broadcast::of(point).filter(|broadcast| broadcast.rate.is_some()) else {
+        return too_long(point, takes, &TRIALS, point.gossip.trials);
+    };
+    let (updates, nodes) = (stream.updates(), point.cluster.nodes);
+    let minutes = takes.as_secs_f64() / 60.0 * if point.has_auto_rate() { POINTS_PER_CURVE } else { 1.0 };
+    let why = match () {
+        () if point.is_virtual() && minutes > 60.0 => {
+            format!("would take about {} minutes to simulate", rate_text(minutes))
+        }
+        () if !point.has_auto_rate() && updates * nodes.max(16) as f64 > MAX_SEEN_BITS => {
+            "would take several GiB".into()
+        }
+        () => return None,
+    };
+    Some(Conflict {
+        keys: [&RATE, &NODES],
+        message: format!("a stream of {} updates among {NODES} {nodes} {why}", rate_text(updates)),
+        help: format!("lower {DURATION}, {NODES} or {RATE}; the max throughput hardly depends on the number of nodes"),
+    })
+}
+
+/// The work for a curve, in points at its max throughput.
+const POINTS_PER_CURVE: f64 = 10.0;
+/// Most updates times nodes of a stream. With it, the numbers of the updates fit into 32 bits too.
+const MAX_SEEN_BITS: f64 = 1.6e10;
 
 #[cfg(test)]
 mod tests {

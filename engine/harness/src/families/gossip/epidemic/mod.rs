@@ -13,8 +13,7 @@ use std::sync::atomic::AtomicBool;
 use quorumbench_protocols::gossip::{self, Backup, GossipConfig, Mongering};
 use quorumbench_protocols::{Nanos, NodeId, Prng};
 
-use crate::families::gossip::population::{TrialProgress, epidemic_of, places, stages};
-use crate::families::gossip::results::Reach;
+use crate::families::gossip::population::{Summary, TrialProgress, TrialTimes, epidemic_of, places, stages};
 use crate::results::Epidemic;
 use crate::spec::{Gossip, Judging, PartnerChoice, Rounds, Style};
 
@@ -32,20 +31,23 @@ pub fn epidemic(
     interrupted: &AtomicBool,
     progress: &mut dyn FnMut(TrialProgress),
 ) -> Option<Epidemic> {
-    with_reach(nodes, gossip, seed, threads, interrupted, progress).map(|(epidemic, _)| epidemic)
+    summary(nodes, gossip, seed, threads, interrupted, progress).map(|summary| summary.epidemic)
 }
 
-pub(super) fn with_reach(
+pub(super) fn summary(
     nodes: usize,
     gossip: &Gossip,
     seed: u64,
     threads: usize,
     interrupted: &AtomicBool,
     progress: &mut dyn FnMut(TrialProgress),
-) -> Option<(Epidemic, Reach)> {
+) -> Option<Summary> {
     epidemic_of(nodes, gossip, seed, threads, interrupted, progress, &|| {
         let mut world = VirtualTime::new(nodes, gossip);
-        move |prng, go_on: &dyn Fn() -> bool| world.trial(prng, go_on)
+        move |prng, go_on: &dyn Fn() -> bool| {
+            let trial = world.trial(prng, go_on)?;
+            Some((TrialTimes::recorded(nodes, gossip, &trial, &world.timings()), trial))
+        }
     })
 }
 

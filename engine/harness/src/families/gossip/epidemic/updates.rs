@@ -5,7 +5,7 @@ use quorumbench_protocols::gossip::message::Message;
 use quorumbench_protocols::{Head, NodeId, Prng, Slot};
 use rustc_hash::FxHashMap;
 
-use crate::families::gossip::population::{EpidemicTrial, Members, PARTS, add_each};
+use crate::families::gossip::population::{EpidemicTrial, Members, PARTS, Timings, add_each};
 use crate::spec::{Gossip, Rounds};
 
 /// All updates that spread at the same time.
@@ -22,6 +22,7 @@ pub(crate) struct Updates {
     digests: u64,
     /// Plumtree messages without an update.
     control: u64,
+    timings: Timings,
 }
 
 const ORIGIN: NodeId = NodeId(0);
@@ -39,11 +40,12 @@ impl Updates {
         let indices = (0..origins.len()).map(|index| (number(index), index)).collect();
         let parts = if rules.rounds == Rounds::Asynchronous { PARTS as u64 } else { 1 };
         let seen = vec![EpidemicTrial { parts, ..EpidemicTrial::default() }; origins.len()];
-        Self { origins, indices, seen, founders, digests: 0, control: 0 }
+        Self { origins, indices, seen, founders, digests: 0, control: 0, timings: Timings::new(rules.rumors) }
     }
 
     /// Counts a message that is sent. Returns false if it is lost, which happens to a share `loss` of the updates.
     pub(crate) fn send(&mut self, head: &Head, loss: f64, prng: &mut Prng) -> bool {
+        self.timings.bytes += Head::BYTES as u64 + u64::from(head.body_len);
         self.digests += u64::from(Message::is_digest(head));
         self.control += u64::from(Message::is_control(head));
         let Some(number) = Message::update(head) else { return true };
@@ -56,6 +58,7 @@ impl Updates {
     /// Counts an arrival at `node`, at the time `after` the start of the first cycle, where cycles take `interval`.
     pub(crate) fn arrived(&mut self, node: NodeId, number: Slot, after: u64, interval: u64) {
         let Some(&index) = self.indices.get(&number) else { return };
+        self.timings.arrivals_ns[index].push(after);
         let trial = &mut self.seen[index];
         let part = (u128::from(after) * u128::from(trial.parts) / u128::from(interval)) as usize;
         trial.arrivals.resize(trial.arrivals.len().max(part + 1), 0);
@@ -63,6 +66,17 @@ impl Updates {
         if node.0 as usize >= self.founders {
             trial.newcomer_arrivals.push(part);
         }
+    }
+
+    /// Records that a message left or arrived at this time after the start of the first cycle.
+    pub(crate) fn active_at(&mut self, after: u64) {
+        self.timings.end_ns = after;
+    }
+
+    /// Returns the timings so far, where cycles take `interval`.
+    pub(crate) fn timings(&self, interval: u64) -> Timings {
+        let end_ns = self.timings.end_ns.next_multiple_of(interval.div_ceil(self.seen[0].parts));
+        Timings { end_ns, ..self.timings.clone() }
     }
 
     /// Returns the index of the update with this number.
@@ -84,6 +98,7 @@ impl Updates {
     /// Starts the next broadcast: new updates with the same origins, and all counts at zero.
     pub(crate) fn begin_again(&mut self, nodes: usize) {
         self.control = 0;
+        self.timings = Timings::new(self.seen.len());
         self.indices = self.indices.drain().map(|(number, index)| (Slot(number.0 + nodes as u64), index)).collect();
         self.seen.iter_mut().for_each(|seen| *seen = EpidemicTrial { parts: seen.parts, ..EpidemicTrial::default() });
     }

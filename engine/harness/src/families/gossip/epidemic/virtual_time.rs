@@ -7,7 +7,7 @@ use quorumbench_protocols::gossip::message::Message;
 use quorumbench_protocols::{Frame, Head, Input, Nanos, NodeId, Outbox, Payload, Prng, Transmit};
 
 use super::{Rules, Trips, Updates};
-use crate::families::gossip::population::{EpidemicTrial, Members};
+use crate::families::gossip::population::{EpidemicTrial, Members, Timings};
 use crate::spec::{Gossip, Style};
 
 /// Nodes that run one epidemic after the other in virtual time.
@@ -84,6 +84,16 @@ impl<'a> VirtualTime<'a> {
             }
         }
         Some(self.updates.trial(&self.members, &self.overlay))
+    }
+
+    /// Returns the timings of the last trial, as if cycles had the length of the config.
+    pub(super) fn timings(&self) -> Timings {
+        let mut timings = self.updates.timings(CYCLE);
+        let scale = self.gossip.interval.as_nanos() as f64 / CYCLE as f64;
+        for ns in timings.arrivals_ns.iter_mut().flatten().chain([&mut timings.end_ns]) {
+            *ns = (*ns as f64 * scale) as u64;
+        }
+        timings
     }
 
     /// Creates new nodes that know nothing. Returns `None` if `go_on` stopped it.
@@ -211,6 +221,9 @@ impl<'a> VirtualTime<'a> {
             if let Some(after) = now.0.checked_sub(self.first * CYCLE) {
                 self.updates.arrived(id, delivery.slot, after, CYCLE);
             }
+        }
+        if !self.out.transmits.is_empty() {
+            self.updates.active_at(now.0.saturating_sub(self.first * CYCLE));
         }
         self.trips.depart(now);
         for Transmit { head, body, .. } in self.out.transmits.drain(..) {

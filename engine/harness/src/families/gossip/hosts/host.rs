@@ -8,9 +8,10 @@ use quorumbench_protocols::gossip::message::Message;
 use quorumbench_protocols::gossip::{Gossip as Node, GossipConfig};
 use quorumbench_protocols::{Frame, Head, Input, Nanos, NodeId, Outbox, Payload, Prng, Recipients, Transmit};
 
+use super::meter::Observed;
 use super::progress::{HostProgress, Progress};
 use crate::families::gossip::epidemic::{Rules, Updates, refusal};
-use crate::families::gossip::population::{EpidemicTrial, Members};
+use crate::families::gossip::population::Members;
 use crate::spec::Point;
 use crate::trials::hosts::{Checkpoint, Handler, HostOutput, LOOK_NS, Plan, Record};
 use crate::trials::links::Links;
@@ -43,7 +44,7 @@ pub(crate) struct Host<'a> {
     out: Outbox,
     woke_at: Nanos,
     progress: HostProgress,
-    record: Record<EpidemicTrial>,
+    record: Record<Observed>,
 }
 
 impl<'a> Host<'a> {
@@ -71,7 +72,8 @@ impl<'a> Host<'a> {
             turns: Queue::new(),
             updates: Updates::new(nodes, &point.gossip, &mut prng),
             churn: prng.fork(CHURN),
-            links: Links::of(point, prng.fork(LINKS).fork(id.into()).next_u64()),
+            links: Links::of(point, prng.fork(LINKS).fork(id.into()).next_u64())
+                .map(|links| links.sharing(|head| Message::update(head).is_some())),
             prng: prng.fork(id.into()),
             here: VecDeque::new(),
             transmits: Vec::new(),
@@ -149,8 +151,9 @@ impl<'a> Host<'a> {
     fn hear(&mut self, now: Nanos, mut frame: Frame) {
         if tells(&frame.head) {
             self.progress.received += 1;
-            // A small body that is kept gets its own memory, which frees the whole receive buffer.
-            if frame.body.len() < SMALL {
+            // A body that is kept gets its own memory. Otherwise the nodes would use up the transport's receive buffers.
+            let node = self.members.get((Message::recipient(&frame.head).0 / self.hosts()) as usize);
+            if node.zip(Message::update(&frame.head)).is_some_and(|(node, number)| !node.knows(number)) {
                 frame.body = Bytes::from(frame.body.pieces().concat()).into();
             }
         }
@@ -214,6 +217,9 @@ impl<'a> Host<'a> {
                 self.record.last_ns = self.record.last_ns.max(after);
             }
         }
+        if matches!(input, Input::Frame(_)) || !self.out.transmits.is_empty() {
+            self.updates.active_at(now.saturating_since(self.first_cycle));
+        }
         let mut said = std::mem::take(&mut self.out.transmits);
         said.drain(..).for_each(|Transmit { head, body, .. }| self.say(now, Frame { head, body }));
         self.out.transmits = said;
@@ -246,7 +252,8 @@ impl<'a> Host<'a> {
     }
 
     fn checkpoint(&mut self) -> Checkpoint<Progress> {
-        let observed = self.updates.trial(&self.members, &self.overlay);
+        let trial = self.updates.trial(&self.members, &self.overlay);
+        let observed = Observed { trial, timings: self.updates.timings(self.interval()), ..Observed::default() };
         let passed = self.links.as_ref().map(Links::passed).unwrap_or_default();
         let status = HostProgress {
             alive: self.overlay.alive(),
@@ -309,12 +316,9 @@ fn tells(head: &Head) -> bool {
     Message::update(head).is_some() || Message::is_control(head)
 }
 
-/// Size in bytes below which updates are copied out of the receive buffer.
-const SMALL: usize = 16 << 10;
-
 /// Random streams for crashes and joins, and for the links. They differ from every host's id.
 const CHURN: u64 = u64::MAX;
-const LINKS: u64 = u64::MAX - 1;
+pub(super) const LINKS: u64 = u64::MAX - 1;
 
 /// Most time between two wake-ups that counts as running. For the rest of a longer gap, the host stood still.
-const MAX_RUNNING_GAP_NS: u64 = 4 * LOOK_NS;
+pub(super) const MAX_RUNNING_GAP_NS: u64 = 4 * LOOK_NS;

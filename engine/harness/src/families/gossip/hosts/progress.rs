@@ -2,14 +2,15 @@
 
 use std::time::Duration;
 
-use quorumbench_protocols::Nanos;
+use quorumbench_protocols::{Frame, Nanos};
 use serde::{Deserialize, Serialize};
 
+use super::broadcasters::Broadcasters;
 use super::host::Host;
-use crate::families::gossip::epidemic::together;
-use crate::families::gossip::population::EpidemicTrial;
+use super::meter::Observed;
+use crate::families::gossip::broadcast::Broadcast;
 use crate::spec::{Gossip, Point, TransportName};
-use crate::trials::hosts::{Hosted, Plan};
+use crate::trials::hosts::{Handler, HostOutput, Hosted, Plan};
 
 /// The conductor's view of a trial.
 #[derive(Debug)]
@@ -43,10 +44,32 @@ pub(crate) struct HostProgress {
     pub(super) ran_ns: u64,
 }
 
+/// The nodes of a host, of either kind.
+pub(crate) enum Nodes<'a> {
+    Epidemic(Box<Host<'a>>),
+    Broadcast(Box<Broadcasters<'a>>),
+}
+
+impl Handler<Progress> for Nodes<'_> {
+    fn handle(&mut self, clock: &impl Fn() -> Nanos, inbox: &mut Vec<Frame>, output: &mut HostOutput<Progress>) {
+        match self {
+            Self::Epidemic(host) => host.handle(clock, inbox, output),
+            Self::Broadcast(host) => host.handle(clock, inbox, output),
+        }
+    }
+
+    fn next_at(&self) -> Nanos {
+        match self {
+            Self::Epidemic(host) => host.next_at(),
+            Self::Broadcast(host) => host.next_at(),
+        }
+    }
+}
+
 impl Hosted for Progress {
-    type Observed = EpidemicTrial;
+    type Observed = Observed;
     type Status = HostProgress;
-    type Host<'a> = Host<'a>;
+    type Host<'a> = Nodes<'a>;
 
     fn new(point: &Point) -> Self {
         let patience = if point.cluster.transport == TransportName::Quic { DATAGRAM_PATIENCE } else { STREAM_PATIENCE };
@@ -58,21 +81,32 @@ impl Hosted for Progress {
         }
     }
 
-    fn host<'a>(id: u32, point: &'a Point, plan: &Plan, clock: &impl Fn() -> Nanos) -> Host<'a> {
-        Host::new(id, point, plan, clock)
+    fn host<'a>(id: u32, point: &'a Point, plan: &Plan, clock: &impl Fn() -> Nanos) -> Nodes<'a> {
+        match Broadcast::of(point) {
+            Some(broadcast) => Nodes::Broadcast(Box::new(Broadcasters::new(id, broadcast, plan))),
+            None => Nodes::Epidemic(Box::new(Host::new(id, point, plan, clock))),
+        }
     }
 
     fn cycle(point: &Point) -> Duration {
         point.gossip.interval
     }
 
-    fn together(one: &EpidemicTrial, other: &EpidemicTrial) -> EpidemicTrial {
-        together(one, other)
+    fn together(one: &Observed, other: &Observed) -> Observed {
+        one.plus(other)
     }
 
     fn max_body(point: &Point) -> usize {
-        // A digest takes eight bytes per rumor.
-        point.gossip.payload.max(8 * point.gossip.rumors)
+        match Broadcast::of(point) {
+            Some(broadcast) => broadcast.updates_per_message() * broadcast.entry_bytes(),
+            // A digest takes eight bytes per rumor.
+            None => point.gossip.payload.max(8 * point.gossip.rumors),
+        }
+    }
+
+    fn queued_frames(point: &Point) -> usize {
+        let updates = if point.is_stream() { STREAM_UPDATES } else { point.gossip.rumors };
+        point.cluster.nodes * point.gossip.fanout * updates / point.cluster.replicas
     }
 
     fn extra_node_ns(point: &Point) -> u64 {
@@ -114,6 +148,8 @@ fn are_settled(hosts: &[&HostProgress], is_quiet: bool) -> bool {
     known.all(|known| known == hosts[0].alive || is_quiet && known == 0)
 }
 
+/// The updates of a stream that the send queues have room for.
+const STREAM_UPDATES: usize = 1000;
 /// Time added for the view of each node; every host builds all views.
 const VIEW_NS: u64 = 60_000;
 /// Least time after which an update in a QUIC datagram counts as lost.

@@ -24,7 +24,9 @@ fn point(cluster: &str, network: &str, gossip: &str) -> Point {
 impl Trials<Progress> {
     fn epidemic(&self) -> Epidemic {
         let mut tally = Tally::new(self.point.cluster.nodes, &self.point.gossip);
-        self.records.iter().enumerate().for_each(|(index, record)| tally.add(index, &record.observed));
+        self.records.iter().enumerate().for_each(|(index, record)| {
+            tally.add(index, &record.observed.trial, super::times(&self.point, &record.observed));
+        });
         tally.epidemic()
     }
 }
@@ -50,7 +52,7 @@ fn push_pull_reaches_150_nodes_in_about_seven_rounds() {
     assert!((6.0..8.0).contains(&epidemic.rounds_last.mean), "log3 n + log2 ln n is 7: {epidemic:?}");
     assert!((0.62..0.72).contains(&real.travelled), "two of three nodes are elsewhere: {real:?}");
     for record in &trials.records {
-        assert_eq!(record.turns, 150 * record.observed.last(), "a trial ends with the round of the last arrival");
+        assert_eq!(record.turns, 150 * record.observed.trial.last(), "a trial ends with the round of the last arrival");
     }
 }
 
@@ -133,7 +135,7 @@ fn links_in_virtual_time_are_those_of_hosts() {
             "cluster = {{ protocol = 'gossip', transport = 'sim', nodes = 40 }}\nnetwork = {{ {network} }}\n\
              gossip = {{ interval = '20ms', {gossip} }}"
         ));
-        in_virtual_time(&point, 2, 1, &AtomicBool::new(false), &mut |_| ()).expect("it ends").0.0
+        in_virtual_time(&point, 2, 1, &AtomicBool::new(false), &mut |_| ()).expect("it ends").epidemic
     };
     assert_agree(network, &seen, &computed(network));
     assert!(seen.rounds_last.mean > 1.5 * computed("").rounds_last.mean, "{seen:?}");
@@ -144,14 +146,14 @@ fn a_node_that_joins_has_its_turns() {
     // By pull, a node only gets the update in a turn of its own.
     let gossip = "style = 'anti-entropy', exchange = 'pull', newcomers = 3, newcomers_after = 2, trials = 1";
     let record = run(&point("transport = 'mem', nodes = 12, hosts = 2", "", gossip)).records.remove(0);
-    assert_eq!((record.observed.reached(), record.turns), (12, 12 * record.observed.last() - 3 * 2));
+    assert_eq!((record.observed.trial.reached(), record.turns), (12, 12 * record.observed.trial.last() - 3 * 2));
 }
 
 #[test]
 fn a_contact_with_a_crashed_node_ends_and_the_next_begins() {
     let gossip = "style = 'anti-entropy', exchange = 'push-pull', fanout = 3, crash = 0.2, trials = 3";
     for record in run(&point("transport = 'mem', nodes = 30, hosts = 2", "", gossip)).records {
-        assert!(record.observed.down > 0 && record.observed.contacts == 3 * record.turns, "{record:?}");
+        assert!(record.observed.trial.down > 0 && record.observed.trial.contacts == 3 * record.turns, "{record:?}");
     }
 }
 
@@ -174,7 +176,7 @@ fn a_frame_leaves_its_link_when_it_is_due() {
     let link = trials.real().link.expect("shaped links");
     assert_eq!((link.frames, link.late_ns.count, link.late_ns.max), (87, 87, 0));
     // The origin has its turn in the first 10 ms.
-    assert!(trials.records.iter().all(|record| record.observed.arrivals == [0, 0, 29]), "{:?}", trials.records);
+    assert!(trials.records.iter().all(|record| record.observed.trial.arrivals == [0, 0, 29]), "{:?}", trials.records);
 }
 
 #[test]
@@ -203,8 +205,8 @@ fn a_host_that_begins_a_trial_late_counts_a_stall() {
     let trials =
         Trials::<Progress>::run(&point, &Conditions { stalled_hosts: 0..1, host_stall, ..Conditions::default() });
     let record = &trials.records[0];
-    assert!(record.observed.last() > 5, "the origin got its update five rounds late: {record:?}");
-    assert_eq!((record.observed.reached(), record.late_turns, record.stalls), (10, 0, 1));
+    assert!(record.observed.trial.last() > 5, "the origin got its update five rounds late: {record:?}");
+    assert_eq!((record.observed.trial.reached(), record.late_turns, record.stalls), (10, 0, 1));
 }
 
 #[test]
@@ -216,7 +218,7 @@ fn a_trial_waits_for_a_stalled_host() {
         let conditions =
             Conditions { stalled_hosts: 1..2, host_stall: start..start + STALL_NS, ..Conditions::default() };
         let trials = Trials::<Progress>::run(&point, &conditions);
-        assert_eq!(trials.records[0].observed.reached(), 10, "{transport}");
+        assert_eq!(trials.records[0].observed.trial.reached(), 10, "{transport}");
         // The updates arrive in the first cycle after the stall, and the trial ends with that cycle.
         assert_eq!(trials.ended_at, start + STALL_NS + 20 * MS, "{transport}");
     }
@@ -231,7 +233,11 @@ fn a_stall_of_the_process_at_any_moment_loses_no_update() {
     let conditions = Conditions { trip_ns: Some(5 * MS), ..Conditions::default() };
     for (reading, trials) in with_each_stall(&point, &conditions) {
         let record = &trials.records[0];
-        assert_eq!((record.observed.reached(), record.observed.sent, record.strays), (2, 2, 0), "reading {reading}");
+        assert_eq!(
+            (record.observed.trial.reached(), record.observed.trial.sent, record.strays),
+            (2, 2, 0),
+            "reading {reading}"
+        );
     }
 }
 
@@ -239,7 +245,7 @@ fn a_stall_of_the_process_at_any_moment_loses_no_update() {
 fn a_stall_of_the_process_at_any_moment_records_no_crash_before_the_arrival() {
     let gossip = "style = 'anti-entropy', exchange = 'push-pull', crash = 0.15, trials = 1";
     let point = point("transport = 'mem', nodes = 6, hosts = 2", "", gossip);
-    assert!(run(&point).records[0].observed.last() > 0, "the origin lives long enough to send");
+    assert!(run(&point).records[0].observed.trial.last() > 0, "the origin lives long enough to send");
     for (reading, trials) in with_each_stall(&point, &Conditions::default()) {
         let curve = trials.epidemic().curve;
         assert!(curve.iter().all(|share| (0.0..=1.0).contains(share)), "reading {reading}: {curve:?}");
@@ -252,7 +258,7 @@ fn a_lost_update_is_given_up_after_2_s_or_100_ms_over_quic() {
         let cluster = format!("transport = '{transport}', nodes = 10, hosts = 2");
         let point = point(&cluster, "", "style = 'direct-mail', trials = 1");
         let trials = Trials::<Progress>::run(&point, &Conditions { trip_ns: None, ..Conditions::default() });
-        assert_eq!(trials.records[0].observed.reached(), 5, "{transport}: the nodes of the origin's host");
+        assert_eq!(trials.records[0].observed.trial.reached(), 5, "{transport}: the nodes of the origin's host");
         let took_ns = trials.ended_at.saturating_since(first_cycle::<Progress>(&point));
         assert!((patience_ns..=patience_ns + 40 * MS).contains(&took_ns), "{transport}: {took_ns}");
     }

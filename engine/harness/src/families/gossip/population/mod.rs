@@ -37,6 +37,7 @@ mod places;
 mod plumtree;
 mod spread;
 mod theory;
+mod timed;
 mod trial;
 mod trials;
 mod trips;
@@ -55,10 +56,11 @@ pub(crate) use asynchronous::PARTS;
 pub(crate) use median::stages;
 pub(crate) use members::Members;
 pub(crate) use places::places;
+pub(crate) use timed::{Timings, TrialTimes};
 pub use trial::EpidemicTrial;
 #[doc(hidden)]
 pub use trial::EpidemicTrial as Trial;
-pub(crate) use trials::{Tally, add_each, epidemic_of, with_reach};
+pub(crate) use trials::{Summary, Tally, add_each, epidemic_of, summary};
 pub use trials::{TrialProgress, epidemic};
 
 /// See [`TrialProgress`].

@@ -6,8 +6,8 @@ use std::sync::atomic::AtomicBool;
 use quorumbench_protocols::Prng;
 
 use super::newcomers::{self, Arrivals};
-use super::{EpidemicTrial, Population, theory};
-use crate::families::gossip::results::Reach;
+use super::{EpidemicTrial, Population, TrialTimes, theory};
+use crate::families::gossip::results::{Reach, Timed};
 use crate::results::{Epidemic, Spread};
 use crate::spec::{Gossip, Style};
 use crate::trials::parallel;
@@ -19,6 +19,13 @@ pub struct TrialProgress {
     pub finished: usize,
     /// Finished trials in which the graph of possible partners was in several parts.
     pub split: usize,
+}
+
+/// The combined results of a point's trials.
+pub(crate) struct Summary {
+    pub(crate) epidemic: Epidemic,
+    pub(crate) reach: Reach,
+    pub(crate) timed: Timed,
 }
 
 /// Runs `gossip.trials` epidemics on `threads` threads. The randomness of each follows from `seed` and its number, so the
@@ -33,26 +40,29 @@ pub fn epidemic(
     interrupted: &AtomicBool,
     progress: &mut dyn FnMut(TrialProgress),
 ) -> Option<Epidemic> {
-    with_reach(nodes, gossip, seed, threads, interrupted, progress).map(|(epidemic, _)| epidemic)
+    summary(nodes, gossip, seed, threads, interrupted, progress).map(|summary| summary.epidemic)
 }
 
-pub(crate) fn with_reach(
+pub(crate) fn summary(
     nodes: usize,
     gossip: &Gossip,
     seed: u64,
     threads: usize,
     interrupted: &AtomicBool,
     progress: &mut dyn FnMut(TrialProgress),
-) -> Option<(Epidemic, Reach)> {
+) -> Option<Summary> {
     epidemic_of(nodes, gossip, seed, threads, interrupted, progress, &|| {
         let mut population = Population::new(nodes, gossip);
-        move |prng, go_on: &dyn Fn() -> bool| population.trial(prng, go_on)
+        move |prng, go_on: &dyn Fn() -> bool| {
+            let trial = population.trial(prng, go_on)?;
+            Some((TrialTimes::derived(nodes, gossip, &trial), trial))
+        }
     })
 }
 
 /// Runs the trials in worlds created by `world`, one for each thread. A world runs a trial from its randomness, for as long
 /// as its second argument returns true.
-pub(crate) fn epidemic_of<T: FnMut(Prng, &dyn Fn() -> bool) -> Option<EpidemicTrial>>(
+pub(crate) fn epidemic_of<T: FnMut(Prng, &dyn Fn() -> bool) -> Option<(TrialTimes, EpidemicTrial)>>(
     nodes: usize,
     gossip: &Gossip,
     seed: u64,
@@ -60,7 +70,7 @@ pub(crate) fn epidemic_of<T: FnMut(Prng, &dyn Fn() -> bool) -> Option<EpidemicTr
     interrupted: &AtomicBool,
     progress: &mut dyn FnMut(TrialProgress),
     world: &(dyn Fn() -> T + Sync),
-) -> Option<(Epidemic, Reach)> {
+) -> Option<Summary> {
     let seeds = Prng::new(seed);
     let mut tally = Tally::new(nodes, gossip);
     let numbered = || {
@@ -68,12 +78,12 @@ pub(crate) fn epidemic_of<T: FnMut(Prng, &dyn Fn() -> bool) -> Option<EpidemicTr
         move |index: usize, go_on: &dyn Fn() -> bool| run(seeds.fork(index as u64), go_on)
     };
     let split = Cell::new(0);
-    let take = &mut |index, trial| {
-        tally.add(index, &trial);
+    let take = &mut |index, (times, trial)| {
+        tally.add(index, &trial, times);
         split.set(tally.split());
     };
     let told = &mut |finished| progress(TrialProgress { finished, split: split.get() });
-    parallel::run(gossip.trials, threads, interrupted, told, &numbered, take).then(|| (tally.epidemic(), tally.reach()))
+    parallel::run(gossip.trials, threads, interrupted, told, &numbered, take).then(|| tally.summary())
 }
 
 /// Adds counts by round to their sums, which grow to as many rounds.
@@ -98,6 +108,7 @@ struct Kept {
     /// Times of all arrivals, in parts of rounds.
     rounds: u64,
     parts: u64,
+    times: TrialTimes,
 }
 
 impl Kept {
@@ -163,7 +174,8 @@ impl<'a> Tally<'a> {
         self.split
     }
 
-    pub(crate) fn add(&mut self, index: usize, trial: &EpidemicTrial) {
+    pub(crate) fn add(&mut self, index: usize, trial: &EpidemicTrial, times: TrialTimes) {
+        self.kept[index].times = times;
         for each in std::iter::once(trial).chain(&trial.others) {
             self.kept[index].add(self.nodes, each);
             self.newcomers.extend(Arrivals::of(each, self.nodes, self.gossip));
@@ -179,7 +191,12 @@ impl<'a> Tally<'a> {
         self.finished += 1;
     }
 
-    pub(crate) fn reach(&self) -> Reach {
+    pub(crate) fn summary(&self) -> Summary {
+        let times: Vec<_> = self.kept.iter().filter(|kept| kept.has_started()).map(|kept| kept.times).collect();
+        Summary { epidemic: self.epidemic(), reach: self.reach(), timed: Timed::of(&times) }
+    }
+
+    fn reach(&self) -> Reach {
         let started = self.kept.iter().filter(|kept| kept.has_started()).count();
         let complete = self.kept.iter().filter(|kept| kept.residue() == 0.0).count();
         Reach { complete: complete as f64 / started.max(1) as f64, never_started: self.kept.len() - started }

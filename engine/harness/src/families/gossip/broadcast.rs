@@ -1,0 +1,120 @@
+//! Settings of eager push, of messages with a size limit, and of streams, with the arithmetic that follows from them.
+
+use std::time::Duration;
+
+use quorumbench_node::virtual_time::cards::card_ns;
+use quorumbench_protocols::Head;
+use quorumbench_protocols::gossip::broadcast::{Broadcaster, Update};
+
+use super::keys::{MAX_MESSAGE, ORIGIN_FANOUT, SIGNING, STYLE, VALIDATION};
+use super::settings::{EagerStyle, StyleChoice};
+use crate::spec::Point;
+use crate::spec::keys::{DURATION, WARMUP};
+
+/// The settings of a point whose nodes are [`Broadcaster`]s.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Broadcast<'a> {
+    pub(super) point: &'a Point,
+    /// `None` if nodes send in rounds.
+    pub(super) eager: Option<EagerStyle>,
+    pub(super) origin_fanout: usize,
+    pub(super) signing: Duration,
+    pub(super) validation: Duration,
+    pub(super) max_message: Option<usize>,
+    /// Updates a second; `None` in trials.
+    pub(super) rate: Option<f64>,
+}
+
+/// The phases of a stream. Updates begin in all three.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct StreamPhases {
+    pub(super) warmup: Duration,
+    pub(super) window: Duration,
+    /// The time in which the window's last updates still meet the full load.
+    pub(super) cooldown: Duration,
+}
+
+impl<'a> Broadcast<'a> {
+    /// Returns the settings of a point that needs such nodes.
+    pub(super) fn of(point: &'a Point) -> Option<Self> {
+        let broadcast = Self {
+            point,
+            eager: point.get::<StyleChoice>(&STYLE).eager,
+            origin_fanout: point.get(&ORIGIN_FANOUT),
+            signing: point.get(&SIGNING),
+            validation: point.get(&VALIDATION),
+            max_message: point.get(&MAX_MESSAGE),
+            rate: point.is_stream().then(|| point.load.arrival.rate().unwrap_or_default()),
+        };
+        (broadcast.eager.is_some() || broadcast.max_message.is_some() || broadcast.rate.is_some()).then_some(broadcast)
+    }
+
+    pub(super) fn is_mesh(&self) -> bool {
+        self.eager == Some(EagerStyle::Mesh)
+    }
+
+    /// Returns the bytes that an update takes in a message.
+    pub(super) fn entry_bytes(&self) -> usize {
+        Update::PREFIX_BYTES + self.point.gossip.payload
+    }
+
+    /// Returns the most updates in a message.
+    pub(super) fn updates_per_message(&self) -> usize {
+        let room = self.max_message.map_or(Broadcaster::MAX_USUAL_BODY, |bytes| bytes.saturating_sub(Head::BYTES));
+        if self.eager.is_some() { 1 } else { (room / self.entry_bytes()).max(1) }
+    }
+
+    /// Returns how often a node sends an update.
+    pub(super) fn copies(&self) -> f64 {
+        let gossip = &self.point.gossip;
+        // Eager push never goes back to the sender.
+        let others = self.peers() - usize::from(self.eager.is_some());
+        (gossip.fanout.min(others).max(1) * gossip.k) as f64
+    }
+
+    /// Returns the number of nodes that a node may talk to.
+    pub(super) fn peers(&self) -> usize {
+        if self.point.gossip.is_partial() { self.point.gossip.view_size } else { self.point.cluster.nodes - 1 }
+    }
+
+    /// Returns the updates a second at which the first resource of the config is full; `None` if it limits none.
+    pub(super) fn capacity(&self) -> Option<f64> {
+        let gossip = &self.point.gossip;
+        let per_message = self.updates_per_message() as f64;
+        let message = Head::BYTES + self.updates_per_message() * self.entry_bytes();
+        let messages = self.copies() / per_message;
+        let work = self.validation.as_secs_f64() + self.signing.as_secs_f64() / self.point.cluster.nodes as f64;
+        let seconds = [
+            self.point.card().map(|card| messages * card_ns(message as u64, card) as f64 / 1e9),
+            self.point
+                .network
+                .usual
+                .bandwidth
+                .map(|link| messages * message as f64 / self.peers() as f64 / link as f64),
+            self.max_message.map(|_| gossip.k as f64 * gossip.interval.as_secs_f64() / per_message),
+            (work > 0.0).then_some(work),
+        ];
+        seconds.into_iter().flatten().reduce(f64::max).map(f64::recip)
+    }
+
+    /// Estimates the time from the start of an update until its last copy has arrived, without other load.
+    pub(super) fn spreading_time(&self) -> Duration {
+        let gossip = &self.point.gossip;
+        let branching = (self.copies() / gossip.k as f64).max(2.0);
+        let hops = (self.point.cluster.nodes as f64).log(branching).ceil() + 3.0;
+        let round = if self.eager.is_some() { Duration::ZERO } else { gossip.interval };
+        self.signing + (self.point.gossip_trip() + self.validation + round).mul_f64(hops) + round * gossip.k as u32
+    }
+
+    pub(super) fn phases(&self) -> StreamPhases {
+        let cooldown = self.spreading_time();
+        // Before the first update has spread, the nodes do not have their full load.
+        StreamPhases { warmup: cooldown.max(self.point.get(&WARMUP)), window: self.point.get(&DURATION), cooldown }
+    }
+}
+
+impl StreamPhases {
+    pub(super) fn total(self) -> Duration {
+        self.warmup + self.window + self.cooldown
+    }
+}

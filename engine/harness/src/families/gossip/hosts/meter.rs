@@ -1,0 +1,215 @@
+//! The measurements of a host whose nodes push blindly: those of a trial, or of a stream's window.
+
+use std::ops::Range;
+
+use hdrhistogram::Histogram;
+use quorumbench_node::measure::histogram;
+use quorumbench_node::virtual_time::cards::card_ns;
+use quorumbench_protocols::gossip::broadcast::Update;
+use quorumbench_protocols::gossip::message::Message;
+use quorumbench_protocols::{Head, Nanos};
+use serde::{Deserialize, Serialize};
+
+use crate::families::gossip::broadcast::Broadcast;
+use crate::families::gossip::epidemic::together;
+use crate::families::gossip::population::{EpidemicTrial, Members, PARTS, Timings};
+use crate::host::thread_cpu_ns;
+use crate::spec::Rounds;
+
+/// All that hosts measure. A stream has no trial, and a trial no stream.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Observed {
+    pub(super) trial: EpidemicTrial,
+    pub(super) timings: Timings,
+    pub(super) stream: StreamCounts,
+}
+
+/// The counts of a stream. A *copy* is an update in a message, whether or not its recipient has it already.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct StreamCounts {
+    /// Updates that were due in the window, and were published.
+    pub(crate) published: u64,
+    /// Those that an overloaded host had not published when the stream ended.
+    pub(crate) unpublished: u64,
+    /// Copies of the published updates that were received, at any time.
+    pub(crate) copies: u64,
+    /// The latencies of their arrivals, each with its count.
+    pub(crate) latencies: Vec<(u64, u64)>,
+    /// Copies of any update that were received in the window.
+    pub(crate) window_copies: u64,
+    /// The messages with those, and their bytes.
+    pub(crate) window_messages: u64,
+    pub(crate) window_bytes: u64,
+    /// The time that the busiest NIC took to send its part of these messages.
+    pub(crate) nic_ns: u64,
+    /// The time of all validations and signatures that ended in the window.
+    pub(crate) work_ns: u64,
+    /// Copies of any update that should have arrived, and had not at the end. One host's count may be negative.
+    pub(crate) outstanding: i64,
+    /// The highest share of the window in which a host's thread ran.
+    pub(crate) cpu_share: f64,
+}
+
+pub(super) enum Meter {
+    Trial(TrialMeter),
+    Stream(StreamMeter),
+}
+
+pub(super) struct TrialMeter {
+    start: Nanos,
+    /// The length of the parts of a round in which arrivals are counted; `None` if they are counted by their hops.
+    part_ns: Option<u64>,
+    updates: Vec<EpidemicTrial>,
+    timings: Timings,
+}
+
+pub(super) struct StreamMeter {
+    pub(super) window: Range<Nanos>,
+    pub(super) counts: StreamCounts,
+    latencies: Histogram<u64>,
+    /// The bandwidth of a NIC, and the busy time of each node's.
+    nics: Option<(usize, Vec<u64>)>,
+    /// The clock and the thread's CPU time when the window began.
+    cpu_before: Option<(Nanos, u64)>,
+}
+
+impl Observed {
+    /// Combines the measurements of two hosts.
+    pub(super) fn plus(&self, other: &Self) -> Self {
+        let (own, others) = (&self.stream, &other.stream);
+        let stream = StreamCounts {
+            published: own.published + others.published,
+            unpublished: own.unpublished + others.unpublished,
+            copies: own.copies + others.copies,
+            latencies: [&own.latencies[..], &others.latencies].concat(),
+            window_copies: own.window_copies + others.window_copies,
+            window_messages: own.window_messages + others.window_messages,
+            window_bytes: own.window_bytes + others.window_bytes,
+            nic_ns: own.nic_ns.max(others.nic_ns),
+            work_ns: own.work_ns + others.work_ns,
+            outstanding: own.outstanding + others.outstanding,
+            cpu_share: own.cpu_share.max(others.cpu_share),
+        };
+        Self { trial: together(&self.trial, &other.trial), timings: self.timings.plus(&other.timings), stream }
+    }
+}
+
+impl Meter {
+    pub(super) fn new(broadcast: &Broadcast<'_>, start: Nanos) -> Self {
+        let point = broadcast.point;
+        if broadcast.rate.is_none() {
+            let parts = if point.gossip.rounds == Rounds::Asynchronous { PARTS as u64 } else { 1 };
+            return Self::Trial(TrialMeter {
+                start,
+                part_ns: broadcast.eager.is_none().then(|| (point.gossip.interval.as_nanos() as u64).div_ceil(parts)),
+                updates: vec![EpidemicTrial { parts, ..EpidemicTrial::default() }; point.gossip.rumors],
+                timings: Timings::new(point.gossip.rumors),
+            });
+        }
+        let phases = broadcast.phases();
+        let from = start + phases.warmup.as_nanos() as u64;
+        Self::Stream(StreamMeter {
+            window: from..from + phases.window.as_nanos() as u64,
+            counts: StreamCounts::default(),
+            latencies: histogram(),
+            nics: point.card().map(|card| (card, vec![0; point.cluster.nodes])),
+            cpu_before: None,
+        })
+    }
+
+    /// Records a message with so many copies. It `arrives` unless a link loses it.
+    pub(super) fn sent(&mut self, head: &Head, copies: u64, arrives: bool) {
+        match self {
+            Self::Trial(trial) => {
+                // Only the sum over all updates is reported.
+                trial.updates[0].sent += copies;
+                trial.timings.bytes += message_bytes(head);
+            }
+            Self::Stream(stream) if arrives => stream.counts.outstanding += copies.cast_signed(),
+            Self::Stream(_) => {}
+        }
+    }
+
+    pub(super) fn received(&mut self, now: Nanos, head: &Head, copies: &[Update]) {
+        match self {
+            Self::Trial(trial) => {
+                trial.timings.end_ns = now.saturating_since(trial.start).next_multiple_of(trial.part_ns.unwrap_or(1));
+            }
+            Self::Stream(StreamMeter { window, counts, nics, .. }) => {
+                counts.outstanding -= copies.len().cast_signed() as i64;
+                counts.copies += copies.iter().filter(|copy| window.contains(&copy.due)).count() as u64;
+                if window.contains(&now) {
+                    counts.window_copies += copies.len() as u64;
+                    counts.window_messages += 1;
+                    counts.window_bytes += message_bytes(head);
+                    if let Some((card, busy_ns)) = nics {
+                        busy_ns[Message::sender(head).0 as usize] += card_ns(message_bytes(head), *card);
+                    }
+                }
+            }
+        }
+    }
+
+    /// Records that a node has a new update, after it has validated or signed it for `work_ns`.
+    pub(super) fn accepted(&mut self, now: Nanos, update: &Update, work_ns: u64) {
+        match self {
+            Self::Trial(_) if update.is_at_origin() => {}
+            Self::Trial(trial) => {
+                // A frame may claim any due time, but all updates of a trial are due at its start.
+                let after = now.saturating_since(trial.start);
+                let part = trial.part_ns.map_or(update.hops.saturating_sub(1).into(), |ns| after / ns) as usize;
+                let arrivals = &mut trial.updates[update.number as usize].arrivals;
+                arrivals.resize(arrivals.len().max(part + 1), 0);
+                arrivals[part] += 1;
+                trial.timings.arrivals_ns[update.number as usize].push(after);
+            }
+            Self::Stream(stream) => {
+                if stream.window.contains(&now) {
+                    stream.counts.work_ns += work_ns;
+                }
+                if stream.window.contains(&update.due) && !update.is_at_origin() {
+                    stream.latencies.saturating_record(now.saturating_since(update.due));
+                }
+            }
+        }
+    }
+
+    /// Returns the measurements so far. The nodes have yet to send `unsent` copies.
+    pub(super) fn observed(&self, overlay: &Members, unsent: i64) -> Observed {
+        match self {
+            Self::Trial(trial) => Observed {
+                trial: overlay.finish(trial.updates.iter().cloned()),
+                timings: trial.timings.clone(),
+                ..Observed::default()
+            },
+            Self::Stream(meter) => {
+                let recorded = meter.latencies.iter_recorded();
+                let stream = StreamCounts {
+                    latencies: recorded.map(|step| (step.value_iterated_to(), step.count_at_value())).collect(),
+                    nic_ns: meter.nics.iter().flat_map(|(_, busy_ns)| busy_ns).copied().max().unwrap_or_default(),
+                    outstanding: meter.counts.outstanding + unsent,
+                    ..meter.counts
+                };
+                Observed { stream, ..Observed::default() }
+            }
+        }
+    }
+}
+
+impl StreamMeter {
+    /// Reads the thread's CPU time, if the window has just begun or ended.
+    pub(super) fn watch_cpu(&mut self, now: Nanos) {
+        match self.cpu_before {
+            None if self.window.contains(&now) => self.cpu_before = Some((now, thread_cpu_ns())),
+            Some((began, before_ns)) if now >= self.window.end => {
+                self.counts.cpu_share = (thread_cpu_ns() - before_ns) as f64 / now.saturating_since(began) as f64;
+                self.cpu_before = None;
+            }
+            _ => {}
+        }
+    }
+}
+
+fn message_bytes(head: &Head) -> u64 {
+    Head::BYTES as u64 + u64::from(head.body_len)
+}

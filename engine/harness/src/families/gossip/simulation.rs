@@ -1,0 +1,27 @@
+//! The choice among the three ways to simulate trials.
+
+use std::sync::atomic::AtomicBool;
+
+use super::broadcast::Broadcast;
+use super::population::{self, Summary, TrialProgress};
+use super::{epidemic, hosts};
+use crate::cluster::DriveError;
+use crate::host::cores;
+use crate::spec::{Point, TransportName};
+
+/// Runs the trials of a point without a real transport, on all cores.
+pub(super) fn simulate(
+    point: &Point,
+    seed: u64,
+    interrupted: &AtomicBool,
+    progress: &mut dyn FnMut(TrialProgress),
+) -> Result<Summary, DriveError> {
+    let (nodes, gossip) = (point.cluster.nodes, &point.gossip);
+    if point.cluster.transport == TransportName::Population {
+        population::summary(nodes, gossip, seed, cores(), interrupted, progress).ok_or(DriveError::Interrupted)
+    } else if point.gossips_over_links() || Broadcast::of(point).is_some() {
+        hosts::in_virtual_time(point, seed, cores(), interrupted, progress)
+    } else {
+        epidemic::summary(nodes, gossip, seed, cores(), interrupted, progress).ok_or(DriveError::Interrupted)
+    }
+}
