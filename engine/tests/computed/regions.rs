@@ -29,6 +29,18 @@ fn by_region(ran: &Answered, percentile: &str) -> Vec<u64> {
 }
 
 #[test]
+fn one_way_delays_are_half_of_the_round_trips() {
+    let points = |value: &str| {
+        Spec::parse(&format!("{CLUSTER}network.round_trips = '{value}'"), "x", &[]).expect(value).points()
+    };
+    let file = tempfile::NamedTempFile::new().expect("a file");
+    std::fs::write(&file, "from,to,one-way ms\na,b,40").expect("written");
+    for value in ["one-way: a-b 40ms".to_owned(), format!("one-way:{}", file.path().display())] {
+        assert_eq!(points(&value)[0].network.round_trips, points("a-b 80ms")[0].network.round_trips);
+    }
+}
+
+#[test]
 fn a_write_takes_the_way_to_the_leader_and_its_quorum() {
     let ran = run("", &["client_regions=all"]);
     assert_eq!(by_region(&ran, "p50"), [80, 160, 220]);

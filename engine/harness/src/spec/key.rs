@@ -106,7 +106,7 @@ impl Key {
         match self.syntax {
             Syntax::Plain => {}
             Syntax::SyncTimes => {
-                return format!("{}, percentiles such as `p50 1ms, p99 8ms`, or a file of fio's JSON", self.kind);
+                return format!("{}, percentiles such as `p50 1ms, p99 8ms`, or a file of fio's output", self.kind);
             }
             Syntax::Places => return format!("`auto` or up to {MAX_PLACES} regions, as a list or as `a+a+b`"),
             Syntax::Payloads => return format!("{}, or a mix such as `99% 200B + 1% 1MB`", self.kind),

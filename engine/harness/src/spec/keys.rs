@@ -389,7 +389,7 @@ table! {
         /// the send buffer of each simulated TCP connection, as Linux's tcp_wmem; 80 % of it can be in flight
         SEND_BUFFER = axis("send_buffer", Kind::SizeOrOff { min: 4 << 10, max: 1 << 40 }, "4MiB")
             .only(WITH_VIRTUAL_TIME).of_family();
-        /// regions, and the round-trip times between them
+        /// regions, and the round-trip times between them; one-way: before a file declares one-way delays
         ROUND_TRIPS = axis("round_trips", Kind::Regions, "off")
             .only(WITH_NODE_LINKS).without_commands() => network.round_trips;
         /// the regions of the replicas or nodes, round robin; auto for those of round_trips

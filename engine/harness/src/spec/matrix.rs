@@ -8,21 +8,26 @@ use std::time::Duration;
 use quorumbench_node::settings::quoting::brief;
 
 use super::error::nearest;
-use super::regions::{Regions, name_of};
+use super::regions::{Regions, Span, name_of};
 use crate::text::{folded, joined};
 
 mod cells;
 #[cfg(test)]
 mod tests;
 mod times;
+mod titles;
 
-use cells::{Cell, CellKind, unit_ns};
-use times::Notation;
+use cells::{Cell, CellKind};
+use times::{Notation, Titles};
+use titles::unit_ns;
 
 /// A table of round trips.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Matrix {
     rows: Vec<Vec<Cell>>,
+    comments: Vec<Cell>,
+    /// Titles of the columns of numbers that are not read.
+    unread: HashSet<String>,
     entries: Vec<Entry>,
     /// Regions in the order of first mention.
     names: Vec<String>,
@@ -43,7 +48,7 @@ impl Matrix {
         let rows = cells::rows(text);
         let (names, times) = column_kinds(&rows);
         let Some(&labels) = names.first().filter(|_| !times.is_empty()) else { return Err(NO_TABLE.into()) };
-        let mut matrix = Self { rows: Vec::new(), entries: Vec::new(), names: Vec::new(), indices: HashMap::new() };
+        let mut matrix = Self { comments: cells::comments(text), ..Self::default() };
         let known: HashSet<String> = rows
             .iter()
             .filter(|row| has_times(row))
@@ -53,6 +58,10 @@ impl Matrix {
         let is_head = |row: &Vec<Cell>| !has_times(row) && row.iter().filter(|cell| is_known(cell)).count() > 1;
         if names.len() == 1 || times.len() > 1 && rows.iter().any(is_head) {
             matrix.add_grid(&rows, labels);
+            let is_quantity = |name: &String| titles::names_time(name) && !known.contains(&folded(name));
+            if !matrix.entries.is_empty() && matrix.entries.iter().all(|it| is_quantity(&matrix.names[it.ends[1]])) {
+                return Err("its rows name only one region; give each a `from`, a `to` and a time".into());
+            }
         } else {
             matrix.add_pairs(&rows, &names, &times)?;
         }
@@ -100,13 +109,15 @@ impl Matrix {
         let first = rows.iter().position(is_pair).ok_or(NO_TABLE)?;
         let head = rows[..first].iter().rfind(|row| row.len() > names[1]).unwrap_or(&rows[first]);
         let ends = if let [a, b] = names[..] { vec![a, b] } else { titled(head, names, &ENDS) };
-        let chosen = if times.len() == 1 { times.clone() } else { titled(head, &times, &TYPICAL) };
+        let chosen = round_trip_columns(head, &times);
         let several = |columns: &[usize], what: &str| {
             let cells: Vec<_> = columns.iter().filter_map(|&column| head.get(column)).take(3).collect();
             format!("{} may each be {what}", joined(&cells.iter().map(ToString::to_string).collect::<Vec<_>>(), "and"))
         };
         let [a, b] = ends[..] else { return Err(several(names, "a region; title two columns `from` and `to`")) };
         let [column] = chosen[..] else { return Err(several(&times, "the round trip; keep one of these columns")) };
+        let unread = times.iter().filter(|&&other| other != column).filter_map(|&other| head.get(other));
+        self.unread.extend(unread.map(|cell| cell.text.clone()));
         let is_title =
             |row: &[Cell]| [a, b].iter().all(|&at| row.get(at).map(|it| &it.text) == head.get(at).map(|it| &it.text));
         for (index, row) in rows.iter().enumerate().skip(first).filter(|(_, row)| has_times(row) || !is_title(row)) {
@@ -132,15 +143,21 @@ impl Matrix {
     }
 
     /// Returns the round trips between these regions: of two directions their mean.
-    pub(super) fn pick(&self, names: &[String]) -> Result<Regions, String> {
+    pub(super) fn pick(&self, names: &[String], span: Span) -> Result<Regions, String> {
         let indices = names.iter().map(|name| self.find(name).ok_or_else(|| self.unknown(name)));
         let picked: HashMap<usize, usize> = indices.collect::<Result<Vec<_>, _>>()?.into_iter().zip(0..).collect();
-        let notation = Notation::of(self.rows.iter().flatten())?;
+        let titles = self.titles();
+        if span == Span::RoundTrip {
+            self.refuse_one_way(&titles)?;
+        }
+        let unit_column = self.unit_column();
+        let notation = Notation::of(&self.rows, &titles, unit_column.is_some())?;
         let mut found: BTreeMap<[usize; 2], (Duration, &Cell)> = BTreeMap::new();
         for &Entry { ends, row, column } in &self.entries {
             let cell = &self.rows[row][column];
             let [Some(&a), Some(&b)] = ends.each_ref().map(|end| picked.get(end)) else { continue };
-            let time = if cell.kind == CellKind::Blank { Duration::ZERO } else { notation.time(cell)? };
+            let row_ns = unit_column.and_then(|column| unit_ns(&self.rows[row].get(column)?.text));
+            let time = if cell.kind == CellKind::Blank { Duration::ZERO } else { notation.time(cell, row_ns)? };
             // Zero stands for a pair that was not measured.
             if time.is_zero() {
                 continue;
@@ -152,6 +169,9 @@ impl Matrix {
         if let Some(&(time, cell)) = found.values().max_by_key(|(time, _)| *time) {
             notation.check_longest(cell, time)?;
         }
+        for (time, _) in found.values_mut() {
+            *time = span.round_trip(*time)?;
+        }
         Regions::between(names, |a, b| match (found.get(&[a, b]), found.get(&[b, a])) {
             (Some(&(there, one)), Some(&(back, other))) => Regions::mean(there, back).ok_or_else(|| {
                 format!("{one} and {other} are the same round trip, and differ more than twofold; keep one")
@@ -160,6 +180,51 @@ impl Matrix {
             (None, None) if a == b => Ok(Duration::ZERO),
             (None, None) => Err(self.missing(&names[a], &names[b])),
         })
+    }
+
+    fn titles(&self) -> Titles<'_> {
+        let mut titles = Titles { comments: self.comments.iter().collect(), ..Titles::default() };
+        let with_entries: HashSet<usize> = self.entries.iter().map(|entry| entry.row).collect();
+        for (index, row) in self.rows.iter().enumerate() {
+            for cell in row.iter().filter(|cell| cell.kind == CellKind::Text) {
+                // A unit alone belongs to its row, or is a region such as `us`.
+                let is_data =
+                    with_entries.contains(&index) || label(cell).is_some_and(|name| self.find(&name).is_some());
+                if self.unread.contains(&cell.text) {
+                    titles.others.push(cell);
+                } else if !is_data
+                    || unit_ns(&cell.text).is_none() && titles::units(&cell.text).iter().all(|unit| unit.is_certain)
+                {
+                    titles.own.push(cell);
+                }
+            }
+        }
+        titles
+    }
+
+    fn refuse_one_way(&self, titles: &Titles<'_>) -> Result<(), String> {
+        let is_prose = |row: &&Vec<Cell>| !has_times(row) && !row.iter().any(|cell| self.unread.contains(&cell.text));
+        let lines: Vec<Cell> = self.rows.iter().filter(is_prose).map(|row| cells::whole_line(row)).collect();
+        let mut all = titles.own.iter().chain(&titles.comments).copied().chain(&lines);
+        match all.find(|cell| titles::is_one_way(&cell.text)) {
+            Some(cell) => Err(format!(
+                "{cell} refers to one-way delays; if the table has those, write `{}` before the key's value",
+                Span::OneWay.prefix()
+            )),
+            None => Ok(()),
+        }
+    }
+
+    /// Returns the column with each row's unit: the one that is titled so, or else the first after the times that has one.
+    fn unit_column(&self) -> Option<usize> {
+        let first = self.entries.first()?;
+        let row = &self.rows[first.row];
+        let is_region = |cell: &Cell| self.find(&cell.text).is_some_and(|index| first.ends.contains(&index));
+        let units: Vec<usize> =
+            (0..row.len()).filter(|&at| unit_ns(&row[at].text).is_some() && !is_region(&row[at])).collect();
+        let head = self.rows[..first.row].iter().rfind(|row| row.iter().any(|cell| cell.kind == CellKind::Text));
+        let by_title = head.and_then(|head| titled(head, &units, &["unit", "units"]).pop());
+        by_title.or_else(|| units.into_iter().find(|&at| at > first.column && row[at].text != "US"))
     }
 
     fn find(&self, name: &str) -> Option<usize> {
@@ -205,10 +270,30 @@ fn has_times(row: &[Cell]) -> bool {
 
 /// Returns the region that a cell names. A date names none.
 fn label(cell: &Cell) -> Option<String> {
-    let text = cell.titled_unit().map_or(&*cell.text, |(_, before)| before);
-    let is_named =
-        cell.kind == CellKind::Text && text.chars().filter(|&c| c != 'T' && c != 'Z').any(char::is_alphabetic);
+    if cell.kind != CellKind::Text {
+        return None;
+    }
+    let unit = titles::units(&cell.text).into_iter().find(|unit| unit.is_certain && unit.at > 0);
+    let text = unit.map_or(&*cell.text, |unit| &cell.text[..unit.at]);
+    let is_named = text.chars().filter(|&c| c != 'T' && c != 'Z').any(char::is_alphabetic);
     name_of(text).filter(|_| is_named || ["T", "Z"].contains(&text))
+}
+
+/// Narrows columns of numbers down to those whose titles suggest a typical round trip.
+fn round_trip_columns(head: &[Cell], columns: &[usize]) -> Vec<usize> {
+    let preferences: [fn(&str) -> bool; 3] = [
+        |title| !titles::names_other_quantity(title) && !["jitter", "loss"].iter().any(|word| title.contains(word)),
+        |title| TYPICAL.iter().any(|word| title.contains(word)),
+        |title| ["rtt", "round trip", "round_trip", "round-trip"].iter().any(|word| title.contains(word)),
+    ];
+    let mut columns = columns.to_vec();
+    for prefers in preferences {
+        let is_preferred = |&column: &usize| head.get(column).is_some_and(|cell| prefers(&cell.text.to_lowercase()));
+        if columns.iter().any(is_preferred) {
+            columns.retain(is_preferred);
+        }
+    }
+    columns
 }
 
 /// Returns those of the columns whose title has one of the words.

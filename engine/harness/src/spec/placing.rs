@@ -11,7 +11,7 @@ use super::keys::{
 };
 use super::matrix::Matrix;
 use super::names::ProtocolName;
-use super::regions::{EVERY_REGION, MAX_PLACES, Regions, listed};
+use super::regions::{EVERY_REGION, MAX_PLACES, Regions, Span, listed};
 use super::value::Value;
 use crate::text::folded;
 
@@ -22,10 +22,16 @@ pub(super) fn read_tables(settings: &mut [Vec<Value>], is_resolved: bool) -> Res
     let mut values = settings[keys::position(&ROUND_TRIPS)].clone();
     let is_set = |key: &Key| key.default_value().is_some_and(|default| settings[keys::position(key)] != [default]);
     for (index, value) in values.iter_mut().enumerate() {
-        let mut pick = |text: &str| picked(text, settings, &mut notes);
         let regions = match &*value {
-            Value::Folder(path) => files::read(Path::new(path), pick),
-            Value::Label(text) => pick(text).map_err(|why| Complaint::new(format!("cannot read its table: {why}"))),
+            Value::Folder(path) => {
+                let (span, path) = Span::split(path);
+                files::read(Path::new(path), |text| picked(text, span, settings, &mut notes))
+            }
+            Value::Label(text) => {
+                let (span, text) = Span::split(text);
+                picked(text, span, settings, &mut notes)
+                    .map_err(|why| Complaint::new(format!("cannot read its table: {why}")))
+            }
             Value::Regions(regions) => Ok(regions.clone()),
             _ => continue,
         };
@@ -43,8 +49,9 @@ pub(super) fn read_tables(settings: &mut [Vec<Value>], is_resolved: bool) -> Res
     Ok(notes)
 }
 
-fn picked(text: &str, settings: &[Vec<Value>], notes: &mut Vec<String>) -> Result<Regions, String> {
+fn picked(text: &str, span: Span, settings: &[Vec<Value>], notes: &mut Vec<String>) -> Result<Regions, String> {
     let matrix = match Regions::parse(text) {
+        Ok(regions) if span == Span::OneWay => return regions.doubled(),
         Ok(regions) => return Ok(regions),
         Err(_) => Matrix::parse(text)?,
     };
@@ -64,7 +71,7 @@ fn picked(text: &str, settings: &[Vec<Value>], notes: &mut Vec<String>) -> Resul
             names.extend((!names.iter().any(|other| folded(other) == folded(name))).then(|| name.to_owned()));
         }
     }
-    matrix.pick(&names)
+    matrix.pick(&names, span)
 }
 
 /// Gives each place of `network.client_regions` as many clients, and a proposer, unless the config has their numbers. All points

@@ -9,13 +9,14 @@ pub(super) struct Property {
     pub(super) value: String,
 }
 
-/// Returns the properties of a text, in order. Quotes around a value and a comment after it are dropped.
+/// Returns the properties of a text, in order. Quotes around a value and a comment after it are dropped. A comment may
+/// also begin with `;`, as in INI files.
 pub(super) fn parse(text: &str) -> Vec<Property> {
     let text = text.replace("\r\n", "\n").replace('\r', "\n").replace('\u{feff}', "");
     let mut lines = (1..).zip(text.lines().map(str::trim));
     let mut all = Vec::new();
     while let Some((line, first)) = lines.next() {
-        if first.is_empty() || first.starts_with(['#', '!']) {
+        if first.is_empty() || first.starts_with(['#', '!', ';']) {
             continue;
         }
         let mut whole = first.to_owned();
@@ -28,7 +29,7 @@ pub(super) fn parse(text: &str) -> Vec<Property> {
         let (name, rest) =
             whole.split_at(whole.find(|c: char| "=:".contains(c) || c.is_whitespace()).unwrap_or(whole.len()));
         let value = rest.trim_start().strip_prefix(['=', ':']).unwrap_or(rest);
-        let value = value.split('#').next().unwrap_or_default().trim().trim_matches(['"', '\'']);
+        let value = value.split(['#', ';']).next().unwrap_or_default().trim().trim_matches(['"', '\'']);
         all.push(Property { line, name: name.to_lowercase(), value: value.into() });
     }
     all

@@ -107,6 +107,14 @@ impl Regions {
         regions
     }
 
+    /// Turns one-way delays into round trips.
+    pub(super) fn doubled(mut self) -> Result<Self, String> {
+        for (_, _, time) in &mut self.round_trips {
+            *time = Span::OneWay.round_trip(*time)?;
+        }
+        Ok(self)
+    }
+
     /// Returns the mean of a round trip that was measured from both ends, with whole microseconds for each way; `None` if they
     /// contradict each other.
     pub(super) fn mean(there: Duration, back: Duration) -> Option<Duration> {
@@ -195,6 +203,38 @@ impl fmt::Display for Regions {
             write!(f, "{comma}{} {}", Self::pair_text(&self.names[*a], &self.names[*b]), duration_text(*time))?;
         }
         Ok(())
+    }
+}
+
+/// The distance that the times of a table cover.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Span {
+    RoundTrip,
+    OneWay,
+}
+
+impl Span {
+    /// Splits a value of `network.round_trips` after its [prefix](Self::prefix).
+    pub(super) fn split(text: &str) -> (Self, &str) {
+        match text.split_once(':') {
+            Some((prefix, rest)) if folded(prefix) == "oneway" => (Self::OneWay, rest),
+            _ => (Self::RoundTrip, text),
+        }
+    }
+
+    pub(super) const fn prefix(self) -> &'static str {
+        match self {
+            Self::RoundTrip => "",
+            Self::OneWay => "one-way:",
+        }
+    }
+
+    pub(super) fn round_trip(self, time: Duration) -> Result<Duration, String> {
+        match self {
+            Self::RoundTrip => Ok(time),
+            Self::OneWay if 2 * time <= LONGEST => Ok(2 * time),
+            Self::OneWay => Err(format!("a one-way delay of {} is more than half a minute", duration_text(time))),
+        }
     }
 }
 

@@ -11,7 +11,7 @@ use toml::de::{DeTable, DeValue};
 use super::error::{Complaint, Mistakes, Source, SpecError, nearest};
 use super::key::{Key, Syntax};
 use super::matrix::Matrix;
-use super::regions::EVERY_REGION;
+use super::regions::{EVERY_REGION, Span};
 use super::scalar::described;
 use super::value::{AUTO, FromValue, Kind, Value};
 use super::ycsb::YcsbWorkload;
@@ -97,10 +97,13 @@ impl<'a> Written<'a> {
             return Ok(Value::Label(workload.to_string()));
         }
         let Some(text) = text.filter(|_| value.is_err() && takes_files) else { return value };
-        match (files::named(text, source), key.kind) {
-            (Some(path), Kind::Regions) => Ok(Value::Folder(path.to_string_lossy().into_owned())),
+        let (span, name) = if key.kind == Kind::Regions { Span::split(text) } else { (Span::RoundTrip, text) };
+        match (files::named(name, source), key.kind) {
+            (Some(path), Kind::Regions) => Ok(Value::Folder(format!("{}{}", span.prefix(), path.display()))),
             (Some(path), _) => files::read(&path, fio::sync_times).map(|times| Value::Label(times.to_string())),
-            (None, Kind::Regions) if Matrix::parse(text).is_ok() => Ok(Value::Label(text.into())),
+            (None, Kind::Regions) if span == Span::OneWay || Matrix::parse(text).is_ok() => {
+                Ok(Value::Label(text.into()))
+            }
             (None, _) => value,
         }
     }

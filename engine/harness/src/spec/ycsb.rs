@@ -1,6 +1,6 @@
 //! The core workloads of YCSB (Cooper et al., *Benchmarking Cloud Serving Systems with YCSB*, 2010), and their files.
 //!
-//! Names and defaults of properties are those of YCSB's class `CoreWorkload`.
+//! Names and defaults of properties are those of YCSB's class `CoreWorkload`, which go-ycsb calls `core`.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -27,7 +27,7 @@ enum Rule {
     Number(&'static str, f64),
     /// A name in [`DISTRIBUTIONS`].
     Distribution,
-    /// The only value that runs, and the reason.
+    /// The only value that runs, with `|` between its spellings, and the reason.
     Only(&'static str, &'static str),
     /// A property that a config decides, with the remedy.
     Refused(&'static str),
@@ -49,7 +49,7 @@ const RULES: &[(&str, Rule)] = &[
     ("hotspotdatafraction", Rule::Number("0.2", 1.0)),
     ("hotspotopnfraction", Rule::Number("0.8", 1.0)),
     ("scanproportion", Rule::Only("0", "there are no scans")),
-    ("workload", Rule::Only("CoreWorkload", "other classes have other operations")),
+    ("workload", Rule::Only("CoreWorkload|core", "other classes have other operations")),
     ("readallfields", Rule::Only("true", "a read returns the whole record")),
     ("fieldlengthdistribution", Rule::Only("constant", "`load.payload` takes a mix of sizes")),
     ("insertorder", Rule::Only("hashed", "keys are numbers without an order")),
@@ -57,6 +57,8 @@ const RULES: &[(&str, Rule)] = &[
     ("zeropadding", Rule::Only("1", "keys are numbers without padding")),
     ("dataintegrity", Rule::Only("false", "--check verifies values")),
     ("dotransactions", Rule::Only("true", "loading is not measured")),
+    ("batch.size", Rule::Only("1", "set `batch.commands` instead")),
+    ("etcd.serializable_reads", Rule::Only("false", "set `reads.mode` instead")),
     ("insertcount", Rule::Refused("leave it out, since all of `recordcount` are loaded")),
     ("threadcount", Rule::Refused("leave it out, and set `load.outstanding` of a closed loop")),
     ("target", Rule::Refused("leave it out, and set `load.rate`")),
@@ -70,8 +72,18 @@ const RULES: &[(&str, Rule)] = &[
     ("measurementtype", Rule::Idle), ("measurement.", Rule::Idle), ("histogram.", Rule::Idle), ("hdrhistogram.", Rule::Idle),
     ("timeseries.", Rule::Idle), ("htrace.", Rule::Idle), ("status", Rule::Idle), ("status.", Rule::Idle),
     ("exporter", Rule::Idle), ("exportfile", Rule::Idle), ("reportlatencyforeacherror", Rule::Idle),
-    ("latencytrackederrors", Rule::Idle),
+    ("latencytrackederrors", Rule::Idle), ("keyprefix", Rule::Idle), ("warmuptime", Rule::Idle), ("verbose", Rule::Idle),
+    ("silence", Rule::Idle), ("dropdata", Rule::Idle), ("outputstyle", Rule::Idle), ("debug.", Rule::Idle),
 ];
+
+/// Prefixes of the properties that configure a database's driver, such as `etcd.endpoints`.
+#[rustfmt::skip]
+const DRIVERS: &[&str] = &[
+    "aerospike", "badger", "basicdb", "bolt", "cassandra", "db", "dynamodb", "es", "etcd", "fdb", "minio", "mongodb", "mysql",
+    "pg", "redis", "rocksdb", "spanner", "sqlite", "tidb", "tikv", "zookeeper",
+];
+/// Most problems that an error lists.
+const MAX_PROBLEMS: usize = 20;
 
 /// The built-in workloads, which all have [`COMMON`] too.
 #[rustfmt::skip]
@@ -121,10 +133,22 @@ impl YcsbWorkload {
         given.shared_sort_by_key(|property| property.line);
         let mut workload =
             Self(RULES.iter().filter_map(|&(name, rule)| Some((name, rule.default()?.into()))).insert_all());
+        let mut problems = Vec::new();
+        let mut refused = Vec::new();
         for property in &given {
-            workload.set(property)?;
+            let Err(problem) = workload.set(property) else { continue };
+            if problems.len() == MAX_PROBLEMS {
+                return Err(format!("it has more than {MAX_PROBLEMS} problems: {}", numbered(&problems)));
+            }
+            problems.push(problem);
+            refused.push(property.name.as_str());
         }
-        workload.settled()
+        problems.extend(workload.conflicts(&refused));
+        match problems.len() {
+            0 => Ok(workload.without_idle()),
+            1 => Err(problems.remove(0)),
+            count => Err(format!("it has {count} problems: {}", numbered(&problems))),
+        }
     }
 
     pub(super) fn record_bytes(&self) -> u64 {
@@ -158,6 +182,9 @@ impl YcsbWorkload {
     fn set(&mut self, Property { name, value, .. }: &Property) -> Result<(), String> {
         let has = |known: &str| known == name || known.ends_with('.') && name.starts_with(known);
         let Some(&(known, rule)) = RULES.iter().find(|(known, _)| has(known)) else {
+            if name.split_once('.').is_some_and(|(prefix, _)| DRIVERS.contains(&prefix)) {
+                return Ok(());
+            }
             let meant = nearest(name, RULES.iter().map(|&(known, _)| known));
             let remedy = meant.map_or("leave it out".into(), |meant| format!("did you mean `{meant}`?"));
             return Err(format!("`{}` is not a property of YCSB's core workload; {remedy}", brief(name)));
@@ -178,7 +205,7 @@ impl YcsbWorkload {
             Rule::Only(only, why) => {
                 let word = number(value)
                     .map_or_else(|| value.rsplit('.').next().unwrap_or_default().into(), |it| it.to_string());
-                let is_it = word.eq_ignore_ascii_case(only);
+                let is_it = only.split('|').any(|spelling| word.eq_ignore_ascii_case(spelling));
                 return is_it.then_some(()).ok_or_else(|| refused(&format!("is not supported: {why}")));
             }
             Rule::Refused(remedy) => return Err(refused(&format!("is not supported; {remedy}"))),
@@ -188,8 +215,24 @@ impl YcsbWorkload {
         Ok(())
     }
 
-    /// Checks the rules that involve several properties, and drops those that have no effect.
-    fn settled(mut self) -> Result<Self, String> {
+    /// Checks the rules that involve several properties, unless one of these was `refused` already.
+    fn conflicts(&self, refused: &[&str]) -> Vec<String> {
+        let mut conflicts = Vec::new();
+        if self.number("recordcount") == 0.0 && !refused.contains(&"recordcount") {
+            conflicts.push("its `recordcount` is missing or 0; set one, such as 1000".into());
+        }
+        let lacks_proportion = refused.iter().any(|name| name.ends_with("proportion"));
+        if PROPORTIONS.iter().all(|name| self.number(name) == 0.0) && !lacks_proportion {
+            conflicts.push("all its proportions are 0".into());
+        }
+        if self.record_bytes() > MAX_RECORD_BYTES {
+            conflicts.push(format!("`fieldcount` times `fieldlength` is more than {} MiB", MAX_RECORD_BYTES >> 20));
+        }
+        conflicts
+    }
+
+    /// Drops the properties that have no effect.
+    fn without_idle(mut self) -> Self {
         let distribution = self.0["requestdistribution"].clone();
         if distribution != "hotspot" {
             self.0.retain(|name, _| !name.starts_with("hotspot"));
@@ -197,16 +240,7 @@ impl YcsbWorkload {
         if distribution != "zipfian" || self.number("insertproportion") == 0.0 {
             self.0.remove("operationcount");
         }
-        match () {
-            () if self.number("recordcount") == 0.0 => {
-                Err("its `recordcount` is missing or 0; set one, such as 1000".into())
-            }
-            () if PROPORTIONS.iter().all(|name| self.number(name) == 0.0) => Err("all its proportions are 0".into()),
-            () if self.record_bytes() > MAX_RECORD_BYTES => {
-                Err(format!("`fieldcount` times `fieldlength` is more than {} MiB", MAX_RECORD_BYTES >> 20))
-            }
-            () => Ok(self),
-        }
+        self
     }
 
     fn number(&self, name: &str) -> f64 {
@@ -235,6 +269,10 @@ impl Rule {
             Self::Only(..) | Self::Refused(_) | Self::Idle => None,
         }
     }
+}
+
+fn numbered(problems: &[String]) -> String {
+    (1..).zip(problems).map(|(number, problem)| format!("({number}) {problem}")).collect::<Vec<_>>().join(" ")
 }
 
 /// Parses a number that is not negative.
@@ -291,6 +329,20 @@ mod tests {
             assert!(named(&format!("a {property}")).is_err_and(|why| why.contains(property)), "{property}");
         }
         assert!(named("a readproportoin=1").is_err_and(|why| why.contains("did you mean `readproportion`")));
+    }
+
+    #[test]
+    fn a_file_of_go_ycsb_is_the_same_workload() {
+        let file = "; mine\nworkload=core\nrecordcount=1000 ; few\nkeyprefix=k\netcd.endpoints=a:1\nbatch.size=1";
+        assert_eq!(YcsbWorkload::parse(file, ""), named("b requestdistribution=uniform"));
+    }
+
+    #[test]
+    fn one_error_has_all_problems() {
+        let why = YcsbWorkload::parse("threadcount=8\nbatch.size=9\nfieldcont=1", "").expect_err("problems");
+        for part in ["4 problems", "threadcount=8", "batch.size=9", "fieldcont", "recordcount"] {
+            assert!(why.contains(part), "{why}");
+        }
     }
 
     #[test]

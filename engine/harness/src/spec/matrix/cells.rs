@@ -3,7 +3,8 @@
 use std::fmt;
 
 use quorumbench_node::settings::quoting::brief;
-use quorumbench_node::settings::units::{self, DURATIONS};
+
+use super::titles::unit_ns;
 
 /// A cell with its place, both counted from 1.
 #[derive(Debug)]
@@ -36,6 +37,18 @@ pub(super) fn rows(text: &str) -> Vec<Vec<Cell>> {
     best.filter(|rows| times(rows) > 0).unwrap_or_else(|| split(&changed(aligned), b'\t'))
 }
 
+/// Returns the lines that begin with `#`, which are comments or Markdown headings, as one cell each.
+pub(super) fn comments(text: &str) -> Vec<Cell> {
+    let lines = text.lines().zip(1..).filter(|(text, _)| text.trim_start().starts_with('#'));
+    lines.map(|(text, line)| Cell::new(text, line, 1)).collect()
+}
+
+/// Joins the cells of a row, since a delimiter may have split a sentence.
+pub(super) fn whole_line(row: &[Cell]) -> Cell {
+    let texts: Vec<&str> = row.iter().map(|cell| cell.text.as_str()).collect();
+    Cell::new(&texts.join(" "), row.first().map_or(1, |cell| cell.line), 1)
+}
+
 /// Puts a tab between the words of a line, except before a unit.
 fn aligned(line: &str) -> String {
     let word = |word: &str| format!("{}{word}", if unit_ns(word).is_some() && word.len() > 1 { ' ' } else { '\t' });
@@ -63,7 +76,7 @@ impl Cell {
         let has_exponent = text.contains(['e', 'E']) && text.contains(['.', ',', '+']);
         let number = has_exponent.then(|| text.replace(',', ".").parse::<f64>().ok()).flatten();
         let text = number
-            .filter(|number| (1e-9..1e12).contains(number))
+            .filter(|&number| number == 0.0 || (1e-9..1e12).contains(&number))
             .map_or_else(|| text.into(), |number| format!("{number:.9}"));
         let mut cell = Self { text, kind: CellKind::Text, line, column };
         let (number, unit) = cell.number_and_unit();
@@ -82,33 +95,12 @@ impl Cell {
         let (number, unit) = self.text.split_at(end.unwrap_or(self.text.len()));
         (number.trim_end(), unit)
     }
-
-    /// Returns the unit that a title gives, as in `rtt (ms)`, `rtt_us` or `in seconds`, and the text before it.
-    pub(super) fn titled_unit(&self) -> Option<(u64, &str)> {
-        const OPENINGS: [&str; 5] = ["(", "[", "_", "in ", "In "];
-        let text = &self.text;
-        let words = text.split(|c: char| !c.is_alphanumeric()).filter(|word| !word.is_empty());
-        words.into_iter().find_map(|word| {
-            let before = &text[..word.as_ptr().addr() - text.as_ptr().addr()];
-            let after = &text[before.len() + word.len()..];
-            // `US` is a country, and `us-east` a region.
-            let is_name = word == "US" || after.starts_with(['-', '_']) || after.starts_with(' ') && word == "us";
-            let is_marked = word.eq_ignore_ascii_case("ms") || OPENINGS.iter().any(|opening| before.ends_with(opening));
-            Some((unit_ns(word).filter(|_| is_marked && !is_name)?, before))
-        })
-    }
 }
 
 impl fmt::Display for Cell {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "`{}` in line {}, column {}", brief(&self.text), self.line, self.column)
     }
-}
-
-/// Returns the nanoseconds of a unit of at most a second.
-pub(super) fn unit_ns(unit: &str) -> Option<u64> {
-    let is_word = !unit.is_empty() && unit.len() <= "milliseconds".len() && unit.chars().all(char::is_alphabetic);
-    is_word.then(|| units::parse(&format!("1{unit}"), DURATIONS).ok()).flatten().filter(|&ns| ns <= 1_000_000_000)
 }
 
 const MISSING: [&str; 7] = ["n/a", "#n/a", "na", "nan", "null", "none", "x"];

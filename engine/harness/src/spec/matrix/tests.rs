@@ -7,7 +7,7 @@ use super::*;
 const PLAIN: &str = "a-b 68ms, a-c 145500us, b-c 205ms";
 
 fn read(text: &str) -> Result<String, String> {
-    Matrix::parse(text)?.pick(&["a", "b", "c"].map(String::from)).map(|regions| regions.to_string())
+    Matrix::parse(text)?.pick(&["a", "b", "c"].map(String::from), Span::RoundTrip).map(|regions| regions.to_string())
 }
 
 const FORMS: [&str; 14] = [
@@ -35,6 +35,54 @@ fn every_form_of_a_table_gives_the_same_round_trips() {
 }
 
 #[test]
+fn a_unit_counts_anywhere_in_the_titles() {
+    let columns = [
+        "RTT µs",
+        "rtt usec",
+        "rtt/us",
+        "micro-seconds",
+        "rtt_us_p50",
+        "avgRttUs",
+        "RTT_US",
+        "us",
+        "µsec",
+        "elapsedMicros",
+    ];
+    let columns = columns.map(|title| (format!("from,to,{title}"), ""));
+    let others = [
+        ("# Round trips (µs)\nfrom,to,rtt", ""),
+        ("unit: us", ""),
+        ("from,to,rtt,unit", ",us"),
+        ("from,to,rtt_us,jitter_ms", ",1"),
+        ("from,to,avgrtt us,bitrate_bps", ",1"),
+    ];
+    for (head, end) in columns.into_iter().chain(others.map(|(head, end)| (head.to_owned(), end))) {
+        let text = format!("{head}\na,b,120{end}\na,c,820{end}\nb,c,710{end}");
+        assert_eq!(read(&text).as_deref(), Ok("a-b 120us, a-c 820us, b-c 710us"), "{text}");
+    }
+    assert_eq!(read("a,b,68,ms\na,c,145500,us\nb,c,0.205,s").as_deref(), Ok(PLAIN));
+}
+
+#[test]
+fn words_that_only_look_like_units_change_nothing() {
+    for title in ["# every 5 seconds", "second run", "pings in us-east", "region(s)", "Bob's pings", "# not one-way"] {
+        assert_eq!(read(&format!("{title}\na,b,68\na,c,145.5\nb,c,205")).as_deref(), Ok(PLAIN), "{title}");
+    }
+    let matrix = Matrix::parse(",us,eu,ap\nus,,80,9\neu,80,,9\nap,9,9,").expect("a matrix");
+    assert_eq!(matrix.pick(&matrix.names()[..2], Span::RoundTrip).ok(), Regions::parse("us-eu 80ms").ok());
+}
+
+#[test]
+fn one_way_delays_must_be_declared_and_then_add_up() {
+    for title in ["# One-way latency", "one way delays", "from to owd_ms", "from to OneWayMs", "from to RTT/2"] {
+        let text = format!("{title}\na b 33\nb a 35\na c 72.75\nb c 102.5");
+        assert!(read(&text).is_err_and(|why| why.contains("`one-way:`")), "{title}");
+        let matrix = Matrix::parse(&text).expect("a table");
+        assert_eq!(matrix.pick(matrix.names(), Span::OneWay).ok(), Regions::parse(PLAIN).ok(), "{title}");
+    }
+}
+
+#[test]
 fn a_diagonal_is_the_round_trip_within_a_region() {
     assert_eq!(read(",a,b,c\na,2,68,145.5\nb,68,0,205\nc,145.5,205,1.5"), Ok(format!("{PLAIN}, a-a 2ms, c-c 1500us")));
 }
@@ -45,7 +93,7 @@ fn regions_are_picked_by_their_code_or_by_their_name_in_any_spelling() {
         "to,us-east-1,East US 2,São Paulo\nUS East (Virginia) us-east-1,,8,115\nEast US 2,8,,117\nSão Paulo,115,117,";
     let matrix = Matrix::parse(text).expect("a matrix");
     assert_eq!(matrix.names(), ["us-east-1", "East-US-2", "São-Paulo"]);
-    let picked = matrix.pick(&["eastus2", "Sao-Paulo"].map(String::from));
+    let picked = matrix.pick(&["eastus2", "Sao-Paulo"].map(String::from), Span::RoundTrip);
     assert_eq!(picked.map(|regions| regions.to_string()).as_deref(), Ok("eastus2 Sao-Paulo 117ms"));
 }
 
@@ -66,6 +114,9 @@ fn an_ambiguous_table_names_the_cell() {
         ("in seconds\nfrom,to,rtt (ms)\na,b,1\na,c,1\nb,c,1", "name different units"),
         ("a,b,68\nb,d,1", "no region `c`"),
         ("from,to,Mbit/s\na,b,8\na,c,4\nb,c,2", "`Mbit/s` in line 1, column 3 does not refer to a time"),
+        ("from,rtt\na,1\na,2\nb,3", "only one region"),
+        ("Latency (US)\na,b,8\na,c,4\nb,c,2", "may or may not name the unit"),
+        ("from,to,Latenz/us\na,b,8\na,c,4\nb,c,2", "may or may not name the unit"),
         ("hello", "neither a matrix"),
     ] {
         let error = read(text).expect_err(text);
@@ -84,7 +135,7 @@ fn any_damage_gives_round_trips_that_read_back_or_a_reason() {
             parts[at] = SCRAPS[prng.below(16) as usize].repeat(prng.below(3) as usize);
         }
         let text = parts.concat();
-        if let Ok(regions) = Matrix::parse(&text).and_then(|matrix| matrix.pick(matrix.names())) {
+        if let Ok(regions) = Matrix::parse(&text).and_then(|matrix| matrix.pick(matrix.names(), Span::RoundTrip)) {
             assert_eq!(Regions::parse(&regions.to_string()), Ok(regions), "{text}");
         }
     }

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use super::cells::{Cell, CellKind, unit_ns};
+use super::cells::{Cell, CellKind};
+use super::titles::{self, unit_ns};
 use crate::spec::regions::LONGEST;
 
 /// The way in which a table writes its times.
@@ -17,38 +18,56 @@ pub(super) struct Notation {
     has_points: bool,
 }
 
+/// The cells that may name the unit of a table's times.
+#[derive(Debug, Default)]
+pub(super) struct Titles<'a> {
+    pub(super) own: Vec<&'a Cell>,
+    /// These count if no title of the table has a unit.
+    pub(super) comments: Vec<&'a Cell>,
+    /// Titles of the columns that are not read.
+    pub(super) others: Vec<&'a Cell>,
+}
+
 impl Notation {
-    pub(super) fn of<'a>(cells: impl Iterator<Item = &'a Cell>) -> Result<Self, String> {
-        let mut notation = Self { titled_ns: None, has_other_units: false, has_commas: false, has_points: false };
-        let mut title: Option<&Cell> = None;
-        let (mut other_subject, mut has_units) = (None, false);
-        for cell in cells {
-            if cell.kind == CellKind::Time {
-                let (number, unit) = cell.number_and_unit();
-                has_units |= !unit.is_empty();
-                notation.has_other_units |= unit_ns(unit).is_some_and(|ns| ns != MS);
-                let sign = decimal_sign(number);
-                notation.has_commas |= sign == Some(',');
-                notation.has_points |= sign == Some('.');
-            } else if ["one way", "one-way", "one_way"].iter().any(|words| cell.text.to_lowercase().contains(words)) {
-                return Err(format!("{cell} refers to one-way delays, but the key takes round trips"));
-            } else if let Some((ns, _)) = cell.titled_unit() {
-                if let Some(first) = title.filter(|_| notation.titled_ns != Some(ns)) {
-                    return Err(format!("{first} and {cell} name different units; keep one"));
+    /// `has_unit_column` is true if each row names its unit.
+    pub(super) fn of(rows: &[Vec<Cell>], titles: &Titles<'_>, has_unit_column: bool) -> Result<Self, String> {
+        let mut notation = Self {
+            titled_ns: unit_of(&titles.own)?,
+            has_other_units: has_unit_column,
+            has_commas: false,
+            has_points: false,
+        };
+        let mut has_units = has_unit_column;
+        for cell in rows.iter().flatten().filter(|cell| cell.kind == CellKind::Time) {
+            let (number, unit) = cell.number_and_unit();
+            has_units |= !unit.is_empty();
+            notation.has_other_units |= unit_ns(unit).is_some_and(|ns| ns != MS);
+            let sign = decimal_sign(number);
+            notation.has_commas |= sign == Some(',');
+            notation.has_points |= sign == Some('.');
+        }
+        if notation.titled_ns.is_none() {
+            notation.titled_ns = unit_of(&titles.comments)?;
+        }
+        if notation.titled_ns.is_some() || has_units {
+            return Ok(notation);
+        }
+        if let Some(cell) = titles.own.iter().find(|cell| titles::names_other_quantity(&cell.text)) {
+            return Err(format!("{cell} does not refer to a time, and no unit of time is given"));
+        }
+        for cell in titles.own.iter().chain(&titles.comments).chain(&titles.others) {
+            for unit in titles::units(&cell.text) {
+                if unit.ns != MS {
+                    return Err(format!("{cell} may or may not name the unit; title the times as in `rtt (ms)`"));
                 }
-                (title, notation.titled_ns) = (Some(cell), Some(ns));
-            } else if OTHER_SUBJECTS.iter().any(|word| cell.text.to_lowercase().contains(word)) {
-                other_subject = other_subject.or(Some(cell));
+                notation.titled_ns = Some(MS);
             }
         }
-        match other_subject.filter(|_| title.is_none() && !has_units) {
-            Some(cell) => Err(format!("{cell} does not refer to a time, and no unit of time is given")),
-            None => Ok(notation),
-        }
+        Ok(notation)
     }
 
-    /// Returns the time in a cell. A number without any unit is in milliseconds.
-    pub(super) fn time(&self, cell: &Cell) -> Result<Duration, String> {
+    /// Returns the time in a cell, whose row may have a unit. A number without any unit is in milliseconds.
+    pub(super) fn time(&self, cell: &Cell, row_ns: Option<u64>) -> Result<Duration, String> {
         let no_time = || format!("{cell} is not a time");
         let (number, unit) =
             Some(cell).filter(|cell| cell.kind == CellKind::Time).ok_or_else(no_time)?.number_and_unit();
@@ -60,7 +79,7 @@ impl Notation {
         let is_grouped = groups[1..].iter().all(|group| group.len() == 3);
         let value = format!("{}.{fraction}", groups.concat()).parse::<f64>().ok().filter(|_| is_grouped);
         let value = value.ok_or_else(no_time)?;
-        let known_ns = unit_ns(unit).or(self.titled_ns);
+        let known_ns = unit_ns(unit).or(row_ns).or(self.titled_ns);
         if known_ns.is_none() && value > 0.0 && (self.has_other_units || value > MAX_ASSUMED_MS) {
             return Err(without_unit(cell));
         }
@@ -70,7 +89,7 @@ impl Notation {
 
     /// Refuses the longest time of a table if it may as well be in seconds.
     pub(super) fn check_longest(&self, cell: &Cell, time: Duration) -> Result<(), String> {
-        let is_bare = cell.number_and_unit().1.is_empty() && self.titled_ns.is_none();
+        let is_bare = cell.number_and_unit().1.is_empty() && self.titled_ns.is_none() && !self.has_other_units;
         if is_bare && time < Duration::from_millis(1) { Err(without_unit(cell)) } else { Ok(()) }
     }
 
@@ -82,6 +101,20 @@ impl Notation {
             _ => (!(number.contains(',') || self.has_commas && number.contains('.'))).then_some('.'),
         }
     }
+}
+
+/// Returns the nanoseconds of the one unit that some titles name.
+fn unit_of(cells: &[&Cell]) -> Result<Option<u64>, String> {
+    let mut found = None;
+    for &cell in cells {
+        for unit in titles::units(&cell.text).into_iter().filter(|unit| unit.is_certain) {
+            let (first, ns) = *found.get_or_insert((cell, unit.ns));
+            if ns != unit.ns {
+                return Err(format!("{first} and {cell} name different units; keep one"));
+            }
+        }
+    }
+    Ok(found.map(|(_, ns)| ns))
 }
 
 /// Returns a number's last point or comma, unless that may separate thousands.
@@ -96,7 +129,6 @@ fn without_unit(cell: &Cell) -> String {
     format!("{cell} has no unit, and may not be in ms; name the unit in the first cell, as in `rtt (ms)`")
 }
 
-const OTHER_SUBJECTS: [&str; 6] = ["bit/s", "b/s", "bps", "bandwidth", "throughput", "km)"];
 const MS: u64 = 1_000_000;
 /// The longest round trip that is taken for milliseconds without a unit.
 const MAX_ASSUMED_MS: f64 = 1500.0;
