@@ -198,3 +198,18 @@ fn a_run_names_the_commit_that_it_is_told() {
     let exported = desk.run(&["export", &run, "--format", "csv", "--wide"]);
     assert!(exported.out.contains(",x,theirs,"), "{exported:?}");
 }
+
+#[test]
+#[ignore = "long unless optimised"]
+fn automatic_repetitions_end_when_the_ratio_is_known_or_the_budget_is_spent() {
+    let desk = Desk::new("");
+    desk.script("old", &line(1, 5000, 0));
+    desk.script("new", &format!("if [ $QUORUMBENCH_SEED -lt 4 ]; then {}; else ./old; fi", line(1, 9000, 0)));
+    let [spent, known] = ["0s", "1h"].map(|budget| {
+        let (_, rows) = gate(&desk, budget, &["--metric", "p50", "--repetitions", "auto", "--budget", budget]);
+        rows[0]["repetitions"][0].as_u64().expect("a count")
+    });
+    assert!(spent == 10 && (11..40).contains(&known), "{spent} {known}");
+    fails(&desk.run(&["measure", "--repetitions", "auto", "./new"]), 2, &["add --base"]);
+    fails(&desk.run(&["measure", "--budget", "1s", "./new"]), 2, &["need --repetitions auto"]);
+}

@@ -404,3 +404,114 @@ fn runs_of_one_second_keep_their_order_and_are_accepted_one_by_one() {
     edit_manifests(at.path(), 0..13, |manifest| manifest["started"] = "2026-11-01T03:00:00Z".into());
     assert_eq!(["c8", "c9"].map(|commit| gate(at.path(), &["worse", "--accept", commit]).0), [3, 0]);
 }
+
+/// Returns the gate's exit code after each night of a list such as `A100 B140`, which has the processors and the values.
+fn codes(nights: &str) -> String {
+    let at = tempfile::tempdir().expect("a folder");
+    let code = |(number, night): (usize, &str)| {
+        run_folder(at.path(), number, &night[..1], &[night[1..].parse().expect("a value")]);
+        gate(at.path(), &["worse"]).0.to_string()
+    };
+    nights.split(' ').enumerate().map(code).collect()
+}
+
+#[test]
+fn a_regression_stays_open_on_other_machines_until_one_shows_it_undone() {
+    assert_eq!(codes("A100 A101 A100 A101 A300 B420 C200 B421 B140 C67"), "0000333300");
+    assert_eq!(codes("B140 A100 A101 A100 A101 A300 B140"), "0000030");
+    assert_eq!(codes("A100 A101 A100 B9000 C8000 C80"), "000330");
+}
+
+#[test]
+fn a_large_step_among_the_first_runs_fails() {
+    assert_eq!(codes("A100 A1000 A1010 A990 A1000 A100"), "033330");
+    assert_eq!(codes("A100 A101 A200 A201 A202"), "00033");
+    assert_eq!(codes("A1000 A100 A101 A100"), "0000");
+}
+
+#[test]
+fn a_renamed_point_accepts_nothing() {
+    for (old, new, code) in [(300.0, 300.0, 3), (100.0, 1000.0, 3), (100.0, 130.0, 6)] {
+        let at = tempfile::tempdir().expect("a folder");
+        for (nights, level) in [(0..5, 100.0), (5..8, old), (8..14, new)] {
+            steady_nights(at.path(), nights, level);
+        }
+        edit_points(at.path(), 8..14, |line| {
+            if line["axes"]["outstanding"] == 1 {
+                line["axes"]["outstanding"] = "one".into();
+            }
+        });
+        let said = gate(at.path(), &["inconclusive"]);
+        assert!(said.0 == code && said.1.contains("--accept c"), "{said:?}");
+        assert_eq!(gate(at.path(), &["inconclusive", "--accept", "c8"]).0, 0);
+    }
+}
+
+#[test]
+fn a_further_mitigation_ends_no_series_and_switching_them_off_does() {
+    let at = tempfile::tempdir().expect("a folder");
+    twelve_nights(at.path());
+    for (first, flaws) in [(0, "mitigated: spectre_v2"), (5, "mitigated: spectre_v2 tsa"), (11, "open: spectre_v2")] {
+        edit_manifests(at.path(), first..12, |manifest| manifest["host"]["tuning"]["mitigations"] = flaws.into());
+    }
+    assert!(gate(at.path(), &["worse"]).1.contains(" 11 runs"));
+}
+
+#[test]
+fn a_reverted_commit_is_not_blamed() {
+    for (levels, blamed) in
+        [([120.0, 300.0, 120.0], "c6"), ([250.0, 300.0, 120.0], "c12"), ([250.0, 280.0, 130.0], "c12")]
+    {
+        let at = tempfile::tempdir().expect("a folder");
+        for (first, level) in (0..).step_by(6).zip([100.0].into_iter().chain(levels)) {
+            steady_nights(at.path(), first..first + 6, level);
+        }
+        let text = gate(at.path(), &["worse", "--markdown"]).1;
+        assert_eq!(text.matches(&format!("commit {blamed}:")).count(), 2, "{text}");
+    }
+}
+
+#[test]
+fn no_value_becomes_a_command_in_the_log_of_a_job() {
+    let at = tempfile::tempdir().expect("a folder");
+    twelve_nights(at.path());
+    edit_manifests(at.path(), 0..12, |manifest| {
+        manifest["name"] = "::error::a".into();
+        manifest["commit"] = format!("{}\nforged ##[error]", manifest["started"]).into();
+    });
+    for command in ["history", "compare"] {
+        let text = all_text(&program().arg(command).arg(at.path()).output().expect("it runs"));
+        assert!(text.contains("\\nforged") && !text.contains("##["), "{text}");
+        assert!(!text.lines().any(|line| line.trim_start().starts_with("::")), "{text}");
+    }
+}
+
+#[test]
+fn the_data_of_github_action_benchmark_is_a_history_in_any_unit() {
+    let at = tempfile::tempdir().expect("a folder");
+    let entry = |night: u64| {
+        let (time, unit, rate) = if night < 6 { (900.0, "ns/op", "5") } else { (1.8, "us/op\t3 B/op", "9") };
+        json!({"commit": {"id": format!("c{night}")}, "date": night * 86_400_000, "tool": "go", "benches": [
+            {"name": "put", "value": time, "unit": unit}, {"name": "get", "value": rate, "unit": "ops/ms"},
+            {"name": "none", "value": null, "unit": "ns"},
+        ]})
+    };
+    let file = at.path().join("data.js");
+    let data = json!({"entries": {"kv": (0..9).map(entry).collect::<Vec<_>>()}});
+    fs::write(&file, format!("\u{feff}window.BENCHMARK_DATA = {data:#};")).expect("written");
+    let text = all_text(&history(&file, &[]));
+    for part in
+        ["worse in 1 of 2", "put time is worse, since commit c6: 900 ns to 1.80 us", "5,000 to 9,000", "no numbers: 9"]
+    {
+        assert!(text.contains(part), "{part}: {text}");
+    }
+    assert!(program().arg("report").arg(at.path()).output().expect("it runs").status.success());
+    fs::write(&file, "{}").expect("written");
+    assert!(all_text(&history(&file, &[])).contains("missing field `entries`"));
+}
+
+#[test]
+fn slow_nights_close_no_regression() {
+    let nights = "A100 A101 A100 A101 A100 A101 A115 A116 A115 A160 A116 A115 A161 A115 A116 A115";
+    assert_eq!(codes(nights), "0000000333333333");
+}

@@ -5,7 +5,7 @@ use std::fs;
 use std::path::Path;
 
 use bytes::BytesMut;
-use quorumbench::fuzzing::{is_printed, is_slot, is_trace};
+use quorumbench::fuzzing::{is_history, is_printed, is_slot, is_trace};
 use quorumbench::host::doctor::{Counts, examine};
 use quorumbench::host::{Root, Tuning};
 use quorumbench::machine::{Kv, Machine};
@@ -38,6 +38,9 @@ pub const PARSERS: &[Parser] = &[
         is_printed(&text(bytes))
     }),
     (LOG, is_log),
+    (DATA_JS, |bytes| is_history(&text(bytes))),
+    (FIO_TEXT, |bytes| with_file("sync", "fio.txt", bytes)),
+    ("# RTT µs\nfrom,to,avgRtt,unit\na,b,80,us\n", |bytes| with_file("round_trips", "table.csv", bytes)),
     (r#"{"endContent": "ac", "txns": [{"patches": [[0, 0, "abc"], [1, 1, ""]]}]}"#, is_trace),
     ("cpu  100 0 100 800 0 0 0 0 0 0\nctxt 5000\nsome avg10=0.10 total=1\nMemTotal: 16 kB\n", is_host),
     ("Tcp: OutSegs RetransSegs\nTcp: 1000 5\n  30: 1 0 eth0-rx-0\nMax open files  64  64  files\n", is_host),
@@ -125,6 +128,9 @@ faults = [{ at = '1s', kind = 'pause', target = 'leader', for = '1s' }]
 const HOST_FILES: &str = "/proc/cmdline /proc/cpuinfo /proc/interrupts /proc/meminfo /proc/net/snmp /proc/net/softnet_stat
     /proc/pressure/cpu /proc/self/cgroup /proc/self/limits /proc/self/mountinfo /proc/stat /proc/sys/net/ipv4/tcp_rmem
     /sys/devices/system/cpu/isolated /sys/devices/system/node/node0/cpulist /sys/fs/cgroup/cpu.max /sys/fs/cgroup/cpu.stat";
+const DATA_JS: &str = r#"x = {"entries": {"s": [{"commit": {"id": "c"}, "date": 1e12, "tool": "go",
+    "benches": [{"name": "b", "value": 5, "unit": "ns/op"}]}]}}"#;
+const FIO_TEXT: &str = "a: (groupid=0): err= 0: pid=1\nsync percentiles (usec):\n| 50.00th=[ 9], 99.00th=[ 20]\n";
 const FIO: &str = r#"{"jobs": [{"sync": {"lat_ns": {"percentile": {"50.000000": 1003520, "99.000000": 7962624}}}}]}"#;
 const HISTOGRAM: &str = "HISTFAAAACN4nJNpmSzMwMDAzAABMJoRyHQz2LGAwf4DROA8PxMAXhMFLg==";
 const LOG: &str = "#[StartTime: 0]\n0.0,1.0,1.0,HISTFAAAACN4nJNpmSzMwMDAzAABMJoRyHQz2LGAwf4DROA8PxMAXhMFLg==\n";

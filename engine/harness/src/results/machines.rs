@@ -21,6 +21,10 @@ impl Machines {
         }
         let mut fingerprint = run.fingerprint.clone();
         fingerprint.remove(KERNEL);
+        // Updates add to the list of flaws. Only `mitigations=off`, which leaves Spectre v2 open, makes another kind.
+        if let Some(flaws) = fingerprint.get_mut("mitigations") {
+            *flaws = flaws.split_once("open:").is_some_and(|(_, open)| open.contains("spectre_v2")).to_string();
+        }
         if let Some((name, known)) =
             self.known.iter_mut().find(|(_, known)| differences(known, &fingerprint).is_empty())
         {

@@ -29,6 +29,8 @@ pub const MAX_OUTPUT: Limit = Limit {
 /// Limit of a table of round trips, and of fio's output.
 pub(crate) const MAX_TABLE: Limit =
     Limit { mib: 4, subject: "a file that a key names", remedy: "is this the right file?" };
+/// Limit of github-action-benchmark's `data.js`.
+pub const MAX_HISTORY: Limit = Limit { mib: 64, subject: "an imported history", remedy: "remove its oldest entries" };
 /// Limit of an editing trace, packed or not.
 pub(crate) const MAX_TRACE: Limit = Limit { mib: 256, subject: "a trace", remedy: "is this the right file?" };
 

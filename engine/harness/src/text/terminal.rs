@@ -187,12 +187,15 @@ pub fn visible(text: &str) -> String {
 }
 
 /// Escapes the control characters that a terminal would obey, and keeps tabs and line ends. Those that a JSON string may hold
-/// are escaped as JSON does, so that a document keeps its meaning.
+/// are escaped as JSON does, so that a document keeps its meaning. Also escapes the workflow commands that a runner of
+/// GitHub Actions would obey: `::name` at the start of a line, and `##[name]` anywhere.
 pub(crate) fn harmless(text: &str) -> String {
     let mut harmless = String::with_capacity(text.len());
     for (at, c) in text.char_indices() {
         match c {
             '\n' | '\t' => harmless.push(c),
+            ':' if is_workflow_command(text, at) => harmless.push_str("\\:"),
+            '[' if text[..at].ends_with("##") => harmless.push_str("\\u005b"),
             '\r' if text[at..].starts_with("\r\n") => harmless.push(c),
             '\0'..' ' => harmless.extend(c.escape_default()),
             _ if c.is_control() => _ = write!(harmless, "\\u{:04x}", u32::from(c)),
@@ -200,6 +203,11 @@ pub(crate) fn harmless(text: &str) -> String {
         }
     }
     harmless
+}
+
+fn is_workflow_command(text: &str, at: usize) -> bool {
+    text[at..].strip_prefix("::").is_some_and(|name| name.starts_with(char::is_alphabetic))
+        && text[..at].chars().rev().take_while(|&c| c != '\n').all(char::is_whitespace)
 }
 
 #[cfg(test)]

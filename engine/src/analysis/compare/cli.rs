@@ -185,9 +185,10 @@ fn text(judgement: &Judgement, base: &StoredRun, new: &StoredRun) -> String {
     }
     lines.push(sentence(comparison));
     lines.extend(unseen(comparison));
-    let wrapped = |line: String| wrap(&line, width, "  ") + "\n";
+    let wrapped = |line: String| wrap(&visible(&line), width, "  ") + "\n";
     let head: String = judgement.subjects.iter().cloned().chain(judgement.difference_texts()).map(wrapped).collect();
-    let lines: String = lines.into_iter().map(wrapped).chain(commits(base, new).map(|line| line + "\n")).collect();
+    let lines: String =
+        lines.into_iter().map(wrapped).chain(commits(base, new).map(|line| visible(&line) + "\n")).collect();
     format!("{head}\n{}\n\n{lines}", tables(comparison, width))
 }
 

@@ -1,6 +1,5 @@
 //! Command `quorumbench history`: shows a metric over commits, and judges the newest run.
 
-use std::fmt::Write as _;
 use std::io::{self, IsTerminal};
 use std::path::PathBuf;
 
@@ -8,14 +7,17 @@ use clap::Args;
 use quorumbench_harness::figures::RESULT_KINDS;
 use quorumbench_harness::results::{RESULTS, StoredRun};
 use quorumbench_harness::text::console::{CommandError, exit, print};
-use quorumbench_harness::text::terminal::{self, wrap};
+use quorumbench_harness::text::terminal::{self, visible, wrap};
 use quorumbench_harness::text::{joined, shortened};
 use serde_json::{Value as Json, json};
 
+use super::draft::Criteria;
+use super::imported::{self, is_imported, read_runs};
 use super::markdown::markdown;
 use super::series::Series;
-use super::tracking::{Criteria, Tracking};
+use super::tracking::Tracking;
 use super::verdict::{Change, Tracked, Verdict};
+use super::words::is_in_action;
 use crate::analysis::compare::Metric;
 use crate::analysis::compare::cli::{FailOn, metric, percent};
 use crate::analysis::compare::judgement::is_harm;
@@ -30,7 +32,7 @@ pub const HISTORY_SCHEMA: &str = "quorumbench.history/1";
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct HistoryArgs {
-    /// Runs, or folders that contain them
+    /// Runs, folders that contain them, or a data.js of github-action-benchmark
     #[arg(value_name = "DIR", default_value = RESULTS)]
     folders: Vec<PathBuf>,
     #[arg(long = "metric", value_name = "METRIC", value_parser = metric, help = metric_help())]
@@ -72,6 +74,7 @@ Examples:
   quorumbench history results --fail-on worse --accept 3f9c2e1
   quorumbench history results --metric p99.9 --metric cpu --markdown
   quorumbench history results --json | jq '.series[].changes'
+  quorumbench history dev/bench/data.js
   quorumbench report results
 
 A run is one value: the median over its repetitions, or the sum of a count such as errors. Each series is divided into
@@ -93,7 +96,7 @@ fn metric_help() -> String {
 impl HistoryArgs {
     pub(crate) fn execute(&self) -> Result<u8, CommandError> {
         let mut notes = Vec::new();
-        let runs = runs::read(&self.folders, &mut notes)?;
+        let runs = read_runs(&self.folders, &mut notes)?;
         if runs.is_empty() && (!self.json || self.fail_on.is_some()) {
             let folders = listed(&self.folders, |folder| folder.display().to_string(), ", ");
             notes.insert(0, format!("there are no runs in {folders}: {}", runs::REMEDY));
@@ -102,6 +105,9 @@ impl HistoryArgs {
         if let Some(newest) = self.fail_on.and_then(|_| runs::unread_later(&self.folders, &runs)) {
             notes.insert(0, format!("the newest run, {}, has no results to judge; measure again", newest.display()));
             return Err(CommandError::failed(notes.join("\nnote: ")));
+        }
+        if !self.metrics.is_empty() && runs.iter().any(is_imported) {
+            notes.push("imported benchmarks have metrics of their own; leave --metric out to see them".into());
         }
         let criteria = self.options.criteria(&runs, &self.metrics, self.threshold, self.across_hosts)?;
         let tracking = Tracking::of(runs, &criteria, notes);
@@ -142,6 +148,9 @@ impl TrackingArgs {
             metrics.extend(RESULT_KINDS.iter().flat_map(|kind| kind.history).filter_map(|name| Metric::named(name)));
             let harms: Vec<Metric> = Metric::all().filter(|it| !metrics.contains(it) && is_harm(*it, runs)).collect();
             metrics.extend(harms);
+            if runs.iter().any(is_imported) {
+                metrics.extend(imported::METRICS);
+            }
         }
         let names = self.accept.iter().map(|name| name.trim()).filter(|name| !name.is_empty());
         let accepted: Vec<usize> = names.map(|name| number_of(runs, name)).collect::<Result<_, _>>()?;
@@ -166,9 +175,10 @@ fn number_of(runs: &[StoredRun], name: &str) -> Result<usize, CommandError> {
         |run: &StoredRun| begins(&run.commit, name) || begins(name, &run.commit) || begins(run.started(), name);
     let exact = runs.iter().position(|run| run.commit == name);
     exact.or_else(|| runs.iter().position(is_named)).ok_or_else(|| {
-        let name = shortened(&name);
+        let name = visible(&shortened(&name));
+        let source = if is_in_action() { "the input accept:" } else { "--accept" };
         CommandError::usage(format!(
-            "--accept {name}: no run has this commit or start time; name one that `history` shows"
+            "{source} {name}: no run has this commit or start time; name one that `history` shows"
         ))
     })
 }
@@ -178,32 +188,32 @@ const MIN_ABBREVIATION: usize = 7;
 
 /// Formats the history for a terminal.
 fn text(tracking: &Tracking) -> String {
-    let mut text = String::new();
+    let mut lines = Vec::new();
     for tracked in &tracking.series {
         let series = &tracked.series;
-        let _ = writeln!(text, "\n{} {}  {}", series.name, series.point_text(), series.metric.label());
+        lines.extend([String::new(), format!("{} {}  {}", series.name, series.point_text(), series.metric.label())]);
         let runs = series.values.len();
         let (first, last) = (&series.values[0], &series.values[runs - 1]);
         let now = series.metric.text(last.value);
-        // A series that the newest run does not continue has no verdict.
-        let when = if tracked.verdict.is_some_and(|verdict| verdict != Verdict::Missing) { "now" } else { "last" };
-        let _ = writeln!(text, "  {}  {runs} runs, {} to {}, {when} {now}", spark(series), first.started, last.started);
-        for change in &tracked.changes {
-            let _ = writeln!(text, "  {}", tracked.change_text(change));
-        }
+        let when = if tracked.has_ended { "last" } else { "now" };
+        let ratio = tracked.ratios.last().filter(|ratio| ratio.is_finite());
+        let ratio = ratio.map(|ratio| format!(", {ratio:.3}x the reference")).unwrap_or_default();
+        lines.push(format!(
+            "  {}  {runs} runs, {} to {}, {when} {now}{ratio}",
+            spark(series),
+            first.started,
+            last.started
+        ));
+        lines.extend(tracked.changes.iter().map(|change| format!("  {}", tracked.change_text(change))));
     }
-    text.push('\n');
-    for note in &tracking.notes {
-        let _ = writeln!(text, "note: {note}");
-    }
-    let _ = writeln!(text, "{}", tracking.headline());
-    for finding in tracking.findings() {
-        let _ = writeln!(text, "  {finding}");
-    }
+    lines.push(String::new());
+    lines.extend(tracking.notes.iter().map(|note| format!("note: {note}")));
+    lines.push(tracking.headline());
+    lines.extend(tracking.findings().iter().map(|finding| format!("  {finding}")));
     let changed = tracking.series.iter().filter(|tracked| !tracked.changes.is_empty()).count();
-    let _ = writeln!(text, "{changed} of {} series changed", tracking.series.len());
+    lines.push(format!("{changed} of {} series changed", tracking.series.len()));
     let width = terminal::line_width(io::stdout().is_terminal());
-    text.lines().map(|line| wrap(line, width, "    ") + "\n").collect()
+    lines.iter().map(|line| wrap(&visible(line), width, "    ") + "\n").collect()
 }
 
 /// Draws a character for each value, or for several values of a long series, and `|` before each change.
@@ -237,6 +247,9 @@ fn document(tracking: &Tracking) -> Json {
             "metric": metric.name,
             "values": values,
             "changes": tracked.changes.iter().map(change).collect::<Vec<_>>(),
+            "ratios": tracked.ratios,
+            "ended": tracked.has_ended,
+            "blamed_commit": tracked.blamed().map(|at| &values[at].commit),
             "verdict": tracked.verdict.map(Verdict::name),
             "reference": if let Some(Verdict::Worse { reference }) = tracked.verdict { Some(reference) } else { None },
         })
@@ -245,6 +258,7 @@ fn document(tracking: &Tracking) -> Json {
         "schema": HISTORY_SCHEMA,
         "series": tracking.series.iter().map(series).collect::<Vec<_>>(),
         "notes": tracking.notes,
+        "reference_commit": tracking.reference_commit,
         "regressed": tracking.has_regressed(),
         "inconclusive": tracking.is_inconclusive(),
     })

@@ -54,6 +54,40 @@ pub(super) fn stretches(values: &[f64], penalty: f64) -> Vec<Stretch> {
     stretches
 }
 
+/// Divides values with `penalty` or a higher one, whichever explains them best if the noise may be autocorrelated. So a slow
+/// swing stays noise, and a sharp step does not.
+pub(super) fn stretches_without_swings(values: &[f64], mut penalty: f64) -> Vec<Stretch> {
+    let mut best = (f64::INFINITY, Vec::new());
+    for _ in 0..MAX_PENALTIES {
+        let found = stretches(values, penalty);
+        let changes = found.len() - 1 + usize::from(found[0].drifts());
+        let cost = deviance(&errors(values, &found)) + CHANGE_COST * (values.len() as f64).ln() * changes as f64;
+        if cost < best.0 || best.1.is_empty() {
+            best = (cost, found);
+        }
+        if changes == 0 {
+            break;
+        }
+        penalty *= 3.0;
+    }
+    best.1
+}
+
+/// Returns the distance of each value from its stretch.
+pub(super) fn errors(values: &[f64], stretches: &[Stretch]) -> Vec<f64> {
+    stretches.iter().flat_map(|stretch| (stretch.from..stretch.to).map(|at| values[at] - stretch.at(at))).collect()
+}
+
+/// Returns minus twice the log-likelihood of errors under an AR(1) model, apart from a constant.
+fn deviance(errors: &[f64]) -> f64 {
+    let squares: f64 = errors.iter().map(|error| error * error).sum();
+    let products: f64 = errors.windows(2).map(|pair| pair[0] * pair[1]).sum();
+    let correlation = (products / squares.max(f64::EPSILON)).clamp(0.0, MAX_CORRELATION);
+    let unexplained = 1.0 - correlation.powi(2);
+    let innovations: f64 = errors.windows(2).map(|pair| (pair[1] - correlation * pair[0]).powi(2)).sum();
+    errors.len() as f64 * (innovations + errors[0].powi(2) * unexplained).max(f64::EPSILON).ln() - unexplained.ln()
+}
+
 /// The cheapest division of the values up to some index.
 #[derive(Clone, Copy)]
 struct Division {
@@ -112,6 +146,13 @@ impl Candidate {
     }
 }
 
+/// Greatest correlation of neighbouring runs that counts as noise.
+pub(super) const MAX_CORRELATION: f64 = 0.8;
+/// Most penalties that are tried, each three times the last.
+const MAX_PENALTIES: usize = 6;
+/// Deviance that a change must explain, in logarithms of the number of values. A higher cost has fewer false alarms, and
+/// finds drifts later.
+const CHANGE_COST: f64 = 5.5;
 /// Beginnings that are kept: the latest half, and the best of the earlier ones.
 const MAX_CANDIDATES: usize = 48;
 /// Fewest values of a drift.

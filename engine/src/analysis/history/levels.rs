@@ -8,7 +8,7 @@
 
 use std::collections::BTreeSet;
 
-use super::fit::{Stretch, stretches};
+use super::fit::{MAX_CORRELATION, Stretch, errors, stretches, stretches_without_swings};
 use super::noise::Noise;
 use crate::analysis::compare::statistics::{deviations, median};
 use crate::analysis::lists::grouped;
@@ -22,6 +22,8 @@ pub(super) struct Samples {
     pub(super) runs: Vec<usize>,
     /// True for figures of a wall clock, which a busy neighbour can change.
     pub(super) is_timed: bool,
+    /// True if the values follow the machine's speed, which ratios to a reference do not.
+    pub(super) may_swing: bool,
 }
 
 /// Levels of a series.
@@ -50,6 +52,22 @@ impl Levels {
             margin: 0.0,
             is_exact: true,
         }
+    }
+
+    /// Adds a step that is known from other evidence than the series' noise.
+    pub(super) fn split(&mut self, at: usize, values: &[f64]) {
+        let index = self.stretches.partition_point(|stretch| stretch.to <= at);
+        let stretch = self.stretches[index];
+        if stretch.from < at {
+            let parts = [Stretch::level(stretch.from, at, 0.0), Stretch::level(at, stretch.to, 0.0)];
+            for Stretch { from, to, .. } in parts {
+                self.fitted[from..to].fill(median(&values[from..to]));
+            }
+            self.stretches.splice(index..=index, parts);
+        }
+        // The step may have been taken for noise.
+        let ratio = self.fitted[at] / self.fitted[at - 1];
+        self.margin = self.margin.min((1.0 - ratio.min(ratio.recip())) / 2.0);
     }
 }
 
@@ -110,10 +128,21 @@ impl<'a> Logs<'a> {
     }
 
     fn estimate_noise(&mut self) {
-        let deviation = self.noise.deviation();
-        let stretches = stretches(&self.noise.without_outliers(&self.values), (FIRST_FIT * deviation).powi(2));
-        let errors = fitted(&stretches).zip(&self.values).map(|(fitted, value)| value - fitted);
-        let errors: Vec<f64> = errors.filter(|error| error.abs() <= MAX_ERROR * deviation).collect();
+        if self.samples.may_swing {
+            self.noise = self.noise.with_speeds(&self.values);
+        }
+        let clean = self.noise.without_outliers(&self.values);
+        let penalty = (FIRST_FIT * self.noise.deviation()).powi(2);
+        let mut stretches = stretches(&clean, penalty);
+        if self.samples.may_swing && (stretches.len() > 1 || stretches[0].drifts()) {
+            // A step in the last runs is yet to be judged, and must not pass for a swing.
+            let recent = stretches.pop_if(|last| last.to - last.from < MIN_STEADY);
+            stretches = stretches_without_swings(&clean[..recent.map_or(clean.len(), |last| last.from)], penalty);
+            stretches.extend(recent);
+        }
+        let deviation = self.noise.deviation().max(Noise::of_errors(&errors(&clean, &stretches), 0).deviation());
+        let mut errors = errors(&self.values, &stretches);
+        errors.retain(|error| error.abs() <= MAX_ERROR * deviation);
         self.noise = Noise::of_errors(&errors, stretches.len());
         let products: f64 = errors.windows(2).map(|pair| pair[0] * pair[1]).sum();
         self.correlation = products / (errors.len().max(1) as f64 * self.noise.deviation().powi(2));
@@ -178,10 +207,6 @@ impl<'a> Logs<'a> {
     }
 }
 
-fn fitted(stretches: &[Stretch]) -> impl Iterator<Item = f64> {
-    stretches.iter().flat_map(|stretch| (stretch.from..stretch.to).map(|index| stretch.at(index)))
-}
-
 /// Outliers of all series, without their last two runs.
 struct Outliers {
     /// Distance of each from its level, and its run.
@@ -223,8 +248,6 @@ impl Outliers {
     }
 }
 
-/// Greatest correlation of neighbouring runs that counts as noise.
-const MAX_CORRELATION: f64 = 0.5;
 /// Distance of two levels that does not matter, in standard deviations.
 const MARGIN: f64 = 2.0;
 /// Size of the changes that the first fit finds, in standard deviations.
@@ -263,6 +286,7 @@ mod tests {
             values: values[..runs].to_vec(),
             runs: (0..runs).collect(),
             is_timed: true,
+            may_swing: true,
         };
         levels(&all.iter().map(samples).collect::<Vec<_>>(), 0.01)
     }
@@ -271,15 +295,36 @@ mod tests {
         levels.stretches[1..].iter().map(|stretch| stretch.from).collect()
     }
 
+    fn is_worse(levels: &Levels) -> bool {
+        let steady = levels.stretches.iter().filter(|stretch| stretch.to - stretch.from >= MIN_STEADY);
+        let best =
+            steady.flat_map(|stretch| &levels.fitted[stretch.from..stretch.to]).copied().fold(f64::MAX, f64::min);
+        levels.fitted[levels.fitted.len() - 1] > best * (1.0 + levels.margin.max(0.05))
+    }
+
+    #[test]
+    #[ignore = "long"]
+    fn two_speeds_and_correlated_noise_have_at_most_two_false_alarms_in_a_hundred_nights() {
+        for (slow_share, swing) in [(0.5, 0.0), (0.25, 0.0), (0.0, 0.03), (0.5, 0.03)] {
+            let mut alarms = 0;
+            for seed in 0..100 {
+                let mut prng = Prng::new(seed);
+                let mut state = 0.0;
+                let night = |_| {
+                    state = 0.8 * state + 0.6 * ((0..12).map(|_| prng.unit()).sum::<f64>() - 6.0);
+                    (1.0 + swing * state + 0.016 * prng.unit()) * if prng.unit() < slow_share { 1.17 } else { 1.0 }
+                };
+                let all = [(0..60).map(night).collect()];
+                alarms += (1..=60).filter(|&runs| is_worse(&after(runs, &all)[0])).count();
+            }
+            println!("slow share {slow_share}, swing {swing}: {alarms} false alarms in 6000 nights");
+            assert!(alarms <= 120);
+        }
+    }
+
     #[test]
     #[ignore = "long"]
     fn thirty_points_have_at_most_one_false_alarm_in_a_hundred_nights() {
-        let is_worse = |levels: &Levels| {
-            let steady = levels.stretches.iter().filter(|stretch| stretch.to - stretch.from >= MIN_STEADY);
-            let best =
-                steady.flat_map(|stretch| &levels.fitted[stretch.from..stretch.to]).copied().fold(f64::MAX, f64::min);
-            levels.fitted[levels.fitted.len() - 1] > best * (1.0 + levels.margin.max(0.05))
-        };
         let alarms = |seed| {
             let all = nights(60, 100, seed);
             (1..=100).filter(|&runs| after(runs, &all).iter().any(is_worse)).count()

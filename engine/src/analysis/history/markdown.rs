@@ -17,17 +17,17 @@ pub(super) fn markdown(tracking: &Tracking) -> String {
         !tracked.changes.is_empty() || ![Verdict::NotWorse, Verdict::TooFewRuns].contains(verdict)
     });
     if !rows.is_empty() {
-        text += "\n| series | metric | newest | verdict | last change |\n|---|---|---:|---|---|\n";
+        text += "\n| series | metric | newest | verdict | change |\n|---|---|---:|---|---|\n";
     }
     for (tracked, verdict) in rows.iter().take(MAX_ROWS) {
         let series = &tracked.series;
-        let newest = series.values.last().filter(|_| ![Verdict::NoResult, Verdict::Missing].contains(verdict));
+        let newest = series.values.last().filter(|_| !tracked.has_ended && *verdict != Verdict::NoResult);
         let cells = [
             series.place(),
             series.metric.label().into(),
             newest.map(|newest| series.metric.text(newest.value)).unwrap_or_default(),
             verdict.name().into(),
-            tracked.changes.last().map(|change| tracked.change_text(change)).unwrap_or_default(),
+            tracked.culprit().or(tracked.changes.last()).map(|change| tracked.change_text(change)).unwrap_or_default(),
         ];
         let _ = writeln!(text, "| {} |", cells.map(|cell| escaped(&cell)).join(" | "));
     }

@@ -15,23 +15,28 @@ use crate::analysis::runs;
 
 mod changes;
 pub mod cli;
+mod draft;
 mod fit;
+pub(crate) mod imported;
 mod levels;
 mod markdown;
 mod noise;
 mod notes;
 mod places;
 mod readings;
+mod reference;
 mod series;
+mod succession;
 mod tracking;
 mod verdict;
 mod words;
 
 pub use changes::change_points;
+pub(super) use draft::Criteria;
+pub(super) use series::percent_text;
 pub use series::{RunValue, Series, Shift};
-pub(super) use tracking::{Criteria, Tracking};
+pub(super) use tracking::Tracking;
 pub(super) use verdict::{Change, Tracked, Verdict};
-pub(super) use words::percent_text;
 
 // Former names.
 #[doc(hidden)]

@@ -1,5 +1,7 @@
 //! Noise of a series from run to run, and the outliers in it.
 
+use quorumbench_harness::sorting::SharedSort;
+
 use crate::analysis::compare::statistics::median;
 
 /// Estimate of the variance of a series' values.
@@ -51,6 +53,22 @@ impl Noise {
         }
     }
 
+    /// Widens the noise if the series keeps jumping between speeds, which the typical difference of neighbours does not show.
+    pub(super) fn with_speeds(self, values: &[f64]) -> Self {
+        let gaps = SPEEDS.iter().map(|speeds| {
+            let sizes = MIN_JUMP * self.deviation()..speeds.max_ratio.ln();
+            let times = (values.len() / speeds.max_period).max(speeds.min_returns);
+            let [up, down] = [1.0, -1.0].map(|sign| {
+                let mut jumps: Vec<f64> = values.windows(2).map(|pair| sign * (pair[1] - pair[0])).collect();
+                jumps.retain(|jump| sizes.contains(jump));
+                jumps.shared_sort_by(f64::total_cmp);
+                jumps.into_iter().nth_back(times - 1).unwrap_or(0.0)
+            });
+            up.min(down)
+        });
+        Self { variance: gaps.map(|gap| (gap / 2.0).powi(2)).fold(self.variance, f64::max), ..self }
+    }
+
     pub(super) fn deviation(self) -> f64 {
         self.variance.sqrt()
     }
@@ -81,12 +99,61 @@ impl Noise {
     }
 }
 
+/// Finds a rise in logarithms that jump between speeds, whose wide noise would hide it: the series has stayed above its earlier
+/// speed for longer than `chance` allows, given how often it was there before.
+pub(super) fn lasting_rise(values: &[f64], chance: f64) -> Option<usize> {
+    let noise = Noise::of_neighbours(values);
+    if noise.with_speeds(values).variance <= noise.variance {
+        return None;
+    }
+    let mut floor = f64::INFINITY;
+    for at in (1..values.len()).rev() {
+        floor = floor.min(values[at]);
+        if floor - values[at - 1] <= MIN_JUMP * noise.deviation() {
+            continue;
+        }
+        let before = &values[at.saturating_sub(MAX_RECENT)..at];
+        let spells = before.split(|&value| value <= f64::midpoint(floor, values[at - 1])).map(<[f64]>::len);
+        let high: usize = spells.clone().sum();
+        let outlasts = values.len() - at >= MIN_SPELLS * spells.max().unwrap_or_default();
+        // The chance that a random order ends with so many high values.
+        let by_chance: f64 = (1..=(values.len() - at).min(MAX_RECENT))
+            .map(|later| (high + later) as f64 / (before.len() + later) as f64)
+            .product();
+        if outlasts && 2 * high < before.len() && by_chance <= chance {
+            return Some(at);
+        }
+    }
+    None
+}
+
+/// The evidence that jumps are a machine's speeds, and neither rare outliers nor reverted commits.
+struct Speeds {
+    /// Largest jump that counts.
+    max_ratio: f64,
+    /// Fewest jumps in each direction.
+    min_returns: usize,
+    /// Most runs for each such pair of jumps.
+    max_period: usize,
+}
+
+/// Larger jumps need more evidence, because they hide larger regressions.
+const SPEEDS: [Speeds; 2] = [
+    Speeds { max_ratio: 1.5, min_returns: 2, max_period: 25 },
+    Speeds { max_ratio: 3.0, min_returns: 3, max_period: 7 },
+];
 /// Median of the size of a standard normal variable.
 const NORMAL_MEDIAN: f64 = 0.6745;
 /// Fewest values in which a swing is told from a step.
 const MIN_SWINGING: usize = 20;
 /// Largest difference between neighbours that is noise, in standard deviations.
 const MAX_DIFFERENCE: f64 = 4.0;
+/// Least jump between two speeds of a machine, in standard deviations.
+const MIN_JUMP: f64 = 4.0;
+/// Most values on each side of a rise that are compared.
+const MAX_RECENT: usize = 50;
+/// Least length of a rise, in multiples of the longest earlier one, since slow runs may come in spells.
+const MIN_SPELLS: usize = 4;
 /// Least noise of a series. Stored percentiles have three digits.
 const MIN_DEVIATION: f64 = 0.001;
 /// Fewest series that share their estimates.

@@ -68,6 +68,22 @@ pub(super) fn kernel_update(before: &StoredRun, after: &StoredRun) -> Option<Str
     (before != kernel).then(|| format!("the kernel changed too with the run of {started}: {before} to {kernel}"))
 }
 
+/// Explains the values of a newest run that was measured against a reference.
+pub(super) fn of_reference(base: &StoredRun, readings: &[Reading<'_>]) -> Vec<String> {
+    let (name, commit) = (base.name(), &base.commit);
+    let mut notes = vec![format!(
+        "{name} is measured against commit {commit}: values with host=any are ratios to the reference, scaled to the \
+         first machine"
+    )];
+    let alone = readings.iter().filter(|reading| reading.is_timed() && reading.pair.is_none()).count();
+    if alone > 0 {
+        notes.push(format!(
+            "the reference lacks {alone} series of {name}, which therefore depend on the machine; accept a newer commit"
+        ));
+    }
+    notes
+}
+
 pub(super) fn changed_default(default: &ChangedDefault, run: &StoredRun) -> String {
     format!("{default} with the run of {}: series that step there start afresh, and report no change", run.started())
 }

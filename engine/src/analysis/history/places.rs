@@ -81,6 +81,17 @@ pub(super) fn of_counts(mut shown: Coordinates, counter: String) -> Coordinates 
     shown
 }
 
+/// Returns the coordinates of a series of ratios to a reference, which all machines share.
+pub(super) fn of_ratios(mut shown: Coordinates) -> Coordinates {
+    shown.insert(HOST.to_owned(), "any".to_owned());
+    shown
+}
+
+/// Returns the coordinates that do not depend on the machine.
+pub(super) fn without_host(shown: &Coordinates) -> Vec<(&String, &String)> {
+    shown.iter().filter(|(axis, _)| *axis != HOST).collect()
+}
+
 /// Coordinate of a series for the kind of machine.
 const HOST: &str = "host";
 /// Longest text of a condition, such as a list of faults, that is shown in full.

@@ -1,13 +1,17 @@
 //! Reads one value for each point of a run.
 
+use std::collections::BTreeMap;
+
+use quorumbench_harness::figures::Combine;
 use quorumbench_harness::host::Interference;
 use quorumbench_harness::results::warnings::BUSY_MACHINE;
 use quorumbench_harness::results::{Coordinates, StoredRun, WORLD, counter_of, warning_of};
+use quorumbench_harness::sorting::{InsertAll, SharedSort};
 use serde::Deserialize;
 use serde_json::Value as Json;
 
 use super::series::RunValue;
-use crate::analysis::compare::statistics::median;
+use crate::analysis::compare::statistics::{median, ratio};
 use crate::analysis::compare::{Metric, failed_share, is_exact};
 use crate::analysis::estimate::Estimate;
 use crate::analysis::lists::grouped;
@@ -56,13 +60,75 @@ pub(super) struct Reading<'a> {
     pub(super) is_exact: bool,
     /// Share of the commands that failed.
     pub(super) failed: f64,
+    pub(super) pair: Option<Pair<'a>>,
 }
+
+/// Comparison of a reading with a reference build that was measured in turn with it.
+#[derive(Clone, Copy)]
+pub(super) struct Pair<'a> {
+    /// Commit of the reference.
+    pub(super) commit: &'a str,
+    /// Number of the last run of that commit so far.
+    pub(super) measured_in: Option<usize>,
+    /// Value of the reference.
+    pub(super) base: f64,
+    /// Median ratio of the repetitions to those of the reference.
+    pub(super) ratio: f64,
+    /// The most favourable ratio at 99.9 % confidence, by the sign test; `None` with fewer than ten repetitions.
+    pub(super) bound: Option<f64>,
+}
+
+impl<'a> Pair<'a> {
+    /// Returns `None` if the reading does not depend on the machine's speed, or the reference has no result for it.
+    pub(super) fn of(
+        reading: &Reading<'_>,
+        point: &Coordinates,
+        reference: &'a StoredRun,
+        measured_in: Option<usize>,
+    ) -> Option<Self> {
+        let metric = reading.metric;
+        let by_repetition = |line: &Json| Some((line["repetition"].as_u64()?, metric.rank_value(line)?));
+        let old: BTreeMap<u64, f64> = reference.points.get(point)?.iter().filter_map(by_repetition).insert_all();
+        let new = reading.run.points.get(point)?.iter().filter_map(by_repetition);
+        let (old, new): (Vec<f64>, Vec<f64>) =
+            new.filter_map(|(repetition, new)| Some((*old.get(&repetition)?, new))).unzip();
+        let mut ratios: Vec<f64> = old.iter().zip(&new).map(|(&old, &new)| ratio(old, new)).collect();
+        let base = Estimate::of(metric, old)?.value;
+        if !reading.is_timed() || metric.is_void(base) {
+            return None;
+        }
+        let ratio = match metric.combine {
+            Combine::Median => median(&ratios),
+            Combine::Sum | Combine::Worst => ratio(base, Estimate::of(metric, new)?.value),
+        };
+        ratios.shared_sort_by(
+            |one, other| if metric.more_is_better { other.total_cmp(one) } else { one.total_cmp(other) },
+        );
+        let count = ratios.len() as f64;
+        let spare = count - BOUND_DEVIATIONS * count.sqrt();
+        let bound = (spare > 0.0).then(|| ratios[((spare - 1.0) / 2.0) as usize]);
+        Some(Self { commit: &reference.commit, measured_in, base, ratio, bound })
+    }
+}
+
+/// Standard deviations that a normal variable exceeds once in 1,000 times.
+const BOUND_DEVIATIONS: f64 = 3.09;
 
 impl<'a> Reading<'a> {
     fn new(run: &'a StoredRun, metric: Metric, lines: &[&'a Json], value: f64) -> Self {
         let ratios = lines.iter().map(|line| disturbance(line).filter(|_| !metric.is_counted()));
         let disturbance = ratios.reduce(|one, other| Some(one?.max(other?))).flatten();
-        Self { run, number: 0, metric, line: lines[0], value, disturbance, is_exact: false, failed: failed(run, lines) }
+        Self {
+            run,
+            number: 0,
+            metric,
+            line: lines[0],
+            value,
+            disturbance,
+            is_exact: false,
+            failed: failed(run, lines),
+            pair: None,
+        }
     }
 
     fn counted(run: &'a StoredRun, metric: Metric, lines: &[&'a Json]) -> Option<Self> {

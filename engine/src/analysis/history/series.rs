@@ -5,6 +5,7 @@ use quorumbench_harness::results::Coordinates;
 use super::changes;
 use crate::analysis::compare::Metric;
 use crate::analysis::compare::statistics::median;
+use crate::analysis::lists::listed;
 
 /// Values of one metric at one point.
 #[derive(Clone, Debug)]
@@ -44,6 +45,21 @@ impl Series {
         self.changes.iter().zip(levels.windows(2)).map(shift).collect()
     }
 
+    /// Names the experiment and the point.
+    pub(crate) fn place(&self) -> String {
+        format!("{} {}", self.name, self.point_text()).trim_end().to_owned()
+    }
+
+    pub(crate) fn point_text(&self) -> String {
+        listed(&self.point, |(axis, value)| format!("{axis}={value}"), "/")
+    }
+
+    /// Returns words such as `1 ms to 1.2 ms (+20.0 %)`.
+    pub(super) fn shift_text(&self, from: f64, to: f64) -> String {
+        let percent = percent_text(to / from).map(|percent| format!(" ({percent})")).unwrap_or_default();
+        format!("{} to {}{percent}", self.metric.text(from), self.metric.text(to))
+    }
+
     /// Returns the values from each change to the next.
     pub(super) fn stretches(&self) -> impl Iterator<Item = Vec<f64>> {
         let ranges = changes::clusters(&self.changes, self.values.len());
@@ -69,4 +85,16 @@ impl Shift {
     pub fn ratio(&self) -> f64 {
         self.to / self.from
     }
+}
+
+impl RunValue {
+    /// Names the run by its commit, or else by its time.
+    pub(crate) fn name(&self) -> String {
+        if self.commit.is_empty() { self.started.clone() } else { format!("commit {}", self.commit) }
+    }
+}
+
+/// Formats a ratio as a change, such as `+20.0 %`; `None` if it is not finite.
+pub(crate) fn percent_text(ratio: f64) -> Option<String> {
+    ratio.is_finite().then(|| format!("{:+.1} %", (ratio - 1.0) * 100.0))
 }

@@ -1,8 +1,9 @@
 //! The changes of a series, and the verdict on its newest run.
 
 use super::levels::{Levels, MIN_STEADY};
-use super::series::Series;
-use crate::analysis::compare::COUNTED_THRESHOLD;
+use super::series::{RunValue, Series};
+use crate::analysis::compare::statistics::ratio;
+use crate::analysis::compare::{COUNTED_THRESHOLD, Metric, THRESHOLD};
 
 /// A series with all that was found in it.
 #[derive(Clone, Debug)]
@@ -11,8 +12,16 @@ pub(crate) struct Tracked {
     /// The level at each run.
     pub(crate) levels: Vec<f64>,
     pub(crate) changes: Vec<Change>,
-    /// `None` if the newest run of the experiment does not belong to the series.
+    /// `None` if the series has ended, and is neither worse nor missing.
     pub(crate) verdict: Option<Verdict>,
+    /// True if the newest run of the experiment does not belong to the series.
+    pub(crate) has_ended: bool,
+    /// The run that lacks the series or its value.
+    pub(super) absent_from: Option<RunValue>,
+    /// Name of the series before this one, if this one is worse than that.
+    pub(super) predecessor: Option<String>,
+    /// Ratio of each run to its reference; empty without references.
+    pub(super) ratios: Vec<f64>,
 }
 
 /// A step or a drift.
@@ -38,7 +47,7 @@ pub(crate) enum Verdict {
     NoResult,
     /// The run alone is worse, or alone is not, and may be an outlier.
     Suspect,
-    /// The run lacks the series, which the one before it had.
+    /// The run lacks the series, which an earlier one had.
     Missing,
     /// The machine was busy, so the run is left out.
     Disturbed,
@@ -85,21 +94,41 @@ impl Tracked {
             after_drift = stretch.drifts();
         }
         series.changes = changes.iter().map(|change| change.at).collect();
-        Self { series, levels: levels.fitted.clone(), changes, verdict: None }
+        Self {
+            series,
+            levels: levels.fitted.clone(),
+            changes,
+            verdict: None,
+            has_ended: false,
+            absent_from: None,
+            predecessor: None,
+            ratios: Vec::new(),
+        }
     }
 
     /// Judges the last value. `accepted` is the index of the first value whose level counts as a reference.
-    pub(super) fn judge(&self, levels: &Levels, accepted: Option<usize>, threshold: f64) -> Verdict {
+    pub(super) fn judge(
+        &self,
+        levels: &Levels,
+        accepted: Option<usize>,
+        threshold: f64,
+        has_early_step: bool,
+    ) -> Verdict {
         let metric = self.series.metric;
-        let is_worse = |value: f64, than: f64| {
-            if metric.more_is_better { value < than * (1.0 - threshold) } else { value > than * (1.0 + threshold) }
-        };
+        let is_worse = |value: f64, than: f64| is_worse(metric, value, than, threshold);
         let fewest = if levels.is_exact { 1 } else { MIN_STEADY };
         // A gain that is not listed among the changes came from failing, and sets no standard.
         let is_listed = |from: usize| {
-            from == 0 || self.series.changes.contains(&from) || !is_worse(self.levels[from - 1], self.levels[from])
+            from == 0
+                || self.series.changes.binary_search(&from).is_ok()
+                || !is_worse(self.levels[from - 1], self.levels[from])
         };
-        let steady = levels.stretches.iter().filter(|each| each.to - each.from >= fewest && is_listed(each.from));
+        // The first level had no chance to last longer.
+        let first_counts = has_early_step || self.levels.len() >= MIN_SETTLED;
+        let steady = levels
+            .stretches
+            .iter()
+            .filter(|each| (each.to - each.from >= fewest || each.from == 0 && first_counts) && is_listed(each.from));
         let references = steady.flat_map(|each| each.from..each.to).filter(|&at| Some(at) >= accepted).chain(accepted);
         let best = |one: f64, other: f64| if metric.more_is_better { one.max(other) } else { one.min(other) };
         let last = self.levels.len() - 1;
@@ -108,29 +137,98 @@ impl Tracked {
             Some(reference) if levels.ends_far && !is_worse(newest, reference) => Verdict::Suspect,
             Some(reference) => Verdict::Worse { reference },
             _ if accepted == Some(last) => Verdict::NotWorse,
-            _ if last < fewest => Verdict::TooFewRuns,
+            _ if last < fewest || accepted.is_none() && is_worse(self.levels[last], self.levels[0]) => {
+                Verdict::TooFewRuns
+            }
             _ if levels.ends_far && is_worse(newest, self.levels[last]) => Verdict::Suspect,
             _ => Verdict::NotWorse,
         }
     }
 
-    /// Returns the changes for the worse since the series last had its reference level; none unless it is worse.
-    pub(crate) fn culprits(&self) -> impl Iterator<Item = &Change> {
-        let Some(Verdict::Worse { reference }) = self.verdict else { return None.into_iter().flatten() };
-        let is_as_good =
-            |&level: &f64| if self.series.metric.more_is_better { level >= reference } else { level <= reference };
-        let good = self.levels.iter().rposition(is_as_good).unwrap_or_default();
-        let since =
-            self.changes.iter().filter(move |change| !change.is_better && change.until.unwrap_or(change.at) > good);
-        Some(since).into_iter().flatten()
+    /// Returns the level at the last run.
+    pub(crate) fn level(&self) -> f64 {
+        self.levels[self.levels.len() - 1]
     }
 
-    /// Returns the largest of these changes.
-    pub(crate) fn culprit(&self) -> Option<&Change> {
-        let size = |change: &Change| change.from.max(change.to) / change.from.min(change.to);
-        self.culprits().max_by(|one, other| size(one).total_cmp(&size(other)))
+    /// Returns the changes for the worse that are still in effect, in their order; none unless the series is worse.
+    pub(super) fn culprits(&self) -> Vec<&Change> {
+        self.effects().iter().map(|effect| effect.change).collect()
+    }
+
+    /// Returns the one of these changes that has the largest effect.
+    pub(super) fn culprit(&self) -> Option<&Change> {
+        self.effects().iter().max_by(|one, other| one.size.total_cmp(&other.size)).map(|effect| effect.change)
+    }
+
+    /// Returns the index of the run that made the series worse.
+    pub(crate) fn blamed(&self) -> Option<usize> {
+        if self.predecessor.is_some() && self.verdict.is_some_and(Verdict::is_worse) {
+            return Some(0);
+        }
+        self.culprit().map(|change| change.at)
+    }
+
+    /// Sets the gains against the losses since the series last had its reference level. A gain reverts the latest loss of its
+    /// size, or else reduces the latest losses.
+    fn effects(&self) -> Vec<Effect<'_>> {
+        let Some(Verdict::Worse { reference }) = self.verdict else { return Vec::new() };
+        let good = self.levels.iter().rposition(|&level| !is_worse(self.series.metric, level, reference, 0.0));
+        let mut effects: Vec<Effect<'_>> = Vec::new();
+        for change in self.changes.iter().filter(|change| Some(change.until.unwrap_or(change.at)) > good) {
+            let mut size = change.size();
+            if !change.is_better {
+                effects.push(Effect { change, size });
+                continue;
+            }
+            let mut recent = (0..effects.len()).rev().take(MAX_REVERTIBLE);
+            if let Some(reverted) = recent.find(|&index| change.reverts(effects[index].change)) {
+                effects.remove(reverted);
+                continue;
+            }
+            while let Some(undone) = effects.pop_if(|last| last.size <= size + MIN_CHANGE) {
+                size -= undone.size;
+            }
+            if let Some(last) = effects.last_mut() {
+                last.size -= size;
+            }
+        }
+        effects
     }
 }
 
+/// A change for the worse, with the part of its [size](Change::size) that later gains have left.
+struct Effect<'a> {
+    change: &'a Change,
+    size: f64,
+}
+
+impl Change {
+    /// Returns the distance between the logarithms of both levels, which is finite also for zero.
+    fn size(&self) -> f64 {
+        (self.to.max(f64::EPSILON) / self.from.max(f64::EPSILON)).ln().abs()
+    }
+
+    /// Returns whether this gain is as large as a loss, as a ratio or as a difference.
+    fn reverts(&self, loss: &Self) -> bool {
+        let as_difference = (self.to - self.from + loss.to - loss.from).abs() / self.to;
+        (self.size() - loss.size()).abs().min(as_difference) <= THRESHOLD.min(loss.size() / 4.0)
+    }
+}
+
+pub(super) fn is_worse(metric: Metric, value: f64, than: f64, threshold: f64) -> bool {
+    if metric.more_is_better { value < than * (1.0 - threshold) } else { value > than * (1.0 + threshold) }
+}
+
+/// Returns the factor by which `to` is worse than `from`.
+pub(super) fn worsening(metric: Metric, from: f64, to: f64) -> f64 {
+    if metric.more_is_better { ratio(to, from) } else { ratio(from, to) }
+}
+
+/// Ratio that neither noise nor another machine explains.
+pub(super) const CERTAIN_RATIO: f64 = 5.0;
+/// Fewest runs of a series whose first level is a reference, however short it was.
+pub(super) const MIN_SETTLED: usize = 8;
+/// Most losses that a gain is compared with.
+const MAX_REVERTIBLE: usize = 32;
 /// Smallest change that is listed, as a share.
 const MIN_CHANGE: f64 = COUNTED_THRESHOLD / 2.0;

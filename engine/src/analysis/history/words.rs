@@ -2,7 +2,7 @@
 
 use quorumbench_harness::sorting::SharedSort;
 
-use super::series::{RunValue, Series};
+use super::series::{RunValue, Series, percent_text};
 use super::tracking::Tracking;
 use super::verdict::{Change, Tracked, Verdict};
 use crate::analysis::lists::{grouped, listed};
@@ -38,13 +38,8 @@ impl Tracking {
             let more = lines.split_off(MAX_FINDINGS - 1).len();
             lines.push(format!("The same applies to {more} more series."));
         }
-        let worse = judged.iter().filter(|(_, verdict)| matches!(verdict, Verdict::Worse { .. }));
-        let ends = worse.map(|(tracked, _)| {
-            let values = &tracked.series.values;
-            &values[tracked.culprits().last().map_or(values.len() - 1, |change| change.until.unwrap_or(change.at))]
-        });
-        let latest = ends.max_by_key(|run| &run.started);
-        lines.extend(latest.map(|run| format!("If that is intended, add --accept {}", self.name_of(run))));
+        let latest = judged.iter().filter_map(|(tracked, _)| tracked.run_to_accept()).max_by_key(|run| &run.started);
+        lines.extend(latest.map(|run| format!("If that is intended, {}", how_to_accept(self.name_of(run)))));
         lines
     }
 
@@ -69,15 +64,42 @@ impl Tracking {
     }
 }
 
+/// Returns whether the GitHub action runs this program, so that advice must name its inputs.
+pub(super) fn is_in_action() -> bool {
+    std::env::var_os("QUORUMBENCH_IN_ACTION").is_some()
+}
+
+fn how_to_accept(run: &str) -> String {
+    if is_in_action() { format!("give the action the input accept: \"{run}\"") } else { format!("add --accept {run}") }
+}
+
 impl Tracked {
+    /// Returns the first run whose acceptance settles the verdict.
+    fn run_to_accept(&self) -> Option<&RunValue> {
+        let values = &self.series.values;
+        match self.verdict? {
+            Verdict::Worse { .. } => {
+                let end = self.culprits().last().map(|change| change.until.unwrap_or(change.at));
+                values.get(end.or_else(|| self.blamed()).unwrap_or(values.len() - 1))
+            }
+            Verdict::Missing | Verdict::NoResult => self.absent_from.as_ref(),
+            _ => None,
+        }
+    }
+
     fn finding(&self, verdict: Verdict) -> Option<String> {
         let Series { metric, values, .. } = &self.series;
         let (last, level) = (&values[values.len() - 1], self.levels[values.len() - 1]);
         let what = match verdict {
+            Verdict::Worse { reference } if self.predecessor.is_some() => {
+                let predecessor = self.predecessor.as_ref()?;
+                let shift = self.series.shift_text(reference, level);
+                format!("is worse than {predecessor}, which it replaces, since {}: {shift}", values[0].name())
+            }
             Verdict::Worse { reference } => {
                 let since = self.culprit().map(|change| {
                     let how = if change.until.is_some() { "by a drift since" } else { "since" };
-                    let others = match self.culprits().count() - 1 {
+                    let others = match self.culprits().len() - 1 {
                         0 => String::new(),
                         1 => " and one smaller change".into(),
                         others => format!(" and {others} smaller changes"),
@@ -90,10 +112,13 @@ impl Tracked {
             Verdict::Suspect => {
                 format!("may be worse with {}: {}", last.name(), self.series.shift_text(level, last.value))
             }
-            Verdict::Missing => "is missing, although the previous run had it".into(),
+            Verdict::Missing => format!("is missing, although the run of {} had it", last.name()),
             _ => return None,
         };
-        Some(format!("{} {} {what}.", self.series.place(), metric.label()))
+        let is_open = self.has_ended && verdict.is_worse();
+        let open =
+            if is_open { " The newest run lacks this series, and no run shows the regression undone." } else { "" };
+        Some(format!("{} {} {what}.{open}", self.series.place(), metric.label()))
     }
 
     /// Describes a change: its run and commit, both levels, and whether the new one is better.
@@ -122,35 +147,6 @@ impl Change {
     pub(crate) const fn direction(&self) -> &'static str {
         if self.is_better { "better" } else { "worse" }
     }
-}
-
-impl Series {
-    /// Names the experiment and the point.
-    pub(crate) fn place(&self) -> String {
-        format!("{} {}", self.name, self.point_text()).trim_end().to_owned()
-    }
-
-    pub(crate) fn point_text(&self) -> String {
-        listed(&self.point, |(axis, value)| format!("{axis}={value}"), "/")
-    }
-
-    /// Returns words such as `1 ms to 1.2 ms (+20.0 %)`.
-    fn shift_text(&self, from: f64, to: f64) -> String {
-        let percent = percent_text(to / from).map(|percent| format!(" ({percent})")).unwrap_or_default();
-        format!("{} to {}{percent}", self.metric.text(from), self.metric.text(to))
-    }
-}
-
-impl RunValue {
-    /// Names the run by its commit, or else by its time.
-    pub(crate) fn name(&self) -> String {
-        if self.commit.is_empty() { self.started.clone() } else { format!("commit {}", self.commit) }
-    }
-}
-
-/// Formats a ratio as a change, such as `+20.0 %`; `None` if it is not finite.
-pub(crate) fn percent_text(ratio: f64) -> Option<String> {
-    ratio.is_finite().then(|| format!("{:+.1} %", (ratio - 1.0) * 100.0))
 }
 
 /// Most series that get a sentence of their own.

@@ -9,17 +9,18 @@ use quorumbench_harness::text::console::CommandError;
 use super::{Report, caption};
 use crate::analysis::compare::judgement::Request;
 use crate::analysis::conditions::Conditions;
-use crate::analysis::history::Tracking;
 use crate::analysis::history::cli::TrackingArgs;
+use crate::analysis::history::{Tracking, imported};
 use crate::analysis::lists::{distinct, listed};
 use crate::analysis::runs;
 
 /// Returns the page of the runs in some folders. Runs that neither compare nor form a series stand side by side.
 pub(super) fn report(paths: &[PathBuf], request: &Request, options: &TrackingArgs) -> Result<Report, CommandError> {
     let mut notes = Vec::new();
-    let has_folder = paths.iter().any(|path| runs::holds_many(path));
-    let runs = if has_folder { runs::read(paths, &mut notes)? } else { StoredRun::read_all(&runs_in(paths))? };
-    if runs.len() > 2 && (has_folder || distinct(runs.iter().map(StoredRun::name)).len() == 1) {
+    let has_imports = paths.iter().any(|path| imported::file_at(path).is_some());
+    let has_folder = has_imports || paths.iter().any(|path| runs::holds_many(path));
+    let runs = if has_folder { imported::read_runs(paths, &mut notes)? } else { StoredRun::read_all(&runs_in(paths))? };
+    if has_imports || runs.len() > 2 && (has_folder || distinct(runs.iter().map(StoredRun::name)).len() == 1) {
         let mut sorted = runs.clone();
         sorted.shared_sort_by(|one, other| one.started().cmp(other.started()));
         let criteria = options.criteria(&sorted, &request.metrics, request.threshold, request.across_hosts)?;
@@ -29,6 +30,11 @@ pub(super) fn report(paths: &[PathBuf], request: &Request, options: &TrackingArg
             report.layout.caption = caption(&Conditions::of_runs(&runs));
             return Ok(report);
         }
+    }
+    if has_imports {
+        return Err(CommandError::usage(
+            "the imported history has no series to draw: it needs two runs of a benchmark, and no --metric",
+        ));
     }
     if options.is_given() {
         return Err(CommandError::usage(

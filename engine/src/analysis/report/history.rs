@@ -110,9 +110,9 @@ fn newest(tracking: &Tracking) -> Table {
         let (series, last) = (&tracked.series, tracked.levels.len() - 1);
         let reference = if let Verdict::Worse { reference } = verdict { reference } else { tracked.levels[last] };
         let value = Some(series.values[last].value)
-            .filter(|_| ![Verdict::NoResult, Verdict::Missing, Verdict::Disturbed].contains(&verdict));
+            .filter(|_| !tracked.has_ended && ![Verdict::NoResult, Verdict::Disturbed].contains(&verdict));
         let ratio = value.map(|value| value / reference).filter(|ratio| ratio.is_finite());
-        let since = tracked.culprit().map(|change| series.values[change.at].name());
+        let since = tracked.blamed().map(|at| series.values[at].name());
         let cells = vec![
             Cell::text(verdict.name()),
             Cell::text(series.metric.text(reference)),

@@ -2,13 +2,14 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
-use std::time::{Instant, SystemTime};
+use std::time::{Duration, Instant, SystemTime};
 
 use clap::Args;
 use quorumbench_harness::host::{self, instructions};
 use quorumbench_harness::results::{Ending, StoredRun, stamped_folder};
-use quorumbench_harness::spec::CounterName;
+use quorumbench_harness::spec::{CounterName, MIN_ROUNDS, duration_ns};
 use quorumbench_harness::text::console::{CommandError, exit, note, print, stop_on_signals, typed};
+use quorumbench_harness::text::precision_line;
 use quorumbench_harness::text::terminal::width;
 use serde_json::json;
 
@@ -17,6 +18,7 @@ use crate::analysis::answer::Answer;
 use crate::analysis::compare::cli::{FailOn, gate, metric, percent};
 use crate::analysis::compare::judgement::Request;
 use crate::analysis::compare::{INTERLEAVED, Metric, SIDES};
+use crate::analysis::ratios::next_check;
 use crate::analysis::report::BadLine;
 use crate::progress::turn_text;
 use crate::run::output::{answer_text, draw, places_text, store_findings, tables_text};
@@ -31,9 +33,15 @@ pub(crate) struct MeasureArgs {
     /// An older build, measured in turn with the same arguments, and compared: exit code 3 if PROGRAM is worse
     #[arg(long, value_name = "BASE_PROGRAM")]
     base: Option<PathBuf>,
-    /// Runs of each program
-    #[arg(long, value_name = "NUMBER", default_value_t = 10, value_parser = clap::value_parser!(u16).range(1..))]
-    repetitions: u16,
+    /// Runs of each program. With --base, `auto` takes ten, and adds more until --precision or --budget is reached
+    #[arg(long, value_name = "NUMBER", default_value = "10", value_parser = repetitions)]
+    repetitions: Repetitions,
+    /// The precision that `--repetitions auto` wants of each ratio, at 95 % confidence [default: 5%]
+    #[arg(long, value_name = "PERCENT", value_parser = percent)]
+    precision: Option<f64>,
+    /// The time after which `--repetitions auto` adds no more [default: 1m]
+    #[arg(long, value_name = "DURATION", value_parser = duration_ns)]
+    budget: Option<u64>,
     /// The experiment's name [default: the program's name]
     #[arg(long, value_name = "NAME", value_parser = name)]
     name: Option<String>,
@@ -67,6 +75,16 @@ pub(crate) struct MeasureArgs {
     quiet: bool,
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Repetitions {
+    Fixed(u16),
+    Auto,
+}
+
+/// The defaults of `run.precision` and `run.budget`.
+const PRECISION: f64 = 0.05;
+const BUDGET: Duration = Duration::from_secs(60);
+
 const EXAMPLES: &str = "\
 Examples:
   quorumbench measure target/release/bench --clients 64
@@ -74,8 +92,8 @@ Examples:
   quorumbench history results
 
 For each point that it has measured, the program prints a line with how long
-that took and the latency of each command, in nanoseconds. Other lines are
-ignored, unless they begin with {:
+that took and the latency of each command, in nanoseconds. The JSON may follow
+other text, and span lines. Other lines are ignored, unless they begin with {:
   {\"window_ns\": 1000000000, \"response_ns\": [211000, 187000, 1940000]}
 
 `errors` counts the commands that failed, which have no latency. A build
@@ -100,6 +118,15 @@ inconclusive)";
 
 impl MeasureArgs {
     pub(crate) fn execute(self) -> Result<u8, CommandError> {
+        let is_auto = self.repetitions == Repetitions::Auto;
+        if is_auto && self.base.is_none() {
+            return Err(CommandError::usage(
+                "--repetitions auto measures until a ratio is known: add --base, or give a number",
+            ));
+        }
+        if !is_auto && (self.precision.is_some() || self.budget.is_some()) {
+            return Err(CommandError::usage("--precision and --budget need --repetitions auto"));
+        }
         let interrupted = stop_on_signals()?;
         if let Some(option) = self.misplaced_option() {
             let program = &self.program[0];
@@ -118,8 +145,7 @@ impl MeasureArgs {
         let unanswered = self
             .measure(&name, &out, counter, &interrupted)
             .map_err(|error| CommandError::failed(format!("{error}\nthe finished points are in {}", out.display())))?;
-        let metrics = if self.base.is_some() { self.metrics.clone() } else { Vec::new() };
-        let request = Request { metrics, threshold: self.threshold, partial: self.partial, ..Request::default() };
+        let request = self.request();
         let code = match &self.base {
             Some(_) => gate(SIDES.map(|side| out.join(side)), &request, self.fail_on),
             None => print(&text(StoredRun::read(&out)?, &self.metrics)?),
@@ -131,6 +157,11 @@ impl MeasureArgs {
             return Err(CommandError { code: exit::INVALID, message });
         }
         Ok(code)
+    }
+
+    fn request(&self) -> Request {
+        let metrics = if self.base.is_some() { self.metrics.clone() } else { Vec::new() };
+        Request { metrics, threshold: self.threshold, partial: self.partial, ..Request::default() }
     }
 
     /// Returns the first of the program's arguments that is also an option of `measure`, unless `--` precedes the program.
@@ -169,24 +200,60 @@ impl MeasureArgs {
             ],
             None => vec![subject(program, commit, out.to_owned())?],
         };
-        let sides = subjects.len();
-        let turns = sides * usize::from(self.repetitions);
-        let began = Instant::now();
-        let measured = (0..turns).try_for_each(|turn| {
-            if !self.quiet {
-                turn_text(turn, turns, "", began).iter().for_each(|line| note(line));
-            }
-            // The order is base, new, new, base, so that drift affects both alike.
-            let repetition = turn / sides;
-            subjects[(turn + repetition) % sides].measure(&self.program[1..], repetition, counter, interrupted)
-        });
+        let measured = self.take_turns(&mut subjects, counter, interrupted);
         let ending = match measured {
             Ok(()) => Ending::Complete,
             Err(ExternalError::Interrupted) => Ending::Interrupted,
             Err(_) => Ending::Failed,
         };
         subjects.iter_mut().try_for_each(|subject| subject.end(ending))?;
-        measured.map(|()| subjects[sides - 1].unanswered)
+        measured.map(|()| subjects[subjects.len() - 1].unanswered)
+    }
+
+    fn take_turns(
+        &self,
+        subjects: &mut [MeasuredProgram],
+        counter: CounterName,
+        interrupted: &AtomicBool,
+    ) -> Result<(), ExternalError> {
+        let sides = subjects.len();
+        let least = match self.repetitions {
+            Repetitions::Fixed(count) => count.into(),
+            Repetitions::Auto => MIN_ROUNDS,
+        };
+        let budget = self.budget.map_or(BUDGET, Duration::from_nanos);
+        let began = Instant::now();
+        let mut planned = least;
+        let mut round = 0;
+        while round < least || round < planned && began.elapsed() < budget {
+            for turn in round * sides..(round + 1) * sides {
+                if !self.quiet && round < least {
+                    turn_text(turn, least * sides, "", began).iter().for_each(|line| note(line));
+                }
+                // The order is base, new, new, base, so that drift affects both alike.
+                subjects[(turn + round) % sides].measure(&self.program[1..], round, counter, interrupted)?;
+            }
+            round += 1;
+            if round == planned && self.repetitions == Repetitions::Auto {
+                planned = self.rounds_needed(subjects, round)?;
+            }
+        }
+        if round < planned {
+            note(&format!("note: --budget ended the run after {round} repetitions, before --precision was reached"));
+        }
+        Ok(())
+    }
+
+    /// Returns the number of rounds after which to look at the ratios again; `rounds` if they are known well enough.
+    fn rounds_needed(&self, subjects: &[MeasuredProgram], rounds: usize) -> Result<usize, ExternalError> {
+        let [base, new] = [0, 1].map(|side| StoredRun::read(&subjects[side].folder));
+        let worst =
+            self.request().precisions(&base?, &new?).iter().map(|&(_, precision)| precision).fold(0.0, f64::max);
+        if !self.quiet && worst > 0.0 {
+            note(&precision_line(rounds, worst));
+        }
+        let wanted = self.precision.unwrap_or(PRECISION);
+        Ok(if worst > wanted { next_check(rounds, worst, wanted) } else { rounds })
     }
 }
 
@@ -196,6 +263,14 @@ fn text(mut run: StoredRun, asked: &[Metric]) -> Result<String, BadLine> {
     let answer = Answer::of(&run, None)?;
     store_findings(&answer, &run);
     Ok(tables_text(&run, &answer.figures, &[], width())? + &answer_text(&answer))
+}
+
+fn repetitions(text: &str) -> Result<Repetitions, String> {
+    match text.parse() {
+        Ok(count @ 1..) => Ok(Repetitions::Fixed(count)),
+        _ if text.eq_ignore_ascii_case("auto") => Ok(Repetitions::Auto),
+        _ => Err(format!("it must be auto, or a number from 1 to {}", u16::MAX)),
+    }
 }
 
 fn counter(text: &str) -> Result<CounterName, String> {

@@ -19,7 +19,7 @@ use std::time::SystemTime;
 use quorumbench_harness::host::fingerprint::{fingerprint_hash, fingerprint_of};
 use quorumbench_harness::host::instructions::{Callgrind, HardwareCounter, Instructions};
 use quorumbench_harness::host::{self, CoreTimes, Interference, Root};
-use quorumbench_harness::results::{Ending, POINT_SCHEMA, Percentiles, encode_histogram, write_manifest};
+use quorumbench_harness::results::{Ending, POINT_SCHEMA, Percentiles, ReadError, encode_histogram, write_manifest};
 use quorumbench_harness::spec::CounterName;
 use quorumbench_harness::text::console::note;
 use quorumbench_harness::text::files::{MAX_OUTPUT, MAX_RECORD};
@@ -31,6 +31,7 @@ use serde_json::{Value as Json, json};
 use crate::analysis::compare::CRASHED;
 
 pub(crate) mod cli;
+pub(crate) mod objects;
 mod output;
 pub(crate) mod printed;
 
@@ -46,6 +47,8 @@ enum ExternalError {
     Failed(PathBuf, ExitStatus),
     #[error("{0}: {1}. It must print a line for each point, such as {EXAMPLE}")]
     Output(PathBuf, String),
+    #[error(transparent)]
+    Unreadable(#[from] ReadError),
     #[error("interrupted")]
     Interrupted,
 }
@@ -176,10 +179,11 @@ impl MeasuredProgram {
 
     /// Returns the points of the last output.
     fn printed(&self) -> Result<Vec<PrintedPoint>, ExternalError> {
-        let text = MAX_OUTPUT.read(&self.output()).map_err(|error| ExternalError::File(self.output(), error))?;
-        let text = String::from_utf8_lossy(&text);
+        let text =
+            MAX_OUTPUT.read(&self.output()).map(|bytes| objects::without_colours(&String::from_utf8_lossy(&bytes)));
+        let text = text.map_err(|error| ExternalError::File(self.output(), error))?;
         let wrong = |why: String| ExternalError::Output(self.program.clone(), shortened(&why));
-        let points = printed::points(text.lines().filter(|line| line.trim_start().starts_with('{'))).map_err(wrong)?;
+        let points = objects::find(&text).and_then(|found| printed::points(found.into_iter())).map_err(wrong)?;
         if points.is_empty() { Err(wrong("it printed no point".into())) } else { Ok(points) }
     }
 

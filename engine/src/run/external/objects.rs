@@ -1,0 +1,103 @@
+//! Finds the JSON objects of points among a program's other output.
+
+use std::ops::Range;
+
+use serde::de::IgnoredAny;
+use serde_json::Deserializer;
+
+/// Removes a byte-order mark, and a terminal's control sequences (ECMA-48), such as colours.
+pub(crate) fn without_colours(text: &str) -> String {
+    let mut pieces = text.trim_start_matches('\u{feff}').split('\x1b');
+    let mut plain = pieces.next().unwrap_or_default().to_owned();
+    for piece in pieces {
+        let rest = match piece.strip_prefix('[') {
+            Some(sequence) => sequence.trim_start_matches(|c| (' '..='?').contains(&c)),
+            None => piece.trim_start_matches(|c| (' '..='/').contains(&c)),
+        };
+        plain += rest.strip_prefix(|c: char| c.is_ascii_alphanumeric()).unwrap_or(rest);
+    }
+    plain
+}
+
+/// Returns the objects that begin a line or have a key of a point. Such a key anywhere else is an error, so that no point is
+/// dropped silently.
+pub(crate) fn find(text: &str) -> Result<Vec<&str>, String> {
+    let mut objects = Vec::new();
+    let mut last_end = 0;
+    let mut from = 0;
+    while let Some(start) = text[from..].find('{').map(|offset| from + offset) {
+        let begins_line = text[..start].chars().rev().take_while(|&c| c != '\n').all(char::is_whitespace);
+        let mut values = Deserializer::from_str(&text[start..]).into_iter::<IgnoredAny>();
+        if let Some(Err(error)) = values.next() {
+            if begins_line {
+                return Err(format!("the JSON from line {} of its output is damaged: {error}", line_at(text, start)));
+            }
+            // Going on at the error keeps the time linear.
+            let lines: usize = text[start..].split_inclusive('\n').take(error.line() - 1).map(str::len).sum();
+            let failed = start + (lines + error.column()).saturating_sub(1).max(1);
+            from = (failed..text.len()).find(|&at| text.is_char_boundary(at)).unwrap_or(text.len());
+            continue;
+        }
+        from = start + values.byte_offset();
+        if begins_line || key_in(&text[start..from]).is_some() {
+            check_skipped(text, last_end..start)?;
+            objects.push(&text[start..from]);
+            last_end = from;
+        }
+    }
+    check_skipped(text, last_end..text.len())?;
+    Ok(objects)
+}
+
+fn check_skipped(text: &str, skipped: Range<usize>) -> Result<(), String> {
+    let Some((at, key)) = key_in(&text[skipped.clone()]) else { return Ok(()) };
+    Err(format!("line {} of its output has `{key}` outside of valid JSON", line_at(text, skipped.start + at)))
+}
+
+/// Finds a key of a point in any kind of quotes.
+fn key_in(text: &str) -> Option<(usize, &str)> {
+    KEYS.iter().flat_map(|key| text.match_indices(key)).find(|&(at, _)| text[..at].ends_with(['"', '\'']))
+}
+
+fn line_at(text: &str, at: usize) -> usize {
+    text[..at].matches('\n').count() + 1
+}
+
+const KEYS: [&str; 4] = ["window_ns", "response_ns", "response_histogram", "response_log"];
+
+#[cfg(test)]
+mod tests {
+    use quorumbench_protocols::Prng;
+
+    use super::*;
+
+    const POINT: &str = "{\n  \"axes\": {\"a\": \"}\"},\n  \"window_ns\": 9\n}";
+
+    #[test]
+    fn a_point_is_found_after_any_text() {
+        for before in
+            ["", "test bench ... ", "50 %\r", "\x1b[1;32m", "\x1b(B", "é {é} {", "log {\"a\": 1} ", "\u{feff}["]
+        {
+            let text = without_colours(&format!("{before}{} ok {POINT}", POINT.replace('9', "\x1b[0;39m9\x1b[0m")));
+            assert_eq!(find(&text), Ok(vec![POINT; 2]), "{before}");
+        }
+    }
+
+    #[test]
+    fn a_damaged_point_names_its_line() {
+        for text in ["\nok {\"window_ns\": 9", "\nok {'window_ns': 9}", "\n{\"window_ns\": NaN}"] {
+            assert!(find(text).is_err_and(|why| why.contains("line 2 of its output")), "{text}");
+        }
+    }
+
+    #[test]
+    fn no_surrounding_text_drops_a_point_silently() {
+        const SCRAPS: [&str; 10] = ["{", "}", "\"", "\n", "é", "\x1b", "[", ":", "\\", " "];
+        let mut prng = Prng::new(1);
+        for _ in 0..5000 {
+            let noise: String = (0..6).map(|_| SCRAPS[prng.below(10) as usize]).collect();
+            let text = without_colours(&format!("{noise}{POINT}{noise}"));
+            assert!(find(&text).ok().is_none_or(|found| found.concat().contains(POINT)), "{text:?}");
+        }
+    }
+}
