@@ -2,7 +2,7 @@ name: quorumbench
 description: Measures your benchmark against its base or against earlier nights, and fails if it got worse
 inputs:
   mode:
-    description: "`compare` measures this commit and its base in turn; `nightly` holds it against the results on a branch"
+    description: "`compare` measures this commit and its base in turn; `nightly` measures it in turn with the last accepted commit, and tracks the ratio on a branch"
     default: compare
   build:
     description: The command that builds the benchmark. It runs in each checkout that is measured
@@ -13,13 +13,15 @@ inputs:
   base:
     description: The commit to compare with [default, the first parent; for a pull request the commit that it is merged into]
   options:
-    description: Options of `quorumbench measure` or `run`, separated by spaces [default for a program, --repetitions 20]
+    description: Options of `quorumbench measure`, `run` or `history`, separated by spaces [default for a program, --repetitions 20, or auto with a reference]
   branch:
     description: Each night, the branch that keeps the results [default, results]
   name:
     description: Each night, the folder of this job's results on that branch [default, bench]
   accept:
-    description: Each night, the commit up to which changes are accepted
+    description: Each night, the commit up to which changes are accepted. It becomes the reference
+  reference:
+    description: Each night, `false` measures a program without the last accepted commit, for a dedicated machine [default, true]
 runs:
   using: composite
   steps:
@@ -46,6 +48,7 @@ runs:
         BRANCH: ${{ inputs.branch }}
         NAME: ${{ inputs.name }}
         ACCEPT: ${{ inputs.accept }}
+        REFERENCE: ${{ inputs.reference }}
         BUILD: ${{ inputs.build }}
         PROGRAM: ${{ inputs.program }}
         BASE: ${{ inputs.base }}

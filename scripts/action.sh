@@ -2,11 +2,20 @@
 # The work of `action.yml`, whose inputs are variables here. It runs in the project's checkout.
 #
 #   MODE=compare   builds the benchmark at two commits, measures both in turn, and ends with the exit code of `measure`
-#   MODE=nightly   measures this commit, stores the run on a branch, and ends with the exit code of `history`
+#   MODE=nightly   measures this commit in turn with the last accepted one, stores the run on a branch, and ends with the
+#                  exit code of `history`
 set -euo pipefail
+export QUORUMBENCH_IN_ACTION=1
+
+# Prints an error on one line, in the log and in the job's summary.
+complain() {
+    local line="error: ${1//[[:cntrl:]]/ }"
+    echo "${line//'##['/## [}" >&2
+    printf '\n```\n%s\n```\n' "$line" >>"$GITHUB_STEP_SUMMARY"
+}
 
 fail() {
-    echo "error: $1" >&2
+    complain "$1"
     exit 1
 }
 
@@ -17,23 +26,76 @@ refuse() {
     done
 }
 
-# Checks out the submodules of the current folder, and builds there.
-build() {
-    [ ! -f .gitmodules ] || git submodule update --quiet --init --recursive || fail "cannot check out the submodules of $1"
-    bash -e -c "${BUILD-}" || fail "the input 'build' failed in $1"
+# Runs git with the credentials that actions/checkout left in the project, which submodules do not inherit.
+git_with_credentials() (
+    configure() {
+        local index=${GIT_CONFIG_COUNT:-0}
+        export "GIT_CONFIG_KEY_$index=$1" "GIT_CONFIG_VALUE_$index=$2" GIT_CONFIG_COUNT=$((index + 1))
+    }
+    server=${GITHUB_SERVER_URL:-https://github.com}
+    if header=$(git -C "$project" config "http.$server/.extraheader"); then
+        # An empty value drops earlier headers, since a server refuses two.
+        configure "http.$server/.extraheader" ""
+        configure "http.$server/.extraheader" "$header"
+    fi
+    if ssh=$(git -C "$project" config core.sshCommand); then
+        configure core.sshCommand "$ssh"
+    elif [ -n "$header" ]; then
+        configure "url.$server/.insteadOf" "git@${server#*://}:"
+    fi
+    git "$@"
+)
+
+# Checks out the submodules of the folder $1: from those of the checkout $2 if they have the commit, or else from their remotes.
+copy_submodules() {
+    local entry path id
+    while IFS= read -r -d '' -u 3 entry; do
+        path=${entry#*$'\t'} id=${entry#* } id=${id%% *}
+        if [ -e "$2/$path/.git" ] && { git -C "$2/$path" cat-file -e "$id" ||
+            git_with_credentials -C "$2/$path" fetch --quiet --no-tags --no-recurse-submodules origin "$id"; }; then
+            git init --quiet "$1/$path" && git -C "$1/$path" fetch --quiet --tags --update-shallow "$2/$path" "$id" &&
+                git -C "$1/$path" checkout --quiet --detach "$id" && copy_submodules "$1/$path" "$2/$path" || return
+        else
+            git_with_credentials -C "$1" submodule update --quiet --init --recursive -- "$path" || return
+        fi
+    done 3< <([ ! -f "$1/.gitmodules" ] || git -C "$1" ls-files --stage -z | grep -z '^160000')
 }
 
-# Sorts the options into `terms`, which say how to judge, and `measuring`. Metrics are in both.
+build_this_commit() {
+    [ ! -f .gitmodules ] || git_with_credentials submodule update --quiet --init --recursive ||
+        fail "cannot check out the submodules of this commit; $SUBMODULES_REMEDY"
+    bash -e -c "${BUILD-}" || fail "the input 'build' failed in this commit"
+}
+
+# Builds the commit $1, which messages call $2, in the folder `base`.
+build_base() (
+    git cat-file -e "$1" 2>/dev/null || git fetch --quiet --no-tags --no-recurse-submodules origin "$1" || fail "cannot fetch $2, $1"
+    git worktree add --quiet --detach "$base" "$1" || fail "cannot check out $2, $1"
+    copy_submodules "$base" "$project" || fail "cannot check out the submodules of $2, $1; $SUBMODULES_REMEDY"
+    (cd "$base" && bash -e -c "${BUILD-}") || fail "the input 'build' failed in $2, $1"
+)
+
+# Sorts the options into `terms`, which say how to judge, `pairing`, which need a base, and `measuring`.
 read_options() {
     read -r -d '' -a options <<<"${OPTIONS:-$1}" || true
-    terms=() measuring=() fail_on=worse
+    terms=() pairing=() measuring=() fail_on=worse repetitions=
     set -- "${options[@]}"
     while [ $# != 0 ]; do
-        case $1 in --metric=* | --threshold=* | --fail-on=*) set -- "${1%%=*}" "${1#*=}" "${@:2}" ;; esac
+        case ${1%%=*} in
+        "$1") ;;
+        --metric | --threshold | --fail-on | --significance | --accept | --repetitions | --precision | --budget)
+            set -- "${1%%=*}" "${1#*=}" "${@:2}" ;;
+        esac
+        case $MODE$1 in
+        compare--accept | compare--significance | nightly--partial) fail "$1 in the input 'options' does nothing with the mode $MODE" ;;
+        esac
         case $1 in
         --metric) terms+=("${@:1:2}") && { [ -n "${CONFIG-}" ] || measuring+=("${@:1:2}"); } && shift ;;
-        --threshold) terms+=("${@:1:2}") && shift ;;
+        --threshold | --significance) terms+=("${@:1:2}") && shift ;;
+        --accept) ACCEPT=${ACCEPT:+$ACCEPT,}${2-} && shift ;;
         --fail-on) fail_on=${2-} && shift ;;
+        --repetitions) repetitions=${2-} && shift ;;
+        --precision | --budget) pairing+=("${@:1:2}") && shift ;;
         --partial | --across-hosts) terms+=("$1") ;;
         *) measuring+=("$1") ;;
         esac
@@ -42,19 +104,18 @@ read_options() {
 }
 
 compare() {
-    refuse CONFIG BRANCH NAME ACCEPT
+    refuse CONFIG BRANCH NAME ACCEPT REFERENCE
     [ -n "${PROGRAM-}" ] || fail "the input 'program' is missing"
     git rev-parse --quiet --verify 'HEAD^1' >/dev/null || git fetch --no-tags --depth=2 origin "$(git rev-parse HEAD)" || true
     : "${BASE:=HEAD^1}"
     base_commit=$(git rev-parse --quiet --verify "$BASE^{commit}") ||
         fail "the checkout has no commit $BASE, which is the input 'base'; actions/checkout fetches all with fetch-depth: 0"
-    git worktree add --quiet --detach "$tree" "$base_commit"
-    (cd "$tree" && build "the base, $base_commit")
-    build "this commit"
     read_options "--repetitions 20"
+    build_this_commit
+    build_base "$base_commit" "the base"
     code=0
     "$QUORUMBENCH" measure --name bench --commit "$commit" --base-commit "$base_commit" "${options[@]}" \
-        --base "$tree/$PROGRAM" "./$PROGRAM" || code=$?
+        --base "$base/$PROGRAM" "./$PROGRAM" || code=$?
     case $code in 0 | 3 | 6) "$QUORUMBENCH" compare --markdown "${terms[@]}" >>"$GITHUB_STEP_SUMMARY" || true ;; esac
     exit "$code"
 }
@@ -81,54 +142,120 @@ push_results() {
     for attempt in {1..8}; do
         [ "$attempt" = 1 ] || { sleep "$((RANDOM % attempt)).$((RANDOM % 10))" && newest=$(fetch_results) &&
             git -C "$tree" reset --quiet "$newest"; } || continue
-        git -C "$tree" add --force -- "$1" "$NAME/history.html"
+        git -C "$tree" add --force -- "$@"
         as_benchmark -C "$tree" commit --quiet --no-verify -m "Measure $NAME at $commit"
         git push --quiet --no-verify origin "$(git -C "$tree" rev-parse HEAD):refs/heads/$BRANCH" && return
     done
     fail "cannot push to the branch $BRANCH; the job needs the permission 'contents: write'"
 }
 
+# Refuses a branch of results whose newest commit, $1, shares history with the code. A shallow clone hides that history.
+check_branch() {
+    if [ "$(git log -1 --format=%ce "$1")" != quorumbench@localhost ] && [ "$(git rev-parse --is-shallow-repository)" = true ]; then
+        git fetch --quiet --no-tags --no-recurse-submodules --unshallow origin "$(git rev-parse HEAD)"
+    fi
+    ! git merge-base "$1" HEAD >/dev/null || fail "the branch $BRANCH has the project's code; name another in the input 'branch'"
+}
+
+# Prints the commit that `history` with these options wants as the reference.
+reference_commit() {
+    "$QUORUMBENCH" history "$tree/$NAME" --json "$@" 2>/dev/null | grep -oE '"reference_commit":"[0-9a-f]{40,64}"' | cut -d'"' -f4
+}
+
+# Measures the program into a new folder `out`, and sets `code`.
+measure() {
+    out=$(mktemp --directory "$RUNNER_TEMP/run.XXXXXX") code=0
+    "$QUORUMBENCH" measure --name "$NAME" --commit "$commit" --out "$out" "${measuring[@]}" "$@" "./$PROGRAM" || code=$?
+}
+
+measure_with_reference() {
+    local reference folder=$base
+    reference=$(reference_commit "${accepting[@]}" || reference_commit || echo "$commit")
+    [ "$reference" != "$commit" ] || folder=.
+    if [ "$folder" = . ] || build_base "$reference" "the reference"; then
+        measure --base "$folder/$PROGRAM" --base-commit "$reference" --partial --repetitions "${repetitions:-auto}" "${pairing[@]}"
+        # `history` judges the pair, also if its builds have no point in common.
+        case $code in 2 | 3) [ -z "$(ls "$out")" ] || code=0 ;; esac
+        [ "$code" = 1 ] && [ "$folder" != . ] || return 0
+    fi
+    # Only a commit with a stored run can be accepted in place of a broken reference.
+    measure
+    [ "$code" = 0 ] || return 0
+    complain "the reference, $reference, cannot be measured; to replace it, give the action the input accept: \"$commit\""
+    verdict=1
+}
+
+# Copies the run to the folder $1 of the branch, and to `results`.
+store_run() {
+    local runs=("$out"/*/)
+    mkdir -p "$tree/$1" results
+    (cd "${runs[0]}" && find . -maxdepth 2 \( -name manifest.json -o -name points.jsonl \) -exec cp --parents -t "$tree/$1" {} +)
+    cp -r "${runs[0]}" results/
+}
+
+judge() {
+    local summary runs=("$tree/$NAME"/*/)
+    terms+=("${accepting[@]}")
+    "$QUORUMBENCH" history "$tree/$NAME" --fail-on "$fail_on" "${terms[@]}" || verdict=$?
+    if ! summary=$("$QUORUMBENCH" history "$tree/$NAME" --markdown "${terms[@]}" 2>&1); then
+        complain "${summary#error: }" 2>/dev/null
+        terms=()
+        summary=$("$QUORUMBENCH" history "$tree/$NAME" --markdown) || true
+    fi
+    echo "$summary" >>"$GITHUB_STEP_SUMMARY"
+    # Until there is a history, the page is that of the run.
+    if [ "${#runs[@]}" -lt 3 ] || ! "$QUORUMBENCH" report "$tree/$NAME" --out results/history.html "${terms[@]}" 2>/dev/null; then
+        "$QUORUMBENCH" report "$out"/*/ --out results/history.html
+    fi
+    cp results/history.html "$tree/$NAME"
+}
+
 nightly() {
     refuse BASE
     : "${BRANCH:=results}" "${NAME:=bench}"
     [[ $NAME =~ ^[A-Za-z0-9_][A-Za-z0-9_.-]*$ ]] || fail "the input 'name' must be letters, digits, '-', '_' and '.'"
+    git check-ref-format "refs/heads/$BRANCH" || fail "the input 'branch' is not a valid name of a branch"
     [ "${PROGRAM:+x}" != "${CONFIG:+x}" ] || fail "give either the input 'program' or the input 'config'"
+    case ${REFERENCE-} in
+    "" | false) ;;
+    true) [ -z "${CONFIG-}" ] || fail "the input 'reference' needs the input 'program', since a config has no build of its own" ;;
+    *) fail "the input 'reference' must be true or false; the input 'accept' chooses its commit" ;;
+    esac
+    read_options ""
+    accepting=(${ACCEPT:+"--accept=$ACCEPT"})
     newest=$(fetch_results)
-    ! git merge-base "$newest" HEAD >/dev/null || fail "the branch $BRANCH has the project's code; name another for results"
+    check_branch "$newest"
     git worktree add --quiet --detach "$tree" "$newest"
-    build "this commit"
-    out=$(mktemp --directory "$RUNNER_TEMP/run.XXXXXX")
-    code=0
+    build_this_commit
+    verdict=0
     if [ -n "${CONFIG-}" ]; then
-        read_options ""
-        QUORUMBENCH_MEASURED_COMMIT=$commit "$QUORUMBENCH" run "$CONFIG" --out "$out" "${measuring[@]}" || code=$?
+        out=$(mktemp --directory "$RUNNER_TEMP/run.XXXXXX") code=0
+        QUORUMBENCH_MEASURED_COMMIT=$commit "$QUORUMBENCH" run "$CONFIG" --out "$out" "${measuring[@]}" "${pairing[@]}" \
+            ${repetitions:+"--set=repetitions=$repetitions"} || code=$?
+    elif [ "${REFERENCE-}" = false ]; then
+        measure --repetitions "${repetitions:-20}" "${pairing[@]}"
     else
-        read_options "--repetitions 20"
-        "$QUORUMBENCH" measure --name "$NAME" --commit "$commit" --out "$out" "${measuring[@]}" "./$PROGRAM" || code=$?
+        measure_with_reference
     fi
     # A run that misses its SLO or answers nothing is a result too.
-    case $code in 0 | 4 | 5) ;; *) exit "$code" ;; esac
-    runs=("$out"/*/)
+    case $code in
+    0 | 4 | 5) ;;
+    *) complain "the measurement failed; see the job's log, and check the inputs 'program', 'config' and 'options'" && exit "$code" ;;
+    esac
     # Two runs may begin in the same second.
-    run=$NAME/$(basename "${runs[0]}")-$(date +%s%N)
-    mkdir -p "$tree/$run" results
-    cp "${runs[0]}"/{manifest.json,points.jsonl} "$tree/$run"
-    cp -r "${runs[0]}" results/
-    [ -z "${ACCEPT-}" ] || terms+=(--accept "$ACCEPT")
-    verdict=0
-    "$QUORUMBENCH" history "$tree/$NAME" --fail-on "$fail_on" "${terms[@]}" || verdict=$?
-    "$QUORUMBENCH" history "$tree/$NAME" --markdown "${terms[@]}" >>"$GITHUB_STEP_SUMMARY" || true
-    # The run is stored also if its options are wrong, or need more runs.
-    "$QUORUMBENCH" report "$tree/$NAME" --out results/history.html "${terms[@]}" 2>/dev/null ||
-        "$QUORUMBENCH" report "$tree/$NAME" --out results/history.html
-    cp results/history.html "$tree/$NAME"
-    push_results "$run"
+    run=$NAME/$(basename "$out"/*/)-$(date +%s%N)
+    store_run "$run"
+    judge
+    push_results "$run" "$NAME/history.html"
     exit "$((verdict ? verdict : code))"
 }
 
+SUBMODULES_REMEDY="give actions/checkout 'submodules: recursive', and a 'token' that can read them"
+project=$PWD
 commit=${COMMIT:-$(git rev-parse HEAD)}
 tree=$(mktemp --directory "$RUNNER_TEMP/tree.XXXXXX")
-trap 'rm -rf "$tree"; git worktree prune' EXIT
+base=$(mktemp --directory "$RUNNER_TEMP/base.XXXXXX")
+trap 'rm -rf "$tree" "$base"; git worktree prune' EXIT
 case ${MODE:=compare} in
 compare) compare ;;
 nightly) nightly ;;

@@ -79,7 +79,55 @@ fn two_jobs_that_push_at_once_keep_both_runs() {
         commit 1000000; git push --quiet origin main
         BUILD+='; touch ../ready-${PWD##*/}; until [ -e ../ready-a -a -e ../ready-b ]; do sleep 0.1; done'
         for round in 1 2; do rm -f ../ready-*; night a & night b; wait; done
-        git -C ../remote ls-tree -r --name-only results | grep -c points.jsonl";
+        git -C ../remote ls-tree -r --name-only results | grep -c new/points.jsonl";
     let said = in_project(&desk, script);
     assert_eq!((said.code, said.out.as_str()), (Some(0), "00004\n"), "{said:?}");
+}
+
+#[test]
+#[ignore = "long"]
+fn a_regression_fails_from_its_first_night_whatever_the_speed_of_the_runner() {
+    let script = r#"
+        export SPEED OPTIONS='--metric p50'
+        for cost in 100 100 120 120 100 150 150 150 180; do
+            SPEED=$((1000 + ++number % 3 * 700)); commit "'\$(($cost * SPEED))'"; git push --quiet origin main
+            [ $number != 7 ] || OPTIONS+=" --accept $(git rev-parse HEAD~1)"
+            night job
+        done
+        grep -q "the input accept: \"$(git rev-parse HEAD)\"" ../summary"#;
+    let said = in_project(&Desk::new(""), script);
+    assert_eq!((said.code, said.out.as_str()), (Some(0), "003303003"), "{said:?}");
+}
+
+#[test]
+#[ignore = "long"]
+fn a_reference_that_no_longer_builds_fails_until_another_is_accepted() {
+    let script = r"
+        commit 1000; git push --quiet origin main; night job
+        commit 1001; git push --quiet origin main; BUILD+='; grep -q 1001 bench'; night job
+        ACCEPT=$(git rev-parse HEAD) night job
+        ACCEPT=$'x\n::error::y' night job; grep -q 'no run has this commit' ../summary";
+    let said = in_project(&Desk::new(""), script);
+    assert_eq!((said.code, said.out.as_str()), (Some(0), "0102"), "{said:?}");
+    assert!(!said.err.contains("\n::"), "{said:?}");
+}
+
+#[test]
+#[ignore = "long"]
+fn the_base_gets_a_submodule_whose_remote_is_closed_from_the_checkout() {
+    let script = r#"
+        git init --quiet ../library; (cd ../library; commit 1000000)
+        git submodule --quiet add "$PWD/../library" 'a library'; git commit --quiet -m old
+        git commit --quiet --allow-empty -m new; git clone --quiet --recurse-submodules . ../job; rm -rf ../library
+        cd ../job; BUILD="cp 'a library/bench.in' .; rm 'a library/bench.in'; $BUILD" "$ACTION""#;
+    let said = in_project(&Desk::new(""), script);
+    assert_eq!(said.code, Some(0), "{said:?}");
+}
+
+#[test]
+fn a_shallow_clone_stores_no_results_on_a_branch_of_code() {
+    let script =
+        "commit 1; git branch release; commit 2; git push --quiet origin main release; BRANCH=release night job";
+    let said = in_project(&Desk::new(""), script);
+    assert!(said.out == "1" && said.err.contains("has the project's code"), "{said:?}");
 }
