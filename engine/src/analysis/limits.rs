@@ -1,6 +1,6 @@
 //! Limits on figures, such as `p99<5ms`, of which an SLO consists.
 
-use quorumbench_harness::figures::{COMMANDS, Combine, Figure, Scale};
+use quorumbench_harness::figures::{COMMANDS, Combine, Figure, ResultKind, Scale};
 use quorumbench_harness::results::StoredRun;
 use quorumbench_harness::results::doubts::failing;
 use quorumbench_harness::results::warnings::commands_beyond;
@@ -280,7 +280,12 @@ impl Limits {
 
     /// Returns why a point misses one of these limits.
     pub(super) fn missed_by(&self, limit: &Limit, point: &Point) -> Option<Cause> {
-        limit.missed_by(point, &self.figures().collect::<Vec<_>>())
+        let limited: Vec<_> = self.figures().collect();
+        let is_certain = |cause: &Cause| !matches!(cause, Cause::Unproven { .. });
+        let of_point = self.limits.iter().filter(|other| ResultKind::of(&point.lines[0]).has(other.figure));
+        let mut causes = of_point.filter_map(|other| other.missed_by(point, &limited));
+        // A point that misses another limit anyway gets no further trials, and needs none.
+        limit.missed_by(point, &limited).filter(|cause| is_certain(cause) || !causes.any(|other| is_certain(&other)))
     }
 
     /// Returns the highest step that holds, and keeps the limits in every repetition.

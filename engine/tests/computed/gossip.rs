@@ -100,6 +100,13 @@ fn a_time_meets_its_limit_only_if_nearly_all_trials_come_to_it() {
 }
 
 #[test]
+fn a_point_that_misses_another_limit_is_not_told_to_raise_its_trials() {
+    let desk = desk("transport = 'population', nodes = 20", "style = 'anti-entropy', trials = 5", "");
+    let run = json(&desk, &["run", "x.toml", "--slo", "time-to-all<1ms"], 4);
+    assert_eq!(run["findings"]["slo"]["misses"].as_array().map(Vec::len), Some(1), "{}", run["answer"]);
+}
+
+#[test]
 fn gigabytes_under_way_spread_like_a_hundredth_of_them() {
     let [large, small] = [("5MB", "1Gbit"), ("50kB", "10Mbit")].map(|(payload, nic)| {
         let gossip = format!("{BLIND}, fanout = 12, interval = '100ms', payload = '{payload}', trials = 2");

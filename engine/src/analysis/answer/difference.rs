@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use quorumbench_harness::figures::{Combine, Figure};
+use quorumbench_harness::figures::{Combine, Figure, ResultKind};
 use quorumbench_harness::sorting::InsertAll;
 use quorumbench_harness::spec::MIN_ROUNDS;
+use serde_json::Value as Json;
 
 use super::cells::{Cell, Cells};
 use crate::analysis::compare::statistics::{mann_whitney, ratio};
@@ -67,6 +68,10 @@ impl Difference {
                     return Self { evidence: Evidence::Noisy, ..difference };
                 }
             }
+            let [base, other] = cells;
+            if is_zero_by_chance(all.figure, base, estimates[1]) || is_zero_by_chance(all.figure, other, estimates[0]) {
+                return Self { evidence: Evidence::Noisy, ..difference };
+            }
             return difference;
         }
         // A lower bound has no ratio, and differs only from a value below it.
@@ -122,6 +127,15 @@ impl Difference {
     pub(super) fn is_of_one_seed(&self) -> bool {
         self.basis == Basis::OneSeed
     }
+}
+
+/// Returns true if a cell's trials had no case among their nodes, but would expect fewer than three at the `other` share.
+fn is_zero_by_chance(figure: Figure, cell: &Cell<'_>, other: &Estimate) -> bool {
+    let cases =
+        |line: &Json| Some(line[ResultKind::of(line).key]["trials"].as_f64()? * line["axes"]["nodes"].as_f64()?);
+    let cases: Option<f64> = cell.point.lines.iter().map(cases).sum();
+    let is_only_zero = figure.is_share() && figure.is_mean() && cell.value() == 0.0 && other.value > 0.0;
+    is_only_zero && cases.is_some_and(|cases| cases * other.ends()[0] < 3.0)
 }
 
 impl Evidence {

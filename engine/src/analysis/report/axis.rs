@@ -28,7 +28,7 @@ impl Axis {
     /// Creates an axis from zero to beyond all `values`, with round steps.
     pub(super) fn linear(label: &str, unit: ReportUnit, values: impl IntoIterator<Item = f64>) -> Self {
         let most = values.into_iter().filter(|value| value.is_finite()).fold(0.0, f64::max);
-        let most = if most > 0.0 { most } else { 1.0 };
+        let most = if most.is_normal() { most } else { 1.0 };
         let power = 10_f64.powf((most / 5.0).log10().floor());
         let step = [1.0, 2.0, 5.0, 10.0].map(|times| times * power).into_iter().find(|step| most / step <= 6.0);
         let step = step.unwrap_or(10.0 * power);
@@ -209,11 +209,12 @@ impl ReportUnit {
             Self::Seconds => format!("{} s", trimmed(&format!("{value:.3}"))),
             Self::Bytes if value % 1_048_576.0 == 0.0 => format!("{} MiB", value / 1_048_576.0),
             Self::Bytes if value % 1024.0 == 0.0 && value % 1000.0 != 0.0 => format!("{} KiB", value / 1024.0),
-            Self::Bytes => {
-                let text = Self::Number.tick(value);
-                let (number, prefix) = text.split_at(text.trim_end_matches(['k', 'M', 'G']).len());
-                format!("{number} {prefix}B")
+            Self::Bytes if value >= 1000.0 && value % 100.0 == 0.0 => {
+                let mut text = thousands_short(value);
+                text.insert(text.len() - 1, ' ');
+                text + "B"
             }
+            Self::Bytes => format!("{} B", Self::Number.tick(value)),
             Self::Nanoseconds => short_time_text(value),
             Self::Share => format!("{} %", trimmed(&format!("{:.6}", value * 100.0))),
             Self::Number if value >= 0.001 => trimmed(&format!("{value:.4}")),
@@ -292,6 +293,7 @@ mod tests {
             (ReportUnit::Number, 0.5, "0.5"),
             (ReportUnit::Seconds, 1.5, "1.5 s"),
             (ReportUnit::Bytes, 20_000.0, "20 kB"),
+            (ReportUnit::Bytes, 1500.0, "1.5 kB"),
             (ReportUnit::Bytes, 16_384.0, "16 KiB"),
             (ReportUnit::Number, 16_384.0, "16384"),
         ];

@@ -51,7 +51,7 @@ function tick(unit, value) {
   if (["per-second", "number"].includes(unit) && value % (value >= 10000 ? 100 : 1000) === 0) return short(value);
   if (unit === "bytes" && value % 2 ** 20 === 0) return `${value / 2 ** 20} MiB`;
   if (unit === "bytes" && value % 1024 === 0 && value % 1000) return `${value / 1024} KiB`;
-  if (unit === "bytes") return tick("number", value).replace(/[kMG]?$/, " $&B");
+  if (unit === "bytes" && value >= 1000 && value % 100 === 0) return short(value).replace(/[kMG]$/, " $&B");
   if (unit === "nanoseconds") return `${trimmed(time(value)[0])} ${time(value)[1]}`;
   if (unit === "share") return `${trimmed((value * 100).toFixed(6))} %`;
   if (unit === "per-second") return trimmed(value.toFixed(3));
