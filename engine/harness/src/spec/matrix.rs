@@ -149,6 +149,10 @@ impl Matrix {
         let titles = self.titles();
         if span == Span::RoundTrip {
             self.refuse_one_way(&titles)?;
+        } else if !titles.own.iter().any(|cell| titles::is_one_way(&cell.text))
+            && let Some(cell) = titles.others.iter().find(|cell| titles::is_one_way(&cell.text))
+        {
+            return Err(format!("{cell} has the one-way delays, but another column of times would be read; keep one"));
         }
         let unit_column = self.unit_column();
         let notation = Notation::of(&self.rows, &titles, unit_column.is_some())?;
@@ -173,6 +177,11 @@ impl Matrix {
             *time = span.round_trip(*time)?;
         }
         Regions::between(names, |a, b| match (found.get(&[a, b]), found.get(&[b, a])) {
+            // The two directions of a route may differ by any factor.
+            (Some(&(there, _)), Some(&(back, _))) if span == Span::OneWay => {
+                let time = (there + back) / 2;
+                Ok(Regions::mean(time, time).unwrap_or(time))
+            }
             (Some(&(there, one)), Some(&(back, other))) => Regions::mean(there, back).ok_or_else(|| {
                 format!("{one} and {other} are the same round trip, and differ more than twofold; keep one")
             }),

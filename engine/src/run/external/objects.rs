@@ -22,6 +22,9 @@ pub(crate) fn without_colours(text: &str) -> String {
 /// Returns the objects that begin a line or have a key of a point. Such a key anywhere else is an error, so that no point is
 /// dropped silently.
 pub(crate) fn find(text: &str) -> Result<Vec<&str>, String> {
+    if text.contains("_\0n\0s\0\"") {
+        return Err("its output has a point in UTF-16, and must be UTF-8".into());
+    }
     let mut objects = Vec::new();
     let mut last_end = 0;
     let mut from = 0;
@@ -81,6 +84,12 @@ mod tests {
             let text = without_colours(&format!("{before}{} ok {POINT}", POINT.replace('9', "\x1b[0;39m9\x1b[0m")));
             assert_eq!(find(&text), Ok(vec![POINT; 2]), "{before}");
         }
+    }
+
+    #[test]
+    fn a_point_in_utf_16_names_its_encoding() {
+        let text: String = POINT.chars().flat_map(|c| [c, '\0']).collect();
+        assert!(find(&text).is_err_and(|why| why.contains("UTF-16")));
     }
 
     #[test]

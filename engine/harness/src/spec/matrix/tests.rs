@@ -83,6 +83,21 @@ fn one_way_delays_must_be_declared_and_then_add_up() {
 }
 
 #[test]
+fn one_way_delays_may_be_asymmetric_and_are_not_read_from_another_column() {
+    let one_way = |text| Matrix::parse(text).and_then(|matrix| matrix.pick(matrix.names(), Span::OneWay));
+    assert_eq!(one_way("from,to,owd\na,b,8\nb,a,30").ok(), Regions::parse("a-b 38ms").ok());
+    assert!(one_way("from,to,rtt,owd\na,b,20,8").is_err_and(|why| why.contains("`owd` in line 1")));
+}
+
+#[test]
+fn unusual_spellings_of_microseconds_are_not_read_as_milliseconds() {
+    for unit in ["Âµs", "㎲", "&micro;s", "($\\mu$s)", "Mikrosekunden"] {
+        let result = read(&format!("from,to,RTT {unit}\na,b,8\na,c,4\nb,c,2"));
+        assert!(result.is_err_and(|why| why.contains("may or may not name the unit")), "{unit}");
+    }
+}
+
+#[test]
 fn a_diagonal_is_the_round_trip_within_a_region() {
     assert_eq!(read(",a,b,c\na,2,68,145.5\nb,68,0,205\nc,145.5,205,1.5"), Ok(format!("{PLAIN}, a-a 2ms, c-c 1500us")));
 }

@@ -56,10 +56,11 @@ impl Notation {
             return Err(format!("{cell} does not refer to a time, and no unit of time is given"));
         }
         for cell in titles.own.iter().chain(&titles.comments).chain(&titles.others) {
-            for unit in titles::units(&cell.text) {
-                if unit.ns != MS {
-                    return Err(format!("{cell} may or may not name the unit; title the times as in `rtt (ms)`"));
-                }
+            let units = titles::units(&cell.text);
+            if units.iter().any(|unit| unit.ns != MS) || titles::suggests_microseconds(&cell.text) {
+                return Err(format!("{cell} may or may not name the unit; title the times as in `rtt (ms)`"));
+            }
+            if !units.is_empty() {
                 notation.titled_ns = Some(MS);
             }
         }

@@ -66,6 +66,12 @@ pub(super) fn unit_ns(unit: &str) -> Option<u64> {
     units::parse(&format!("1{unit}"), DURATIONS).ok().filter(|&ns| ns <= SECOND)
 }
 
+/// Returns whether a title may have `µs` in a wrong encoding, in markup, or in another language.
+pub(super) fn suggests_microseconds(title: &str) -> bool {
+    let title = title.to_lowercase();
+    MICROSECOND_SPELLINGS.iter().any(|spelling| title.contains(spelling))
+}
+
 pub(super) fn is_one_way(title: &str) -> bool {
     let words: Vec<&str> = words(title).collect();
     let text = format!(" {} ", words.join(" ").to_lowercase()).replace(" not one way", "");
@@ -126,3 +132,7 @@ const ONE_WAY: &[&str] = &[
     " one way", "oneway", " 1 way ", " owd ", " unidirectional ", " half rtt", " half round", " half the r", " half of the r",
 ];
 const OTHER_QUANTITIES: [&str; 7] = ["bit/s", "b/s", "bps", "bitrate", "bandwidth", "throughput", "km)"];
+#[rustfmt::skip]
+const MICROSECOND_SPELLINGS: &[&str] = &[
+    "µs", "μs", "î¼s", "㎲", "&micro;", "&mu;", "\\mu$", "\\mu s", "\\micro", "mikrosek", "microsec", "microseg", "мкс", "微秒",
+];
