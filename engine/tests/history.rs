@@ -4,7 +4,7 @@
 use crate::support;
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Output;
 
 use crate::support::desk::{all_text, program};
@@ -514,4 +514,45 @@ fn the_data_of_github_action_benchmark_is_a_history_in_any_unit() {
 fn slow_nights_close_no_regression() {
     let nights = "A100 A101 A100 A101 A100 A101 A115 A116 A115 A160 A116 A115 A161 A115 A116 A115";
     assert_eq!(codes(nights), "0000000333333333");
+}
+
+#[test]
+fn a_further_loss_that_ends_on_another_machine_closes_no_regression() {
+    assert_eq!(codes("A100 A101 A100 A101 A100 A200 A201 B200 B400 B401 B400 B200 B201 B200 B100"), "000003333333330");
+    assert_eq!(codes("A100 A101 A100 A101 A200 B200 B201 B200 B400 B201 B200 B201"), "000033333333");
+}
+
+/// Creates an interleaved run for each value, whose reference is the first. Returns their folders.
+fn nights_with_reference(at: &Path, values: &[f64]) -> Vec<PathBuf> {
+    let folders: Vec<PathBuf> = (0..values.len()).map(|night| at.join(format!("pair-{night}"))).collect();
+    for (night, folder) in folders.iter().enumerate() {
+        fs::create_dir(folder).expect("a folder");
+        for (side, commit) in [("base", 0), ("new", night)] {
+            run_folder(at, night, "A", &[values[commit]; 10]);
+            let run = folder.join(side);
+            fs::rename(at.join(format!("run-{night}")), &run).expect("renamed");
+            support::edit_points(&run, |index, line| line["repetition"] = (index / 2).into());
+            edit_manifest(&run, |manifest| {
+                manifest["interleaved"] = night.to_string().into();
+                manifest["host"]["build"]["commit"] = format!("c{commit}").into();
+            });
+        }
+    }
+    folders
+}
+
+#[test]
+fn interleaved_runs_have_the_same_history_if_each_is_named() {
+    let at = tempfile::tempdir().expect("a folder");
+    let folders = nights_with_reference(at.path(), &[100.0, 101.0, 100.0, 150.0]);
+    let named = program().arg("history").args(folders).output().expect("it runs");
+    assert_eq!(all_text(&named), all_text(&history(at.path(), &[])));
+}
+
+#[test]
+fn earlier_reverted_losses_do_not_shrink_a_regression_against_the_reference() {
+    let at = tempfile::tempdir().expect("a folder");
+    nights_with_reference(at.path(), &[100.0, 130.0, 131.0, 100.0, 130.0, 131.0, 100.0, 200.0]);
+    let text = gate(at.path(), &["worse"]).1;
+    assert_eq!(text.matches("commit c7: 100 ns to 200 ns").count(), 2, "{text}");
 }

@@ -8,13 +8,21 @@ use quorumbench_harness::sorting::SharedSort;
 use quorumbench_harness::text::console::CommandError;
 use quorumbench_harness::text::files::is_absent;
 
+use super::compare::INTERLEAVED;
+
 /// Reads the runs that `paths` are or contain, sorted by start time. Copies of a run are skipped, and so are runs that cannot be
 /// read; `notes` gets a line for these.
 pub(super) fn read(paths: &[PathBuf], notes: &mut Vec<String>) -> Result<Vec<StoredRun>, CommandError> {
     let mut folders = Vec::new();
     for path in paths {
         let unreadable = |error| CommandError::failed(format!("cannot read {}: {error}; {REMEDY}", path.display()));
-        folders.extend(find(path, notes).map_err(unreadable)?);
+        let new = path.join(SIDES[1]);
+        // The base of an interleaved run is no run of the history, also if a shell's pattern names each folder.
+        if read_manifest(&new).is_ok_and(|manifest| manifest.get(INTERLEAVED).is_some()) {
+            folders.push(new);
+        } else {
+            folders.extend(find(path, notes).map_err(unreadable)?);
+        }
     }
     Ok(read_found(folders, notes))
 }

@@ -114,6 +114,11 @@ impl<'a> Draft<'a> {
         for at in early_step.into_iter().chain(lasting_step).chain(reference.and_then(|reference| reference.step)) {
             levels.split(at, &values);
         }
+        if let Some(reference) = reference
+            && let Some(at) = reference.hidden_level(&values, &levels.fitted, criteria.threshold(metric, 0.0))
+        {
+            levels.split(at, &values);
+        }
         let values = self.readings.iter().map(Reading::stored).collect();
         let series = Series { name: run.name().into(), point: self.point.clone(), metric, values, changes: Vec::new() };
         let mut tracked = Tracked::new(series, &levels);

@@ -6,7 +6,7 @@
 //! Like Bencher, the method takes Student's t for few runs; like rustc-perf, it learns from each series' own past what
 //! is noise; like Apache Otava, it looks at the whole series, and not only at the last two runs.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::fit::{MAX_CORRELATION, Stretch, errors, stretches, stretches_without_swings};
 use super::noise::Noise;
@@ -182,11 +182,12 @@ impl<'a> Logs<'a> {
         if !self.samples.is_timed || size >= MAX_OUTLIER.ln() {
             return true;
         }
+        let last_run = self.samples.runs[self.samples.runs.len() - 1];
         let chance = match count {
             1 if size < (ALONE * self.noise.deviation()).clamp(MIN_ALONE.ln(), MAX_ALONE.ln()) => 1.0,
-            1 => outliers.shares(size / ALIKE.powi(2), f64::INFINITY).of_runs,
+            1 => outliers.shares(size / ALIKE.powi(2), f64::INFINITY, last_run).of_runs,
             _ => {
-                let shares = outliers.shares(size / ALIKE, size * ALIKE);
+                let shares = outliers.shares(size / ALIKE, size * ALIKE, last_run);
                 shares.of_runs * shares.of_values
             }
         };
@@ -211,8 +212,8 @@ impl<'a> Logs<'a> {
 struct Outliers {
     /// Distance of each from its level, and its run.
     sizes: Vec<(f64, usize)>,
-    values: usize,
-    runs: usize,
+    /// Number of values in each run.
+    counts: BTreeMap<usize, usize>,
 }
 
 /// Frequency of outliers of some size.
@@ -225,25 +226,25 @@ struct Shares {
 impl Outliers {
     fn of(series: &[Logs<'_>]) -> Self {
         let mut sizes = Vec::new();
-        let mut runs = BTreeSet::new();
-        let mut values = 0;
+        let mut counts = BTreeMap::new();
         for logs in series.iter().filter(|logs| logs.samples.is_timed) {
             for index in 0..logs.values.len().saturating_sub(2) {
                 let size = (logs.values[index] - logs.clean[index]).abs();
                 sizes.extend((size > 0.0).then_some((size, logs.samples.runs[index])));
-                runs.insert(logs.samples.runs[index]);
-                values += 1;
+                *counts.entry(logs.samples.runs[index]).or_default() += 1;
             }
         }
-        Self { sizes, values, runs: runs.len() }
+        Self { sizes, counts }
     }
 
-    fn shares(&self, least: f64, most: f64) -> Shares {
-        let sized = self.sizes.iter().filter(|(size, _)| (least..=most).contains(size));
+    /// Ignores runs after `last_run`, whose outliers would otherwise close the regression of a series that has ended.
+    fn shares(&self, least: f64, most: f64, last_run: usize) -> Shares {
+        let counts = self.counts.range(..=last_run).map(|(_, count)| count);
+        let sized = self.sizes.iter().filter(|(size, run)| *run <= last_run && (least..=most).contains(size));
         let runs: BTreeSet<usize> = sized.clone().map(|&(_, run)| run).collect();
         Shares {
-            of_values: sized.count() as f64 / self.values.max(1) as f64,
-            of_runs: runs.len() as f64 / self.runs.max(1) as f64,
+            of_values: sized.count() as f64 / counts.clone().sum::<usize>().max(1) as f64,
+            of_runs: runs.len() as f64 / counts.count().max(1) as f64,
         }
     }
 }

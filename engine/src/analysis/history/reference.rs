@@ -53,12 +53,24 @@ impl Reference {
         Some(Self { value, first, is_exceeded: proof.is_some(), step })
     }
 
+    /// Returns the index from which the readings before the step had the reference's value, if `fitted` lacks that level.
+    /// A short series with several changes takes them for noise, and would misstate the step's size.
+    pub(super) fn hidden_level(self, values: &[f64], fitted: &[f64], threshold: f64) -> Option<usize> {
+        let step = self.step?;
+        let differs = |value: f64| value.max(self.value) > value.min(self.value) * (1.0 + threshold);
+        let from = values[..step].iter().rposition(|&value| differs(value))? + 1;
+        (from < step && differs(fitted[step - 1])).then_some(from)
+    }
+
     /// Refines the verdict from a series' levels. Unlike these, a reference needs no earlier runs.
     pub(super) fn judge(self, tracked: &Tracked, verdict: Verdict, threshold: f64) -> Verdict {
         let runs = tracked.series.values[self.first..].iter().rev();
         let streak = runs.take_while(|run| is_worse(tracked.series.metric, run.value, self.value, threshold)).count();
         match verdict {
-            Verdict::Worse { .. } => verdict,
+            Verdict::Worse { reference } if !is_worse(tracked.series.metric, reference, self.value, threshold) => {
+                verdict
+            }
+            Verdict::Worse { .. } if !self.is_exceeded => verdict,
             _ if self.is_exceeded || streak >= MIN_STEADY => Verdict::Worse { reference: self.value },
             Verdict::TooFewRuns if streak == 0 => Verdict::NotWorse,
             _ => verdict,

@@ -11,6 +11,7 @@ use super::levels::MIN_STEADY;
 use super::places::{Places, without_host};
 use super::readings::Reading;
 use super::verdict::{CERTAIN_RATIO, Tracked, Verdict, is_worse, worsening};
+use crate::analysis::compare::THRESHOLD;
 use crate::analysis::lists::{grouped, median};
 
 /// The series of one experiment.
@@ -136,6 +137,9 @@ impl Succession<'_> {
         (later..readings.len()).any(|at| {
             let Reading { run, value, .. } = readings[at];
             let bad = last_level(&readings[during..at.min(later + MIN_STEADY)]);
+            // Undoing a further loss on that machine does not undo this one.
+            let at_end = readings[later.saturating_sub(1).max(during)].value;
+            let bad = bad.map(|bad| if is_worse(metric, bad, at_end, THRESHOLD) { at_end } else { bad });
             let Some(good) = own_good.or(bad.map(|bad| bad * reference / tracked.level())) else { return false };
             let is_same_code = run.commit == ended.last.run.commit && run.commit != last_good.run.commit;
             !is_same_code
