@@ -9,7 +9,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use quorumbench_harness::figures::{Scale, less, more};
 use quorumbench_harness::results::{POINT_SCHEMA, StoredRun};
 use quorumbench_harness::sorting::SharedSort;
-use quorumbench_harness::spec::duration_ns;
+use quorumbench_harness::spec::{duration_ns, size_bytes};
 use quorumbench_harness::text::console::CommandError;
 use quorumbench_harness::text::files::MAX_HISTORY;
 use quorumbench_harness::text::{json_text, shortened};
@@ -102,7 +102,7 @@ struct Bench {
 }
 
 impl Bench {
-    /// Returns a result line. Times and rates are converted, since some tools choose a unit for each run.
+    /// Returns a result line. Times, sizes and rates are converted, since some tools choose a unit for each run.
     fn line(&self, tool: &str) -> Option<Json> {
         // Go's further metrics follow the unit after a tab.
         let unit = self.unit.as_deref().unwrap_or_default().split('\t').next()?.trim();
@@ -114,14 +114,19 @@ impl Bench {
         };
         let (metric, factor, unit) = match (more_is_better, unit_ns(amount), unit_ns(per)) {
             (false, Some(ns), _) => (TIME, ns, None),
-            (false, ..) => (COST, 1.0, Some(unit.to_owned())),
+            (false, ..) => match size_bytes(&format!("1{amount}")).filter(|_| amount.ends_with('B')) {
+                Some(bytes) => (COST, bytes as f64, Some(unit.replacen(amount, "B", 1))),
+                None => (COST, 1.0, Some(unit.to_owned())),
+            },
             (true, _, Some(ns)) => (SCORE, 1e9 / ns, Some(format!("{amount}/s"))),
             (true, ..) => (SCORE, 1.0, Some(unit.to_owned())),
         };
         let value = json_text(&self.value).trim().parse::<f64>().ok()? * factor;
         let name = json_text(&self.name);
         let name = unit.filter(|unit| !unit.is_empty()).map_or(name.clone(), |unit| format!("{name} ({unit})"));
-        (value == 0.0 || (MAX_VALUE.recip()..=MAX_VALUE).contains(&value)).then(|| json!({"schema": POINT_SCHEMA, "world": "real", "axes": {"benchmark": name}, format!("{IMPORTED}_{}", metric.name): value}))
+        let key = format!("{IMPORTED}_{}", metric.name);
+        (value == 0.0 || (MAX_VALUE.recip()..=MAX_VALUE).contains(&value))
+            .then(|| json!({"schema": POINT_SCHEMA, "world": "real", "axes": {"benchmark": name}, key: value}))
     }
 }
 
@@ -145,3 +150,16 @@ const MAX_NAME: usize = 1000;
 /// A date shortly before the year 10000, which RFC 3339 cannot express.
 const MAX_DATE: f64 = 2.5e14;
 const MAX_VALUE: f64 = 1e30;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn sizes_in_different_units_are_one_series() {
+        let line = |value: u64, unit: &str| {
+            Bench { name: "bundle".into(), value: value.into(), unit: Some(unit.into()) }.line("customSmallerIsBetter")
+        };
+        assert_eq!(line(2000, "KB").expect("a line"), line(2, "MB").expect("a line"));
+    }
+}

@@ -57,9 +57,12 @@ fn check_skipped(text: &str, skipped: Range<usize>) -> Result<(), String> {
     Err(format!("line {} of its output has `{key}` outside of valid JSON", line_at(text, skipped.start + at)))
 }
 
-/// Finds a key of a point in any kind of quotes.
+/// Finds a key of a point in any letter case: in any kind of quotes, or without them after a brace.
 fn key_in(text: &str) -> Option<(usize, &str)> {
-    KEYS.iter().flat_map(|key| text.match_indices(key)).find(|&(at, _)| text[..at].ends_with(['"', '\'']))
+    let lower = text.to_ascii_lowercase();
+    let is_key = |at: usize| text[..at].ends_with(['"', '\'']) || text[..at].trim_end().ends_with('{');
+    let (at, key) = KEYS.iter().flat_map(|key| lower.match_indices(key)).find(|&(at, _)| is_key(at))?;
+    Some((at, &text[at..at + key.len()]))
 }
 
 fn line_at(text: &str, at: usize) -> usize {
@@ -94,7 +97,9 @@ mod tests {
 
     #[test]
     fn a_damaged_point_names_its_line() {
-        for text in ["\nok {\"window_ns\": 9", "\nok {'window_ns': 9}", "\n{\"window_ns\": NaN}"] {
+        for text in
+            ["\nok {\"window_ns\": 9", "\nok {'window_ns': 9}", "\nok { WINDOW_NS: 9}", "\n{\"window_ns\": NaN}"]
+        {
             assert!(find(text).is_err_and(|why| why.contains("line 2 of its output")), "{text}");
         }
     }

@@ -91,7 +91,7 @@ fn one_way_delays_may_be_asymmetric_and_are_not_read_from_another_column() {
 
 #[test]
 fn unusual_spellings_of_microseconds_are_not_read_as_milliseconds() {
-    for unit in ["Âµs", "㎲", "&micro;s", "($\\mu$s)", "Mikrosekunden"] {
+    for unit in ["Âµs", "㎲", "&micro;s", "($\\mu$s)", "Mikrosekunden", "æs", "(100us)", "[0.1 ms]"] {
         let result = read(&format!("from,to,RTT {unit}\na,b,8\na,c,4\nb,c,2"));
         assert!(result.is_err_and(|why| why.contains("may or may not name the unit")), "{unit}");
     }

@@ -57,7 +57,8 @@ impl Notation {
         }
         for cell in titles.own.iter().chain(&titles.comments).chain(&titles.others) {
             let units = titles::units(&cell.text);
-            if units.iter().any(|unit| unit.ns != MS) || titles::suggests_microseconds(&cell.text) {
+            let is_unusual = titles::suggests_microseconds(&cell.text) || titles::has_scaled_unit(&cell.text);
+            if is_unusual || units.iter().any(|unit| unit.ns != MS) {
                 return Err(format!("{cell} may or may not name the unit; title the times as in `rtt (ms)`"));
             }
             if !units.is_empty() {

@@ -72,6 +72,14 @@ pub(super) fn suggests_microseconds(title: &str) -> bool {
     MICROSECOND_SPELLINGS.iter().any(|spelling| title.contains(spelling))
 }
 
+/// Returns whether a title has a multiple of a unit in brackets, as in `RTT (100us)`.
+pub(super) fn has_scaled_unit(title: &str) -> bool {
+    title.split(['(', '[']).skip(1).filter_map(|rest| rest.split([')', ']']).next()).any(|inside| {
+        let unit = inside.trim_start_matches(|c: char| c.is_ascii_digit() || ".,/x".contains(c));
+        unit != inside && unit_ns(unit.trim()).is_some_and(|ns| ns < SECOND)
+    })
+}
+
 pub(super) fn is_one_way(title: &str) -> bool {
     let words: Vec<&str> = words(title).collect();
     let text = format!(" {} ", words.join(" ").to_lowercase()).replace(" not one way", "");
@@ -134,5 +142,5 @@ const ONE_WAY: &[&str] = &[
 const OTHER_QUANTITIES: [&str; 7] = ["bit/s", "b/s", "bps", "bitrate", "bandwidth", "throughput", "km)"];
 #[rustfmt::skip]
 const MICROSECOND_SPELLINGS: &[&str] = &[
-    "µs", "μs", "î¼s", "㎲", "&micro;", "&mu;", "\\mu$", "\\mu s", "\\micro", "mikrosek", "microsec", "microseg", "мкс", "微秒",
+    "µs", "μs", "î¼s", "æs", "㎲", "&micro;", "&mu;", "\\mu$", "\\mu s", "\\micro", "mikrosek", "microsec", "microseg", "мкс", "微秒",
 ];
