@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Takes the reference runs anew: what results/reference/ holds, and the README's picture comes from. Four minutes
+# Takes the reference runs anew: what results/reference/ holds, and the README's picture comes from. Six minutes
 # and a build, on a machine with nothing else to do; `quorumbench doctor` says whether this is one.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -28,3 +28,14 @@ take gossip gossip-scale --set nodes=[1_000,10_000,100_000]
 sed -n '/^```toml$/,/^```$/{/^```/!p}' README.md >"$out/size.toml"
 take size "$out/size.toml"
 find results/reference/size -name '*.svg' ! -name latency-1-1.svg -delete
+
+# Keeps one chart of a simulated run, for docs/topologies.md.
+chart() { # CONFIG CHART
+    ${CARGO_TARGET_DIR:-target}/dist/quorumbench run "$1" --out "$out/$1" >/dev/null
+    ${CARGO_TARGET_DIR:-target}/dist/quorumbench report "$out/$1"/*/ --out "$out/$1.html" --svg "$out/$1-charts"
+    cp "$out/$1-charts/$2.svg" "results/reference/topologies/$1.svg"
+}
+
+chart fan-out latency-1-1
+chart cross-region answer-1
+chart repair answer-1

@@ -18,6 +18,10 @@ use support::{manifest, points_on_disk, uring_works};
 const MS: u64 = 1_000_000;
 
 fn config(transport: &str, faults: &str) -> Spec {
+    config_with(transport, faults, &[])
+}
+
+fn config_with(transport: &str, faults: &str, set: &[String]) -> Spec {
     let needs_election = ["kill", "pause", "partition"].iter().any(|kind| faults.contains(kind));
     let election_timeout = if needs_election { "100ms" } else { "10m" };
     let text = format!(
@@ -39,7 +43,7 @@ fn config(transport: &str, faults: &str) -> Spec {
         until_answered = 200
         {faults}"
     );
-    Spec::parse(&text, "faults.toml", &[]).unwrap_or_else(|error| panic!("{error}"))
+    Spec::parse(&text, "faults.toml", set).unwrap_or_else(|error| panic!("{error}"))
 }
 
 /// Runs a config with `--check`, and reads back the only point.
@@ -67,6 +71,15 @@ fn each(faults: &str, see: impl Fn(&FaultLine, &PointResult)) {
         assert!(fault.at_ns.is_some_and(|at| at >= (20 * MS).cast_signed()), "{fault:?}");
         assert!(fault.gap_ns.is_some() && fault.unknown <= fault.resent, "{fault:?}");
         see(fault, &point);
+    }
+}
+
+#[test]
+fn a_chain_loses_no_command_with_its_first_relay() {
+    for transport in ["mem", "tokio-tcp", "quic", "uring"].into_iter().filter(|&each| each != "uring" || uring_works())
+    {
+        let set = ["replicas=5".into(), "relays=chain".into()];
+        ran(&config_with(transport, "[[faults]]\nat = '20ms'\nkind = 'kill'\ntarget = 1", &set));
     }
 }
 

@@ -37,6 +37,13 @@ fn here(arguments: &[&str]) -> Said {
 }
 
 #[test]
+fn followers_relay_between_hosts() {
+    let said = here(&["run", "x.toml", "--json", "--check", "--set", "relays=chain"]);
+    assert_eq!(said.code, Some(0), "{said:?}");
+    assert!(whole(&said.out)["points"][0]["routing"]["relayed_frames"].as_u64() > Some(0), "{}", said.out);
+}
+
+#[test]
 #[ignore = "long"]
 fn two_builds_take_turns_on_the_hosts() {
     let desk = Desk::new(CONFIG);

@@ -11,7 +11,7 @@ const HARNESS: &str = "engine/harness/src/";
 
 /// The crates of the engine, each with its folders and files, lowest layer first. Its `lib.rs` describes them.
 const LAYERS: [(&str, &[&str]); 3] = [
-    ("engine/node/src/", &["settings", "load", "replica", "measure", "client", "virtual_time"]),
+    ("engine/node/src/", &["settings", "load", "relays", "replica", "measure", "client", "virtual_time"]),
     (
         HARNESS,
         &[

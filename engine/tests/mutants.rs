@@ -25,7 +25,7 @@ fn worlds(mutant: Mutant) -> ScenarioOverrides {
         Mutant::R2 => (4, 1, ReadsMode::Log, "short-reign remove crash early-timeout"),
         Mutant::R3b => (3, 1, ReadsMode::Log, "crash early-timeout transfer slow-disk"),
         Mutant::R3c => (3, 1, ReadsMode::Log, "crash early-timeout delay short-reign clog"),
-        Mutant::R5a => (3, 8, ReadsMode::Log, "overwrite slow-disk one-way partition"),
+        Mutant::R5a | Mutant::R10 => (3, 8, ReadsMode::Log, "overwrite slow-disk one-way partition"),
         Mutant::R11a => (3, 1, ReadsMode::Log, "snapshots duplication reordering delay crash"),
         Mutant::R13c => (3, 1, ReadsMode::Index, "deposed clog"),
         Mutant::R13d | Mutant::R13e => (3, 1, ReadsMode::Lease, "deposed clog"),

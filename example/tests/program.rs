@@ -40,6 +40,20 @@ fn a_setting_is_refused_where_the_protocol_or_the_point_cannot_take_it() {
 }
 
 #[test]
+fn relays_carry_the_protocols_frames() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let config = "name = 'x'
+        cluster = { protocol = 'tiny', replicas = 5, relays = 'chain', transport = 'sim' }
+        network.nic = '100Mbit'
+        load = { arrival = 'closed', outstanding = 512, payload = '1KiB' }
+        run = { warmup = '500ms', duration = '500ms' }";
+    fs::write(folder.path().join("x.toml"), config).expect("writable");
+    // Without relays, the leader's NIC allows 2,860 commands/s.
+    let (code, text) = run_in(folder.path(), "run x.toml --check --slo throughput>10000");
+    assert_eq!(code, 0, "{text}");
+}
+
+#[test]
 fn the_protocol_passes_the_simulator() {
     let (code, text) = run("sim --protocol tiny --seeds 20");
     assert!(code == 0 && !text.contains("rule 1"), "{text}");

@@ -20,6 +20,7 @@ const CONFIGS: [&str; 8] = [
      load = { stream = [false, true], rate = 10 }
      gossip = { style = ['mesh', 'rumor'], interest = 'blind', max_message = '1kB', interval = '10ms' }",
     "cluster = { protocol = 'swim', transport = 'mem', nodes = 8, hosts = 2 }",
+    "cluster = { protocol = ['raft', 'star'], replicas = 5, relays = ['tree:2', 'rotating:1'] }",
 ];
 
 /// Numbers at the limits of arithmetic, for the highest values of a byte.

@@ -312,6 +312,12 @@ mutants! {
         found as "the texts differ", in "rga";
     RG5: "positions count bytes", seen in "our own",
         found as "a local edit is misplaced", in "rga";
+    RL1: "behind relays, a frame without a body overtakes earlier ones", seen in "our own",
+        found as "relays keep order";
+    RL2: "a relay names itself as the origin of a frame", seen in "our own",
+        found as "relays keep order";
+    RL3: "only a closed connection takes a relay out of the routes", seen in "our own",
+        found as "silent relays are bypassed";
 }
 
 /// The bug that is switched on in this node, if any.

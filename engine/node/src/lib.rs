@@ -12,6 +12,7 @@
 //! |---|---|
 //! | [`settings`] | the values that configure this code: units, distributions, kinds of operations |
 //! | [`load`] | what clients send, and when: arrivals, commands, requests, batches |
+//! | [`relays`] | the routes of a leader's frames through its followers |
 //! | [`replica`] | one replica: node, sessions, state machines, log |
 //! | [`measure`] | histograms, windows, timelines, live counters |
 //! | [`client`] | one client: lanes, redirects, resends |
@@ -23,6 +24,7 @@
 pub mod settings;
 
 pub mod load;
+pub mod relays;
 pub mod replica;
 
 pub mod measure;

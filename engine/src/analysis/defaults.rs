@@ -136,7 +136,7 @@ pub(super) fn implied_choice(line: &Json, name: &str) -> Option<&'static str> {
         ON_DISCONNECT if protocol.card().elects_on_disconnect => Some("elect"),
         ON_DISCONNECT if protocol.has_leader() => Some("wait"),
         FORMED_BY if protocol.is_leaderless() => Some("client"),
-        SEND_BUFFER => Some("off"),
+        RELAYS | SEND_BUFFER => Some("off"),
         _ => None,
     }
 }
@@ -144,6 +144,7 @@ pub(super) fn implied_choice(line: &Json, name: &str) -> Option<&'static str> {
 pub(super) const FOLLOWER_READS: &str = "followers";
 pub(super) const FORMED_BY: &str = "formed_by";
 pub(super) const ON_DISCONNECT: &str = "on_disconnect";
+pub(super) const RELAYS: &str = "relays";
 const SEND_BUFFER: &str = "send_buffer";
 
 /// Returns the way in which a line's protocol worked before that became a setting.

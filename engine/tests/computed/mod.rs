@@ -30,6 +30,7 @@ mod post_mortems;
 mod quorums;
 mod recovery;
 mod regions;
+mod relays;
 mod report;
 mod sagas;
 mod shedding;

@@ -2,10 +2,12 @@
 
 use std::io;
 
+use quorumbench_node::relays::{RelayOptions, Relaying};
 use quorumbench_node::replica::machine::AnyMachine;
 use quorumbench_node::replica::node::{
     LeaderBatching, MemoryLog, Node, Shedding, SnapshotPolicy, StorageMode, TurnBudget,
 };
+use quorumbench_protocols::mutant::Switch;
 use quorumbench_protocols::twins::{LIAR, Twins};
 use quorumbench_protocols::{Config, Malformed, Nanos, NodeId, Prng, Protocol, Record, SettingError};
 use serde::{Deserialize, Serialize};
@@ -215,6 +217,7 @@ fn node<P: Protocol>(
         .with_snapshots(snapshots(point, id))
         .with_forwarding(point.cluster.entry == EntryName::Forward);
     *node.machine_mut() = machine(point.cluster.machine);
+    node.relaying = relaying(point, id, group).map(Box::new);
     node.shedding = shedding(point).map(Box::new);
     if point.batches_at_leader() {
         let Batch { commands, bytes, linger, .. } = point.batch;
@@ -247,6 +250,18 @@ fn machine(name: MachineName) -> AnyMachine {
         MachineName::Bank => AnyMachine::Bank(Box::default()),
         MachineName::Text => unreachable!("only stores edit a text"),
     }
+}
+
+fn relaying(point: &Point, id: NodeId, group: u16) -> Option<Relaying> {
+    let options = RelayOptions {
+        id,
+        group,
+        election_timeout_ns: point.cluster.election_timeout.as_nanos() as u64,
+        bypasses: !point.cluster.protocol.is_floor(),
+        shares_links: point.cluster.groups > 1,
+        mutant: Switch::default(),
+    };
+    Some(Relaying::new(options, point.routes()?))
 }
 
 /// Returns the limit of a point's leaders; `None` if they take every batch.

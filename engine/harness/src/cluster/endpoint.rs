@@ -135,7 +135,8 @@ fn options(point: &Point) -> Options {
             gso: point.network.mover != Mover::Netem,
             idle_timeout: tuned.idle_timeout,
         },
-        max_body: longest_block(point, defaults.max_body).max(point.batch.bytes).max(longest_answer(point)),
+        max_body: longest_block(point, defaults.max_body).max(point.batch.bytes).max(longest_answer(point))
+            + point.envelope_bytes(),
         link_bytes: bytes_on_the_way(point).clamp(defaults.link_bytes, MAX_LINK_BYTES),
         link_frames: frames_on_the_way(point).max(spare_frames(point, defaults.link_frames)).min(MAX_LINK_FRAMES),
         chunk_bytes,
@@ -208,7 +209,7 @@ fn longest_answer(point: &Point) -> usize {
 fn bytes_on_the_way(point: &Point) -> usize {
     let value = if point.has_transactions() { MAX_COMMAND_BYTES } else { point.load.payload };
     let command = point.command_overhead().max(Batch::PREFIX_BYTES + CommandStream::KV_OVERHEAD) + value;
-    let frame = Head::BYTES + Batch::HEADER_BYTES;
+    let frame = Head::BYTES + Batch::HEADER_BYTES + point.envelope_bytes();
     // In a slot that the leader has filled, each command may be a batch of its own.
     let in_slot = command + if point.batches_at_leader() { Batch::HEADER_BYTES + bundle::LENGTH_BYTES } else { 0 };
     let batch = point.batch.bytes.min(Batch::HEADER_BYTES + point.batch.commands * in_slot);

@@ -10,6 +10,7 @@ use quorumbench_transports::Counters;
 
 use super::control::{IDLE_LOOK_NS, LOOK_NS};
 use super::node_report::{NodeReport, Timings, Usage};
+use super::peer_traffic::PeerTraffic;
 use super::stalls::Stalls;
 use crate::host::{process_cpu_ns, thread_cpu_ns};
 
@@ -31,6 +32,7 @@ pub(super) struct Meter {
     carried: CounterSnapshot,
     /// Peers that a replica sent to, added up over its turns.
     pub(super) sends: u64,
+    pub(super) peer_traffic: PeerTraffic,
     /// Durations that the node measured itself.
     pub(super) timings: Timings,
     pub(super) stalls: Stalls,
@@ -206,6 +208,7 @@ impl Meter {
         let after = self.after.unwrap_or(CounterSnapshot { groups_led: 0, ..self.latest.unwrap_or(before) });
         NodeReport {
             total: self.carried.stats.plus(stats),
+            peer_traffic: self.peer_traffic,
             datagram_bytes: self.datagram_bytes,
             stalls: self.stalls.clone(),
             ..after.since(&before)

@@ -44,6 +44,7 @@ mod node_report;
 mod orders;
 mod outcome;
 mod pages;
+mod peer_traffic;
 mod processes;
 mod regions;
 mod replica;
@@ -186,6 +187,7 @@ pub struct Measured {
     pub(crate) notes: Vec<Vec<u8>>,
     /// The protocol's own counters, for each node.
     pub counts: Vec<quorumbench_node::replica::node::Counts>,
+    pub(crate) peer_traffic: peer_traffic::PeerTraffic,
     /// `None` unless the point's protocol is a system.
     pub(crate) system: Option<SystemReport>,
 }
@@ -253,6 +255,8 @@ pub fn measure_placed(
     let stalls::Stalls(stalls) = report.nodes.iter().map(|node| &node.stalls).collect();
     let notes = report.nodes.iter_mut().map(|node| std::mem::take(&mut node.notes)).collect();
     let counts = report.nodes.iter().map(|node| node.counts.clone()).collect();
+    let peer_traffic =
+        report.nodes.iter().map(|node| node.peer_traffic).reduce(peer_traffic::PeerTraffic::plus).unwrap_or_default();
     let longest_wait = control.longest_wait().zip(control.window());
     let regions = RegionTimes::all(point, &report.nodes);
     let work =
@@ -293,6 +297,7 @@ pub fn measure_placed(
         other_outage,
         notes,
         counts,
+        peer_traffic,
         system: report.system,
     })
 }

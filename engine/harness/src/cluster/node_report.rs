@@ -10,6 +10,7 @@ use quorumbench_transports::Counters;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::peer_traffic::PeerTraffic;
 use super::stalls::Stalls;
 use crate::check::witness::{ClientTrace, ReplicaTrace};
 
@@ -65,6 +66,7 @@ pub(super) struct NodeReport {
     pub(super) card_ns: [u64; 2],
     /// Peers that a replica sent to, added up over its turns in the window.
     pub(super) sends: u64,
+    pub(super) peer_traffic: PeerTraffic,
     /// Samples of a client, and those of a replica for each consensus group.
     pub(super) samples: Samples<ClientTimes>,
     pub(super) leading: Vec<Leading>,
@@ -122,6 +124,7 @@ impl NodeReport {
         Self {
             usage: Usage { busiest_cpu_ns, core_wait_ns, ..self.usage.plus(later.usage) },
             process_cpu_ns: self.process_cpu_ns + later.process_cpu_ns,
+            peer_traffic: self.peer_traffic.plus(later.peer_traffic),
             sends: self.sends + later.sends,
             stats: self.stats.plus(later.stats),
             total: self.total.plus(later.total),

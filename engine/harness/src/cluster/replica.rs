@@ -60,6 +60,11 @@ pub(super) trait Replica: Send {
     /// Adds the increase of its protocol's own counters in the window of the sampling.
     fn add_counts(&self, _: &mut Counts) {}
 
+    /// Returns the number of followers that it took out of its relay routes since the last call.
+    fn take_reroutes(&mut self) -> u64 {
+        0
+    }
+
     /// Ends the measurement of staleness.
     fn take_staleness(&mut self) -> Option<Staleness> {
         None
@@ -208,6 +213,10 @@ impl<P: Protocol + Send, M: Machine> Replica for Node<P, M> {
 
     fn take_leading(&mut self) -> Vec<Leading> {
         vec![Self::take_leading(self)]
+    }
+
+    fn take_reroutes(&mut self) -> u64 {
+        self.relaying.as_mut().map_or(0, |relaying| relaying.take_reroutes())
     }
 
     fn add_counts(&self, counts: &mut Counts) {

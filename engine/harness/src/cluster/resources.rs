@@ -2,7 +2,7 @@
 
 use quorumbench_node::client::Resource;
 use quorumbench_node::virtual_time::cards::{OVERHEAD_BYTES, PACKET_BYTES};
-use quorumbench_protocols::Head;
+use quorumbench_protocols::{Head, NodeId};
 
 use super::work::Prices;
 use crate::sorting::SharedSort;
@@ -25,10 +25,16 @@ pub(super) fn resources_of(point: &Point, client: usize) -> Vec<Resource> {
     let sharers = lanes * point.load.clients as f64;
     let mut resources = vec![resource(lanes, 0.0, byte_ns(point.way(client, leader).bandwidth), 0.0)];
     let followers = followers(point, leader);
-    let mut links: Vec<f64> = followers.iter().map(|&id| byte_ns(point.way(leader, id).bandwidth)).collect();
+    let routes = point.route_links(0, leader);
+    let envelope_bytes = point.envelope_bytes() as f64;
+    let slowest_link = |&id: &usize| {
+        let route = routes.iter().filter(|link| link.serves.contains(NodeId(id as u32)));
+        route.map(|link| link.share * byte_ns(point.way(link.from, link.to).bandwidth)).fold(0.0, f64::max)
+    };
+    let mut links: Vec<f64> = followers.iter().map(slowest_link).collect();
     links.shared_sort_by(f64::total_cmp);
     let slowest_of_quorum = point.quorums().phase2().checked_sub(2).and_then(|last| links.get(last));
-    resources.extend(slowest_of_quorum.map(|&byte_ns| resource(sharers, 0.0, byte_ns, 0.0)));
+    resources.extend(slowest_of_quorum.map(|&byte_ns| resource(sharers, envelope_bytes * byte_ns, byte_ns, 0.0)));
     if point.is_virtual() {
         let Prices { turn, frame, kib, send, slot, command } = Prices::of(point);
         let logs = groups * point.copies() as f64 / point.cluster.replicas as f64;
@@ -37,8 +43,13 @@ pub(super) fn resources_of(point: &Point, client: usize) -> Vec<Resource> {
         let disk = &disks[point.quorums().phase2().clamp(1, disks.len()) - 1];
         let sync_ns = disk.sync.median().as_nanos() as f64;
         resources.push(resource(logs * point.load.clients as f64, 0.0, byte_ns(disk.bandwidth), sync_ns));
+        let copies_of = |id: usize| -> f64 {
+            routes.iter().filter(|link| link.from == id && followers.contains(&link.to)).map(|link| link.share).sum()
+        };
+        // The busiest sender stands for the leader, which it is without relays.
+        let copies = (0..point.cluster.replicas).map(copies_of).fold(0.0, f64::max);
         // The leader receives a batch and sends it on. Acknowledgements and answers can serve many.
-        let frames = (1 + followers.len()) as f64;
+        let frames = 1.0 + copies;
         let cpu = resource(
             sharers,
             frames * frame as f64 + slot as f64,
@@ -49,7 +60,18 @@ pub(super) fn resources_of(point: &Point, client: usize) -> Vec<Resource> {
         // The leader's card sends each batch and a notice of its commit to every follower, and an answer to the client.
         let wire_ns = byte_ns(point.card()) * (1.0 + OVERHEAD_BYTES as f64 / PACKET_BYTES as f64);
         let heads_ns = frames * (Head::BYTES as u64 + 2 * OVERHEAD_BYTES) as f64 * wire_ns;
-        resources.push(resource(sharers, heads_ns, followers.len().max(1) as f64 * wire_ns, 0.0));
+        resources.push(resource(sharers, heads_ns + copies * envelope_bytes * wire_ns, copies.max(1.0) * wire_ns, 0.0));
+        if point.relays().is_some() {
+            // All followers still acknowledge directly, which can take more than the few copies do.
+            let senders = (1 + followers.len()) as f64;
+            resources.push(resource(
+                sharers,
+                senders * (Head::BYTES as u64 + OVERHEAD_BYTES) as f64 * wire_ns,
+                wire_ns,
+                0.0,
+            ));
+            resources.push(resource(sharers, (senders + copies) * frame as f64, 0.0, 0.0));
+        }
     }
     resources
 }

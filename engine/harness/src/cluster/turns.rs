@@ -6,7 +6,7 @@ use std::sync::Arc;
 use quorumbench_node::client::{Client, Pace};
 use quorumbench_node::measure::Window;
 use quorumbench_node::replica::node::{NodeStats, TurnWork};
-use quorumbench_protocols::{Frame, Nanos, NodeId};
+use quorumbench_protocols::{Frame, Nanos, NodeId, PeerSet};
 use quorumbench_transports::{ConnectionChange, Counters, Transport};
 
 use super::build::ReplicaWithLog;
@@ -18,6 +18,7 @@ use super::log::Log;
 use super::meter::Meter;
 use super::node_report::NodeReport;
 use super::orders::{Order, Shared};
+use super::peer_traffic::PeerTraffic;
 use super::replica::Replica;
 use super::setup::NodeSetup;
 use super::stalls::{StallCause, StallWatch, Turn};
@@ -58,6 +59,8 @@ pub(super) struct RunningReplica {
     head_start: HeadStart,
     /// False for the machine `null`, whose commands explain no stall.
     has_state: bool,
+    /// The replicas of other regions; `None` if no [`PeerTraffic`] is counted.
+    remote: Option<PeerSet>,
     shared: Arc<Shared>,
 }
 
@@ -74,7 +77,21 @@ impl RunningReplica {
         let has_state = point.cluster.machine != MachineName::Null;
         let watch = StallWatch::new(id.0, point.storage.linger.as_nanos() as u64);
         let head_start = HeadStart::of(point, id, shared.control.begun().is_none());
-        Self { replica, log, meter, led, id, window: None, changes: Vec::new(), watch, head_start, has_state, shared }
+        let remote = PeerTraffic::remote_replicas(point, id);
+        Self {
+            replica,
+            log,
+            meter,
+            led,
+            id,
+            window: None,
+            changes: Vec::new(),
+            watch,
+            head_start,
+            has_state,
+            remote,
+            shared,
+        }
     }
 }
 
@@ -129,6 +146,12 @@ impl RunningNode for RunningReplica {
             replica.keep_trace();
         }
         meter.sends += work::sends(replica.transmits());
+        if let Some(remote) = self.remote {
+            let reroutes = replica.take_reroutes();
+            if window.is_some_and(|window| window.contains(now)) {
+                meter.peer_traffic.count_turn(replica.transmits(), remote, reroutes);
+            }
+        }
         transport.send(replica.transmits())?;
         let sent = clock.now();
         replica.end_turn(head_start.local(sent));

@@ -306,6 +306,12 @@ impl World {
         member.busy_until = now + cost;
         if let Actor::Replica(replica) = &mut member.actor {
             replica.end_turn(now + cost);
+            if let Some(remote) = member.remote {
+                let reroutes = replica.take_reroutes();
+                if self.control.window().is_some_and(|window| window.contains(now)) {
+                    member.peer_traffic.count_turn(&transmits, remote, reroutes);
+                }
+            }
         }
         member.reading.cpu_ns += cost;
         member.reading.sends += sends;
@@ -429,6 +435,7 @@ impl Cluster for World {
                     node.leading = replica.take_leading();
                     replica.add_counts(&mut node.counts);
                     node.disk_ns = member.disk_ns;
+                    node.peer_traffic = member.peer_traffic;
                     node.applied = replica.take_traces();
                     node.applied.extend(member.past_traces);
                     if let Some(staleness) = replica.take_staleness() {

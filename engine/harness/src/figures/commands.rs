@@ -108,6 +108,10 @@ const RESULTS: &[Figure] = &[
     less("copied-bytes", "/cost/copied_bytes_per_command", Bytes, "payload bytes copied per command"),
     less("wire-bytes", "/cost/wire_bytes_per_command", Bytes, "bytes sent per command")
         .rank(2).shown_if("/staleness_ns/count"),
+    less("cross-region-bytes", "/routing/cross_region_bytes_per_command", Bytes,
+        "replicas' bytes between regions, per command").only_with("network.round_trips"),
+    less("reroutes", "/routing/reroutes", Number, "times that a leader took a follower out of its relay routes")
+        .summed().only_with("cluster.relays"),
     more("commands-per-slot", "/cost/commands_per_slot", Number, "commands per log slot"),
     less("rounds-per-slot", "/cost/rounds_per_slot", Number, "Paxos phase 1 rounds per log slot").rank(1).unless_zero(),
     less("messages", "/cost/messages_per_slot", Number, "messages between replicas per log slot")

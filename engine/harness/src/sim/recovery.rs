@@ -37,6 +37,8 @@ impl<P: CheckedProtocol> World<P> {
         world.network.narrow_nodes = all.len();
         // A slot of several batches would take longer on a link than any protocol can bear.
         world.replicas.iter_mut().for_each(Replica::stop_batching);
+        // So would a batch that crosses several such links.
+        world.replicas.iter_mut().for_each(Replica::stop_relaying);
         std::mem::swap(&mut world.trace, &mut self.trace);
         Some(world)
     }

@@ -2,16 +2,19 @@
 
 use std::time::Duration;
 
+use quorumbench_node::relays::{RelayOptions, Relaying, Routes};
 use quorumbench_node::replica::node::{LeaderBatching, Node, SnapshotPolicy, StorageMode, TurnBudget};
 use quorumbench_node::virtual_time::disk::{Disk, Rotten};
-use quorumbench_protocols::{CommitNotice, Config, Lsn, Malformed, Nanos, NodeId, Prng, Protocol, Settings, Slot};
+use quorumbench_protocols::{
+    CommitNotice, Config, Feature, Lsn, Malformed, Nanos, NodeId, Prng, Protocol, Settings, Slot,
+};
 
 use super::checked_protocol::{CheckedProtocol, Membership, NodeView, Paper};
 use super::clock::Clock;
 use super::contract::Contract;
 use super::machine::Watched;
 use super::swarm::Scenario;
-use super::tap::Tap;
+use super::tap::{Tap, TappedFrames};
 
 pub(super) type Machinery<P> = Node<Tap<P>, Watched>;
 
@@ -34,6 +37,8 @@ pub(super) struct Replica<P> {
     pub(super) node: Option<Machinery<P>>,
     pub(super) disk: Disk,
     forwards: bool,
+    /// `None` without relays.
+    pub(super) routes: Option<Routes>,
     pub(super) clock: Clock,
     prng: Prng,
     /// Number of crashes so far. Events that were planned for an earlier incarnation are ignored.
@@ -106,6 +111,11 @@ impl<P: CheckedProtocol> Replica<P> {
             node: None,
             disk: Disk::new(scenario.disk.clone(), root.fork(200 + id as u64)).with_mutant(scenario.mutant),
             forwards: scenario.forwards,
+            routes: if P::LEADERLESS || guest.is_some() || P::FEATURES.contains(&Feature::OrderedLinks) {
+                None
+            } else {
+                scenario.routes()
+            },
             clock,
             prng,
             incarnation: 0,
@@ -136,6 +146,15 @@ impl<P: CheckedProtocol> Replica<P> {
     pub(super) fn stop_batching(&mut self) {
         self.batching = None;
         self.node.iter_mut().for_each(|node| node.batching = None);
+    }
+
+    /// Lets a leader send directly. Call it before the first turn.
+    pub(super) fn stop_relaying(&mut self) {
+        self.routes = None;
+        if let Some(node) = &mut self.node {
+            node.relaying = None;
+            node.protocol_mut().frames = None;
+        }
     }
 
     /// Stops the replica, which loses everything that it held in memory.
@@ -174,6 +193,19 @@ impl<P: CheckedProtocol> Replica<P> {
             Node::with_storage(self.config.id, protocol, StorageMode::Deferred).with_snapshots(self.snapshots);
         node.machine_mut().kv.mutant = self.config.mutant;
         node.batching = self.batching.clone().map(Box::new);
+        if let Some(routes) = self.routes.clone() {
+            let Config { id, group, election_timeout, mutant, .. } = self.config;
+            let options = RelayOptions {
+                id,
+                group,
+                election_timeout_ns: election_timeout.0,
+                bypasses: true,
+                shares_links: false,
+                mutant,
+            };
+            node.relaying = Some(Box::new(Relaying::new(options, routes)));
+            node.protocol_mut().frames = Some(TappedFrames::default());
+        }
         if self.has_short_turns && !self.has_small_steps {
             node.limit_turns(TurnBudget::new(1, 1, 8), TurnBudget::new(0, 1, 8));
             node.step_pause_ns = self.config.heartbeat.0 / 200;

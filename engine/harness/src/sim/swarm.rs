@@ -3,6 +3,7 @@
 //! Each seed leaves most faults out (Groce et al., *Swarm Testing*, ISSTA 2012), because faults hide each other's bugs if
 //! all are enabled at once. Every choice has its own random stream, so that switching one fault off changes no other choice.
 
+use quorumbench_node::relays::{LinkTimes, MIN_HEARTBEATS_PER_TIMEOUT, Routes, Topology};
 use quorumbench_node::virtual_time::disk::DiskOptions;
 use quorumbench_node::virtual_time::fault::{PerFault, SimFault, Strength};
 use quorumbench_node::virtual_time::network::LinkOptions;
@@ -202,6 +203,21 @@ impl Scenario {
     /// Returns whether clients send compare-and-swaps and read-modify-writes, as in one of six scenarios.
     pub(super) fn has_swaps(&self) -> bool {
         Prng::new(self.seed).fork(1).fork(25).below(6) == 0
+    }
+
+    /// Draws the routes of relays, in one of four scenarios whose cluster can have them.
+    pub(super) fn routes(&self) -> Option<Routes> {
+        use Topology::{Chain, Regions, Rotating, Thrifty, Tree};
+        let SimCluster { election_timeout_ns, heartbeat_ns, quorums, .. } = self.cluster;
+        let mut prng = Prng::new(self.seed).fork(1).fork(26);
+        let has_time = u64::from(MIN_HEARTBEATS_PER_TIMEOUT) * heartbeat_ns <= election_timeout_ns;
+        if prng.below(4) > 0 || self.nodes() < 3 || !has_time {
+            return None;
+        }
+        let topology = pick(&mut prng, &[Chain, Tree(2), Thrifty, Rotating(1), Rotating(2), Regions]);
+        let regions = (0..self.nodes()).map(|_| prng.below(3) as usize).collect();
+        let link = LinkTimes { delay_ns: self.links.delay_min_ns + self.links.delay_spread_ns, batch_ns: 0 };
+        Some(Routes::new(topology, self.cluster.voters(), quorums.phase2(), regions, &|_, _| link))
     }
 
     /// Returns the percentage of its turns in which a client gives up its batches.

@@ -1,7 +1,8 @@
 //! A wrapper through which the simulator sees all that a protocol takes and emits.
 
 use quorumbench_protocols::{
-    Config, Delivery, Input, LogSize, Malformed, Nanos, NodeId, Outbox, Protocol, Record, Slot,
+    Config, Delivery, Frame, Head, Input, LogSize, Malformed, Nanos, NodeId, Outbox, Payload, Protocol, Record, Slot,
+    Transmit,
 };
 
 use super::checks::Violation;
@@ -15,11 +16,23 @@ pub(super) struct Tap<P> {
     pub(super) malformed: Option<Malformed>,
     /// Check of the contract, for a protocol from elsewhere.
     pub(super) contract: Option<Contract>,
+    /// `None` without relays.
+    pub(super) frames: Option<TappedFrames>,
 }
+
+/// The frames between a protocol and its relay layer in one turn.
+#[derive(Debug, Default)]
+pub(super) struct TappedFrames {
+    pub(super) unwrapped: Vec<Frame>,
+    pub(super) sent: Vec<Transmit>,
+}
+
+/// The mark in [`Head::reserved`] of a frame that arrived without an envelope. The protocol does not see it.
+pub(super) const WITHOUT_ENVELOPE: u32 = 1;
 
 impl<P: Protocol> Tap<P> {
     fn on(protocol: P) -> Self {
-        Self { protocol, deliveries: Vec::new(), malformed: None, contract: None }
+        Self { protocol, deliveries: Vec::new(), malformed: None, contract: None, frames: None }
     }
 
     /// Takes the first rule of the contract that the protocol has broken.
@@ -31,6 +44,11 @@ impl<P: Protocol> Tap<P> {
     fn observe(&mut self, before: Lengths, out: &mut Outbox) {
         if let Some(contract) = &mut self.contract {
             contract.on_output(self.protocol.leader(), before, out);
+        }
+        if let Some(frames) = &mut self.frames {
+            // A protocol may withdraw frames of the same turn.
+            frames.sent.clear();
+            frames.sent.extend(out.transmits.iter().filter(|sent| sent.head.kind < Head::FIRST_FOREIGN_KIND).cloned());
         }
         self.deliveries.extend_from_slice(&out.deliveries[before.deliveries..]);
     }
@@ -59,6 +77,16 @@ impl<P: Protocol> Protocol for Tap<P> {
             self.malformed = Some(malformed);
         }
         stepped
+    }
+
+    fn step_frame(&mut self, now: Nanos, head: &Head, body: Payload, out: &mut Outbox) -> Result<(), Malformed> {
+        let mut frame = Frame { head: *head, body };
+        if let Some(frames) = &mut self.frames
+            && std::mem::take(&mut frame.head.reserved) != WITHOUT_ENVELOPE
+        {
+            frames.unwrapped.push(frame.clone());
+        }
+        self.step(now, Input::Frame(&frame), out)
     }
 
     fn flush(&mut self, now: Nanos, out: &mut Outbox) {

@@ -3,6 +3,7 @@
 use std::fmt::Write as _;
 
 use quorumbench_node::load::request::Request;
+use quorumbench_node::relays::Report;
 use quorumbench_node::virtual_time::fault::SimFault;
 use quorumbench_protocols::{Head, Lsn, Nanos, NodeId};
 
@@ -22,7 +23,7 @@ pub(super) struct Line {
 
 #[derive(Clone, Copy, Debug)]
 pub(super) enum What {
-    /// A frame arrived.
+    /// A frame arrived. If it had an envelope, `reserved` is the id of that one's sender plus one.
     Frame(Head),
     /// A frame arrived at a node that takes no turns now.
     Waits(Head),
@@ -96,7 +97,10 @@ fn text<P: CheckedProtocol>(line: &Line) -> String {
     let node = line.node;
     let at = line.at.0;
     let mut text = format!("{:>7}.{:06} {node} ", at / 1_000_000, at % 1_000_000);
-    let frame = |head: &Head| format!("< {} {}", head.from, describe::<P>(head));
+    let frame = |head: &Head| match head.reserved.checked_sub(1).map(NodeId) {
+        Some(relay) if relay != head.from => format!("< {} via {relay} {}", head.from, describe::<P>(head)),
+        _ => format!("< {} {}", head.from, describe::<P>(head)),
+    };
     let what = match &line.what {
         What::Frame(head) => frame(head),
         What::Waits(head) => format!("{} (waits)", frame(head)),
@@ -134,6 +138,6 @@ fn describe<P: CheckedProtocol>(head: &Head) -> String {
         Some(Request::Submit) => format!("Submit {}", head.words[0]),
         Some(Request::Read { mode, .. }) => format!("Read {mode:?} {}", head.words[1]),
         Some(request) => format!("{request:?}"),
-        None => P::describe(head),
+        None => Report::read(head).map_or_else(|| P::describe(head), |report| format!("RelayReport {}", report.number)),
     }
 }

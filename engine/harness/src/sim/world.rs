@@ -6,6 +6,7 @@
 
 use quorumbench_node::load::batch::BatchHead;
 use quorumbench_node::load::request::Request;
+use quorumbench_node::relays::Envelope;
 use quorumbench_node::virtual_time::fault::{Injected, SimFault};
 use quorumbench_node::virtual_time::network::Network;
 use quorumbench_node::virtual_time::queue::Queue;
@@ -15,6 +16,7 @@ use quorumbench_protocols::{
 };
 
 use super::checked_protocol::{CheckedProtocol, Paper};
+use super::checks::relays::RelayChecks;
 use super::checks::{Checks, Violation, property};
 use super::client::{Client, Command, SimOperation};
 use super::crash_on_commit::CrashOnCommit;
@@ -23,6 +25,7 @@ use super::referee::Referee;
 use super::replica::{Lost, MAX_WAITING, Replica};
 use super::runner::Print;
 use super::swarm::Scenario;
+use super::tap::WITHOUT_ENVELOPE;
 use super::trace::{Line, Trace, What, state};
 use crate::spec::ReadsMode;
 
@@ -36,6 +39,7 @@ pub struct World<P> {
     pub(super) replicas: Vec<Replica<P>>,
     pub(super) clients: Vec<Client>,
     pub(super) checks: Checks,
+    relay_checks: RelayChecks,
     pub(super) referee: Option<Box<dyn Referee>>,
     pub(super) trace: Trace,
     pub(super) stats: Stats,
@@ -137,6 +141,7 @@ impl<P: CheckedProtocol> World<P> {
             checks: Checks::new(P::PAPER, count, clients, scenario.cluster.quorums.phase2())
                 .with_voters(PeerSet::first(scenario.cluster.voters()))
                 .with_features(P::FEATURES),
+            relay_checks: RelayChecks::new(count, scenario.cluster.election_timeout_ns),
             referee: None,
             trace: Trace::new(print),
             stats: Stats::default(),
@@ -215,7 +220,9 @@ impl<P: CheckedProtocol> World<P> {
                 Some(view) => state::<P>(&view),
             };
             let paused = if replica.is_up() && replica.held_until > self.now { ", paused" } else { "" };
-            format!("n{id} {state}, delivered {}{paused}", self.checks.delivered(id))
+            let relays =
+                replica.routes.as_ref().map(|routes| format!(", relays {}", routes.topology())).unwrap_or_default();
+            format!("n{id} {state}, delivered {}{paused}{relays}", self.checks.delivered(id))
         };
         self.replicas.iter().enumerate().map(line).collect()
     }
@@ -272,7 +279,7 @@ impl<P: CheckedProtocol> World<P> {
 
     fn on_arrival(&mut self, to: NodeId, frame: Frame) -> Result<(), Violation> {
         let Some(frame) = self.network.arrive(to, frame) else { return Ok(()) };
-        let head = traced(&frame);
+        let head = traced(to, &frame);
         let at = to.0 as usize;
         if at >= self.replicas.len() {
             self.note(to, What::Frame(head));
@@ -385,6 +392,10 @@ impl<P: CheckedProtocol> World<P> {
         let replica = &mut self.replicas[id.0 as usize];
         let Some(node) = &mut replica.node else { return Ok(()) };
         let snapshots = node.stats().snapshots;
+        if node.relaying.is_some() {
+            self.relay_checks.before_turn(id, replica.clock.local(self.now), &node.inbox);
+            node.inbox.iter_mut().for_each(|frame| frame.head.reserved = WITHOUT_ENVELOPE);
+        }
         node.turn(replica.clock.local(self.now));
         if let Some(violation) = node.protocol_mut().breach() {
             self.note(id, what);
@@ -398,10 +409,12 @@ impl<P: CheckedProtocol> World<P> {
         if replica.truncated() && !replica.disk.is_idle() {
             self.on_overwrite(id);
         }
+        let unwrapped = self.check_relays(id).inspect_err(|_| self.note(id, what))?;
         self.store(id)?;
         let mut outgoing = std::mem::take(&mut self.outgoing);
-        self.checks.on_transmits::<P>(id.0 as usize, &outgoing)?;
-        self.referee.iter_mut().try_for_each(|referee| referee.on_transmits(id, &outgoing))?;
+        let sent = unwrapped.as_ref().unwrap_or(&outgoing);
+        self.checks.on_transmits::<P>(id.0 as usize, sent)?;
+        self.referee.iter_mut().try_for_each(|referee| referee.on_transmits(id, sent))?;
         for transmit in outgoing.drain(..) {
             for to in transmit.to.iter() {
                 self.send(to, transmit.head, transmit.body.clone());
@@ -413,6 +426,17 @@ impl<P: CheckedProtocol> World<P> {
         self.on_promise(id);
         self.plan_wake(id);
         Ok(())
+    }
+
+    /// Checks the relay layer after a turn of `id`, if there is one. Returns the frames as the protocol sent them.
+    fn check_relays(&mut self, id: NodeId) -> Result<Option<Vec<Transmit>>, Violation> {
+        let node = self.replicas[id.0 as usize].node.as_mut().expect("a replica that took a turn is running");
+        let Some(frames) = node.protocol_mut().frames.as_mut().map(std::mem::take) else { return Ok(None) };
+        self.relay_checks.on_unwrapped(id, &frames.unwrapped)?;
+        if node.leads() {
+            self.relay_checks.on_wrapped(id, &frames.sent, &self.outgoing)?;
+        }
+        Ok(Some(frames.sent))
     }
 
     /// Writes the records of a turn of `id` to its disk, and removes those that it no longer needs.
@@ -508,6 +532,7 @@ impl<P: CheckedProtocol> World<P> {
                 let records = replica.disk.read().unwrap_or_default();
                 let node = replica.node.as_ref().expect("the replica was started above");
                 self.checks.on_restart(at, &node.protocol().protocol, records)?;
+                self.relay_checks.on_restart(id);
                 self.note(id, What::Restart);
                 self.tell_peers(id, true);
                 self.plan_wake(id);
@@ -525,8 +550,11 @@ impl<P: CheckedProtocol> World<P> {
 }
 
 /// Returns the head of a frame for the trace. The sequence of a batch is copied there from the body, so that the trace shows
-/// it.
-fn traced(frame: &Frame) -> Head {
+/// it. An envelope shows as the frame in it, with the node that passed it on.
+fn traced(to: NodeId, frame: &Frame) -> Head {
+    if let Some((_, content)) = Envelope::read(&frame.head).and_then(|envelope| envelope.open(to, &frame.body)) {
+        return Head { reserved: frame.head.from.0 + 1, ..content.head };
+    }
     let mut head = frame.head;
     let sequence = || BatchHead::read(&frame.body).map_or(0, |batch| batch.sequence);
     match Request::read(&head) {

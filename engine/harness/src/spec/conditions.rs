@@ -52,6 +52,8 @@ pub(crate) const WITH_OWN_LEADER: Condition = when(
     &PROTOCOL,
     Names(|name| ProtocolName::named(name).is_some_and(|each| each.has_leader() && each.card().builder.is_some())),
 );
+pub(crate) const WITH_RELAYS: Condition =
+    when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(ProtocolName::takes_relays)));
 pub(crate) const WITH_QUORUMS: Condition =
     when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(ProtocolName::has_quorums)))
         .released_as(Applies::Quorums);

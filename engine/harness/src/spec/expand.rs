@@ -20,7 +20,7 @@ use super::names::{Durability, Emulation, MachineName, Placement, ProtocolName, 
 use super::point::{Batch, MAX_HOSTS, Point};
 use super::rules::listed;
 use super::value::Value;
-use super::{copies, guesses, leader, load, netem, places, systems, tcp, workloads};
+use super::{copies, guesses, leader, load, netem, places, relays, systems, tcp, workloads};
 use crate::registry;
 use crate::text::joined;
 
@@ -85,6 +85,7 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
         .or_else(|| somebody_votes(point))
         .or_else(|| quorums_meet(point))
         .or_else(|| leader::conflict(point))
+        .or_else(|| relays::conflict(point))
         .or_else(|| groups_have_keys(point))
         .or_else(|| time_passes(point))
         .or_else(|| disks_are_real(point))

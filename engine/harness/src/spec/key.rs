@@ -4,6 +4,7 @@ use std::fmt;
 use std::ops::Range;
 use std::time::Duration;
 
+use quorumbench_node::relays::Topology;
 use serde_json::{Value as Json, json};
 
 use super::condition::{Allows, Condition, when};
@@ -68,6 +69,8 @@ pub(crate) enum Syntax {
     Payloads,
     /// `off` or a workload of YCSB, by its name or file.
     Ycsb,
+    /// `off` or a topology of relays.
+    Relays,
 }
 
 impl Key {
@@ -110,6 +113,12 @@ impl Key {
             }
             Syntax::Places => return format!("`auto` or up to {MAX_PLACES} regions, as a list or as `a+a+b`"),
             Syntax::Payloads => return format!("{}, or a mix such as `99% 200B + 1% 1MB`", self.kind),
+            Syntax::Relays => {
+                return format!(
+                    "`off`, `tree:F`, `chain`, `thrifty`, `rotating:F` or `regions`, with a fan-out F from 1 to {}",
+                    Topology::MAX_FAN_OUT
+                );
+            }
             Syntax::Ycsb => {
                 return "`off`, `workloada` to `workloadd`, `workloadf` or a file's path; properties such as \
                         `recordcount=100000` may follow"

@@ -14,8 +14,8 @@ use super::conditions::{
     WITH_CLIENT_LINKS, WITH_CLOSED_LOOP, WITH_COMMIT_NOTICE, WITH_DISCONNECTS, WITH_DISK, WITH_ELECTIONS, WITH_GROUPS,
     WITH_HOSTS, WITH_JITTER, WITH_KV, WITH_LEADER, WITH_LEADER_READS, WITH_LIARS, WITH_LOG, WITH_LOSS, WITH_NODE_LINKS,
     WITH_NODE_SOCKETS, WITH_OBSERVERS, WITH_OPEN_LOOP, WITH_OWN_LEADER, WITH_PACKETS, WITH_PROPOSERS, WITH_QUIC,
-    WITH_QUORUMS, WITH_REAL_LINKS, WITH_REAL_TIME, WITH_REGIONS, WITH_REORDER, WITH_SHEDDING, WITH_SOCKETS,
-    WITH_STREAMS, WITH_SYNCS, WITH_TCP, WITH_TRIALS, WITH_URING, WITH_VIRTUAL_LINKS, WITH_VIRTUAL_TIME,
+    WITH_QUORUMS, WITH_REAL_LINKS, WITH_REAL_TIME, WITH_REGIONS, WITH_RELAYS, WITH_REORDER, WITH_SHEDDING,
+    WITH_SOCKETS, WITH_STREAMS, WITH_SYNCS, WITH_TCP, WITH_TRIALS, WITH_URING, WITH_VIRTUAL_LINKS, WITH_VIRTUAL_TIME,
 };
 use super::implementation::{FormedBy, NoticeName, OnDisconnect};
 use super::key::{
@@ -185,6 +185,8 @@ table! {
         BACKOFF = axis("backoff", duration(Duration::ZERO, MINUTE), "1ms").only(WITH_PROPOSERS) => cluster.backoff;
         /// the Byzantine behaviour of replica 0, from the start
         LIAR = axis("liar", Kind::Choice(LiarName::CHOICES), "none").only(WITH_LIARS).of_family();
+        /// the routes on which followers pass the leader's frames on, so that it sends fewer copies
+        RELAYS = axis("relays", Kind::Label { max: 16 }, "off").written_as(Syntax::Relays).only(WITH_RELAYS).of_family();
     }
     "batch" {
         /// most commands per batch, which fills one log slot

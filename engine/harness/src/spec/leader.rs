@@ -52,7 +52,12 @@ impl Point {
     #[doc(hidden)]
     pub fn quorum_round_trip(&self, leader: usize, jitters: u32) -> Duration {
         let others = (0..self.voters()).filter(|&other| other != leader);
-        let mut round_trips: Vec<_> = others.map(|other| self.round_trip(leader, other, jitters)).collect();
+        let delays = self.route_delays(leader, jitters);
+        let round_trip = |other: usize| {
+            let back = self.way(other, leader);
+            delays[other] + back.delay + jitters * back.jitter
+        };
+        let mut round_trips: Vec<_> = others.map(round_trip).collect();
         round_trips.sort_unstable();
         let quorum = self.quorums().phase1().max(self.quorums().phase2());
         quorum.checked_sub(2).and_then(|last| round_trips.get(last).copied()).unwrap_or_default()

@@ -114,6 +114,7 @@ mod overrides;
 mod parse;
 mod placing;
 mod question;
+pub(crate) mod relays;
 mod resolved;
 mod schema;
 mod tune;

@@ -165,6 +165,14 @@ impl ProtocolName {
         self.orders() && !self.is_leaderless()
     }
 
+    /// Returns whether relays can carry the leader's frames. A library encodes a message for each peer, and the frames of a
+    /// leader that has resigned may overtake its earlier ones.
+    pub(crate) fn takes_relays(self) -> bool {
+        let is_library = self.card().version.is_some();
+        let replicates = self.has_leader() && self.card().builder.is_some() && self != Self::Echo;
+        replicates && !is_library && !self.has(Feature::OrderedLinks)
+    }
+
     /// Returns whether the replicas elect their leader.
     pub(super) const fn elects(self) -> bool {
         self.has_leader() && self.has_log()

@@ -6,6 +6,7 @@ use std::fmt;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use quorumbench_node::relays::Topology;
 use quorumbench_node::settings::quoting::brief;
 use quorumbench_node::settings::units::{self, BadAmount, Unit};
 use quorumbench_node::settings::{KeyPattern, Payloads, SyncTimes};
@@ -64,6 +65,7 @@ impl Value {
                 Some(Self::of_payloads(&mix))
             }
             (Kind::Choice(choices), DeValue::Boolean(is_on)) => chosen(if *is_on { "on" } else { OFF }, choices),
+            _ if key.syntax == Syntax::Relays => relays(written),
             _ if key.syntax == Syntax::Places => places(written),
             (_, DeValue::String(text)) if key.takes_auto && is_word(text, AUTO) => Some(Self::Auto),
             (Kind::Label { max }, DeValue::String(text)) => label(text, max),
@@ -193,6 +195,14 @@ fn places(written: &DeValue<'_>) -> Option<Value> {
         [word] if is_word(word, AUTO) => Some(Value::Auto),
         [word] if is_word(word, EVERY_REGION) => Some(Value::Label(EVERY_REGION.into())),
         _ => (1..=MAX_PLACES).contains(&names.len()).then(|| Value::Label(names.join("+"))),
+    }
+}
+
+fn relays(written: &DeValue<'_>) -> Option<Value> {
+    match written {
+        DeValue::Boolean(false) => Some(Value::Off),
+        DeValue::String(text) if is_word(text, OFF) => Some(Value::Off),
+        _ => Topology::parse(written.as_str()?).map(|topology| Value::Label(topology.to_string())),
     }
 }
 

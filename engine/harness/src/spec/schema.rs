@@ -57,6 +57,8 @@ fn property(key: &Key) -> Json {
     let scalar = if key.takes_several_nodes() { several } else { scalar(key.values()) };
     let scalar = if key.syntax == Syntax::SyncTimes {
         json!({"anyOf": [{"type": ["string", "object"]}, {"const": 0}]})
+    } else if key.syntax == Syntax::Relays {
+        json!({"type": "string", "pattern": "^(off|chain|thrifty|regions|(tree|rotating):[0-9]+)$"})
     } else if key.syntax == Syntax::Payloads {
         json!({"anyOf": [scalar, {"type": "string", "pattern": "%"}]})
     } else {

@@ -75,7 +75,7 @@ impl<'a> Written<'a> {
     /// Returns the items of a list that are single regions, percentiles or shares of a mix, and so make one value.
     fn parts_of_one_value(&self) -> Option<Vec<&str>> {
         let is_part = |text: &&str| match self.key.syntax {
-            Syntax::Plain | Syntax::Ycsb => false,
+            Syntax::Plain | Syntax::Ycsb | Syntax::Relays => false,
             Syntax::Payloads => text.matches('%').count() == 1 && !text.starts_with("100"),
             Syntax::SyncTimes => SyncTimes::is_meant(text) && !text.contains([',', ';']),
             Syntax::Places => !text.contains([',', '+']) && ![AUTO, EVERY_REGION].contains(text),

@@ -6,6 +6,7 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use quorumbench_node::relays::Topology;
 use quorumbench_node::settings::units::{duration_text, limit_text, size_text};
 use quorumbench_node::settings::{KeyPattern, Keys, Payloads, SyncTimes};
 use quorumbench_protocols::Setting;
@@ -128,8 +129,8 @@ impl fmt::Display for Kind {
 #[derive(Clone, Debug, PartialEq)]
 pub enum Value {
     /// A [`Kind::Label`], the region's name of a [`Kind::Leader`], a fault's [`Kind::Target`] of several nodes, the
-    /// percentiles of a disk's syncs, the regions of nodes, a mix of payloads, a workload of YCSB, or a distribution that
-    /// [`Keys`] lacks.
+    /// percentiles of a disk's syncs, the regions of nodes, a mix of payloads, a workload of YCSB, a topology of
+    /// relays, or a distribution that [`Keys`] lacks.
     Label(String),
     /// A name from a [`Kind::Choice`] or [`Kind::Target`].
     Choice(&'static str),
@@ -268,6 +269,7 @@ from_value! {
     PathBuf: Value::Folder(path) => path.into();
     IpAddr: Value::Address(address) => *address;
     KeyPattern: value @ (Value::Keys(_) | Value::Label(_)) => Self::parse(&value.to_string()).ok()?;
+    Topology: Value::Label(text) => Self::parse(text)?;
     Regions: Value::Regions(regions) => regions.clone();
 }
 

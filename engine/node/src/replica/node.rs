@@ -15,6 +15,7 @@ use crate::load::batch::BatchHead;
 use crate::load::bundle;
 use crate::load::probe::LeaderProbe;
 use crate::load::request::Request;
+use crate::relays::Relaying;
 use crate::replica::machine::Machine;
 use crate::replica::rollback::UncommittedTail;
 use crate::replica::session::{Seen, Sessions};
@@ -45,7 +46,7 @@ pub use budget::TurnBudget;
 pub use counters::Counts;
 use counters::OwnCounters;
 use durability::DurableProgress;
-pub use durability::LogPosition;
+pub use durability::{LogPosition, StorageMode};
 use forwarding::Forwarding;
 pub use memory_log::MemoryLog;
 use reads::ReadQueue;
@@ -76,6 +77,9 @@ pub struct Node<P, M> {
     reads: ReadQueue,
     /// `None` if followers redirect clients.
     forwarding: Option<Forwarding>,
+    /// `None` if a leader sends directly to all followers.
+    #[doc(hidden)]
+    pub relaying: Option<Box<Relaying>>,
     /// `None` if a leader takes every batch.
     #[doc(hidden)]
     pub shedding: Option<Box<Shedding>>,
@@ -116,17 +120,6 @@ pub struct Node<P, M> {
     counters: OwnCounters,
 }
 
-/// When a node's records are durable.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum StorageMode {
-    /// At once: there is no disk, and memory stands in for it.
-    #[default]
-    Immediate,
-    /// Once the driver says so: after each turn it takes the records from [`Node::records`], and calls [`Node::durable`]
-    /// when they are written.
-    Deferred,
-}
-
 /// The most batches that may wait for the window before clients are told "busy". Clients bound their commands in flight, so
 /// a correct client never sees this.
 const MAX_WAITING: usize = 1 << 17;
@@ -148,6 +141,7 @@ impl<P: Protocol, M: Machine> Node<P, M> {
             outbox: Outbox::default(),
             reads: ReadQueue::default(),
             forwarding: None,
+            relaying: None,
             shedding: None,
             batching: None,
             transfer_to: None,
@@ -222,6 +216,9 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         }
         let reads_records = self.service.tracer.is_on() || self.memory_log.is_some();
         self.outbox.merges_records = self.storage == StorageMode::Immediate && !reads_records;
+        if let Some(relaying) = &mut self.relaying {
+            relaying.receive(now, &mut self.inbox, &mut self.outbox);
+        }
         self.step_inbox(now);
         if let Some(lsn) = self.durable.take() {
             self.service.tracer.on_durable(lsn);
@@ -270,6 +267,9 @@ impl<P: Protocol, M: Machine> Node<P, M> {
             log.release(self.outbox.release.unwrap_or_default());
         }
         self.stats.count_messages(&self.outbox.transmits);
+        if let Some(relaying) = &mut self.relaying {
+            relaying.send(now, self.protocol.leader(), &mut self.outbox);
+        }
         self.time_stages(now);
         self.redirect_waiting();
         self.answer();
@@ -287,12 +287,18 @@ impl<P: Protocol, M: Machine> Node<P, M> {
     /// Tells the protocol that the connection to a node has opened (`up`) or closed. Take a turn next.
     #[doc(hidden)]
     pub fn connection(&mut self, now: Nanos, peer: NodeId, up: bool) {
+        if let Some(relaying) = &mut self.relaying {
+            relaying.connection(peer, up);
+        }
         self.protocol.connection(now, peer, up, &mut self.outbox);
     }
 
     /// The latest time for the next turn if nothing arrives.
     pub fn deadline(&self) -> Nanos {
-        let deadline = self.protocol.deadline().min(self.lingers_until().unwrap_or(Nanos::NEVER));
+        let mut deadline = self.protocol.deadline().min(self.lingers_until().unwrap_or(Nanos::NEVER));
+        if let Some(relaying) = &self.relaying {
+            deadline = deadline.min(relaying.deadline());
+        }
         if !self.has_steps() && !self.reads.waits_for_cpu() {
             return deadline;
         }

@@ -13,7 +13,7 @@ use super::comparisons::Compared;
 use super::findings::{Basis, Caveat, Inequality, Metric};
 use crate::analysis::conditions::Conditions;
 use crate::analysis::curves::Curve;
-use crate::analysis::defaults::{FOLLOWER_READS, FORMED_BY, ON_DISCONNECT, implied_choice};
+use crate::analysis::defaults::{FOLLOWER_READS, FORMED_BY, ON_DISCONNECT, RELAYS, implied_choice};
 use crate::analysis::lists::{distinct, grouped};
 use crate::analysis::places::Scope;
 use crate::analysis::points::{Group, Point, contenders};
@@ -73,7 +73,7 @@ pub(super) fn inequalities(run: &StoredRun, groups: &[Group], compared: &Compare
     let mut found = Vec::new();
     for group in groups.iter().filter(|group| group.results().next().is_some()) {
         let points = contenders(&group.points, |point| point);
-        let optional = [FOLLOWER_READS, ON_DISCONNECT, FORMED_BY].into_iter();
+        let optional = [FOLLOWER_READS, ON_DISCONNECT, FORMED_BY, RELAYS].into_iter();
         let optional = optional.filter(|&name| distinct(points.iter().filter_map(|it| it.at.get(name))).len() <= 1);
         for name in group.choices().into_iter().chain(optional).chain([CONSISTENCY]) {
             let values = |row: &Row<'_>| distinct(row.rivals().iter().filter_map(|cell| choice(cell.point, name)));

@@ -216,6 +216,10 @@ impl<P: Protocol + Send, M: Machine> Replica for Groups<P, M> {
         self.nodes.iter_mut().map(Node::take_leading).collect()
     }
 
+    fn take_reroutes(&mut self) -> u64 {
+        self.nodes.iter_mut().map(Replica::take_reroutes).sum()
+    }
+
     fn add_counts(&self, counts: &mut Counts) {
         self.nodes.iter().for_each(|node| node.add_counts(counts));
     }

@@ -10,6 +10,7 @@ use std::collections::VecDeque;
 
 use quorumbench_node::load::batch::BatchHead;
 use quorumbench_node::load::request::Request;
+use quorumbench_node::relays::is_of_relays;
 use quorumbench_protocols::{Frame, Head};
 
 use crate::cluster::work::{Prices, Work};
@@ -71,7 +72,7 @@ impl Intake {
         let cost = self.cost(&frame, request);
         let is_response =
             matches!(request, Some(Request::Applied { .. } | Request::Redirect { .. } | Request::Busy { .. }));
-        let is_of_peer = frame.head.kind < Head::FIRST_FOREIGN_KIND || is_response;
+        let is_of_peer = frame.head.kind < Head::FIRST_FOREIGN_KIND || is_response || is_of_relays(&frame.head);
         let queue = if is_of_peer { &mut self.peers } else { &mut self.clients };
         if queue.has_room() {
             queue.take(cost, frame, inbox);

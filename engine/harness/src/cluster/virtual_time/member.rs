@@ -6,7 +6,7 @@ use std::io;
 use quorumbench_node::client::Client;
 use quorumbench_node::replica::node::{NodeStats, StorageMode};
 use quorumbench_node::virtual_time::disk::{Disk, Written};
-use quorumbench_protocols::{Frame, Nanos, NodeId, Prng, Transmit};
+use quorumbench_protocols::{Frame, Nanos, NodeId, PeerSet, Prng, Transmit};
 use quorumbench_transports::ConnectionChange;
 
 use super::intake::Intake;
@@ -14,6 +14,7 @@ use crate::check::witness::ReplicaTrace;
 use crate::cluster::build::{self, Incarnations};
 use crate::cluster::faults::ActiveFaults;
 use crate::cluster::meter::CounterSnapshot;
+use crate::cluster::peer_traffic::PeerTraffic;
 use crate::cluster::replica::Replica;
 use crate::cluster::roles::{Role, RoleCounter};
 use crate::cluster::setup::{self, RecordOptions};
@@ -37,6 +38,9 @@ pub(super) struct Member {
     pub(super) faults: ActiveFaults,
     pub(super) leads: bool,
     pub(super) reading: CounterSnapshot,
+    pub(super) peer_traffic: PeerTraffic,
+    /// The replicas of other regions; `None` if no [`PeerTraffic`] is counted.
+    pub(super) remote: Option<PeerSet>,
     /// Connections that have changed since the last turn.
     pub(super) changes: Vec<ConnectionChange>,
     /// Bytes that have arrived during a pause, by their senders.
@@ -90,6 +94,8 @@ impl Member {
             faults: ActiveFaults::default(),
             leads: false,
             reading: CounterSnapshot::default(),
+            peer_traffic: PeerTraffic::default(),
+            remote: PeerTraffic::remote_replicas(point, id),
             changes: Vec::new(),
             unread: BTreeMap::new(),
             seed,

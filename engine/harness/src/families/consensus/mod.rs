@@ -2,6 +2,7 @@
 #![expect(clippy::disallowed_types, reason = "only a protocol's family names it")]
 
 mod checked;
+mod routing;
 
 use quorumbench_protocols::CommitNotice;
 use quorumbench_protocols::floors::{Echo, Star};
@@ -15,10 +16,12 @@ use crate::registry::{Card, Family};
 
 pub(super) static FAMILY: Family = Family {
     protocols: &[&RAFT, &MULTIPAXOS, &ZAB, &PAXOS, &ECHO, &STAR],
+    part: Some(routing::PART),
+    troubles: routing::TROUBLES,
     subject: "latency, throughput",
     configs: configs! {
         "curves" "quickstart" "peak" "peak-long" "compare-protocols" "compare-protocols-long" "batch-sweep"
-        "window-sweep" "payload-sweep" "cluster-size" "capacity" "zookeeper-2010" "groups" "reads" "ycsb" "follower-reads" "forwarding" "transports"
+        "window-sweep" "payload-sweep" "cluster-size" "fan-out" "capacity" "zookeeper-2010" "groups" "reads" "ycsb" "follower-reads" "forwarding" "transports"
         "placement" "durability" "durability-long" "virtual-disk" "paxos-duel" "smoke"
     },
     ..Family::EMPTY
@@ -29,13 +32,13 @@ pub(super) static FAULTS: Family = Family {
     subject: "failover, partitions",
     configs: configs! {
         "failover" "failover-long" "slow-follower" "split-brain" "minority" "client-timeout" "overload" "lost-majority"
-        "partial-partition" "lose-a-zone" "rolling-restart" "members"
+        "partial-partition" "lose-a-zone" "rolling-restart" "members" "repair"
     },
     ..Family::EMPTY
 };
 pub(super) static NETWORKS: Family = Family {
     subject: "regions, slow links",
-    configs: configs!("wan-three-regions" "wan-five-regions" "wan" "everywhere" "shaped-links" "uneven-links" "lossy-link" "head-of-line"),
+    configs: configs!("wan-three-regions" "wan-five-regions" "wan" "everywhere" "cross-region" "flexible-quorums" "shaped-links" "uneven-links" "lossy-link" "head-of-line"),
     ..Family::EMPTY
 };
 pub(super) static TOOLS: Family = Family {

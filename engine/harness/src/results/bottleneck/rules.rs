@@ -4,12 +4,14 @@
 //! is busy long before its top, and any slow follower fills the window. So the rules go against the way of a batch, and the first
 //! that applies decides.
 //!
-//! Only replicas and links that a quorum needs count. Busy time leaves out idle polling. Unless a CPU quota was used up, the
+//! Only replicas and links that a quorum needs count, and a follower needs the relays on its route.
+//! Busy time leaves out idle polling. Unless a CPU quota was used up, the
 //! limit is:
 //!
 //! 1. The disk, if it spends 85 % of its time on bytes, syncs left out.
 //! 2. A link, if committed batches, or answers, take 85 % of its configured bandwidth.
-//! 3. The leader's card, if it sends 97 % of the time, and no follower of the quorum is as busy.
+//! 3. The leader's card, if it sends 97 % of the time, and no follower of the quorum is as busy. With relays, also a
+//!    relay's card, or the leader's if it receives 97 % of the time. The leader's sending side wins a tie.
 //! 4. A connection's send buffer or QUIC window, if 85 % of it is in flight; or `batch.linger`, if a closed loop's commands
 //!    spend a quarter of their time on it; or `batch.window`, or the outstanding commands, if they are used up, and the config's delays and syncs explain the
 //!    time within 30 %.
@@ -54,6 +56,7 @@ mod connections;
 mod in_flight;
 mod links;
 mod processors;
+mod relays;
 
 /// The measurements of a point.
 struct Evidence<'a> {
@@ -61,6 +64,8 @@ struct Evidence<'a> {
     measured: &'a Measured,
     result: &'a PointResult,
     disk: Option<&'a Disk>,
+    /// The routes of each consensus group; none without relays.
+    routes: Vec<relays::GroupRoutes>,
 }
 
 /// A resource with its utilisation.
@@ -72,7 +77,10 @@ struct Used {
 impl Bottleneck {
     /// Returns the resource that would limit a point, even if it kept up; `None` with faults.
     pub fn find(point: &Point, measured: &Measured, result: &PointResult, disk: Option<&Disk>) -> Option<Self> {
-        result.faults.is_empty().then(|| Evidence { point, measured, result, disk }.bottleneck())
+        result
+            .faults
+            .is_empty()
+            .then(|| Evidence { point, measured, result, disk, routes: relays::routes(point, measured) }.bottleneck())
     }
 }
 
@@ -81,7 +89,7 @@ impl<'a> Evidence<'a> {
         let [disk, replica, client] = [self.disk(), self.replica(), self.client()];
         let [commits, peers, requests] =
             [self.link_with_commits(), self.link_between_replicas(), self.link_from_clients()];
-        let [card, other_card] = [self.card_of_leader(), self.other_card()];
+        let [card, other_card] = [self.replicating_card(), self.other_card()];
         let connection = self.connection_window();
         let follower = self.needed(|_, node| node.busy.filter(|_| node.role == NodeRole::Follower).unwrap_or_default());
         let above = |used: &Option<Used>, min: f64| {

@@ -25,6 +25,8 @@
 //! | global primary order | an epoch's transactions come after those of earlier epochs | [`primary`] |
 //! | primary integrity | a primary has every delivered transaction of earlier epochs | [`primary`] |
 //! | proposals leave no gap | a leader proposes every transaction to each follower, after all before it (section IV) | [`streams`] |
+//! | relays keep order | of the frames that a leader sent to a node, its protocol gets a subsequence, with sender and bytes unchanged | `relays` |
+//! | silent relays are bypassed | no leader routes through a node that it has not heard for an election timeout | `relays` |
 //! | applied at most once | every batch of a client, however often it was sent | [`commands`] |
 //! | client order | a client's batches are chosen in the order in which it sent them, except those that it gave up; checked for Raft and Zab | [`commands`] |
 //! | nothing acknowledged is lost | every answered batch is committed, and durable in the journals of a majority | [`commands`] |
@@ -64,6 +66,7 @@ pub mod logs;
 mod model;
 pub mod primary;
 pub mod property;
+pub(super) mod relays;
 pub mod streams;
 mod violation;
 

@@ -34,6 +34,10 @@ pub const GLOBAL_PRIMARY_ORDER: &str = "global primary order";
 pub const PRIMARY_INTEGRITY: &str = "primary integrity";
 /// A leader proposes every transaction to each follower, and each after those before it.
 pub const NO_GAPS: &str = "proposals leave no gap";
+/// Of the frames that a leader sent to a node, its protocol gets a subsequence, with sender and bytes unchanged.
+pub(crate) const RELAYS_KEEP_ORDER: &str = "relays keep order";
+/// No leader routes through a node that it has not heard for an election timeout.
+pub(crate) const SILENT_RELAYS_BYPASSED: &str = "silent relays are bypassed";
 /// Each batch changes the state at most once.
 pub const APPLIED_AT_MOST_ONCE: &str = "applied at most once";
 /// A client's batches are chosen in the order in which it sent them.

@@ -73,7 +73,7 @@ fn other_values(key: &Key) -> Vec<String> {
         Kind::Keys => texts(&["'uniform:500'"]),
         Kind::Regions => texts(&["'a-b 5ms'"]),
         Kind::Address => texts(&["'127.0.0.2'"]),
-        Kind::Label { .. } | Kind::Folder => texts(&["'reno'", "'b+a'", "'workloada'"]),
+        Kind::Label { .. } | Kind::Folder => texts(&["'reno'", "'b+a'", "'workloada'", "'chain'"]),
     };
     values.extend(key.takes_auto.then(|| "'auto'".into()));
     values

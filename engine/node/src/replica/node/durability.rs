@@ -7,6 +7,17 @@ use std::collections::VecDeque;
 
 use quorumbench_protocols::{Lsn, Slot};
 
+/// When a node's records are durable.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum StorageMode {
+    /// At once: there is no disk, and memory stands in for it.
+    #[default]
+    Immediate,
+    /// Once the driver says so: after each turn it takes the records from [`Node::records`](super::Node::records), and calls
+    /// [`Node::durable`](super::Node::durable) when they are written.
+    Deferred,
+}
+
 /// A position in the applied log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[doc(hidden)]

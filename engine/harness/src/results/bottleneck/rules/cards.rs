@@ -1,13 +1,22 @@
 //! The utilisation of network cards in virtual time.
 
-use super::{Bottleneck, Evidence, Resource, Used, percent};
+use quorumbench_protocols::NodeId;
+
+use super::{Bottleneck, Evidence, MIN_SATURATED, Resource, Used, percent};
 use crate::cluster::{NodeRole, NodeUse};
 use crate::text::bytes_text;
 
 impl Evidence<'_> {
-    /// Returns the fullest card that sends for a replica which clients send to.
-    pub(super) fn card_of_leader(&self) -> Option<Used> {
-        self.fullest_card(self.serving().map(|(id, _)| (id, Direction::Sent)))
+    /// Returns the fullest card that sends for a replica which clients send to. With relays, a relay's or the leader's
+    /// receiving side may be fuller.
+    pub(super) fn replicating_card(&self) -> Option<Used> {
+        let sending = self.fullest_card(self.serving().map(|(id, _)| (id, Direction::Sent)))?;
+        let relays =
+            self.needed_relays(&|node| share(node, Direction::Sent)).into_iter().map(|id| (id, Direction::Sent));
+        let receivers = self.routes.iter().map(|routes| routes.leader).filter(|&id| self.commits_its_input(id));
+        let others = [self.fullest_card(receivers.map(|id| (id, Direction::Received))), self.fullest_card(relays)];
+        let fuller = |first: Used, next: Used| if next.share > first.share + MAX_TIE { next } else { first };
+        Some(others.into_iter().flatten().fold(sending, fuller))
     }
 
     /// Returns the fullest other card that commands need: of a quorum, of a replica that receives them, or of a client.
@@ -18,8 +27,36 @@ impl Evidence<'_> {
         let of_replicas = self.fullest_card(replicas.flat_map(both));
         // A client's card is as full as that of a replica to which it alone sends.
         let of_clients = self.fullest_card((self.point.cluster.replicas..self.point.nodes()).flat_map(both));
-        let is_fuller = of_clients.as_ref()?.share > of_replicas.as_ref().map_or(0.0, |used| used.share) + 0.02;
+        let is_fuller = of_clients.as_ref()?.share > of_replicas.as_ref().map_or(0.0, |used| used.share) + MAX_TIE;
         if is_fuller { of_clients } else { of_replicas }
+    }
+
+    /// Returns whether a leader receives little but committed batches and their acknowledgements. Otherwise clients fill its
+    /// card in vain.
+    fn commits_its_input(&self, leader: usize) -> bool {
+        let followers = self.nodes().filter(|(_, node)| node.role == NodeRole::Follower);
+        let acknowledgements: f64 = followers.map(|(_, node)| node.unstored.peer_bytes_per_s).sum();
+        let batches = self.committed_bytes_per_s() * self.point.groups_of(NodeId(leader as u32)).len() as f64;
+        batches + acknowledgements
+            >= MIN_SATURATED * self.measured.nodes.each[leader].received_bytes_per_s.unwrap_or_default()
+    }
+
+    /// Returns the remedy for a leader's sending side. Relays and groups help if an only leader sends several copies.
+    fn remedy_for_leader(&self, leader: usize) -> &'static str {
+        let Self { point, .. } = self;
+        let node = &self.measured.nodes.each[leader];
+        let replicates = 2.0 * node.unstored.peer_bytes_per_s > node.sent_bytes_per_s.unwrap_or_default();
+        let copies: f64 =
+            point.route_links(0, leader).iter().filter(|link| link.from == leader).map(|link| link.share).sum();
+        if !replicates || copies < 1.5 || point.cluster.groups > 1 {
+            "Raise network.nic"
+        } else if point.relays().is_some() {
+            "Raise network.nic or cluster.groups, or choose cluster.relays with a smaller fan-out"
+        } else if point.cluster.protocol.takes_relays() {
+            "Raise network.nic or cluster.groups, or set cluster.relays"
+        } else {
+            "Raise network.nic or cluster.groups"
+        }
     }
 
     fn fullest_card(&self, cards: impl Iterator<Item = (usize, Direction)>) -> Option<Used> {
@@ -28,9 +65,12 @@ impl Evidence<'_> {
         let shares = cards.map(|(id, direction)| (id, direction, share(&nodes[id], direction)));
         let (id, direction, share) = shares.max_by(|a, b| a.2.total_cmp(&b.2))?;
         let (name, node, remedy) = match nodes[id].role {
+            NodeRole::Leader if direction == Direction::Sent => {
+                ("the leader's NIC".into(), id, self.remedy_for_leader(id))
+            }
             NodeRole::Leader => ("the leader's NIC".into(), id, "Raise network.nic"),
             NodeRole::Client => ("a client's NIC".into(), id - self.point.cluster.replicas, "Raise load.clients"),
-            role => (format!("a {}'s NIC", role.name()), id, "Raise network.nic"),
+            _ => (format!("a {}'s NIC", self.role_name(id)), id, "Raise network.nic"),
         };
         let kind = if nodes[id].role == NodeRole::Client { "client" } else { "replica" };
         let verb = if direction == Direction::Sent { "sent" } else { "received" };
@@ -49,3 +89,6 @@ enum Direction {
 fn share(node: &NodeUse, direction: Direction) -> f64 {
     if direction == Direction::Sent { node.card_sent } else { node.card_received }.unwrap_or_default()
 }
+
+/// The difference in utilisation up to which two cards are equally full.
+const MAX_TIE: f64 = 0.02;

@@ -4,6 +4,7 @@ use quorumbench_protocols::NodeId;
 
 use super::{Bottleneck, Evidence, Resource, Used, percent};
 use crate::cluster::NodeRole;
+use crate::spec::relays::RouteLink;
 use crate::text::bytes_text;
 
 /// The load of one link.
@@ -24,7 +25,7 @@ impl Evidence<'_> {
     }
 
     pub(super) fn link_between_replicas(&self) -> Option<Used> {
-        let from_leaders = self.between_replicas(&|link| self.utilisation(link));
+        let from_leaders = self.between_replicas(&|link| self.utilisation(link), &|_| f64::INFINITY);
         self.fullest(from_leaders.into_iter().chain(self.towards_leader()))
     }
 
@@ -36,26 +37,47 @@ impl Evidence<'_> {
     pub(super) fn with_commits(&self, utilisation: Utilisation<'_>) -> impl Iterator<Item = Traffic> {
         let committed = self.committed_bytes_per_s();
         let led = |id: usize| f64::from(self.measured.outcome.groups_led[id][1]);
-        let peers = self.between_replicas(utilisation).into_iter();
-        let peers = peers.map(move |link| link.at_most(committed * led(link.from)));
+        let peers = self.between_replicas(utilisation, &|leader| committed * led(leader)).into_iter();
         let of_client = committed / self.point.load.clients as f64;
         let requests = self.of_clients(true).map(move |link| link.at_most(of_client * led(link.to)));
         peers.chain(requests).chain(self.of_clients(false))
     }
 
-    /// Returns for each replica that clients send to the narrowest links that its quorums need.
-    fn between_replicas(&self, utilisation: Utilisation<'_>) -> Vec<Traffic> {
+    /// Returns for each replica that clients send to the narrowest links that its quorums need. `max` limits the bytes a
+    /// second that count of a replica's frames to one follower.
+    fn between_replicas(&self, utilisation: Utilisation<'_>, max: &dyn Fn(usize) -> f64) -> Vec<Traffic> {
         let Self { point, .. } = self;
         let copies = if point.is_sharded() { point.copies() } else { point.cluster.replicas - point.cluster.spares };
+        let per_follower =
+            |id: usize| self.measured.nodes.each[id].unstored.peer_bytes_per_s / copies.saturating_sub(1).max(1) as f64;
+        if !self.routes.is_empty() {
+            return self.on_routes(utilisation, &|leader| per_follower(leader).min(max(leader)));
+        }
         let mut links = Vec::new();
-        for (from, node) in self.serving().filter(|_| self.waits_for_peers()) {
-            let bytes_per_s = node.unstored.peer_bytes_per_s / copies.saturating_sub(1).max(1) as f64;
+        for (from, _) in self.serving().filter(|_| self.waits_for_peers()) {
+            let bytes_per_s = per_follower(from);
             for group in self.groups_served_by(from) {
                 let needed = self.needed_by(group, &|to, _| utilisation(Traffic { from, to, bytes_per_s }));
-                links.extend(needed.map(|(to, _)| Traffic { from, to, bytes_per_s }));
+                links.extend(needed.map(|(to, _)| Traffic { from, to, bytes_per_s }.at_most(max(from))));
             }
         }
         links
+    }
+
+    /// Returns the narrowest links of relays that quorums need, if each leader has so many bytes a second for each follower.
+    fn on_routes(&self, utilisation: Utilisation<'_>, per_follower: &dyn Fn(usize) -> f64) -> Vec<Traffic> {
+        let Self { point, measured, .. } = self;
+        let slots_per_s = measured.outcome.busiest.slots as f64 * 1e9 / measured.outcome.window_ns as f64;
+        let envelopes = point.envelope_bytes() as f64 * slots_per_s / point.groups_of(NodeId(0)).len() as f64;
+        let mut load = vec![vec![0.0; point.cluster.replicas]; point.cluster.replicas];
+        for routes in &self.routes {
+            let groups = self.routes.iter().filter(|other| other.leader == routes.leader).count();
+            for link in &routes.links {
+                load[link.from][link.to] += link.share * (per_follower(routes.leader) / groups as f64 + envelopes);
+            }
+        }
+        let traffic = |&RouteLink { from, to, .. }: &RouteLink| Traffic { from, to, bytes_per_s: load[from][to] };
+        self.needed_links(&|link| utilisation(traffic(link))).iter().map(traffic).collect()
     }
 
     /// Returns the groups that a replica led from the start, or else all of its groups.
@@ -72,13 +94,15 @@ impl Evidence<'_> {
     fn towards_leader(&self) -> Vec<Traffic> {
         let leaders: Vec<_> = self.nodes().filter(|(_, node)| node.role == NodeRole::Leader).collect();
         let [(to, _)] = leaders[..] else { return Vec::new() };
-        let link = |from: usize| Traffic {
-            from,
-            to,
-            bytes_per_s: self.measured.nodes.each[from].sent_bytes_per_s.unwrap_or_default(),
-        };
+        let link = |from: usize| Traffic { from, to, bytes_per_s: self.sent_to_leader(from) };
         let needed = self.needed(|from, _| self.utilisation(link(from))).map(|(from, _)| from);
         needed.into_iter().chain(self.serving().map(|(from, _)| from)).map(link).collect()
+    }
+
+    /// Returns the bytes a second that a follower sends to an only leader. Most of a relay's go elsewhere.
+    fn sent_to_leader(&self, id: usize) -> f64 {
+        let node = &self.measured.nodes.each[id];
+        if self.is_relay(id) { node.unstored.peer_bytes_per_s } else { node.sent_bytes_per_s.unwrap_or_default() }
     }
 
     /// Returns the links from clients to their replicas if `is_outbound`, and else those back.

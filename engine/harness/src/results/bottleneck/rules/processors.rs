@@ -41,7 +41,8 @@ impl Evidence<'_> {
     pub(super) fn replica(&self) -> Option<Used> {
         let busy = |node: &NodeUse| node.busy.unwrap_or_default();
         let serving = self.serving().map(|(id, node)| (id, busy(node)));
-        let needed = self.needed(|_, node| busy(node)).into_iter().chain(serving);
+        let relays = self.needed_relays(&busy).into_iter().map(|id| (id, busy(&self.measured.nodes.each[id])));
+        let needed = self.needed(|_, node| busy(node)).into_iter().chain(relays).chain(serving);
         // All replicas apply the same commands, so a follower that is busier only by chance is not named.
         let rank = |&(id, share): &(usize, f64)| {
             share + if self.measured.nodes.each[id].role == NodeRole::Leader { 0.02 } else { 0.0 }
@@ -50,7 +51,7 @@ impl Evidence<'_> {
             needed.max_by(|a, b| rank(a).total_cmp(&rank(b))).filter(|_| !self.point.cluster.protocol.is_system())?;
         let name = match self.measured.nodes.each[id].role {
             NodeRole::Leader => "the leader's CPU".into(),
-            role => format!("a {}'s CPU", role.name()),
+            _ => format!("a {}'s CPU", self.role_name(id)),
         };
         let commands = self.result.cost.commands_per_slot;
         let batches =

@@ -1,0 +1,87 @@
+//! The results and warnings of points with regions or relays.
+
+use schemars::{JsonSchema, SchemaGenerator};
+use serde::Serialize;
+use serde_json::json;
+
+use crate::cluster::Measured;
+use crate::registry::{Findings, LinePart};
+use crate::results::doubts::{Trouble, TroubleSeverity, warning};
+use crate::spec::Point;
+
+pub(super) const PART: LinePart = LinePart {
+    key: "routing",
+    of: |point, measured, _| Ok(findings(point, measured)),
+    schema: SchemaGenerator::subschema_for::<Routing>,
+};
+
+pub(super) const TROUBLES: &[Trouble] = &[
+    warning(
+        "rerouted",
+        "a leader bypassed a follower without a fault, so some frames did not take the routes of cluster.relays",
+        "raise cluster.election_timeout",
+    )
+    .marks(TroubleSeverity::Doubtful, "with bypassed relays")
+    .told(""),
+    warning(
+        "nothing_relayed",
+        "cluster.relays had no effect, because the leader sent each follower frames of its own",
+        "send one frame to `Recipients::Peers`",
+    )
+    .marks(TroubleSeverity::Doubtful, "with unused relays")
+    .told(""),
+];
+
+/// The traffic between replicas in the window.
+#[derive(Serialize, JsonSchema)]
+struct Routing {
+    /// Bytes per completed command that replicas sent to replicas of other regions; null without regions.
+    cross_region_bytes_per_command: Option<f64>,
+    /// Frames that relays passed on; null without relays.
+    relayed_frames: Option<u64>,
+    /// Times that a leader took a follower out of its routes; null without relays.
+    reroutes: Option<u64>,
+}
+
+fn findings(point: &Point, measured: &Measured) -> Option<Findings> {
+    let has_regions = point.network.round_trips.is_some() && !point.cluster.protocol.is_system();
+    let has_relays = point.relays().is_some();
+    if !has_regions && !has_relays {
+        return None;
+    }
+    let traffic = measured.peer_traffic;
+    let commands = measured.outcome.recording.tally.completed;
+    let routing = Routing {
+        cross_region_bytes_per_command: (has_regions && commands > 0)
+            .then(|| traffic.cross_region_bytes as f64 / commands as f64),
+        relayed_frames: has_relays.then_some(traffic.relayed_frames),
+        reroutes: has_relays.then_some(traffic.reroutes),
+    };
+    Some(Findings {
+        value: json!(routing),
+        warnings: Vec::from_iter(off_route(point, measured)),
+        ..Findings::default()
+    })
+}
+
+/// Returns a warning if frames did not take their routes, and no fault explains that.
+fn off_route(point: &Point, measured: &Measured) -> Option<String> {
+    let topology = point.relays()?;
+    let leader = point.first_leader(0)?;
+    if !measured.outcome.faults.is_empty() {
+        return None;
+    }
+    if measured.peer_traffic.reroutes > 0 {
+        return Some(format!(
+            "rerouted: the leader left the routes of cluster.relays \"{topology}\" without a fault, because a follower \
+             stalled for a third of cluster.election_timeout; raise that timeout"
+        ));
+    }
+    let needs_relays = point.route_links(0, leader).iter().any(|link| link.from != leader);
+    (needs_relays && measured.peer_traffic.relayed_frames == 0 && measured.outcome.busiest.slots > 0).then(|| {
+        format!(
+            "nothing_relayed: cluster.relays \"{topology}\" had no effect, because no frame of the leader had enough \
+             recipients; the protocol must send one frame to `Recipients::Peers`"
+        )
+    })
+}
