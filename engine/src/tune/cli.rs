@@ -96,7 +96,7 @@ Examples:
   quorumbench tune tune-raft --goal max-throughput --slo 'p99<5ms'
   quorumbench tune tune-raft --goal min-p99 --set rate=50000
   quorumbench tune tune-gossip --goal min-traffic --slo 'rounds-p99<12'
-  quorumbench tune gossip-tradeoff --goal min-bytes-per-second --slo 'time-to-99<2s'
+  quorumbench tune CONFIG --goal min-bytes-per-second --slo 'time-to-99<2s'
   quorumbench tune CONFIG --goal min-fanout --slo 'reached-all>=99%'
   quorumbench tune tune-raft --goal max-throughput --slo 'p99<5ms' --dry-run
   quorumbench tune CONFIG --goal G --slo S --set 'batch.window=[8,32,128]'

@@ -36,7 +36,7 @@ pub struct BroadcastRules {
 
 /// An update at one node.
 #[derive(Clone, Debug)]
-pub struct Update {
+pub struct BroadcastUpdate {
     pub number: u32,
     /// The time at which it was due at its origin.
     pub due: Nanos,
@@ -62,7 +62,7 @@ pub struct Broadcaster {
     partners: Vec<u32>,
 }
 
-impl Update {
+impl BroadcastUpdate {
     /// Bytes before each payload: the update's number, its length, and its due time.
     pub const PREFIX_BYTES: usize = 16;
 
@@ -120,7 +120,7 @@ impl Broadcaster {
     }
 
     /// Records an update. Returns whether it is new.
-    pub fn learn(&mut self, update: &Update) -> bool {
+    pub fn learn(&mut self, update: &BroadcastUpdate) -> bool {
         let word = update.number as usize / 64;
         let bit = 1 << (update.number % 64);
         if word >= self.seen.len() {
@@ -132,7 +132,7 @@ impl Broadcaster {
     }
 
     /// Sends a new update on at once, but never back to its sender.
-    pub fn forward(&mut self, rules: &BroadcastRules, update: &Update, out: &mut Outbox) {
+    pub fn forward(&mut self, rules: &BroadcastRules, update: &BroadcastUpdate, out: &mut Outbox) {
         if update.is_at_origin() && rules.origin_fanout > 0 {
             let view = self.view.take();
             self.choose_partners(rules, rules.origin_fanout, None);
@@ -144,7 +144,7 @@ impl Broadcaster {
     }
 
     /// Keeps a new update for the next rounds.
-    pub fn enqueue(&mut self, update: Update) {
+    pub fn enqueue(&mut self, update: BroadcastUpdate) {
         self.backlog.insert((0, update.number), update.entry);
     }
 
@@ -256,13 +256,13 @@ mod tests {
         max_updates: 99,
     };
 
-    fn update(number: u32) -> Update {
-        Update::new(number, Nanos(7), &Bytes::from_static(b"news"))
+    fn update(number: u32) -> BroadcastUpdate {
+        BroadcastUpdate::new(number, Nanos(7), &Bytes::from_static(b"news"))
     }
 
-    fn read(frame: &Frame) -> Result<Vec<Update>, Malformed> {
+    fn read(frame: &Frame) -> Result<Vec<BroadcastUpdate>, Malformed> {
         let mut updates = Vec::new();
-        Update::read_all(frame, &RULES, &mut updates).map(|()| updates)
+        BroadcastUpdate::read_all(frame, &RULES, &mut updates).map(|()| updates)
     }
 
     fn round(node: &mut Broadcaster, rules: &BroadcastRules) -> Frame {
@@ -277,7 +277,7 @@ mod tests {
     fn a_mesh_forwards_to_all_peers_but_the_sender_and_an_origin_may_go_beyond_it() {
         let recipients = |from: Option<u32>, origin_fanout| {
             let mut out = Outbox::default();
-            let update = Update { from: from.map(NodeId), ..update(0) };
+            let update = BroadcastUpdate { from: from.map(NodeId), ..update(0) };
             Broadcaster::new(NodeId(0), Some(&[1, 2, 3]), 1).forward(
                 &BroadcastRules { origin_fanout, ..RULES },
                 &update,

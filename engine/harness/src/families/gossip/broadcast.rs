@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quorumbench_node::virtual_time::cards::card_ns;
 use quorumbench_protocols::Head;
-use quorumbench_protocols::gossip::broadcast::{Broadcaster, Update};
+use quorumbench_protocols::gossip::broadcast::{BroadcastUpdate, Broadcaster};
 
 use super::keys::{MAX_MESSAGE, ORIGIN_FANOUT, SIGNING, STYLE, VALIDATION};
 use super::settings::{EagerStyle, StyleChoice};
@@ -55,7 +55,7 @@ impl<'a> Broadcast<'a> {
 
     /// Returns the bytes that an update takes in a message.
     pub(super) fn entry_bytes(&self) -> usize {
-        Update::PREFIX_BYTES + self.point.gossip.payload
+        BroadcastUpdate::PREFIX_BYTES + self.point.gossip.payload
     }
 
     /// Returns the most updates in a message.

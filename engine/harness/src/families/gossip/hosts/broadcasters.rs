@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use bytes::Bytes;
 use quorumbench_node::load::{Arrivals, Schedule};
 use quorumbench_node::virtual_time::queue::Queue;
-use quorumbench_protocols::gossip::broadcast::{BroadcastRules, Broadcaster, Update};
+use quorumbench_protocols::gossip::broadcast::{BroadcastRules, BroadcastUpdate, Broadcaster};
 use quorumbench_protocols::gossip::message::Message;
 use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Outbox, Prng, Recipients, Transmit};
 
@@ -43,7 +43,7 @@ pub(crate) struct Broadcasters<'a> {
     transmits: Vec<Transmit>,
     out: Outbox,
     /// The updates of the frame that is being handled.
-    received: Vec<Update>,
+    received: Vec<BroadcastUpdate>,
     meter: Meter,
     checkpoint_at: Nanos,
     /// The time at which a stream in real time gives up on its backlog.
@@ -63,9 +63,9 @@ struct Member {
 
 enum Event {
     /// An update is validated, or at its origin signed.
-    Accepted(Update),
+    Accepted(BroadcastUpdate),
     /// The synchronous round begins from which an update is sent.
-    Ready(Update),
+    Ready(BroadcastUpdate),
     Turn,
 }
 
@@ -184,7 +184,11 @@ impl<'a> Broadcasters<'a> {
         for number in 0..self.rules.max_updates {
             let origin = shared.below(self.rules.nodes.into()) as u32;
             if origin % self.hosts == self.id {
-                self.learn(Nanos::ZERO, (origin / self.hosts) as usize, Update::new(number, self.start, &self.payload));
+                self.learn(
+                    Nanos::ZERO,
+                    (origin / self.hosts) as usize,
+                    BroadcastUpdate::new(number, self.start, &self.payload),
+                );
             }
         }
     }
@@ -239,7 +243,7 @@ impl<'a> Broadcasters<'a> {
             return false;
         }
         let Some(due) = source.arrivals.take_due(now) else { return false };
-        let update = Update::new(source.next_number, due, &self.payload);
+        let update = BroadcastUpdate::new(source.next_number, due, &self.payload);
         source.next_number += self.hosts;
         meter.counts.published += u64::from(meter.window.contains(&due));
         let origin = self.prng.below(self.members.len() as u64) as usize;
@@ -249,7 +253,7 @@ impl<'a> Broadcasters<'a> {
 
     fn receive(&mut self, now: Nanos, frame: &Frame) {
         let to = Message::recipient(&frame.head).0;
-        if Update::read_all(frame, &self.rules, &mut self.received).is_err() || to % self.hosts != self.id {
+        if BroadcastUpdate::read_all(frame, &self.rules, &mut self.received).is_err() || to % self.hosts != self.id {
             self.record.malformed += 1;
             return;
         }
@@ -265,7 +269,7 @@ impl<'a> Broadcasters<'a> {
     }
 
     /// Lets a node validate or sign an update, unless it has seen it.
-    fn learn(&mut self, now: Nanos, index: usize, update: Update) {
+    fn learn(&mut self, now: Nanos, index: usize, update: BroadcastUpdate) {
         let work_ns = self.work_ns(&update);
         let member = &mut self.members[index];
         if !member.node.learn(&update) {
@@ -285,7 +289,7 @@ impl<'a> Broadcasters<'a> {
     }
 
     /// Passes on an update whose validation was due to end `at` this time.
-    fn accept(&mut self, at: Nanos, now: Nanos, index: usize, update: Update) {
+    fn accept(&mut self, at: Nanos, now: Nanos, index: usize, update: BroadcastUpdate) {
         self.meter.accepted(now, &update, self.work_ns(&update));
         if !update.is_at_origin() {
             self.record.last_ns = now.saturating_since(self.start);
@@ -301,7 +305,7 @@ impl<'a> Broadcasters<'a> {
         }
     }
 
-    fn enqueue(&mut self, now: Nanos, index: usize, update: Update) {
+    fn enqueue(&mut self, now: Nanos, index: usize, update: BroadcastUpdate) {
         if self.members[index].node.backlog() == 0 {
             self.plan_turn(now, index);
         }
@@ -398,7 +402,7 @@ impl<'a> Broadcasters<'a> {
         first + from.saturating_since(first).next_multiple_of(self.interval_ns)
     }
 
-    fn work_ns(&self, update: &Update) -> u64 {
+    fn work_ns(&self, update: &BroadcastUpdate) -> u64 {
         if update.is_at_origin() { self.broadcast.signing } else { self.broadcast.validation }.as_nanos() as u64
     }
 

@@ -5,7 +5,7 @@ use std::ops::Range;
 use hdrhistogram::Histogram;
 use quorumbench_node::measure::histogram;
 use quorumbench_node::virtual_time::cards::card_ns;
-use quorumbench_protocols::gossip::broadcast::Update;
+use quorumbench_protocols::gossip::broadcast::BroadcastUpdate;
 use quorumbench_protocols::gossip::message::Message;
 use quorumbench_protocols::{Head, Nanos};
 use serde::{Deserialize, Serialize};
@@ -130,7 +130,7 @@ impl Meter {
         }
     }
 
-    pub(super) fn received(&mut self, now: Nanos, head: &Head, copies: &[Update]) {
+    pub(super) fn received(&mut self, now: Nanos, head: &Head, copies: &[BroadcastUpdate]) {
         match self {
             Self::Trial(trial) => {
                 trial.timings.end_ns = now.saturating_since(trial.start).next_multiple_of(trial.part_ns.unwrap_or(1));
@@ -151,7 +151,7 @@ impl Meter {
     }
 
     /// Records that a node has a new update, after it has validated or signed it for `work_ns`.
-    pub(super) fn accepted(&mut self, now: Nanos, update: &Update, work_ns: u64) {
+    pub(super) fn accepted(&mut self, now: Nanos, update: &BroadcastUpdate, work_ns: u64) {
         match self {
             Self::Trial(_) if update.is_at_origin() => {}
             Self::Trial(trial) => {
