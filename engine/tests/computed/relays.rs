@@ -75,6 +75,16 @@ fn a_loaded_chain_recovers_from_the_loss_and_the_return_of_a_relay() {
     ran.has("/completed_per_s", 7900.0..8100.0);
 }
 
+/// A protocol that noticed the loss would repair each follower by itself, and ZAB would hold an election.
+#[test]
+#[ignore = "long unless optimised"]
+fn no_protocol_notices_the_frames_that_die_with_a_relay() {
+    let set = ["relays=chain,rotating:1", "replicas=7", "nic=2MB", "delay=2ms", "rate=1100", "duration=3s"];
+    let ran = with_fault("kind = 'kill', target = 1", &set);
+    ran.has("/faults/0/gap_ns", 0.0..100e6);
+    assert_eq!(ran.elections(), 0);
+}
+
 #[test]
 fn a_tree_has_a_quorum_without_any_one_relay() {
     with_fault("kind = 'pause', target = 1, for = '350ms'", &["relays=tree:2"]).has("/faults/0/gap_ns", 0.0..3e6);

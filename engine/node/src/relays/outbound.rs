@@ -172,6 +172,7 @@ impl Outbound {
             follower.bypassed_until = self.clock + timeouts * self.options.election_timeout_ns;
             follower.suspicions += 1;
         }
+        self.to_resend = self.to_resend | suspects;
         self.bypass(suspects)
     }
 
@@ -312,10 +313,7 @@ impl Outbound {
         for (id, follower) in (0..).map(NodeId).zip(&mut self.followers) {
             if follower.relays.with(id).iter().any(|each| ids.contains(each)) {
                 follower.give_up(self.clock);
-                // After a short loss, most unreported frames have arrived, and the protocol repairs the rest sooner.
-                let is_long =
-                    follower.in_flight.front().is_some_and(|&at| self.clock > at + 2 * self.options.report_ns());
-                if is_long && self.routed.contains(id) {
+                if self.routed.contains(id) {
                     self.to_resend = self.to_resend.with(id);
                 }
             }
