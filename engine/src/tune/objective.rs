@@ -9,6 +9,7 @@ use super::{Goal, Observation, Slo, TrialLoad};
 
 /// A value of `--goal`.
 #[derive(Clone, Copy, Debug)]
+#[expect(clippy::large_enum_variant, reason = "a search has one, and a box would not be `Copy`")]
 pub(super) enum Aim {
     Goal(Goal),
     Metric(Figure),
