@@ -8,7 +8,7 @@ use quorumbench::fuzzing::feed;
 use quorumbench::spec::{Point, Spec};
 use quorumbench_protocols::{Frame, Head, NodeId};
 
-const CONFIGS: [&str; 8] = [
+const CONFIGS: [&str; 9] = [
     "cluster = { protocol = ['raft', 'multipaxos', 'zab', 'paxos', 'star', 'echo'], machine = 'kv', entry = 'forward' }",
     "cluster = { replicas = 1, machine = ['kv', 'null'] }",
     "cluster = { replicas = 1, machine = 'bank' }\ntransactions.cross = 0.0",
