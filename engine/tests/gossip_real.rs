@@ -135,13 +135,14 @@ fn a_run_stores_what_was_real() {
     assert!(table.contains("wire bytes") && table.contains("over the") && table.contains("time p99"), "{table}");
 }
 
-/// No two threads handle 20,000 turns in each cycle of 1 ms, so some are more than half a cycle late.
+/// No two threads handle 20,000 turns in each cycle of 1 ms, so some are more than half a cycle late. Each node sends in only one
+/// round, so no send queue overflows, which would fail the point.
 #[test]
 #[ignore = "long"]
 fn late_rounds_are_counted_and_said() {
     let spec = spec(
         "cluster = { protocol = 'gossip', transport = 'mem', nodes = 20_000, hosts = 2 }
-        gossip = { style = 'anti-entropy', interval = '1ms', trials = 2 }",
+        gossip = { interest = 'blind', k = 1, fanout = 25, interval = '1ms', trials = 2 }",
     );
     let ran = run_spec(&spec).finished;
     let [result] = &ran.epidemics[..] else { panic!("{:?}", ran.failure) };

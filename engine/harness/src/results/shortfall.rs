@@ -43,7 +43,9 @@ impl PointResult {
     /// Returns whether fewer commands were answered in the window than were due in it, beyond chance.
     #[doc(hidden)]
     pub fn is_overloaded(&self) -> bool {
-        self.is_warned(OVERLOADED) || falls_behind(self)
+        // Gossip goes on sending an update after it has arrived, so a stream has more under way than its latency implies.
+        let is_stream = self.axes.get("stream").is_some_and(|stream| *stream == true);
+        self.is_warned(OVERLOADED) || !is_stream && falls_behind(self)
     }
 
     #[doc(hidden)]

@@ -174,7 +174,7 @@ class Plane {
 
   /** Writes the setting of each dot beside it, where there is room. Only a chart over a cost in bytes has no axis for that. */
   drawCaptions(sheet) {
-    const [width, height] = CAPTION_SIZE;
+    const [width, height] = CAPTION_ROOM;
     const taken = [];
     for (const dot of [...this.series].reverse().flatMap(({ dots }) => dots)) {
       const caption = this.x.unit === "bytes" && dot.label?.split("=")[1];
@@ -197,7 +197,7 @@ class Plane {
 }
 
 /** The room that a caption keeps free of others. */
-const CAPTION_SIZE = [36, 24];
+const CAPTION_ROOM = [36, 24];
 const SWATCH_WIDTH = 34;
 
 /** Draws a piece of a line for a legend. */

@@ -156,7 +156,7 @@ impl Plane<'_> {
 
     /// Writes the setting of each dot beside it, where there is room. Only a chart over a cost in bytes has no axis for that.
     fn draw_captions(&self, sheet: &mut Sheet) {
-        let [width, height] = CAPTION_SIZE;
+        let [width, height] = CAPTION_ROOM;
         let mut taken: Vec<Place> = Vec::new();
         let dots = self.chart.series.iter().rev().flat_map(|series| &series.dots);
         for dot in dots.filter(|_| self.chart.x.unit == ReportUnit::Bytes) {
@@ -183,7 +183,7 @@ impl Plane<'_> {
 
 pub(super) const MARKER_SIZE: f64 = 3.0;
 /// The room that a caption keeps free of others.
-const CAPTION_SIZE: [f64; 2] = [36.0, 24.0];
+const CAPTION_ROOM: [f64; 2] = [36.0, 24.0];
 /// Distance between a panel and the labels above it.
 pub(super) const HEADROOM: f64 = 14.0;
 /// Area that a marker gains for each that covers it, as a multiple of its own.
