@@ -6,6 +6,11 @@ const main = document.getElementById("sections");
 const layout = JSON.parse(main.dataset.layout);
 const leading = layout.leading.map((id) => report.sections.find((section) => section.id === id));
 const sections = [...leading, ...report.sections.filter((section) => !leading.includes(section))];
+// The charts after a trade-off follow the results, so that those stay within two screens.
+if (leading[0]?.id === "tradeoff") {
+  const further = sections.splice(1, leading.length - 1);
+  sections.splice(Math.max(1, sections.findIndex(({ id }) => id === layout.results) + 1), 0, ...further);
+}
 
 /** Filter that chooses the horizontal axis. It opens at its first value, which the question names. */
 const X_AXIS = "x-axis";
