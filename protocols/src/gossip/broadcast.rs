@@ -44,7 +44,7 @@ pub struct BroadcastUpdate {
     pub hops: u32,
     /// `None` at the origin.
     from: Option<NodeId>,
-    /// Its prefix and its payload, as all messages carry them.
+    /// The prefix and the payload, as all messages carry them.
     entry: Payload,
 }
 

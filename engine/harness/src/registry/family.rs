@@ -59,7 +59,7 @@ pub struct Family {
     pub title: &'static str,
     /// Kinds of result lines that only it has, with their figures.
     pub(crate) results: &'static [&'static ResultKind],
-    /// What users weigh against each other in those results.
+    /// The trade-off between time and cost in those results.
     pub(crate) trade_off: Option<TradeOff>,
     /// Its warnings and harms.
     pub(crate) troubles: &'static [Trouble],

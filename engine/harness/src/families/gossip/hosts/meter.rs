@@ -16,7 +16,7 @@ use crate::families::gossip::population::{EpidemicTrial, Members, PARTS, Timings
 use crate::host::thread_cpu_ns;
 use crate::spec::Rounds;
 
-/// All that hosts measure. A stream has no trial, and a trial no stream.
+/// The measurements of the hosts. A stream has no trial, and a trial no stream.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Observed {
     pub(super) trial: EpidemicTrial,
@@ -29,7 +29,7 @@ pub(crate) struct Observed {
 pub(crate) struct StreamCounts {
     /// Updates that were due in the window, and were published.
     pub(crate) published: u64,
-    /// Those that an overloaded host had not published when the stream ended.
+    /// Updates that an overloaded host had not published when the stream ended.
     pub(crate) unpublished: u64,
     /// Copies of the published updates that were received, at any time.
     pub(crate) copies: u64,
