@@ -13,6 +13,7 @@ mod consumers;
 mod core_threads;
 mod deployed;
 mod doctor;
+mod drills;
 mod durable;
 mod end_to_end;
 mod everybody;

@@ -131,6 +131,25 @@ fn commands_beyond_the_limit_on_open_requests_wait_and_are_all_answered() {
 }
 
 #[test]
+fn a_watcher_takes_a_message_above_64_mib() {
+    let endpoints = format!("etcd.endpoints={}", mock_etcd::start(Flaw::Huge));
+    assert_eq!(run(&Desk::new(CONFIG), &[&endpoints, "etcd.watchers=1"]).warning("events_missing"), None);
+}
+
+#[test]
+fn a_prefix_needs_no_leading_slash_and_may_follow_the_word_env() {
+    let desk = Desk::new(CONFIG);
+    for (set, root) in [
+        (&["etcd.endpoints=env", "etcd.prefix=team-a/"][..], "team-a/quorumbench,"),
+        (&["etcd.endpoints=env/team"], "/team/quorumbench,"),
+    ] {
+        let mut command = command(&desk, set);
+        let said = Said::from(command.arg("--dry-run").env("ETCDCTL_ENDPOINTS", "a:1").output().expect("it runs"));
+        assert!(said.err.split_whitespace().any(|word| word == root), "{said:?}");
+    }
+}
+
+#[test]
 fn a_path_may_follow_only_the_last_endpoint() {
     let parse = |text: &str| Spec::parse(CONFIG, "x.toml", &[format!("etcd.endpoints={text}")]);
     assert_eq!(parse("http://a:1/,http://b:2/x/y").expect("a config").points()[0].cluster.replicas, 2);

@@ -68,7 +68,12 @@ fn a_setting_that_a_system_cannot_take_is_refused_before_the_run() {
         (&["etcd.args=--listen-client-urls=http://0.0.0.0:1"], "which the run decides"),
         (&["protocol=zookeeper", "zookeeper.args=admin.enableServer=true"], "which the run decides"),
         (&["etcd.endpoints=root:secret@a:1"], "contains credentials"),
-        (&["etcd.endpoints=https://a:1"], "set `ca`"),
+        (&["etcd.endpoints=https://a:1,http://b:1"], "both http and https"),
+        (&["etcd.endpoints=a:1", "etcd.routing=random"], "round-robin"),
+        (&["etcd.routing=round-robin"], "needs `endpoints`"),
+        (&["etcd.endpoints=a:1/a", "etcd.prefix=b/"], "leave one out"),
+        (&["protocol=zookeeper", "zookeeper.endpoints=a:1", "zookeeper.prefix=b/"], "absolute path"),
+        (&["until_stopped=true"], "needs a running cluster"),
         (&["etcd.endpoints=a:1", "etcd.ca=x.toml"], "has no certificate"),
         (&["etcd.endpoints=a:1", "etcd.user=me"], "QUORUMBENCH_PASSWORD"),
         (&["etcd.user=me"], "without `endpoints`"),
@@ -132,13 +137,14 @@ fn members_and_their_files_end_with_the_run_however_it_ends() {
     }
 }
 
+fn write_pem(desk: &Desk, name: &str, label: &str, der: &[u8]) {
+    let body = base64::engine::general_purpose::STANDARD.encode(der);
+    fs::write(desk.path(name), format!("-----BEGIN {label}-----\n{body}\n-----END {label}-----\n")).expect("written");
+}
+
 /// Writes an authority's certificate to `{prefix}ca.pem`, and one that it has signed to `{prefix}own.pem`.
 fn write_certificates(desk: &Desk, prefix: &str) {
-    let write = |name: &str, label: &str, der: &[u8]| {
-        let body = base64::engine::general_purpose::STANDARD.encode(der);
-        let text = format!("-----BEGIN {label}-----\n{body}\n-----END {label}-----\n");
-        fs::write(desk.path(&format!("{prefix}{name}")), text).expect("written");
-    };
+    let write = |name: &str, label: &str, der: &[u8]| write_pem(desk, &format!("{prefix}{name}"), label, der);
     let mut authority = CertificateParams::default();
     authority.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     authority.distinguished_name.push(rcgen::DnType::CommonName, "authority");
@@ -243,4 +249,38 @@ fn zookeeper_loses_no_write_in_a_pause_and_its_stale_reads_are_called_documented
     assert!(number(line, "/faults/0/leader_ns") > 0.0 && number(line, "/faults/0/lost") == 0.0);
     let has_stale_reads = number(line, "/system/check/stale_reads") > 0.0;
     assert_eq!(story.answer.contains("documented for a deposed leader of zookeeper (ZOOKEEPER-1675)"), has_stale_reads);
+}
+
+/// Writes a certificate for `host` as `openssl req -x509` makes it, to `own.pem` and `ca.pem`.
+fn write_self_signed(desk: &Desk, host: &str, last_year: i32) {
+    let mut own = CertificateParams::new([host.to_owned()]).expect("a host");
+    own.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+    own.not_after = rcgen::date_time_ymd(last_year, 1, 1);
+    let key = KeyPair::generate().expect("a key");
+    let own = own.self_signed(&key).expect("signed");
+    ["own.pem", "ca.pem"].iter().for_each(|name| write_pem(desk, name, "CERTIFICATE", own.der()));
+    write_pem(desk, "own.key", "PRIVATE KEY", &key.serialize_der());
+}
+
+#[test]
+#[ignore = "long"]
+fn a_self_signed_certificate_must_be_trusted_valid_and_for_the_host() {
+    if !are_installed() {
+        return;
+    }
+    let desk = Desk::new(CONFIG);
+    let host = free_address().split(':').next().expect("a host").to_owned();
+    write_self_signed(&desk, &host, 3000);
+    write_certificates(&desk, "other-");
+    let server = Etcd::start(desk, ("etcd", 1), "https", &["--cert-file=own.pem", "--key-file=own.key"]);
+    let endpoints = server.setting();
+    let mut by_machine = server.desk.command(&["run", "x.toml", "--quiet", "--set", &endpoints]);
+    let said = Said::from(by_machine.env("SSL_CERT_FILE", "ca.pem").output().expect("it starts"));
+    assert_eq!(said.code, Some(0), "{said:?}");
+    assert_ends_with(&run(&server.desk, &[&endpoints, "etcd.ca=other-ca.pem"]), "invalid peer certificate");
+    for (host, last_year, cause) in [(host.as_str(), 2000, "expired"), ("other.test", 3000, "not valid for name")] {
+        write_self_signed(&server.desk, host, last_year);
+        server.launch(0, "etcd", "existing");
+        assert_ends_with(&run(&server.desk, &[&endpoints, "etcd.ca=ca.pem"]), cause);
+    }
 }

@@ -18,7 +18,7 @@ pub(super) struct Breakdown {
     pub(super) title: &'static str,
     /// Completes "Each bar is of".
     pub(super) bar: &'static str,
-    /// The figures that an answer gives, after the question's percentile.
+    /// The figures that an answer gives, after the question's percentile; none if it leaves the parts to the tables.
     pub(super) told: &'static [&'static str],
     /// True if an answer also gives them at a curve's highest sustained rate, because the parts queue for different resources.
     pub(super) is_told_under_load: bool,
@@ -30,7 +30,7 @@ pub(super) struct Breakdown {
     pub(super) figure: fn(Figure, &str) -> Option<Figure>,
 }
 
-pub(super) const BREAKDOWNS: [Breakdown; 2] = [
+pub(super) const BREAKDOWNS: [Breakdown; 3] = [
     Breakdown {
         noun: "region",
         id: "regions",
@@ -53,6 +53,17 @@ pub(super) const BREAKDOWNS: [Breakdown; 2] = [
         parts: Point::operations,
         figure: Figure::of_operation,
     },
+    Breakdown {
+        noun: "member",
+        id: "members",
+        title: "Members",
+        bar: "the requests that one member got",
+        told: &[],
+        is_told_under_load: false,
+        columns: &["p50", "p99", "max", "errors", "downtime"],
+        parts: Point::members,
+        figure: |figure, endpoint| Figure::of_member(figure.label(), endpoint),
+    },
 ];
 
 impl Point {
@@ -62,6 +73,12 @@ impl Point {
         let mut all: Vec<_> = regions.each.into_values().collect();
         all.shared_sort_by_key(|region| region.clients.first().copied());
         all.into_iter().map(|region| region.name).collect()
+    }
+
+    /// Returns the endpoints of a running cluster; none unless there are several.
+    pub(super) fn members(&self) -> Vec<String> {
+        let members = self.lines[0]["system"]["members"].as_object().filter(|members| members.len() > 1);
+        members.into_iter().flat_map(|members| members.keys().cloned()).collect()
     }
 
     fn operations(&self) -> Vec<String> {

@@ -77,6 +77,9 @@ pub(crate) struct RunArgs {
     /// linearizable. A violation ends the run: exit code 5
     #[arg(long)]
     check: bool,
+    /// Measures a running cluster until Ctrl-C, and for at most 24 hours; the exit code is that of a finished run
+    #[arg(long, conflicts_with_all = ["resume", "interleave"])]
+    until_stopped: bool,
     /// An SLO, such as 'p99<5ms,downtime<2s': exit code 4 if any repetition of any point misses it.
     /// With the rate `auto`, finds the highest rate at which each curve meets it, and fails only if a curve has none
     /// [default: the config's `question.slo`]
@@ -207,6 +210,14 @@ impl RunArgs {
             })?;
             let (spec, left_out) = self.hosts.fitting(self.chosen(spec)?)?;
             self.hosts.check_placement(&spec)?;
+            let points = spec.points();
+            let runs = points.len() * spec.run().repetitions * self.configs.len();
+            if runs > 1 && points.iter().any(Point::lasts_until_stopped) {
+                return Err(format!(
+                    "a run that lasts until it is stopped needs one point and one repetition, and this has {runs}; give each \
+                     axis one value with --set, or choose a point with --point"
+                ));
+            }
             if self.slo(&spec)?.is_some() && self.interleave.is_some() {
                 lines.insert("`question.slo` has no effect with --interleave, which compares two builds".into());
             }
@@ -227,6 +238,9 @@ impl RunArgs {
         if let Some(slo) = &self.slo {
             // The run stores its config, and so its SLO.
             overrides.push(format!("question.slo={}", serde_json::json!(slo.text())));
+        }
+        if self.until_stopped {
+            overrides.splice(0..0, ["run.until_stopped=true".into(), "run.duration=24h".into()]);
         }
         if self.compares_only_counts() {
             overrides.insert(0, "run.repetitions=1".into());
@@ -275,7 +289,7 @@ impl RunArgs {
         };
         let only_merges = |spec: &Spec| spec.points().iter().all(has_no_check);
         let has_short_values =
-            |point: &Point| point.cluster.protocol.is_system() && point.payloads().smallest() < size_of::<u64>();
+            |point: &Point| point.payloads().smallest() < point.cluster.protocol.card().min_checked_value_bytes;
         if self.check && specs.iter().flat_map(Spec::points).any(|point| !point.cluster.protocol.orders()) {
             Some(
                 "--check verifies responses to commands, and gossip and replicas that reconcile have none: leave it out",

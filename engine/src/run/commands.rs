@@ -4,13 +4,13 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use quorumbench_harness::check::witness::{Claim, Trace, WitnessViolation};
-use quorumbench_harness::cluster::{self, Extras, Measured, Phase};
+use quorumbench_harness::cluster::{self, DriveError, Extras, Measured, Phase};
 use quorumbench_harness::host;
 use quorumbench_harness::host::instructions::Instructions;
 use quorumbench_harness::registry::{self, Findings};
 use quorumbench_harness::results::doubts::named;
 use quorumbench_harness::results::warnings::{
-    LIVELOCK, NOT_LINEARIZABLE, OVERLOADED, UNCHECKED, Warning, early_overload, warnings,
+    LIVELOCK, NOT_LINEARIZABLE, OVERLOADED, PARTIAL, UNCHECKED, VIOLATED, Warning, early_overload, warnings,
 };
 use quorumbench_harness::results::{
     Bottleneck, ByOperation, ByRegion, FamilyParts, OwnCount, PointLine, PointResult, Resource, code_of,
@@ -68,7 +68,12 @@ impl Runner for Commands {
         finished: &mut Finished,
         references: &mut References,
     ) -> serde_json::Result<()> {
-        let result = serde_json::from_value(line)?;
+        let result: PointResult = serde_json::from_value(line)?;
+        if result.is_warned(VIOLATED) {
+            let breach =
+                WitnessViolation::OfFamily { property: "safety", detail: "a stored point has failed its check".into() };
+            finished.failure = Some(RunError::Unsafe { label: String::new(), breach: Box::new(breach) });
+        }
         references.remember(point, &result);
         finished.points.push(result);
         Ok(())
@@ -76,9 +81,17 @@ impl Runner for Commands {
 }
 
 /// Derives the figures of a measured point, compares them with those of its floors, and stores them.
-pub(super) fn store(mut job: Job<'_>, examined: Examined) -> Result<(), RunError> {
+pub(super) fn store(mut job: Job<'_>, mut examined: Examined) -> Result<(), RunError> {
     let instructions = count(&mut job)?;
-    let (result, measured, parts) = evaluate(&mut job, examined)?;
+    let failure = examined.measured.failure.take();
+    let violation = examined.found.violation.take();
+    let is_eventful = violation.is_some() || !examined.measured.outcome.faults.is_empty();
+    if matches!(failure, Some(DriveError::Interrupted)) && job.finished.planned > 1 && !is_eventful {
+        // `--resume` measures such a point of a sweep again, in full.
+        return Err(RunError::Interrupted);
+    }
+    let (mut result, measured, parts) = evaluate(&mut job, examined)?;
+    mark_partial(&mut result, failure.as_ref(), violation.as_ref());
     let limit = Bottleneck::find(job.point, &measured, &result, job.references.disk_under(job.point)?.as_ref());
     let limit = limit.filter(|_| !result.is_warned(LIVELOCK));
     let Measured { outcome, hosts, stalls, stages, nodes, layout, regions, operations, other_outage, counts, .. } =
@@ -102,7 +115,26 @@ pub(super) fn store(mut job: Job<'_>, examined: Examined) -> Result<(), RunError
     job.dir.append_point(job.finished.count(), &line, job.label, &outcome.recording, outcome.window_closed)?;
     job.observer.finished(&result);
     job.finished.points.push(result);
-    Ok(())
+    match (violation, failure) {
+        (Some(breach), _) => Err(RunError::Unsafe { label: job.label.into(), breach: Box::new(breach) }),
+        (None, Some(error)) => Err(RunError::of_point(job.label, error)),
+        (None, None) => Ok(()),
+    }
+}
+
+/// Adds the warnings of a result whose point has ended badly.
+fn mark_partial(result: &mut PointResult, failure: Option<&DriveError>, violation: Option<&WitnessViolation>) {
+    let ending = match (failure, violation) {
+        (Some(DriveError::Interrupted), _) => "was interrupted".into(),
+        (Some(error), _) => format!("failed: {error}"),
+        (None, Some(_)) => "failed its check".into(),
+        (None, None) => return,
+    };
+    result.warnings.push(format!("{PARTIAL}: after {:.1} s, the point {ending}", result.window_ns as f64 / 1e9));
+    if let Some(violation) = violation {
+        result.checked = false;
+        result.warnings.push(format!("{VIOLATED}: {violation}"));
+    }
 }
 
 const LIMIT_REACHED: &str = "limit_reached: run.duration ended the window while the point waited for run.until_answered, \
@@ -137,13 +169,13 @@ pub(super) fn measure(
     let check = has_log_to_check(experiment, point);
     let extras = Extras { traced: check || point.liar() == LiarName::Twins, live };
     let run = experiment.spec.run();
-    let measured = cluster::measure_placed(point, run, point_run.seed, point.faults(), extras, interrupted, progress);
+    let measured = cluster::measure_partly(point, run, point_run.seed, point.faults(), extras, interrupted, progress);
     let mut measured = measured.map_err(failed)?;
     let round_trip = [before, probe()];
     if experiment.check {
         progress(Phase::Checking);
     }
-    let has_logs = check && !point.cluster.protocol.is_system();
+    let has_logs = check && point.cluster.protocol.card().reports_log;
     let (parts, found) = examine(point, &measured, experiment.check, has_logs).map_err(violated)?;
     measured.trace = Trace::default();
     Ok(Examined { measured, parts, found, tcp_congestion, round_trip })
@@ -173,6 +205,7 @@ fn evaluate(job: &mut Job<'_>, examined: Examined) -> Result<(PointResult, Measu
         // The check has just verified that no acknowledged command is lost.
         result.faults.iter_mut().for_each(|fault| fault.lost = Some(0));
     }
+    result.faults.iter_mut().zip(found.lost).for_each(|(fault, lost)| fault.lost = lost);
     result.warnings.extend(found.warnings);
     result.warnings.extend(early_overload(point, outcome).filter(|_| !result.is_warned(OVERLOADED)));
     result.warnings.extend(warnings.iter().find_map(malformed_frames));
@@ -186,7 +219,8 @@ fn evaluate(job: &mut Job<'_>, examined: Examined) -> Result<(PointResult, Measu
     result.chosen.extend(hosts.iter().flat_map(|hosts| placed::chosen(point, hosts)));
     result.core_round_trip_ns = round_trip;
     references.compare(point, &mut result);
-    result.storage = disk.filter(|_| !point.cluster.protocol.is_system()).map(|disk| figures::storage(&disk, outcome));
+    result.storage =
+        disk.filter(|_| point.cluster.protocol.card().reports_log).map(|disk| figures::storage(&disk, outcome));
     debug_assert!(result.warnings.iter().all(|warning| named(code_of(warning)).is_some()), "{:?}", result.warnings);
     Ok((result, measured, parts))
 }
@@ -227,6 +261,8 @@ fn examine(
         sum.warnings.extend(findings.warnings);
         sum.checked_commands = sum.checked_commands.or(findings.checked_commands);
         sum.excuses |= findings.excuses;
+        sum.violation = sum.violation.or(findings.violation);
+        sum.lost.extend(findings.lost);
     }
     if has_logs {
         let claim = Claim::of(point, outcome.recording.tally.completed).under(point.faults(), point);

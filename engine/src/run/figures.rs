@@ -116,7 +116,8 @@ fn chosen(point: &Point, outcome: &Outcome) -> Map<String, Json> {
     let preload = if point.preloads() { PreloadName::On } else { PreloadName::Off };
     let is_open = point.coordinate(&PRELOAD) == Some(&Value::Choice(PreloadName::Auto.name()));
     let mut chosen = Map::from_iter(is_open.then(|| (PRELOAD.coordinate.into(), preload.name().into())));
-    if point.cluster.protocol.is_system() {
+    chosen.extend(point.chosen_routing().map(|routing| ("routing".into(), routing.into())));
+    if !point.cluster.protocol.card().uses_transports {
         return chosen;
     }
     chosen.insert("window".into(), point.batch.window.into());
@@ -139,7 +140,7 @@ fn leaders(point: &Point, outcome: &Outcome) -> Leaders {
 fn fault_line(point: &Point, fault: &FaultReport, effect: &Effect) -> FaultLine {
     let lasted_ns = fault.at_ns.zip(fault.until_ns).map(|(at, until)| until.abs_diff(at));
     FaultLine {
-        kind: if point.is_attached() { cluster::OBSERVED.into() } else { fault.kind.name().to_string() },
+        kind: if point.observes_faults() { cluster::OBSERVED.into() } else { fault.kind.name().to_string() },
         target: fault.node.map(|node| node.0),
         at_ns: fault.at_ns,
         until_ns: fault.until_ns,
@@ -225,10 +226,10 @@ fn cost(point: &Point, outcome: &Outcome) -> CommandCost {
 
 /// Leaves out the costs that a system does not tell.
 fn known_cost(point: &Point, mut cost: CommandCost) -> CommandCost {
-    if point.cluster.protocol.is_system() {
+    if !point.cluster.protocol.card().reports_traffic {
         [cost.syscalls_per_command, cost.copied_bytes_per_command, cost.wire_bytes_per_command] = [f64::NAN; 3];
     }
-    if point.is_attached() {
+    if point.started_replicas() == 0 {
         [cost.cpu_ns_per_command, cost.replica_cpu_ns_per_command] = [f64::NAN; 2];
     }
     cost

@@ -27,7 +27,8 @@ fn uncounted(spec: &Spec) -> Option<String> {
 /// Names the congestion control of TCP sockets if the usual one is not available.
 fn congestion(points: &[Point]) -> Option<String> {
     let leaves_it = |point: &Point| {
-        let has_own_sockets = point.cluster.placement != Placement::Hosts && !point.cluster.protocol.is_system();
+        let has_own_sockets =
+            point.cluster.placement != Placement::Hosts && point.cluster.protocol.card().uses_transports;
         point.transport_options.congestion == socket::AUTO && has_own_sockets
     };
     if !points.iter().any(|point| point.cluster.transport.is_tcp() && leaves_it(point)) {

@@ -7,6 +7,7 @@ use std::path::Path;
 use quorumbench_harness::figures::Figure;
 use quorumbench_harness::remote;
 use quorumbench_harness::results::scouted::SCOUTED;
+use quorumbench_harness::results::warnings::PARTIAL;
 use quorumbench_harness::results::{PointResult, RUN_SCHEMA, StoredRun, read_manifest};
 use quorumbench_harness::spec::Spec;
 use quorumbench_harness::text::console::{CommandError, exit, note, print, print_coloured, say};
@@ -144,11 +145,16 @@ fn conclude(finished: &Finished, excused: usize) -> u8 {
         if finished.ended_early() {
             say(failure);
         }
-        let (done, planned, dir) = (finished.count(), finished.planned, finished.dir.display());
+        let partial = finished.points.iter().filter(|point| point.is_warned(PARTIAL)).count();
+        let (done, planned, dir) = (finished.count() - partial, finished.planned, finished.dir.display());
         let is_violated = matches!(failure, RunError::Unsafe { .. });
         if finished.dir.join("points.jsonl").exists() {
-            note(&format!("{done} of {planned} points are finished and stored in {dir}"));
-            if done > 0 && !is_violated {
+            if partial > 0 {
+                note(&format!("{done} complete and {partial} partial of {planned} points are stored in {dir}"));
+            } else {
+                note(&format!("{done} of {planned} points are finished and stored in {dir}"));
+            }
+            if done > 0 && !is_violated && (partial == 0 || done + partial < planned) {
                 let hosts = remote::connected().map_or(String::new(), |hosts| format!(" --hosts {}", hosts.typed()));
                 let rest = if done < planned { "the others" } else { "further rounds" };
                 note(&format!("to measure {rest}:\n  {} run --resume {dir}{hosts}", program::command()));

@@ -107,7 +107,7 @@ pub(super) fn replica_behind(point: &Point, measured: &Measured) -> Option<Strin
     let Measured { outcome, hosts, nodes, .. } = measured;
     let stored = |id: usize| outcome.totals[id].commands.saturating_sub(nodes.each[id].unsynced_commands);
     let protocol = point.cluster.protocol;
-    let has_one_log = protocol.has_log() && !protocol.is_system() && point.liar() == LiarName::None;
+    let has_one_log = protocol.has_log() && protocol.card().reports_log && point.liar() == LiarName::None;
     let hits_any =
         |kind| matches!(kind, FaultKind::Cut { .. } | FaultKind::Split { .. } | FaultKind::Reconfigure { .. });
     if protocol == ProtocolName::Echo

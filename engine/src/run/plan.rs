@@ -69,7 +69,11 @@ fn heading(spec: &Spec, width: usize) -> String {
     let times = [(seconds(false), ""), (seconds(true), " of simulated time")].into_iter();
     let times: Vec<_> =
         times.filter(|(seconds, _)| *seconds > 0.0).map(|(seconds, of)| format!("{seconds:.0} s{of}")).collect();
-    let about = if points.iter().any(|point| point.until_answered.is_some()) { "up to" } else { "about" };
+    let about = if points.iter().any(|point| point.until_answered.is_some() || point.lasts_until_stopped()) {
+        "up to"
+    } else {
+        "about"
+    };
     if let Some(StoppingRule { precision, budget }) = spec.stopping_rule() {
         let text = format!(
             "{}: {} x {} repetitions or more. These take {about} {}, and more follow until ratios are known to {}, or {} have passed",

@@ -13,7 +13,8 @@ const FOLLOWER_SLOTS: usize = 1 << 17;
 
 pub(super) fn warnings(point: &Point, outcome: &Outcome, result: &PointResult) -> impl Iterator<Item = String> + use<> {
     let protocol = point.cluster.protocol;
-    let has_distances = point.has_links() && protocol.has_leader() && !protocol.is_floor() && !protocol.is_system();
+    let has_distances =
+        point.has_links() && protocol.has_leader() && !protocol.is_floor() && protocol.card().uses_transports;
     let window = has_distances.then(|| slow_recovery(point, outcome).or_else(|| far_follower(point, outcome)));
     let proposers = livelock(point, outcome).or_else(|| more_proposers(point, outcome, result));
     let resend = resend_limited(point, outcome);
@@ -72,7 +73,7 @@ fn far_follower(point: &Point, outcome: &Outcome) -> Option<String> {
 
 /// Warns if an outage ended with the clients' time-out, and not with an election or the end of a fault.
 fn resend_limited(point: &Point, outcome: &Outcome) -> Option<String> {
-    let resend_ns = point.load.resend.as_nanos() as u64;
+    let resend_ns = point.resend_time().as_nanos() as u64;
     let trip_ns = resend_ns / 20 + 4 * point.longest_way().as_nanos() as u64;
     let is_timed = |outage: &Outage| {
         let end = (outage.at_ns + outage.length_ns).cast_signed();

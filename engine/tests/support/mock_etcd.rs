@@ -18,6 +18,8 @@ pub enum Flaw {
     Repeated,
     /// The event comes after the next one.
     Late,
+    /// The event comes in a message of 65 MiB, as a backlog may.
+    Huge,
 }
 
 #[derive(Default)]
@@ -133,10 +135,11 @@ impl Store {
         self.revision += 1;
         let kv = KeyValue { key, mod_revision: self.revision, value };
         self.keys.insert(kv.key.clone(), kv.clone());
-        let events = vec![Event { kv }];
+        let is_huge = flaw == Flaw::Huge && self.revision == SPOILT_REVISION;
+        let events = vec![Event { kv: if is_huge { KeyValue { value: vec![0; 65 << 20], ..kv } } else { kv } }];
         let event = framed(&Answer { events, ..Answer::default() });
         let sent = match if self.revision == SPOILT_REVISION { flaw } else { Flaw::None } {
-            Flaw::None => [event].into_iter().chain(self.late.take()).collect(),
+            Flaw::None | Flaw::Huge => [event].into_iter().chain(self.late.take()).collect(),
             Flaw::Missing => Vec::new(),
             Flaw::Repeated => vec![event; 2],
             Flaw::Late => Vec::from_iter(self.late.replace(event)),

@@ -120,6 +120,10 @@ impl Etcd {
         self.members.borrow_mut()[id] = None;
     }
 
+    pub fn signal(&self, id: usize, signal: rustix::process::Signal) {
+        super::desk::signal(&self.members.borrow()[id].as_ref().expect("it runs").0, signal);
+    }
+
     /// Returns the most memory that a member has had resident.
     pub fn peak_rss_bytes(&self, id: usize) -> u64 {
         let process = self.members.borrow()[id].as_ref().expect("it runs").0.id();

@@ -28,7 +28,10 @@ impl CpuLayout {
     /// Returns the layout on this machine; `None` if the point pins no thread here.
     pub fn of(point: &Point) -> Option<Self> {
         let (allowed, nodes) = (host::core_ids().len(), point.nodes());
-        if !point.runs_locally() || point.cluster.protocol.is_system() || point.pin_on(allowed, nodes) != Pin::Spread {
+        if !point.runs_locally()
+            || !point.cluster.protocol.card().has_one_thread
+            || point.pin_on(allowed, nodes) != Pin::Spread
+        {
             return None;
         }
         let logs = point.pinned_logs(point.cluster.replicas, nodes, allowed);

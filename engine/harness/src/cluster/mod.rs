@@ -190,6 +190,8 @@ pub struct Measured {
     pub(crate) peer_traffic: peer_traffic::PeerTraffic,
     /// `None` unless the point's protocol is a system.
     pub(crate) system: Option<SystemReport>,
+    /// The error for which these results are only partial.
+    pub failure: Option<DriveError>,
 }
 
 /// Measures like [`measure_with`], and also reports on hosts and stalls.
@@ -198,20 +200,29 @@ pub fn measure_placed(
     run: Run,
     seed: u64,
     faults: &[Fault],
+    extras: Extras,
+    interrupted: &AtomicBool,
+    progress: &mut dyn FnMut(Phase),
+) -> Result<Measured, DriveError> {
+    let mut measured = measure_partly(point, run, seed, faults, extras, interrupted, progress)?;
+    measured.failure.take().map_or(Ok(measured), Err)
+}
+
+/// Measures like [`measure_placed`]. A point that observes faults cannot be repeated, so it keeps its results after a failure.
+pub fn measure_partly(
+    point: &Point,
+    run: Run,
+    seed: u64,
+    faults: &[Fault],
     Extras { traced, live }: Extras,
     interrupted: &AtomicBool,
     progress: &mut dyn FnMut(Phase),
 ) -> Result<Measured, DriveError> {
-    if let Some(why) = point.cluster.protocol.card().missing() {
-        return Err(DriveError::at("cluster.protocol")(std::io::Error::other(why)));
-    }
-    if point.is_attached() && !faults.is_empty() {
-        return Err(DriveError::at("faults")(std::io::Error::other("none is injected into a user's own cluster")));
-    }
+    check_runnable(point, faults)?;
     let fates = faults.iter().any(|fault| matches!(fault.kind, FaultKind::Split { .. }));
     let restarts = faults.iter().any(|fault| fault.returns() && fault.target != Target::Client);
     // The operator of a running cluster may bring faults about.
-    let timeline = !faults.is_empty() || point.is_attached();
+    let timeline = !faults.is_empty() || point.observes_faults();
     let record = RecordOptions { trace: traced, timeline, fates, live: live.is_some(), restarts };
     tcp_congestion(point)?;
     let mut control = Control::new(head_start::clock(point));
@@ -246,8 +257,13 @@ pub fn measure_placed(
         conduct()
     };
     let conducted = conducted.map_err(|error| of_guest(point.cluster.protocol, error))?;
-    let Conducted { machine, window_closed, plan } = conducted;
+    let Conducted { machine, window_closed, plan, is_cut_short } = conducted;
     let mut report = cluster.end()?;
+    let failure = match report.failure.take() {
+        Some(error) if !point.observes_faults() => return Err(error),
+        None if is_cut_short && !point.lasts_until_stopped() => Some(DriveError::Interrupted),
+        failure => failure,
+    };
     // This process may run on none of the hosts.
     let has_no_node = report.hosts.is_some() && !point.cluster.protocol.card().has_clients_here;
     let process_cpu_ns = if has_no_node { 0 } else { machine.process_cpu_ns } + report.elsewhere_cpu_ns;
@@ -299,17 +315,27 @@ pub fn measure_placed(
         counts,
         peer_traffic,
         system: report.system,
+        failure,
     })
+}
+
+fn check_runnable(point: &Point, faults: &[Fault]) -> Result<(), DriveError> {
+    if let Some(why) = point.cluster.protocol.card().missing() {
+        return Err(DriveError::at("cluster.protocol")(std::io::Error::other(why)));
+    }
+    if point.observes_faults() && !faults.is_empty() {
+        return Err(DriveError::at("faults")(std::io::Error::other("none is injected into a user's own cluster")));
+    }
+    Ok(())
 }
 
 /// Tells the display how many keys are to be written, unless this machine has no memory for them.
 fn begin_preloading(point: &Point, control: &Control) -> Result<(), DriveError> {
-    let (keys, is_system) = (point.preloaded_keys(), point.cluster.protocol.is_system());
-    control
-        .live
-        .iter()
-        .for_each(|live| live.begin_preloading(keys * if is_system { 1 } else { point.holders() as u64 }));
-    let is_here = keys > 0 && !is_system && point.cluster.placement != Placement::Hosts;
+    let keys = point.preloaded_keys();
+    let preloads_replicas = point.cluster.protocol.card().preloads_replicas;
+    let copies = if preloads_replicas { point.holders() as u64 } else { 1 };
+    control.live.iter().for_each(|live| live.begin_preloading(keys * copies));
+    let is_here = keys > 0 && preloads_replicas && point.cluster.placement != Placement::Hosts;
     let Some(free) = is_here.then(host::doctor::available_bytes).flatten() else { return Ok(()) };
     let fit = free / point.bytes_per_preloaded_key() as u64;
     if fit >= keys {
@@ -365,7 +391,7 @@ fn of_guest(protocol: ProtocolName, error: DriveError) -> DriveError {
 /// The configured congestion control is missing, or not permitted to this user.
 pub fn tcp_congestion(point: &Point) -> Result<Option<String>, DriveError> {
     match remote::of(point) {
-        _ if !point.cluster.transport.is_tcp() || point.cluster.protocol.is_system() => Ok(None),
+        _ if !point.cluster.transport.is_tcp() || !point.cluster.protocol.card().uses_transports => Ok(None),
         // Nodes on other hosts check theirs when they start.
         Some(hosts) => Ok(Some(hosts.tcp_congestion(point))),
         None => socket::congestion_of(&point.transport_options.congestion)
@@ -379,6 +405,8 @@ struct Conducted {
     machine: MachineUse,
     window_closed: SystemTime,
     plan: FaultPlan,
+    /// True if an interruption or an error has closed the window.
+    is_cut_short: bool,
 }
 
 /// Leads a started cluster through its phases.
@@ -392,9 +420,10 @@ fn conduct(
     progress: &mut dyn FnMut(Phase),
 ) -> Result<Conducted, DriveError> {
     let clients = point.load.clients;
+    let keeps_results = point.observes_faults();
     let mut wait = |cluster: &mut dyn Cluster, phase: Phase, until: &mut Until<'_>| {
         while let Some(again_at) = until(cluster)? {
-            if interrupted.load(Ordering::Relaxed) {
+            if interrupted.load(Ordering::Relaxed) && !(keeps_results && phase.is_measured()) {
                 return Err(DriveError::Interrupted);
             }
             cluster.check()?;
@@ -425,16 +454,23 @@ fn conduct(
     let from = load_from + run.warmup.as_nanos() as u64;
     let mut window = Window { from, until: from + run.duration.as_nanos() as u64 };
     let mut give_up_at = window.until + drain_limit_ns(point);
-    let pacer = Pacer::of(point, window, cluster.control());
+    let mut pacer = Pacer::of(point, window, cluster.control());
     cluster.begin(Begun { load_from, window, give_up_at });
     wait(cluster, Phase::WarmingUp, &mut |cluster| Ok((cluster.now() < window.from).then_some(window.from)))?;
 
     let before = MachineTimes::read();
     let mut plan = FaultPlan::new(faults, point, window, seed);
-    if let Some(mut pacer) = pacer {
+    let mut is_cut_short = false;
+    if pacer.is_some() || keeps_results {
         let mut progress = Progress::Waiting;
         wait(cluster, Phase::Measuring, &mut |cluster| {
             let now = cluster.now();
+            is_cut_short =
+                keeps_results && (interrupted.load(Ordering::Relaxed) || cluster.load_stopped_at().is_some());
+            if is_cut_short {
+                return Ok(None);
+            }
+            let Some(pacer) = &mut pacer else { return Ok((now < window.until).then_some(window.until)) };
             progress = pacer.progress(now, &plan, cluster.control());
             let is_waiting = progress == Progress::Waiting;
             if now >= window.until || !is_waiting && plan.is_over() {
@@ -448,9 +484,10 @@ fn conduct(
         // The effects of a last fault that may allow no answers need time to show.
         let is_out_of_service = progress == Progress::OutOfService;
         let until = cluster.now() + cluster.lead_ns() + if is_out_of_service { drain_limit_ns(point) } else { 0 };
+        let until = cluster.load_stopped_at().unwrap_or(until);
         if until < window.until {
             window.until = until;
-            if is_out_of_service {
+            if is_out_of_service || is_cut_short {
                 give_up_at = until + drain_limit_ns(point);
             }
             cluster.begin(Begun { load_from, window, give_up_at });
@@ -470,9 +507,11 @@ fn conduct(
             return Err(DriveError::Stuck { waited: PATIENCE });
         }
         let again_at = plan.next_at(now).min(if now < give_up_at { give_up_at } else { Nanos::NEVER });
-        Ok((cluster.control().clients_finished() < clients).then_some(again_at))
+        // Commands that a stopped load has not sent get no response, however long a paced point would wait.
+        let is_abandoned = cluster.load_stopped_at().is_some_and(|at| now > at + 2 * drain_limit_ns(point));
+        Ok((cluster.control().clients_finished() < clients && !is_abandoned).then_some(again_at))
     })?;
-    Ok(Conducted { machine, window_closed, plan })
+    Ok(Conducted { machine, window_closed, plan, is_cut_short })
 }
 
 /// Condition that ends a phase: returns the latest time to check again, or `None` when the phase is over. Steps with a due
@@ -487,77 +526,4 @@ fn drain_limit_ns(point: &Point) -> u64 {
 }
 
 #[cfg(test)]
-mod tests {
-    use quorumbench_transports::Clock;
-
-    use super::control::Notice;
-    use super::faults::FaultTarget;
-    use super::orders::{Order, ReplicaStatus};
-    use super::outcome::ClusterReport;
-    use super::*;
-    use crate::spec::Spec;
-
-    /// A cluster on a test clock, whose client stands still once it is ready.
-    struct Frozen {
-        control: Control,
-        now: Nanos,
-    }
-
-    impl Cluster for Frozen {
-        fn now(&self) -> Nanos {
-            self.now
-        }
-
-        fn run_until(&mut self, until: Nanos) {
-            self.now = until.min(self.now + 100_000_000);
-        }
-
-        fn begin(&mut self, begun: Begun) {
-            self.control.begin(begun);
-        }
-
-        fn check(&mut self) -> Result<(), DriveError> {
-            Ok(())
-        }
-
-        fn end(self: Box<Self>) -> Result<ClusterReport, DriveError> {
-            Ok(ClusterReport::default())
-        }
-    }
-
-    impl FaultTarget for Frozen {
-        fn control(&self) -> &Control {
-            &self.control
-        }
-
-        fn status(&self, _: usize) -> Option<ReplicaStatus> {
-            None
-        }
-
-        fn kill(&mut self, _: usize) -> Result<(), DriveError> {
-            Ok(())
-        }
-
-        fn power_off(&mut self, _: usize) {}
-
-        fn set_loss(&mut self, _: &[crate::packets::LinkLoss]) {}
-
-        fn restart(&mut self, _: usize) -> Result<(), DriveError> {
-            Ok(())
-        }
-
-        fn order(&mut self, _: usize, _: Order) {}
-    }
-
-    #[test]
-    fn a_client_that_stands_still_is_not_waited_for_for_ever() {
-        let spec = Spec::parse("name = 'x'", "x.toml", &[]).expect("a config");
-        let mut cluster = Frozen { control: Control::new(Clock::start()), now: Nanos::ZERO };
-        cluster.control.hear(Notice::Ready);
-        let conducted = conduct(&mut cluster, &spec.points()[0], spec.run(), 1, &[], &false.into(), &mut |_| ());
-        let error = conducted.err().expect("the client never ends").to_string();
-        assert!(error.contains("a client is still running 15 s after"), "{error}");
-        let give_up_at = cluster.control.begun().expect("it began").give_up_at;
-        assert_eq!(cluster.now.saturating_since(give_up_at), 15_000_000_000 + POLL_NS);
-    }
-}
+mod tests;

@@ -16,6 +16,7 @@ use crate::check::witness::Trace;
 use crate::cluster::event::EventKind;
 use crate::host::Interference;
 use crate::packets::PacketsReport;
+use crate::process::error::DriveError;
 use crate::registry::wait_for_blocks;
 use crate::remote::HostsReport;
 use crate::spec::Point;
@@ -103,6 +104,8 @@ pub(super) struct ClusterReport {
     /// Statistics and lateness of emulated links that carry real packets.
     pub(super) packets: Option<(PacketsReport, Histogram<u64>)>,
     pub(super) system: Option<SystemReport>,
+    /// An error that has left the measurements intact.
+    pub(super) failure: Option<DriveError>,
 }
 
 impl ClusterReport {
@@ -181,8 +184,8 @@ impl ClusterReport {
         let (effects, others) = evidence.effects();
         let faults = (0..faults.len()).map(|index| evidence.with_recovery(index, &effects, &others)).collect();
         (timeline.effects, timeline.other_outages) = (effects, others);
-        let observed = self.system.as_ref().filter(|_| point.is_attached());
-        observed.map_or(faults, |system| faults::observed::of(system, window, timeline))
+        let observed = self.system.as_ref().filter(|_| point.observes_faults());
+        observed.map_or(faults, |system| faults::observed::of(system, point.routing(), window, timeline))
     }
 }
 

@@ -44,6 +44,11 @@ pub(super) trait Cluster: FaultTarget {
     /// A node has failed.
     fn check(&mut self) -> Result<(), DriveError>;
 
+    /// Returns the time at which an error has stopped the load, if the window up to then is still worth reporting.
+    fn load_stopped_at(&self) -> Option<Nanos> {
+        None
+    }
+
     /// Ends every node and gathers their reports.
     ///
     /// # Errors

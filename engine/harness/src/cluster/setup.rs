@@ -96,7 +96,7 @@ pub(super) fn client(point: &Point, id: NodeId, seed: u64, record: RecordOptions
         batch_commands: batch.commands,
         batch_bytes: batch.bytes,
         linger: if point.batches_at_leader() { Duration::ZERO } else { batch.linger },
-        resend: load.resend,
+        resend: point.resend_time(),
         in_flight_limit: load.in_flight_limit.div_ceil(load.clients),
         // A coordinator's queries decide nothing, so stale reads are enough for them.
         reads: if point.has_transactions() { Some(ReadMode::Stale) } else { point.reads_apart() },

@@ -275,6 +275,21 @@ impl Figure {
         })
     }
 
+    /// Returns a figure of one member of a running cluster, by the head of its column.
+    #[doc(hidden)]
+    pub fn of_member(column: &str, endpoint: &str) -> Option<Self> {
+        let (place, scale, combine) = match column {
+            "requests" => ("response_ns/count".into(), Scale::Number, Combine::Sum),
+            "errors" => (column.into(), Scale::Number, Combine::Sum),
+            "p50" | "p99" => (format!("response_ns/{column}"), Scale::Time, Combine::Median),
+            "max" => (format!("response_ns/{column}"), Scale::Time, Combine::Worst),
+            "downtime" | "unreachable" => (format!("{column}_ns"), Scale::Time, Combine::Worst),
+            _ => return None,
+        };
+        let name = interned(format!("{column} at {endpoint}"));
+        Some(Self { combine, ..less(name, interned(format!("/system/members/{endpoint}/{place}")), scale, name) })
+    }
+
     /// Returns the figure of a protocol's own counter, by a name such as `count.retries`; `None` for any other name.
     pub(super) fn of_counter(name: &str) -> Option<Self> {
         let CounterFigure { name, place, definition } = CounterFigure::named(name)?;

@@ -10,6 +10,7 @@ use quorumbench_protocols::{CommitNotice, Feature, PeerSet, Protocol};
 use crate::cluster::Builder;
 use crate::sim::cli::SimArgs;
 use crate::sim::{CheckedProtocol, Opaque, Simulator};
+use crate::spec::routing::Routing;
 use crate::spec::{ExperimentKind, Point};
 use crate::systems::memory::MemoryModel;
 use crate::systems::{System, SystemSession, SystemSettings};
@@ -49,6 +50,18 @@ pub struct Card {
     pub(crate) ports: usize,
     /// True if its clients are threads of the conductor, wherever its replicas run.
     pub has_clients_here: bool,
+    /// True if its replicas report their logs: slots, syncs and applied commands.
+    pub reports_log: bool,
+    /// True if its replicas report their traffic: bytes, copies and system calls.
+    pub reports_traffic: bool,
+    /// True if its messages take the engine's transports and windows, so that their settings and limits apply.
+    pub uses_transports: bool,
+    /// True if a replica works on one thread, which the run can pin, and whose utilisation shows a bottleneck.
+    pub has_one_thread: bool,
+    /// True if the run preloads each replica's memory. Otherwise it writes each key once, as a client.
+    pub(crate) preloads_replicas: bool,
+    /// The smallest value by which `--check` can tell two writes apart.
+    pub min_checked_value_bytes: usize,
     /// `None` unless its replicas are processes of another program.
     pub(crate) system: Option<SystemCard>,
 }
@@ -89,6 +102,8 @@ pub struct SystemCard {
     pub(crate) removal: Option<&'static str>,
     /// Reads the keys that the variables of its own client stand for.
     pub(crate) variables: Option<ReadVariables>,
+    /// The routing of its own client. A system with one has the keys of [`CLIENT_SETTINGS`].
+    pub(crate) routing: Option<Routing>,
 }
 
 type NewSession = fn(&SystemSettings) -> Box<dyn SystemSession>;
@@ -114,6 +129,7 @@ impl SystemCard {
             status_pause: Duration::from_millis(250),
             removal: None,
             variables: None,
+            routing: None,
         }
     }
 
@@ -208,6 +224,23 @@ pub(crate) const SYSTEM_SETTINGS: [OwnSetting; 5] = [
     ),
 ];
 
+/// The keys of a system whose own client is known. A program's system may use their names for its own keys.
+pub(crate) const CLIENT_SETTINGS: [OwnSetting; 2] = [
+    OwnSetting::new(
+        "prefix",
+        SettingForm::Path,
+        "auto",
+        "the prefix that all keys stay below, such as team-a/; auto for /",
+    ),
+    OwnSetting::new(
+        "routing",
+        SettingForm::Single,
+        "auto",
+        "the member of a running cluster that gets a command: leader, round-robin or sessions; auto to route as the \
+         system's own client does",
+    ),
+];
+
 impl Card {
     /// Describes a protocol without replicas of a log.
     pub(crate) const fn new(name: &'static str, purpose: &'static str, role: Role) -> Self {
@@ -229,6 +262,12 @@ impl Card {
             differences: None,
             ports: 1,
             has_clients_here: false,
+            reports_log: true,
+            reports_traffic: true,
+            uses_transports: true,
+            has_one_thread: true,
+            preloads_replicas: true,
+            min_checked_value_bytes: 0,
             system: None,
         }
     }
@@ -242,6 +281,12 @@ impl Card {
             differences: Some("a whole service, with its own wire protocol, log and database"),
             ports: 3,
             has_clients_here: true,
+            reports_log: false,
+            reports_traffic: false,
+            uses_transports: false,
+            has_one_thread: false,
+            preloads_replicas: false,
+            min_checked_value_bytes: size_of::<u64>(),
             system: Some(system),
             ..Self::new(name, purpose, Role::Led)
         }

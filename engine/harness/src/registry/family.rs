@@ -133,6 +133,10 @@ pub struct Findings {
     pub checked_commands: Option<u64>,
     /// True if the run's settings do not promise linearizability. A violation is then a warning, and no failure.
     pub excuses: bool,
+    /// A violation in a run whose results are stored all the same.
+    pub violation: Option<WitnessViolation>,
+    /// The lost writes of each fault, if the family counts them; `None` for a count that it could not take.
+    pub lost: Vec<Option<u64>>,
 }
 
 /// The trials of those protocols of a family that order no commands.

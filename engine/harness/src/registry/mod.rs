@@ -10,8 +10,8 @@ mod card;
 mod family;
 pub(crate) mod lists;
 
+pub(crate) use card::{CLIENT_SETTINGS, Checker, Role, SYSTEM_SETTINGS};
 pub use card::{Card, OwnSetting, SettingForm, SystemCard};
-pub(crate) use card::{Checker, Role, SYSTEM_SETTINGS};
 pub use family::{Checked, Family, Findings};
 pub(crate) use family::{LinePart, Requirement, Trials};
 pub(crate) use lists::flattened;

@@ -141,7 +141,7 @@ impl PointHosts {
 
     /// Returns the CPUs of a node on its host.
     fn cpus(&self, point: &Point, node: usize) -> NodeCpus {
-        if point.cluster.protocol.is_system() {
+        if !point.cluster.protocol.card().has_one_thread {
             return NodeCpus::default();
         }
         let hello = &self.host(node).connection.hello;

@@ -168,10 +168,15 @@ pub enum Warning {
     DebugBuild,
 }
 
+/// The code of a result that was stored although its point failed or was interrupted.
+pub const PARTIAL: &str = "partial";
+/// The code of such a result whose check found a violation.
+pub const VIOLATED: &str = "violated";
+
 /// Returns all warnings about a measured point.
 pub fn warnings(point: &Point, outcome: &Outcome, disk: Option<&Disk>, core_round_trip_ns: [f64; 2]) -> Vec<Warning> {
     let (recording, tally) = (&outcome.recording, &outcome.recording.tally);
-    let threads = if point.is_attached() { point.load.clients } else { point.nodes() };
+    let threads = point.started_replicas() + point.load.clients;
     let threads = threads + usize::from(outcome.packets.as_ref().is_some_and(|packets| packets.effort.is_some()));
     let cores = outcome.cores;
     let spins = point.cluster.wait == Wait::Spin && outcome.shared_threads(point).is_none();
@@ -289,7 +294,7 @@ fn fell_behind(point: &Point, outcome: &Outcome) -> Option<Warning> {
 
 /// Returns whether a log without faults got through clearly fewer commands than were offered.
 fn applied_too_few(point: &Point, outcome: &Outcome) -> bool {
-    let has_all = point.cluster.protocol.has_log() && !point.cluster.protocol.is_system() && !point.is_sharded();
+    let has_all = point.cluster.protocol.has_log() && point.cluster.protocol.card().reports_log && !point.is_sharded();
     let logged = if point.reads_apart().is_some() { 1.0 - point.load.reads } else { 1.0 };
     let due = outcome.recording.tally.intended as f64 * logged - outcome.shed(point) as f64;
     has_all && outcome.faults.is_empty() && is_short(outcome.busiest.commands as f64, due)
@@ -381,7 +386,7 @@ fn busy_client(point: &Point, outcome: &Outcome) -> Option<String> {
         return Some(format!("a client thread was {:.0} % busy", busy * 100.0));
     }
     // Nodes that outnumber the cores must wait for one. The bottleneck is then the machine, and not the load generator.
-    if point.nodes() > outcome.cores && !point.is_attached() {
+    if point.nodes() > outcome.cores && point.started_replicas() > 0 {
         return None;
     }
     let share = outcome.client_core_wait().filter(|&share| share > MAX_CORE_WAIT)?;

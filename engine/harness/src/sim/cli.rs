@@ -120,7 +120,7 @@ fn protocol_named(name: &str) -> Result<ProtocolName, String> {
         None if protocol.is_floor() => {
             Err(format!("{protocol} is a baseline, which tolerates no faults: there is nothing to check"))
         }
-        None if protocol.is_chain() || protocol.is_coordinated() || protocol.is_system() => Err(format!(
+        None if protocol.is_chain() || protocol.is_coordinated() || !protocol.card().reports_log => Err(format!(
             "{protocol} has no log for the simulator to check; `{} run --check` checks its runs",
             program::name()
         )),

@@ -16,14 +16,15 @@ const LENGTH: u64 = 10;
 /// Says why a point cannot run with this build or on this machine.
 pub fn lacks(point: &Point) -> Option<String> {
     let refusal = registry::families().find_map(|family| (family.preflight)(point).err());
-    refusal.or_else(|| Some(point.cluster.protocol).filter(|protocol| !protocol.is_system())?.card().missing())
+    refusal.or_else(|| point.cluster.protocol.card().missing())
 }
 
 /// Refuses a point that cannot run here, and a protocol that breaks a rule of the contract at once. Notes other failures.
 pub fn try_out(points: &[Point]) -> Result<(), String> {
     points.iter().find_map(lacks).map_or(Ok(()), Err)?;
     let mut tried = Vec::new();
-    for point in points.iter().filter(|point| point.cluster.protocol.is_guest() && !point.cluster.protocol.is_system())
+    for point in
+        points.iter().filter(|point| point.cluster.protocol.is_guest() && point.cluster.protocol.card().reports_log)
     {
         let protocol = point.cluster.protocol;
         if tried.contains(&(protocol, &point.settings)) {

@@ -68,9 +68,11 @@ pub(crate) const WITH_SYNCS: Condition = when(&DURABILITY, Name(Durability::Fsyn
 pub(crate) const WITH_GROUPS: Condition = when(&GROUPS, AboveDefault).released_as(Applies::ManyGroups);
 pub(crate) const WITH_OPEN_LOOP: Condition =
     when(&ARRIVAL, Names(|name| name != ArrivalName::Closed.name())).released_as(Applies::OpenLoop);
-pub(crate) const WITH_SHEDDING: Condition =
-    when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(|each| each.elects() && !each.is_system())))
-        .within(&WITH_OPEN_LOOP);
+pub(crate) const WITH_SHEDDING: Condition = when(
+    &PROTOCOL,
+    Names(|name| ProtocolName::named(name).is_some_and(|each| each.elects() && each.card().uses_transports)),
+)
+.within(&WITH_OPEN_LOOP);
 pub(crate) const WITH_CLOSED_LOOP: Condition =
     when(&ARRIVAL, Name(ArrivalName::Closed.name())).released_as(Applies::ClosedLoop);
 pub(crate) const WITH_KV: Condition = when(&MACHINE, Name(MachineName::Kv.name())).released_as(Applies::Kv);

@@ -17,14 +17,24 @@ pub(super) fn assume(settings: &mut [Vec<Value>], is_given: impl Fn(&Key) -> boo
         else {
             continue;
         };
-        if !matches!(&settings[keys::position(endpoints)][..], [Value::Folder(text)] if text.eq_ignore_ascii_case("env"))
-        {
+        let [Value::Folder(written)] = &settings[keys::position(endpoints)][..] else { continue };
+        let (word, path) = written.split_at(written.find('/').unwrap_or(written.len()));
+        if !word.eq_ignore_ascii_case("env") {
             continue;
         }
+        let path = path.to_owned();
         let refused = |why: &str| {
             let (why, help) = why.split_once("; ").unwrap_or((why, "name the endpoints instead"));
             Conflict { keys: [endpoints, &PROTOCOL], message: format!("{endpoints} \"env\": {why}"), help: help.into() }
         };
+        if let Some(prefix) = key_of("prefix")
+            && !path.is_empty()
+        {
+            if is_given(prefix) {
+                return Err(refused(&format!("it has a path, and {prefix} is set too; leave one out")));
+            }
+            settings[keys::position(prefix)] = vec![Value::Folder(path)];
+        }
         for (name, text) in read().map_err(|why| refused(&why))? {
             let Some(key) = key_of(name).filter(|key| key.name == endpoints.name || !is_given(key)) else { continue };
             settings[keys::position(key)] = vec![Value::Folder(text)];

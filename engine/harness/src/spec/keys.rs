@@ -287,6 +287,8 @@ table! {
         /// completed commands that end the measurement early; a fault waits for as many to start or end; 0 for off
         UNTIL_ANSWERED = key("until_answered", count(0, i64::MAX as u64), "0")
             .applied_by(|to, value| to.point.until_answered = Some(value.get()).filter(|&commands| commands > 0));
+        /// true to measure a running cluster until Ctrl-C, which then is no failure; run.duration is the upper limit
+        UNTIL_STOPPED = key("until_stopped", Kind::Switch, "false").of_family();
         /// how instructions are counted, in a simulation; auto if the question names a metric of instructions
         INSTRUCTIONS = key("instructions", Kind::Choice(CounterName::CHOICES), "off") => counter;
         /// runs of each point, each on a fresh cluster; auto takes ten, and adds more until run.precision or run.budget is reached

@@ -64,7 +64,7 @@ impl Point {
         let fit = (self.preload_limit().unwrap_or(MAX_PRELOAD_BYTES) / self.bytes_per_preloaded_key()) as u64;
         match () {
             () if !self.preloads() => 0,
-            () if self.cluster.protocol.is_system() => self.load.keys.count(),
+            () if !self.cluster.protocol.card().preloads_replicas => self.load.keys.count(),
             () => self.load.keys.count().min(fit),
         }
     }

@@ -84,6 +84,7 @@ mod window;
 // The table of keys, and the rules under which each has an effect.
 pub(crate) mod conditions;
 pub mod keys;
+pub(crate) mod routing;
 mod rules;
 mod tcp;
 
@@ -340,7 +341,7 @@ impl Spec {
                 Needs::Counting => point.counter != CounterName::Off,
                 Needs::Regions => point.has_clients_in_several_regions(),
                 Needs::Keys => kind == ExperimentKind::Commands && point.cluster.machine == MachineName::Kv,
-                Needs::Faults => !faults.is_empty() || point.is_attached(),
+                Needs::Faults => !faults.is_empty() || point.observes_faults(),
                 Needs::Split => faults.iter().any(|fault| matches!(fault.kind, FaultKind::Split { .. })),
                 Needs::Own(requirement) => (requirement.is_met)(point),
             }
@@ -395,7 +396,8 @@ impl Spec {
     /// Explains why this machine provides no ring, where that decides the transport of a point.
     pub fn fallback(&self) -> Option<String> {
         let is_fallback = |point: &Point| {
-            let is_decided_here = point.cluster.placement != Placement::Hosts && !point.cluster.protocol.is_system();
+            let is_decided_here =
+                point.cluster.placement != Placement::Hosts && point.cluster.protocol.card().uses_transports;
             point.cluster.transport == TransportName::TokioTcp && is_decided_here
         };
         if !self.lists_tcp() || !self.points.iter().any(is_fallback) {

@@ -1,15 +1,18 @@
 //! The keys of a config that names a system: those that the system decides itself, and the defaults that suit it.
 
+use std::time::Duration;
+
 use super::conflict::Conflict;
-use super::key::{Draft, Key};
+use super::key::{DAY, Draft, Key};
 use super::keys::{
     self, BASE_PORT, BIND, BYTES, COMMANDS, DIRECT, DURABILITY, ELECTION_TIMEOUT, EMULATION, GROUPS, HEARTBEAT, KEYS,
     LEADER, LIAR, LINGER, MACHINE, MAX_BATCH, MODE, PATH, PIN, PLACEMENT, PROTOCOL, RATE, READS, REPLICAS, RMW,
     SEGMENT, SNAPSHOT_BASIS, SNAPSHOT_BYTES, SNAPSHOT_SLOTS, STORAGE_LINGER, THREADS, TRANSPORT, WAIT, WINDOW, WRITES,
     point_keys,
 };
-use super::names::{Pin, Placement, ProtocolName, TCP, TransportName, transport_named};
+use super::names::{EntryName, Pin, Placement, ProtocolName, TCP, TransportName, transport_named};
 use super::point::Point;
+use super::routing::Routing;
 use super::rules::listed;
 use super::scalar::scalar;
 use super::value::{AUTO, Value};
@@ -28,8 +31,39 @@ impl Point {
         endpoints(split_chroot(self.system_text(ENDPOINTS).unwrap_or_default()).0)
     }
 
-    /// Returns the path after the last endpoint, below which the run stays; empty without one.
+    /// Returns the text of a key that only systems with a known client have.
+    pub(crate) fn client_text(&self, name: &str) -> Option<&str> {
+        self.cluster.protocol.card().system?.routing?;
+        self.system_text(name)
+    }
+
+    pub(crate) fn routing(&self) -> Routing {
+        if !self.is_attached() || self.cluster.entry != EntryName::Leader {
+            return Routing::Leader;
+        }
+        let usual = self.cluster.protocol.card().system.and_then(|card| card.routing);
+        self.client_text("routing").and_then(Routing::named).or(usual).unwrap_or(Routing::Leader)
+    }
+
+    /// Returns the name of the routing that `auto` stands for, unless that is the engine's own.
+    #[doc(hidden)]
+    pub fn chosen_routing(&self) -> Option<&'static str> {
+        (self.routing() != Routing::Leader && self.client_text("routing").is_none()).then(|| self.routing().name())
+    }
+
+    /// Returns the time after which a client resends an unanswered command. A system's own client waits for an error instead.
+    #[doc(hidden)]
+    pub fn resend_time(&self) -> Duration {
+        if self.routing() == Routing::Leader { self.load.resend } else { DAY }
+    }
+
+    /// Returns the prefix below which the run stays, without a slash at its end.
     pub(crate) fn chroot(&self) -> &str {
+        self.client_text("prefix").map_or_else(|| self.endpoints_path(), |prefix| prefix.trim_end_matches('/'))
+    }
+
+    /// Returns the path after the last endpoint; empty without one.
+    pub(crate) fn endpoints_path(&self) -> &str {
         split_chroot(self.system_text(ENDPOINTS).unwrap_or_default()).1
     }
 
@@ -53,6 +87,24 @@ impl Point {
             .count(name)
             .ok()
             .filter(|_| self.cluster.protocol.card().system.is_some_and(|card| card.has_watches))
+    }
+
+    /// Returns the number of replicas that the run starts, and whose CPU time it therefore knows.
+    #[doc(hidden)]
+    pub fn started_replicas(&self) -> usize {
+        if self.is_attached() { 0 } else { self.cluster.replicas }
+    }
+
+    /// Returns whether faults come from the cluster's operator. The run can then neither inject nor repeat them.
+    #[doc(hidden)]
+    pub fn observes_faults(&self) -> bool {
+        self.is_attached()
+    }
+
+    /// Returns whether Ctrl-C is the regular end of the point.
+    #[doc(hidden)]
+    pub fn lasts_until_stopped(&self) -> bool {
+        self.get(&keys::UNTIL_STOPPED)
     }
 
     /// Returns whether the point measures a user's own cluster.

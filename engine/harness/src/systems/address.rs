@@ -3,25 +3,22 @@
 use std::fmt;
 use std::io;
 use std::net::{IpAddr, SocketAddr, TcpStream, ToSocketAddrs};
-use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
-use rustls::sign::{CertifiedKey, SingleCertAndKey};
-use rustls::{ClientConfig, RootCertStore};
-
-use crate::host::at_home;
-use crate::spec::Point;
-use crate::text::files::MAX_CONFIG;
+use parking_lot::Mutex;
+use rustls::ClientConfig;
+use rustls::pki_types::ServerName;
 
 /// A member that can be dialled.
 #[derive(Clone, Debug)]
 pub(crate) struct MemberAddress {
     /// The member in messages.
     pub(crate) name: String,
-    pub(crate) socket: SocketAddr,
+    /// `None` for a member that the run has started.
+    endpoint: Option<WrittenEndpoint>,
+    /// The addresses of its name at the last lookup. The first one is dialled.
+    sockets: Arc<Mutex<Vec<SocketAddr>>>,
     pub(crate) tls: Option<(Arc<ClientConfig>, ServerName<'static>)>,
 }
 
@@ -35,11 +32,58 @@ pub(crate) struct WrittenEndpoint {
 }
 
 impl MemberAddress {
+    /// Creates the address of a member that never moves.
+    pub(crate) fn fixed(name: String, socket: SocketAddr) -> Self {
+        Self { name, endpoint: None, sockets: Arc::new(Mutex::new(vec![socket])), tls: None }
+    }
+
+    /// Returns the address to dial.
+    pub(crate) fn socket(&self) -> io::Result<SocketAddr> {
+        self.sockets
+            .lock()
+            .first()
+            .copied()
+            .ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, "its name has no address"))
+    }
+
+    /// Returns whether the member's name no longer stands for this address.
+    pub(crate) fn has_left(&self, socket: SocketAddr) -> bool {
+        !self.sockets.lock().contains(&socket)
+    }
+
+    /// Resolves the name again, which may block. If that fails, the known addresses stay.
+    pub(crate) fn resolve(&self) {
+        if let Some(Ok(found)) = self.endpoint.as_ref().map(WrittenEndpoint::resolve) {
+            self.replace_sockets(&found);
+        }
+    }
+
+    /// Turns to the name's next address, because the present one has failed.
+    pub(crate) fn try_next(&self) {
+        let mut sockets = self.sockets.lock();
+        if !sockets.is_empty() {
+            sockets.rotate_left(1);
+        }
+    }
+
+    /// Keeps the order of known addresses, since resolvers shuffle theirs.
+    fn replace_sockets(&self, found: &[SocketAddr]) {
+        let mut sockets = self.sockets.lock();
+        sockets.retain(|socket| found.contains(socket));
+        for socket in found {
+            if !sockets.contains(socket) {
+                sockets.push(*socket);
+            }
+        }
+    }
+
     /// Returns the scheme, host and port, by which a proxy may route.
     pub(crate) fn origin(&self) -> String {
         let scheme = if self.tls.is_some() { "https" } else { "http" };
-        let is_endpoint = WrittenEndpoint::parse(&self.name, None).is_ok();
-        format!("{scheme}://{}", if is_endpoint { self.name.clone() } else { self.socket.to_string() })
+        match (&self.endpoint, self.socket()) {
+            (None, Ok(socket)) => format!("{scheme}://{socket}"),
+            _ => format!("{scheme}://{}", self.name),
+        }
     }
 
     /// Returns the address for a connection that does not speak HTTP/2.
@@ -76,18 +120,29 @@ impl WrittenEndpoint {
         Ok(Self { is_secure, host, port: port.ok_or("has no valid port")? })
     }
 
-    /// Finds the first address of the host that accepts a connection. If none does, returns the first with its error.
-    pub(crate) fn reach(&self, tls: Option<&Arc<ClientConfig>>) -> io::Result<(MemberAddress, Option<io::Error>)> {
-        let mut first = None;
-        for socket in (&*self.host.to_str(), self.port).to_socket_addrs()? {
-            let address =
-                MemberAddress { name: self.to_string(), socket, tls: tls.map(|it| (it.clone(), self.host.clone())) };
-            match TcpStream::connect_timeout(&socket, CONNECT_PATIENCE) {
-                Ok(_) => return Ok((address, None)),
-                Err(error) => first = first.or(Some((address, Some(error)))),
+    /// Finds the first address of the host that accepts a connection. If none does, also returns the first error.
+    pub(crate) fn reach(&self, tls: Option<&Arc<ClientConfig>>) -> (MemberAddress, Option<io::Error>) {
+        let tls = tls.map(|config| (config.clone(), self.host.clone()));
+        let address =
+            MemberAddress { name: self.to_string(), endpoint: Some(self.clone()), sockets: Arc::default(), tls };
+        let found = match self.resolve() {
+            Ok(found) => found,
+            Err(error) => return (address, Some(error)),
+        };
+        address.replace_sockets(&found);
+        let mut first_error = None;
+        for _ in found {
+            match address.socket().and_then(|socket| TcpStream::connect_timeout(&socket, CONNECT_PATIENCE)) {
+                Ok(_) => return (address, None),
+                Err(error) => first_error = first_error.or(Some(error)),
             }
+            address.try_next();
         }
-        first.ok_or_else(|| io::Error::other("the name has no address"))
+        (address, first_error)
+    }
+
+    fn resolve(&self) -> io::Result<Vec<SocketAddr>> {
+        Ok((&*self.host.to_str(), self.port).to_socket_addrs()?.collect())
     }
 }
 
@@ -98,46 +153,6 @@ impl fmt::Display for WrittenEndpoint {
     }
 }
 
-/// Reads the files that the keys `ca`, `cert` and `key` name; `None` for a point without TLS.
-pub(crate) fn tls_of(point: &Point) -> Result<Option<Arc<ClientConfig>>, String> {
-    let Some(authorities) = read_pem::<CertificateDer<'_>>(point, "ca", "certificate")? else { return Ok(None) };
-    let mut roots = RootCertStore::empty();
-    roots.add_parsable_certificates(authorities);
-    let table = point.cluster.protocol;
-    if roots.is_empty() {
-        return Err(format!("`{table}.ca` has no valid certificate"));
-    }
-    #[allow(deprecated, reason = "ring lacks post-quantum key exchange, but aws-lc-rs takes minutes to build")]
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let versions = ClientConfig::builder_with_provider(provider.clone()).with_safe_default_protocol_versions();
-    let builder = versions.expect("ring has the usual versions").with_root_certificates(roots);
-    let chain = read_pem::<CertificateDer<'_>>(point, "cert", "certificate")?;
-    let mut config = match chain.zip(read_pem::<PrivateKeyDer<'_>>(point, "key", "private key without a password")?) {
-        None => builder.with_no_client_auth(),
-        Some((chain, mut keys)) => {
-            let key = provider.key_provider.load_private_key(keys.swap_remove(0));
-            let identity = CertifiedKey::new(chain, key.map_err(|error| format!("`{table}.key`: {error}"))?);
-            // Servers accept certificates that rustls cannot parse, such as those of X.509 version 1.
-            if let Err(rustls::Error::InconsistentKeys(rustls::InconsistentKeys::KeyMismatch)) = identity.keys_match() {
-                return Err(format!("`{table}.key` is not the key of `{table}.cert`"));
-            }
-            builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(identity)))
-        }
-    };
-    config.alpn_protocols = vec![b"h2".to_vec()];
-    Ok(Some(Arc::new(config)))
-}
-
-/// Returns the items of the file that a key names, of which there is at least one; `None` if the key is not set.
-fn read_pem<T: PemObject>(point: &Point, key: &str, item: &str) -> Result<Option<Vec<T>>, String> {
-    let Some(path) = point.system_text(key) else { return Ok(None) };
-    let place = format!("`{}.{key}` {path}", point.cluster.protocol);
-    let bytes = MAX_CONFIG.read(&at_home(Path::new(path))).map_err(|why| format!("{place}: {why}"))?;
-    let text = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&bytes);
-    let items: Vec<T> = T::pem_slice_iter(text).map_while(Result::ok).collect();
-    if items.is_empty() { Err(format!("{place} has no {item} in the format PEM")) } else { Ok(Some(items)) }
-}
-
 const CONNECT_PATIENCE: Duration = Duration::from_secs(5);
 
 #[cfg(test)]
@@ -145,6 +160,19 @@ mod tests {
     use quorumbench_protocols::Prng;
 
     use super::*;
+
+    #[test]
+    fn each_address_of_a_name_is_tried_however_the_resolver_orders_them() {
+        let [a, b, c] = [1, 2, 3].map(|host| SocketAddr::from(([127, 0, 0, host], 1)));
+        let address = MemberAddress::fixed("member".into(), a);
+        address.replace_sockets(&[b, a]);
+        assert_eq!(address.socket().ok(), Some(a));
+        address.try_next();
+        address.replace_sockets(&[a, b]);
+        assert_eq!((address.socket().ok(), address.has_left(a)), (Some(b), false));
+        address.replace_sockets(&[c]);
+        assert_eq!((address.socket().ok(), address.has_left(b)), (Some(c), true));
+    }
 
     #[test]
     fn an_endpoint_is_read_as_people_write_it() {

@@ -1,7 +1,7 @@
 //! A connection to a member: a socket that never blocks, TLS if the address has it, and the adapter's session.
 
 use std::io::{self, ErrorKind, Read as _, Write as _};
-use std::net::TcpStream;
+use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
 use bytes::Buf as _;
@@ -16,6 +16,8 @@ use super::{SessionBuffers, SystemReply, SystemRequest, SystemSession};
 /// A connection to a member. After an error it is of no more use, but its replies are still valid.
 pub(crate) struct MemberConnection {
     socket: TcpStream,
+    peer: SocketAddr,
+    received_bytes: usize,
     is_connected: bool,
     tls: Option<ClientConnection>,
     session: Box<dyn SystemSession>,
@@ -26,11 +28,12 @@ pub(crate) struct MemberConnection {
 impl MemberConnection {
     /// Begins to connect, in the network of this thread.
     pub(crate) fn open(address: &MemberAddress, session: Box<dyn SystemSession>) -> io::Result<Self> {
-        let family = if address.socket.is_ipv4() { AddressFamily::INET } else { AddressFamily::INET6 };
+        let peer = address.socket()?;
+        let family = if peer.is_ipv4() { AddressFamily::INET } else { AddressFamily::INET6 };
         let flags = SocketFlags::CLOEXEC | SocketFlags::NONBLOCK;
         let socket = TcpStream::from(socket_with(family, SocketType::STREAM, flags, Some(ipproto::TCP))?);
         socket.set_nodelay(true)?;
-        match connect(&socket, &address.socket) {
+        match connect(&socket, &peer) {
             Ok(()) | Err(Errno::INPROGRESS) => {}
             Err(error) => return Err(error.into()),
         }
@@ -38,7 +41,7 @@ impl MemberConnection {
         let mut tls = tls.transpose().map_err(io::Error::other)?;
         tls.iter_mut().for_each(|tls| tls.set_buffer_limit(None));
         let (buffers, scratch) = (SessionBuffers::default(), vec![0; READ_BYTES]);
-        Ok(Self { socket, is_connected: false, tls, session, buffers, scratch })
+        Ok(Self { socket, peer, received_bytes: 0, is_connected: false, tls, session, buffers, scratch })
     }
 
     /// Takes a request, which leaves with the next turn.
@@ -55,7 +58,9 @@ impl MemberConnection {
                 return Ok(());
             }
         }
+        let unread_bytes = self.buffers.input.len();
         let read = if is_readable { unless_blocked(self.read()) } else { Ok(()) };
+        self.received_bytes += self.buffers.input.len() - unread_bytes;
         self.session.exchange(&mut self.buffers)?;
         read.and_then(|()| unless_blocked(self.write()))
     }
@@ -77,6 +82,19 @@ impl MemberConnection {
         #[expect(clippy::disallowed_methods, reason = "each reply of a measured system passes here")]
         self.buffers.replies.sort_by_key(|&(id, _)| id);
         Ok(self.buffers.replies.drain(..).map(|(_, reply)| reply).collect())
+    }
+
+    /// Makes the connection fail once its peer's host has acknowledged nothing for this long.
+    pub(crate) fn set_user_timeout(&self, timeout: Duration) -> io::Result<()> {
+        Ok(rustix::net::sockopt::set_tcp_user_timeout(&self.socket, timeout.as_millis() as u32)?)
+    }
+
+    pub(crate) fn peer(&self) -> SocketAddr {
+        self.peer
+    }
+
+    pub(crate) fn received_bytes(&self) -> usize {
+        self.received_bytes
     }
 
     /// Returns whether the connection takes requests.
@@ -172,14 +190,15 @@ fn unless_blocked(result: io::Result<()>) -> io::Result<()> {
 fn refusal(error: &rustls::Error) -> io::Error {
     let remedy = match error {
         rustls::Error::InvalidCertificate(_) => {
-            "its certificate must be signed by `ca`, and name the host in `endpoints`"
+            "its certificate must be signed by `ca` or be in that file, be valid now, and name the host in `endpoints`; \
+             without `ca`, this machine's authorities count"
         }
         rustls::Error::AlertReceived(rustls::AlertDescription::HandshakeFailure) => {
             "its key may be on the curve P-521, as that of --auto-tls is, which this client lacks; give it one of P-256, P-384, \
              Ed25519 or RSA. Over TLS 1.2, it may instead miss `cert` and `key`"
         }
         rustls::Error::AlertReceived(_) => "it requires a client certificate that it trusts, in `cert` and `key`",
-        _ => "if it has no TLS, leave `ca` out",
+        _ => "if it has no TLS, leave `ca` out, and write no https",
     };
     io::Error::new(ErrorKind::PermissionDenied, format!("TLS: {error}; {remedy}"))
 }

@@ -68,7 +68,7 @@ impl Growth {
         let count = point.load.keys.count();
         let created = if card.needs_keys { count } else { 0 };
         let preloaded = point.preloaded_keys();
-        let rate = point.load.arrival.rate().filter(|_| point.until_answered.is_none());
+        let rate = point.load.arrival.rate().filter(|_| point.until_answered.is_none() && !point.lasts_until_stopped());
         let commands = rate.map(|rate| rate * (run.warmup + run.duration).as_secs_f64());
         let of_kind = |share: f64| commands.map(|commands| (commands * share).ceil() as u64);
         let write_share = 1.0 - point.shares().of(OperationKind::Read);

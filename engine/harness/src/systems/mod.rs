@@ -20,6 +20,7 @@ pub(crate) mod address;
 pub(crate) mod connection;
 pub(crate) mod growth;
 pub(crate) mod memory;
+pub(crate) mod tls;
 
 /// The adapter of a system.
 pub trait System: Debug + Send + Sync + 'static {
@@ -205,6 +206,8 @@ pub struct MemberStatus {
     pub(crate) max_connections: Option<usize>,
     /// Bytes of its database, if a quota limits them.
     pub(crate) database_bytes: Option<u64>,
+    /// The part of those bytes that is not in free pages.
+    pub(crate) used_bytes: Option<u64>,
     pub(crate) quota_bytes: Option<u64>,
 }
 
@@ -228,6 +231,8 @@ pub struct SystemSettings {
     pub(crate) root: String,
     /// The scheme, host and port of the member that a session is for.
     pub(crate) origin: String,
+    /// True if a member without a leader is to hold the session's requests, and not to refuse them.
+    pub(crate) waits_for_leader: bool,
 }
 
 /// The place of a member that is about to start.
@@ -265,6 +270,7 @@ impl SystemSettings {
             own: point.settings.clone(),
             root: point.root(),
             origin: String::new(),
+            waits_for_leader: false,
         }
     }
 }

@@ -361,10 +361,11 @@ impl Recorder {
 
     /// Ends the recording.
     pub fn finish(self) -> Recording {
+        let window = self.window;
         let (recording, past) = self.end();
         let mut whole = Past::default();
         whole.merge(&past);
-        recording.with(whole)
+        recording.with(whole.within(window))
     }
 
     /// Ends the recording. Returns the totals, and the intervals that were not taken before.

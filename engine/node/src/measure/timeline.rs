@@ -89,15 +89,15 @@ impl Timeline {
         }
     }
 
-    /// Creates an empty timeline of the same window.
+    /// Creates an empty timeline of the same window. Its bins grow with each merge, since a long window may close early.
     pub(super) fn whole(&self) -> Self {
-        Self::new(self.window)
+        Self::part(self.window)
     }
 
-    /// Drops the bins of a whole timeline beyond a window that closed early.
+    /// Gives a whole timeline exactly the bins of its final window.
     pub(super) fn shorten(&mut self, window: Window) {
         self.window = window;
-        self.bins.truncate(window.length_ns().div_ceil(BIN_NS) as usize);
+        self.bins.resize(window.length_ns().div_ceil(BIN_NS) as usize, Bin::default());
     }
 
     /// Records commands answered now.
@@ -171,6 +171,8 @@ impl Timeline {
 
     /// Adds another client's timeline of the same window.
     pub fn merge(&mut self, other: &Self) {
+        let needed = (other.first_bin + other.bins.len()).min(self.window.length_ns().div_ceil(BIN_NS) as usize);
+        self.bins.resize(self.bins.len().max(needed), Bin::default());
         for (mine, theirs) in self.bins.iter_mut().skip(other.first_bin).zip(&other.bins) {
             match (mine.completed, theirs.completed) {
                 (_, 0) => {}

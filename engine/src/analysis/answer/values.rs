@@ -80,6 +80,9 @@ fn of_cells(cells: &Cells<'_>, question: &Question, is_main: bool) -> Values {
 
 /// Returns the latencies of the parts of each point, and of a curve those at its lightest load.
 fn by_parts(breakdown: &Breakdown, group: &Group, curves: &Curves<'_>, question: &Question) -> Vec<Values> {
+    if breakdown.told.is_empty() {
+        return Vec::new();
+    }
     let heavier = curves.all.iter().flat_map(|curve| &curve.steps[1..]).flat_map(|step| &step.points);
     let mut heavier: BTreeSet<_> = heavier.map(|point| &point.at).collect();
     if breakdown.is_told_under_load {

@@ -81,7 +81,9 @@ fn table(breakdown: &Breakdown, group: &Group) -> Table {
         title: format!("Latency by {}", breakdown.noun),
         note: String::new(),
         names: heads(group).into_iter().chain([breakdown.noun.into()]).collect(),
-        columns: figures().map(|figure| Column { title: figure.name.into(), unit: ReportUnit::of(figure) }).collect(),
+        columns: figures()
+            .map(|figure| Column { title: figure.label().into(), unit: ReportUnit::of(figure) })
+            .collect(),
         rows: rows.collect(),
     }
 }

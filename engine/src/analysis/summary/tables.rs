@@ -47,7 +47,36 @@ impl<'a> Tables<'a> {
 
     /// Formats each table that has figures, with its title and its notes.
     pub(super) fn all(&self) -> Vec<String> {
-        self.group.family.tables.iter().filter_map(|table| self.titled(table)).collect()
+        self.group.family.tables.iter().filter_map(|table| self.titled(table)).chain(self.by_member()).collect()
+    }
+
+    /// Formats a row for each member of a running cluster, at each point.
+    fn by_member(&self) -> Option<String> {
+        let rows: Vec<(&Point, String)> = self
+            .points
+            .iter()
+            .flat_map(|&point| point.members().into_iter().map(move |member| (point, member)))
+            .collect();
+        if rows.is_empty() {
+            return None;
+        }
+        let mut columns = Vec::new();
+        for axis in naming(self.group).iter().filter(|axis| axis.name != LED_BY) {
+            let settings = rows.iter().map(|(point, _)| setting_text(&axis.name, &point.setting(&axis.name)));
+            columns.push(Column::names(axis_text(&axis.name), settings));
+        }
+        columns.push(Column::names("member", rows.iter().map(|(_, member)| member.clone())));
+        for (title, rank) in
+            [("requests", 2), ("p50", 0), ("p99", 0), ("max", 1), ("errors", 3), ("downtime", 0), ("unreachable", 4)]
+        {
+            let cells = rows.iter().map(|(point, member)| {
+                let figure = Figure::of_member(title, member)?;
+                point.value(figure).filter(|&value| value > 0.0).map(|value| figure.short_text(value))
+            });
+            columns.push(Column::figures(title, rank, cells.map(Option::unwrap_or_default)));
+        }
+        columns.retain(|column| !column.is_empty());
+        Some(format!("By member:\n{}", terminal::table(columns, self.width)))
     }
 
     pub(super) fn titled(&self, table: &Table) -> Option<String> {

@@ -1,77 +1,300 @@
 //! Faults that the run only observes: elections and lost members of a user's own cluster, with the outages around them.
 
+use std::cmp::Reverse;
+
 use quorumbench_node::measure::{Effect, Outage, Timeline, Window};
-use quorumbench_protocols::{Nanos, NodeId};
+use quorumbench_protocols::{Nanos, NodeId, PeerSet};
 
 use super::report::{FaultReport, gap_ns};
 use crate::cluster::system::report::SystemReport;
 use crate::sorting::SharedSort;
 use crate::spec::FaultKind;
+use crate::spec::routing::Routing;
 
 /// The kind of such a fault in results.
 pub const OBSERVED: &str = "observed";
 
 /// News of a cluster, at the time when the run learned of them.
+#[derive(Clone, Copy)]
 struct Sighting {
     at_ns: u64,
     /// The endpoint that stopped answering, and the time of its return; `None` for an election.
     lost: Option<(usize, Nanos)>,
 }
 
-/// Returns a fault for each election and each lost member in the window, or one for several in the same outage. Their outages
-/// leave the timeline's other ones.
-pub(in crate::cluster) fn of(system: &SystemReport, window: Window, timeline: &mut Timeline) -> Vec<FaultReport> {
-    let sighting =
-        |at: Nanos, lost| window.contains(at).then(|| Sighting { at_ns: at.saturating_since(window.from), lost });
-    let elections = system.elections.iter().skip(1).filter_map(|election| sighting(election.at, None));
+/// Waits and news that have one cause.
+#[derive(Default)]
+struct Incident {
+    at_ns: u64,
+    /// The longest of its waits; `None` if no client noticed it.
+    outage: Option<Outage>,
+    /// The length of the wait that no member ended; 0 without one.
+    total_ns: u64,
+    /// The members whose commands waited.
+    members: PeerSet,
+    sightings: Vec<Sighting>,
+}
+
+/// Returns a fault for each election, each lost member and each stalled one in the window, or one for several in the same outage.
+/// Their outages leave the timeline's other ones.
+pub(in crate::cluster) fn of(
+    system: &SystemReport,
+    routing: Routing,
+    window: Window,
+    timeline: &mut Timeline,
+) -> Vec<FaultReport> {
+    system.by_member.unknown.iter().for_each(|&at| timeline.unknown(at, 1));
+    let mut incidents: Vec<Incident> = timeline
+        .other_outages
+        .drain(..)
+        .map(|outage| Incident { total_ns: outage.length_ns, ..Incident::of(outage) })
+        .collect();
+    // A client that seeks the leader does not wait for the requests that it has left at other members.
+    if routing != Routing::Leader {
+        add_member_waits(&mut incidents, system, window);
+    }
+    let sightings = sightings(system, window);
+    for &sighting in &sightings {
+        let near = incidents.iter_mut().filter(|incident| incident.explains(sighting, LATE_NS));
+        match near.max_by_key(|incident| incident.rank_for(sighting)) {
+            Some(incident) => incident.sightings.push(sighting),
+            None => {
+                incidents.push(Incident { at_ns: sighting.at_ns, sightings: vec![sighting], ..Incident::default() });
+            }
+        }
+    }
+    incidents.shared_sort_by_key(|incident| incident.at_ns);
+    let (mut faults, others): (Vec<_>, Vec<_>) = incidents.into_iter().partition(Incident::is_fault);
+    if !system.proxies.is_empty() {
+        faults.dedup_by(|later, earlier| earlier.absorb_behind_proxy(later));
+    }
+    for other in others {
+        let is_side_effect = faults.iter().any(|fault| {
+            fault.length_ns() >= other.length_ns()
+                && fault.sightings.iter().any(|&sighting| other.explains(sighting, LATE_NS))
+        });
+        if !is_side_effect {
+            timeline.other_outages.extend(other.outage);
+        }
+    }
+    let mut reports = Vec::new();
+    for (index, fault) in faults.iter().enumerate() {
+        let until = faults.get(index + 1).map_or(Nanos::NEVER, |next| next.counts_from(window));
+        reports.push(fault.report(window, until, timeline));
+        timeline.effects.push(Effect {
+            outage: fault.outage.clone(),
+            subject: fault.subject(system),
+            ..Effect::default()
+        });
+    }
+    reports
+}
+
+fn sightings(system: &SystemReport, window: Window) -> Vec<Sighting> {
+    let elections = system.elections.iter().skip(1).map(|election| (election.at, None));
     let losses = system
         .absences
         .iter()
-        .filter_map(|absence| sighting(absence.from, Some((absence.endpoint, absence.until.unwrap_or(Nanos::NEVER)))));
-    let mut sightings: Vec<Sighting> = elections.chain(losses).collect();
+        .map(|absence| (absence.from, Some((absence.endpoint, absence.until.unwrap_or(Nanos::NEVER)))));
+    let inside = elections.chain(losses).filter(|&(at, _)| window.contains(at));
+    let mut sightings: Vec<_> =
+        inside.map(|(at, lost)| Sighting { at_ns: at.saturating_since(window.from), lost }).collect();
     sightings.shared_sort_by_key(|sighting| sighting.at_ns);
-    let outages = std::mem::take(&mut timeline.other_outages);
-    let outage_of = |sighting: &Sighting| {
-        let near = outages.iter().filter(|outage| sighting.is_within(outage, LATE_NS));
-        near.max_by_key(|outage| (sighting.is_within(outage, EARLY_NS), outage.length_ns))
-    };
-    let mut faults = Vec::new();
-    let start_of = |sighting: &Sighting| outage_of(sighting).map(|outage| outage.at_ns);
-    for together in sightings.chunk_by(|one, next| start_of(one).is_some() && start_of(one) == start_of(next)) {
-        let (outage, seen_ns) = (outage_of(&together[0]), together[0].at_ns);
-        let at_ns = outage.map_or(seen_ns, |outage| outage.at_ns);
-        // Followers of some systems close their connections for a moment during an election.
-        let lost = together.iter().filter_map(|sighting| sighting.lost).max_by_key(|&(_, until)| until);
-        let lost = lost.map(|(endpoint, _)| endpoint);
-        let elected = together.iter().find(|sighting| sighting.lost.is_none()).zip(outage);
-        let around = seen_ns.saturating_sub(LATE_NS)..window.length_ns().min(seen_ns + EARLY_NS);
-        let during = outage.map_or(around.clone(), |outage| at_ns..at_ns + outage.length_ns);
-        let [from, until] = [during.start, during.end + EARLY_NS].map(|ns| window.from + ns);
-        faults.push(FaultReport {
-            at_ns: Some(at_ns.cast_signed()),
-            gap_ns: Some(outage.map_or_else(|| gap_ns(timeline, around, &[], &[]), |outage| outage.length_ns)),
-            leader_ns: elected.map(|(election, outage)| election.at_ns.saturating_sub(at_ns).min(outage.length_ns)),
-            unknown: timeline.unknown_in(from, until),
-            resent: timeline.resent_in(from, until),
-            // Results name no kind, since nobody knows what was done to the member.
-            ..FaultReport::none(FaultKind::Kill, lost.map(|endpoint| NodeId(endpoint as u32)))
-        });
-        let subject =
-            lost.map_or("the leader changed".into(), |id| format!("{} stopped responding", system.endpoints[id]));
-        timeline.effects.push(Effect { outage: outage.cloned(), subject, ..Effect::default() });
-    }
-    let is_other = |outage: &&Outage| sightings.iter().all(|sighting| !sighting.is_within(outage, LATE_NS));
-    timeline.other_outages = outages.iter().filter(is_other).cloned().collect();
-    faults
+    sightings
 }
 
-impl Sighting {
-    /// Returns whether it falls into an outage, or at most `late_ns` after it.
-    fn is_within(&self, outage: &Outage, late_ns: u64) -> bool {
-        (outage.at_ns.saturating_sub(EARLY_NS)..outage.at_ns + outage.length_ns + late_ns).contains(&self.at_ns)
+/// Adds each wait for one member to the incident that it belongs to, or as a new one.
+fn add_member_waits(incidents: &mut Vec<Incident>, system: &SystemReport, window: Window) {
+    let mut waits: Vec<_> = system.by_member.waits.iter().collect();
+    waits.shared_sort_by_key(|wait| Reverse(wait.during.end.saturating_since(wait.during.start)));
+    for wait in waits {
+        let member = NodeId(wait.endpoint as u32);
+        let outage = Outage {
+            at_ns: wait.during.start.saturating_since(window.from),
+            length_ns: window.overlap_ns(wait.during.start, wait.during.end),
+            lasted: wait.during.end >= window.until,
+            of: format!("commands at {}", system.endpoints[wait.endpoint]),
+        };
+        if outage.length_ns < EARLY_NS {
+            continue;
+        }
+        let same = incidents.iter_mut().filter(|incident| incident.includes(member, &outage));
+        match same.max_by_key(|incident| incident.length_ns()) {
+            Some(incident) => {
+                incident.members = incident.members.with(member);
+                incident.lengthen(outage);
+            }
+            None => incidents.push(Incident { members: PeerSet::EMPTY.with(member), ..Incident::of(outage) }),
+        }
+    }
+}
+
+impl Incident {
+    fn of(outage: Outage) -> Self {
+        Self { at_ns: outage.at_ns, outage: Some(outage), ..Self::default() }
+    }
+
+    /// Takes a wait for the outage if it is longer. One that is hardly longer does not change whom the outage hit.
+    fn lengthen(&mut self, longer: Outage) {
+        match &mut self.outage {
+            Some(outage) if longer.length_ns <= outage.length_ns + outage.length_ns / 10 => {
+                outage.length_ns = outage.length_ns.max(longer.length_ns);
+                outage.lasted |= longer.lasted;
+            }
+            outage => *outage = Some(longer),
+        }
+    }
+
+    /// Takes over an incident that follows closely, unless both have an election. A proxy passes on some requests while others
+    /// hang, so one failover shows in pieces.
+    fn absorb_behind_proxy(&mut self, later: &mut Self) -> bool {
+        let is_close = later.at_ns <= self.at_ns + self.length_ns() + MAX_PROXY_DELAY_NS;
+        if !is_close || self.election().is_some() && later.election().is_some() {
+            return false;
+        }
+        self.sightings.append(&mut later.sightings);
+        if let Some(outage) = later.outage.take() {
+            self.lengthen(outage);
+        }
+        true
+    }
+
+    /// Returns whether a wait for a member began with this incident, or lies mostly in a time in which that member served nothing.
+    fn includes(&self, member: NodeId, wait: &Outage) -> bool {
+        let shared_ns =
+            (self.at_ns + self.total_ns).min(wait.at_ns + wait.length_ns).saturating_sub(self.at_ns.max(wait.at_ns));
+        let overlaps = wait.at_ns < self.at_ns + self.length_ns() && self.at_ns < wait.at_ns + wait.length_ns;
+        let is_inside = self.members.contains(member)
+            && wait.at_ns >= self.at_ns
+            && wait.at_ns + wait.length_ns <= self.at_ns + self.length_ns();
+        overlaps && self.at_ns.abs_diff(wait.at_ns) <= LATE_NS || 2 * shared_ns >= wait.length_ns || is_inside
+    }
+
+    /// Returns whether news concern the members that waited, and fall into the outage or at most `late_ns` after it.
+    fn explains(&self, sighting: Sighting, late_ns: u64) -> bool {
+        let is_concerned = self.total_ns > 0
+            || sighting.lost.is_none_or(|(endpoint, _)| self.members.contains(NodeId(endpoint as u32)));
+        let during = self.at_ns.saturating_sub(EARLY_NS)..self.at_ns + self.length_ns() + late_ns;
+        self.outage.is_some() && is_concerned && during.contains(&sighting.at_ns)
+    }
+
+    /// Orders the incidents that may explain news. An election stops all members, so the stall of one explains it least.
+    fn rank_for(&self, sighting: Sighting) -> (bool, u64, u64) {
+        let is_own = sighting.lost.is_some_and(|(endpoint, _)| self.members.contains(NodeId(endpoint as u32)));
+        (self.explains(sighting, EARLY_NS), if is_own { self.length_ns() } else { self.total_ns }, self.length_ns())
+    }
+
+    fn is_fault(&self) -> bool {
+        !self.sightings.is_empty() || self.length_ns() >= MIN_STALL_NS.max(2 * self.total_ns)
+    }
+
+    /// Returns its report, with the commands that were repeated before `until`: a member may hold a lost write for seconds.
+    fn report(&self, window: Window, until: Nanos, timeline: &Timeline) -> FaultReport {
+        let around = self.at_ns.saturating_sub(LATE_NS)..window.length_ns().min(self.at_ns + EARLY_NS);
+        let outage = self.outage.as_ref();
+        FaultReport {
+            at_ns: Some(self.at_ns.cast_signed()),
+            gap_ns: Some(outage.map_or_else(|| gap_ns(timeline, around, &[], &[]), |outage| outage.length_ns)),
+            leader_ns: self
+                .election()
+                .zip(outage)
+                .map(|(at_ns, outage)| at_ns.saturating_sub(self.at_ns).min(outage.length_ns)),
+            unknown: timeline.unknown_in(self.counts_from(window), until),
+            resent: timeline.resent_in(self.counts_from(window), until),
+            // Results name no kind, since nobody knows what was done to the member.
+            ..FaultReport::none(FaultKind::Kill, self.lost().map(|endpoint| NodeId(endpoint as u32)))
+        }
+    }
+
+    fn subject(&self, system: &SystemReport) -> String {
+        match (self.lost(), self.election()) {
+            (Some(endpoint), _) => format!("{} stopped responding", system.endpoints[endpoint]),
+            (None, Some(_)) => "the leader changed".into(),
+            (None, None) => "a member stalled".into(),
+        }
+    }
+
+    /// Returns the endpoint that was away longest. Followers of some systems close their connections during an election.
+    fn lost(&self) -> Option<usize> {
+        let losses = self.sightings.iter().filter_map(|sighting| sighting.lost);
+        losses.max_by_key(|&(_, until)| until).map(|(endpoint, _)| endpoint)
+    }
+
+    fn election(&self) -> Option<u64> {
+        self.sightings.iter().find(|sighting| sighting.lost.is_none()).map(|sighting| sighting.at_ns)
+    }
+
+    fn counts_from(&self, window: Window) -> Nanos {
+        window.from + self.at_ns.saturating_sub(LATE_NS)
+    }
+
+    fn length_ns(&self) -> u64 {
+        self.outage.as_ref().map_or(0, |outage| outage.length_ns)
     }
 }
 
 /// The time by which news may come before their outage is seen, and after its end: members are asked only now and then.
 const EARLY_NS: u64 = 100_000_000;
 const LATE_NS: u64 = 300_000_000;
+/// The shortest wait for one member that is a fault although the member reports its status.
+const MIN_STALL_NS: u64 = 500_000_000;
+/// The longest time between two pieces of one failover behind a proxy.
+const MAX_PROXY_DELAY_NS: u64 = 2_000_000_000;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster::system::report::{Absence, Election, MemberWait};
+
+    const MS: u64 = 1_000_000;
+
+    /// Returns a cluster whose member 0 is lost after a second, with waits and elections in milliseconds.
+    fn cluster(waits: &[(usize, u64, u64)], elections: &[u64]) -> SystemReport {
+        let mut system =
+            SystemReport { endpoints: ["a", "b", "c"].map(String::from).into(), ..SystemReport::default() };
+        system.absences.push(Absence { endpoint: 0, from: Nanos(1000 * MS), until: None, cause: String::new() });
+        for &(endpoint, from, until) in waits {
+            system.by_member.waits.push(MemberWait { endpoint, during: Nanos(from * MS)..Nanos(until * MS) });
+        }
+        system.elections.extend([0].iter().chain(elections).map(|at| Election {
+            at: Nanos(at * MS),
+            term: 1,
+            leader: None,
+        }));
+        system
+    }
+
+    /// Returns the downtime and the time to a new leader of each fault, given the times in which nothing completed.
+    fn faults(system: &SystemReport, outages: &[(u64, u64)]) -> Vec<(u64, Option<u64>)> {
+        let window = Window { from: Nanos::ZERO, until: Nanos(20_000 * MS) };
+        let mut timeline = Timeline::new(window);
+        for &(from, until) in outages {
+            timeline.other_outages.push(Outage {
+                at_ns: from * MS,
+                length_ns: (until - from) * MS,
+                lasted: false,
+                of: String::new(),
+            });
+        }
+        let faults = of(system, Routing::RoundRobin, window, &mut timeline);
+        faults.iter().map(|fault| (fault.gap_ns.unwrap_or(0) / MS, fault.leader_ns.map(|ns| ns / MS))).collect()
+    }
+
+    #[test]
+    fn a_frozen_leader_is_one_fault_that_lasts_while_commands_wait_for_it() {
+        let system = cluster(&[(0, 1000, 6000), (1, 1010, 2500), (2, 1020, 2510)], &[2400]);
+        assert_eq!(faults(&system, &[(1000, 2500)]), [(5000, Some(1400))]);
+    }
+
+    #[test]
+    fn an_election_during_the_stall_of_a_follower_is_a_fault_of_its_own() {
+        let system = cluster(&[(0, 1000, 11_000), (1, 5000, 6000)], &[5900]);
+        assert_eq!(faults(&system, &[(5000, 6000)]), [(10_000, None), (1000, Some(900))]);
+    }
+
+    #[test]
+    fn the_pieces_of_a_failover_behind_a_proxy_are_one_fault() {
+        let system = SystemReport { proxies: vec![0], ..cluster(&[], &[2900]) };
+        assert_eq!(faults(&system, &[(1000, 2500), (2800, 2950)]), [(1500, Some(1500))]);
+    }
+}

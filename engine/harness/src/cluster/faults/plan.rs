@@ -433,8 +433,7 @@ impl FaultPlan {
             return;
         }
         self.sampled_at = now;
-        // A system tells nothing of its log.
-        if self.point.cluster.protocol.is_system() {
+        if !self.point.cluster.protocol.card().reports_log {
             return;
         }
         let healed = self.done.iter_mut().filter(|done| done.sides.is_some() && done.ended.is_some());

@@ -10,8 +10,9 @@ use super::guard::mib_text;
 use super::service::Service;
 use crate::registry::SystemCard;
 use crate::spec::Point;
-use crate::systems::address::{MemberAddress, WrittenEndpoint, tls_of};
+use crate::systems::address::{MemberAddress, WrittenEndpoint};
 use crate::systems::growth::{Growth, write_bytes};
+use crate::systems::tls::tls_of;
 use crate::text::console::note;
 
 /// Finds the members that a user's `endpoints` name. Some of them may be down.
@@ -26,7 +27,7 @@ pub(super) fn reach(point: &Point, card: SystemCard) -> io::Result<Vec<MemberAdd
                 point.cluster.protocol
             ))
         };
-        let (address, error) = endpoint.reach(tls.as_ref()).map_err(failed)?;
+        let (address, error) = endpoint.reach(tls.as_ref());
         addresses.push(address);
         failures.extend(error.map(failed));
     }

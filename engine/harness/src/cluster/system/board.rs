@@ -146,7 +146,9 @@ impl WatchedMember {
             Ok(new) => {
                 let leads_again =
                     new.leads && old.serves && !old.leads && new.term > 0 && self.led_in == Some(new.term);
-                self.is_shared |= if new.id == 0 { leads_again } else { old.id != 0 && old.id != new.id };
+                // A member that replaces a lost one has a new id, and is no sign of a proxy.
+                let has_other_id = old.id != 0 && old.id != new.id && self.error.is_none();
+                self.is_shared |= if new.id == 0 { leads_again } else { has_other_id };
                 self.led_in = new.leads.then_some(new.term).or(self.led_in);
                 (self.status, self.error) = (new, None);
             }

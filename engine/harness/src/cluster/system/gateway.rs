@@ -1,30 +1,32 @@
 //! The transport of a client of a system: it turns the client's frames into requests, and replies into frames.
-//!
-//! Members forward writes and never redirect, so the gateway answers in their place, from their status.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::io::{self, ErrorKind};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
-use quorumbench_node::load::KvCommand;
-use quorumbench_node::load::batch::{BatchHead, Commands};
-use quorumbench_node::load::kv::{Status, Swap};
+use quorumbench_node::load::kv::Status;
 use quorumbench_node::load::preload::Preload;
-use quorumbench_node::load::probe::{LeaderProbe, PING};
+use quorumbench_node::load::probe::PING;
 use quorumbench_node::load::request::Request;
-use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Payload, ReadMode, Recipients, Slot, Transmit};
+use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Payload, Recipients, Slot, Transmit};
 use quorumbench_transports::storage::{FileWrite, FileWritten};
 use quorumbench_transports::{Clock, ConnectionChange, Counters, Transport};
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::report::{RecordedOperation, RequestCounts, hash_of};
 use super::service::Service;
-use crate::spec::EntryName;
 use crate::systems::connection::{MemberConnection, wait};
 use crate::systems::{SystemReply, SystemRequest};
+
+mod balancer;
+mod meter;
+mod routes;
+
+use balancer::Balancer;
+use meter::{MemberMeter, MemberStream};
 
 /// A client's connections to all members.
 pub(super) struct Gateway {
@@ -33,6 +35,11 @@ pub(super) struct Gateway {
     clock: Clock,
     /// A link to each member; then, if the run is checked and has faults, a second one to each for the witness reads.
     links: Vec<MemberLink>,
+    /// `None` if the client chooses the members.
+    balancer: Option<Balancer<WaitingBatch>>,
+    meter: MemberMeter,
+    /// The time at which the client first sent each batch that is not settled, if the point has watchers.
+    first_sent: Option<BTreeMap<u64, Nanos>>,
     /// Frames for the client.
     frames: Vec<Frame>,
     changes: Vec<ConnectionChange>,
@@ -59,6 +66,8 @@ struct MemberLink {
     is_due: bool,
     /// The last time of a dial, a failure or a request.
     used_at: Nanos,
+    /// The time since which open requests have had no reply.
+    silent_since: Nanos,
     open: FxHashMap<u64, OpenRequest>,
     /// Batches that wait because the guard allows no further request, oldest first.
     waiting: VecDeque<WaitingBatch>,
@@ -76,6 +85,7 @@ struct WaitingBatch {
 
 struct OpenRequest {
     purpose: RequestPurpose,
+    sent_at: Nanos,
     /// `None` for a stale read, which no check covers.
     operation: Option<RecordedOperation>,
     /// Estimated growth of the database.
@@ -94,7 +104,7 @@ enum Access<'a> {
 #[derive(Clone, Copy)]
 enum RequestPurpose {
     /// The command of the client's batch with this sequence.
-    Batch(u64),
+    Batch(u64, MemberStream),
     /// The client's question whether the member lives.
     Ping,
     /// A read of the gateway's own.
@@ -102,7 +112,7 @@ enum RequestPurpose {
 }
 
 impl Gateway {
-    pub(super) fn new(service: Arc<Service>, client: NodeId, is_checked: bool, has_faults: bool) -> Self {
+    pub(super) fn new(service: Arc<Service>, client: NodeId, seed: u64, is_checked: bool, has_faults: bool) -> Self {
         let members = service.addresses.len();
         let has_witnesses = is_checked && has_faults && !service.point.is_attached();
         let links = (0..members).cycle().take(if has_witnesses { 2 * members } else { members });
@@ -110,6 +120,9 @@ impl Gateway {
             client,
             clock: service.control.clock(),
             links: links.map(|member| MemberLink { member, ..MemberLink::default() }).collect(),
+            balancer: Balancer::new(service.point.routing(), members, seed),
+            meter: MemberMeter::new(members),
+            first_sent: (service.point.watchers() > 0).then(BTreeMap::new),
             frames: Vec::new(),
             changes: Vec::new(),
             history: (is_checked || service.point.watchers() > 0).then(Vec::new),
@@ -121,97 +134,6 @@ impl Gateway {
             counters: Counters::default(),
             service,
         }
-    }
-
-    /// Handles a frame of the client for a member.
-    fn take(&mut self, member: usize, head: &Head, body: &Payload) -> io::Result<()> {
-        let (entry, elections) = self.service.entry();
-        if !self.links[member].is_up {
-            // The client learns of a connection that closes, and sends again. Of one that never opened it learns here.
-            if self.service.point.is_attached() && entry.is_some_and(|entry| self.links[entry].is_up) {
-                self.changes.push(ConnectionChange::new(NodeId(member as u32), false));
-            }
-            return Ok(());
-        }
-        let is_open = |sequence| self.links[member].batches.get(&sequence) == Some(&elections);
-        if head.kind == PING {
-            return self.request(member, RequestPurpose::Ping, ABSENT_KEY, Access::StaleGet);
-        }
-        if let Some(probe) = LeaderProbe::read(LeaderProbe::QUESTION, head) {
-            self.service.hurry();
-            if entry == Some(member) && !is_open(probe.sequence) {
-                self.tell(probe.head(LeaderProbe::CLAIM, NodeId(member as u32), 0));
-            }
-            return Ok(());
-        }
-        let Some(batch) = BatchHead::read(body).filter(|batch| !is_open(batch.sequence)) else { return Ok(()) };
-        let (point, from, sequence) = (&self.service.point, NodeId(member as u32), batch.sequence);
-        let mode = if let Some(Request::Read { mode, .. }) = Request::read(head) { Some(mode) } else { None };
-        let is_anywhere = match mode {
-            Some(_) => point.reads.followers || point.reads.mode.is_anywhere(point.cluster.protocol),
-            None => batch.commands > 0 && entry.is_some() && point.cluster.entry == EntryName::Forward,
-        };
-        if !is_anywhere && entry != Some(member) {
-            self.tell(Request::Redirect { sequence, leader: entry.map(|entry| NodeId(entry as u32)) }.head(from));
-            return Ok(());
-        }
-        let mut commands = Commands::new(&batch, body);
-        let command = commands.next_command().unwrap_or_default();
-        let (key, access) = match (KvCommand::read(command), Swap::read(command)) {
-            (Some(KvCommand::Put(key, value)), _) => (key, Access::Put(value, None)),
-            (Some(KvCommand::Get(key) | KvCommand::Delete(key)), _) => {
-                (key, if mode == Some(ReadMode::Stale) { Access::StaleGet } else { Access::Get })
-            }
-            (None, Some(Swap { key, expected, value })) => (key, Access::Put(value, Some(expected))),
-            (None, None) => {
-                self.end_search(from, sequence);
-                return Ok(());
-            }
-        };
-        self.links[member].batches.insert(sequence, elections);
-        if !self.has_room(member) {
-            let link = &mut self.links[member];
-            link.forget_settled(sequence.saturating_sub(batch.unsettled.into()));
-            link.waiting.push_back(WaitingBatch { sequence, elections, head: *head, body: body.clone() });
-            self.counts.throttled += 1;
-            return Ok(());
-        }
-        let key = key.first_chunk().copied().map_or(0, u64::from_le_bytes);
-        self.request(member, RequestPurpose::Batch(sequence), key, access)
-    }
-
-    /// Returns whether the guard allows another request on a link.
-    fn has_room(&self, index: usize) -> bool {
-        self.links[index].open.len() < self.service.guard.max_open() && self.service.poll_queue_room()
-    }
-
-    /// Sends the batches that wait for a link, as far as it has room.
-    fn send_waiting(&mut self, index: usize) -> io::Result<()> {
-        while !self.links[index].waiting.is_empty() && self.has_room(index) {
-            let link = &mut self.links[index];
-            let Some(WaitingBatch { sequence, elections, head, body }) = link.waiting.pop_front() else { break };
-            // After an election, another copy may have been answered or have taken its place.
-            if link.batches.get(&sequence) == Some(&elections) {
-                link.batches.remove(&sequence);
-                self.take(index, &head, &body)?;
-            }
-        }
-        Ok(())
-    }
-
-    /// Answers the client's search for the cluster, once the connections to all members that serve are open. The others count as
-    /// closed.
-    fn end_search(&mut self, from: NodeId, sequence: u64) {
-        let board = self.service.board.lock();
-        let is_awaited =
-            |link: &MemberLink| !self.service.point.is_attached() || board.members[link.member].status.serves;
-        if self.links.iter().any(|link| !link.is_up && is_awaited(link)) {
-            return;
-        }
-        drop(board);
-        let closed = self.links.iter().filter(|link| !link.is_up);
-        self.changes.extend(closed.map(|link| ConnectionChange::new(NodeId(link.member as u32), false)));
-        self.tell(Request::Applied { first: sequence, batches: 1, slot: Slot::ZERO }.head(from));
     }
 
     /// Returns the system's version for one that the client expects. Until an answer tells it another, the client knows only
@@ -241,6 +163,10 @@ impl Gateway {
             (None, _) => SystemRequest::Get(&self.path),
         };
         let (link, now) = (&mut self.links[link], self.clock.now());
+        let first_sent = match (purpose, &self.first_sent) {
+            (RequestPurpose::Batch(sequence, _), Some(times)) => times.get(&sequence).copied(),
+            _ => None,
+        };
         let operation = (!is_stale).then(|| RecordedOperation {
             key,
             is_write: value.is_some(),
@@ -248,6 +174,7 @@ impl Gateway {
             client: self.client.0,
             member: link.member as u32,
             sent_ns: now.0,
+            waited_ns: first_sent.map_or(0, |at| now.saturating_since(at)),
             answered_ns: None,
             version: None,
             expected,
@@ -258,7 +185,10 @@ impl Gateway {
         self.counts.add(RequestCounts { all: 1, held, max_open, ..RequestCounts::default() });
         self.next_id += 1;
         link.connection.iter_mut().for_each(|connection| connection.request(self.next_id, request));
-        link.open.insert(self.next_id, OpenRequest { purpose, operation, bytes });
+        if link.open.is_empty() {
+            link.silent_since = now;
+        }
+        link.open.insert(self.next_id, OpenRequest { purpose, sent_at: now, operation, bytes });
         (link.is_due, link.used_at) = (true, now);
         Ok(())
     }
@@ -280,38 +210,48 @@ impl Gateway {
             .connection
             .iter_mut()
             .for_each(|connection| std::mem::swap(connection.replies(), &mut replies));
-        if std::mem::replace(&mut self.links[index].is_up, is_up) != is_up && index < self.service.addresses.len() {
-            self.changes.push(ConnectionChange::new(NodeId(index as u32), is_up));
-            self.counters.lost_connections += u64::from(!is_up);
-            self.service.hurry();
-        }
-        match turned {
-            Err(error) if error.kind() == ErrorKind::PermissionDenied => return Err(error),
-            Err(_) => self.hang_up(index),
-            Ok(()) => {}
+        self.set_up(index, is_up);
+        if let Err(error) = turned {
+            self.hang_up(index);
+            if error.kind() == ErrorKind::PermissionDenied {
+                return Err(error);
+            }
         }
         handled
     }
 
+    /// Tells whoever chooses the members of a link that has opened or closed.
+    fn set_up(&mut self, index: usize, is_up: bool) {
+        if std::mem::replace(&mut self.links[index].is_up, is_up) == is_up || index >= self.service.addresses.len() {
+            return;
+        }
+        match &mut self.balancer {
+            Some(balancer) => balancer.on_connection(index, is_up, self.clock.now()),
+            None => self.changes.push(ConnectionChange::new(NodeId(index as u32), is_up)),
+        }
+        self.counters.lost_connections += u64::from(!is_up);
+        self.service.hurry();
+    }
+
     fn on_reply(&mut self, index: usize, id: u64, reply: SystemReply) -> io::Result<()> {
         let link = &mut self.links[index];
-        let Some(OpenRequest { purpose, operation, bytes }) = link.open.remove(&id) else { return Ok(()) };
-        let (from, now) = (NodeId(link.member as u32), self.clock.now());
-        if let RequestPurpose::Batch(sequence) = purpose {
-            link.batches.remove(&sequence);
-        }
-        self.service.guard.settle(bytes);
+        let Some(request) = link.open.remove(&id) else { return Ok(()) };
+        let OpenRequest { purpose, operation, .. } = request;
+        let from = if self.balancer.is_some() { BALANCER } else { NodeId(link.member as u32) };
+        let now = self.clock.now();
+        link.silent_since = now;
+        self.end_request(index, &request, Some(&reply));
         self.counts.expired += u64::from(reply == SystemReply::LoginExpired);
         // Only an earlier copy of an insert can have created its key.
         let (reply, version) = if reply == SystemReply::Exists { (SystemReply::Done, None) } else { reply.split() };
         let applied = |first| Request::Applied { first, batches: 1, slot: Slot::ZERO };
         let answer = match (purpose, &reply) {
             (_, SystemReply::Failed(why)) => return Err(io::Error::other(why.clone())),
-            (RequestPurpose::Batch(first), SystemReply::Done | SystemReply::Conflict(..)) => Some(applied(first)),
-            (RequestPurpose::Batch(sequence), SystemReply::Value(_)) => {
+            (RequestPurpose::Batch(first, _), SystemReply::Done | SystemReply::Conflict(..)) => Some(applied(first)),
+            (RequestPurpose::Batch(sequence, _), SystemReply::Value(_)) => {
                 Some(Request::Served { sequence, slot: Slot::ZERO })
             }
-            (RequestPurpose::Batch(sequence), SystemReply::Refused(_) | SystemReply::LoginExpired) => {
+            (RequestPurpose::Batch(sequence, _), SystemReply::Refused(_) | SystemReply::LoginExpired) => {
                 Some(Request::Busy { sequence })
             }
             _ => None,
@@ -339,6 +279,29 @@ impl Gateway {
         Ok(())
     }
 
+    /// Accounts for a request that has got its reply, or has lost its connection.
+    fn end_request(&mut self, index: usize, request: &OpenRequest, reply: Option<&SystemReply>) {
+        self.service.guard.settle(request.bytes);
+        let RequestPurpose::Batch(sequence, stream) = request.purpose else { return };
+        self.links[index].batches.remove(&sequence);
+        let is_unknown = matches!(reply, None | Some(SystemReply::Unknown(_)));
+        let is_refused =
+            matches!(reply, Some(SystemReply::Refused(_) | SystemReply::LoginExpired | SystemReply::Failed(_)));
+        let has_succeeded = !is_unknown && !is_refused;
+        let now = self.clock.now();
+        self.meter.end(stream, now, has_succeeded);
+        if self.service.control.window().is_some_and(|window| window.contains(request.sent_at)) {
+            self.meter.record_request(index, now.saturating_since(request.sent_at), has_succeeded);
+        }
+        // Behind a balancer the client has no timer, and retries as an application does after an error.
+        if is_unknown && self.balancer.is_some() && !self.service.control.stopped() {
+            self.tell(Request::Busy { sequence }.head(BALANCER));
+            if !stream.is_read {
+                self.meter.records.unknown.push(request.sent_at);
+            }
+        }
+    }
+
     /// Reads the first writes of a new leader at all other members, of which one may still take itself for the leader. These
     /// reads have links of their own, so that they wait behind no write.
     fn witness(&mut self, write: RecordedOperation) -> io::Result<()> {
@@ -361,7 +324,10 @@ impl Gateway {
         if operation.is_write {
             self.service.has_keys.store(true, Ordering::Relaxed);
         }
-        self.history.iter_mut().for_each(|history| history.push(operation));
+        if let Some(history) = &mut self.history {
+            history.push(operation);
+            self.service.count_recorded(size_of::<RecordedOperation>());
+        }
     }
 
     fn tell(&mut self, head: Head) {
@@ -372,7 +338,7 @@ impl Gateway {
     fn hang_up(&mut self, index: usize) {
         let fresh = MemberLink { member: self.links[index].member, used_at: self.clock.now(), ..MemberLink::default() };
         for request in std::mem::replace(&mut self.links[index], fresh).open.into_values() {
-            self.service.guard.settle(request.bytes);
+            self.end_request(index, &request, None);
             request.operation.filter(|operation| operation.is_write).into_iter().for_each(|write| self.record(write));
         }
     }
@@ -380,6 +346,10 @@ impl Gateway {
     /// Dials links that are closed or hang, and keeps idle sessions alive.
     fn tend(&mut self, now: Nanos) -> io::Result<()> {
         for index in 0..self.links.len() {
+            if self.is_dead(index, now) {
+                self.set_up(index, false);
+                self.hang_up(index);
+            }
             let link = &mut self.links[index];
             let idle_ns = now.saturating_since(link.used_at);
             if link.is_up && link.open.is_empty() && idle_ns > KEEP_ALIVE_NS {
@@ -387,11 +357,28 @@ impl Gateway {
             } else if !link.is_up && idle_ns > if link.connection.is_some() { DIAL_PATIENCE_NS } else { DIAL_PAUSE_NS }
             {
                 let is_wanted = !self.service.board.lock().members[link.member].is_passed_over();
-                (link.connection, link.used_at) =
-                    (is_wanted.then(|| self.service.connect(link.member).ok()).flatten(), now);
+                let connect = if self.balancer.is_some() { Service::connect_natively } else { Service::connect };
+                link.connection = if is_wanted { connect(&self.service, link.member).ok() } else { None };
+                link.used_at = now;
             }
         }
         self.flush()
+    }
+
+    /// Returns whether a link's member has moved to another address, or was silent for longer than its client waits.
+    fn is_dead(&self, index: usize, now: Nanos) -> bool {
+        let link = &self.links[index];
+        let Some(connection) = &link.connection else { return false };
+        let max_silence_ns = self.balancer.as_ref().map_or(u64::MAX, Balancer::max_silence_ns);
+        self.service.addresses[link.member].has_left(connection.peer())
+            || !link.open.is_empty() && now.saturating_since(link.silent_since) > max_silence_ns
+    }
+
+    /// Stops the load after an error. The client must not see it, or its measurements would be lost.
+    fn stop_on_error(&self, result: io::Result<()>) {
+        if let Err(error) = result {
+            self.service.fail(&error);
+        }
     }
 
     /// Waits until a link has work, and no longer than `limit_ns`, and does that work.
@@ -407,21 +394,12 @@ impl Gateway {
     }
 }
 
-impl MemberLink {
-    /// Drops the oldest waiting batches if they are below `settled`, since the client no longer awaits those.
-    fn forget_settled(&mut self, settled: u64) {
-        let count = self.waiting.iter().take_while(|batch| batch.sequence < settled).count();
-        for batch in self.waiting.drain(..count) {
-            self.batches.remove(&batch.sequence);
-        }
-    }
-}
-
 impl Transport for Gateway {
     fn send(&mut self, transmits: &mut Vec<Transmit>) -> io::Result<()> {
         for Transmit { to, head, body } in transmits.drain(..) {
             if let Recipients::One(member) = to {
-                self.take(member.0 as usize, &head, &body)?;
+                let taken = self.take(member.0 as usize, &head, &body);
+                self.stop_on_error(taken);
             }
         }
         self.flush()
@@ -429,10 +407,12 @@ impl Transport for Gateway {
 
     fn recv(&mut self, deadline: Nanos, inbox: &mut Vec<Frame>) -> io::Result<()> {
         let now = self.clock.now();
-        self.tend(now)?;
+        let tended = self.tend(now);
+        self.stop_on_error(tended);
         let has_news = !self.frames.is_empty() || !self.changes.is_empty();
-        self.serve(if has_news { 0 } else { deadline.saturating_since(now).min(DIAL_PAUSE_NS) })?;
-        (0..self.links.len()).try_for_each(|index| self.send_waiting(index))?;
+        let served = self.serve(if has_news { 0 } else { deadline.saturating_since(now).min(DIAL_PAUSE_NS) });
+        let sent = served.and_then(|()| self.send_all_waiting());
+        self.stop_on_error(sent);
         self.flush()?;
         inbox.append(&mut self.frames);
         Ok(())
@@ -453,8 +433,13 @@ impl Transport for Gateway {
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        (0..self.links.len())
-            .try_for_each(|index| if self.links[index].is_due { self.turn(index, false) } else { Ok(()) })
+        for index in 0..self.links.len() {
+            if self.links[index].is_due {
+                let turned = self.turn(index, false);
+                self.stop_on_error(turned);
+            }
+        }
+        Ok(())
     }
 }
 
@@ -476,6 +461,7 @@ impl Drop for Gateway {
         self.counts.abandoned = open.filter(|request| request.bytes > 0).count() as u64;
         (0..self.links.len()).for_each(|index| self.hang_up(index));
         self.service.counts.lock().add(self.counts);
+        self.service.by_member.lock().add(self.meter.finish(self.clock.now()));
         self.service.history.lock().extend(self.history.take().into_iter().flatten());
     }
 }
@@ -497,6 +483,8 @@ fn result(service: &Service, reply: &SystemReply, version: Option<u64>) -> Paylo
 
 /// The key for reads that only show that a member lives. A key of the load might have a large value.
 const ABSENT_KEY: u64 = u64::MAX;
+/// The sender of all replies behind a balancer. The client takes it for a leader that never changes.
+const BALANCER: NodeId = NodeId(0);
 const WITNESSED_WRITES: usize = 8;
 const DIAL_PAUSE_NS: u64 = 20_000_000;
 const DIAL_PATIENCE_NS: u64 = 5_000_000_000;

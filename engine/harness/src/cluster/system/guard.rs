@@ -34,6 +34,8 @@ pub(super) struct Guard {
     earlier_bytes: u64,
     /// By endpoint, and by the id of the member that answered there.
     allowances: Mutex<BTreeMap<(usize, u64), Allowance>>,
+    /// The size of each of those members when it first told one.
+    first_sizes: Mutex<BTreeMap<(usize, u64), DatabaseSize>>,
     max_connections: Mutex<Option<usize>>,
 }
 
@@ -43,6 +45,20 @@ struct OpenLimit {
     requests_per_client: usize,
     /// The estimated memory of those of all clients.
     bytes: u64,
+}
+
+/// The size of a database, whose file keeps the pages that a compaction has freed.
+#[derive(Clone, Copy, Debug)]
+struct DatabaseSize {
+    file_bytes: u64,
+    used_bytes: u64,
+}
+
+impl DatabaseSize {
+    fn of(status: &MemberStatus) -> Option<Self> {
+        let file_bytes = status.database_bytes?;
+        Some(Self { file_bytes, used_bytes: status.used_bytes.unwrap_or(file_bytes).min(file_bytes) })
+    }
 }
 
 /// The most bytes that a point may send, and the reason.
@@ -56,6 +72,8 @@ struct Allowance {
 enum Limit {
     /// Half of a quota, at which the whole cluster would refuse writes.
     Quota(u64),
+    /// Half of the room between a large file and its quota.
+    Headroom(u64),
     /// A quarter of a heap, of which others use an unknown part.
     Heap(u64),
     /// The key `max_bytes`.
@@ -80,6 +98,7 @@ impl Guard {
             settled_bytes: AtomicU64::new(0),
             earlier_bytes: SENT_BYTES.lock().get(&cluster_name(point)).copied().unwrap_or_default(),
             allowances: Mutex::default(),
+            first_sizes: Mutex::default(),
             max_connections: Mutex::default(),
         }
     }
@@ -89,11 +108,12 @@ impl Guard {
         let quota = [status.quota_bytes, told.quota_bytes, self.setting("quota")].into_iter().flatten().min();
         let quota = quota.or(self.card.usual_quota.filter(|_| !self.is_attached));
         let size =
-            status.database_bytes.map(|size| (size, settled_bytes)).or(told.database_bytes.map(|size| (size, 0)));
+            DatabaseSize::of(status).map(|size| (size, settled_bytes)).or(DatabaseSize::of(told).map(|size| (size, 0)));
         let of_run = |bytes: u64, limit| Allowance { bytes: bytes.saturating_sub(self.earlier_bytes), limit };
         let by_quota = quota.map(|quota| match size {
             Some((size, own)) => {
-                Allowance { bytes: (own + quota / 2).saturating_sub(size), limit: Limit::Quota(quota) }
+                let first = *self.first_sizes.lock().entry((endpoint, status.id)).or_insert(size);
+                self.within_quota(quota, first, size, own)
             }
             None => of_run(quota / 2, Limit::Quota(quota)),
         });
@@ -105,6 +125,23 @@ impl Guard {
         self.allowances.lock().extend(tightest.map(|allowance| ((endpoint, status.id), allowance)));
         let mut max_connections = self.max_connections.lock();
         *max_connections = max_connections.iter().copied().chain(told.max_connections).min();
+    }
+
+    /// Returns the allowance of a database that had the size `first` before the point, and now includes `own_bytes` of it.
+    fn within_quota(&self, quota: u64, first: DatabaseSize, size: DatabaseSize, own_bytes: u64) -> Allowance {
+        // Free pages may be too scattered for a value, so each write must also fit at the end of the file.
+        let headroom = quota.saturating_sub(first.file_bytes) / 2;
+        let by_file = Allowance {
+            bytes: (own_bytes + first.file_bytes + headroom).saturating_sub(size.file_bytes),
+            limit: Limit::Headroom(quota),
+        };
+        if self.setting("max_bytes").is_some_and(|bytes| bytes <= headroom) {
+            return by_file;
+        }
+        by_file.min(Allowance {
+            bytes: (own_bytes + quota / 2).saturating_sub(size.used_bytes),
+            limit: Limit::Quota(quota),
+        })
     }
 
     /// Returns the state of the load, to be [noted](Self::note_progress) with the status that is asked for next.
@@ -149,10 +186,10 @@ impl Guard {
             (None, _) => first_bytes,
             (Some(total), _) if self.memory.is_some() => total.memory_bytes.saturating_add(self.open_bytes()),
             // A database that tells its size gives back the half of the estimate that it does not take.
-            (Some(total), Limit::Quota(_)) => first_bytes.midpoint(total.disk_bytes),
+            (Some(total), Limit::Quota(_) | Limit::Headroom(_)) => first_bytes.midpoint(total.disk_bytes),
             (Some(total), _) => total.disk_bytes,
         };
-        if needed < bytes {
+        if needed < bytes || growth.total.is_some_and(|total| total.writes == 0) {
             return Ok(());
         }
         let left = mib_text(bytes);
@@ -310,7 +347,11 @@ impl Guard {
         match limit {
             Limit::Quota(bytes) => (
                 format!("half of its quota of {}", size_text(bytes)),
-                format!("compact and defragment the database, or correct `{system}.quota`"),
+                format!("compact the database, or set `{system}.max_bytes` to at most half of the quota's unused part"),
+            ),
+            Limit::Headroom(bytes) => (
+                format!("half of the room between its file and its quota of {}", size_text(bytes)),
+                "compact and defragment the database".into(),
             ),
             Limit::Heap(bytes) => (format!("a quarter of its heap of {}", size_text(bytes)), "enlarge the heap".into()),
             Limit::Key(bytes) => (format!("the {} of `{system}.max_bytes`", size_text(bytes)), "raise that".into()),
@@ -374,6 +415,24 @@ mod tests {
             let guard = guard_of(&["protocol=etcd", "etcd.endpoints=silent:1", set]);
             guard.note(0, &status(size, None), &status(None, quota), 0);
             assert!(guard.reserve(expected).is_ok() && guard.reserve(1).is_err(), "{size:?} of {quota:?}, {set}");
+        }
+    }
+
+    #[test]
+    fn free_pages_are_room_as_long_as_the_file_stays_clear_of_its_quota() {
+        for (file_mib, used_mib, set, expected_mib) in [
+            (60, 1, "seed=1", 20),
+            (60, 45, "seed=1", 5),
+            (60, 60, "seed=1", 0),
+            (60, 60, "etcd.max_bytes=20MiB", 20),
+            (60, 60, "etcd.max_bytes=21MiB", 0),
+            (100, 1, "etcd.max_bytes=1MiB", 0),
+        ] {
+            let guard = guard_of(&["protocol=etcd", "etcd.endpoints=compacted:1", set]);
+            let status =
+                MemberStatus { used_bytes: Some(used_mib * MIB), ..status(Some(file_mib * MIB), Some(100 * MIB)) };
+            guard.note(0, &status, &MemberStatus::default(), 0);
+            assert_eq!(guard.allowance().map(|(bytes, _)| bytes), Some(expected_mib * MIB), "{status:?}, {set}");
         }
     }
 

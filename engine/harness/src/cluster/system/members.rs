@@ -139,7 +139,7 @@ impl StartedMembers {
     pub(super) fn addresses(&self) -> Vec<MemberAddress> {
         let address = |(id, ports): (usize, &MemberPorts)| {
             let place = self.hosts.as_ref().map(|hosts| format!(" on {}", hosts.name(id))).unwrap_or_default();
-            MemberAddress { name: format!("member {id}{place}"), socket: ports.client, tls: None }
+            MemberAddress::fixed(format!("member {id}{place}"), ports.client)
         };
         self.ports.iter().enumerate().map(address).collect()
     }

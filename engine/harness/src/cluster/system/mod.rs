@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use quorumbench_protocols::NodeId;
 use quorumbench_protocols::quorum::majority;
+use quorumbench_protocols::{Nanos, NodeId};
 use quorumbench_transports::Transport;
 use rustix::process::Signal;
 
@@ -69,6 +69,8 @@ pub(super) struct SystemCluster {
     is_checked: bool,
     /// True if this run has created the parent of the keys of all runs.
     has_root: bool,
+    /// The last time after the load that a member served, or else the end of the load.
+    served_at: Option<Instant>,
     network: Network,
 }
 
@@ -105,6 +107,7 @@ impl SystemCluster {
             readings: Vec::new(),
             is_checked: setups.iter().any(|setup| setup.record.trace),
             has_root: false,
+            served_at: None,
             network,
         };
         let prepared = cluster.prepare(Growth::of(point, card, timing), goes_on);
@@ -120,7 +123,9 @@ impl SystemCluster {
             members.start(first, &self.network)?;
             let listens = |cluster: &Self| {
                 cluster.network.at(NodeId(first as u32), || {
-                    TcpStream::connect_timeout(&service.addresses[first].socket, ATTACH_PATIENCE).is_ok()
+                    service.addresses[first]
+                        .socket()
+                        .is_ok_and(|socket| TcpStream::connect_timeout(&socket, ATTACH_PATIENCE).is_ok())
                 })
             };
             self.wait_until(&listens, goes_on)?;
@@ -157,7 +162,8 @@ impl SystemCluster {
         self.watchers.start(&self.service, &self.network)?;
         let began = Instant::now();
         while !self.watchers.are_ready(&self.service) {
-            look(&mut self.members, goes_on).and_then(|()| self.watchers.check())?;
+            look(&mut self.members, goes_on)?;
+            self.service.failure().map_or(Ok(()), Err)?;
             if began.elapsed() > START_PATIENCE {
                 let prefixes = self.service.layout.folders;
                 return Err(io::Error::other(format!(
@@ -218,7 +224,8 @@ impl SystemCluster {
         setup.record = RecordOptions { trace: false, ..setup.record };
         let shared = Shared::new(point, setup, control.clone());
         let join = move || {
-            Ok(Box::new(Gateway::new(service, setup.id(), is_checked, setup.record.timeline)) as Box<dyn Transport>)
+            Ok(Box::new(Gateway::new(service, setup.id(), setup.seed, is_checked, setup.record.timeline))
+                as Box<dyn Transport>)
         };
         let body = loops::client_body(point, setup, join, shared.clone());
         let name = format!("{}, {}", point.cluster.protocol, setup.name(point));
@@ -263,8 +270,9 @@ impl SystemCluster {
         }
         self.faults.fill_with(ActiveFaults::default);
         self.update_links();
-        let Self { service, members, network, .. } = self;
-        let read = Upkeep::new(service, network, &mut || look(members, &mut || true)).read_back(history);
+        let Self { service, members, network, served_at, .. } = self;
+        let look = &mut || members.as_mut().map_or_else(|| check_serving(service, served_at), StartedMembers::check);
+        let read = Upkeep::new(service, network, look).read_back(history);
         read.map_err(|error| io::Error::other(format!("the check cannot read the keys back: {error}")))
     }
 
@@ -274,7 +282,8 @@ impl SystemCluster {
             return Ok(());
         }
         let has_root = std::mem::take(&mut self.has_root);
-        let removed = Upkeep::new(&self.service, &self.network, &mut || Ok(())).remove(has_root);
+        let look = &mut || check_serving(&self.service, &mut self.served_at);
+        let removed = Upkeep::new(&self.service, &self.network, look).remove(has_root);
         let prefix = self.service.layout.prefix.trim_end_matches('/');
         let remedy = self.service.card.removal_below(prefix).map(|command| format!("; `{command}` removes them"));
         removed.map_err(|error| {
@@ -307,6 +316,7 @@ impl SystemCluster {
             proxies,
             is_denied,
             allowance: self.allowance.clone(),
+            by_member: std::mem::take(&mut self.service.by_member.lock()),
             ..report
         }
     }
@@ -340,9 +350,12 @@ impl Cluster for SystemCluster {
 
     fn check(&mut self) -> Result<(), DriveError> {
         self.read_members();
-        look(&mut self.members, &mut || true)
-            .and_then(|()| self.watchers.check())
-            .map_err(|error| self.failed(error))?;
+        look(&mut self.members, &mut || true).map_err(|error| self.failed(error))?;
+        if let Some(error) = self.service.failure()
+            && self.load_stopped_at().is_none()
+        {
+            return Err(self.failed(error));
+        }
         if let Some(failed) = self.clients.iter().position(JoinHandle::is_finished) {
             loops::join(self.clients.remove(failed))?;
         }
@@ -355,6 +368,12 @@ impl Cluster for SystemCluster {
             }
         }
         self.network.check()
+    }
+
+    fn load_stopped_at(&self) -> Option<Nanos> {
+        // The command that met the failure was due a moment before it, and is no error of the cluster.
+        let at = Nanos(self.service.failed_at()?.0.saturating_sub(FAILURE_MARGIN_NS));
+        (self.members.is_none() && at > self.service.control.window()?.from + FAILURE_MARGIN_NS).then_some(at)
     }
 
     fn end(mut self: Box<Self>) -> Result<ClusterReport, DriveError> {
@@ -370,7 +389,17 @@ impl Cluster for SystemCluster {
         let report = self.report();
         let last_reads = if self.is_checked { self.read_back(&history) } else { Ok(Vec::new()) };
         let watchers = self.watchers.end(&self.service, &history);
-        let last_reads = self.remove_keys().and(last_reads).map_err(|error| self.failed(error))?;
+        let (last_reads, read_error) = match last_reads {
+            Ok(reads) => (reads, None),
+            Err(error) => (Vec::new(), Some(error)),
+        };
+        let removal_error = self.remove_keys().err();
+        let report = SystemReport {
+            lacks_last_reads: read_error.is_some(),
+            keys_left: removal_error.as_ref().map(ToString::to_string),
+            ..report
+        };
+        let failure = self.service.failure().or(removal_error).or(read_error).map(|error| self.failed(error));
         let system = Some(SystemReport {
             first_writes: self
                 .service
@@ -383,7 +412,7 @@ impl Cluster for SystemCluster {
             watchers: watchers.map_err(|error| self.failed(error))?,
             ..report
         });
-        Ok(ClusterReport { nodes, elsewhere_cpu_ns, hosts, packets: self.network.end()?, system })
+        Ok(ClusterReport { nodes, elsewhere_cpu_ns, hosts, packets: self.network.end()?, system, failure })
     }
 }
 
@@ -462,6 +491,17 @@ impl Drop for SystemCluster {
     }
 }
 
+/// Fails once no member has served for a long time. Reading back and cleaning up share that wait.
+fn check_serving(service: &Service, served_at: &mut Option<Instant>) -> io::Result<()> {
+    if service.board.lock().serving().next().is_some() {
+        *served_at = None;
+    }
+    if served_at.get_or_insert_with(Instant::now).elapsed() > LEADERLESS_PATIENCE {
+        return Err(io::Error::other("no member is the leader"));
+    }
+    Ok(())
+}
+
 /// Fails if a member has ended unasked, or the run does not go on.
 fn look(members: &mut Option<StartedMembers>, goes_on: &mut dyn FnMut() -> bool) -> io::Result<()> {
     if goes_on() { members.as_mut().map_or(Ok(()), StartedMembers::check) } else { Err(ErrorKind::Interrupted.into()) }
@@ -470,3 +510,6 @@ fn look(members: &mut Option<StartedMembers>, goes_on: &mut dyn FnMut() -> bool)
 const START_PATIENCE: Duration = Duration::from_secs(60);
 const ATTACH_PATIENCE: Duration = Duration::from_secs(10);
 const PAUSE: Duration = Duration::from_millis(10);
+const FAILURE_MARGIN_NS: u64 = 50_000_000;
+/// The longest wait, after the load, for a user's cluster in which no member serves.
+const LEADERLESS_PATIENCE: Duration = Duration::from_secs(15);

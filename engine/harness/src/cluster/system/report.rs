@@ -1,10 +1,12 @@
 //! The results that only a run of a system has.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 
 use bytes::BytesMut;
+use hdrhistogram::Histogram;
 use quorumbench_node::load::preload::Preload;
-use quorumbench_node::measure::Window;
+use quorumbench_node::measure::{Window, histogram};
 use quorumbench_protocols::Nanos;
 
 /// The results of a run of a system, besides its outcome.
@@ -35,6 +37,35 @@ pub(crate) struct SystemReport {
     pub(crate) first_writes: Vec<RecordedOperation>,
     /// A read of each written key, after all those operations.
     pub(crate) last_reads: Vec<RecordedOperation>,
+    /// True if those reads failed, so that lost writes may be unseen.
+    pub(crate) lacks_last_reads: bool,
+    /// The message about keys that could not be removed.
+    pub(crate) keys_left: Option<String>,
+    pub(crate) by_member: MemberRecords,
+}
+
+/// The service that clients got from each member of a user's cluster.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct MemberRecords {
+    /// The requests in the window, by endpoint.
+    pub(crate) requests: Vec<MemberRequests>,
+    pub(crate) waits: Vec<MemberWait>,
+    /// The send times of writes that were repeated after an error which left their outcome unknown.
+    pub(crate) unknown: Vec<Nanos>,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct MemberRequests {
+    /// The time of each request until its response or its failure.
+    pub(crate) latencies: Histogram<u64>,
+    pub(crate) errors: u64,
+}
+
+/// A long time in which a client had writes, or reads, waiting for one member, and none of them succeeded.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct MemberWait {
+    pub(crate) endpoint: usize,
+    pub(crate) during: Range<Nanos>,
 }
 
 /// The first news of a leader.
@@ -77,6 +108,8 @@ pub(crate) struct WatcherReport {
     pub(crate) events: Vec<WatchEvent>,
     /// True if a compaction removed events while the watcher was away, as a system may.
     pub(crate) has_gap: bool,
+    /// The reason why it had no working watch at the end. The system is then not to blame for the last events.
+    pub(crate) failure: Option<String>,
 }
 
 /// A write as it reached a watcher.
@@ -97,12 +130,32 @@ pub(crate) struct RecordedOperation {
     pub(crate) client: u32,
     pub(crate) member: u32,
     pub(crate) sent_ns: u64,
+    /// The time that its command had waited before, in the client and in earlier requests; 0 without watchers.
+    pub(crate) waited_ns: u64,
     /// `None` for a write whose outcome is unknown.
     pub(crate) answered_ns: Option<u64>,
     /// The version that the reply had, if the system tells it.
     pub(crate) version: Option<u64>,
     /// The version that a compare-and-swap expected. One that found another is a read.
     pub(crate) expected: Option<u64>,
+}
+
+impl MemberRecords {
+    pub(super) fn add(&mut self, other: Self) {
+        self.requests.resize_with(other.requests.len(), MemberRequests::default);
+        for (sum, more) in self.requests.iter_mut().zip(other.requests) {
+            sum.latencies += more.latencies;
+            sum.errors += more.errors;
+        }
+        self.waits.extend(other.waits);
+        self.unknown.extend(other.unknown);
+    }
+}
+
+impl Default for MemberRequests {
+    fn default() -> Self {
+        Self { latencies: histogram(), errors: 0 }
+    }
 }
 
 impl RequestCounts {

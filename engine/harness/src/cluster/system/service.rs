@@ -1,20 +1,21 @@
 //! State that the conductor shares with the clients of a system: its addresses, and what its members say of themselves.
 
 use std::io::{self, ErrorKind};
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use parking_lot::{Condvar, Mutex};
-use quorumbench_protocols::NodeId;
+use quorumbench_protocols::{Nanos, NodeId};
 use rustc_hash::FxHashMap;
 
 use super::board::{FIRST_QUESTIONS, StatusBoard};
 use super::guard::Guard;
-use super::report::{RecordedOperation, RequestCounts};
+use super::report::{MemberRecords, RecordedOperation, RequestCounts};
 use crate::cluster::control::Control;
 use crate::cluster::event::EventKind;
 use crate::registry::SystemCard;
-use crate::spec::Point;
+use crate::spec::{Point, size_text};
 use crate::systems::address::MemberAddress;
 use crate::systems::connection::MemberConnection;
 use crate::systems::growth::KeyLayout;
@@ -45,6 +46,13 @@ pub(super) struct Service {
     pub(super) history: Mutex<Vec<RecordedOperation>>,
     /// The counts of clients that have ended.
     pub(super) counts: Mutex<RequestCounts>,
+    /// The measurements by member of clients that have ended.
+    pub(super) by_member: Mutex<MemberRecords>,
+    /// The first error that has stopped the load, with its time.
+    failure: OnceLock<(Nanos, String)>,
+    /// The memory of the operations and events that are kept for the check.
+    recorded_bytes: AtomicU64,
+    max_recorded_bytes: u64,
 }
 
 impl Service {
@@ -72,11 +80,44 @@ impl Service {
             first_versions: Mutex::default(),
             history: Mutex::default(),
             counts: Mutex::default(),
+            by_member: Mutex::default(),
+            failure: OnceLock::new(),
+            recorded_bytes: AtomicU64::new(0),
+            max_recorded_bytes: if point.lasts_until_stopped() { MAX_RECORDED_BYTES } else { u64::MAX },
         }
     }
 
     pub(super) fn connect(&self, member: usize) -> io::Result<MemberConnection> {
         MemberConnection::open(&self.addresses[member], self.card.adapter.session(&self.settings_for(member)))
+    }
+
+    /// Connects as the system's own client does: requests wait for a leader, and a dead host is left.
+    pub(super) fn connect_natively(&self, member: usize) -> io::Result<MemberConnection> {
+        let settings = SystemSettings { waits_for_leader: true, ..self.settings_for(member) };
+        let connection = MemberConnection::open(&self.addresses[member], self.card.adapter.session(&settings))?;
+        connection.set_user_timeout(USER_TIMEOUT)?;
+        Ok(connection)
+    }
+
+    /// Stops the load because of an error. The clients live on, so that their measurements are kept.
+    pub(super) fn fail(&self, error: &io::Error) {
+        self.failure.get_or_init(|| (self.control.clock().now(), error.to_string()));
+    }
+
+    pub(super) fn failed_at(&self) -> Option<Nanos> {
+        self.failure.get().map(|&(at, _)| at)
+    }
+
+    pub(super) fn failure(&self) -> Option<io::Error> {
+        self.failure.get().map(|(_, message)| io::Error::other(message.clone()))
+    }
+
+    /// Counts memory of the history, and stops a point without an end before that fills this machine.
+    pub(super) fn count_recorded(&self, bytes: usize) {
+        if self.recorded_bytes.fetch_add(bytes as u64, Ordering::Relaxed) > self.max_recorded_bytes {
+            self.fail(&io::Error::other(format!(
+"the run stops because its history has reached {} of memory; lower the rate, or run without --check and watchers", size_text(MAX_RECORDED_BYTES))));
+        }
     }
 
     fn settings_for(&self, member: usize) -> SystemSettings {
@@ -135,6 +176,7 @@ impl Service {
         let (mut connection, mut told) = (None, None);
         // A database shows a write only some time after its answer, so its size counts for the writes before that time.
         let mut readings = [(Instant::now(), 0); 2];
+        let mut resolved_at = Instant::now();
         for asked in 0.. {
             if readings[1].0.elapsed() >= SIZE_DELAY {
                 readings = [readings[1], (Instant::now(), self.guard.settled_bytes())];
@@ -153,13 +195,26 @@ impl Service {
                 }
             }
             let is_slow = status.as_ref().is_err_and(|error| error.kind() == ErrorKind::TimedOut);
+            let is_unreachable = status.as_ref().is_err_and(|error| error.kind() != ErrorKind::Other);
             // A leader that is merely slow stays one until another is elected.
             if !is_slow || self.point.is_attached() && !self.is_closed() {
                 self.note(member, status);
             }
+            if is_unreachable && !self.is_closed() {
+                self.addresses[member].try_next();
+                self.resolve(member, &mut resolved_at);
+            }
             if !self.pause(member) {
                 return;
             }
+        }
+    }
+
+    /// Looks a member's name up, unless that was done a moment ago. Only the pollers do so, because it would block a client.
+    fn resolve(&self, member: usize, resolved_at: &mut Instant) {
+        if resolved_at.elapsed() >= RESOLVE_PAUSE {
+            self.addresses[member].resolve();
+            *resolved_at = Instant::now();
         }
     }
 
@@ -189,7 +244,13 @@ impl Service {
         let session = || self.card.adapter.status_session(&self.settings_for(member));
         let mut connection = open.map_or_else(|| MemberConnection::open(&self.addresses[member], session()), Ok)?;
         let began = Instant::now();
-        let gives_up = &mut || began.elapsed() > STATUS_PATIENCE || self.is_closed();
+        let peer = connection.peer();
+        let mut resolved_at = began;
+        let gives_up = &mut || {
+            // The old address of a member that has moved may drop packets silently.
+            self.resolve(member, &mut resolved_at);
+            began.elapsed() > STATUS_PATIENCE || self.is_closed() || self.addresses[member].has_left(peer)
+        };
         let successor = self.board.lock().members[member].successor.take();
         if let Some(id) = successor.map(|successor| self.board.lock().members[successor].status.id) {
             connection.ask(&[SystemRequest::HandOver(id)], gives_up)?;
@@ -240,3 +301,7 @@ const REFUSED_PAUSE: Duration = Duration::from_secs(5);
 const HURRY: Duration = Duration::from_millis(100);
 const HURRY_QUEUE_SHARE: f64 = 0.5;
 const STATUS_PATIENCE: Duration = Duration::from_secs(5);
+const RESOLVE_PAUSE: Duration = Duration::from_millis(250);
+/// The default of `etcdctl --keepalive-timeout`.
+const USER_TIMEOUT: Duration = Duration::from_secs(6);
+const MAX_RECORDED_BYTES: u64 = 512 << 20;

@@ -39,7 +39,7 @@ impl<'a> Upkeep<'a> {
         }
         match self.ask(&[SystemRequest::Create(&root)]) {
             Err(_) if !chroot.is_empty() && self.exists(chroot) == Some(false) => Err(io::Error::other(format!(
-                "the node {chroot} does not exist; create it, or correct the path of the endpoints"
+                "the node {chroot} does not exist; create it, or correct `prefix` or the path of the endpoints"
             ))),
             created => Ok(created? == [SystemReply::Done]),
         }
@@ -108,6 +108,7 @@ impl<'a> Upkeep<'a> {
             client,
             member,
             sent_ns,
+            waited_ns: 0,
             answered_ns,
             version: None,
             expected: None,

@@ -18,7 +18,7 @@ use crate::threading::spawn_named;
 /// The watchers of a point, each with a thread, a connection, and a watch on each prefix.
 #[derive(Default)]
 pub(super) struct Watchers {
-    threads: Vec<JoinHandle<io::Result<WatcherReport>>>,
+    threads: Vec<JoinHandle<WatcherReport>>,
     progress: Arc<Mutex<Progress>>,
 }
 
@@ -36,6 +36,10 @@ struct Watcher {
     /// The last version of each prefix that it knows of; `None` until its watch is confirmed, and 0 to go on from now.
     seen: Vec<Option<u64>>,
     last_event_at: Option<Instant>,
+    /// The last time that a part of a large message came on the present connection.
+    last_input_at: Option<Instant>,
+    /// The time since which the present connection has a confirmed watch.
+    watching_since: Option<Instant>,
     report: WatcherReport,
 }
 
@@ -50,6 +54,8 @@ impl Watchers {
                 service,
                 progress,
                 last_event_at: None,
+                last_input_at: None,
+                watching_since: None,
                 report: WatcherReport::default(),
             };
             let start = || spawn_named(format!("watcher {index}"), move || watcher.run(index));
@@ -61,13 +67,6 @@ impl Watchers {
     /// Returns whether all watches are confirmed.
     pub(super) fn are_ready(&self, service: &Service) -> bool {
         self.progress.lock().begun == self.threads.len() as u64 * service.layout.folders
-    }
-
-    /// # Errors
-    /// A watcher has failed.
-    pub(super) fn check(&mut self) -> io::Result<()> {
-        let failed = self.threads.iter().position(JoinHandle::is_finished);
-        failed.map_or(Ok(()), |failed| join(self.threads.remove(failed)).map(drop))
     }
 
     /// Waits until each watcher has the last writes of a history, and returns the events of each.
@@ -87,24 +86,39 @@ impl Watchers {
     }
 }
 
-fn join(thread: JoinHandle<io::Result<WatcherReport>>) -> io::Result<WatcherReport> {
-    thread.join().unwrap_or_else(|_| Err(io::Error::other("a watcher has panicked")))
+fn join(thread: JoinHandle<WatcherReport>) -> io::Result<WatcherReport> {
+    thread.join().map_err(|_| io::Error::other("a watcher has panicked"))
 }
 
 impl Watcher {
     /// Watches at the members in turn, from that with this `index` on: one after the other as they fail.
-    fn run(mut self, index: usize) -> io::Result<WatcherReport> {
+    fn run(mut self, index: usize) -> WatcherReport {
         let mut turn = index;
+        let mut cause = "no member serves".to_owned();
         while !self.is_done() {
+            self.watching_since = None;
             let serving: Vec<usize> = self.service.board.lock().serving().collect();
             match serving.get(turn % serving.len().max(1)).map(|&member| self.watch_at(member)) {
                 Some(Ok(())) => {}
-                Some(Err(error)) if error.kind() == ErrorKind::PermissionDenied => return Err(error),
-                _ => thread::sleep(PAUSE),
+                Some(Err(error)) if error.kind() == ErrorKind::PermissionDenied => {
+                    self.service.fail(&error);
+                    return WatcherReport { failure: Some(error.to_string()), ..self.report };
+                }
+                Some(Err(error)) => {
+                    cause = error.to_string();
+                    self.watching_since = None;
+                    thread::sleep(PAUSE);
+                }
+                None => thread::sleep(PAUSE),
             }
+            self.last_input_at = None;
             turn += 1;
         }
-        Ok(self.report)
+        // Only a member that has kept a watch open and silent has withheld events.
+        if self.watching_since.is_none_or(|since| since.elapsed() < PATIENCE / 2) && !self.has_all_events() {
+            self.report.failure = Some(cause);
+        }
+        self.report
     }
 
     /// Watches until the point is over, or the member fails. A watch goes on after the last version that it has seen.
@@ -112,6 +126,7 @@ impl Watcher {
         let service = self.service.clone();
         let mut connection = service.connect(member)?;
         let mut has_asked = false;
+        let mut noted_bytes = 0;
         while !self.is_done() && service.board.lock().members[member].status.serves {
             if connection.is_ready() && !std::mem::replace(&mut has_asked, true) {
                 for (folder, seen) in (0..).zip(&self.seen) {
@@ -122,6 +137,13 @@ impl Watcher {
             let turned = connection.turn(true);
             self.take_replies(&mut connection)?;
             turned?;
+            if service.addresses[member].has_left(connection.peer()) {
+                break;
+            }
+            if connection.received_bytes() >= noted_bytes + MIN_PROGRESS_BYTES {
+                noted_bytes = connection.received_bytes();
+                self.last_input_at = Some(Instant::now());
+            }
             wait(&mut [connection.interest()], PAUSE)?;
         }
         Ok(())
@@ -134,6 +156,7 @@ impl Watcher {
             let seen = &mut self.seen[folder as usize];
             match reply {
                 SystemReply::Watching(version) => {
+                    self.watching_since = Some(Instant::now());
                     self.progress.lock().begun += u64::from(seen.is_none());
                     *seen = seen.filter(|&seen| seen > 0).or(Some(version));
                 }
@@ -151,22 +174,28 @@ impl Watcher {
             }
         }
         if self.report.events.len() > events {
+            self.service.count_recorded(size_of_val(&self.report.events[events..]));
             self.last_event_at = Some(Instant::now());
         }
         if has_ended { Err(ErrorKind::ConnectionAborted.into()) } else { Ok(()) }
     }
 
     fn is_done(&self) -> bool {
-        let is_reached = |(versions, since): &(Vec<u64>, Instant)| {
-            // A watcher that is still catching up has lost nothing.
-            let silent_since = self.last_event_at.unwrap_or(*since).max(*since);
-            silent_since.elapsed() > PATIENCE
-                || versions.iter().zip(&self.seen).all(|(&last, seen)| seen.unwrap_or(0) >= last)
-        };
-        self.progress.lock().goal.as_ref().is_some_and(is_reached)
+        let Some(since) = self.progress.lock().goal.as_ref().map(|&(_, since)| since) else { return false };
+        // A watcher that is still catching up has lost nothing.
+        let silent_since = self.last_event_at.max(self.last_input_at).unwrap_or(since).max(since);
+        silent_since.elapsed() > PATIENCE || self.has_all_events()
+    }
+
+    fn has_all_events(&self) -> bool {
+        let progress = self.progress.lock();
+        let Some((versions, _)) = &progress.goal else { return false };
+        versions.iter().zip(&self.seen).all(|(&last, seen)| seen.unwrap_or(0) >= last)
     }
 }
 
+/// Input that is more than the pings of an idle connection.
+const MIN_PROGRESS_BYTES: usize = 64 << 10;
 /// The longest wait for the next event, once the load is over.
 const PATIENCE: Duration = Duration::from_secs(20);
 const CLOSING_TIME: Duration = Duration::from_millis(250);

@@ -11,7 +11,7 @@ use crate::cluster::RecordedOperation;
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct HistoryFindings {
     /// Acknowledged writes that the last read of their key missed, although its value was older than theirs.
-    pub(super) lost_writes: u64,
+    pub(super) lost_writes: Vec<RecordedOperation>,
     /// Compare-and-swaps that wrote although their key had changed, or failed although it had not.
     pub(super) wrong_swaps: Vec<RecordedOperation>,
     /// Earlier reads that missed an acknowledged write in the same way.
@@ -36,7 +36,7 @@ pub(super) fn examine(history: &[RecordedOperation], last_reads: &[RecordedOpera
             findings.wrong_swaps.extend(writes.refutes(operation).then_some(operation));
             match writes.missed_by(operation) {
                 None => rest.push(operation_of(operation)),
-                Some(since_ns) if is_last => findings.lost_writes += writes.values_since(since_ns),
+                Some(since_ns) if is_last => findings.lost_writes.extend(writes.values_since(since_ns)),
                 Some(_) => findings.stale_reads.push(*operation),
             }
         }
@@ -44,6 +44,7 @@ pub(super) fn examine(history: &[RecordedOperation], last_reads: &[RecordedOpera
             findings.verdict = Some(linearizability::check(&rest)).filter(|verdict| !verdict.is_linearizable());
         }
     }
+    findings.lost_writes.sort_unstable_by_key(|write| write.answered_ns);
     findings
 }
 
@@ -91,10 +92,13 @@ impl<'a> KeyWrites<'a> {
         (sent_ns > written_ns).then_some(written_ns)
     }
 
-    /// Counts the values that were sent after this time, and acknowledged.
-    fn values_since(&self, since_ns: u64) -> u64 {
-        let is_later = |write: &&RecordedOperation| write.sent_ns > since_ns && write.answered_ns.is_some();
-        self.by_value.chunk_by(|a, b| a.value == b.value).filter(|copies| copies.iter().any(is_later)).count() as u64
+    /// Lists one write of each value that was sent after this time, and acknowledged.
+    fn values_since(&self, since_ns: u64) -> impl Iterator<Item = RecordedOperation> {
+        let is_later = move |write: &&RecordedOperation| write.sent_ns > since_ns && write.answered_ns.is_some();
+        self.by_value
+            .chunk_by(|a, b| a.value == b.value)
+            .filter_map(move |copies| copies.iter().copied().find(is_later))
+            .copied()
     }
 }
 
@@ -134,7 +138,7 @@ mod tests {
     #[test]
     fn a_write_is_lost_if_the_last_read_finds_an_older_value() {
         let history = [write(7, 1, Some(2)), write(8, 3, Some(4)), write(8, 5, Some(6)), write(9, 7, Some(8))];
-        let lost = |value| examine(&history, &[read(value, 20)]).lost_writes;
+        let lost = |value| examine(&history, &[read(value, 20)]).lost_writes.len();
         assert_eq!([Some(9), Some(8), Some(7), None].map(lost), [0, 1, 2, 3]);
     }
 

@@ -5,17 +5,34 @@ use quorumbench_protocols::SettingError;
 use super::etcd;
 use crate::registry::SystemCard;
 use crate::spec::conflict::Conflict;
-use crate::spec::keys::{COMMANDS, DURABILITY, EMULATION, INSTRUCTIONS, KEYS, MACHINE, MODE, PAYLOAD, PROTOCOL};
-use crate::spec::{CounterName, Durability, Emulation, Key, MachineName, Placement, Point, ReadsMode, Spec, size_text};
+use crate::spec::keys::{
+    COMMANDS, DURABILITY, EMULATION, INSTRUCTIONS, KEYS, MACHINE, MODE, PAYLOAD, PROTOCOL, UNTIL_STOPPED,
+};
+use crate::spec::routing::Routing;
+use crate::spec::{
+    CounterName, Durability, Emulation, EntryName, Key, MachineName, Placement, Point, ReadsMode, Spec, size_text,
+};
 use crate::systems::SystemSettings;
-use crate::systems::address::{WrittenEndpoint, tls_of};
+use crate::systems::address::WrittenEndpoint;
+use crate::systems::tls::{has_tls, tls_of};
 use crate::text::thousands;
 
 pub(super) fn conflict(point: &Point) -> Option<Conflict> {
+    if point.lasts_until_stopped() && !point.is_attached() {
+        return Some(Conflict {
+            keys: [&UNTIL_STOPPED, &PROTOCOL],
+            message: format!("{UNTIL_STOPPED} needs a running cluster"),
+            help: "name its members, as in `etcd.endpoints`, or set `run.duration` instead".into(),
+        });
+    }
     let card = point.cluster.protocol.card().system?;
     unlike(point, card).or_else(|| {
         let refusal = if point.is_attached() { of_endpoints(point, card) } else { of_members(point, card) };
-        let SettingError { name, reason, .. } = refusal.and_then(|()| of_watches(point)).err()?;
+        let SettingError { name, reason, .. } = refusal
+            .and_then(|()| of_watches(point))
+            .and_then(|()| of_routing(point))
+            .and_then(|()| of_prefix(point, card))
+            .err()?;
         let named = |section: &str| Spec::keys().iter().find(|key| key.section == section && key.name == name).copied();
         let key = named(point.cluster.protocol.name()).or_else(|| named("cluster")).unwrap_or(&PROTOCOL);
         let (why, help) = reason.split_once("; ").unwrap_or((&reason, "change it"));
@@ -82,6 +99,41 @@ fn of_watches(point: &Point) -> Result<(), SettingError> {
     }
 }
 
+fn of_routing(point: &Point) -> Result<(), SettingError> {
+    let reason = match point.client_text("routing").map(Routing::named) {
+        Some(None) => "is unknown; it can be \"leader\", \"round-robin\", \"sessions\" or \"auto\"",
+        Some(Some(routing)) if routing != point.routing() => {
+            if point.cluster.entry == EntryName::Leader {
+                "needs `endpoints`; leave it out for members that the run starts"
+            } else {
+                "and `cluster.entry` both choose the member that gets a command; leave one out"
+            }
+        }
+        _ => return Ok(()),
+    };
+    Err(SettingError::new("routing", reason))
+}
+
+fn of_prefix(point: &Point, card: SystemCard) -> Result<(), SettingError> {
+    let Some(prefix) = point.client_text("prefix") else { return Ok(()) };
+    let is_path = prefix.starts_with('/') && point.chroot().split('/').skip(1).all(is_plain);
+    let reason = match () {
+        () if !point.is_attached() => "needs `endpoints`; leave it out for members that the run starts",
+        () if !point.endpoints_path().is_empty() => "is set, and `endpoints` ends with a path too; leave one out",
+        () if card.needs_keys && !is_path => "is not the absolute path of a node; write it as in /team-a",
+        // Messages have it in a command that removes keys, which a shell must not split or expand.
+        () if !prefix.chars().all(|c| c.is_alphanumeric() || "/-_.:+=@%".contains(c)) => {
+            "has a character that a shell may change; use letters, digits and any of /-_.:+=@%"
+        }
+        () => return Ok(()),
+    };
+    Err(SettingError::new("prefix", reason))
+}
+
+fn is_plain(name: &str) -> bool {
+    !["", ".", ".."].contains(&name) && !name.contains(|c: char| c.is_control() || "@`".contains(c))
+}
+
 fn of_members(point: &Point, card: SystemCard) -> Result<(), SettingError> {
     let has_login = |name: &&str| *name == "user" && etcd::user(&point.settings).is_some();
     match ["ca", "cert", "key"]
@@ -112,20 +164,16 @@ fn of_endpoints(point: &Point, card: SystemCard) -> Result<(), SettingError> {
             Some(true) if point.settings.text("ca").is_err() => {
                 return refuse("endpoints", "has https, which this system lacks; name a plain port");
             }
-            Some(true) if !has("ca") => {
-                return refuse("endpoints", "has https; set `ca` to the file of the CA certificate");
-            }
             Some(false) if has("ca") => return refuse("endpoints", "has http, but `ca` asks for TLS; write https"),
+            Some(false) if has_tls(point) => return refuse("endpoints", "has both http and https; use one of them"),
             _ if seen.contains(&endpoint.to_string()) => {
                 return refuse("endpoints", &format!("lists {endpoint} twice; leave one out"));
             }
             _ => seen.push(endpoint.to_string()),
         }
     }
-    let is_plain =
-        |name: &str| !["", ".", ".."].contains(&name) && !name.contains(|c: char| c.is_control() || "@`".contains(c));
     match () {
-        () if !point.chroot().split('/').skip(1).all(is_plain) => {
+        () if !point.endpoints_path().split('/').skip(1).all(is_plain) => {
             refuse("endpoints", "has a path with an empty or relative part; write HOST:PORT/NAME")
         }
         () if etcd::user(&point.settings).is_some_and(|user| user.contains([':', ' '])) => {
@@ -137,9 +185,10 @@ fn of_endpoints(point: &Point, card: SystemCard) -> Result<(), SettingError> {
         () if has("cert") != has("key") => {
             refuse(if has("key") { "key" } else { "cert" }, "is half of a pair; set both `cert` and `key`")
         }
-        () if has("cert") && !has("ca") => {
-            refuse("cert", "needs TLS; set `ca` to the file of the authority's certificate")
-        }
+        () if has("cert") && !has_tls(point) => refuse(
+            "cert",
+            "needs TLS; write https in `endpoints`, or set `ca` to the file of the authority's certificate",
+        ),
         () => Ok(()),
     }
 }

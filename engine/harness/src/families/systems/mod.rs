@@ -2,6 +2,7 @@
 
 mod check;
 mod conflicts;
+mod drill;
 mod etcd;
 mod notes;
 mod results;

@@ -5,6 +5,8 @@ use std::env;
 use super::etcd;
 use crate::registry::SystemCard;
 use crate::sorting::SharedSort;
+use crate::spec::keys::{FOLLOWERS, RESEND};
+use crate::spec::routing::Routing;
 use crate::spec::{OperationKind, Point, Run, Spec, size_text};
 use crate::systems::growth::{GUESSED_BYTES, Growth, TotalGrowth, USUAL_OPEN_BYTES};
 use crate::text::{bytes_text, thousands};
@@ -26,7 +28,11 @@ fn notes_on(points: &[Point], run: Run, writes: DescribeWrites) -> Vec<String> {
     let mut systems: Vec<&Point> = points.iter().filter(|point| point.is_attached()).collect();
     systems.shared_sort_by_key(|point| point.cluster.protocol);
     let growths = systems.chunk_by(|one, next| one.cluster.protocol == next.cluster.protocol);
-    growths.filter_map(|points| growth(points, run, writes)).chain(unused_variable(points)).collect()
+    growths
+        .filter_map(|points| growth(points, run, writes))
+        .chain(unused_variable(points))
+        .chain(points.iter().find_map(unused_by_routing))
+        .collect()
 }
 
 /// Describes the load of all points on one cluster, and its limits.
@@ -39,7 +45,11 @@ fn growth(points: &[&Point], run: Run, writes: DescribeWrites) -> Option<String>
         |(point, growth): (&&Point, &Growth)| growth.total.is_none() && point.shares().of(OperationKind::Insert) > 0.0;
     let inserted = if points.iter().zip(&growths).any(has_inserts) { " and all that it inserts" } else { "" };
     let connections = growths.iter().map(|growth| growth.connections).max()?;
-    let writes = writes(card, run, &growths);
+    let writes = if first.lasts_until_stopped() {
+        format!("writes{} until you stop the run", revisions(card))
+    } else {
+        writes(card, run, &growths)
+    };
     let whose = if card.keeps_versions { "The run" } else { "A point" };
     let setting = |name| first.settings.count(name).ok().filter(|&bytes| bytes > 0);
     let limit = match setting("max_bytes") {
@@ -108,6 +118,25 @@ fn totals(growths: &[Growth]) -> Option<Vec<TotalGrowth>> {
 
 fn revisions(card: SystemCard) -> &'static str {
     if card.keeps_versions && card.has_versions { ", each a revision," } else { "" }
+}
+
+/// Names the settings of the engine's own client that a point has changed, although it routes as the system's client does.
+fn unused_by_routing(point: &Point) -> Option<String> {
+    if point.routing() == Routing::Leader {
+        return None;
+    }
+    let changed = [&RESEND, &FOLLOWERS]
+        .into_iter()
+        .filter(|key| point.coordinate(key).is_some_and(|value| Some(value) != key.default_value().as_ref()));
+    let keys: Vec<String> = changed.map(ToString::to_string).collect();
+    (!keys.is_empty()).then(|| {
+        format!(
+            "the routing \"{}\" does not use {}; set `{}.routing` to \"leader\" for that",
+            point.routing().name(),
+            keys.join(" or "),
+            point.cluster.protocol
+        )
+    })
 }
 
 fn unused_variable(points: &[Point]) -> Option<String> {

@@ -1,6 +1,6 @@
 //! The part of a result line that a system has, with the results of its check.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorumbench_protocols::Nanos;
 use schemars::{JsonSchema, SchemaGenerator};
@@ -8,6 +8,7 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::check::{self, HistoryFindings};
+use super::drill::{self, ElectionLine, LostWrite, MemberLine};
 use super::watches::{self, WatchFindings};
 use crate::check::linearizability::Verdict;
 use crate::check::witness::WitnessViolation;
@@ -15,8 +16,8 @@ use crate::cluster::{EventKind, Measured, SystemReport};
 use crate::registry::{Findings, LinePart};
 use crate::results::Percentiles;
 use crate::results::doubts::{Trouble, warning};
-use crate::results::warnings::NOT_LINEARIZABLE;
-use crate::spec::Point;
+use crate::results::warnings::{NOT_LINEARIZABLE, UNCHECKED};
+use crate::spec::{Point, ReadsMode};
 use crate::text::{joined, thousands};
 
 pub(super) const PART: LinePart =
@@ -29,20 +30,23 @@ pub(super) const TROUBLES: &[Trouble] = &[
     warning("proxied", "several members responded at one address, so latencies include a proxy and forwarding",
         "name the members")
         .told(""),
+    warning("cached_reads", "stale reads went through a proxy, which may serve them from its cache",
+        "name the members, or set reads.mode to \"index\"").told(""),
     warning("role_unknown", "this user may not ask the members for the leader, so writes may take one more round trip",
         "name only the leader, or authenticate with the role root").told(""),
     warning("login_expired", "requests were rejected and sent again because their authentication token had expired",
         "give tokens a longer lifetime")
         .told(""),
-    warning("keys_left", "an unresponsive member has writes that it may still commit after the keys were removed",
-        "remove the keys once it is back").told(""),
+    warning("keys_left", "the run could not remove its keys, or an unresponsive member may still commit some",
+        "remove the keys once the members are back").told(""),
     warning("throttled",
         "commands were throttled in the client, so that open requests, or writes for a lagging follower, do not fill \
          a member's memory; their wait counts as latency and downtime",
         "if the members have memory to spare, raise `max_open_bytes` and `max_bytes`").told(""),
     warning("events_missing",
-        "watchers never got some writes, which their latencies leave out; a compaction may have removed them",
-        "run with --check, which allows only that cause").told(""),
+        "watchers never got some writes, which their latencies leave out; a compaction may have removed them, \
+         or a watcher could not keep its watch open",
+        "run with --check, which allows only those causes").told(""),
     warning("forwarded", "the leader was not among the endpoints, so writes took one more round trip", "name all members").told(""),
 ];
 
@@ -55,6 +59,15 @@ struct SystemLine<'a> {
     command: &'a [String],
     /// The members of such a cluster.
     endpoints: Vec<&'a str>,
+    /// The rule that chose the member for each command; absent in older lines, which have "leader".
+    #[serde(default)]
+    routing: &'a str,
+    /// The service of each member of such a cluster, by its endpoint.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    members: BTreeMap<&'a str, MemberLine>,
+    /// The elections in such a cluster.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    elections: Vec<ElectionLine<'a>>,
     /// The estimated bytes that the point was allowed to add to a member of such a cluster, and their limit in words.
     #[serde(skip_serializing_if = "Option::is_none")]
     allowance: Option<&'a (u64, String)>,
@@ -87,8 +100,11 @@ struct SystemCheckLine {
     reads_of_writes: u64,
     /// Reads that missed an acknowledged write, as the system's documents allow.
     stale_reads: u64,
-    /// Acknowledged writes that were missing at the end. A run with any is invalid, and is not stored.
-    lost_writes: u64,
+    /// Acknowledged writes that were missing at the end. A run with any is invalid. Null if the keys could not be read back.
+    lost_writes: Option<u64>,
+    /// The first 10,000 of those writes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    lost: Vec<LostWrite>,
 }
 
 fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Findings>, WitnessViolation> {
@@ -96,36 +112,80 @@ fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Fi
     let mut warnings = warnings(report);
     warnings.extend(keys_left(point, report));
     warnings.extend(throttled(point, report));
-    let watch = (point.watchers() > 0).then(|| watch_line(point, report, check)).transpose()?;
-    let missing = watch.as_ref().map(|watch| watch.missing).filter(|&missing| missing > 0);
-    warnings.extend(
-        missing.map(|count| format!("events_missing: {} events never reached their watchers", thousands(count as f64))),
-    );
+    warnings.extend(cached_reads(point, report));
+    let (watch, watch_violation) = (point.watchers() > 0).then(|| watch_line(point, report)).unzip();
+    warnings.extend(watch.as_ref().and_then(|watch| events_missing(watch, report)));
     let found =
         check.then(|| check::examine(&[&report.first_writes[..], &report.history].concat(), &report.last_reads));
+    let mut violation = None;
+    let mut lost_writes = Vec::new();
+    let mut lost = Vec::new();
     if let Some(found) = &found {
-        warnings.extend(judge(point, measured, found)?);
+        lost_writes = drill::lost_writes(report, &found.lost_writes);
+        lost = drill::lost_by_fault(&lost_writes, &measured.outcome.faults);
+        violation = watch_violation.flatten();
+        match judge(point, measured, found, &lost_writes) {
+            Ok(warning) => warnings.extend(warning),
+            Err(graver) => violation = Some(graver),
+        }
     }
+    if !point.observes_faults()
+        && let Some(violation) = violation
+    {
+        return Err(violation);
+    }
+    if report.lacks_last_reads {
+        lost.fill(None);
+        warnings.push(format!("{UNCHECKED}: the keys could not be read back, so writes may have been lost unseen"));
+    }
+    lost_writes.truncate(MAX_LISTED_LOST_WRITES);
     let check = found.map(|found| SystemCheckLine {
         operations: (report.history.len() + report.last_reads.len()) as u64,
         unknown_writes: report.history.iter().filter(|each| each.answered_ns.is_none()).count() as u64,
         reads_of_writes: found.reads_of_writes,
         stale_reads: found.stale_reads.len() as u64,
-        lost_writes: found.lost_writes,
+        lost_writes: (!report.lacks_last_reads).then_some(found.lost_writes.len() as u64),
+        lost: lost_writes,
     });
     let checked_commands = check.as_ref().map(|check| check.operations);
     let line = SystemLine {
         versions: &report.versions,
         command: &report.command,
         endpoints: point.endpoints().collect(),
+        routing: point.routing().name(),
+        members: drill::members(report),
+        elections: drill::elections(report),
         allowance: report.allowance.as_ref(),
         watch,
         check,
     };
-    Ok(Some(Findings { value: json!(line), warnings, checked_commands, ..Findings::default() }))
+    Ok(Some(Findings { value: json!(line), warnings, checked_commands, violation, lost, ..Findings::default() }))
+}
+
+fn events_missing(watch: &WatchLine, report: &SystemReport) -> Option<String> {
+    if watch.missing == 0 {
+        return None;
+    }
+    let count = thousands(watch.missing as f64);
+    Some(match report.watchers.iter().find_map(|watcher| watcher.failure.as_ref()) {
+        Some(cause) => format!(
+            "events_missing: {count} events are unchecked, because a watcher could not keep its watch open: {cause}"
+        ),
+        None => format!("events_missing: {count} events never reached their watchers"),
+    })
+}
+
+fn cached_reads(point: &Point, report: &SystemReport) -> Option<String> {
+    let has_stale_reads = point.read_share() > 0.0 && point.reads.mode == ReadsMode::Stale;
+    let warning = "cached_reads: a proxy may have served the stale reads from its cache, as etcd's gRPC proxy does; name the \
+                   members to measure them";
+    (has_stale_reads && !report.proxies.is_empty()).then(|| warning.into())
 }
 
 fn keys_left(point: &Point, report: &SystemReport) -> Option<String> {
+    if let Some(message) = &report.keys_left {
+        return Some(format!("keys_left: {message}"));
+    }
     let writes = Some(report.counts.abandoned).filter(|&writes| writes > 0 && point.is_attached())?;
     let root = point.root();
     let removal = point.cluster.protocol.card().system?.removal_below(&root);
@@ -152,18 +212,16 @@ fn throttled(point: &Point, report: &SystemReport) -> Option<String> {
     ))
 }
 
-fn watch_line(point: &Point, report: &SystemReport, check: bool) -> Result<WatchLine, WitnessViolation> {
+fn watch_line(point: &Point, report: &SystemReport) -> (WatchLine, Option<WitnessViolation>) {
     let is_measured = |sent_ns| report.window.is_some_and(|window| window.contains(Nanos(sent_ns)));
     let WatchFindings { delays, missing, violation } =
         watches::examine(&report.history, &report.watchers, point.prefixes(), is_measured);
-    if let Some(detail) = violation.filter(|_| check) {
-        return Err(WitnessViolation::OfFamily { property: "watch", detail });
-    }
-    Ok(WatchLine {
+    let line = WatchLine {
         events: report.watchers.iter().map(|watcher| watcher.events.len()).sum(),
         missing,
         delay_ns: Percentiles::from(&delays),
-    })
+    };
+    (line, violation.map(|detail| WitnessViolation::OfFamily { property: "watch", detail }))
 }
 
 /// Returns the warnings about the way to the members, and about all that happened to them.
@@ -211,11 +269,21 @@ fn listed(texts: impl Iterator<Item = String>) -> Option<String> {
 }
 
 /// Returns the warning about stale reads that the system's documents allow, and any other finding as an error.
-fn judge(point: &Point, measured: &Measured, found: &HistoryFindings) -> Result<Option<String>, WitnessViolation> {
+fn judge(
+    point: &Point,
+    measured: &Measured,
+    found: &HistoryFindings,
+    lost: &[LostWrite],
+) -> Result<Option<String>, WitnessViolation> {
     let system = point.cluster.protocol;
     let violated = |property, detail| Err(WitnessViolation::OfFamily { property, detail });
-    if found.lost_writes > 0 {
-        return violated("durability", format!("{system} has lost {} acknowledged writes", found.lost_writes));
+    if let Some((first, last)) = lost.first().zip(lost.last()) {
+        let count = lost.len();
+        let [from, until] = [first, last].map(|write| write.at_ns.max(0) as f64 / 1e9);
+        return violated(
+            "durability",
+            format!("{system} has lost {count} acknowledged writes, made between {from:.2} s and {until:.2} s"),
+        );
     }
     if let Some(first) = found.wrong_swaps.first() {
         let (count, key) = (found.wrong_swaps.len(), first.key);
@@ -248,6 +316,8 @@ fn judge(point: &Point, measured: &Measured, found: &HistoryFindings) -> Result<
         None => violated("linearizability", stale),
     }
 }
+
+const MAX_LISTED_LOST_WRITES: usize = 10_000;
 
 #[cfg(test)]
 mod tests {

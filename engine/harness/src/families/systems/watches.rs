@@ -49,7 +49,7 @@ pub(super) fn examine(
     is_measured: impl Fn(u64) -> bool,
 ) -> WatchFindings {
     let mut found = WatchFindings { delays: histogram(), missing: 0, violation: None };
-    for (watcher, WatcherReport { events, has_gap }) in watchers.iter().enumerate() {
+    for (watcher, WatcherReport { events, has_gap, failure }) in watchers.iter().enumerate() {
         let mut note = |key: u64, version: u64, what: &str| {
             found.violation.get_or_insert_with(|| {
                 format!("the event of key {key} at revision {version} {what} watcher {watcher}")
@@ -70,13 +70,16 @@ pub(super) fn examine(
             let Some(version) = write.version else { continue };
             match arrivals.get(&(write.key, version)) {
                 Some(at_ns) if is_measured(write.sent_ns) => {
-                    found.delays.saturating_record(at_ns.saturating_sub(write.sent_ns));
+                    found.delays.saturating_record(at_ns.saturating_sub(write.sent_ns) + write.waited_ns);
                 }
                 Some(_) => {}
                 None if *has_gap => found.missing += 1,
                 None => {
                     found.missing += 1;
                     let is_last = version > last[(write.key % prefixes) as usize];
+                    if is_last && failure.is_some() {
+                        continue;
+                    }
                     note(
                         write.key,
                         version,
@@ -95,6 +98,10 @@ mod tests {
 
     /// Examines a watcher that gets these of four writes to two prefixes, each 10 ns after it was sent.
     fn found(versions: &[u64]) -> WatchFindings {
+        found_after(versions, None)
+    }
+
+    fn found_after(versions: &[u64], failure: Option<String>) -> WatchFindings {
         let write = |version| RecordedOperation {
             key: version,
             is_write: true,
@@ -103,9 +110,19 @@ mod tests {
             ..RecordedOperation::default()
         };
         let events = versions.iter().map(|&version| WatchEvent { key: version, version, at_ns: version + 10 });
-        examine(&[1, 2, 3, 4].map(write), &[WatcherReport { events: events.collect(), has_gap: false }], 2, |sent_ns| {
-            sent_ns > 1
-        })
+        examine(
+            &[1, 2, 3, 4].map(write),
+            &[WatcherReport { events: events.collect(), has_gap: false, failure }],
+            2,
+            |sent_ns| sent_ns > 1,
+        )
+    }
+
+    #[test]
+    fn a_failed_watcher_excuses_only_the_events_after_its_last() {
+        let cut_short = found_after(&[1, 2], Some("reset".into()));
+        assert_eq!((cut_short.missing, cut_short.violation), (2, None));
+        assert!(found_after(&[2, 3], Some("reset".into())).violation.is_some());
     }
 
     #[test]

@@ -11,8 +11,8 @@ use crate::cluster::StallCause;
 use crate::figures::{Figure, void};
 use crate::registry;
 use crate::results::warnings::{
-    BUSY_MACHINE, CPU_QUOTA, GENERATOR_LIMITED, LIVELOCK, NOT_LINEARIZABLE, OVERLOADED, UNCHECKED, commands_beyond,
-    is_mostly_lag,
+    BUSY_MACHINE, CPU_QUOTA, GENERATOR_LIMITED, LIVELOCK, NOT_LINEARIZABLE, OVERLOADED, PARTIAL, UNCHECKED, VIOLATED,
+    commands_beyond, is_mostly_lag,
 };
 use crate::results::{Bottleneck, FaultLine, PointResult, Resource, warning_of};
 use crate::spec::FaultName;
@@ -47,6 +47,11 @@ const LESS_LOAD: &str = "lower load.rate, or let \"auto\" find the max throughpu
 /// Troubles of the service, which come before those that families add.
 #[rustfmt::skip]
 const SERVICE: &[Trouble] = &[
+    warning(VIOLATED, "--check found a violation in a running cluster, so the run is invalid", "read the members' logs")
+        .marks(Failing, "invalid").told("Invalid: "),
+    warning(PARTIAL, "a point on a running cluster was interrupted or failed, and has the results up to then",
+        "to end a drill with Ctrl-C, add --until-stopped")
+        .marks(Doubtful, "partial").told("Partial result: "),
     found("no_quorum", Commands(faults::no_quorum)),
     found("minority", Line(faults::lacks_quorum)).marks(Doubtful, QUORUM).unless_shared().untold(),
     warning("no_majority", "faults left too few replicas to decide anything", "use more replicas, or spread them over more zones")

@@ -163,8 +163,9 @@ async fn answer(
 ) -> Result<GrpcAnswer, h2::Error> {
     let (head, mut body) = response.await?.into_parts();
     let mut message = BytesMut::new();
+    let max_bytes = if stream.is_some() { MAX_STREAMED_BYTES } else { WINDOW_BYTES as usize };
     while let Some(data) = body.data().await.transpose()? {
-        if message.len() + data.len() > WINDOW_BYTES as usize {
+        if message.len() + data.len() > max_bytes {
             return Err(h2::Reason::ENHANCE_YOUR_CALM.into());
         }
         body.flow_control().release_capacity(data.len())?;
@@ -255,3 +256,5 @@ const UNAVAILABLE: u32 = 14;
 const PREFIX_BYTES: usize = 5;
 /// Most bytes of answers under way, and of one answer.
 const WINDOW_BYTES: u32 = 64 << 20;
+/// Most bytes of one message of a stream, as in etcd's client. A proxy may send a watch's backlog whole.
+const MAX_STREAMED_BYTES: usize = i32::MAX as usize;

@@ -113,6 +113,8 @@ pub(super) struct StatusResponse {
     pub(super) raft_term: u64,
     #[prost(uint64, tag = "7")]
     pub(super) raft_applied_index: u64,
+    #[prost(uint64, tag = "9")]
+    pub(super) db_size_in_use: u64,
     #[prost(bool, tag = "10")]
     pub(super) is_learner: bool,
     /// Zero before etcd 3.6, and negative without a quota.
@@ -148,6 +150,9 @@ pub(super) struct WatchCreateRequest {
     pub(super) start_revision: u64,
     #[prost(bool, tag = "6")]
     pub(super) prev_kv: bool,
+    /// True to get a large backlog in several messages.
+    #[prost(bool, tag = "8")]
+    pub(super) fragment: bool,
 }
 
 #[derive(Message)]

@@ -49,6 +49,7 @@ impl MetricsQuestion {
         match (name, version) {
             ("etcd_server_quota_backend_bytes", _) => self.status.quota_bytes = bytes,
             ("etcd_mvcc_db_total_size_in_bytes", _) => self.status.database_bytes = bytes,
+            ("etcd_mvcc_db_total_size_in_use_in_bytes", _) => self.status.used_bytes = bytes,
             (_, Some(version)) => self.status.version = version.into(),
             _ => {}
         }

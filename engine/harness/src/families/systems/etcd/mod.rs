@@ -13,7 +13,8 @@ use std::process::Command;
 
 use quorumbench_protocols::{Feature, SettingError};
 
-use crate::registry::{Card, OwnSetting, SYSTEM_SETTINGS, SettingForm, SystemCard, flattened};
+use crate::registry::{CLIENT_SETTINGS, Card, OwnSetting, SYSTEM_SETTINGS, SettingForm, SystemCard, flattened};
+use crate::spec::routing::Routing;
 use crate::systems::memory::{MemoryCost, MemoryModel};
 use crate::systems::{MemberPlan, System, SystemSession, SystemSettings};
 use login::NOBODY;
@@ -22,7 +23,7 @@ use session::EtcdSession;
 
 pub(super) static CARD: Card = Card {
     features: &[Feature::IndexReads, Feature::FollowerReads, Feature::StaleReads, Feature::Transfer],
-    settings: flattened!(OwnSetting, [&SYSTEM_SETTINGS, &SETTINGS]),
+    settings: flattened!(OwnSetting, [&SYSTEM_SETTINGS, &CLIENT_SETTINGS, &SETTINGS]),
     differences: Some("a whole service, which also speaks gRPC and keeps revisions in a database"),
     ..Card::of_system(
         "etcd",
@@ -35,6 +36,7 @@ pub(super) static CARD: Card = Card {
             tells_value_limit: true,
             has_versions: true,
             has_watches: true,
+            routing: Some(Routing::RoundRobin),
             memory: MEMORY,
             limit_questions: &[metrics::question],
             removal: Some("etcdctl del --prefix ROOT/"),
@@ -54,7 +56,12 @@ const MEMORY: MemoryModel = MemoryModel {
 };
 
 const SETTINGS: [OwnSetting; 7] = [
-    OwnSetting::new("ca", SettingForm::Path, "auto", "the CA certificate that verifies the endpoints; auto for no TLS"),
+    OwnSetting::new(
+        "ca",
+        SettingForm::Path,
+        "auto",
+        "the CA certificate that verifies the endpoints; auto for this machine's authorities with https, and for no TLS without",
+    ),
     OwnSetting::new("cert", SettingForm::Path, "auto", "the client's certificate; auto for none"),
     OwnSetting::new("key", SettingForm::Path, "auto", "the private key of the client's certificate; auto for none"),
     OwnSetting::new(
@@ -96,7 +103,9 @@ impl System for Etcd {
     }
 
     fn session(&self, settings: &SystemSettings) -> Box<dyn SystemSession> {
-        Box::new(EtcdSession::new(&settings.origin, &settings.root, login(&settings.own).unwrap_or_default()))
+        let mut session = EtcdSession::new(&settings.origin, &settings.root, login(&settings.own).unwrap_or_default());
+        session.waits_for_leader = settings.waits_for_leader;
+        Box::new(session)
     }
 
     fn accepts(&self, settings: &SystemSettings) -> Result<(), SettingError> {

@@ -29,6 +29,8 @@ pub(super) struct EtcdSession {
     is_denied: bool,
     /// Set once the member has sent anything. A member that is still starting accepts connections, and stays silent.
     is_heard: bool,
+    /// True to let requests wait at a member without a leader, as etcd's client does by default.
+    pub(super) waits_for_leader: bool,
     answers: Vec<((u64, EtcdMethod), GrpcAnswer)>,
 }
 
@@ -73,6 +75,7 @@ impl EtcdSession {
             is_learner: false,
             is_denied: false,
             is_heard: false,
+            waits_for_leader: false,
             answers: Vec::new(),
         };
         session.log_in();
@@ -90,7 +93,8 @@ impl EtcdSession {
     /// Begins a call. If it `needs_leader`, a member without one refuses it at once, and not after a time-out.
     fn call(&mut self, id: u64, method: EtcdMethod, needs_leader: bool, message: &impl Message) {
         let token = self.token.clone().map(|token| (HeaderName::from_static("token"), token));
-        let leader = needs_leader.then(|| (HeaderName::from_static("hasleader"), HeaderValue::from_static("true")));
+        let leader = (needs_leader && !self.waits_for_leader)
+            .then(|| (HeaderName::from_static("hasleader"), HeaderValue::from_static("true")));
         let replies = if method == EtcdMethod::Watch { Replies::Stream } else { Replies::One };
         self.grpc.call(
             (id, method),
@@ -196,8 +200,13 @@ impl SystemSession for EtcdSession {
             }
             SystemRequest::Watch(prefix, start_revision) => {
                 // Kubernetes asks for the former value too.
-                let create_request =
-                    WatchCreateRequest { key: prefix.into(), range_end: end_of(prefix), start_revision, prev_kv: true };
+                let create_request = WatchCreateRequest {
+                    key: prefix.into(),
+                    range_end: end_of(prefix),
+                    start_revision,
+                    prev_kv: true,
+                    fragment: true,
+                };
                 self.call(id, EtcdMethod::Watch, true, &WatchRequest { create_request });
             }
             SystemRequest::HandOver(target_id) => {
@@ -278,6 +287,7 @@ fn reply_to(method: EtcdMethod, message: Bytes) -> Result<SystemReply, prost::De
                 cluster_id: status.header.cluster_id,
                 is_learner: status.is_learner,
                 database_bytes: Some(status.db_size),
+                used_bytes: (status.db_size_in_use > 0).then_some(status.db_size_in_use),
                 quota_bytes: (status.db_size_quota != 0).then_some(status.db_size_quota.cast_unsigned()),
                 ..MemberStatus::default()
             })

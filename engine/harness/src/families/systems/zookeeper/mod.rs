@@ -12,12 +12,14 @@ use std::time::Duration;
 
 use quorumbench_protocols::{Feature, SettingError};
 
-use crate::registry::{Card, SystemCard};
+use crate::registry::{CLIENT_SETTINGS, Card, OwnSetting, SYSTEM_SETTINGS, SystemCard, flattened};
+use crate::spec::routing::Routing;
 use crate::systems::{MemberPlan, System, SystemSession, SystemSettings};
 
 pub(super) static CARD: Card = Card {
     features: &[Feature::IndexReads, Feature::SyncedReads, Feature::StaleReads],
     elects_on_disconnect: true,
+    settings: flattened!(OwnSetting, [&SYSTEM_SETTINGS, &CLIENT_SETTINGS]),
     differences: Some("a whole service, which also keeps sessions and a tree of nodes, in a JVM"),
     ..Card::of_system(
         "zookeeper",
@@ -27,6 +29,7 @@ pub(super) static CARD: Card = Card {
             // A request has less than 1 MiB (`jute.maxbuffer`).
             max_value_bytes: 1023 << 10,
             needs_keys: true,
+            routing: Some(Routing::Sessions),
             has_versions: true,
             // The JVM compiles the path of a write meanwhile.
             warm_up_writes: 20_000,

@@ -47,8 +47,9 @@ impl Evidence<'_> {
         let rank = |&(id, share): &(usize, f64)| {
             share + if self.measured.nodes.each[id].role == NodeRole::Leader { 0.02 } else { 0.0 }
         };
-        let (id, share) =
-            needed.max_by(|a, b| rank(a).total_cmp(&rank(b))).filter(|_| !self.point.cluster.protocol.is_system())?;
+        let (id, share) = needed
+            .max_by(|a, b| rank(a).total_cmp(&rank(b)))
+            .filter(|_| self.point.cluster.protocol.card().has_one_thread)?;
         let name = match self.measured.nodes.each[id].role {
             NodeRole::Leader => "the leader's CPU".into(),
             _ => format!("a {}'s CPU", self.role_name(id)),
@@ -85,13 +86,13 @@ impl Evidence<'_> {
 
     pub(super) fn cores(&self) -> Option<Bottleneck> {
         let outcome = &self.measured.outcome;
-        let is_system = self.point.cluster.protocol.is_system();
-        let is_shared = self.point.nodes() > outcome.cores || is_system && !self.point.is_attached();
+        let has_one_thread = self.point.cluster.protocol.card().has_one_thread;
+        let is_shared = self.point.nodes() > outcome.cores || !has_one_thread && self.point.started_replicas() > 0;
         let is_placed = self.point.cluster.placement == Placement::Hosts;
         let polling_ns = outcome.replicas.counters.polling_cpu_ns + outcome.clients.counters.polling_cpu_ns;
         let busy = self.cores_busy();
         let taken = outcome.interference.map_or(0.0, |taken| taken.others_share + taken.stolen_share);
-        let needed = self.nodes().filter(|(_, node)| node.role != NodeRole::Follower && !is_system);
+        let needed = self.nodes().filter(|(_, node)| node.role != NodeRole::Follower && has_one_thread);
         let runnable = needed.map(|(_, node)| node.unstored.runnable).fold(0.0, f64::max);
         // Threads that poll for long have time to spare, although others wait for their cores meanwhile.
         let is_scarce = 4 * polling_ns < outcome.process_cpu_ns || outcome.shared_threads(self.point).is_some();

@@ -1,0 +1,97 @@
+//! The results that only a running cluster has: each member's service, each election, and each lost write.
+
+use std::collections::BTreeMap;
+
+use quorumbench_protocols::Nanos;
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use crate::cluster::{FaultReport, RecordedOperation, SystemReport};
+use crate::results::Percentiles;
+use crate::sorting::InsertAll;
+
+/// The requests that one endpoint got in the window. Each retry is a request.
+#[derive(Serialize, JsonSchema)]
+pub(super) struct MemberLine {
+    /// Times from sending a request until its response or its failure.
+    response_ns: Percentiles,
+    /// Requests that failed, or lost their connection.
+    errors: u64,
+    /// The longest time in which commands for this member waited and none succeeded; 0 below 100 ms.
+    downtime_ns: u64,
+    /// The total time in which it did not respond to requests for its status.
+    unreachable_ns: u64,
+}
+
+/// An election after the start of the window.
+#[derive(Serialize, JsonSchema)]
+pub(super) struct ElectionLine<'a> {
+    /// The time at which the run learned of it, from the start of the window.
+    at_ns: i64,
+    term: u64,
+    /// The new leader's endpoint; null if it has none of its own.
+    leader: Option<&'a str>,
+}
+
+/// An acknowledged write that was missing at the end.
+#[derive(Serialize, JsonSchema)]
+pub(super) struct LostWrite {
+    key: u64,
+    /// The time of its acknowledgement, from the start of the window; negative for an earlier write.
+    pub(super) at_ns: i64,
+    /// The revision or version that the acknowledgement had.
+    version: Option<u64>,
+}
+
+pub(super) fn members(report: &SystemReport) -> BTreeMap<&str, MemberLine> {
+    let Some(window) = report.window else { return BTreeMap::new() };
+    let lines = report.by_member.requests.iter().enumerate().map(|(endpoint, requests)| {
+        let waits = report.by_member.waits.iter().filter(|wait| wait.endpoint == endpoint);
+        let absences = report.absences.iter().filter(|absence| absence.endpoint == endpoint);
+        MemberLine {
+            response_ns: Percentiles::from(&requests.latencies),
+            errors: requests.errors,
+            downtime_ns: waits.map(|wait| window.overlap_ns(wait.during.start, wait.during.end)).max().unwrap_or(0),
+            unreachable_ns: absences
+                .map(|absence| window.overlap_ns(absence.from, absence.until.unwrap_or(Nanos::NEVER)))
+                .sum(),
+        }
+    });
+    report.endpoints.iter().map(String::as_str).zip(lines).insert_all()
+}
+
+pub(super) fn elections(report: &SystemReport) -> Vec<ElectionLine<'_>> {
+    let lines = report.elections.iter().skip(1).map(|election| ElectionLine {
+        at_ns: since_start(report, election.at.0),
+        term: election.term,
+        leader: election.leader.map(|leader| report.endpoints[leader].as_str()),
+    });
+    lines.filter(|line| line.at_ns >= 0).collect()
+}
+
+pub(super) fn lost_writes(report: &SystemReport, writes: &[RecordedOperation]) -> Vec<LostWrite> {
+    let lost = writes.iter().map(|write| LostWrite {
+        key: write.key,
+        at_ns: since_start(report, write.answered_ns.unwrap_or(write.sent_ns)),
+        version: write.version,
+    });
+    lost.collect()
+}
+
+/// Counts each lost write for the first fault whose downtime ended after it, or else for the last fault.
+pub(super) fn lost_by_fault(lost: &[LostWrite], faults: &[FaultReport]) -> Vec<Option<u64>> {
+    let mut counts = vec![0; faults.len()];
+    for write in lost {
+        let next = faults
+            .iter()
+            .position(|fault| fault.at_ns.unwrap_or(0) + fault.gap_ns.unwrap_or(0).cast_signed() > write.at_ns);
+        if let Some(index) = next.or(faults.len().checked_sub(1)) {
+            counts[index] += 1;
+        }
+    }
+    counts.into_iter().map(Some).collect()
+}
+
+fn since_start(report: &SystemReport, at_ns: u64) -> i64 {
+    at_ns.cast_signed() - report.window.map_or(0, |window| window.from.0.cast_signed())
+}
