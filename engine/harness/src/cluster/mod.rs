@@ -507,8 +507,9 @@ fn conduct(
             return Err(DriveError::Stuck { waited: PATIENCE });
         }
         let again_at = plan.next_at(now).min(if now < give_up_at { give_up_at } else { Nanos::NEVER });
-        // Commands that a stopped load has not sent get no response, however long a paced point would wait.
-        let is_abandoned = cluster.load_stopped_at().is_some_and(|at| now > at + 2 * drain_limit_ns(point));
+        // The clients of a paced point would wait for their last responses until its duration is over.
+        let is_stopped = interrupted.load(Ordering::Relaxed) || cluster.load_stopped_at().is_some();
+        let is_abandoned = keeps_results && is_stopped && now > window.until + 2 * drain_limit_ns(point);
         Ok((cluster.control().clients_finished() < clients && !is_abandoned).then_some(again_at))
     })?;
     Ok(Conducted { machine, window_closed, plan, is_cut_short })

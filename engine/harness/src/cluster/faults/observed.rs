@@ -64,16 +64,14 @@ pub(in crate::cluster) fn of(
         }
     }
     incidents.shared_sort_by_key(|incident| incident.at_ns);
-    let (mut faults, others): (Vec<_>, Vec<_>) = incidents.into_iter().partition(Incident::is_fault);
+    let min_stall_ns = min_stall_ns(system);
+    let (mut faults, others): (Vec<_>, Vec<_>) =
+        incidents.into_iter().partition(|incident| incident.is_fault(min_stall_ns));
     if !system.proxies.is_empty() {
         faults.dedup_by(|later, earlier| earlier.absorb_behind_proxy(later));
     }
     for other in others {
-        let is_side_effect = faults.iter().any(|fault| {
-            fault.length_ns() >= other.length_ns()
-                && fault.sightings.iter().any(|&sighting| other.explains(sighting, LATE_NS))
-        });
-        if !is_side_effect {
+        if !faults.iter().any(|fault| fault.has_side_effect(&other)) {
             timeline.other_outages.extend(other.outage);
         }
     }
@@ -88,6 +86,13 @@ pub(in crate::cluster) fn of(
         });
     }
     reports
+}
+
+/// Returns the shortest wait for one member that is a stall. In an overloaded cluster, all members make their commands wait.
+fn min_stall_ns(system: &SystemReport) -> u64 {
+    let used = system.by_member.requests.iter().filter(|requests| !requests.latencies.is_empty());
+    let best_median_ns = used.map(|requests| requests.latencies.value_at_quantile(0.5)).min();
+    MIN_STALL_NS.max(10 * best_median_ns.unwrap_or(0))
 }
 
 fn sightings(system: &SystemReport, window: Window) -> Vec<Sighting> {
@@ -184,8 +189,15 @@ impl Incident {
         (self.explains(sighting, EARLY_NS), if is_own { self.length_ns() } else { self.total_ns }, self.length_ns())
     }
 
-    fn is_fault(&self) -> bool {
-        !self.sightings.is_empty() || self.length_ns() >= MIN_STALL_NS.max(2 * self.total_ns)
+    /// Returns whether a shorter wait comes from this fault. While a member holds commands, each pause in the load looks like a wait.
+    fn has_side_effect(&self, other: &Self) -> bool {
+        let is_inside = (self.at_ns..self.at_ns + self.length_ns()).contains(&other.at_ns);
+        let is_near = self.sightings.iter().any(|&sighting| other.explains(sighting, LATE_NS));
+        self.length_ns() >= other.length_ns() && (is_inside || is_near)
+    }
+
+    fn is_fault(&self, min_stall_ns: u64) -> bool {
+        !self.sightings.is_empty() || self.length_ns() >= min_stall_ns.max(2 * self.total_ns)
     }
 
     /// Returns its report, with the commands that were repeated before `until`: a member may hold a lost write for seconds.

@@ -297,7 +297,7 @@ impl Gateway {
         if is_unknown && self.balancer.is_some() && !self.service.control.stopped() {
             self.tell(Request::Busy { sequence }.head(BALANCER));
             if !stream.is_read {
-                self.meter.records.unknown.push(request.sent_at);
+                self.meter.record_unknown(sequence, request.sent_at);
             }
         }
     }

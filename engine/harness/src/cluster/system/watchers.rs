@@ -94,7 +94,7 @@ impl Watcher {
     /// Watches at the members in turn, from that with this `index` on: one after the other as they fail.
     fn run(mut self, index: usize) -> WatcherReport {
         let mut turn = index;
-        let mut cause = "no member serves".to_owned();
+        let mut cause = "no member has confirmed it".to_owned();
         while !self.is_done() {
             self.watching_since = None;
             let serving: Vec<usize> = self.service.board.lock().serving().collect();

@@ -123,6 +123,11 @@ fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Fi
     if let Some(found) = &found {
         lost_writes = drill::lost_writes(report, &found.lost_writes);
         lost = drill::lost_by_fault(&lost_writes, &measured.outcome.faults);
+        if found.verdict == Some(Verdict::Unknown) {
+            warnings.push(format!(
+                "{UNCHECKED}: linearizability is undecided, because too many commands overlap on one key; use more keys"
+            ));
+        }
         violation = watch_violation.flatten();
         match judge(point, measured, found, &lost_writes) {
             Ok(warning) => warnings.extend(warning),
@@ -294,13 +299,7 @@ fn judge(
         );
     }
     match &found.verdict {
-        None => {}
-        Some(Verdict::Unknown) => {
-            return violated(
-                "linearizability",
-                "undecided, because too many commands overlap on one key; use more keys".into(),
-            );
-        }
+        None | Some(Verdict::Unknown) => {}
         Some(verdict) => return violated("linearizability", verdict.detail()),
     }
     let Some(first) = found.stale_reads.first() else { return Ok(None) };

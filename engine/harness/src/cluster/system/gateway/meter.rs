@@ -1,13 +1,16 @@
 //! One client's measurements by member: latencies, errors and downtime.
 
 use quorumbench_protocols::Nanos;
+use rustc_hash::FxHashSet;
 
 use crate::cluster::system::report::{MemberRecords, MemberRequests, MemberWait};
 
 pub(super) struct MemberMeter {
     /// The timers of each endpoint's writes and reads. A member without a leader still serves stale reads.
     timers: Vec<[DowntimeTimer; 2]>,
-    pub(super) records: MemberRecords,
+    records: MemberRecords,
+    /// The sequences of the writes that are recorded as unknown.
+    unknown: FxHashSet<u64>,
 }
 
 /// The writes, or the reads, that are routed to one endpoint.
@@ -30,7 +33,7 @@ impl MemberMeter {
     pub(super) fn new(endpoints: usize) -> Self {
         let records =
             MemberRecords { requests: vec![MemberRequests::default(); endpoints], ..MemberRecords::default() };
-        Self { timers: vec![Default::default(); endpoints], records }
+        Self { timers: vec![Default::default(); endpoints], records, unknown: FxHashSet::default() }
     }
 
     /// Counts a command that begins to wait. The prompt retry of a failed one continues its wait.
@@ -60,6 +63,13 @@ impl MemberMeter {
         let requests = &mut self.records.requests[endpoint];
         requests.latencies.saturating_record(latency_ns);
         requests.errors += u64::from(!has_succeeded);
+    }
+
+    /// Records a write with an unknown outcome once, however many of its retries fail.
+    pub(super) fn record_unknown(&mut self, sequence: u64, sent_at: Nanos) {
+        if self.unknown.insert(sequence) {
+            self.records.unknown.push(sent_at);
+        }
     }
 
     /// Ends all waits, and takes the records.
