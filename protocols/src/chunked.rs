@@ -48,6 +48,17 @@ impl<T: HasBytes> ChunkedQueue<T> {
         self.newest.items.push_back(item);
     }
 
+    /// Appends items in order.
+    #[inline(always)]
+    pub(crate) fn extend(&mut self, items: impl ExactSizeIterator<Item = T>) {
+        let before = self.newest.items.len();
+        if items.len() == 1 || before + items.len() > CHUNK_ITEMS {
+            return items.for_each(|item| self.push(item));
+        }
+        self.newest.items.extend(items);
+        self.newest.bytes += self.newest.items.range(before..).map(T::bytes).sum::<usize>();
+    }
+
     /// Removes the first `count` items, which must exist. Each call frees at most two chunks, so call it regularly.
     #[inline]
     pub fn remove_front(&mut self, mut count: usize) {
@@ -204,7 +215,7 @@ mod tests {
                 _ => {
                     let items = next..next + count.min(3 * CHUNK_ITEMS);
                     next = items.end;
-                    items.clone().for_each(|item| queue.push(item));
+                    queue.extend(items.clone());
                     model.extend(items);
                 }
             }

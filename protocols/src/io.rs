@@ -1,6 +1,8 @@
 //! The contract between a protocol and its driver.
 
+use std::collections::VecDeque;
 use std::ops::Range;
+use std::vec::Drain;
 
 use crate::feature::Feature;
 use crate::log::LogSize;
@@ -160,6 +162,16 @@ pub trait Protocol: Sized {
     fn counters(&self) -> Vec<(&'static str, u64)> {
         Vec::new()
     }
+
+    /// Steps any number of frames from the front, with the same result as [`step_frame`](Self::step_frame) for each. It leaves
+    /// frames that are malformed, or not the protocol's.
+    #[doc(hidden)]
+    fn step_frames(&mut self, _now: Nanos, _frames: &mut Drain<'_, Frame>, _out: &mut Outbox) {}
+
+    /// Steps any number of batches from the front, as far as there is room, with the same result as
+    /// [`step_batch`](Self::step_batch) for each.
+    #[doc(hidden)]
+    fn step_batches(&mut self, _now: Nanos, _batches: &mut VecDeque<Payload>, _out: &mut Outbox) {}
 
     /// Sets the time in which a built-in protocol counts for its [`notes`](Self::notes).
     #[doc(hidden)]

@@ -3,6 +3,7 @@
 
 use std::collections::VecDeque;
 
+use crate::burst::{Batches, Burst};
 use crate::io::{Config, Outbox, Record};
 use crate::mutant::{Mutant, Switch};
 use crate::wire::{Head, Lsn, Malformed, Payload, Slot, reject};
@@ -46,6 +47,22 @@ impl Journal {
         self.last += 1;
         out.record_slot(self.last, head, body);
         self.await_slot(slot, self.last);
+    }
+
+    /// Records a burst of slots, the first of which is `slot`.
+    #[inline(always)]
+    pub(crate) fn record_slots(&mut self, slot: Slot, burst: &Burst<'_, impl Batches>, out: &mut Outbox) {
+        let lsn = self.record_burst(burst, out);
+        self.unsynced.extend((0..burst.len).map(|index| (lsn + index as u64, slot + index as u64)));
+    }
+
+    /// Records a burst without awaiting its slots, and returns the number of its first record.
+    #[inline(always)]
+    pub(crate) fn record_burst(&mut self, burst: &Burst<'_, impl Batches>, out: &mut Outbox) -> Lsn {
+        let first = self.last + 1;
+        burst.record(first, out);
+        self.last += burst.len as u64;
+        first
     }
 
     /// Counts the log as durable up to `slot` once the record `lsn` is. A later slot must not be waiting already.

@@ -66,6 +66,7 @@
 //! # }
 //! ```
 
+mod burst;
 mod chains;
 #[doc(hidden)]
 pub mod chunked;

@@ -60,9 +60,10 @@ impl SlotLog {
     }
 
     /// Appends entries in order.
-    #[inline]
-    pub(crate) fn extend(&mut self, entries: impl Iterator<Item = Entry>) {
-        entries.for_each(|entry| _ = self.append(entry));
+    #[inline(always)]
+    pub(crate) fn extend(&mut self, entries: impl ExactSizeIterator<Item = Entry>) {
+        self.entries.extend(entries);
+        self.last_stamp = self.entries.last().map_or(self.trimmed_stamp, |entry| entry.stamp);
     }
 
     /// Removes everything after `slot`, because a newer leader wrote other entries there.
@@ -95,10 +96,11 @@ impl SlotLog {
         if *delivered < self.trimmed || *delivered >= upto.min(self.last()) {
             return;
         }
-        for run in self.runs(*delivered + 1, upto.min(self.last())) {
+        let mut slot = std::mem::replace(delivered, upto.min(self.last()));
+        for run in self.runs(slot + 1, *delivered) {
             for entry in run {
-                *delivered += 1;
-                machine.deliver(*delivered, entry.kind, &entry.body);
+                slot += 1;
+                machine.deliver(slot, entry.kind, &entry.body);
             }
         }
     }

@@ -8,6 +8,9 @@ pub struct Prng {
 }
 
 impl Prng {
+    /// The step of the state with each draw.
+    const GAMMA: u64 = 0x9e37_79b9_7f4a_7c15;
+
     /// Creates a generator from `seed`.
     pub const fn new(seed: u64) -> Self {
         Self { state: seed }
@@ -16,11 +19,16 @@ impl Prng {
     /// The next 64 bits.
     #[inline]
     pub const fn next_u64(&mut self) -> u64 {
-        self.state = self.state.wrapping_add(0x9e37_79b9_7f4a_7c15);
+        self.state = self.state.wrapping_add(Self::GAMMA);
         let mut z = self.state;
         z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
         z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
         z ^ (z >> 31)
+    }
+
+    /// Skips so many draws.
+    pub(crate) const fn skip(&mut self, draws: u64) {
+        self.state = self.state.wrapping_add(draws.wrapping_mul(Self::GAMMA));
     }
 
     /// A uniform number in `0..bound` (Lemire's multiplication; the bias is below `bound / 2^64`).

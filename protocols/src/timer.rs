@@ -91,6 +91,12 @@ impl ElectionTimer {
         self.at = now.later(self.shortest.saturating_add(self.prng.below(self.shortest)));
     }
 
+    /// Rearms the timer as so many frames would, so that a seed gives the same run whether or not they were a burst.
+    pub(crate) fn rearm_times(&mut self, now: Nanos, frames: usize) {
+        self.prng.skip(frames as u64 - 1);
+        self.rearm(now);
+    }
+
     /// Shortens the timeout after the leader's connection has closed. All followers see that at once, so each draws its own time
     /// around the [`election_delay`], or they would split the vote.
     pub(crate) fn hurry(&mut self, now: Nanos, heartbeat: u64) {

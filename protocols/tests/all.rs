@@ -1,6 +1,7 @@
 //! The tests that can share a process, because one program is built faster than one for each file. To run those of one file:
 //! `cargo test -p quorumbench-protocols --test all FILE::`.
 
+mod bursts;
 mod commit;
 mod crdt;
 mod database;

@@ -2,6 +2,10 @@
 //!
 //! There are no terms, elections or retransmissions: a lost frame or node stops it for ever.
 
+use std::collections::VecDeque;
+use std::vec::Drain;
+
+use crate::burst::{Batches, Burst, Steps};
 use crate::feature::Feature;
 use crate::io::{Config, Deliver, DeliveryKind, Input, Outbox, Protocol, Record, flush_halves};
 use crate::log::{Entry, LogSize, SlotLog};
@@ -9,7 +13,7 @@ use crate::quorum;
 use crate::reads;
 use crate::settings::{CommitNotice, SettingError, Settings};
 use crate::window::{Window, slots_sent};
-use crate::wire::{Head, Lsn, Malformed, Nanos, NodeId, Payload, PeerSet, Recipients, Slot};
+use crate::wire::{Frame, Head, Lsn, Malformed, Nanos, NodeId, Payload, PeerSet, Recipients, Slot};
 
 /// Node 0, or the configured first leader, sends each batch to all, and commits it once it is durable on a majority,
 /// the leader included. **A floor, not a protocol.**
@@ -53,6 +57,8 @@ impl Star {
     const MAX_LAG_WINDOWS: usize = Config::MAX_WINDOWS_BEHIND;
     /// `words`: slot, commit. The body is the batch.
     const PROPOSE: u8 = 1;
+    /// The difference between consecutive proposals of one turn.
+    const STEPS: Steps = [1, 0, 0, 0, 0, 0];
     /// `words`: the last durable slot.
     const ACKNOWLEDGE: u8 = 2;
     /// `words`: 0, commit.
@@ -82,6 +88,12 @@ impl Star {
     fn write(&mut self, head: Head, body: Payload, out: &mut Outbox) {
         out.record_slot(Lsn(self.log.last().0 + 1), head, &body);
         self.log.append(Entry { stamp: 0, kind: DeliveryKind::Batch, body });
+    }
+
+    #[inline(always)]
+    fn write_burst(&mut self, burst: Burst<'_, impl Batches>, out: &mut Outbox) {
+        burst.record(Lsn(self.log.last().0 + 1), out);
+        burst.append_to(&mut self.log, |_| 0);
     }
 
     #[inline(always)]
@@ -209,6 +221,31 @@ impl Protocol for Star {
     fn step_batch(&mut self, _now: Nanos, batch: Payload, out: &mut Outbox) -> Result<(), Malformed> {
         self.on_submit(batch, out);
         Ok(())
+    }
+
+    fn step_frames(&mut self, _now: Nanos, frames: &mut Drain<'_, Frame>, out: &mut Outbox) {
+        let is_next = |head: &Head, body: &Payload| {
+            !self.leads()
+                && head.is_plain(body, Self::PROPOSE, self.group, Some(self.leader))
+                && Slot(head.words[0]) == self.log.last() + 1
+        };
+        let Some(burst) = Burst::of_frames(frames, Self::STEPS, is_next) else { return };
+        let [_, commit, ..] = burst.head.words;
+        self.write_burst(burst, out);
+        self.greet_at = Nanos::NEVER;
+        self.committed = self.committed.max(Slot(commit)).min(self.log.last());
+    }
+
+    fn step_batches(&mut self, _now: Nanos, batches: &mut VecDeque<Payload>, out: &mut Outbox) {
+        let first = self.window.next();
+        let Some(burst) = Burst::of_batches(batches, self.room(), self.head(Self::PROPOSE, first), Self::STEPS) else {
+            return;
+        };
+        self.window.send_many(burst.len as u64);
+        self.announced = self.committed;
+        self.write_burst(burst, out);
+        let followers = self.voters.without(self.id);
+        self.log.send(first, self.log.last(), followers, out, |slot, _, _| self.head(Self::PROPOSE, slot));
     }
 
     fn flush(&mut self, now: Nanos, out: &mut Outbox) {

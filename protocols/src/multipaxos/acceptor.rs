@@ -5,7 +5,9 @@ use std::collections::VecDeque;
 
 use super::message::{Accept, Message, PROMISED, Promise, Report, Votes};
 use super::replica::Replica;
-use crate::io::Outbox;
+use crate::burst::{Batches, Burst};
+use crate::io::{DeliveryKind, Outbox};
+use crate::log::{Entry, SlotLog};
 use crate::mutant::Mutant;
 use crate::paxos::{Accepted, Ballot};
 use crate::wire::{Head, Lsn, Payload, Recipients, Slot};
@@ -16,6 +18,9 @@ pub(super) struct Acceptor {
     slots: VecDeque<Option<Held>>,
     /// The slot before the first one in `slots`.
     before: Slot,
+    /// All slots after this one hold a value of the ballot `newest`, so they need not be checked one by one.
+    mixed_until: Slot,
+    newest: Ballot,
     /// Slots to acknowledge under the promised ballot, each once its record is durable.
     due: VecDeque<Due>,
 }
@@ -57,14 +62,37 @@ impl Acceptor {
         slots.filter_map(|(slot, held)| Some((slot, &held.as_ref()?.accepted)))
     }
 
-    /// Removes up to `slots` slots from the front, because they were decided, and returns their values. Stops at the first
+    /// The values from `slot` on, which must be neither decided nor empty.
+    #[inline(always)]
+    pub(super) fn values_from(&self, slot: Slot) -> impl Iterator<Item = &Accepted> {
+        let slots = self.slots.range(slot.saturating_since(self.before + 1) as usize..);
+        slots.map(|held| &held.as_ref().expect("these slots hold values").accepted)
+    }
+
+    /// Moves up to `slots` slots from the front to the log, because they were decided, and returns how many. Stops at the first
     /// one that is empty or not accepted under `ballot`, if that is given.
     #[inline]
-    pub(super) fn take(&mut self, slots: u64, ballot: Option<Ballot>) -> impl ExactSizeIterator<Item = Accepted> {
-        let fits = |held: &Held| ballot.is_none_or(|ballot| held.accepted.ballot == ballot);
-        let len = self.slots.iter().take(slots as usize).take_while(|held| held.as_ref().is_some_and(fits)).count();
+    pub(super) fn move_to(&mut self, log: &mut SlotLog, slots: u64, ballot: Option<Ballot>) -> usize {
+        let fits = |accepted_under: Ballot| ballot.is_none_or(|ballot| accepted_under == ballot);
+        let mut len = self.slots.len().min(slots as usize);
+        if self.before < self.mixed_until || !fits(self.newest) {
+            let is_decided = |held: &&Option<Held>| held.as_ref().is_some_and(|held| fits(held.accepted.ballot));
+            len = self.slots.range(..len).take_while(is_decided).count();
+        }
+        // Entries are made from slices, which takes half as many instructions as draining a ring.
+        let (front, back) = self.slots.as_mut_slices();
+        let in_front = front.len().min(len);
+        for values in
+            [&mut front[..in_front], &mut back[..len - in_front]].into_iter().filter(|values| !values.is_empty())
+        {
+            log.extend(values.iter_mut().map(|held| {
+                let Accepted { ballot, kind, body } = held.take().expect("a decided slot holds a value").accepted;
+                Entry { stamp: ballot.word(), kind, body }
+            }));
+        }
+        self.slots.drain(..len);
         self.before += len as u64;
-        self.slots.drain(..len).map(|held| held.expect("every drained slot holds a value").accepted)
+        len
     }
 
     /// Removes the first slot, because it was decided, and returns the value accepted in it.
@@ -87,6 +115,7 @@ impl Acceptor {
     pub(super) fn put(&mut self, slot: Slot, accepted: Accepted, lsn: Lsn) {
         let at = (slot.0 - self.before.0 - 1) as usize;
         if at == self.slots.len() {
+            self.continue_with(accepted.ballot);
             self.slots.push_back(Some(Held { accepted, lsn }));
         } else {
             self.put_out_of_order(at, Held { accepted, lsn });
@@ -99,14 +128,24 @@ impl Acceptor {
             self.slots.resize_with(at + 1, || None);
         }
         self.slots[at] = Some(held);
+        self.mixed_until = self.next() - 1;
     }
 
-    /// Notes that `slot` is to be acknowledged once the record `lsn` is durable.
+    /// Notes that values of `ballot` are about to be appended.
     #[inline(always)]
-    fn owe(&mut self, lsn: Lsn, slot: Slot) {
+    fn continue_with(&mut self, ballot: Ballot) {
+        if ballot != self.newest {
+            self.newest = ballot;
+            self.mixed_until = self.next() - 1;
+        }
+    }
+
+    /// Notes that `len` slots from `slot` on are to be acknowledged once their records are durable, the first of which is `lsn`.
+    #[inline(always)]
+    fn owe(&mut self, lsn: Lsn, slot: Slot, len: u64) {
         match self.due.back_mut() {
-            Some(due) if (due.lsn + due.len, due.slot + due.len) == (lsn, slot) => due.len += 1,
-            _ => self.due.push_back(Due { lsn, slot, len: 1 }),
+            Some(due) if (due.lsn + due.len, due.slot + due.len) == (lsn, slot) => due.len += len,
+            _ => self.due.push_back(Due { lsn, slot, len }),
         }
     }
 
@@ -145,10 +184,10 @@ impl Replica {
     /// answers any later phase 1 that the slot is decided.
     pub(super) fn on_accept(&mut self, accept: &Accept, body: &Payload, out: &mut Outbox) {
         if accept.slot <= self.log.last() {
-            self.acceptor.owe(Lsn::ZERO, accept.slot);
+            self.acceptor.owe(Lsn::ZERO, accept.slot, 1);
         } else if self.acceptor.get(accept.slot).is_some_and(|held| held.ballot == accept.ballot) {
             let lsn = self.acceptor.lsn(accept.slot).unwrap_or(Lsn::ZERO);
-            self.acceptor.owe(lsn, accept.slot);
+            self.acceptor.owe(lsn, accept.slot, 1);
         } else if accept.slot.saturating_since(self.log.last()) <= self.most_ahead() {
             // Slots further ahead are dropped, as the network might have done: this node has to catch up first.
             let accepted = Accepted { ballot: accept.ballot, kind: accept.kind, body: body.clone() };
@@ -164,7 +203,27 @@ impl Replica {
         self.journal.record_slot(self.log.last(), head, &accepted.body, out);
         let lsn = self.journal.last();
         self.acceptor.put(slot, accepted, lsn);
-        self.acceptor.owe(lsn, slot);
+        self.acceptor.owe(lsn, slot, 1);
+    }
+
+    /// Accepts a burst under the promised ballot, in the slots after the last one accepted.
+    #[inline(always)]
+    pub(super) fn accept_burst(&mut self, mut burst: Burst<'_, impl Batches>, out: &mut Outbox) {
+        let lsn = self.journal.record_burst(&burst, out);
+        self.journal.await_slot(self.log.last(), lsn);
+        self.acceptor.owe(lsn, self.acceptor.next(), burst.len as u64);
+        let ballot = self.promised;
+        self.acceptor.continue_with(ballot);
+        self.acceptor.slots.extend((0..burst.len).map(move |index| {
+            let accepted = Accepted { ballot, kind: DeliveryKind::Batch, body: burst.take() };
+            Some(Held { accepted, lsn: lsn + index as u64 })
+        }));
+    }
+
+    /// The head under which the first batch of a burst is recorded.
+    pub(super) fn next_record_head(&self) -> Head {
+        let accepted = Accepted { ballot: self.promised, kind: DeliveryKind::Batch, body: Payload::EMPTY };
+        self.record_head(self.acceptor.next(), &accepted)
     }
 
     /// The head under which an accepted value is recorded: that of the accept which brings the value.
@@ -239,7 +298,7 @@ mod tests {
     fn a_run_of_slots_is_acknowledged_only_as_far_as_it_is_durable() {
         let mut acceptor = Acceptor::default();
         for (lsn, slot) in [(4, 1), (5, 2), (6, 3), (8, 4)] {
-            acceptor.owe(Lsn(lsn), Slot(slot));
+            acceptor.owe(Lsn(lsn), Slot(slot), 1);
         }
         let taken = [3, 5, 5, 9, 9, 9].map(|durable| acceptor.take_due(Lsn(durable)).map(|(from, to)| (from.0, to.0)));
         assert_eq!(taken, [None, Some((1, 2)), None, Some((3, 3)), Some((4, 4)), None]);

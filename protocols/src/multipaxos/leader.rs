@@ -1,11 +1,12 @@
 //! The leader: phase 2 for as many slots at once as the window allows (*Paxos Made Simple*, section 3; PMMC, figure 7).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 
 use super::commander::Commanders;
 use super::message::{Accept, Decided, Message, Votes};
 use super::replica::Replica;
+use crate::burst::Burst;
 use crate::handover::Handover;
 use crate::io::{DeliveryKind, Outbox, Transmit};
 use crate::mutant::Mutant;
@@ -14,7 +15,7 @@ use crate::quorum::{self, Recount};
 use crate::reads::{Granted, Lease, Reads};
 use crate::settings::CommitNotice;
 use crate::window::{MAX_WINDOWS_SENT, slots_sent};
-use crate::wire::{Nanos, NodeId, Payload, PeerSet, Recipients, Slot};
+use crate::wire::{Head, Nanos, NodeId, Payload, PeerSet, Recipients, Slot};
 
 #[derive(Clone, Debug)]
 pub(super) struct Leader {
@@ -132,6 +133,16 @@ impl Leader {
     pub(super) fn on_submit(&mut self, replica: &mut Replica, body: Payload, out: &mut Outbox) {
         if self.room(replica) > 0 {
             self.propose(replica, DeliveryKind::Batch, body, out);
+        }
+    }
+
+    pub(super) fn on_burst(&mut self, replica: &mut Replica, batches: &mut VecDeque<Payload>, out: &mut Outbox) {
+        if (self.ballot, self.commanders.next()) != (replica.promised, replica.acceptor.next()) {
+            return;
+        }
+        if let Some(burst) = Burst::of_batches(batches, self.room(replica), replica.next_record_head(), Accept::STEPS) {
+            self.commanders.propose_many(burst.len as u64);
+            replica.accept_burst(burst, out);
         }
     }
 
@@ -316,11 +327,30 @@ impl Leader {
         if to == replica.learners {
             withdraw_decided(out);
         }
-        for slot in (self.sent.0 + 1..=last.0).map(Slot) {
-            self.send(replica, slot, to, out);
+        if self.sent >= self.opened.max(replica.log.last()) && replica.acceptor.next() == last + 1 && !to.is_empty() {
+            self.send_undecided(replica, to, out);
+        } else {
+            (self.sent.0 + 1..=last.0).for_each(|slot| self.send(replica, Slot(slot), to, out));
         }
         self.sent = last;
         self.told = replica.log.last().min(last - 1);
+    }
+
+    /// Phase 2a for all new slots, in the usual case that they hold clients' batches and none is decided yet.
+    fn send_undecided(&self, replica: &Replica, to: PeerSet, out: &mut Outbox) {
+        let decided = replica.log.last();
+        let trim = replica.snapshots.agreed().min(decided);
+        let mut accept = Accept { ballot: self.ballot, slot: self.sent, decided, trim, kind: DeliveryKind::Batch };
+        out.transmits.extend(replica.acceptor.values_from(self.sent + 1).map(move |Accepted { body, .. }| {
+            accept.slot += 1;
+            let body_len = body.len() as u32;
+            let body = body.clone();
+            Transmit {
+                to: Recipients::Peers(to),
+                head: Head { body_len, ..accept.head(replica.group, replica.id) },
+                body,
+            }
+        }));
     }
 
     /// Phase 2a. The slot may be decided already, if this node's own disk was enough.

@@ -1,5 +1,6 @@
 //! The messages of Multi-Paxos, and their encoding in the six words of a head.
 
+use crate::burst::Steps;
 use crate::io::DeliveryKind;
 use crate::paxos::Ballot;
 use crate::transfer::Part;
@@ -228,6 +229,9 @@ impl Chunk {
 }
 
 impl Accept {
+    /// The difference between consecutive accepts of one flush: only the slot rises.
+    pub(super) const STEPS: Steps = [0, 1, 0, 0, 0, 0];
+
     #[inline]
     pub(super) fn head(&self, group: u16, from: NodeId) -> Head {
         let flags = u8::from(self.kind == DeliveryKind::Noop) * FLAG;

@@ -31,10 +31,14 @@ mod replica;
 mod scout;
 mod teacher;
 
+use std::collections::VecDeque;
+use std::vec::Drain;
+
 use self::leader::Leader;
 use self::message::{ACCEPT, Accept, Decided, Message};
 use self::replica::Replica;
 use self::scout::Scout;
+use crate::burst::Burst;
 use crate::feature::Feature;
 use crate::follower_reads::{FollowerReads, IndexRequest};
 use crate::io::{Config, Deliver, DeliveryKind, Input, Outbox, Protocol, Record, Refusal, Snapshot, flush_halves};
@@ -101,6 +105,22 @@ impl Follower {
         replica.timer.rearm(now);
         self.heard_at = now;
         replica.accept(slot, Accepted { ballot: replica.promised, kind: DeliveryKind::Batch, body }, out);
+        replica.hear(decided, trim);
+    }
+
+    /// Handles a burst of such accepts.
+    fn on_burst(&mut self, replica: &mut Replica, now: Nanos, frames: &mut Drain<'_, Frame>, out: &mut Outbox) {
+        let Some(mut burst) = Burst::of_frames(frames, Accept::STEPS, |head, body| self.is_next(replica, head, body))
+        else {
+            return;
+        };
+        let [_, first, decided, trim, ..] = burst.head.words.map(Slot);
+        let room = (replica.log.last() + replica.most_ahead() + 1).saturating_since(first);
+        burst.len = burst.len.min(room as usize);
+        burst.head = replica.next_record_head();
+        replica.timer.rearm_times(now, burst.len);
+        self.heard_at = now;
+        replica.accept_burst(burst, out);
         replica.hear(decided, trim);
     }
 
@@ -432,6 +452,18 @@ impl Protocol for MultiPaxos {
             leader.on_submit(&mut self.replica, batch, out);
         }
         Ok(())
+    }
+
+    fn step_frames(&mut self, now: Nanos, frames: &mut Drain<'_, Frame>, out: &mut Outbox) {
+        if let State::Follower(follower) = &mut self.state {
+            follower.on_burst(&mut self.replica, now, frames, out);
+        }
+    }
+
+    fn step_batches(&mut self, _now: Nanos, batches: &mut VecDeque<Payload>, out: &mut Outbox) {
+        if let State::Leader(leader) = &mut self.state {
+            leader.on_burst(&mut self.replica, batches, out);
+        }
     }
 
     fn flush(&mut self, now: Nanos, out: &mut Outbox) {

@@ -6,9 +6,9 @@ use super::message::Message;
 use super::teacher::Teacher;
 use crate::io::{Config, Outbox};
 use crate::journal::Journal;
-use crate::log::{Entry, SlotLog};
+use crate::log::SlotLog;
 use crate::mutant::Switch;
-use crate::paxos::{Accepted, Ballot};
+use crate::paxos::Ballot;
 use crate::quorum::Quorums;
 use crate::settings::CommitNotice;
 use crate::snapshots::Snapshots;
@@ -112,10 +112,7 @@ impl Replica {
         if slots == 0 {
             return 0;
         }
-        let values = self.acceptor.take(slots, ballot);
-        let decided = values.len();
-        self.log.extend(values.map(|Accepted { ballot, kind, body }| Entry { stamp: ballot.word(), kind, body }));
-        decided
+        self.acceptor.move_to(&mut self.log, slots, ballot)
     }
 
     pub(super) fn head(&self, message: Message) -> Head {

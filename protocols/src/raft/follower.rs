@@ -1,8 +1,11 @@
 //! The follower: writes the slots that its leader sends, and answers once in each flush.
 
+use std::vec::Drain;
+
 use super::membership::RaftMembers;
 use super::message::{APPEND, Accept, Append, Chunk, Message, Probe, Received, Reject};
 use super::replica::Replica;
+use crate::burst::Burst;
 use crate::io::Outbox;
 use crate::log::Entry;
 use crate::mutant::Mutant;
@@ -80,6 +83,26 @@ impl Follower {
         replica.timer.rearm(now);
         self.heard_at = now;
         self.matched = replica.write_batch(*head, body, out);
+        self.learn(replica, Slot(commit), Slot(trim));
+    }
+
+    /// Handles a burst of such appends.
+    pub(super) fn on_burst(
+        &mut self,
+        replica: &mut Replica,
+        now: Nanos,
+        frames: &mut Drain<'_, Frame>,
+        out: &mut Outbox,
+    ) {
+        let Some(burst) = Burst::of_frames(frames, Append::STEPS, |head, body| self.is_next(replica, head, body))
+        else {
+            return;
+        };
+        let [.., commit, trim] = burst.head.words;
+        replica.timer.rearm_times(now, burst.len);
+        self.heard_at = now;
+        replica.write_burst(burst, out);
+        self.matched = replica.log.last();
         self.learn(replica, Slot(commit), Slot(trim));
     }
 

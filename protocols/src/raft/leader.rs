@@ -1,9 +1,12 @@
 //! The leader: takes batches, sends them to its followers, and commits those that a majority holds.
 
+use std::collections::VecDeque;
+
 use super::membership::RaftMembers;
-use super::message::{Accept, Chunk, Message, Probe, Received, Reject};
+use super::message::{Accept, Append, Chunk, Message, Probe, Received, Reject};
 use super::progress::{AfterReject, Progress};
 use super::replica::Replica;
+use crate::burst::Burst;
 use crate::handover::Handover;
 use crate::io::{DeliveryKind, Outbox};
 use crate::log::Entry;
@@ -63,6 +66,17 @@ impl Leader {
     pub(super) fn on_submit(&self, replica: &mut Replica, body: Payload, out: &mut Outbox) {
         if self.room(replica) > 0 {
             replica.write_batch(next_head(replica, DeliveryKind::Batch), body, out);
+        }
+    }
+
+    pub(super) fn on_burst(&self, replica: &mut Replica, batches: &mut VecDeque<Payload>, out: &mut Outbox) {
+        // The first slot of a term has another previous term than those after it.
+        if replica.log.last_stamp() != replica.term {
+            return;
+        }
+        let head = next_head(replica, DeliveryKind::Batch);
+        if let Some(burst) = Burst::of_batches(batches, self.room(replica), head, Append::STEPS) {
+            replica.write_burst(burst, out);
         }
     }
 

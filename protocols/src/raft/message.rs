@@ -1,6 +1,7 @@
 //! Raft's messages, and their encoding in the six words of a head.
 
 use super::membership::RaftMembers;
+use crate::burst::Steps;
 use crate::io::DeliveryKind;
 use crate::transfer::Part;
 use crate::wire::{Frame, Head, Malformed, Slot, reject, within_reach};
@@ -219,6 +220,9 @@ impl Chunk {
 }
 
 impl Append {
+    /// The difference between consecutive appends of one flush: only the slot rises.
+    pub(super) const STEPS: Steps = [0, 1, 0, 0, 0, 0];
+
     #[inline]
     pub(super) fn head(&self) -> Head {
         let words = [self.term, self.slot.0, self.entry_term, self.prev_term, self.commit.0, self.trim.0];

@@ -24,6 +24,9 @@ mod reconfigure;
 mod replica;
 mod snapshot;
 
+use std::collections::VecDeque;
+use std::vec::Drain;
+
 use self::election::{Campaign, Stage};
 use self::follower::{Follower, contradicts};
 use self::leader::Leader;
@@ -408,6 +411,18 @@ impl Protocol for Raft {
             leader.on_submit(&mut self.replica, batch, out);
         }
         Ok(())
+    }
+
+    fn step_frames(&mut self, now: Nanos, frames: &mut Drain<'_, Frame>, out: &mut Outbox) {
+        if let State::Follower(follower) = &mut self.state {
+            follower.on_burst(&mut self.replica, now, frames, out);
+        }
+    }
+
+    fn step_batches(&mut self, _now: Nanos, batches: &mut VecDeque<Payload>, out: &mut Outbox) {
+        if let State::Leader(leader) = &self.state {
+            leader.on_burst(&mut self.replica, batches, out);
+        }
     }
 
     fn flush(&mut self, now: Nanos, out: &mut Outbox) {

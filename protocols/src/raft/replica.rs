@@ -2,6 +2,7 @@
 
 use super::membership::{Memberships, RaftMembers};
 use super::message::{Append, Candidacy, HARD_STATE, Message, NO_VOTE, SNAPSHOT};
+use crate::burst::{Batches, Burst};
 use crate::io::{Config, DeliveryKind, Outbox, Record};
 use crate::journal::Journal;
 use crate::log::{Entry, SlotLog};
@@ -224,6 +225,14 @@ impl Replica {
     pub(super) fn write_batch(&mut self, head: Head, body: Payload, out: &mut Outbox) -> Slot {
         self.journal.record_slot(self.log.last() + 1, head, &body, out);
         self.log.append(Entry { stamp: self.term, kind: DeliveryKind::Batch, body })
+    }
+
+    /// Writes a burst as the next slots of this term.
+    #[inline(always)]
+    pub(super) fn write_burst(&mut self, burst: Burst<'_, impl Batches>, out: &mut Outbox) {
+        self.journal.record_slots(self.log.last() + 1, &burst, out);
+        let term = self.term;
+        burst.append_to(&mut self.log, move |_| term);
     }
 
     /// Sends the vote once it is durable: it is a promise that must survive a crash (paper, section 5.2).

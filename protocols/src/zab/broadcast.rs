@@ -5,11 +5,15 @@
 //! Proposals are sent one by one, as batches arrive. Acknowledgements and COMMITs are cumulative, since channels keep
 //! order: a flush sends at most one of each. With [`CommitNotice::Piggyback`], a COMMIT waits for the next proposal or ping.
 
+use std::collections::VecDeque;
+use std::vec::Drain;
+
 use super::follower::{Follower, Stage};
 use super::leader::{Channel, Leader};
 use super::message::{Ack, Message, PROPOSE, Ping, Propose};
 use super::replica::Replica;
 use super::zxid::Zxid;
+use crate::burst::Burst;
 use crate::io::Outbox;
 use crate::mutant::Mutant;
 use crate::quorum;
@@ -39,6 +43,19 @@ impl Leader {
         let Some(zxid) = prev.next(self.epoch) else { return };
         let propose = Propose { epoch: self.epoch, slot, zxid, prev };
         replica.write(zxid, replica.journal.head(PROPOSE, propose.words()), body, out);
+    }
+
+    pub(super) fn on_burst(&self, replica: &mut Replica, batches: &mut VecDeque<Payload>, out: &mut Outbox) {
+        let prev = replica.last_zxid();
+        // The first zxid of an epoch is not the previous one plus 1.
+        if prev.epoch() != self.epoch {
+            return;
+        }
+        let propose = Propose { epoch: self.epoch, slot: replica.log.last() + 1, zxid: Zxid(prev.0 + 1), prev };
+        let head = replica.journal.head(PROPOSE, propose.words());
+        if let Some(burst) = Burst::of_batches(batches, self.room(replica), head, Propose::STEPS) {
+            replica.write_burst(burst, out);
+        }
     }
 
     pub(super) fn on_ack(
@@ -250,6 +267,24 @@ impl Follower {
         let [_, _, zxid, ..] = head.words;
         self.heard_at = now;
         replica.write(Zxid(zxid), *head, body, out);
+    }
+
+    /// Handles a burst of such proposals.
+    pub(super) fn on_burst(
+        &mut self,
+        replica: &mut Replica,
+        now: Nanos,
+        frames: &mut Drain<'_, Frame>,
+        out: &mut Outbox,
+    ) {
+        let Some(mut burst) = Burst::of_frames(frames, Propose::STEPS, |head, body| self.is_next(replica, head, body))
+        else {
+            return;
+        };
+        // The counter must not overflow into the epoch.
+        burst.len = burst.len.min(replica.last_zxid().room(replica.accepted) as usize);
+        self.heard_at = now;
+        replica.write_burst(burst, out);
     }
 
     /// Handles a transaction: the next one, or a duplicate.

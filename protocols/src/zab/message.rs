@@ -1,6 +1,7 @@
 //! Messages of ZAB, and their encoding in the six words of a head.
 
 use super::zxid::Zxid;
+use crate::burst::Steps;
 use crate::transfer::Part;
 use crate::wire::{Frame, Head, LIMIT, Malformed, NodeId, PeerSet, Slot, reject, within_reach};
 
@@ -282,6 +283,9 @@ impl Standing {
 }
 
 impl Propose {
+    /// The difference between consecutive proposals of one epoch: the slot and both zxids rise.
+    pub(super) const STEPS: Steps = [0, 1, 1, 1, 0, 0];
+
     pub(super) const fn words(&self) -> [u64; 6] {
         [self.epoch, self.slot.0, self.zxid.0, self.prev.0, 0, 0]
     }

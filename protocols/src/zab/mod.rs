@@ -30,6 +30,9 @@ mod replica;
 mod synchronization;
 mod zxid;
 
+use std::collections::VecDeque;
+use std::vec::Drain;
+
 use self::election::Election;
 use self::follower::Follower;
 use self::leader::Leader;
@@ -334,6 +337,18 @@ impl Protocol for Zab {
             leader.on_submit(&mut self.replica, batch, out);
         }
         Ok(())
+    }
+
+    fn step_frames(&mut self, now: Nanos, frames: &mut Drain<'_, Frame>, out: &mut Outbox) {
+        if let State::Following(follower) = &mut self.state {
+            follower.on_burst(&mut self.replica, now, frames, out);
+        }
+    }
+
+    fn step_batches(&mut self, _now: Nanos, batches: &mut VecDeque<Payload>, out: &mut Outbox) {
+        if let State::Leading(leader) = &self.state {
+            leader.on_burst(&mut self.replica, batches, out);
+        }
     }
 
     fn flush(&mut self, now: Nanos, out: &mut Outbox) {

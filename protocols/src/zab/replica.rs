@@ -2,6 +2,7 @@
 
 use super::message::{EPOCHS, Message, NOBODY, Notification, PROPOSE, Propose, Standing, Vote};
 use super::zxid::Zxid;
+use crate::burst::{Batches, Burst};
 use crate::io::{Config, DeliveryKind, Outbox};
 use crate::journal::Journal;
 use crate::log::{Entry, SlotLog};
@@ -150,6 +151,14 @@ impl Replica {
     pub(super) fn write(&mut self, zxid: Zxid, head: Head, body: Payload, out: &mut Outbox) {
         self.journal.record_slot(self.log.last() + 1, head, &body, out);
         self.log.append(Entry { stamp: zxid.0, kind: DeliveryKind::Batch, body });
+    }
+
+    /// Appends and records a burst of transactions that continue the epoch of the last one.
+    #[inline(always)]
+    pub(super) fn write_burst(&mut self, burst: Burst<'_, impl Batches>, out: &mut Outbox) {
+        self.journal.record_slots(self.log.last() + 1, &burst, out);
+        let first = self.last_zxid().0 + 1;
+        burst.append_to(&mut self.log, move |index| first + index);
     }
 
     /// The message that proposes a slot's transaction to a follower; `None` if the slot was trimmed.

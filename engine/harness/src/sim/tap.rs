@@ -1,5 +1,8 @@
 //! A wrapper through which the simulator sees all that a protocol takes and emits.
 
+use std::collections::VecDeque;
+use std::vec::Drain;
+
 use quorumbench_protocols::{
     Config, Delivery, Frame, Head, Input, LogSize, Malformed, Nanos, NodeId, Outbox, Payload, Protocol, Record, Slot,
     Transmit,
@@ -87,6 +90,21 @@ impl<P: Protocol> Protocol for Tap<P> {
             frames.unwrapped.push(frame.clone());
         }
         self.step(now, Input::Frame(&frame), out)
+    }
+
+    // Frames that must be watched one by one are left to `step_frame`.
+    fn step_frames(&mut self, now: Nanos, frames: &mut Drain<'_, Frame>, out: &mut Outbox) {
+        if self.contract.is_none() && self.frames.is_none() {
+            self.protocol.step_frames(now, frames, out);
+        }
+    }
+
+    fn step_batches(&mut self, now: Nanos, batches: &mut VecDeque<Payload>, out: &mut Outbox) {
+        if self.contract.is_none() {
+            let before = Lengths::of(out);
+            self.protocol.step_batches(now, batches, out);
+            self.observe(before, out);
+        }
     }
 
     fn flush(&mut self, now: Nanos, out: &mut Outbox) {
