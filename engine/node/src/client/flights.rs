@@ -1,8 +1,9 @@
 //! A client's batches in flight, in order of sequence.
 
 use std::collections::VecDeque;
+use std::ops::Range;
 
-use quorumbench_protocols::{Nanos, NodeId, Payload};
+use quorumbench_protocols::{Nanos, NodeId, Payload, Transmit};
 
 use crate::load::KvCommand;
 use crate::load::batch::{BatchHead, Commands};
@@ -44,6 +45,14 @@ pub(super) struct Flight {
     pub(super) copies: Copies,
     /// The index of the first command, counted over all commands of the client.
     first_command: u64,
+}
+
+/// Consecutive batches that were sent together and answered together.
+pub(super) struct Answered {
+    pub(super) sequences: Range<u64>,
+    pub(super) sent: Nanos,
+    /// The commands in all of them.
+    pub(super) commands: u64,
 }
 
 /// The copies sent of a batch, without redirects.
@@ -101,7 +110,39 @@ impl Flights {
         self.batches.push_back(Flight { first_command, ..flight });
     }
 
-    /// Adds the intended times of an open loop's commands in the last batch.
+    /// Adds the batches of some transmits, which leave together with the last batch and have as many commands.
+    #[inline]
+    pub(super) fn repeat_last(&mut self, transmits: &[Transmit], have_intended_times: bool) {
+        let Some(&Flight { commands, to, sent, retry_at, .. }) = self.batches.back() else { return };
+        let step = if have_intended_times { u64::from(commands) } else { 0 };
+        let mut next_command = self.intended_from + self.intended.len() as u64;
+        self.batches.extend(transmits.iter().map(move |transmit| {
+            let first_command = next_command;
+            next_command += step;
+            Flight { to, first_command, ..Flight::new(transmit.body.clone(), commands, false, sent, retry_at) }
+        }));
+    }
+
+    /// Marks the first of these batches as answered, and those directly after it that were sent with it. Returns `None` if it is
+    /// not in flight, or if `reads` is not its kind.
+    #[inline]
+    pub(super) fn answer(&mut self, sequences: &Range<u64>, reads: bool) -> Option<Answered> {
+        let start = sequences.start.checked_sub(self.settled)? as usize;
+        let Flight { sent, commands, .. } = *self.batches.get(start)?;
+        let end = self.batches.len().min((sequences.end - self.settled) as usize);
+        let mut batches = 0;
+        for flight in self.batches.range_mut(start..end) {
+            if flight.answered || (flight.sent, flight.commands, flight.reads) != (sent, commands, reads) {
+                break;
+            }
+            flight.answered = true;
+            batches += 1;
+        }
+        let sequences = sequences.start..sequences.start + batches;
+        (batches > 0).then_some(Answered { sequences, sent, commands: batches * u64::from(commands) })
+    }
+
+    /// Adds the intended times of an open loop's commands in the last batches.
     pub(super) fn add_intended(&mut self, intended: impl Iterator<Item = Nanos>) {
         self.intended.extend(intended);
     }

@@ -6,7 +6,7 @@ use std::ops::Range;
 use bytes::BytesMut;
 use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Payload, PeerSet, ReadMode, Recipients, Slot, Transmit};
 
-use super::flights::{Flight, Flights};
+use super::flights::{Answered, Flight, Flights};
 use super::liveness::Liveness;
 use super::retries::Retries;
 use super::route::Route;
@@ -19,10 +19,11 @@ use crate::load::planner::Planner;
 use crate::load::probe::{LeaderProbe, PING};
 use crate::load::request::{Request, WindowLoad};
 use crate::load::samples::BatchId;
-use crate::measure::{Recorder, Stream, Wait, WaitTimer};
+use crate::measure::{Stream, Wait, WaitTimer};
 use crate::replica::trace::digest;
 use crate::settings::OperationKind;
 
+mod bursts;
 mod kinds;
 mod planned;
 mod resending;
@@ -84,22 +85,6 @@ pub struct Lane {
     trace: Option<Box<ClientTrace>>,
     /// Timers of the batches for the log and of the reads without it, if the client keeps a timeline.
     waits: [WaitTimer; 2],
-}
-
-/// Commands of a closed loop that were sent together and answered together, to be recorded at once.
-#[derive(Default)]
-struct Answered {
-    sent: Nanos,
-    commands: u64,
-}
-
-impl Answered {
-    fn record(self, now: Nanos, recorder: &mut Recorder) {
-        if self.commands > 0 {
-            recorder.answered(now, self.sent, self.commands);
-            recorder.took(now, self.sent, self.sent, self.commands);
-        }
-    }
 }
 
 impl Lane {
@@ -392,73 +377,79 @@ impl Lane {
     fn on_answers(
         &mut self,
         now: Nanos,
-        sequences: Range<u64>,
+        mut sequences: Range<u64>,
         results: &Payload,
         slot: Option<Slot>,
         shared: &mut Shared,
     ) {
         let told = if self.trace.is_some() { digest(results) } else { 0 };
         let next = self.flights.next_sequence();
-        let is_open = self.flights.has_intended();
-        let mut run = Answered::default();
-        for sequence in sequences {
-            let Some(flight) = self.flights.get_mut(sequence) else { continue };
-            if flight.reads != slot.is_some() || std::mem::replace(&mut flight.answered, true) {
+        let reads = slot.is_some();
+        while !sequences.is_empty() {
+            let Some(answered) = self.flights.answer(&sequences, reads) else {
+                sequences.start += 1;
                 continue;
-            }
-            if slot.is_none() {
+            };
+            let Range { start, end } = answered.sequences;
+            sequences.start = end;
+            if !reads {
                 let last = self.progress.map_or(0, |(last, _)| last);
-                self.progress = Some((last.max(sequence), now));
+                self.progress = Some((last.max(end - 1), now));
             }
-            shared.in_flight -= flight.commands as usize;
-            let wait = self.waits[usize::from(flight.reads)].answered(now, flight.sent);
-            record_wait(self.group, flight.reads, wait, shared);
+            shared.in_flight -= answered.commands as usize;
+            let wait = self.waits[usize::from(reads)].answered(now, answered.sent, (end - start) as u32);
+            record_wait(self.group, reads, wait, shared);
             if let Some(trace) = &mut self.trace {
-                let asked = &mut trace.asked[sequence as usize];
-                (asked.answered_ns, asked.told, asked.overlapping) = (now.0, told, (next - sequence) as u32);
-                trace.served.extend(slot.map(|slot| Served { sequence, slot: slot.0 }));
-            }
-            match &mut shared.stage {
-                Stage::Searching => self.answered = true,
-                // The empty batches of the search were sent before the recorder existed; a workload records its own.
-                Stage::Loading { .. } if flight.commands == 0 => {}
-                Stage::Loading { .. } if shared.planner.is_some() => {
-                    self.backoff_ns = 2 * now.saturating_since(flight.sent);
-                    self.on_planned_answer(now, sequence, results, shared);
-                }
-                Stage::Loading { recorder, window, .. } => {
-                    let Flight { sent, held_ns, commands, .. } = *flight;
-                    self.backoff_ns = 2 * now.saturating_since(sent);
-                    if shared.keeps_fates {
-                        recorder.ended(now, shared.options.id, sent, commands, flight.ending());
-                    }
-                    if let Some(value_bytes) = shared.value_bytes {
-                        let (flights, group, results) = (&self.flights, self.group, Some(results));
-                        EndedBatch { flights, group, sequence, value_bytes, results }.record(now, recorder);
-                    }
-                    let id = self.id_of(sequence, &shared.options);
-                    if recorder.samples.takes(id) {
-                        recorder.samples.add_within(*window, now, id, self.flights.times(sequence, now));
-                    }
-                    if is_open {
-                        recorder.answered(now, sent, commands.into());
-                        let mut counted = 0;
-                        self.flights.each_intended(sequence, |intended, commands| {
-                            counted += recorder.responded(now, intended, sent, held_ns, commands);
-                        });
-                        recorder.served(now, sent, counted);
-                    } else if run.sent == sent {
-                        run.commands += u64::from(commands);
-                    } else {
-                        run.record(now, recorder);
-                        run = Answered { sent, commands: commands.into() };
-                    }
+                for sequence in start..end {
+                    let asked = &mut trace.asked[sequence as usize];
+                    (asked.answered_ns, asked.told, asked.overlapping) = (now.0, told, (next - sequence) as u32);
+                    trace.served.extend(slot.map(|slot| Served { sequence, slot: slot.0 }));
                 }
             }
+            self.answered |= matches!(shared.stage, Stage::Searching);
+            self.record_answers(now, answered, results, shared);
         }
-        if let Stage::Loading { recorder, .. } = &mut shared.stage {
-            run.record(now, recorder);
+    }
+
+    /// Records the latency of each command of the load.
+    #[inline(always)]
+    fn record_answers(&mut self, now: Nanos, answered: Answered, results: &Payload, shared: &mut Shared) {
+        let Answered { sequences, sent, commands } = answered;
+        let Stage::Loading { recorder, window, .. } = &mut shared.stage else { return };
+        // The empty batches of the search were sent before the recorder existed; a workload records its own.
+        if commands == 0 {
+            return;
         }
+        self.backoff_ns = 2 * now.saturating_since(sent);
+        if shared.planner.is_some() {
+            return sequences.for_each(|sequence| self.on_planned_answer(now, sequence, results, shared));
+        }
+        for sequence in sequences.clone() {
+            if shared.keeps_fates {
+                let flight = self.flights.get(sequence);
+                recorder.ended(now, shared.options.id, sent, flight.commands, flight.ending());
+            }
+            if let Some(value_bytes) = shared.value_bytes {
+                let (flights, group, results) = (&self.flights, self.group, Some(results));
+                EndedBatch { flights, group, sequence, value_bytes, results }.record(now, recorder);
+            }
+            let id = self.id_of(sequence, &shared.options);
+            if recorder.samples.takes(id) {
+                recorder.samples.add_within(*window, now, id, self.flights.times(sequence, now));
+            }
+        }
+        recorder.answered(now, sent, commands);
+        if !self.flights.has_intended() {
+            return recorder.took(now, sent, sent, commands);
+        }
+        let mut counted = 0;
+        for sequence in sequences {
+            let held_ns = self.flights.get(sequence).held_ns;
+            self.flights.each_intended(sequence, |intended, commands| {
+                counted += recorder.responded(now, intended, sent, held_ns, commands);
+            });
+        }
+        recorder.served(now, sent, counted);
     }
 }
 

@@ -14,16 +14,23 @@ impl Retries {
     /// Adds a batch.
     #[inline(always)]
     pub(super) fn add(&mut self, at: Nanos, sequence: u64) {
+        self.add_all(at, sequence..sequence + 1);
+    }
+
+    /// Adds consecutive batches.
+    #[inline(always)]
+    pub(super) fn add_all(&mut self, at: Nanos, sequences: Range<u64>) {
         match self.0.back_mut() {
-            Some((last, run)) if (*last, run.end) == (at, sequence) => run.end += 1,
-            _ => self.insert(at, sequence),
+            Some((last, run)) if (*last, run.end) == (at, sequences.start) => run.end = sequences.end,
+            _ if sequences.is_empty() => {}
+            _ => self.insert(at, sequences),
         }
     }
 
     /// Adds an entry. Most arrive in order of time and go to the end.
     #[inline(never)]
-    fn insert(&mut self, at: Nanos, sequence: u64) {
-        let entry = (at, sequence..sequence + 1);
+    fn insert(&mut self, at: Nanos, sequences: Range<u64>) {
+        let entry = (at, sequences);
         if self.0.back().is_none_or(|&(last, _)| last <= at) {
             self.0.push_back(entry);
         } else {

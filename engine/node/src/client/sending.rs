@@ -8,7 +8,9 @@ impl Client {
     /// Keeps a closed loop full.
     pub(super) fn send_freed(&mut self, now: Nanos) {
         if self.shared.options.linger.is_zero() {
-            while self.room() > 0 && self.send_next(now, self.room().min(self.shared.options.batch_commands)) {}
+            while self.room() > 0 && self.send_next(now, self.room().min(self.shared.options.batch_commands)) {
+                self.send_burst(now, self.room());
+            }
         } else {
             // A user's next command is due as soon as the last one has completed, so its latency includes the linger.
             self.due.extend(std::iter::repeat_n(now, self.room()));
@@ -50,6 +52,8 @@ impl Client {
                 self.plan(now, batch);
                 continue;
             }
+            // With several groups, they take turns batch by batch.
+            let batch = if linger == 0 && self.lanes.len() == 1 { self.due.len() } else { batch };
             self.shared.in_flight += batch;
             self.lanes[self.next].take_due(now, self.due.drain(..batch));
             self.next = (self.next + 1) % self.lanes.len();
@@ -61,6 +65,7 @@ impl Client {
                 if !if is_planned { self.send_planned(now, lane) } else { self.send_batch(now, lane, commands) } {
                     return;
                 }
+                self.send_burst(now, self.lanes[lane].due().len());
             }
         }
     }
@@ -100,6 +105,28 @@ impl Client {
         true
     }
 
+    /// Follows the batch that was just sent with as many full ones as these `commands` fill, if that is cheaper than one by one.
+    #[inline(always)]
+    fn send_burst(&mut self, now: Nanos, commands: usize) {
+        let Self { lanes, shared, pool, .. } = self;
+        let per_batch = shared.options.batch_commands;
+        if per_batch > MAX_BURST_BATCH_COMMANDS || self.reserve > MAX_BURST_BATCH_BYTES || commands < 2 * per_batch {
+            return;
+        }
+        // The batches of a burst have the same size and group.
+        if self.reserve >= shared.options.batch_bytes || shared.planner.is_some() {
+            return;
+        }
+        let ([lane], Some(chunk)) = (lanes.as_mut_slice(), &mut self.chunk) else { return };
+        let sent = lane.send_burst((commands / per_batch).min(chunk.capacity() / self.reserve), chunk, shared);
+        if let Some(full) = self.chunk.take_if(|chunk| chunk.capacity() < self.reserve) {
+            pool.give(full);
+        }
+        if let Stage::Loading { recorder, .. } = &mut shared.stage {
+            recorder.sent(now, sent as u64);
+        }
+    }
+
     /// Hands at most `most` new operations to the group that their keys pick, and returns it. In an open loop they are the first
     /// due ones.
     #[inline(never)]
@@ -133,6 +160,63 @@ impl Client {
             }
             if !has_passed {
                 return true;
+            }
+        }
+    }
+}
+
+/// The largest batch of a burst. Larger ones are written faster from a template, or share their bytes.
+const MAX_BURST_BATCH_COMMANDS: usize = 16;
+const MAX_BURST_BATCH_BYTES: usize = 4 << 10;
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use quorumbench_protocols::NodeId;
+
+    use super::*;
+    use crate::client::ClientOptions;
+    use crate::load::{CommandStream, Mix};
+    use crate::measure::Window;
+    use crate::settings::Keys;
+
+    const OUTSTANDING: usize = 4000;
+
+    fn client(mix: Mix, batch_commands: usize) -> Client {
+        let options = ClientOptions {
+            id: NodeId(3),
+            replicas: 3,
+            groups: 1,
+            batch_commands,
+            batch_bytes: 1 << 16,
+            linger: Duration::ZERO,
+            resend: Duration::from_secs(1),
+            in_flight_limit: OUTSTANDING,
+            reads: None,
+            anywhere: false,
+        };
+        let mut client = Client::new(options, CommandStream::new(mix, 1));
+        let window = Window { from: Nanos::ZERO, until: Nanos(10_000_000_000) };
+        client.start(Pace::Closed { outstanding: OUTSTANDING }, window, Nanos::NEVER);
+        client
+    }
+
+    #[test]
+    fn a_burst_is_sent_and_resent_as_single_batches_are() {
+        let kv = Mix::Kv { payload: 20, reads: 0.5, keys: Keys::Uniform { count: 100 } };
+        for (mix, commands) in [(Mix::Opaque { payload: 16 }, 1), (Mix::Opaque { payload: 0 }, 7), (kv, 1), (kv, 3)] {
+            let mut clients = [client(mix, commands), client(mix, commands)];
+            while clients[1].room() > 0 {
+                assert!(clients[1].send_next(Nanos(1), clients[1].room().min(commands)));
+            }
+            for now in [Nanos(1), Nanos(2_000_000_000)] {
+                let [together, singly] = clients.each_mut().map(|client| {
+                    client.turn(now);
+                    let sent: Vec<_> = client.transmits().drain(..).map(|it| (it.to, it.head, it.body)).collect();
+                    (sent, client.shared.in_flight, client.deadline())
+                });
+                assert!(!together.0.is_empty() && together == singly, "{mix:?} at {now}");
             }
         }
     }

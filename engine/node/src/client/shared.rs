@@ -18,6 +18,8 @@ pub struct Shared {
     pub full_batch: usize,
     pub stage: Stage,
     pub(super) transmits: Vec<Transmit>,
+    /// Buffer for the offsets at which the batches of a burst end.
+    pub(super) batch_ends: Vec<usize>,
     /// Commands in flight, including due ones that are assigned to a group.
     pub in_flight: usize,
     /// The earliest time at which a batch may have to be sent again.
@@ -64,6 +66,7 @@ impl Shared {
             full_batch,
             stage: Stage::Searching,
             transmits: Vec::new(),
+            batch_ends: Vec::new(),
             in_flight: 0,
             retry_at: Nanos::NEVER,
             keeps_fates: false,

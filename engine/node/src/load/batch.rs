@@ -59,20 +59,30 @@ impl BatchHead {
     /// far ahead of the answered batches, must follow an answered one, or has a sequence that none can follow.
     #[inline]
     pub fn read(body: &Payload) -> Option<Self> {
-        let head = match body {
-            Payload::Whole(bytes) => Self::read_from_prefix(bytes).ok()?.0,
-            Payload::Pieces(_) => Self::gather(body)?,
-        };
-        let most = (body.len().checked_sub(Self::BYTES)?) / Self::PREFIX;
-        let ahead = u64::from(head.unsettled);
-        let back = ahead < Self::MAX_AHEAD && ahead <= head.sequence && head.after <= head.unsettled;
-        (head.commands as usize <= most && back && head.sequence < u64::MAX).then_some(head)
+        match body {
+            Payload::Whole(bytes) => Self::read_contiguous(bytes),
+            Payload::Pieces(_) => Self::gather(body),
+        }
+    }
+
+    /// Parses the head of a batch in one piece, as [`read`](Self::read) does.
+    #[inline(always)]
+    pub(crate) fn read_contiguous(batch: &[u8]) -> Option<Self> {
+        let (head, commands) = Self::read_from_prefix(batch).ok()?;
+        head.is_valid(commands.len()).then_some(head)
     }
 
     #[cold]
     fn gather(body: &Payload) -> Option<Self> {
         let mut head = Self::default();
-        Reader::new(body).fill(head.as_mut_bytes()).then_some(head)
+        (Reader::new(body).fill(head.as_mut_bytes()) && head.is_valid(body.len() - Self::BYTES)).then_some(head)
+    }
+
+    #[inline(always)]
+    fn is_valid(&self, command_bytes: usize) -> bool {
+        let ahead = u64::from(self.unsettled);
+        let back = ahead < Self::MAX_AHEAD && ahead <= self.sequence && self.after <= self.unsettled;
+        self.commands as usize <= command_bytes / Self::PREFIX && back && self.sequence < u64::MAX
     }
 }
 

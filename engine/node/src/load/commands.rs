@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 
 use bytes::{BufMut, Bytes, BytesMut};
 use quorumbench_protocols::Prng;
+use zerocopy::IntoBytes;
 
 use super::batch::{BatchHead, Writer};
 use super::command::{DrawnCommand, FILLER};
@@ -136,6 +137,10 @@ impl CommandStream {
         self.reading
     }
 
+    pub(crate) fn has_reads_apart(&self) -> bool {
+        self.apart
+    }
+
     /// Share of batches that go through the log.
     pub(crate) fn logged_share(&self) -> f64 {
         match self.mix {
@@ -179,6 +184,37 @@ impl CommandStream {
             }
             writer.write_over(count, max_len, FILLER, |command| self.write_over(command));
         }
+    }
+
+    /// Appends so many `batches` that follow the one with the header `last`, and have as many commands. Adds the offset at which
+    /// each ends to `ends`.
+    pub(crate) fn write_batches(
+        &mut self,
+        last: BatchHead,
+        batches: usize,
+        chunk: &mut BytesMut,
+        ends: &mut Vec<usize>,
+    ) {
+        let commands = last.commands as usize;
+        let max_len = BatchHead::PREFIX + self.max_bytes();
+        let mut end = chunk.len();
+        chunk.resize(end + batches * (BatchHead::BYTES + commands * max_len), FILLER);
+        let bytes = &mut chunk[..];
+        let mut head = BatchHead { after: 1, ..last };
+        ends.extend((0..batches).map(|_| {
+            head.sequence += 1;
+            head.unsettled += 1;
+            bytes[end..][..BatchHead::BYTES].copy_from_slice(head.as_bytes());
+            end += BatchHead::BYTES;
+            for _ in 0..commands {
+                let (prefix, command) = bytes[end..][..max_len].split_at_mut(BatchHead::PREFIX);
+                let len = self.write_over(command);
+                prefix.copy_from_slice(&(len as u32).to_le_bytes());
+                end += BatchHead::PREFIX + len;
+            }
+            end
+        }));
+        chunk.truncate(end);
     }
 
     /// Appends the next command to `chunk`.

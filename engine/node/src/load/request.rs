@@ -47,7 +47,7 @@ pub enum Request {
 }
 
 impl Request {
-    const SUBMIT: u8 = Head::FIRST_FOREIGN_KIND;
+    pub(crate) const SUBMIT: u8 = Head::FIRST_FOREIGN_KIND;
     const APPLIED: u8 = Self::SUBMIT + 1;
     const REDIRECT: u8 = Self::SUBMIT + 2;
     const BUSY: u8 = Self::SUBMIT + 3;

@@ -42,10 +42,14 @@ pub(crate) struct WaitTimer {
 
 impl WaitTimer {
     pub(crate) fn sent(&mut self, now: Nanos) {
+        self.sent_all(now, 1);
+    }
+
+    pub(crate) fn sent_all(&mut self, now: Nanos, batches: u32) {
         if let Some(idle_since) = self.idle_since.take() {
             self.idle_ns = now.saturating_since(idle_since);
         }
-        self.in_flight += 1;
+        self.in_flight += batches;
         self.since.get_or_insert(now);
     }
 
@@ -55,13 +59,13 @@ impl WaitTimer {
         self.idle_ns = 0;
     }
 
-    /// Ends the current wait with the answer to a batch that was sent at `sent`. Returns the wait if it was long.
-    pub(crate) fn answered(&mut self, now: Nanos, sent: Nanos) -> Option<Range<Nanos>> {
+    /// Ends the current wait with the response to so many `batches`, which were sent at `sent`. Returns the wait if it was long.
+    pub(crate) fn answered(&mut self, now: Nanos, sent: Nanos, batches: u32) -> Option<Range<Nanos>> {
         let wait = self.long_wait(Nanos(now.0 - self.idle_ns));
         self.idle_ns = 0;
         let trip_ns = now.saturating_since(sent);
         self.shortest_trip_ns = Some(self.shortest_trip_ns.map_or(trip_ns, |shortest| shortest.min(trip_ns)));
-        self.in_flight = self.in_flight.saturating_sub(1);
+        self.in_flight = self.in_flight.saturating_sub(batches);
         self.since = (self.in_flight > 0).then_some(now);
         wait
     }
@@ -93,7 +97,7 @@ mod tests {
         let mut timer = WaitTimer::default();
         for at in [0, 1000] {
             timer.sent(ms(at));
-            assert_eq!(timer.answered(ms(at + 1), ms(at)), None);
+            assert_eq!(timer.answered(ms(at + 1), ms(at), 1), None);
         }
     }
 
@@ -102,15 +106,15 @@ mod tests {
         let mut timer = WaitTimer::default();
         timer.sent(ms(0));
         timer.sent(ms(1));
-        timer.answered(ms(2), ms(0));
-        assert_eq!(timer.answered(ms(300), ms(1)), Some(ms(2)..ms(300)));
+        timer.answered(ms(2), ms(0), 1);
+        assert_eq!(timer.answered(ms(300), ms(1), 1), Some(ms(2)..ms(300)));
     }
 
     #[test]
     fn a_round_trip_over_a_long_link_is_no_long_wait() {
         let mut timer = WaitTimer { shortest_trip_ns: Some(ms(100).0), ..WaitTimer::default() };
         timer.sent(ms(0));
-        assert_eq!(timer.answered(ms(150), ms(0)), None);
+        assert_eq!(timer.answered(ms(150), ms(0), 1), None);
     }
 
     #[test]
@@ -122,6 +126,6 @@ mod tests {
         }
         assert_eq!([400, 5000].map(|end| timer.unanswered(ms(end))), [Some(ms(0)..ms(400)), Some(ms(0)..ms(300))]);
         timer.sent(ms(3000));
-        assert_eq!(timer.answered(ms(3001), ms(3000)), Some(ms(0)..ms(301)));
+        assert_eq!(timer.answered(ms(3001), ms(3000), 1), Some(ms(0)..ms(301)));
     }
 }

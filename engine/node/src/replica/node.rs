@@ -7,18 +7,15 @@ use std::collections::BTreeMap;
 
 use quorumbench_protocols::mutant::Switch;
 use quorumbench_protocols::{
-    Change, Frame, Head, Input, Lsn, Nanos, NodeId, Outbox, Payload, Protocol, Record, Refusal, Slot, Transmit,
+    Change, Frame, Input, Lsn, Nanos, NodeId, Outbox, Protocol, Record, Refusal, Slot, Transmit,
 };
 
 use super::reconfiguration::Reconfiguration;
-use crate::load::batch::BatchHead;
-use crate::load::bundle;
 use crate::load::probe::LeaderProbe;
-use crate::load::request::Request;
 use crate::relays::Relaying;
 use crate::replica::machine::Machine;
 use crate::replica::rollback::UncommittedTail;
-use crate::replica::session::{Seen, Sessions};
+use crate::replica::session::Sessions;
 
 mod admission;
 mod answers;
@@ -28,6 +25,7 @@ mod budget;
 mod counters;
 mod durability;
 mod forwarding;
+mod intake;
 mod members;
 mod memory_log;
 mod probes;
@@ -38,6 +36,7 @@ mod shedding;
 mod snapshots;
 mod stages;
 mod stats;
+mod streak;
 mod trace;
 mod work;
 
@@ -56,6 +55,7 @@ pub use snapshots::SnapshotPolicy;
 use stages::StageTimer;
 pub use stages::{LeaderTimes, Leading};
 pub use stats::NodeStats;
+use streak::Streak;
 pub use work::TurnWork;
 
 // Former name.
@@ -119,10 +119,6 @@ pub struct Node<P, M> {
     timer: StageTimer,
     counters: OwnCounters,
 }
-
-/// The most batches that may wait for the window before clients are told "busy". Clients bound their commands in flight, so
-/// a correct client never sees this.
-const MAX_WAITING: usize = 1 << 17;
 
 impl<P: Protocol, M: Machine> Node<P, M> {
     /// Creates a replica without a disk, which takes snapshots only when the protocol asks for them.
@@ -426,124 +422,6 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         }
     }
 
-    #[inline(never)]
-    fn step_inbox(&mut self, now: Nanos) {
-        let mut inbox = std::mem::take(&mut self.inbox);
-        for Frame { head, body } in inbox.drain(..) {
-            if head.group != self.group {
-                self.stats.malformed += 1;
-            } else if head.kind < Head::FIRST_FOREIGN_KIND {
-                if self.protocol.step_frame(now, &head, body, &mut self.outbox).is_err() {
-                    self.stats.malformed += 1;
-                }
-            } else if self.forwarding.is_some() {
-                self.forward(Frame { head, body });
-            } else {
-                self.on_request(&head, body);
-            }
-        }
-        self.inbox = inbox;
-    }
-
-    /// Passes a frame on to the leader or a client, or handles it here.
-    #[inline(never)]
-    fn forward(&mut self, frame: Frame) {
-        let Some(forwarding) = &mut self.forwarding else { return };
-        if let Some(frame) = forwarding.receive(frame, self.protocol.leader(), &mut self.outbox) {
-            self.on_request(&frame.head, frame.body);
-        }
-    }
-
-    /// Handles a client's batch: answers it if it was applied before, otherwise queues it for the window.
-    #[inline(always)]
-    fn on_request(&mut self, frame: &Head, body: Payload) {
-        let request = Request::read(frame);
-        let batch = match request {
-            Some(Request::Submit | Request::Read { .. }) => {
-                BatchHead::read(&body).filter(|head| head.client == frame.from.0)
-            }
-            _ => None,
-        };
-        let Some(head) = batch else {
-            return self.on_probe(frame);
-        };
-        // No order is kept between batches if each replica proposes those it receives, or if some are turned away.
-        let head = if P::LEADERLESS || self.shedding.is_some() { BatchHead { after: 0, ..head } } else { head };
-        let (client, sequence) = (frame.from, head.sequence);
-        if let Some(Request::Read { mode, .. }) = request {
-            self.on_read(mode, sequence, Frame { head: *frame, body });
-            return;
-        }
-        if !self.leads() {
-            self.say(client, Request::Redirect { sequence, leader: self.protocol.leader() });
-            return;
-        }
-        if let Some(shedding) = &mut self.shedding
-            && shedding.refuses(self.turn_start.0, &head, self.service.admission.as_ref(), &self.service.sessions)
-        {
-            return self.say_busy(client, sequence);
-        }
-        self.on_received(&head);
-        let admission = self.service.admission.get_or_insert_default();
-        match self.service.sessions.seen(&head) {
-            Seen::New if self.service.waiting.len() + admission.early() >= MAX_WAITING => {
-                self.say_busy(client, sequence);
-            }
-            Seen::New if admission.take_next(&head) => self.service.waiting.push_back(body),
-            // A resent batch whose first copy is still in flight: that copy will be answered. Queueing both would fill a
-            // slow window with copies faster than it drains.
-            Seen::New if admission.has(&head) => {}
-            Seen::New => {
-                if let Some(missing) = admission.take(&head, body, &self.service.sessions, &mut self.service.waiting) {
-                    self.say(client, Request::Redirect { sequence: missing, leader: Some(self.id) });
-                }
-            }
-            Seen::Applied(results) => self.service.push_answer(&head, Some(results)),
-            Seen::Settled => {}
-        }
-    }
-
-    #[inline(never)]
-    fn admit(&mut self, now: Nanos) {
-        if self.batching.is_some() {
-            return self.admit_together(now);
-        }
-        while !self.service.waiting.is_empty() && self.protocol.room() > 0 {
-            let Some(batch) = self.service.waiting.pop_front() else { return };
-            self.timer.dequeued += 1;
-            if let Some(admission) = &mut self.service.admission {
-                admission.on_submitted(now, &batch);
-            }
-            if self.protocol.step_batch(now, batch, &mut self.outbox).is_err() {
-                self.stats.malformed += 1;
-            }
-        }
-    }
-
-    /// Fills the window with slots of several batches each.
-    #[inline(never)]
-    fn admit_together(&mut self, now: Nanos) {
-        while !self.service.waiting.is_empty()
-            && self.protocol.room() > 0
-            && let Some(count) = self.batching.as_mut().and_then(|it| it.take_slot(now, &self.service.waiting))
-        {
-            let waiting = &mut self.service.waiting;
-            self.timer.dequeued += count as u64;
-            if let Some(admission) = &mut self.service.admission {
-                admission.on_submitted(now, &waiting[0]);
-            }
-            let single = if count == 1 { waiting.pop_front() } else { None };
-            let slot = single.unwrap_or_else(|| bundle::join(waiting.drain(..count)));
-            self.step(now, Input::Submit(&slot));
-        }
-    }
-
-    /// The time until which a slot waits for more batches, if the window has room for it.
-    fn lingers_until(&self) -> Option<Nanos> {
-        let due_at = self.batching.as_ref()?.due_at()?;
-        (self.protocol.room() > 0).then_some(due_at)
-    }
-
     /// Without a disk, reports all written records as durable at once. They are kept only for a restart, because they
     /// are a second copy of the log.
     fn make_durable(&mut self, now: Nanos) {
@@ -574,6 +452,7 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         };
         let ((protocol, outbox), mut applier) = self.applier(now);
         protocol.end_flush(outbox, &mut applier);
+        applier.end_streak();
     }
 
     /// Divides the node into the source of deliveries and their receiver.
@@ -581,7 +460,20 @@ impl<P: Protocol, M: Machine> Node<P, M> {
     fn applier(&mut self, now: Nanos) -> ((&mut P, &mut Outbox), Applier<'_, M>) {
         let (id, leads) = (self.id, self.leads());
         let Self { protocol, outbox, service, stats, tail, .. } = self;
-        ((protocol, outbox), Applier { service, stats, tail, id, now, leads, is_leaderless: P::LEADERLESS })
+        (
+            (protocol, outbox),
+            Applier {
+                service,
+                stats,
+                tail,
+                id,
+                now,
+                leads,
+                is_leaderless: P::LEADERLESS,
+                streak: Streak::CLOSED,
+                max_streak_commands: 0,
+            },
+        )
     }
 }
 

@@ -34,6 +34,11 @@ impl UncommittedTail {
     }
 
     #[inline]
+    pub(super) fn is_empty(&self) -> bool {
+        self.batches.is_empty()
+    }
+
+    #[inline]
     pub(super) fn on_delivery(&mut self, delivered: Slot, kind: DeliveryKind, body: &Payload) {
         if !self.batches.is_empty() {
             self.settle(delivered, kind, body);

@@ -90,6 +90,21 @@ impl Sessions {
         is_next
     }
 
+    /// Returns the sequence from which on all of a client's batches are new.
+    #[inline(always)]
+    pub(super) fn new_from(&self, client: u32) -> u64 {
+        self.find(client).map_or(0, |at| self.clients[at].next.max(self.clients[at].settled))
+    }
+
+    /// Marks consecutive batches as applied, which directly follow the client's last one. It no longer awaits those below `settled`.
+    #[inline]
+    pub(super) fn mark_all(&mut self, client: u32, sequences: &Range<u64>, settled: u64) {
+        let session = self.open(client);
+        debug_assert_eq!(session.next, sequences.start);
+        session.settle(settled);
+        session.next = sequences.end;
+    }
+
     /// Returns the index of a client's session, or else the index to insert it at. Clients mostly have consecutive ids.
     #[inline(always)]
     fn find(&self, client: u32) -> Result<usize, usize> {

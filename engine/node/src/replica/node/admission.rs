@@ -13,6 +13,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use quorumbench_protocols::{Nanos, Payload};
 
+use super::streak::Streak;
 use crate::load::batch::BatchHead;
 use crate::replica::session::Sessions;
 
@@ -23,9 +24,9 @@ pub(super) struct Admission {
     taken: Sessions,
     /// Batches that arrived before their predecessor, by client and the predecessor's sequence.
     early: BTreeMap<(u32, u64), (BatchHead, Payload)>,
-    /// The batch whose time in the window is being measured: client, sequence and time of submission. One batch is timed at
+    /// The batch whose time in the window is being measured, and the time of its submission. One batch is timed at
     /// a time, as TCP traditionally times one segment (RFC 6298, section 3).
-    timed: Option<(u32, u64, Nanos)>,
+    timed: Option<(BatchHead, Nanos)>,
     /// Moving average of the time that a batch spends in the window.
     commit_ns: u64,
     /// The shortest such time of a batch with commands.
@@ -54,6 +55,21 @@ impl Admission {
     #[inline(always)]
     pub(super) fn take_next(&mut self, head: &BatchHead) -> bool {
         head.after <= 1 && self.early.is_empty() && self.taken.mark_next(head)
+    }
+
+    /// Accepts a streak that continues a batch which [`take_next`](Self::take_next) has just accepted.
+    pub(super) fn take_streak(&mut self, streak: &Streak) {
+        self.taken.mark_all(streak.client, &streak.sequences, streak.settled);
+    }
+
+    /// Notes that a streak was applied while no batch was early.
+    pub(super) fn on_streak_applied(&mut self, now: Nanos, streak: &Streak) {
+        if let Some((head, _)) = self.timed
+            && head.client == streak.client
+            && streak.sequences.contains(&head.sequence)
+        {
+            self.take_time(now, &head);
+        }
     }
 
     /// Appends a batch to `line`, followed by the early batches that continue it. If its predecessor was neither accepted
@@ -125,7 +141,7 @@ impl Admission {
         if self.timed.is_none()
             && let Some(head) = BatchHead::read(body)
         {
-            self.timed = Some((head.client, head.sequence, now));
+            self.timed = Some((head, now));
         }
     }
 
@@ -137,7 +153,7 @@ impl Admission {
     /// Stops the timer if this batch is the timed one. A single long time, as after a stall, changes the average little.
     #[inline]
     fn take_time(&mut self, now: Nanos, head: &BatchHead) {
-        if let Some((client, sequence, submitted)) = self.timed
+        if let Some((BatchHead { client, sequence, .. }, submitted)) = self.timed
             && (client, sequence) == (head.client, head.sequence)
         {
             self.stop_timer(now.saturating_since(submitted), head.commands);

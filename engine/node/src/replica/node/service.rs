@@ -11,6 +11,7 @@ use super::NodeStats;
 use super::admission::Admission;
 use super::backlog::{Backlog, split_sessions};
 use super::budget::TurnBudget;
+use super::streak::Streak;
 use super::trace::Tracer;
 use crate::load::batch::BatchHead;
 use crate::load::bundle;
@@ -100,7 +101,7 @@ impl<M> Service<M> {
     }
 }
 
-/// Takes the deliveries of one flush.
+/// Takes the deliveries of one flush. Call [`end_streak`](Self::end_streak) after the last.
 pub(super) struct Applier<'a, M> {
     pub(super) service: &'a mut Service<M>,
     pub(super) stats: &'a mut NodeStats,
@@ -109,21 +110,104 @@ pub(super) struct Applier<'a, M> {
     pub(super) now: Nanos,
     pub(super) leads: bool,
     pub(super) is_leaderless: bool,
+    /// The batches in the last slots, which only the state machine and the tracer have seen.
+    pub(super) streak: Streak,
+    /// The commands from which on the slots after the streak wait for the next turn.
+    pub(super) max_streak_commands: u64,
 }
 
 impl<M: Machine> Deliver for Applier<'_, M> {
     #[inline(always)]
     fn deliver(&mut self, slot: Slot, kind: DeliveryKind, body: &Payload) {
-        self.tail.on_delivery(slot, kind, body);
-        if kind == DeliveryKind::Snapshot || self.stats.commands >= self.service.defers_from {
-            self.defer(slot, kind, body);
+        if kind == DeliveryKind::Batch
+            && self.streak.commands < self.max_streak_commands
+            && let Some(head) = self.streak.try_add(body)
+        {
+            let service = &mut *self.service;
+            service.delivered = slot;
+            service.tracer.on_applied(slot, &head, body);
+            service.machine.apply_body(&head, body, &mut service.results);
+            if !service.results.is_empty() {
+                self.end_streak_with_results(head);
+            }
         } else {
-            self.apply_slot(slot, kind, body);
+            self.deliver_alone(slot, kind, body);
         }
     }
 }
 
 impl<M: Machine> Applier<'_, M> {
+    /// Updates the counters, the client's session and its response for the batches of the streak.
+    #[inline(always)]
+    pub(super) fn end_streak(&mut self) {
+        self.max_streak_commands = 0;
+        if self.streak.len() > 0 {
+            self.account_for_streak(self.streak.len());
+        }
+    }
+
+    /// Ends a streak whose last batch has results, and so needs a response of its own.
+    #[cold]
+    #[inline(never)]
+    fn end_streak_with_results(&mut self, last: BatchHead) {
+        self.account_for_streak(self.streak.len() - 1);
+        let results = self.service.results.split().freeze();
+        self.service.sessions.apply(&last, results.clone());
+        if self.leads {
+            self.service.push_answer(&last, Some(results));
+        }
+    }
+
+    /// Ends a streak that is not empty. So many of its first batches have no results.
+    #[inline(never)]
+    fn account_for_streak(&mut self, without_results: u64) {
+        let streak = std::mem::replace(&mut self.streak, Streak::CLOSED);
+        let service = &mut *self.service;
+        service.since.slots += streak.len();
+        service.since.bytes += streak.bytes;
+        self.stats.slots += streak.len();
+        self.stats.commands += streak.commands;
+        self.stats.applied += streak.commands;
+        service.sessions.mark_all(streak.client, &streak.sequences, streak.settled);
+        if let Some(admission) = &mut service.admission {
+            admission.on_streak_applied(self.now, &streak);
+        }
+        // The last response is that of the batch before the streak.
+        if self.leads
+            && let Some(answer) = service.answers.last_mut()
+        {
+            answer.batches += without_results;
+        }
+    }
+
+    /// Takes a delivery that continues no streak. One may begin after it.
+    #[inline(never)]
+    fn deliver_alone(&mut self, slot: Slot, kind: DeliveryKind, body: &Payload) {
+        self.end_streak();
+        self.tail.on_delivery(slot, kind, body);
+        if kind == DeliveryKind::Snapshot || self.stats.commands >= self.service.defers_from {
+            self.defer(slot, kind, body);
+        } else if let Some(head) = self.apply_slot(slot, kind, body)
+            && self.may_begin_streak(slot, &head)
+        {
+            self.streak = Streak::at(head.client, head.sequence + 1);
+            self.max_streak_commands = self.service.defers_from.saturating_sub(self.stats.commands);
+        }
+    }
+
+    /// Returns whether the client's batches after `last` would need nothing but the state machine and a shared response.
+    #[inline(always)]
+    fn may_begin_streak(&self, slot: Slot, last: &BatchHead) -> bool {
+        let service = &*self.service;
+        !self.is_leaderless
+            && slot >= service.counted
+            && self.tail.is_empty()
+            && service.sessions.new_from(last.client) == last.sequence + 1
+            && service.admission.as_ref().is_none_or(|admission| admission.early() == 0)
+            && !service.mutant.is(Mutant::Q7)
+            && !service.mutant.is(Mutant::R12a)
+    }
+
     /// Takes a delivery that may have to wait for a later turn, as all after it then must.
     #[cold]
     #[inline(never)]
@@ -141,16 +225,19 @@ impl<M: Machine> Applier<'_, M> {
         self.service.defers_from = if self.service.may_defer_any() { 0 } else { u64::MAX };
     }
 
+    /// Applies a slot. Returns the header of its only batch, if that was new and has no results.
     #[inline(always)]
-    fn apply_slot(&mut self, slot: Slot, kind: DeliveryKind, body: &Payload) {
+    fn apply_slot(&mut self, slot: Slot, kind: DeliveryKind, body: &Payload) -> Option<BatchHead> {
         self.service.delivered = slot;
         self.service.since.slots += 1;
-        if kind == DeliveryKind::Batch {
-            match BatchHead::read(body) {
-                Some(head) => self.apply(slot, head, body, true),
-                None => self.apply_bundle(slot, body),
-            }
+        if kind != DeliveryKind::Batch {
+            return None;
         }
+        let Some(head) = BatchHead::read(body) else {
+            self.apply_bundle(slot, body);
+            return None;
+        };
+        self.apply(slot, head, body, true).then_some(head)
     }
 
     #[inline(never)]
@@ -160,9 +247,9 @@ impl<M: Machine> Applier<'_, M> {
         }
     }
 
-    /// Applies a batch at most once, and answers it if its client still waits.
+    /// Applies a batch at most once, and answers it if its client still waits. Returns whether it was new and has no results.
     #[inline(always)]
-    fn apply(&mut self, slot: Slot, head: BatchHead, body: &Payload, is_first_of_slot: bool) {
+    fn apply(&mut self, slot: Slot, head: BatchHead, body: &Payload, is_first_of_slot: bool) -> bool {
         let service = &mut *self.service;
         let spoiled = (service.mutant.is(Mutant::Q7) && !self.leads).then(|| spoiled(body));
         let body = spoiled.as_ref().unwrap_or(body);
@@ -185,13 +272,15 @@ impl<M: Machine> Applier<'_, M> {
             results.inspect(|results| service.sessions.apply(&head, results.clone()))
         } else {
             self.stats.duplicates += 1;
-            let Seen::Applied(results) = service.sessions.seen(&head) else { return };
+            let Seen::Applied(results) = service.sessions.seen(&head) else { return false };
             Some(results)
         };
+        let is_plain = results.is_none();
         // A leader answers all batches it delivers. Without a leader, the replica that received the batch does.
         if self.leads && (!self.is_leaderless || service.admission.as_ref().is_some_and(|taken| taken.has(&head))) {
             service.push_answer(&head, results);
         }
+        is_plain
     }
 
     /// Begins to replace the state by the snapshot of `slot`, which includes all slots that wait.

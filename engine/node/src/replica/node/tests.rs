@@ -1,7 +1,8 @@
 //! A node in virtual time, running the floors: the smallest protocols there are.
 
 use super::*;
-use crate::load::batch::Writer;
+use crate::load::batch::{BatchHead, Writer};
+use crate::load::request::Request;
 use crate::replica::machine::{Kv, KvCommand, Null};
 use crate::settings::SnapshotBasis;
 use bytes::{Bytes, BytesMut};
@@ -9,7 +10,7 @@ use quorumbench_protocols::Recipients;
 use quorumbench_protocols::floors::{Echo, Star};
 use quorumbench_protocols::raft::Raft;
 use quorumbench_protocols::raft::membership::RaftMembers;
-use quorumbench_protocols::{Config, Deliver, DeliveryKind};
+use quorumbench_protocols::{Config, Deliver, DeliveryKind, Head, Payload};
 use std::sync::Arc;
 
 fn submit(client: u32, sequence: u64) -> Frame {
@@ -321,4 +322,57 @@ fn a_frame_of_another_group_is_malformed_and_answers_say_their_own() {
     node.turn(Nanos(1));
     assert_eq!((node.stats().malformed, node.stats().slots), (2, 0), "it waits for the ones before it");
     assert!(node.transmits().iter().all(|said| said.head.group == 4) && !node.transmits().is_empty());
+}
+
+/// Gives results for every seventh batch.
+#[derive(Default)]
+struct SomeResults(Vec<(u32, u64)>);
+
+impl Machine for SomeResults {
+    fn apply(&mut self, head: &BatchHead, _: crate::load::batch::Commands<'_>, results: &mut BytesMut) {
+        self.0.push((head.client, head.sequence));
+        if head.sequence.is_multiple_of(7) {
+            results.extend_from_slice(&head.sequence.to_le_bytes());
+        }
+    }
+
+    fn snapshot(&self, _: &mut BytesMut) {}
+
+    fn restore(&mut self, _: &[u8]) -> bool {
+        false
+    }
+}
+
+/// A batch in pieces joins no streak, so the second node takes each batch by itself.
+#[test]
+fn streaks_change_no_response_session_or_counter() {
+    let mut prng = quorumbench_protocols::Prng::new(1);
+    let config = Config { window: 16, ..Config::new(NodeId(0), 1) };
+    let mut nodes = [(); 2].map(|()| Node::<_, SomeResults>::new(NodeId(0), Star::new(&config, 1)));
+    let mut next = [0; 2];
+    for turn in 0..300 {
+        let mut frames = Vec::new();
+        for _ in 0..3 {
+            let client = prng.below(2) as usize;
+            // Some batches come again, and some before their predecessor.
+            let first = next[client] - next[client].min(prng.below(2) * prng.below(5));
+            next[client] += 1 + prng.below(12);
+            frames.extend((first..next[client]).map(|sequence| submit(3 + client as u32, sequence)));
+        }
+        let at = prng.below(frames.len() as u64) as usize;
+        frames.swap(at, at / 2);
+        let in_pieces = |frame: &Frame| Frame { head: frame.head, body: Payload::Pieces(frame.body.pieces().into()) };
+        nodes[1].inbox = frames.iter().map(in_pieces).collect();
+        nodes[0].inbox = frames;
+        let [together, singly] = nodes.each_mut().map(|node| {
+            node.max_commands_before_output = (turn % 3 == 0).then_some(9);
+            node.turn(Nanos(turn * 1000));
+            let mut sessions = BytesMut::new();
+            node.service.sessions.encode(&mut sessions);
+            let sent: Vec<_> = node.transmits().drain(..).map(|it| (it.to, it.head, it.body)).collect();
+            (sent, sessions, node.stats(), node.service.since, std::mem::take(&mut node.machine_mut().0))
+        });
+        assert_eq!(together, singly, "turn {turn}");
+    }
+    assert_eq!(nodes[0].stats().slots, next.iter().sum::<u64>());
 }

@@ -19,16 +19,22 @@ pub(super) struct Tracer {
 }
 
 impl Tracer {
+    #[inline]
     pub(super) fn is_on(&self) -> bool {
         self.trace.is_some()
     }
 
-    #[inline]
+    #[inline(always)]
     pub(super) fn on_applied(&mut self, slot: Slot, head: &BatchHead, body: &Payload) {
         if let Some(trace) = &mut self.trace {
-            let &BatchHead { client, sequence, commands, .. } = head;
-            trace.applied.push(Applied { slot: slot.0, sequence, client, commands, content: content(body) });
+            Self::add_applied(trace, slot, *head, body);
         }
+    }
+
+    #[inline(never)]
+    fn add_applied(trace: &mut ReplicaTrace, slot: Slot, head: BatchHead, body: &Payload) {
+        let BatchHead { client, sequence, commands, .. } = head;
+        trace.applied.push(Applied { slot: slot.0, sequence, client, commands, content: content(body) });
     }
 
     pub(super) fn on_restored(&mut self, before: Slot, upto: Slot) {

@@ -1,0 +1,60 @@
+//! Bursts: small, full batches that a client sends in one turn. Their recipient and their timers are worked out once.
+
+use bytes::BytesMut;
+use quorumbench_protocols::{Head, Payload, Recipients, Transmit};
+
+use super::Lane;
+use crate::client::Shared;
+use crate::client::flights::Flight;
+use crate::load::batch::BatchHead;
+use crate::load::request::Request;
+
+impl Lane {
+    /// Sends up to `max_batches` further batches like the one that was just sent for the log. The empty `chunk` has room for them.
+    /// Returns the number of their commands.
+    pub(in crate::client) fn send_burst(
+        &mut self,
+        max_batches: usize,
+        chunk: &mut BytesMut,
+        shared: &mut Shared,
+    ) -> usize {
+        // Each batch draws whether it bypasses the log.
+        if self.commands.has_reads_apart() {
+            return 0;
+        }
+        let batches = max_batches.min(BatchHead::MAX_AHEAD as usize - 1 - self.flights.len());
+        let first = self.flights.next_sequence();
+        let Flight { commands, to, sent, retry_at, .. } = *self.flights.get(first - 1);
+        let last = BatchHead::next(shared.options.id.0, first - 1, self.flights.settled(), None);
+        self.commands.write_batches(BatchHead { commands, ..last }, batches, chunk, &mut shared.batch_ends);
+        let bytes = chunk.split().freeze();
+
+        let head = Head { group: self.group, ..Request::Submit.head(shared.options.id) };
+        let before = shared.transmits.len();
+        let mut start = 0;
+        shared.transmits.extend(shared.batch_ends.drain(..).map(|end| {
+            let body = Payload::Whole(bytes.slice(start..end));
+            let body_len = (end - std::mem::replace(&mut start, end)) as u32;
+            Transmit { to: Recipients::One(to), head: Head { body_len, ..head }, body }
+        }));
+        let all_commands = batches * commands as usize;
+        self.flights.repeat_last(&shared.transmits[before..], !self.due.is_empty());
+        if self.due.is_empty() {
+            shared.in_flight += all_commands;
+        } else {
+            // Commands that were due already count as in flight.
+            self.flights.add_intended(self.due.drain(..all_commands));
+        }
+
+        let end = self.flights.next_sequence();
+        self.ordered = Some(end - 1);
+        self.retries.add_all(retry_at, first..end);
+        self.waits[0].sent_all(sent, batches as u32);
+        if let Some(trace) = &mut self.trace
+            && let Some(&asked) = trace.asked.last()
+        {
+            trace.asked.extend(std::iter::repeat_n(asked, batches));
+        }
+        all_commands
+    }
+}

@@ -1,0 +1,177 @@
+//! The input of a turn: frames go to the protocol, and clients' batches through the leader's queue into the window.
+
+use std::vec::Drain;
+
+use quorumbench_protocols::{Frame, Head, Input, Nanos, Payload, Protocol};
+
+use super::Node;
+use super::streak::Streak;
+use crate::load::batch::BatchHead;
+use crate::load::bundle;
+use crate::load::request::Request;
+use crate::replica::machine::Machine;
+use crate::replica::session::Seen;
+
+/// The most batches that may wait for the window before clients are told "busy". Clients bound their commands in flight, so
+/// a correct client never sees this.
+const MAX_WAITING: usize = 1 << 17;
+/// The fewest frames or batches that are cheaper to step together than one by one.
+const MIN_BURST: usize = 3;
+
+impl<P: Protocol, M: Machine> Node<P, M> {
+    #[inline(never)]
+    pub(super) fn step_inbox(&mut self, now: Nanos) {
+        let mut inbox = std::mem::take(&mut self.inbox);
+        let mut frames = inbox.drain(..);
+        while let Some(Frame { head, body }) = frames.next() {
+            if head.group != self.group {
+                self.stats.malformed += 1;
+            } else if head.kind < Head::FIRST_FOREIGN_KIND {
+                if self.protocol.step_frame(now, &head, body, &mut self.outbox).is_err() {
+                    self.stats.malformed += 1;
+                }
+                if head.body_len > 0 && frames.len() >= MIN_BURST {
+                    self.protocol.step_frames(now, &mut frames, &mut self.outbox);
+                }
+            } else if self.forwarding.is_some() {
+                self.forward(Frame { head, body });
+            } else if let Some(batch) = self.on_request(&head, body)
+                && frames.len() >= MIN_BURST
+            {
+                self.queue_streak(Streak::at(batch.client, batch.sequence + 1), &mut frames);
+            }
+        }
+        drop(frames);
+        self.inbox = inbox;
+    }
+
+    /// Passes a frame on to the leader or a client, or handles it here.
+    #[inline(never)]
+    fn forward(&mut self, frame: Frame) {
+        let Some(forwarding) = &mut self.forwarding else { return };
+        if let Some(frame) = forwarding.receive(frame, self.protocol.leader(), &mut self.outbox) {
+            self.on_request(&frame.head, frame.body);
+        }
+    }
+
+    /// Handles a client's batch: answers it if it was applied before, otherwise queues it for the window. Returns its header if
+    /// it directly follows the last batch that was queued for its client.
+    #[inline(always)]
+    fn on_request(&mut self, frame: &Head, body: Payload) -> Option<BatchHead> {
+        let request = Request::read(frame);
+        let batch = match request {
+            Some(Request::Submit | Request::Read { .. }) => {
+                BatchHead::read(&body).filter(|head| head.client == frame.from.0)
+            }
+            _ => None,
+        };
+        let Some(head) = batch else {
+            self.on_probe(frame);
+            return None;
+        };
+        // No order is kept between batches if each replica proposes those it receives, or if some are turned away.
+        let head = if P::LEADERLESS || self.shedding.is_some() { BatchHead { after: 0, ..head } } else { head };
+        let (client, sequence) = (frame.from, head.sequence);
+        if let Some(Request::Read { mode, .. }) = request {
+            self.on_read(mode, sequence, Frame { head: *frame, body });
+            return None;
+        }
+        if !self.leads() {
+            self.say(client, Request::Redirect { sequence, leader: self.protocol.leader() });
+            return None;
+        }
+        if let Some(shedding) = &mut self.shedding
+            && shedding.refuses(self.turn_start.0, &head, self.service.admission.as_ref(), &self.service.sessions)
+        {
+            self.say_busy(client, sequence);
+            return None;
+        }
+        self.on_received(&head);
+        let admission = self.service.admission.get_or_insert_default();
+        match self.service.sessions.seen(&head) {
+            Seen::New if self.service.waiting.len() + admission.early() >= MAX_WAITING => {
+                self.say_busy(client, sequence);
+            }
+            Seen::New if admission.take_next(&head) => {
+                self.service.waiting.push_back(body);
+                return Some(head);
+            }
+            // A resent batch whose first copy is still in flight: that copy will be answered. Queueing both would fill a
+            // slow window with copies faster than it drains.
+            Seen::New if admission.has(&head) => {}
+            Seen::New => {
+                if let Some(missing) = admission.take(&head, body, &self.service.sessions, &mut self.service.waiting) {
+                    self.say(client, Request::Redirect { sequence: missing, leader: Some(self.id) });
+                }
+            }
+            Seen::Applied(results) => self.service.push_answer(&head, Some(results)),
+            Seen::Settled => {}
+        }
+        None
+    }
+
+    /// Queues the requests at the front of `frames` as long as they continue the streak.
+    #[inline(never)]
+    fn queue_streak(&mut self, mut streak: Streak, frames: &mut Drain<'_, Frame>) {
+        // An earlier leader may have committed some of the next batches.
+        if self.shedding.is_some() || self.service.sessions.new_from(streak.client) > streak.sequences.start {
+            return;
+        }
+        while let Some(Frame { head, body }) = frames.as_slice().first()
+            && (head.kind, head.group, head.from.0) == (Request::SUBMIT, self.group, streak.client)
+            && self.service.waiting.len() < MAX_WAITING
+            && let Some(batch) = streak.try_add(body)
+        {
+            self.on_received(&batch);
+            let Some(frame) = frames.next() else { break };
+            self.service.waiting.push_back(frame.body);
+        }
+        self.service.admission.get_or_insert_default().take_streak(&streak);
+    }
+
+    #[inline(never)]
+    pub(super) fn admit(&mut self, now: Nanos) {
+        if self.batching.is_some() {
+            return self.admit_together(now);
+        }
+        while !self.service.waiting.is_empty() && self.protocol.room() > 0 {
+            let Some(batch) = self.service.waiting.pop_front() else { return };
+            self.timer.dequeued += 1;
+            if let Some(admission) = &mut self.service.admission {
+                admission.on_submitted(now, &batch);
+            }
+            if self.protocol.step_batch(now, batch, &mut self.outbox).is_err() {
+                self.stats.malformed += 1;
+            }
+            let waiting = self.service.waiting.len();
+            if waiting >= MIN_BURST {
+                self.protocol.step_batches(now, &mut self.service.waiting, &mut self.outbox);
+                self.timer.dequeued += (waiting - self.service.waiting.len()) as u64;
+            }
+        }
+    }
+
+    /// Fills the window with slots of several batches each.
+    #[inline(never)]
+    fn admit_together(&mut self, now: Nanos) {
+        while !self.service.waiting.is_empty()
+            && self.protocol.room() > 0
+            && let Some(count) = self.batching.as_mut().and_then(|it| it.take_slot(now, &self.service.waiting))
+        {
+            let waiting = &mut self.service.waiting;
+            self.timer.dequeued += count as u64;
+            if let Some(admission) = &mut self.service.admission {
+                admission.on_submitted(now, &waiting[0]);
+            }
+            let single = if count == 1 { waiting.pop_front() } else { None };
+            let slot = single.unwrap_or_else(|| bundle::join(waiting.drain(..count)));
+            self.step(now, Input::Submit(&slot));
+        }
+    }
+
+    /// The time until which a slot waits for more batches, if the window has room for it.
+    pub(super) fn lingers_until(&self) -> Option<Nanos> {
+        let due_at = self.batching.as_ref()?.due_at()?;
+        (self.protocol.room() > 0).then_some(due_at)
+    }
+}
