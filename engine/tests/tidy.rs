@@ -10,8 +10,13 @@ use support::repository::{code_of, is_rust, root, sources, tracked};
 
 const MAX_LINES: usize = 600;
 /// The files that may contain `unsafe` code, because they call the kernel directly.
-const KERNEL: [&str; 4] =
-    ["transports/src/tun.rs", "transports/src/uring/ring.rs", "transports/src/usage.rs", "transports/src/helpers.rs"];
+const KERNEL: [&str; 5] = [
+    "transports/src/tun.rs",
+    "transports/src/uring/ring.rs",
+    "transports/src/uring/ring/file_flight.rs",
+    "transports/src/usage.rs",
+    "transports/src/helpers.rs",
+];
 
 /// Returns `path:line` for every line that satisfies `is_bad`.
 fn lines_that(files: &[(String, String)], is_bad: impl Fn(&str) -> bool) -> Vec<String> {

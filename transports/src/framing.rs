@@ -68,32 +68,21 @@ impl Framer {
         if !matches!(self.begun, Begun::Nothing) {
             return Ok(());
         }
-        // Heads without a payload are skipped together, because advancing the chunk is expensive.
-        let mut at = 0;
-        let outcome = loop {
-            if received.len() - at < Head::BYTES {
-                break Ok(());
-            }
-            // The length is read by itself and the head straight into its frame: a head that is taken
-            // apart and put together again on the stack costs more than all else here.
-            let body_len = body_len(&received[at..]);
-            if let Err(too_long) = self.check(body_len) {
-                break Err(too_long);
-            }
-            if body_len == 0 {
-                inbox.push(Frame { head: read_head(&received[at..]), body: Payload::EMPTY });
-                at += Head::BYTES;
-                continue;
-            }
-            if received.len() - at - Head::BYTES < body_len {
-                break Ok(());
-            }
-            let head = read_head(&received[at..]);
-            received.advance(at + Head::BYTES);
-            at = 0;
-            inbox.push(Frame { head, body: Payload::Whole(received.cut(body_len)) });
-        };
-        received.advance(at);
+        let (count, len, outcome) = self.whole_frames(received);
+        if count == 0 {
+            return outcome;
+        }
+        // Cutting a chunk costs three times as much as slicing what was cut, so all whole frames are cut at once.
+        let whole = received.cut(len);
+        let mut end = 0;
+        inbox.extend((0..count).map(|_| {
+            let head = &whole[end..][..Head::BYTES];
+            let start = end + Head::BYTES;
+            end = start + body_len(head);
+            // The head is read last, straight into its frame. Before the slice, it would be saved on the stack.
+            let body = if start == end { Payload::EMPTY } else { Payload::Whole(whole.slice(start..end)) };
+            Frame { head: read_head(head), body }
+        }));
         outcome
     }
 
@@ -161,6 +150,32 @@ impl Framer {
             }
         }
         Ok(())
+    }
+
+    /// Returns the number and the bytes of the whole frames at the front, and the error of the head after them.
+    fn whole_frames(&self, bytes: &[u8]) -> (usize, usize, Result<(), TooLong>) {
+        let mut rest = bytes;
+        let mut count = 0;
+        let outcome = loop {
+            if rest.len() < Head::BYTES {
+                break Ok(());
+            }
+            let len = body_len(rest);
+            if let Err(too_long) = self.check(len) {
+                break Err(too_long);
+            }
+            if rest.len() - Head::BYTES < len {
+                break Ok(());
+            }
+            // Most frames are as long as the one before. With a fixed step, the processor need not wait for each length.
+            while let Some(after) = rest.get(Head::BYTES + len..)
+                && body_len(rest) == len
+            {
+                rest = after;
+                count += 1;
+            }
+        };
+        (count, bytes.len() - rest.len(), outcome)
     }
 
     fn check(&self, body_len: usize) -> Result<(), TooLong> {

@@ -1,7 +1,7 @@
 //! The gather list of one write, to a peer or a file: heads and small payloads side by side, large payloads by handle.
 
 use bytes::Bytes;
-use quorumbench_protocols::{Head, Payload};
+use quorumbench_protocols::{Head, Payload, Transmit};
 use zerocopy::IntoBytes;
 
 /// Frames on their way to one peer, or records to a file.
@@ -34,6 +34,25 @@ impl Gather {
         self.append(head.as_bytes());
         self.frames += 1;
         self.append_payload(body, threshold)
+    }
+
+    /// Copies frames from the front of `run`, as long as their payloads are below the threshold and `room` has their bytes. Returns
+    /// their number.
+    pub(crate) fn push_small(&mut self, run: &[Transmit], threshold: usize, room: usize) -> usize {
+        let start = self.staged.len();
+        let mut frames = 0;
+        for Transmit { head, body, .. } in run {
+            let Payload::Whole(body) = body else { break };
+            if body.len() >= threshold || self.staged.len() - start + Head::BYTES + body.len() > room {
+                break;
+            }
+            self.staged.extend_from_slice(head.as_bytes());
+            self.staged.extend_from_slice(body);
+            frames += 1;
+        }
+        self.bytes += self.staged.len() - start;
+        self.frames += frames;
+        frames
     }
 
     /// Adds bytes that belong to no frame: a hello, a record's header, or padding.

@@ -1,6 +1,6 @@
 //! The outgoing side of one peer: one list being written by the kernel, and one being filled.
 
-use quorumbench_protocols::{Head, Payload};
+use quorumbench_protocols::{Head, Payload, Transmit};
 use zerocopy::IntoBytes;
 
 use crate::gather::Gather;
@@ -33,6 +33,22 @@ impl Link {
         counters.copied_bytes += self.filling.push(head, body, options.gather_threshold) as u64;
         counters.sent_frames += 1;
         counters.sent_bytes += bytes as u64;
+    }
+
+    /// Queues several frames, as [`push`](Self::push) does.
+    pub(crate) fn push_all(&mut self, mut run: &[Transmit], options: &Options, counters: &mut Counters) {
+        loop {
+            let before = self.queued_bytes();
+            let frames =
+                self.filling.push_small(run, options.gather_threshold, options.link_bytes.saturating_sub(before));
+            let bytes = self.queued_bytes() - before;
+            counters.copied_bytes += (bytes - frames * Head::BYTES) as u64;
+            counters.sent_frames += frames as u64;
+            counters.sent_bytes += bytes as u64;
+            let Some((Transmit { head, body, .. }, rest)) = run[frames..].split_first() else { return };
+            self.push(head, body, options, counters);
+            run = rest;
+        }
     }
 
     /// Returns the runs of bytes to write now; nothing if the link is empty. Call it when no write is under way. The

@@ -2,6 +2,7 @@
 #![cfg(target_os = "linux")]
 
 use std::fs::{self, File};
+use std::net::TcpListener;
 use std::path::Path;
 use std::sync::Arc;
 use std::thread;
@@ -21,6 +22,8 @@ mod pair;
 const ROUNDS: u64 = 1000;
 /// The number of a frame after which the echo reads nothing for a while. It gets no answer.
 const PAUSE: u64 = ROUNDS + 1;
+/// The number of a frame that gets no answer.
+const IGNORED: u64 = ROUNDS + 2;
 const SECOND: u64 = 1_000_000_000;
 const PATIENCE_NS: u64 = PATIENCE.as_nanos() as u64;
 
@@ -38,6 +41,7 @@ fn echo(mut node: Uring, clock: Clock) {
         for frame in inbox.drain(..) {
             match frame.head.words[0] {
                 PAUSE => thread::sleep(Duration::from_millis(500)),
+                IGNORED => {}
                 number => send(&mut node, 1, number),
             }
         }
@@ -127,6 +131,41 @@ fn a_frame_that_fills_the_socket_is_finished_without_other_events() {
     zero.send(&mut vec![Transmit { to: Recipients::One(NodeId(1)), head, body }]).expect("sends");
     zero.recv(clock.now() + PATIENCE_NS, &mut inbox).expect("receives");
     assert_eq!(inbox.iter().map(|frame| frame.head.words[0]).collect::<Vec<_>>(), [7]);
+    drop(zero);
+    other.join().expect("the echo ends well");
+}
+
+#[test]
+fn a_small_write_that_meets_a_full_socket_goes_on_without_another_event() {
+    let Some(_) = or_skip("io_uring", probe()) else { return };
+    let clock = Clock::start();
+    let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
+    let address = listener.local_addr().expect("it is bound");
+    rustix::net::sockopt::set_socket_send_buffer_size(&listener, 4096).expect("accepted sockets inherit it");
+    let mesh = |id, listener, dial| {
+        let (role, options) = (Role::Replica, Options::default());
+        Mesh { run: 1, id: NodeId(id), role, listener, dial, credentials: None, clock, options }
+    };
+    let one = mesh(1, None, vec![(NodeId(0), address)]);
+    let other = thread::spawn(move || echo(Uring::join(one).expect("joins"), clock));
+    let mut zero = Uring::join(mesh(0, Some(listener), Vec::new())).expect("joins");
+    meet(&mut zero, clock);
+    // One of these writes is the first to find the socket full. The echo reads again while the node sleeps after it.
+    for writes in 1..=6 {
+        let mut inbox = Vec::new();
+        send(&mut zero, 0, PAUSE);
+        // Polling and the timer of the hello would end the next wait too. This one outlasts both.
+        zero.recv(clock.now() + SECOND / 5, &mut inbox).expect("receives");
+        for write in 1..=writes {
+            zero.recv(clock.now() + SECOND / 200, &mut inbox).expect("receives");
+            let number = if write == writes { 7 } else { IGNORED };
+            let head = Head { kind: 1, body_len: 30_000, words: [number; 6], ..Head::default() };
+            let body = Bytes::from(vec![0; 30_000]).into();
+            zero.send(&mut vec![Transmit { to: Recipients::One(NodeId(1)), head, body }]).expect("sends");
+        }
+        zero.recv(clock.now() + PATIENCE_NS, &mut inbox).expect("receives");
+        assert_eq!(inbox.len(), 1, "the last of {writes} writes is answered");
+    }
     drop(zero);
     other.join().expect("the echo ends well");
 }

@@ -177,13 +177,19 @@ impl Stage {
 
     /// Adds `bytes`, which must fit into an empty buffer. If they do not fit into this one, take the staged bytes
     /// first.
+    #[inline(always)]
     pub(super) fn append(&mut self, bytes: &[u8], rooms: &mut Pool) {
         if !self.fits(bytes.len()) {
-            debug_assert!(self.is_empty(), "it would be lost");
-            self.close(rooms);
-            self.0 = rooms.take().expect("a pool without a limit");
+            self.renew(rooms);
         }
         self.0.extend_from_slice(bytes);
+    }
+
+    #[cold]
+    fn renew(&mut self, rooms: &mut Pool) {
+        debug_assert!(self.is_empty(), "it would be lost");
+        self.close(rooms);
+        self.0 = rooms.take().expect("a pool without a limit");
     }
 
     /// A frame by itself, for a datagram.
@@ -195,14 +201,14 @@ impl Stage {
         self.take()
     }
 
-    /// Stages a run from [`split_run`], if it has several recipients and is long enough for a block of its own.
+    /// Stages a run from [`split_run`], if it is long enough for a block of its own.
     pub(super) fn share(
         &mut self,
         run: &[Transmit],
         rooms: &mut Pool,
         counters: &mut Counters,
     ) -> Option<SharedFrames> {
-        let first = run.first().filter(|first| first.to.iter().nth(1).is_some() && first.body.len() < MIN_BLOCK)?;
+        let first = run.first().filter(|first| first.body.len() < MIN_BLOCK)?;
         let body_bytes: usize = run.iter().map(|transmit| transmit.body.len()).sum();
         let bytes = run.len() * Head::BYTES + body_bytes;
         if bytes < MIN_BLOCK {
@@ -218,6 +224,7 @@ impl Stage {
         Some(SharedFrames { group: first.head.group, bytes: self.take(), frames: run.len() })
     }
 
+    #[inline(always)]
     fn append_frame(&mut self, head: &Head, body: &Payload, rooms: &mut Pool) {
         self.append(head.as_bytes(), rooms);
         if !body.is_empty() {
@@ -256,7 +263,7 @@ mod tests {
     }
 
     #[test]
-    fn only_long_runs_of_small_frames_to_the_same_peers_are_shared() {
+    fn only_long_runs_of_small_frames_to_the_same_peers_are_staged_together() {
         let (mut stage, mut rooms, mut counters) = (Stage::default(), rooms(), Counters::default());
         let len = 1024 - Head::BYTES;
         let all = [
@@ -268,9 +275,9 @@ mod tests {
         let mut rest = &all.concat()[..];
         let runs = std::iter::from_fn(|| split_run(&mut rest));
         let shared = runs.map(|run| (run.len(), stage.share(run, &mut rooms, &mut counters).is_some()));
-        let expected = [(20, false), (15, false), (64, true), (16, true), (1, false), (1, false)];
+        let expected = [(20, true), (15, false), (64, true), (16, true), (1, false), (1, false)];
         assert_eq!(shared.collect::<Vec<_>>(), expected);
-        assert_eq!(counters.copied_bytes as usize, 80 * len);
+        assert_eq!(counters.copied_bytes as usize, 100 * len);
     }
 
     #[test]

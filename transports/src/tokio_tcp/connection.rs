@@ -3,7 +3,7 @@
 use std::task::{Context, Poll};
 
 use bytes::BytesMut;
-use quorumbench_protocols::{Frame, Head, NodeId, Payload};
+use quorumbench_protocols::{Frame, NodeId, Transmit};
 
 use super::chunks::{self, Chunks};
 use super::line::Line;
@@ -44,9 +44,9 @@ impl Connection {
         Self { peer, origin, line: newcomer.into_line(), framer, rest: None }
     }
 
-    /// Queues a frame, or drops and counts it.
-    pub(super) fn push(&mut self, head: &Head, body: &Payload, options: &Options, counters: &mut Counters) {
-        self.line.push(head, body, options, counters);
+    /// Queues frames, or drops and counts it.
+    pub(super) fn push(&mut self, run: &[Transmit], options: &Options, counters: &mut Counters) {
+        self.line.push(run, options, counters);
     }
 
     /// Writes what is queued, as far as the kernel takes it.

@@ -4,7 +4,7 @@ use std::io::{self, ErrorKind, IoSlice};
 use std::task::{Context, Poll, ready};
 
 use bytes::BytesMut;
-use quorumbench_protocols::{Head, Payload};
+use quorumbench_protocols::{Head, Transmit};
 use tokio::io::Interest;
 use tokio::net::TcpStream;
 
@@ -37,9 +37,9 @@ impl Line {
         self.link.open(hello);
     }
 
-    /// Queues a frame, or drops and counts it.
-    pub(super) fn push(&mut self, head: &Head, body: &Payload, options: &Options, counters: &mut Counters) {
-        self.link.push(head, body, options, counters);
+    /// Queues frames, or drops and counts it.
+    pub(super) fn push(&mut self, run: &[Transmit], options: &Options, counters: &mut Counters) {
+        self.link.push_all(run, options, counters);
     }
 
     /// Returns whether a dialled connection is established.

@@ -196,15 +196,16 @@ impl Node {
     }
 
     fn send(&mut self, transmits: &mut Vec<Transmit>) {
-        for Transmit { to, head, body } in transmits.drain(..) {
-            for peer in to.iter() {
+        for run in transmits.chunk_by(|one, next| one.to == next.to) {
+            for peer in run[0].to.iter() {
                 let connection = self.peers.reach(peer).and_then(|at| self.connections[at].as_mut());
                 match connection {
-                    Some(connection) => connection.push(&head, &body, &self.options, &mut self.counters),
-                    None => self.counters.dropped_frames += 1,
+                    Some(connection) => connection.push(run, &self.options, &mut self.counters),
+                    None => self.counters.dropped_frames += run.len() as u64,
                 }
             }
         }
+        transmits.clear();
         self.write(true);
         self.write(false);
     }

@@ -4,9 +4,10 @@ use std::io;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 
 use bytes::BytesMut;
-use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Payload};
+use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Transmit};
 use rustix::io::Errno;
 
+use super::headroom::Headroom;
 use super::operation::{Op, Received, Tag};
 use super::patiently;
 use super::ring::{Buffers, Completion, Greeting, Ring, SendOp};
@@ -30,6 +31,7 @@ pub(super) struct Connection {
     /// Set once a client is known to be at the other end.
     pub(super) is_client: bool,
     flight: SendOp,
+    headroom: Headroom,
     greeting: Greeting,
     inbound: Option<Inbound>,
     socket: OwnedFd,
@@ -77,6 +79,7 @@ impl Connection {
             is_dirty: false,
             is_client: false,
             flight: SendOp::new(tag),
+            headroom: Headroom::default(),
             greeting: Greeting::new(tag),
             inbound: None,
             socket,
@@ -88,9 +91,9 @@ impl Connection {
         self.flight.open(hello);
     }
 
-    /// Queues a frame.
-    pub(super) fn push(&mut self, head: &Head, body: &Payload, options: &Options, counters: &mut Counters) {
-        self.flight.push(head, body, options, counters);
+    /// Queues frames.
+    pub(super) fn push(&mut self, run: &[Transmit], options: &Options, counters: &mut Counters) {
+        self.flight.push(run, options, counters);
     }
 
     /// Writes what is queued, if no write is under way.
@@ -98,7 +101,7 @@ impl Connection {
         if self.connecting || self.phase == Phase::Closing {
             return Ok(());
         }
-        self.flight.submit(ring, self.socket.as_fd(), zero_copy)
+        self.flight.submit(ring, self.socket.as_fd(), zero_copy, &mut self.headroom)
     }
 
     /// A write has completed; `true` if there is more to write.
@@ -139,6 +142,7 @@ impl Connection {
         let max_wanted = max_wanted.clamp(FIRST_CHUNKS, Buffers::MAX_CHUNKS);
         let peer = hello.id;
         self.phase = Phase::Established { peer };
+        self.headroom = Headroom::of(self.socket.as_fd());
         self.is_client = hello.is_client();
         self.inbound = Some(Inbound { peer, framer, buffers, wanted: FIRST_CHUNKS, max_wanted, landing: None });
         Ok(())
@@ -175,6 +179,7 @@ impl Connection {
             }
             return Ok(false);
         }
+        self.headroom.on_received();
         let before = inbox.len();
         let outcome = inbound.take(completion, pool, inbox, counters);
         peers::admit(inbound.peer, inbox, before, counters)?;

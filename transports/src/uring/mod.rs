@@ -3,9 +3,10 @@
 //! Each connection receives into its own chunks, in order, so frames are sliced where the kernel put them. Outgoing
 //! frames are gathered per peer, with one write under way per socket. [`Transport::recv`] submits the writes and waits
 //! in the same call. Socket writes never wait for room, so they complete on submission, and the call waits for one
-//! completion more than there are small writes. The completions of large writes and of file writes end the wait.
+//! completion more than there are small writes. The completions of file writes end the wait, as do those of writes that
+//! may not fit into their socket.
 //!
-//! `ring` is the boundary to the kernel, and the only file here with `unsafe`. `connection` handles one socket, `peers`
+//! `ring` is the boundary to the kernel, and the only module here with `unsafe`. `connection` handles one socket, `peers`
 //! opens and closes connections, and `files` writes to files.
 
 use std::fmt;
@@ -15,7 +16,7 @@ use std::os::fd::AsFd;
 use std::thread;
 use std::time::Duration;
 
-use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Payload, Recipients, Transmit};
+use quorumbench_protocols::{Frame, Nanos, NodeId, Transmit};
 use rustix::io::Errno;
 
 use crate::dial::Dials;
@@ -29,6 +30,7 @@ use crate::{Clock, ConnectionChange, Counters, Mesh, Options, Transport, Wait};
 mod capabilities;
 mod connection;
 mod files;
+mod headroom;
 mod operation;
 mod peers;
 mod ring;
@@ -325,14 +327,14 @@ impl Uring {
 }
 
 impl Uring {
-    /// Takes one frame for one peer.
-    fn push(&mut self, peer: NodeId, head: &Head, body: &Payload) {
+    /// Takes frames for one peer.
+    fn push(&mut self, peer: NodeId, run: &[Transmit]) {
         let Some(slot) = self.peers.reach(peer) else {
-            self.counters.dropped_frames += 1;
+            self.counters.dropped_frames += run.len() as u64;
             return;
         };
         let connection = self.connections[slot].as_mut().expect("a slot in use");
-        connection.push(head, body, &self.options, &mut self.counters);
+        connection.push(run, &self.options, &mut self.counters);
         if !std::mem::replace(&mut connection.is_dirty, true) {
             self.dirty.push(connection.tag.slot);
         }
@@ -341,11 +343,8 @@ impl Uring {
 
 impl Transport for Uring {
     fn send(&mut self, transmits: &mut Vec<Transmit>) -> io::Result<()> {
-        for Transmit { to, head, body } in transmits.iter() {
-            match *to {
-                Recipients::One(peer) => self.push(peer, head, body),
-                Recipients::Peers(peers) => peers.iter().for_each(|peer| self.push(peer, head, body)),
-            }
+        for run in transmits.chunk_by(|one, next| one.to == next.to) {
+            run[0].to.iter().for_each(|peer| self.push(peer, run));
         }
         transmits.clear();
         Ok(())

@@ -9,9 +9,6 @@ use io_uring::types::Timespec;
 use crate::framing::TooLong;
 use crate::storage::Begun;
 
-/// The most bytes that a new socket takes at once. A larger write may leave a rest to be written, so its completion ends a wait.
-pub(super) const MAX_SMALL_WRITE_BYTES: usize = 32 << 10;
-
 /// The owner of an operation: a connection's slot, with a number that no later user of the slot has; or the index of a
 /// file write or sync, which is not reused until that completes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,6 +1,6 @@
 //! The boundary to the kernel: the ring, and the memory that is lent to it.
 //!
-//! This file has all of the transport's `unsafe`, and knows no peer and no protocol. These rules make the rest safe:
+//! This module has all of the transport's `unsafe`, and knows no peer and no protocol. These rules make the rest safe:
 //!
 //! - Memory that the kernel may use is owned by a [`KernelOwned`], which leaks it rather than free it while
 //!   it is out: a [`SendOp`] (what is written), a
@@ -20,17 +20,22 @@ use std::sync::atomic::{AtomicU16, Ordering};
 use bytes::BytesMut;
 use io_uring::types::{BufRingEntry, CancelBuilder, Fd, FsyncFlags, IOU_PBUF_RING_INC, SubmitArgs};
 use io_uring::{IoUring, Submitter, cqueue, opcode, squeue};
-use quorumbench_protocols::{Frame, Head, Payload};
+use quorumbench_protocols::{Frame, Head, Transmit};
 use rustix::event::PollFlags;
 use rustix::io::Errno;
 use rustix::net::SendFlags;
 
 use super::capabilities::Capabilities;
-use super::operation::{self, FileEnd, MAX_SMALL_WRITE_BYTES, Op, Patience, Received, Tag};
+use super::headroom::Headroom;
+use super::operation::{self, Op, Patience, Received, Tag};
 use crate::framing::Framer;
 use crate::link::Link;
-use crate::storage::{Begun, MAX_RUNS};
+use crate::storage::MAX_RUNS;
 use crate::{Counters, Options, hello};
+
+mod file_flight;
+
+pub(super) use file_flight::FileFlight;
 
 /// The ring of one thread. Not `Send`: only the thread that made it may use it.
 pub(super) struct Ring {
@@ -322,16 +327,22 @@ impl SendOp {
         self.load.value.link.open(hello);
     }
 
-    /// Queues a frame, without touching the write under way.
-    pub(super) fn push(&mut self, head: &Head, body: &Payload, options: &Options, counters: &mut Counters) {
-        self.load.value.link.push(head, body, options, counters);
+    /// Queues frames, without touching the write under way.
+    pub(super) fn push(&mut self, run: &[Transmit], options: &Options, counters: &mut Counters) {
+        self.load.value.link.push_all(run, options, counters);
     }
 
     /// Starts a write of all that is queued, if none is under way; zero-copy from `zero_copy` bytes on.
     ///
     /// A write does not wait for room in the socket: then it is over as soon as it is submitted. Only
     /// one that goes on after a socket was full does.
-    pub(super) fn submit(&mut self, ring: &mut Ring, socket: BorrowedFd<'_>, zero_copy: usize) -> io::Result<()> {
+    pub(super) fn submit(
+        &mut self,
+        ring: &mut Ring,
+        socket: BorrowedFd<'_>,
+        zero_copy: usize,
+        headroom: &mut Headroom,
+    ) -> io::Result<()> {
         if self.load.out {
             return Ok(());
         }
@@ -370,7 +381,7 @@ impl SendOp {
         // when the write is complete, and in `abandon`, when none is under way.
         unsafe { ring.push(entry, Op::Write, self.tag) }?;
         self.load.out = true;
-        ring.inline_writes += usize::from(!self.patient && self.asked <= MAX_SMALL_WRITE_BYTES);
+        ring.inline_writes += usize::from(headroom.take(self.asked) && !self.patient);
         Ok(())
     }
 
@@ -412,62 +423,6 @@ impl SendOp {
 
     pub(super) fn is_under_way(&self) -> bool {
         self.load.out
-    }
-}
-
-/// The outgoing side of a file.
-pub(super) struct FileFlight {
-    tag: Tag,
-    load: KernelOwned<FileLoad>,
-}
-
-struct FileLoad {
-    /// None when nothing is on its way.
-    begun: Option<Begun>,
-    /// Kept from one write to the next.
-    runs: Vec<libc::iovec>,
-}
-
-impl FileFlight {
-    pub(super) fn new(tag: Tag) -> Self {
-        Self { tag, load: KernelOwned::new(FileLoad { begun: None, runs: Vec::new() }) }
-    }
-
-    /// Takes a write, to [take off](Self::take_off) with.
-    pub(super) fn begin(&mut self, begun: Begun) {
-        assert!(self.load.value.begun.is_none(), "one write at a time");
-        self.load.value.begun = Some(begun);
-    }
-
-    /// Writes what is not yet in the file, or as much as one operation may.
-    pub(super) fn submit(&mut self, ring: &mut Ring) -> io::Result<()> {
-        assert!(!self.load.out, "one operation at a time");
-        let FileLoad { begun, runs } = &mut *self.load.value;
-        let begun = begun.as_ref().expect("a write has begun");
-        runs.clear();
-        let iovec = |run: &[u8]| libc::iovec { iov_base: run.as_ptr().cast_mut().cast(), iov_len: run.len() };
-        runs.extend(begun.rest().take(MAX_RUNS).map(iovec));
-        let (fd, offset) = (Fd(begun.file().as_raw_fd()), begun.offset());
-        let entry = opcode::Writev::new(fd, runs.as_ptr(), runs.len() as u32)
-            .offset(offset)
-            .rw_flags(begun.flags().bits().cast_signed())
-            .build();
-        // SAFETY: the list is in `self.load`, and so are the runs: nothing changes or frees them, or
-        // closes the file, until `complete`, when the operation is complete.
-        unsafe { ring.push(entry, Op::WriteFile, self.tag) }?;
-        self.load.out = true;
-        Ok(())
-    }
-
-    /// Handles a completion, and returns the write's outcome unless bytes remain to be written.
-    pub(super) fn complete(&mut self, completion: &Completion, ring: &mut Ring) -> io::Result<Option<FileEnd>> {
-        assert_eq!((completion.op, completion.tag), (Op::WriteFile, self.tag));
-        self.load.out = false;
-        let begun = self.load.value.begun.as_mut().expect("a write has begun");
-        match begun.took(completion.result().map(|bytes| bytes as usize)) {
-            None => self.submit(ring).map(|()| None),
-            Some(result) => Ok(self.load.value.begun.take().map(|begun| (begun, result))),
-        }
     }
 }
 
