@@ -36,6 +36,7 @@ mod interleave;
 mod layers;
 mod links;
 mod live;
+mod manual;
 mod members;
 #[cfg(feature = "mutants")]
 mod mutants;
@@ -65,7 +66,6 @@ mod terminal;
 mod tidy;
 mod tune;
 mod tune_families;
-mod tutorial;
 mod type_names;
 mod until_known;
 mod wal;
