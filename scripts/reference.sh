@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Takes the reference runs anew: what results/reference/ holds, and the README's picture comes from. Six minutes
+# Takes the reference runs anew: what results/reference/ holds. Six minutes
 # and a build, on a machine with nothing else to do; `quorumbench doctor` says whether this is one.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -24,10 +24,6 @@ take quickstart quickstart --set repetitions=3 --set warmup=200ms --set duration
 take curves curves
 rm results/reference/curves/{answer,percentiles}-*.svg results/reference/{quickstart,curves}/stages-*.svg
 take gossip gossip-scale --set nodes=[1_000,10_000,100_000]
-# The README's config, of which it shows only the curves.
-sed -n '/^```toml$/,/^```$/{/^```/!p}' README.md >"$out/size.toml"
-take size "$out/size.toml"
-find results/reference/size -name '*.svg' ! -name latency-1-1.svg -delete
 
 # Keeps one chart of a simulated run, for docs/topologies.md.
 chart() { # CONFIG CHART

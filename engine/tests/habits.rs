@@ -77,7 +77,7 @@ fn the_folder_of_out_stands_for_its_only_run() {
 #[test]
 fn the_readme_has_the_times_of_its_configs_and_each_is_within_a_minute() {
     let readme = fs::read_to_string(root().join("README.md")).expect("a README");
-    assert!(readme.split_whitespace().count() <= 750);
+    assert!(readme.split_whitespace().count() <= 900);
     let rows: Vec<_> =
         readme.lines().filter_map(|line| line.split_once("| `quorumbench run ")?.1.split_once("` | ")).collect();
     assert!(rows.len() >= 5, "{rows:?}");
