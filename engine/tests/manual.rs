@@ -3,7 +3,7 @@
 //! `UPDATE=1` rewrites them instead, and `PAGES="curves faults"` selects pages by their names without `.md`:
 //!
 //! ```sh
-//! UPDATE=1 PAGES=curves cargo test --release -p quorumbench --test all manual:: -- --include-ignored
+//! UPDATE=1 PAGES=curves cargo test --workspace --profile optimised --test all manual:: -- --include-ignored
 //! ```
 //!
 //! Each page is followed from the top, in an empty folder. A `toml` block that begins with `name = "x"` is saved as `x.toml`.
