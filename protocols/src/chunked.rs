@@ -74,7 +74,12 @@ impl<T: HasBytes> ChunkedQueue<T> {
                 self.removed.extend(self.older.pop_front());
             }
         }
-        if count > 0 {
+        // Under a light load one item leaves at a time, for which a drain takes five times as many instructions.
+        if count == 1
+            && let Some(first) = self.newest.items.pop_front()
+        {
+            self.newest.bytes -= first.bytes();
+        } else if count > 0 {
             self.newest.remove(0..count);
         }
     }

@@ -79,16 +79,21 @@ impl Acceptor {
             let is_decided = |held: &&Option<Held>| held.as_ref().is_some_and(|held| fits(held.accepted.ballot));
             len = self.slots.range(..len).take_while(is_decided).count();
         }
+        let entry = |held: Option<Accepted>| {
+            let Accepted { ballot, kind, body } = held.expect("a decided slot holds a value");
+            Entry { stamp: ballot.word(), kind, body }
+        };
+        if len == 1 {
+            log.append(entry(self.pop()));
+            return 1;
+        }
         // Entries are made from slices, which takes half as many instructions as draining a ring.
         let (front, back) = self.slots.as_mut_slices();
         let in_front = front.len().min(len);
         for values in
             [&mut front[..in_front], &mut back[..len - in_front]].into_iter().filter(|values| !values.is_empty())
         {
-            log.extend(values.iter_mut().map(|held| {
-                let Accepted { ballot, kind, body } = held.take().expect("a decided slot holds a value").accepted;
-                Entry { stamp: ballot.word(), kind, body }
-            }));
+            log.extend(values.iter_mut().map(|held| entry(held.take().map(|held| held.accepted))));
         }
         self.slots.drain(..len);
         self.before += len as u64;

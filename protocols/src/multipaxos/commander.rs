@@ -94,10 +94,13 @@ impl Commanders {
     }
 
     /// Ends a range at `slot`, and returns the index of the range after it.
-    #[inline]
+    #[inline(always)]
     fn split_after(&mut self, slot: Slot) -> usize {
         if slot == self.before {
             return 0;
+        }
+        if slot == self.last {
+            return self.ranges.len();
         }
         let at = self.index_of(slot);
         if self.ranges[at].last > slot {

@@ -11,6 +11,9 @@ use crate::replica::machine::Machine;
 
 impl<P: Protocol, M: Machine> Node<P, M> {
     pub(super) fn answer(&mut self) {
+        if self.service.answers.is_empty() {
+            return;
+        }
         let commit_ns = self.service.admission.as_ref().map_or(0, Admission::commit_ns);
         let load = WindowLoad { commit_ns, waiting: self.service.waiting.len() as u64 };
         for Answer { client, first, batches, results } in self.service.answers.drain(..) {

@@ -43,8 +43,14 @@ impl Tracer {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     pub(super) fn on_durable(&mut self, lsn: Lsn) {
+        if !self.unsynced.is_empty() {
+            self.add_stored(lsn);
+        }
+    }
+
+    fn add_stored(&mut self, lsn: Lsn) {
         let durable = self.unsynced.partition_point(|&(written, _)| written <= lsn);
         let batches = self.unsynced.drain(..durable).map(|(_, batch)| batch);
         if let Some(trace) = &mut self.trace {
@@ -66,10 +72,15 @@ impl<P: Protocol, M: Machine> Node<P, M> {
     }
 
     /// Adds the batches in newly written records.
+    #[inline(always)]
     pub(super) fn trace_records(&mut self) {
-        if !self.service.tracer.is_on() {
-            return;
+        if self.service.tracer.is_on() {
+            self.add_records();
         }
+    }
+
+    #[inline(never)]
+    fn add_records(&mut self) {
         for record in self.outbox.records.iter().filter(|record| Some(record.head.kind) != P::SNAPSHOT_RECORD) {
             for (BatchHead { client, sequence, .. }, _) in bundle::batches(&record.body) {
                 self.service.tracer.unsynced.push_back((record.lsn, Stored { sequence, client }));
