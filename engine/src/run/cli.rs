@@ -120,7 +120,7 @@ Examples:
   quorumbench run my-experiment.toml --dry-run
   quorumbench run smoke --json > smoke.json
   quorumbench run smoke --check --set machine=kv
-  quorumbench run failover --slo 'no-service<2s,errors<=0'
+  quorumbench run failover --slo 'downtime<2s,errors<=0'
   quorumbench run peak --metrics 19100
   quorumbench run peak --interleave ./quorumbench-of-main --set repetitions=8
   quorumbench run peak --interleave ./quorumbench-of-main --metric instructions

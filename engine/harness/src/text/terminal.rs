@@ -127,6 +127,7 @@ pub fn fitted(mut columns: Vec<Column>, width: usize) -> (String, Vec<usize>) {
             let mut text = if fits { table.trim_fmt() } else { squeezed(&columns, width).trim_fmt() };
             if !left_out.is_empty() {
                 left_out.reverse();
+                left_out.dedup();
                 let more = format!(" wider terminals also show {}", left_out.join(", "));
                 text = format!("{text}\n{}", wrap(&more, width, " "));
             }
