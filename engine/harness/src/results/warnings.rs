@@ -284,7 +284,10 @@ fn fell_behind(point: &Point, outcome: &Outcome) -> Option<Warning> {
     let has_limit = point.load.timeout.is_some() && outcome.recording.tally.unanswered > 0;
     // With fewer miners, blocks take longer than the config says.
     let has_lost_miners = !outcome.faults.is_empty() && usual_wait_ns(point) > 0;
-    let is_explained = has_limit && !applied_too_few(point, outcome) || has_lost_miners || stops_client(point, outcome);
+    let is_explained = has_limit && !applied_too_few(point, outcome)
+        || has_lost_miners
+        || stops_client(point, outcome)
+        || may_hold_writes(point, outcome);
     let overloaded = overloaded(point, outcome).filter(|_| !is_explained);
     // An outage that outlasts the window explains the missing answers too.
     let has_lasted = outcome.recording.timeline.iter().flat_map(|timeline| &timeline.effects).any(Effect::has_lasted);
@@ -323,6 +326,14 @@ pub fn early_overload(point: &Point, outcome: &Outcome) -> Option<String> {
 }
 
 const MIN_HALF_BINS: u64 = 100;
+
+/// Returns whether a running cluster's last fault was so late that its members may still hold the writes of that time. A follower of
+/// etcd holds one for 7 s if it has forwarded it to a dead leader. [`early_overload`] still finds a rate that is too high.
+fn may_hold_writes(point: &Point, outcome: &Outcome) -> bool {
+    const MAX_HELD_NS: u64 = 10_000_000_000;
+    let mut times = outcome.faults.iter().filter_map(|fault| fault.at_ns);
+    point.observes_faults() && times.any(|at_ns| outcome.window_ns.cast_signed().abs_diff(at_ns) < MAX_HELD_NS)
+}
 
 /// Returns whether a fault hit a client. Its commands are then late through no fault of the cluster or the generator.
 fn stops_client(point: &Point, outcome: &Outcome) -> bool {

@@ -177,15 +177,21 @@ impl Incident {
 
     /// Returns whether news concern the members that waited, and fall into the outage or at most `late_ns` after it.
     fn explains(&self, sighting: Sighting, late_ns: u64) -> bool {
-        let is_concerned = self.total_ns > 0
-            || sighting.lost.is_none_or(|(endpoint, _)| self.members.contains(NodeId(endpoint as u32)));
-        let during = self.at_ns.saturating_sub(EARLY_NS)..self.at_ns + self.length_ns() + late_ns;
+        let is_own = self.has_lost(sighting);
+        let is_concerned = self.total_ns > 0 || sighting.lost.is_none() || is_own;
+        let early_ns = if is_own { MAX_SILENCE_BEFORE_WAIT_NS } else { EARLY_NS };
+        let during = self.at_ns.saturating_sub(early_ns)..self.at_ns + self.length_ns() + late_ns;
         self.outage.is_some() && is_concerned && during.contains(&sighting.at_ns)
+    }
+
+    /// Returns whether the news is the loss of a member whose commands waited.
+    fn has_lost(&self, sighting: Sighting) -> bool {
+        sighting.lost.is_some_and(|(endpoint, _)| self.members.contains(NodeId(endpoint as u32)))
     }
 
     /// Orders the incidents that may explain news. An election stops all members, so the stall of one explains it least.
     fn rank_for(&self, sighting: Sighting) -> (bool, u64, u64) {
-        let is_own = sighting.lost.is_some_and(|(endpoint, _)| self.members.contains(NodeId(endpoint as u32)));
+        let is_own = self.has_lost(sighting);
         (self.explains(sighting, EARLY_NS), if is_own { self.length_ns() } else { self.total_ns }, self.length_ns())
     }
 
@@ -219,7 +225,14 @@ impl Incident {
     }
 
     fn subject(&self, system: &SystemReport) -> String {
+        let gone = self
+            .sightings
+            .iter()
+            .filter_map(|sighting| sighting.lost)
+            .filter(|&(_, until)| until == Nanos::NEVER)
+            .count();
         match (self.lost(), self.election()) {
+            _ if gone > 1 => format!("{gone} of {} endpoints stopped responding", system.endpoints.len()),
             (Some(endpoint), _) => format!("{} stopped responding", system.endpoints[endpoint]),
             (None, Some(_)) => "the leader changed".into(),
             (None, None) => "a member stalled".into(),
@@ -248,6 +261,8 @@ impl Incident {
 /// The time by which news may come before their outage is seen, and after its end: members are asked only now and then.
 const EARLY_NS: u64 = 100_000_000;
 const LATE_NS: u64 = 300_000_000;
+/// The time by which a silence may begin before the wait that it causes: it counts from the last report of the status.
+const MAX_SILENCE_BEFORE_WAIT_NS: u64 = 500_000_000;
 /// The shortest wait for one member that is a fault although the member reports its status.
 const MIN_STALL_NS: u64 = 500_000_000;
 /// The longest time between two pieces of one failover behind a proxy.
@@ -296,6 +311,11 @@ mod tests {
     fn a_frozen_leader_is_one_fault_that_lasts_while_commands_wait_for_it() {
         let system = cluster(&[(0, 1000, 6000), (1, 1010, 2500), (2, 1020, 2510)], &[2400]);
         assert_eq!(faults(&system, &[(1000, 2500)]), [(5000, Some(1400))]);
+    }
+
+    #[test]
+    fn a_silence_and_the_wait_that_begins_soon_after_it_are_one_fault() {
+        assert_eq!(faults(&cluster(&[(0, 1240, 4000)], &[]), &[]), [(2760, None)]);
     }
 
     #[test]

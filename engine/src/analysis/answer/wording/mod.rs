@@ -177,7 +177,7 @@ fn worst_case(miss: &Miss) -> String {
             let allowing =
                 allowed_by.map(|name| format!("; a condition on {name} would allow that")).unwrap_or_default();
             format!(
-                "{name} is {}{place}, but that does not count ({doubt}{allowing})",
+                "{name} is {bound}{}{place}, but that does not count ({doubt}{allowing})",
                 values::with_unit(figure, value)
             )
         }
