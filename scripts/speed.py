@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
 """Measures the tables of docs/speed.md and docs/libraries.md, and writes them into these pages.
 
-    cargo build --profile dist --features libraries && scripts/speed.py [TABLE]...
+    cargo build --release --features libraries && scripts/speed.py [TABLE]...
 
-Each turn measures every row of a table once, in a random order; rows of one size follow each other. A sample is taken again if
-the hypervisor stole over 2 % of its time. A ratio is the geometric mean of those of the turns, with its 95 % interval. The
-samples are kept in results/reference/speed. Logs are written below the current folder.
+Most tables are one run with `repetitions = "auto"`, and show its answer. The others compare with a program or a quantity that a
+run cannot measure, so this script interleaves them: each turn measures every row once, in a random order, and a ratio is the
+geometric mean of those of the turns. All results are kept in results/reference/speed. Logs are written below the current folder.
 """
 
 import argparse
@@ -20,6 +20,7 @@ import subprocess
 import sys
 import tempfile
 import time
+from abc import ABC, abstractmethod
 from collections import defaultdict
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
@@ -39,6 +40,7 @@ batch = { commands = 64, bytes = "2MiB" }
 load = { arrival = "closed", outstanding = 1024, payload = "16B" }
 run = { warmup = "300ms", duration = "600ms" }
 """
+AUTO = "warmup=50ms duration=120ms repetitions=auto"
 SWEEP = """
 name = "sweep"
 cluster = { protocol = ["raft", "multipaxos", "zab"], transport = "sim", replicas = [3, 5, 7, 9] }
@@ -46,7 +48,7 @@ load = { rate = [20000, 40000, 60000] }
 run = { warmup = "50ms", duration = "250ms" }
 """
 # The warm-up writes many of the million keys.
-KV = "machine=kv warmup=1s"
+KV = "machine=kv warmup=1200ms duration=400ms"
 HEAD_BYTES = 64
 PREFIX_BYTES = 4
 # Bytes of a value, commands of a batch, and commands outstanding.
@@ -57,8 +59,6 @@ SYNCED = "durability=fsync window=4096 warmup=2500ms duration=1s"
 # segments before the warm-up ends, and at least 64 times the outstanding bytes, which they record again after each snapshot.
 DISK_ROWS = [(16, 1024, 16), (16, 16384, 32), (1000, 384, 32), (1000, 4096, 256)]
 SEGMENTS = 4
-MAX_STOLEN_SHARE = 0.02
-MAX_TRIES = 20
 # Student's t for 95 %, by the degrees of freedom.
 STUDENT = [math.inf, 12.71, 4.30, 3.18, 2.78, 2.57, 2.45, 2.36, 2.31, 2.26, 2.23, 2.20, 2.18, 2.16, 2.14, 2.13]
 
@@ -70,7 +70,8 @@ Samples = dict[str, dict[str, list[float]]]
 
 @dataclass
 class Run:
-    points: list[dict]
+    # The document of `--json`.
+    output: dict
     seconds: float
     peak_mib: float
 
@@ -80,21 +81,20 @@ def run(*settings: str, config: str = CONFIG, cores: list[int] | None = None) ->
     with tempfile.TemporaryDirectory(dir=".") as folder:
         Path(folder, "speed.toml").write_text(config)
         taskset = ["taskset", "--cpu-list", ",".join(map(str, cores))] if cores else []
-        command = [OPTIONS.program.resolve(), "run", "speed.toml", "--out", "out", *(f"--set={each}" for each in settings)]
+        command = [OPTIONS.program.resolve(), "run", "speed.toml", "--json", "--quiet", *(f"--set={each}" for each in settings)]
         began = time.monotonic()
-        with subprocess.Popen([*taskset, *command], cwd=folder, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE) as program:
-            errors = program.stderr.read().decode()
+        with subprocess.Popen([*taskset, *command], cwd=folder, stdout=subprocess.PIPE) as program:
+            output = program.stdout.read()
             _, status, usage = os.wait4(program.pid, 0)
         seconds = time.monotonic() - began
         if status != 0:
-            sys.exit(f"{settings}: exit code {os.waitstatus_to_exitcode(status)}\n{errors}")
-        lines = next(Path(folder).glob("out/*/points.jsonl")).read_text().splitlines()
-        return Run([json.loads(line) for line in lines], seconds, usage.ru_maxrss / 1024)
+            sys.exit(f"{settings}: exit code {os.waitstatus_to_exitcode(status)}")
+        return Run(json.loads(output), seconds, usage.ru_maxrss / 1024)
 
 
 def measure(*settings: str, config: str = CONFIG) -> dict:
     """Returns the result of one point."""
-    return run(*settings, config=config).points[0]
+    return run(*settings, config=config).output["points"][0]
 
 
 def sample_of(point: dict) -> Sample:
@@ -108,7 +108,7 @@ def row_of(settings: str) -> Callable[[], Sample]:
 
 
 def bare_row_of(kind: str, payload: int, commands: int, outstanding: int) -> Callable[[], Sample]:
-    bench = ["cargo", "bench", "--quiet", "-p", "quorumbench-transports", "--bench", "floor", "--"]
+    bench = ["cargo", "bench", "--quiet", "--profile", "release", "-p", "quorumbench-transports", "--bench", "floor", "--"]
     batch_bytes = HEAD_BYTES + commands * (PREFIX_BYTES + payload)
     command = [*([OPTIONS.floor] if OPTIONS.floor else bench), str(batch_bytes), str(outstanding // commands), *kind.split()]
     return lambda: {"per_s": commands * float(subprocess.check_output(command, cwd=ROOT).split()[0])}
@@ -138,26 +138,75 @@ def markdown(titles: list[str], lines: list[list[str]]) -> str:
     return "\n".join([f"| {' | '.join(titles)} |", rule, *(f"| {' | '.join(cells)} |" for cells in lines)]) + "\n"
 
 
-class Settings:
-    """A table with a row for each of some settings. The first is the baseline."""
+class Answer:
+    """The answer of one run, with a row for each value of the first axis."""
 
-    def __init__(self, common: str, *settings: str) -> None:
-        self.common = common
-        self.settings = settings
+    SUFFIX = "json"
 
-    def rows(self) -> Rows:
-        return {each: row_of(f"{self.common} {each}") for each in self.settings}
+    def __init__(self, settings: str = "", **axes: list) -> None:
+        self.settings = [*dict(each.split("=") for each in f"{AUTO} {settings}".split()).items()]
+        self.axes = axes
 
-    def text(self, samples: Samples) -> str:
-        base = samples[self.settings[0]]
+    def take(self, path: Path) -> None:
+        question = f'question = {{ metrics = ["throughput", "cpu"], by = {json.dumps(list(self.axes))} }}'
+        axes = [(key, json.dumps(values)) for key, values in self.axes.items()]
+        settings = [f"{key}={value}" for key, value in [*self.settings, *axes, ("budget", OPTIONS.budget)]]
+        output = run(*settings, config=CONFIG + question).output
+        parts = [f'"{key}": [\n' + ",\n".join(map(json.dumps, output[key])) + "\n]" for key in ("answer", "cells", "comparisons")]
+        path.write_text("{" + ",\n".join(parts) + "}\n")
+
+    def render(self, path: Path) -> str:
+        stored = json.loads(path.read_text())
+        compared = next(iter(self.axes))
         lines = []
-        for each in self.settings:
-            cells = [[spread_text(samples[each][name]), ratio_text(samples[each][name], base[name])] for name in ("per_s", "cpu_ns")]
-            lines.append([f"`{each}`", *cells[0], *cells[1]])
-        return markdown(["settings", "commands/s", "ratio", "CPU, ns", "ratio"], lines)
+        for cell in (cell for cell in stored["cells"] if cell["figure"] == "throughput"):
+            cpu = next(it for it in stored["cells"] if it["figure"] == "cpu" and it["axes"] == cell["axes"])
+            leads = [it for it in stored["comparisons"] if it["figure"] == "throughput" and it["over"] == cell["axes"]]
+            ratios = ["{:.2f} ({:.2f} to {:.2f}) for `{}`".format(it["ratio"], *it["interval"], it["axes"][compared]) for it in leads]
+            settings = " ".join(f"{key}={cell['axes'][key]}" for key in self.axes if key in cell["axes"])
+            lines.append([f"`{settings}`", self.value_text(cell), self.value_text(cpu), ", ".join(ratios)])
+        return markdown(["settings", "commands/s", "CPU, ns", "throughput of the fastest / this row"], lines)
+
+    @staticmethod
+    def value_text(cell: dict) -> str:
+        low, high = cell["interval"]
+        return f"{number_text(cell['value'])} ±{50 * (high - low) / cell['value']:.0f} %"
 
 
-class Sizes:
+class Interleaved(ABC):
+    """A table whose rows this script measures in turns."""
+
+    SUFFIX = "csv"
+
+    @abstractmethod
+    def rows(self) -> Rows: ...
+
+    @abstractmethod
+    def text(self, samples: Samples) -> str: ...
+
+    def take(self, path: Path) -> None:
+        rows = self.rows()
+        taken = defaultdict(list)
+        for _ in range(OPTIONS.turns):
+            # Rows that are compared with each other share a prefix, and follow each other.
+            for row in sorted(random.sample(list(rows), len(rows)), key=lambda row: row.rpartition(": ")[0]):
+                taken[row].append(rows[row]())
+        with open(path, "w", newline="") as file:
+            writer = csv.writer(file, lineterminator="\n")
+            writer.writerow(["row", "turn", "metric", "value"])
+            for row in rows:
+                for turn, sample in enumerate(taken[row]):
+                    writer.writerows([row, turn, metric, f"{value:.1f}"] for metric, value in sample.items())
+
+    def render(self, path: Path) -> str:
+        samples: Samples = defaultdict(lambda: defaultdict(list))
+        with open(path, newline="") as file:
+            for line in csv.DictReader(file):
+                samples[line["row"]][line["metric"]].append(float(line["value"]))
+        return self.text(samples)
+
+
+class Sizes(Interleaved):
     """Transports beside each other and beside their floors, by the size of a value."""
 
     RATIOS = (
@@ -184,8 +233,8 @@ class Sizes:
         return markdown(["value", "uring, commands/s", *(" / ".join(pair) for pair in self.RATIOS)], lines)
 
 
-class LargeAmongSmall:
-    """Small commands with and without a few large ones, at half the top rate of that mix, and a large one alone."""
+class LargeAmongSmall(Interleaved):
+    """Small commands with and without a few large ones, at half the max throughput of that mix, and a large one alone."""
 
     def rows(self) -> Rows:
         rate = median(measure(f"payload={LARGE_MIX}")["completed_per_s"] for _ in range(3)) / 2
@@ -204,7 +253,7 @@ class LargeAmongSmall:
         return markdown(["`payload`", "commands/s", "p50, us", "p99, us", "added to p99, us (quartiles)"], lines)
 
 
-class Memory:
+class Memory(Interleaved):
     """The peak memory of a whole run."""
 
     SETTINGS = ("replicas=3", "replicas=60", "replicas=60 transport=tokio-tcp", "replicas=60 machine=kv keys=uniform:100")
@@ -218,7 +267,7 @@ class Memory:
         return markdown(["settings", "peak memory, MiB", "ratio"], lines)
 
 
-class Sweep:
+class Sweep(Interleaved):
     """A sweep in virtual time on one core and on two. Its floor is a whole sweep on each of the two at once."""
 
     def __init__(self) -> None:
@@ -233,19 +282,19 @@ class Sweep:
         with ThreadPoolExecutor() as threads:
             runs = list(threads.map(lambda cores: run(config=SWEEP, cores=cores), cores_of_runs))
         for each in runs:
-            figures = [sample_of(point) for point in each.points]
+            figures = [sample_of(point) for point in each.output["points"]]
             self.figures = self.figures or figures
             if figures != self.figures:
                 sys.exit("the figures of a sweep in virtual time differ between two runs")
-        return {"per_min": sum(60 * len(each.points) / each.seconds for each in runs)}
+        return {"per_min": sum(60 * len(figures) / each.seconds for each in runs)}
 
     def text(self, samples: Samples) -> str:
         base = samples["one core"]["per_min"]
         lines = [[each, spread_text(row["per_min"]), ratio_text(row["per_min"], base)] for each, row in samples.items()]
-        return markdown(["computed on", "points a minute", "ratio"], lines)
+        return markdown(["simulated on", "points a minute", "ratio"], lines)
 
 
-class Logs:
+class Logs(Interleaved):
     """Synced logs beside two programs that do less."""
 
     def rows(self) -> Rows:
@@ -273,75 +322,35 @@ class Logs:
         return markdown(titles, lines)
 
 
-def protocols(*names: str) -> list[str]:
-    return [f"protocol={name}" for name in names]
-
-
+CONSENSUS = ["star", "raft", "multipaxos", "zab"]
 TABLES = {
-    "null": Settings(
-        "", *protocols("star", "raft", "multipaxos", "zab", "echo", "crdt-store"), "threads=shared", "transport=mem"
-    ),
-    "kv": Settings(KV, *protocols("raft", "multipaxos", "zab", "star", "crdt-store")),
-    "25-replicas": Settings("replicas=25", *protocols("star", "raft", "multipaxos", "zab")),
-    "liars": Settings("replicas=4", "protocol=raft", *(f"protocol=tendermint signatures={it}" for it in ("none", "ed25519"))),
+    "one-command": Answer("commands=1", protocol=CONSENSUS),
+    "transports": Answer("commands=1", transport=["uring", "tokio-tcp", "quic"]),
+    "null": Answer(protocol=["echo", *CONSENSUS, "crdt-store"]),
+    "threads": Answer(threads=["own", "shared"], transport=["uring", "mem"]),
+    "kv": Answer(KV, protocol=[*CONSENSUS, "crdt-store"]),
+    "25-replicas": Answer("replicas=25", protocol=CONSENSUS),
+    "liars": Answer("replicas=4", protocol=["raft", "tendermint"], signatures=["none", "ed25519"]),
     "sizes": Sizes(),
-    "pinning": Settings("payload=1MiB commands=1 outstanding=32", "pin=off", "pin=spread"),
+    "pinning": Answer("payload=1MiB commands=1 outstanding=32 warmup=300ms duration=400ms", pin=["off", "spread"]),
     "large-among-small": LargeAmongSmall(),
     "logs": Logs(),
     "memory": Memory(),
     "sweep": Sweep(),
-    "libraries-1": Settings("commands=1", *protocols("omnipaxos", "raft-rs", "openraft", "raft", "star")),
-    "libraries-64": Settings("", *protocols("omnipaxos", "raft-rs", "openraft", "raft", "star")),
+    "libraries": Answer(protocol=["raft", "omnipaxos", "raft-rs", "openraft"], commands=[1, 64]),
 }
-
-
-def stolen_seconds() -> float:
-    """Returns the time that the hypervisor has kept a core from running, as the mean of the cores."""
-    steal_ticks = int(Path("/proc/stat").read_text().split()[8])
-    return steal_ticks / os.sysconf("SC_CLK_TCK") / os.cpu_count()
-
-
-def undisturbed(row: Callable[[], Sample]) -> Sample:
-    for _ in range(MAX_TRIES):
-        began, stolen = time.monotonic(), stolen_seconds()
-        sample = row()
-        if stolen_seconds() - stolen <= MAX_STOLEN_SHARE * (time.monotonic() - began):
-            return sample
-    print(f"warning: the hypervisor disturbed {MAX_TRIES} tries of a sample; the last one is kept", file=sys.stderr)
-    return sample
-
-
-def take_samples(name: str) -> None:
-    rows = TABLES[name].rows()
-    taken = defaultdict(list)
-    for _ in range(OPTIONS.turns):
-        for row in sorted(random.sample(list(rows), len(rows)), key=lambda row: row.rpartition(": ")[0]):
-            taken[row].append(undisturbed(rows[row]))
-    STORE.mkdir(parents=True, exist_ok=True)
-    with open(STORE / f"{name}.csv", "w", newline="") as file:
-        writer = csv.writer(file, lineterminator="\n")
-        writer.writerow(["row", "turn", "metric", "value"])
-        for row in rows:
-            for turn, sample in enumerate(taken[row]):
-                writer.writerows([row, turn, metric, f"{value:.1f}"] for metric, value in sample.items())
-
-
-def stored_text(name: str) -> str:
-    samples: Samples = defaultdict(lambda: defaultdict(list))
-    with open(STORE / f"{name}.csv", newline="") as file:
-        for line in csv.DictReader(file):
-            samples[line["row"]][line["metric"]].append(float(line["value"]))
-    return TABLES[name].text(samples)
 
 
 def main() -> None:
     for name in OPTIONS.tables or TABLES:
         if name not in TABLES:
             sys.exit(f"there is no table {name}, only: {', '.join(TABLES)}")
+        table = TABLES[name]
+        path = STORE / f"{name}.{table.SUFFIX}"
         if not OPTIONS.stored:
-            take_samples(name)
-        mark = f"<!-- results/reference/speed/{name}.csv -->\n"
-        text = mark + stored_text(name)
+            table.take(path)
+        mark = f"<!-- {path.relative_to(ROOT)} -->\n"
+        text = mark + table.render(path)
         print(text, flush=True)
         for page in PAGES:
             page.write_text(re.sub(re.escape(mark) + r"(\|.*\n)*", text, page.read_text()))
@@ -349,8 +358,9 @@ def main() -> None:
 
 PARSER = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
 PARSER.add_argument("tables", nargs="*", metavar="TABLE", help=f"all, or some of: {', '.join(TABLES)}")
-PARSER.add_argument("--program", type=Path, default=ROOT / "target/dist/quorumbench")
+PARSER.add_argument("--program", type=Path, default=ROOT / "target/release/quorumbench")
 PARSER.add_argument("--floor", type=Path, help="the benchmark `floor`, if cargo is not to build it")
+PARSER.add_argument("--budget", default="2m", help="the value of `run.budget` for each table that is one run")
 PARSER.add_argument("--turns", type=int, choices=range(2, 100), metavar="N", default=8)
 PARSER.add_argument("--stored", action="store_true", help="measure nothing, and write the tables of the stored samples")
 OPTIONS = PARSER.parse_args()
