@@ -573,3 +573,18 @@ fn malformed_messages_are_refused() {
     assert_eq!(hit(node, Nanos(CYCLE), &short), Some("the body's length differs from the length in the header"));
     assert_eq!(hit(node, Nanos(CYCLE), &with_body(digest, &[4, 7])), None);
 }
+
+#[test]
+fn a_cycle_whose_turn_a_late_node_missed_costs_no_blind_interest() {
+    let mut bench = Bench::new(2, |config| {
+        config.style = Style::Rumor(Mongering { interest: Interest::Blind, ..K });
+        config.exchange = Exchange::Push;
+    });
+    bench.submit(0, "news");
+    bench.nodes[0].settle(Nanos(3 * CYCLE));
+    bench.now = Nanos(5 * CYCLE);
+    bench.step(0, Input::Timeout);
+    assert_eq!(bench.frames.len(), 1);
+    bench.nodes[0].settle(Nanos(6 * CYCLE));
+    assert!(!bench.nodes[0].spreads());
+}

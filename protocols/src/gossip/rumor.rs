@@ -118,6 +118,12 @@ impl Gossip {
             }
         }
         let Some(&rules) = self.config.mongering() else { return };
+        // A late node has not spread anything in this cycle. If that counted, it could lose interest before its first turn.
+        let has_missed_turn =
+            self.turn_at < self.config.first_cycle.later(self.cycle.saturating_mul(self.config.interval));
+        if has_missed_turn && rules.interest == Interest::Blind {
+            return;
+        }
         // With `Acts::SameCycle`, the cycle in which a rumor came has brought feedback, too. Blind interest counts
         // whole cycles only, and leaves it out.
         let met_others = self.acts_at_once() && rules.interest == Interest::Feedback;
