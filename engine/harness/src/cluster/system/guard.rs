@@ -138,10 +138,10 @@ impl Guard {
         if self.setting("max_bytes").is_some_and(|bytes| bytes <= headroom) {
             return by_file;
         }
-        by_file.min(Allowance {
-            bytes: (own_bytes + quota / 2).saturating_sub(size.used_bytes),
-            limit: Limit::Quota(quota),
-        })
+        let by_use = (own_bytes + quota / 2).saturating_sub(size.used_bytes);
+        // Even a new file has a few free pages. They should not decide which limit a message names.
+        let is_fragmented = by_file.bytes + quota / 16 < by_use;
+        if is_fragmented { by_file } else { Allowance { bytes: by_use.min(by_file.bytes), limit: Limit::Quota(quota) } }
     }
 
     /// Returns the state of the load, to be [noted](Self::note_progress) with the status that is asked for next.
