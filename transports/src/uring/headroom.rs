@@ -1,6 +1,6 @@
 //! Decides whether a node may sleep through the completion of a write.
 //!
-//! That saves a system call in each turn. But a write that meets a full socket leaves a rest, which nobody would send until the
+//! Sleeping saves a system call in each turn. But a write that meets a full socket leaves a rest, which nobody would send until the
 //! node wakes. So only writes that should fit into the socket's send buffer are slept through.
 
 use std::os::fd::BorrowedFd;
