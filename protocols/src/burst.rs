@@ -19,7 +19,7 @@ pub(crate) struct Burst<'a, Q> {
     queue: &'a mut Q,
     /// The header of the first slot's record.
     pub(crate) head: Head,
-    steps: Steps,
+    pub(crate) steps: Steps,
     /// The number of slots; at least 1.
     pub(crate) len: usize,
 }
@@ -74,15 +74,16 @@ impl<'a> Burst<'a, VecDeque<Payload>> {
 impl<Q: Batches> Burst<'_, Q> {
     /// Appends the batches to a log. `stamp` gets the index of each in the burst.
     #[inline(always)]
-    pub(crate) fn append_to(mut self, log: &mut SlotLog, stamp: impl Fn(u64) -> u64) {
-        let kind = DeliveryKind::Batch;
-        log.extend((0..self.len).map(move |index| Entry { stamp: stamp(index as u64), kind, body: self.take() }));
+    pub(crate) fn append_to(self, log: &mut SlotLog, stamp: impl Fn(u64) -> u64) {
+        log.extend(self.into_entries(stamp));
     }
 
-    /// Takes the next batch from the queue. Call it once for each slot, after [`record`](Self::record).
+    /// Takes the batches from the queue. Call [`record`](Self::record) first.
     #[inline(always)]
-    pub(crate) fn take(&mut self) -> Payload {
-        self.queue.take_first()
+    pub(crate) fn into_entries(self, stamp: impl Fn(u64) -> u64) -> impl ExactSizeIterator<Item = Entry> {
+        let Self { queue, len, .. } = self;
+        let kind = DeliveryKind::Batch;
+        (0..len).map(move |index| Entry { stamp: stamp(index as u64), kind, body: queue.take_first() })
     }
 
     /// Queues a record of each slot, numbered from `first` on.

@@ -59,6 +59,21 @@ impl<T: HasBytes> ChunkedQueue<T> {
         self.newest.bytes += self.newest.items.range(before..).map(T::bytes).sum::<usize>();
     }
 
+    /// Replaces the item at an index, which must exist, and returns the old one.
+    pub(crate) fn replace(&mut self, index: usize, item: T) -> T {
+        let (_, at) = self.locate(index);
+        let bytes = item.bytes();
+        let is_older = index < self.older_len;
+        // Only the first chunk can be short, so the number of items before a chunk gives its position.
+        let chunk = if is_older { &mut self.older[(index - at).div_ceil(CHUNK_ITEMS)] } else { &mut self.newest };
+        let old = std::mem::replace(&mut chunk.items[at], item);
+        chunk.bytes = chunk.bytes + bytes - old.bytes();
+        if is_older {
+            self.older_bytes = self.older_bytes + bytes - old.bytes();
+        }
+        old
+    }
+
     /// Removes the first `count` items, which must exist. Each call frees at most two chunks, so call it regularly.
     #[inline]
     pub fn remove_front(&mut self, mut count: usize) {
@@ -118,6 +133,14 @@ impl<T: HasBytes> ChunkedQueue<T> {
             indexes.start += len;
             Some(chunk.items.range(at..at + len))
         })
+    }
+
+    /// Returns the item at an index, with those that follow it in memory.
+    #[inline(always)]
+    pub(crate) fn slice_from(&self, index: usize) -> &[T] {
+        let (chunk, at) = self.locate(index);
+        let (front, back) = chunk.items.as_slices();
+        if at < front.len() { &front[at..] } else { &back[at - front.len()..] }
     }
 
     /// Returns the number of items before the first one that is not `is_before`. The items must be sorted by that.
@@ -230,8 +253,16 @@ mod tests {
             let start = below(end + 1);
             assert!(queue.runs(start..end).flatten().eq(model.range(start..end)));
             assert_eq!(queue.get(end), model.get(end));
+            let slice = queue.slice_from(start);
+            assert_eq!(slice.is_empty(), start == model.len());
+            assert!(slice.iter().eq(model.range(start..start + slice.len())));
             let bound = model.get(start).copied().unwrap_or(next);
             assert_eq!(queue.partition_point(|&item| item < bound), start);
+            if start < model.len() {
+                let others = queue.bytes() - bound.bytes();
+                assert_eq!((queue.replace(start, 3), queue.get(start), queue.bytes()), (bound, Some(&3), others + 3));
+                queue.replace(start, bound);
+            }
         }
     }
 

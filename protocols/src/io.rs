@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::vec::Drain;
 
 use crate::feature::Feature;
-use crate::log::LogSize;
+use crate::log::{Entry, LogSize};
 use crate::mutant::Switch;
 use crate::quorum::Quorums;
 use crate::settings::{SettingError, Settings};
@@ -188,6 +188,15 @@ pub trait Protocol: Sized {
 pub trait Deliver {
     /// Takes the parts of a [`Delivery`].
     fn deliver(&mut self, slot: Slot, kind: DeliveryKind, body: &Payload);
+
+    /// Takes consecutive slots from `first` on, with the same effect as [`deliver`](Self::deliver) for each.
+    #[doc(hidden)]
+    #[inline]
+    fn deliver_all(&mut self, first: Slot, entries: &[Entry]) {
+        for (slot, entry) in (first.0..).zip(entries) {
+            self.deliver(Slot(slot), entry.kind, &entry.body);
+        }
+    }
 }
 
 impl Deliver for Vec<Delivery> {

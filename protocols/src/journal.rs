@@ -23,10 +23,18 @@ pub(crate) struct Journal {
     ///
     /// A truncated slot leaves this queue at once. If the slot is written again, in whatever term, only its new record
     /// can make it durable: the acknowledgement of the old record finds no entry.
-    unsynced: VecDeque<(Lsn, Slot)>,
+    unsynced: VecDeque<Unsynced>,
     /// Every slot of the log up to this one is durable.
     slot: Slot,
     pub(crate) mutant: Switch,
+}
+
+/// Consecutive slots with consecutive records.
+#[derive(Clone, Copy, Debug)]
+struct Unsynced {
+    lsn: Lsn,
+    first: Slot,
+    last: Slot,
 }
 
 impl Journal {
@@ -53,7 +61,7 @@ impl Journal {
     #[inline(always)]
     pub(crate) fn record_slots(&mut self, slot: Slot, burst: &Burst<'_, impl Batches>, out: &mut Outbox) {
         let lsn = self.record_burst(burst, out);
-        self.unsynced.extend((0..burst.len).map(|index| (lsn + index as u64, slot + index as u64)));
+        self.unsynced.push_back(Unsynced { lsn, first: slot, last: slot + (burst.len as u64 - 1) });
     }
 
     /// Records a burst without awaiting its slots, and returns the number of its first record.
@@ -68,7 +76,7 @@ impl Journal {
     /// Counts the log as durable up to `slot` once the record `lsn` is. A later slot must not be waiting already.
     #[inline]
     pub(crate) fn await_slot(&mut self, slot: Slot, lsn: Lsn) {
-        self.unsynced.push_back((lsn, slot));
+        self.unsynced.push_back(Unsynced { lsn, first: slot, last: slot });
     }
 
     /// Records the complete hard state at once. Written in two steps, a crash between them could pair a new term with an
@@ -118,8 +126,13 @@ impl Journal {
 
     /// Forgets everything after `slot`, as the log has done.
     pub(crate) fn truncate_after(&mut self, slot: Slot) {
-        while !self.mutant.is(Mutant::R5a) && self.unsynced.back().is_some_and(|&(_, unsynced)| unsynced > slot) {
-            self.unsynced.pop_back();
+        while !self.mutant.is(Mutant::R5a)
+            && let Some(newest) = self.unsynced.back_mut().filter(|newest| newest.last > slot)
+        {
+            newest.last = slot;
+            if newest.first > slot {
+                self.unsynced.pop_back();
+            }
         }
         if !self.mutant.is(Mutant::R5b) {
             self.slot = self.slot.min(slot);
@@ -130,13 +143,17 @@ impl Journal {
     pub(crate) fn on_durable(&mut self, lsn: Lsn) {
         self.durable = self.durable.max(lsn.min(self.last));
         if self.durable == self.last {
-            self.slot = self.unsynced.back().map_or(self.slot, |&(_, slot)| slot);
+            self.slot = self.unsynced.back().map_or(self.slot, |newest| newest.last);
             self.unsynced.clear();
         }
-        while let Some(&(lsn, slot)) = self.unsynced.front()
-            && lsn <= self.durable
+        while let Some(oldest) = self.unsynced.front_mut()
+            && oldest.lsn <= self.durable
         {
-            self.slot = slot;
+            self.slot = oldest.last.min(oldest.first + self.durable.saturating_since(oldest.lsn));
+            if self.slot < oldest.last {
+                *oldest = Unsynced { lsn: self.durable + 1, first: self.slot + 1, ..*oldest };
+                return;
+            }
             self.unsynced.pop_front();
         }
     }
@@ -155,6 +172,20 @@ impl Journal {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_burst_becomes_durable_and_is_truncated_slot_by_slot() {
+        let mut journal = Journal::default();
+        let mut batches = VecDeque::from([Payload::EMPTY; 9]);
+        let burst = Burst::of_batches(&mut batches, 9, Head::default(), [0; 6]).expect("a burst");
+        journal.record_slots(Slot(11), &burst, &mut Outbox::default());
+        journal.truncate_after(Slot(16));
+        let durable = [1, 4, 4, 5, 8, 9].map(|lsn| {
+            journal.on_durable(Lsn(lsn));
+            journal.slot().0
+        });
+        assert_eq!(durable, [11, 14, 14, 15, 16, 16]);
+    }
 
     #[test]
     fn durability_of_a_truncated_slot_is_not_credited() {

@@ -1,8 +1,10 @@
 //! The log of a node's slots, in order, from the first one that it still keeps.
 
+mod undecided;
+
 use crate::chunked::{ChunkedQueue, HasBytes};
 use crate::io::{Deliver, DeliveryKind, Outbox, Record, Transmit};
-use crate::wire::{Head, Payload, PeerSet, Recipients, Slot};
+use crate::wire::{Head, Payload, Recipients, Slot};
 
 /// A log without gaps. Everything up to [`trimmed`](Self::trimmed) was discarded because nobody will ask for it again.
 /// The stamp of the last trimmed slot is kept, so that the slot after it can still be matched.
@@ -14,6 +16,9 @@ pub struct SlotLog {
     trimmed_stamp: u64,
     /// The stamp of the last slot, which every append compares.
     last_stamp: u64,
+    /// The last of `entries` that are not part of the log yet, and their bytes.
+    undecided: usize,
+    undecided_bytes: usize,
 }
 
 /// The size of a log.
@@ -54,14 +59,18 @@ impl SlotLog {
     /// Appends an entry and returns its slot.
     #[inline(always)]
     pub fn append(&mut self, entry: Entry) -> Slot {
+        if self.undecided > 0 {
+            self.truncate_after(self.last());
+        }
         self.last_stamp = entry.stamp;
         self.entries.push(entry);
-        self.last()
+        self.end()
     }
 
     /// Appends entries in order.
     #[inline(always)]
     pub(crate) fn extend(&mut self, entries: impl ExactSizeIterator<Item = Entry>) {
+        debug_assert_eq!(self.undecided, 0, "the entries would follow undecided ones");
         self.entries.extend(entries);
         self.last_stamp = self.entries.last().map_or(self.trimmed_stamp, |entry| entry.stamp);
     }
@@ -72,7 +81,8 @@ impl SlotLog {
     /// If `slot` was trimmed.
     pub fn truncate_after(&mut self, slot: Slot) {
         assert!(slot >= self.trimmed, "trimmed slots are committed, and cannot be truncated");
-        self.entries.truncate(slot.saturating_since(self.trimmed) as usize);
+        self.entries.truncate(slot.min(self.last()).saturating_since(self.trimmed) as usize);
+        (self.undecided, self.undecided_bytes) = (0, 0);
         self.last_stamp = self.entries.last().map_or(self.trimmed_stamp, |entry| entry.stamp);
     }
 
@@ -88,6 +98,7 @@ impl SlotLog {
     /// Empties the log, which now begins after `slot`: a snapshot covers everything up to there.
     pub fn reset(&mut self, slot: Slot, stamp: u64) {
         self.entries.remove_front(self.entries.len());
+        (self.undecided, self.undecided_bytes) = (0, 0);
         (self.trimmed, self.trimmed_stamp, self.last_stamp) = (slot, stamp, stamp);
     }
 
@@ -96,12 +107,9 @@ impl SlotLog {
         if *delivered < self.trimmed || *delivered >= upto.min(self.last()) {
             return;
         }
-        let mut slot = std::mem::replace(delivered, upto.min(self.last()));
-        for run in self.runs(slot + 1, *delivered) {
-            for entry in run {
-                slot += 1;
-                machine.deliver(slot, entry.kind, &entry.body);
-            }
+        let before = std::mem::replace(delivered, upto.min(self.last()));
+        for (first, entries) in self.slices(before + 1, *delivered) {
+            machine.deliver_all(first, entries);
         }
     }
 
@@ -114,26 +122,36 @@ impl SlotLog {
         &self,
         first: Slot,
         last: Slot,
-        to: PeerSet,
+        to: Recipients,
         out: &mut Outbox,
         head: impl Fn(Slot, &Entry, u64) -> Head,
     ) {
-        let mut slot = first - 1;
-        let mut stamp = self.stamp(slot).expect("the slot is in the log");
-        for run in self.runs(first, last) {
-            out.transmits.extend(run.map(|entry| {
+        let head = &head;
+        for (start, entries) in self.slices(first, last) {
+            let mut slot = start - 1;
+            let mut stamp = self.stored(slot).map_or(self.trimmed_stamp, |entry| entry.stamp);
+            out.transmits.extend(entries.iter().map(move |entry| {
                 slot += 1;
+                let body_len = entry.body.len() as u32;
                 let body = entry.body.clone();
                 let head = head(slot, entry, std::mem::replace(&mut stamp, entry.stamp));
-                Transmit { to: Recipients::Peers(to), head: Head { body_len: entry.body.len() as u32, ..head }, body }
+                Transmit { to, head: Head { body_len, ..head }, body }
             }));
         }
     }
 
-    /// The entries of the slots `first..=last`, which must be kept.
-    #[inline]
-    fn runs(&self, first: Slot, last: Slot) -> impl Iterator<Item = impl ExactSizeIterator<Item = &Entry>> {
-        self.entries.runs((first.0 - self.trimmed.0 - 1) as usize..(last.0 - self.trimmed.0) as usize)
+    /// Lists the entries of the slots `first..=last`, which must be kept, in slices. Each comes with its first slot.
+    #[inline(always)]
+    fn slices(&self, mut first: Slot, last: Slot) -> impl Iterator<Item = (Slot, &[Entry])> {
+        assert!(first > self.trimmed && last <= self.end(), "the log has these slots");
+        std::iter::from_fn(move || {
+            let wanted = last.0.checked_sub(first.0)? as usize + 1;
+            let entries = self.entries.slice_from((first.0 - self.trimmed.0 - 1) as usize);
+            let entries = &entries[..wanted.min(entries.len())];
+            let start = first;
+            first += entries.len() as u64;
+            Some((start, entries))
+        })
     }
 
     /// The slots after `slot`, in ascending order.
@@ -149,8 +167,7 @@ impl SlotLog {
     /// The entry in `slot`, if it is kept.
     #[inline]
     pub fn get(&self, slot: Slot) -> Option<&Entry> {
-        let index = slot.0.checked_sub(self.trimmed.0 + 1)?;
-        self.entries.get(usize::try_from(index).ok()?)
+        if slot > self.last() { None } else { self.stored(slot) }
     }
 
     /// The stamp of `slot`, if that is kept or was trimmed last.
@@ -162,14 +179,18 @@ impl SlotLog {
     /// The last slot up to `slot` whose stamp is at most `stamp`, or [`trimmed`](Self::trimmed) if everything kept is
     /// newer. Stamps never decrease along a log, so this is a binary search.
     pub fn last_at_most(&self, slot: Slot, stamp: u64) -> Slot {
-        let upto = slot.saturating_since(self.trimmed) as usize;
-        self.trimmed + self.entries.partition_point(|entry| entry.stamp <= stamp).min(upto) as u64
+        let (mut found, mut newer) = (self.trimmed.0, slot.clamp(self.trimmed, self.last()).0 + 1);
+        while newer - found > 1 {
+            let middle = found.midpoint(newer);
+            if self.stamp(Slot(middle)) <= Some(stamp) { found = middle } else { newer = middle }
+        }
+        Slot(found)
     }
 
     /// The last slot written.
     #[inline]
     pub fn last(&self) -> Slot {
-        self.trimmed + self.entries.len() as u64
+        self.end() - self.undecided as u64
     }
 
     /// The stamp of the last slot written.
@@ -185,12 +206,12 @@ impl SlotLog {
 
     /// Bytes of the payloads kept.
     pub fn bytes(&self) -> usize {
-        self.entries.bytes()
+        self.entries.bytes() - self.undecided_bytes
     }
 
     /// The size of the part that is kept.
     pub fn size(&self) -> LogSize {
-        LogSize { slots: self.entries.len() as u64, bytes: self.bytes() as u64 }
+        LogSize { slots: (self.entries.len() - self.undecided) as u64, bytes: self.bytes() as u64 }
     }
 }
 

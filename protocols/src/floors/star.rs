@@ -245,7 +245,9 @@ impl Protocol for Star {
         self.announced = self.committed;
         self.write_burst(burst, out);
         let followers = self.voters.without(self.id);
-        self.log.send(first, self.log.last(), followers, out, |slot, _, _| self.head(Self::PROPOSE, slot));
+        self.log.send(first, self.log.last(), Recipients::Peers(followers), out, |slot, _, _| {
+            self.head(Self::PROPOSE, slot)
+        });
     }
 
     fn flush(&mut self, now: Nanos, out: &mut Outbox) {

@@ -2,9 +2,12 @@
 //! PMMC, figure 4).
 
 use std::collections::VecDeque;
+use std::sync::OnceLock;
+use std::{fmt, iter};
 
 use super::message::{Accept, Message, PROMISED, Promise, Report, Votes};
 use super::replica::Replica;
+use super::teacher::stamp;
 use crate::burst::{Batches, Burst};
 use crate::io::{DeliveryKind, Outbox};
 use crate::log::{Entry, SlotLog};
@@ -12,15 +15,16 @@ use crate::mutant::Mutant;
 use crate::paxos::{Accepted, Ballot};
 use crate::wire::{Head, Lsn, Payload, Recipients, Slot};
 
-/// Accepted values in the slots after the decided part of the log. Some of these slots may be empty.
+/// The state of the slots after the decided part of the log. Their values are the log's undecided entries, each stamped with its
+/// ballot. Some of these slots may be [`EMPTY`].
 #[derive(Clone, Debug, Default)]
 pub(super) struct Acceptor {
-    slots: VecDeque<Option<Held>>,
-    /// The slot before the first one in `slots`.
-    before: Slot,
-    /// All slots after this one hold a value of the ballot `newest`, so they need not be checked one by one.
+    /// The record of each undecided entry.
+    records: VecDeque<Lsn>,
+    /// All slots after this one hold a value with the stamp `newest`, so they need not be checked one by one.
     mixed_until: Slot,
-    newest: Ballot,
+    newest: u64,
+    listed: ListedValues,
     /// Slots to acknowledge under the promised ballot, each once its record is durable.
     due: VecDeque<Due>,
 }
@@ -33,116 +37,112 @@ struct Due {
     len: u64,
 }
 
-/// An accepted value and its record.
-#[derive(Clone, Debug)]
-pub(super) struct Held {
-    pub(super) accepted: Accepted,
-    lsn: Lsn,
+/// The accepted values as [`MultiPaxos::accepted`](super::MultiPaxos::accepted) lends them out. They are listed only on demand.
+#[derive(Default)]
+struct ListedValues(OnceLock<Vec<(Slot, Accepted)>>);
+
+// A cache is not part of the state that a model checker copies and compares.
+impl Clone for ListedValues {
+    fn clone(&self) -> Self {
+        Self::default()
+    }
 }
 
+impl fmt::Debug for ListedValues {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("..")
+    }
+}
+
+/// The stamp of a slot without a value. No node proposes under this ballot.
+const EMPTY: u64 = Ballot::ZERO.word();
+
 impl Acceptor {
-    pub(super) fn get(&self, slot: Slot) -> Option<&Accepted> {
-        let at = slot.0.checked_sub(self.before.0 + 1)?;
-        self.slots.get(usize::try_from(at).ok()?)?.as_ref().map(|held| &held.accepted)
-    }
-
-    /// The slot after the last one with an accepted or decided value.
-    pub(super) fn next(&self) -> Slot {
-        self.before + self.slots.len() as u64 + 1
-    }
-
     /// The slot to acknowledge next, once its record is durable.
     pub(super) fn next_due(&self) -> Option<Slot> {
         self.due.front().map(|due| due.slot)
     }
 
-    /// All slots with an accepted value.
-    pub(super) fn iter(&self) -> impl Iterator<Item = (Slot, &Accepted)> {
-        let slots = (self.before.0 + 1..).map(Slot).zip(&self.slots);
-        slots.filter_map(|(slot, held)| Some((slot, &held.as_ref()?.accepted)))
-    }
-
-    /// The values from `slot` on, which must be neither decided nor empty.
-    #[inline(always)]
-    pub(super) fn values_from(&self, slot: Slot) -> impl Iterator<Item = &Accepted> {
-        let slots = self.slots.range(slot.saturating_since(self.before + 1) as usize..);
-        slots.map(|held| &held.as_ref().expect("these slots hold values").accepted)
-    }
-
-    /// Moves up to `slots` slots from the front to the log, because they were decided, and returns how many. Stops at the first
-    /// one that is empty or not accepted under `ballot`, if that is given.
+    /// Decides up to `slots` slots, and returns how many. Stops at the first one that is empty or not accepted under `ballot`, if
+    /// that is given.
     #[inline]
-    pub(super) fn move_to(&mut self, log: &mut SlotLog, slots: u64, ballot: Option<Ballot>) -> usize {
-        let fits = |accepted_under: Ballot| ballot.is_none_or(|ballot| accepted_under == ballot);
-        let mut len = self.slots.len().min(slots as usize);
-        if self.before < self.mixed_until || !fits(self.newest) {
-            let is_decided = |held: &&Option<Held>| held.as_ref().is_some_and(|held| fits(held.accepted.ballot));
-            len = self.slots.range(..len).take_while(is_decided).count();
+    pub(super) fn decide(&mut self, log: &mut SlotLog, slots: u64, ballot: Option<Ballot>) -> usize {
+        let fits = |stamp: u64| stamp != EMPTY && ballot.is_none_or(|ballot| stamp == ballot.word());
+        let mut len = self.records.len().min(slots as usize);
+        if log.last() < self.mixed_until || !fits(self.newest) {
+            len = log.undecided().take(len).take_while(|(_, entry)| fits(entry.stamp)).count();
         }
-        let entry = |held: Option<Accepted>| {
-            let Accepted { ballot, kind, body } = held.expect("a decided slot holds a value");
-            Entry { stamp: ballot.word(), kind, body }
-        };
-        if len == 1 {
-            log.append(entry(self.pop()));
-            return 1;
+        if len > 0 {
+            log.decide(len);
+            self.forget(len);
         }
-        // Entries are made from slices, which takes half as many instructions as draining a ring.
-        let (front, back) = self.slots.as_mut_slices();
-        let in_front = front.len().min(len);
-        for values in
-            [&mut front[..in_front], &mut back[..len - in_front]].into_iter().filter(|values| !values.is_empty())
-        {
-            log.extend(values.iter_mut().map(|held| entry(held.take().map(|held| held.accepted))));
-        }
-        self.slots.drain(..len);
-        self.before += len as u64;
         len
     }
 
-    /// Removes the first slot, because it was decided, and returns the value accepted in it.
-    pub(super) fn pop(&mut self) -> Option<Accepted> {
-        self.before += 1;
-        self.slots.pop_front().flatten().map(|held| held.accepted)
+    /// Decides the next slot with a value that another node has sent, whatever was accepted in it.
+    pub(super) fn learn(&mut self, log: &mut SlotLog, entry: Entry) {
+        if self.records.is_empty() {
+            log.append(entry);
+        } else {
+            log.replace_undecided(log.last() + 1, entry);
+            log.decide(1);
+            self.forget(1);
+        }
     }
 
-    /// Removes the slots up to `slot`, because they were decided.
-    pub(super) fn forget_to(&mut self, slot: Slot) {
-        while self.before < slot && !self.slots.is_empty() {
-            self.pop();
-        }
-        self.before = self.before.max(slot);
+    /// Replaces the slots up to `slot`, which is not decided here, by a snapshot.
+    pub(super) fn skip_to(&mut self, log: &mut SlotLog, slot: Slot, stamp: u64) {
+        self.forget(slot.min(log.end()).saturating_since(log.last()) as usize);
+        log.skip_to(slot, stamp);
     }
 
     /// # Panics
     /// If the slot was decided before.
     #[inline(always)]
-    pub(super) fn put(&mut self, slot: Slot, accepted: Accepted, lsn: Lsn) {
-        let at = (slot.0 - self.before.0 - 1) as usize;
-        if at == self.slots.len() {
-            self.continue_with(accepted.ballot);
-            self.slots.push_back(Some(Held { accepted, lsn }));
+    pub(super) fn put(&mut self, log: &mut SlotLog, slot: Slot, accepted: Accepted, lsn: Lsn) {
+        let entry = Entry { stamp: accepted.ballot.word(), kind: accepted.kind, body: accepted.body };
+        if slot == log.end() + 1 {
+            self.continue_with(log, entry.stamp);
+            log.extend_undecided(iter::once(entry));
+            self.records.push_back(lsn);
         } else {
-            self.put_out_of_order(at, Held { accepted, lsn });
+            self.put_out_of_order(log, slot, entry, lsn);
         }
     }
 
     #[cold]
-    fn put_out_of_order(&mut self, at: usize, held: Held) {
-        if at > self.slots.len() {
-            self.slots.resize_with(at + 1, || None);
-        }
-        self.slots[at] = Some(held);
-        self.mixed_until = self.next() - 1;
+    fn put_out_of_order(&mut self, log: &mut SlotLog, slot: Slot, entry: Entry, lsn: Lsn) {
+        let missing = slot.saturating_since(log.end()) as usize;
+        log.extend_undecided(iter::repeat_n(
+            Entry { stamp: EMPTY, kind: DeliveryKind::Noop, body: Payload::EMPTY },
+            missing,
+        ));
+        log.replace_undecided(slot, entry);
+        self.records.extend(iter::repeat_n(Lsn::ZERO, missing));
+        self.records[slot.saturating_since(log.last() + 1) as usize] = lsn;
+        self.mixed_until = log.end();
+        self.listed.0.take();
     }
 
-    /// Notes that values of `ballot` are about to be appended.
+    /// Notes that values with this stamp are about to be appended.
     #[inline(always)]
-    fn continue_with(&mut self, ballot: Ballot) {
-        if ballot != self.newest {
-            self.newest = ballot;
-            self.mixed_until = self.next() - 1;
+    fn continue_with(&mut self, log: &SlotLog, stamp: u64) {
+        if stamp != self.newest {
+            self.newest = stamp;
+            self.mixed_until = log.end();
         }
+        self.listed.0.take();
+    }
+
+    /// Notes that the first slots are no longer undecided.
+    #[inline(always)]
+    fn forget(&mut self, slots: usize) {
+        if slots == self.records.len() {
+            self.records.clear();
+        } else {
+            self.records.drain(..slots);
+        }
+        self.listed.0.take();
     }
 
     /// Notes that `len` slots from `slot` on are to be acknowledged once their records are durable, the first of which is `lsn`.
@@ -164,14 +164,33 @@ impl Acceptor {
         }
         Some((first, first + (len - 1)))
     }
-
-    fn lsn(&self, slot: Slot) -> Option<Lsn> {
-        let at = slot.0.checked_sub(self.before.0 + 1)?;
-        self.slots.get(usize::try_from(at).ok()?)?.as_ref().map(|held| held.lsn)
-    }
 }
 
 impl Replica {
+    /// The slot after the last one with an accepted or decided value.
+    #[inline]
+    pub(super) fn next_slot(&self) -> Slot {
+        self.log.end() + 1
+    }
+
+    /// The value that is accepted or decided in a slot.
+    pub(super) fn value(&self, slot: Slot) -> Option<&Entry> {
+        self.log.stored(slot).filter(|entry| entry.stamp != EMPTY)
+    }
+
+    /// Lists the undecided slots that have an accepted value.
+    pub(super) fn accepted(&self) -> impl Iterator<Item = (Slot, Accepted)> {
+        let values = self.log.undecided().filter(|(_, entry)| entry.stamp != EMPTY);
+        values.map(|(slot, entry)| {
+            (slot, Accepted { ballot: stamp(entry.stamp), kind: entry.kind, body: entry.body.clone() })
+        })
+    }
+
+    /// Lends out the same list.
+    pub(super) fn listed_values(&self) -> &[(Slot, Accepted)] {
+        self.acceptor.listed.0.get_or_init(|| self.accepted().collect())
+    }
+
     /// Promises to accept nothing below `ballot`, and records the promise.
     pub(super) fn promise(&mut self, ballot: Ballot, out: &mut Outbox) {
         self.promised = ballot;
@@ -190,8 +209,8 @@ impl Replica {
     pub(super) fn on_accept(&mut self, accept: &Accept, body: &Payload, out: &mut Outbox) {
         if accept.slot <= self.log.last() {
             self.acceptor.owe(Lsn::ZERO, accept.slot, 1);
-        } else if self.acceptor.get(accept.slot).is_some_and(|held| held.ballot == accept.ballot) {
-            let lsn = self.acceptor.lsn(accept.slot).unwrap_or(Lsn::ZERO);
+        } else if self.value(accept.slot).is_some_and(|held| held.stamp == accept.ballot.word()) {
+            let lsn = self.acceptor.records[accept.slot.saturating_since(self.log.last() + 1) as usize];
             self.acceptor.owe(lsn, accept.slot, 1);
         } else if accept.slot.saturating_since(self.log.last()) <= self.most_ahead() {
             // Slots further ahead are dropped, as the network might have done: this node has to catch up first.
@@ -207,28 +226,26 @@ impl Replica {
         let head = self.record_head(slot, &accepted);
         self.journal.record_slot(self.log.last(), head, &accepted.body, out);
         let lsn = self.journal.last();
-        self.acceptor.put(slot, accepted, lsn);
+        self.acceptor.put(&mut self.log, slot, accepted, lsn);
         self.acceptor.owe(lsn, slot, 1);
     }
 
     /// Accepts a burst under the promised ballot, in the slots after the last one accepted.
     #[inline(always)]
-    pub(super) fn accept_burst(&mut self, mut burst: Burst<'_, impl Batches>, out: &mut Outbox) {
+    pub(super) fn accept_burst(&mut self, burst: Burst<'_, impl Batches>, out: &mut Outbox) {
         let lsn = self.journal.record_burst(&burst, out);
         self.journal.await_slot(self.log.last(), lsn);
-        self.acceptor.owe(lsn, self.acceptor.next(), burst.len as u64);
-        let ballot = self.promised;
-        self.acceptor.continue_with(ballot);
-        self.acceptor.slots.extend((0..burst.len).map(move |index| {
-            let accepted = Accepted { ballot, kind: DeliveryKind::Batch, body: burst.take() };
-            Some(Held { accepted, lsn: lsn + index as u64 })
-        }));
+        self.acceptor.owe(lsn, self.next_slot(), burst.len as u64);
+        let stamp = self.promised.word();
+        self.acceptor.continue_with(&self.log, stamp);
+        self.acceptor.records.extend((0..burst.len).map(move |index| lsn + index as u64));
+        self.log.extend_undecided(burst.into_entries(move |_| stamp));
     }
 
     /// The head under which the first batch of a burst is recorded.
     pub(super) fn next_record_head(&self) -> Head {
         let accepted = Accepted { ballot: self.promised, kind: DeliveryKind::Batch, body: Payload::EMPTY };
-        self.record_head(self.acceptor.next(), &accepted)
+        self.record_head(self.next_slot(), &accepted)
     }
 
     /// The head under which an accepted value is recorded: that of the accept which brings the value.
@@ -278,10 +295,10 @@ impl Replica {
         let (ballot, to) = (self.promised, Recipients::One(self.promised.node));
         let owes_reports = std::mem::take(&mut self.owes_reports);
         let mut count = 0;
-        for (slot, accepted) in self.acceptor.iter().filter(|&(slot, _)| slot >= from) {
+        for (slot, accepted) in self.accepted().filter(|&(slot, _)| slot >= from) {
             if owes_reports {
                 let report = Report { ballot, slot, accepted: accepted.ballot, kind: accepted.kind };
-                out.transmit(to, self.head(Message::Report(report)), accepted.body.clone());
+                out.transmit(to, self.head(Message::Report(report)), accepted.body);
             }
             count += 1;
         }
@@ -292,7 +309,7 @@ impl Replica {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::io::DeliveryKind;
+    use crate::io::Config;
     use crate::wire::NodeId;
 
     fn accepted(round: u64) -> Accepted {
@@ -311,17 +328,23 @@ mod tests {
 
     #[test]
     fn slots_may_be_missing_until_they_are_decided() {
-        let mut acceptor = Acceptor::default();
-        acceptor.put(Slot(1), accepted(1), Lsn(1));
-        acceptor.put(Slot(4), accepted(1), Lsn(2));
-        acceptor.put(Slot(3), accepted(2), Lsn(3));
-        let slots: Vec<_> = acceptor.iter().map(|(slot, accepted)| (slot.0, accepted.ballot.round)).collect();
-        assert_eq!(slots, [(1, 1), (3, 2), (4, 1)]);
-        assert_eq!((acceptor.pop(), acceptor.pop()), (Some(accepted(1)), None));
-        assert_eq!((acceptor.get(Slot(1)), acceptor.get(Slot(3))), (None, Some(&accepted(2))));
-        acceptor.forget_to(Slot(9));
-        assert_eq!(acceptor.iter().count(), 0);
-        acceptor.put(Slot(10), accepted(3), Lsn(4));
-        assert_eq!(acceptor.lsn(Slot(10)), Some(Lsn(4)));
+        let mut replica = Replica::new(&Config::new(NodeId(0), 3), 1);
+        let listed = |replica: &Replica| -> Vec<_> {
+            replica.listed_values().iter().map(|(slot, accepted)| (slot.0, accepted.ballot.round)).collect()
+        };
+        for (slot, round, lsn) in [(1, 1, 1), (4, 1, 2), (3, 2, 3)] {
+            replica.acceptor.put(&mut replica.log, Slot(slot), accepted(round), Lsn(lsn));
+            assert!(listed(&replica).contains(&(slot, round)));
+        }
+        assert_eq!(listed(&replica), [(1, 1), (3, 2), (4, 1)]);
+        assert_eq!((replica.decide(4, None), listed(&replica)), (1, vec![(3, 2), (4, 1)]));
+        let learned = replica.value(Slot(1)).expect("a decided slot").clone();
+        replica.acceptor.learn(&mut replica.log, learned);
+        assert_eq!((replica.decide(2, Some(accepted(2).ballot)), listed(&replica)), (1, vec![(4, 1)]));
+        assert_eq!(replica.acceptor.records, [Lsn(2)]);
+        replica.acceptor.skip_to(&mut replica.log, Slot(9), accepted(2).ballot.word());
+        assert_eq!(listed(&replica), []);
+        replica.acceptor.put(&mut replica.log, Slot(10), accepted(3), Lsn(4));
+        assert_eq!((listed(&replica), replica.acceptor.records), (vec![(10, 3)], [Lsn(4)].into()));
     }
 }

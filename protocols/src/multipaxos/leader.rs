@@ -9,13 +9,14 @@ use super::replica::Replica;
 use crate::burst::Burst;
 use crate::handover::Handover;
 use crate::io::{DeliveryKind, Outbox, Transmit};
+use crate::log::Entry;
 use crate::mutant::Mutant;
 use crate::paxos::{Accepted, Ballot};
 use crate::quorum::{self, Recount};
 use crate::reads::{Granted, Lease, Reads};
 use crate::settings::CommitNotice;
 use crate::window::{MAX_WINDOWS_SENT, slots_sent};
-use crate::wire::{Head, Nanos, NodeId, Payload, PeerSet, Recipients, Slot};
+use crate::wire::{Nanos, NodeId, Payload, PeerSet, Recipients, Slot};
 
 #[derive(Clone, Debug)]
 pub(super) struct Leader {
@@ -137,7 +138,7 @@ impl Leader {
     }
 
     pub(super) fn on_burst(&mut self, replica: &mut Replica, batches: &mut VecDeque<Payload>, out: &mut Outbox) {
-        if (self.ballot, self.commanders.next()) != (replica.promised, replica.acceptor.next()) {
+        if (self.ballot, self.commanders.next()) != (replica.promised, replica.next_slot()) {
             return;
         }
         if let Some(burst) = Burst::of_batches(batches, self.room(replica), replica.next_record_head(), Accept::STEPS) {
@@ -327,7 +328,7 @@ impl Leader {
         if to == replica.learners {
             withdraw_decided(out);
         }
-        if self.sent >= self.opened.max(replica.log.last()) && replica.acceptor.next() == last + 1 && !to.is_empty() {
+        if self.sent >= self.opened.max(replica.log.last()) && replica.next_slot() == last + 1 && !to.is_empty() {
             self.send_undecided(replica, to, out);
         } else {
             (self.sent.0 + 1..=last.0).for_each(|slot| self.send(replica, Slot(slot), to, out));
@@ -340,29 +341,16 @@ impl Leader {
     fn send_undecided(&self, replica: &Replica, to: PeerSet, out: &mut Outbox) {
         let decided = replica.log.last();
         let trim = replica.snapshots.agreed().min(decided);
-        let mut accept = Accept { ballot: self.ballot, slot: self.sent, decided, trim, kind: DeliveryKind::Batch };
-        out.transmits.extend(replica.acceptor.values_from(self.sent + 1).map(move |Accepted { body, .. }| {
-            accept.slot += 1;
-            let body_len = body.len() as u32;
-            let body = body.clone();
-            Transmit {
-                to: Recipients::Peers(to),
-                head: Head { body_len, ..accept.head(replica.group, replica.id) },
-                body,
-            }
-        }));
+        let accept = Accept { ballot: self.ballot, slot: self.sent, decided, trim, kind: DeliveryKind::Batch };
+        replica.log.send(self.sent + 1, replica.log.end(), Recipients::Peers(to), out, |slot, _, _| {
+            Accept { slot, ..accept }.head(replica.group, replica.id)
+        });
     }
 
     /// Phase 2a. The slot may be decided already, if this node's own disk was enough.
     #[inline(always)]
     fn send(&self, replica: &Replica, slot: Slot, to: PeerSet, out: &mut Outbox) {
-        let (kind, body) = match replica.acceptor.get(slot) {
-            Some(accepted) => (accepted.kind, &accepted.body),
-            None => match replica.log.get(slot) {
-                Some(entry) => (entry.kind, &entry.body),
-                None => return,
-            },
-        };
+        let Some(&Entry { kind, ref body, .. }) = replica.value(slot) else { return };
         if to.is_empty() {
             return;
         }

@@ -1,13 +1,16 @@
 //! The learner: decides slots whose accepted value it may trust, and asks others for the rest (*Paxos Made Simple*,
 //! section 2.3; *Paxos Made Live*, section 5.1, "catch-up").
 
-use super::message::{Chunk, Learned, Message};
+use std::vec::Drain;
+
+use super::message::{Chunk, LEARNED, Learned, Message};
 use super::replica::Replica;
+use crate::burst::Burst;
 use crate::io::Outbox;
 use crate::log::Entry;
 use crate::paxos::Ballot;
 use crate::transfer::{Arrived, Arriving};
-use crate::wire::{Frame, NodeId, Payload, Recipients, Slot};
+use crate::wire::{Frame, Head, NodeId, Payload, Recipients, Slot};
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Learner {
@@ -41,6 +44,7 @@ impl Replica {
 
     /// Decides slots in which this node accepted the value of the leader that announced them: a ballot proposes only one
     /// value in a slot. A value accepted under an older ballot may be another one, so the decided value is asked for.
+    #[inline]
     pub(super) fn learn_accepted(&mut self) {
         let (ballot, upto) = self.learner.watermark;
         self.decide(upto.saturating_since(self.log.last()), Some(ballot));
@@ -89,10 +93,33 @@ impl Replica {
             self.learner.asked = learned.slot;
         }
         let entry = Entry { stamp: learned.stamp.word(), kind: learned.kind, body: body.clone() };
-        self.acceptor.pop();
-        self.log.append(entry.clone());
-        let head = self.learned_head(learned.slot, &entry);
-        self.journal.record_slot(learned.slot, head, &entry.body, out);
+        self.acceptor.learn(&mut self.log, entry);
+        let head = self.head(Message::Learned(Learned { decided: learned.slot, ..*learned }));
+        self.journal.record_slot(learned.slot, head, body, out);
+    }
+
+    /// Takes a burst of decided slots from the `leader`, and returns whether there was one. If catching up took more time for each
+    /// slot than accepting does, a busy node would stay behind for ever.
+    pub(super) fn on_learned_burst(&mut self, leader: NodeId, frames: &mut Drain<'_, Frame>, out: &mut Outbox) -> bool {
+        let first = self.log.last() + 1;
+        let is_next = |head: &Head, body: &Payload| {
+            head.is_plain(body, LEARNED, self.group, Some(leader))
+                && Slot(head.words[0]) == first
+                && self.next_slot() == first
+        };
+        let Some(mut burst) = Burst::of_frames(frames, Learned::STEPS, is_next) else { return false };
+        let Some(Message::Learned(learned)) = Message::of_words(&burst.head) else { return false };
+        // The sender's last decided slot ends its answer, and is left to `on_learned`.
+        burst.len = burst.len.min(learned.decided.saturating_since(first) as usize);
+        if burst.len == 0 || learned.stamp == Ballot::ZERO {
+            return false;
+        }
+        self.hear_of(learned.decided);
+        burst.head = self.head(Message::Learned(Learned { decided: first, ..learned }));
+        burst.steps = Learned::RECORD_STEPS;
+        self.journal.record_slots(first, &burst, out);
+        burst.append_to(&mut self.log, |_| learned.stamp.word());
+        true
     }
 
     /// Takes a part of a snapshot. It never replaces slots that are decided here already.

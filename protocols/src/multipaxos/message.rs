@@ -195,7 +195,7 @@ const ACCEPTED: u8 = 5;
 const DECIDED: u8 = 6;
 const PREEMPTED: u8 = 7;
 const LEARN: u8 = 8;
-const LEARNED: u8 = 9;
+pub(super) const LEARNED: u8 = 9;
 const CHUNK: u8 = 10;
 const RECEIVED: u8 = 11;
 const YIELD: u8 = 12;
@@ -237,6 +237,20 @@ impl Accept {
         let flags = u8::from(self.kind == DeliveryKind::Noop) * FLAG;
         let words = [self.ballot.word(), self.slot.0, self.decided.0, self.trim.0, 0, 0];
         Head { kind: ACCEPT, flags, group, from, words, ..Head::default() }
+    }
+}
+
+impl Learned {
+    /// The difference between consecutive slots of one answer.
+    pub(super) const STEPS: Steps = [1, 0, 0, 0, 0, 0];
+    /// The same between their records, in each of which the slot itself is the last decided one.
+    pub(super) const RECORD_STEPS: Steps = [1, 0, 1, 0, 0, 0];
+
+    #[inline]
+    pub(super) fn head(&self, group: u16, from: NodeId) -> Head {
+        let flags = u8::from(self.kind == DeliveryKind::Noop) * FLAG;
+        let words = [self.slot.0, self.stamp.word(), self.decided.0, 0, 0, 0];
+        Head { kind: LEARNED, flags, group, from, words, ..Head::default() }
     }
 }
 
@@ -346,7 +360,7 @@ impl Message {
             Self::Promise(p) => (PROMISE, 0, [p.ballot.word(), p.decided.0, p.count, p.from.0, 0, 0]),
             Self::Preempted { ballot, led } => (PREEMPTED, flag(led), [ballot.word(), 0, 0, 0, 0, 0]),
             Self::Learn { from } => (LEARN, 0, [from.0, 0, 0, 0, 0, 0]),
-            Self::Learned(l) => (LEARNED, noop(l.kind), [l.slot.0, l.stamp.word(), l.decided.0, 0, 0, 0]),
+            Self::Learned(l) => return l.head(0, NodeId(0)),
             Self::Chunk(c) => (CHUNK, 0, [c.slot.0, c.stamp.word(), c.offset, c.total, 0, 0]),
             Self::Received { slot, offset } => (RECEIVED, 0, [slot.0, offset, 0, 0, 0, 0]),
             Self::Yield { ballot } => (YIELD, 0, [ballot.word(), 0, 0, 0, 0, 0]),

@@ -93,7 +93,7 @@ impl Follower {
         let [ballot, slot, decided, trim, ..] = head.words;
         head.is_plain(body, ACCEPT, replica.group, self.leader)
             && (ballot, head.from) == (replica.promised.word(), replica.promised.node)
-            && Slot(slot) == replica.acceptor.next()
+            && Slot(slot) == replica.next_slot()
             && (1..=replica.most_ahead()).contains(&Slot(slot).saturating_since(replica.log.last()))
             && (trim..slot).contains(&decided)
     }
@@ -104,8 +104,10 @@ impl Follower {
         let [_, slot, decided, trim, ..] = head.words.map(Slot);
         replica.timer.rearm(now);
         self.heard_at = now;
-        replica.accept(slot, Accepted { ballot: replica.promised, kind: DeliveryKind::Batch, body }, out);
+        // Deciding first puts the news into this slot's record, so all nodes can trim their logs a round trip earlier.
         replica.hear(decided, trim);
+        replica.learn_accepted();
+        replica.accept(slot, Accepted { ballot: replica.promised, kind: DeliveryKind::Batch, body }, out);
     }
 
     /// Handles a burst of such accepts.
@@ -115,13 +117,14 @@ impl Follower {
             return;
         };
         let [_, first, decided, trim, ..] = burst.head.words.map(Slot);
+        replica.hear(decided, trim);
+        replica.learn_accepted();
         let room = (replica.log.last() + replica.most_ahead() + 1).saturating_since(first);
         burst.len = burst.len.min(room as usize);
         burst.head = replica.next_record_head();
         replica.timer.rearm_times(now, burst.len);
         self.heard_at = now;
         replica.accept_burst(burst, out);
-        replica.hear(decided, trim);
     }
 
     /// Returns whether an election would disturb a live leader: it was heard within the shortest election timeout.
@@ -185,7 +188,7 @@ impl MultiPaxos {
 
     /// The values accepted in later slots, in ascending order.
     pub fn accepted(&self) -> impl Iterator<Item = (Slot, &Accepted)> {
-        self.replica.acceptor.iter()
+        self.replica.listed_values().iter().map(|(slot, accepted)| (*slot, accepted))
     }
 
     /// The slot up to which everything is decided, and is still known to be after a crash.
@@ -455,8 +458,12 @@ impl Protocol for MultiPaxos {
     }
 
     fn step_frames(&mut self, now: Nanos, frames: &mut Drain<'_, Frame>, out: &mut Outbox) {
-        if let State::Follower(follower) = &mut self.state {
-            follower.on_burst(&mut self.replica, now, frames, out);
+        let State::Follower(follower) = &mut self.state else { return };
+        follower.on_burst(&mut self.replica, now, frames, out);
+        if let Some(leader) = follower.leader
+            && self.replica.on_learned_burst(leader, frames, out)
+        {
+            self.on_catch_up(now, leader);
         }
     }
 
@@ -525,7 +532,7 @@ impl Protocol for MultiPaxos {
     }
 
     fn uncommitted(&self) -> Vec<(Slot, Payload)> {
-        self.accepted().map(|(slot, accepted)| (slot, accepted.body.clone())).collect()
+        self.replica.accepted().map(|(slot, accepted)| (slot, accepted.body)).collect()
     }
 
     fn kept(&self) -> LogSize {

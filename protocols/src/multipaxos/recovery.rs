@@ -46,7 +46,7 @@ impl Replica {
         }
         // The condition fails for a slot that was decided since, or recorded again after a snapshot.
         if slot > self.log.last() && !(proposed && self.mutant.is(Mutant::MP1b)) {
-            self.acceptor.put(slot, Accepted { ballot, kind, body: frame.body }, record.lsn);
+            self.acceptor.put(&mut self.log, slot, Accepted { ballot, kind, body: frame.body }, record.lsn);
         }
         self.decide_to(decided);
         Ok(())
@@ -69,8 +69,7 @@ impl Replica {
         if slot <= self.log.last() {
             self.log.trim_to(slot);
         } else {
-            self.log.reset(slot, word);
-            self.acceptor.forget_to(slot);
+            self.acceptor.skip_to(&mut self.log, slot, word);
         }
         self.snapshots.replay(snapshot);
         Some(())
@@ -88,8 +87,7 @@ impl Replica {
     /// delivered until it is durable.
     pub(super) fn install(&mut self, snapshot: Snapshot, out: &mut Outbox) {
         assert!(snapshot.slot > self.log.last(), "a snapshot must be ahead of the decided slots");
-        self.log.reset(snapshot.slot, snapshot.stamp);
-        self.acceptor.forget_to(snapshot.slot);
+        self.acceptor.skip_to(&mut self.log, snapshot.slot, snapshot.stamp);
         self.write_snapshot(snapshot, out);
     }
 
@@ -99,8 +97,7 @@ impl Replica {
             let entry = self.log.get(slot)?;
             Some((self.learned_head(slot, entry), entry.body.clone()))
         });
-        let accepted = self.acceptor.iter();
-        let accepted = accepted.map(|(slot, value)| (self.record_head(slot, value), value.body.clone()));
+        let accepted = self.accepted().map(|(slot, value)| (self.record_head(slot, &value), value.body));
         let later = learned.chain(accepted).collect();
         let slot = snapshot.slot;
         let lsn = self.snapshots.take(snapshot, head, later, &mut self.journal, out);

@@ -34,7 +34,7 @@ pub(super) struct Replica {
     /// The highest ballot heard of. This node's next ballot is above it.
     pub(super) seen: Ballot,
     pub(super) acceptor: Acceptor,
-    /// The decided slots, without gaps.
+    /// The decided slots, without gaps. The accepted values of later slots wait behind them.
     pub(super) log: SlotLog,
     /// The journal. Its slot is the last one durably known to be decided.
     pub(super) journal: Journal,
@@ -108,11 +108,12 @@ impl Replica {
 
     /// Decides up to `slots` further slots with the values accepted in them, and returns how many. Stops at an empty slot,
     /// and at one of another `ballot` if that is given.
+    #[inline]
     pub(super) fn decide(&mut self, slots: u64, ballot: Option<Ballot>) -> usize {
         if slots == 0 {
             return 0;
         }
-        self.acceptor.move_to(&mut self.log, slots, ballot)
+        self.acceptor.decide(&mut self.log, slots, ballot)
     }
 
     pub(super) fn head(&self, message: Message) -> Head {

@@ -160,7 +160,7 @@ impl Scout {
             self.tries > 1 && replica.heartbeat.saturating_mul(self.tries as u64) > replica.timer.shortest() / 2;
         if is_long && progress > self.progress {
             self.progress = progress;
-            let (decided, from) = (replica.log.last(), replica.acceptor.next());
+            let (decided, from) = (replica.log.last(), replica.next_slot());
             let promise = Promise { ballot: self.ballot, decided, from, count: 0 };
             replica.send(Recipients::Peers(replica.peers), Message::Promise(promise), out);
         }
@@ -193,8 +193,8 @@ impl Scout {
     /// highest ballot among all reports and this node's own acceptances. Without a value nothing can have been chosen,
     /// and a no-op fills the hole.
     pub(super) fn adopted(mut self, replica: &Replica) -> BTreeMap<Slot, Accepted> {
-        for (slot, accepted) in replica.acceptor.iter() {
-            self.adopt(replica, slot, accepted.clone());
+        for (slot, accepted) in replica.accepted() {
+            self.adopt(replica, slot, accepted);
         }
         self.adopted
     }

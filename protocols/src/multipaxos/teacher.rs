@@ -43,10 +43,8 @@ impl Replica {
         self.snapshots.follow_receivers(|id| (id == from).then(|| first - 1));
         self.teacher.lacking = self.teacher.lacking.without(from);
         self.teacher.lessons.retain(|lesson| lesson.to != from);
-        for slot in (slots.start.0..slots.end.0).map(Slot) {
-            let Some(entry) = self.log.get(slot) else { return };
-            out.transmit(Recipients::One(from), self.learned_head(slot, entry), entry.body.clone());
-        }
+        let last = self.log.last().min(slots.end - 1);
+        self.log.send(slots.start, last, Recipients::One(from), out, |slot, entry, _| self.learned_head(slot, entry));
     }
 
     /// The slots that one request asks for: as many as Raft and ZAB send ahead. One window per round trip would only
@@ -56,9 +54,10 @@ impl Replica {
     }
 
     /// The head under which a decided slot is sent to another node, or recorded in this node's journal.
+    #[inline]
     pub(super) fn learned_head(&self, slot: Slot, entry: &Entry) -> Head {
         let learned = Learned { slot, stamp: stamp(entry.stamp), decided: self.log.last(), kind: entry.kind };
-        self.head(Message::Learned(learned))
+        learned.head(self.group, self.id)
     }
 
     pub(super) fn on_received(

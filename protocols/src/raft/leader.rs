@@ -346,7 +346,7 @@ impl Leader {
                 }
             }
             let head = |slot, entry: &Entry, prev_term| replica.append_head(slot, entry.stamp, prev_term, entry.kind);
-            replica.log.send(first, end - 1, to, out, head);
+            replica.log.send(first, end - 1, Recipients::Peers(to), out, head);
             to.iter().for_each(|id| self.progress[id.0 as usize].sent(end.0 - first.0));
             reached = reached | to;
             if end == limit {

@@ -151,7 +151,9 @@ impl Leader {
             }
             let limit = last_of_flush(first, replica.committed, last);
             let upto = upto.min(limit);
-            replica.log.send(first, upto, to, out, |slot, entry, prev| replica.proposal_head(slot, entry, Zxid(prev)));
+            replica.log.send(first, upto, Recipients::Peers(to), out, |slot, entry, prev| {
+                replica.proposal_head(slot, entry, Zxid(prev))
+            });
             to.iter().for_each(|id| self.channel(id).window.send_many(upto.0 + 1 - first.0));
             reached = reached | to;
             if upto == limit {
