@@ -207,6 +207,12 @@ impl<'a> Commands<'a> {
         Some(command)
     }
 
+    /// The number of commands that were not read yet.
+    #[inline(always)]
+    pub(crate) fn left(&self) -> u32 {
+        self.left
+    }
+
     fn next_across_pieces(&mut self) -> Option<&[u8]> {
         self.left = self.left.checked_sub(1)?;
         let mut prefix = [0; BatchHead::PREFIX];

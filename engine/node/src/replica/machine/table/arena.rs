@@ -13,8 +13,8 @@ pub(super) struct Arena {
     free: BTreeMap<usize, Vec<Address>>,
     /// Empty chunks whose memory the kernel has already provided.
     reserved: Vec<Vec<u8>>,
-    /// The size of the entry that was added last.
-    last_size: usize,
+    /// The bytes to prefetch for an entry like the one that was added last; 0 if its first cache line has all of it.
+    fetched_bytes: usize,
 }
 
 /// The place of an entry: the number of its chunk, and its offset there. Once in use, it always has an entry's header.
@@ -65,7 +65,8 @@ impl Arena {
         let size = size_of_entry(key.len() + value_len);
         let address = self.free.get_mut(&size).and_then(Vec::pop).unwrap_or_else(|| self.extend(size));
         assert!(u16::try_from(key.len()).is_ok() && u32::try_from(value_len).is_ok(), "no command has such an entry");
-        self.last_size = size;
+        // An entry whose size divides a line lies in one.
+        self.fetched_bytes = if matches!(size, 16 | 32 | CACHE_LINE) { 0 } else { size.min(MAX_FETCHED_BYTES) };
         let bytes = self.bytes_mut(address);
         bytes[..HEADER_BYTES].copy_from_slice(&header(state, key.len(), value_len));
         bytes[HEADER_BYTES..][..key.len()].copy_from_slice(key);
@@ -119,11 +120,9 @@ impl Arena {
     pub(super) fn fetch(&self, address: Address) {
         let Some(chunk) = self.chunks.get(address.chunk()) else { return };
         prefetch_index(chunk, address.offset());
-        // An entry whose size divides a line lies in one.
-        if !matches!(self.last_size, 16 | 32 | CACHE_LINE) {
-            let size = self.last_size.min(MAX_FETCHED_BYTES);
-            prefetch_index(chunk, address.offset() + size / 2);
-            prefetch_index(chunk, address.offset() + size - 1);
+        if self.fetched_bytes > 0 {
+            prefetch_index(chunk, address.offset() + self.fetched_bytes / 2);
+            prefetch_index(chunk, address.offset() + self.fetched_bytes - 1);
         }
     }
 

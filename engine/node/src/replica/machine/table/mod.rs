@@ -58,6 +58,18 @@ fn mix(word: u64) -> u64 {
     product as u64 ^ (product >> 64) as u64
 }
 
+/// Copies a value. For a short one, two overlapping words cost less than a call of `memcpy`.
+#[inline(always)]
+fn copy(to: &mut [u8], from: &[u8]) {
+    let len = from.len();
+    if (8..=16).contains(&len) {
+        to[..8].copy_from_slice(&from[..8]);
+        to[len - 8..len].copy_from_slice(&from[len - 8..]);
+    } else {
+        to.copy_from_slice(from);
+    }
+}
+
 impl Table {
     /// Takes the memory for so many keys with their values, so that no page fault delays their writes.
     pub(super) fn reserve(&mut self, keys: usize, entry_bytes: usize) {
@@ -69,12 +81,17 @@ impl Table {
     #[inline(always)]
     pub(super) fn put(&mut self, key: &[u8], lookup: Lookup, head: &[u8], tail: &[u8]) {
         let len = head.len() + tail.len();
-        let value = match self.arena.live_value_mut(lookup.guess, key, len) {
+        // The keys of a load have eight bytes. With a constant length, most checks of bounds disappear.
+        let live = match <&[u8; 8]>::try_from(key) {
+            Ok(key) => self.arena.live_value_mut(lookup.guess, key, len),
+            Err(_) => self.arena.live_value_mut(lookup.guess, key, len),
+        };
+        let value = match live {
             Some(value) if self.walk.is_none() => value,
             _ => self.writable(key, lookup.hash, len),
         };
         value[..head.len()].copy_from_slice(head);
-        value[head.len()..len].copy_from_slice(tail);
+        copy(&mut value[head.len()..len], tail);
     }
 
     /// Removes a key, and returns whether it was there.
