@@ -48,6 +48,11 @@ impl Machine for AnyMachine {
         forward!(self.apply_body(head, body, results));
     }
 
+    #[inline(always)]
+    fn as_counter(&mut self) -> Option<&mut u64> {
+        forward!(self.as_counter())
+    }
+
     #[inline]
     fn read(&self, head: &BatchHead, commands: Commands<'_>, results: &mut BytesMut) {
         forward!(self.read(head, commands, results));

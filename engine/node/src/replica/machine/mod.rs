@@ -35,6 +35,13 @@ pub trait Machine: Default + Send + 'static {
         self.apply(head, Commands::new(head, body), results);
     }
 
+    /// Returns the number of applied commands, if applying a batch does nothing but add to it.
+    #[doc(hidden)]
+    #[inline(always)]
+    fn as_counter(&mut self) -> Option<&mut u64> {
+        None
+    }
+
     /// Answers a batch of reads as [`apply`](Self::apply) would, without changing the state: commands that write are
     /// refused. A machine without readable state appends nothing.
     fn read(&self, _head: &BatchHead, _commands: Commands<'_>, _results: &mut BytesMut) {}

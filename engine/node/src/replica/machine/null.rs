@@ -24,6 +24,11 @@ impl Machine for Null {
         self.applied += u64::from(head.commands);
     }
 
+    #[inline(always)]
+    fn as_counter(&mut self) -> Option<&mut u64> {
+        Some(&mut self.applied)
+    }
+
     fn snapshot(&self, out: &mut BytesMut) {
         out.extend_from_slice(&self.applied.to_le_bytes());
     }

@@ -117,14 +117,18 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         if self.shedding.is_some() || self.service.sessions.new_from(streak.client) > streak.sequences.start {
             return;
         }
-        while let Some(Frame { head, body }) = frames.as_slice().first()
-            && (head.kind, head.group, head.from.0) == (Request::SUBMIT, self.group, streak.client)
-            && self.service.waiting.len() < MAX_WAITING
-            && let Some(batch) = streak.try_add(body)
+        let envelope = (Request::SUBMIT, self.group, streak.client);
+        let is_request = move |head: &Head| (head.kind, head.group, head.from.0) == envelope;
+        while let Some((Frame { head, body }, rest)) = frames.as_slice().split_first()
+            && is_request(head)
+            && let Some(room) = MAX_WAITING.checked_sub(self.service.waiting.len() + 1)
+            && let Some(first) = streak.try_add(body)
         {
-            self.on_received(&batch);
-            let Some(frame) = frames.next() else { break };
-            self.service.waiting.push_back(frame.body);
+            let requests = rest[..rest.len().min(room)].iter().take_while(|frame| is_request(&frame.head));
+            let len = 1 + streak.add_alike(body, requests.map(|frame| &frame.body));
+            (first.sequence..streak.sequences.end)
+                .for_each(|sequence| self.on_received(&BatchHead { sequence, ..first }));
+            self.service.waiting.extend(frames.by_ref().take(len).map(|frame| frame.body));
         }
         self.service.admission.get_or_insert_default().take_streak(&streak);
     }

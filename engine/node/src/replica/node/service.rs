@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::task::Poll;
 
 use bytes::{Bytes, BytesMut};
+use quorumbench_protocols::log::Entry;
 use quorumbench_protocols::mutant::{Mutant, Switch};
 use quorumbench_protocols::{Deliver, Delivery, DeliveryKind, LogSize, Nanos, NodeId, Payload, Slot};
 
@@ -134,9 +135,34 @@ impl<M: Machine> Deliver for Applier<'_, M> {
             self.deliver_alone(slot, kind, body);
         }
     }
+
+    #[inline(always)]
+    fn deliver_all(&mut self, first: Slot, mut entries: &[Entry]) {
+        let end = first + entries.len() as u64;
+        while let Some((Entry { kind, body, .. }, rest)) = entries.split_first() {
+            self.deliver(end - entries.len() as u64, *kind, body);
+            entries = if self.streak.len() > 0 { &rest[self.count_alike(body, rest)..] } else { rest };
+        }
+    }
 }
 
 impl<M: Machine> Applier<'_, M> {
+    /// Takes the next slots whose batches are like `last`, the streak's last one, if the state machine only counts commands.
+    /// Returns their number.
+    #[inline(never)]
+    fn count_alike(&mut self, last: &Payload, entries: &[Entry]) -> usize {
+        let service = &mut *self.service;
+        let Some((applied, head)) = service.machine.as_counter().zip(BatchHead::read(last)) else { return 0 };
+        let allowed = self.max_streak_commands.saturating_sub(self.streak.commands) / u64::from(head.commands.max(1));
+        let entries = &entries[..allowed.min(entries.len() as u64) as usize];
+        let batches = entries.iter().take_while(|entry| entry.kind == DeliveryKind::Batch);
+        let len = self.streak.add_alike(last, batches.map(|entry| &entry.body));
+        *applied += len as u64 * u64::from(head.commands);
+        service.tracer.on_all_applied(service.delivered + 1, &entries[..len]);
+        service.delivered += len as u64;
+        len
+    }
+
     /// Updates the counters, the client's session and its response for the batches of the streak.
     #[inline(always)]
     pub(super) fn end_streak(&mut self) {

@@ -1,6 +1,6 @@
 //! The counters of a node.
 
-use quorumbench_protocols::{Head, Recipients, Transmit};
+use quorumbench_protocols::{Head, PeerSet, Recipients, Transmit};
 use quorumbench_transports::combine;
 use serde::{Deserialize, Serialize};
 use zerocopy::{FromBytes, Immutable, IntoBytes};
@@ -43,8 +43,17 @@ impl NodeStats {
     /// Counts a turn's frames to other replicas, without answers to clients.
     #[inline]
     pub(in crate::replica) fn count_messages(&mut self, transmits: &[Transmit]) {
+        // Baseline x86-64 has no instruction that counts a set's members, so a set is counted only when it changes.
+        let mut counted = (PeerSet::EMPTY, 0);
         for Transmit { to, body, .. } in transmits.iter().filter(|sent| sent.head.kind < Head::FIRST_FOREIGN_KIND) {
-            let messages = if let Recipients::Peers(peers) = to { peers.len() as u64 } else { 1 };
+            let messages = match *to {
+                Recipients::One(_) => 1,
+                Recipients::Peers(peers) if peers == counted.0 => counted.1,
+                Recipients::Peers(peers) => {
+                    counted = (peers, peers.iter().count() as u64);
+                    counted.1
+                }
+            };
             self.messages += messages;
             self.message_bytes += messages * (Head::BYTES + body.len()) as u64;
         }

@@ -343,12 +343,18 @@ impl Machine for SomeResults {
     }
 }
 
-/// A batch in pieces joins no streak, so the second node takes each batch by itself.
 #[test]
 fn streaks_change_no_response_session_or_counter() {
+    compare_with_single_batches(|machine: &mut SomeResults| std::mem::take(&mut machine.0));
+    compare_with_single_batches(|machine: &mut Null| machine.applied());
+}
+
+/// A batch in pieces joins no streak, so the second node takes each batch by itself.
+fn compare_with_single_batches<M: Machine, T: PartialEq + std::fmt::Debug>(state: impl Fn(&mut M) -> T) {
     let mut prng = quorumbench_protocols::Prng::new(1);
     let config = Config { window: 16, ..Config::new(NodeId(0), 1) };
-    let mut nodes = [(); 2].map(|()| Node::<_, SomeResults>::new(NodeId(0), Star::new(&config, 1)));
+    let mut nodes = [(); 2].map(|()| Node::<_, M>::new(NodeId(0), Star::new(&config, 1)));
+    nodes.iter_mut().for_each(Node::keep_trace);
     let mut next = [0; 2];
     for turn in 0..300 {
         let mut frames = Vec::new();
@@ -370,9 +376,11 @@ fn streaks_change_no_response_session_or_counter() {
             let mut sessions = BytesMut::new();
             node.service.sessions.encode(&mut sessions);
             let sent: Vec<_> = node.transmits().drain(..).map(|it| (it.to, it.head, it.body)).collect();
-            (sent, sessions, node.stats(), node.service.since, std::mem::take(&mut node.machine_mut().0))
+            (sent, sessions, node.stats(), node.service.since, node.delivered(), state(node.machine_mut()))
         });
         assert_eq!(together, singly, "turn {turn}");
     }
     assert_eq!(nodes[0].stats().slots, next.iter().sum::<u64>());
+    let [together, singly] = nodes.map(|mut node| node.take_trace().expect("a trace").applied);
+    assert_eq!(together, singly);
 }

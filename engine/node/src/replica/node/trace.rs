@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 
+use quorumbench_protocols::log::Entry;
 use quorumbench_protocols::{Lsn, Payload, Protocol, Slot};
 
 use super::Node;
@@ -28,6 +29,15 @@ impl Tracer {
     pub(super) fn on_applied(&mut self, slot: Slot, head: &BatchHead, body: &Payload) {
         if let Some(trace) = &mut self.trace {
             Self::add_applied(trace, slot, *head, body);
+        }
+    }
+
+    /// Notes the batches of consecutive slots, from `first` on.
+    #[inline]
+    pub(super) fn on_all_applied(&mut self, first: Slot, entries: &[Entry]) {
+        let Some(trace) = &mut self.trace else { return };
+        for (slot, Entry { body, .. }) in (first.0..).zip(entries) {
+            Self::add_applied(trace, Slot(slot), BatchHead::read(body).expect("an applied batch is valid"), body);
         }
     }
 
