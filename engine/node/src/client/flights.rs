@@ -1,9 +1,11 @@
 //! A client's batches in flight, in order of sequence.
 
+use std::borrow::Cow;
 use std::collections::VecDeque;
 use std::ops::Range;
 
-use quorumbench_protocols::{Nanos, NodeId, Payload, Transmit};
+use bytes::Bytes;
+use quorumbench_protocols::{Nanos, NodeId, Payload};
 
 use crate::load::KvCommand;
 use crate::load::batch::{BatchHead, Commands};
@@ -13,6 +15,8 @@ use crate::measure::{ClientTimes, Ending};
 #[derive(Debug, Default)]
 pub(super) struct Flights {
     batches: VecDeque<Flight>,
+    /// The bytes of each burst among them, with the sequence after its last batch.
+    bursts: VecDeque<(u64, Bytes)>,
     /// The sequence of the first batch kept. Every earlier one was answered or given up.
     settled: u64,
     /// Intended times of an open loop's commands in `batches`, in order.
@@ -24,7 +28,7 @@ pub(super) struct Flights {
 /// A batch in flight, or answered and waiting for earlier ones.
 #[derive(Debug)]
 pub(super) struct Flight {
-    pub(super) body: Payload,
+    pub(super) body: Body,
     pub(super) commands: u32,
     /// The batch consists of reads that are answered without the log.
     pub(super) reads: bool,
@@ -47,6 +51,14 @@ pub(super) struct Flight {
     first_command: u64,
 }
 
+/// The bytes of a batch in flight.
+#[derive(Debug)]
+pub(super) enum Body {
+    Own(Payload),
+    /// A part of its burst's bytes. A handle of its own would cost two atomic operations, and is rarely needed.
+    InBurst(Range<usize>),
+}
+
 /// Consecutive batches that were sent together and answered together.
 pub(super) struct Answered {
     pub(super) sequences: Range<u64>,
@@ -65,9 +77,18 @@ pub(super) enum Copies {
     Unknown,
 }
 
+impl Body {
+    pub(super) fn len(&self) -> usize {
+        match self {
+            Self::Own(body) => body.len(),
+            Self::InBurst(range) => range.len(),
+        }
+    }
+}
+
 impl Flight {
     /// Creates a batch that is sent now.
-    pub(super) fn new(body: Payload, commands: u32, reads: bool, sent: Nanos, retry_at: Nanos) -> Self {
+    pub(super) fn new(body: Body, commands: u32, reads: bool, sent: Nanos, retry_at: Nanos) -> Self {
         Self {
             body,
             commands,
@@ -89,18 +110,6 @@ impl Flight {
     pub(super) fn needs_leader(&self, anywhere: bool) -> bool {
         !(anywhere && self.reads)
     }
-
-    pub(super) fn ending(&self) -> Ending {
-        let (answered, refused) = (self.answered, self.refusals > 0);
-        Ending { answered, refused, writes: self.has_any(false), reads: self.has_any(true) }
-    }
-
-    /// Returns whether the batch has any read, or any write.
-    fn has_any(&self, read: bool) -> bool {
-        let Some(head) = BatchHead::read(&self.body) else { return false };
-        let mut commands = Commands::new(&head, &self.body);
-        std::iter::from_fn(|| commands.next_command().map(KvCommand::is_get)).any(|is_read| is_read == read)
-    }
 }
 
 impl Flights {
@@ -110,17 +119,20 @@ impl Flights {
         self.batches.push_back(Flight { first_command, ..flight });
     }
 
-    /// Adds the batches of some transmits, which leave together with the last batch and have as many commands.
+    /// Adds a burst of batches, which leave together with the last batch and have as many commands. Each ends at one of `ends`.
     #[inline]
-    pub(super) fn repeat_last(&mut self, transmits: &[Transmit], have_intended_times: bool) {
+    pub(super) fn repeat_last(&mut self, bytes: Bytes, ends: &[usize], have_intended_times: bool) {
         let Some(&Flight { commands, to, sent, retry_at, .. }) = self.batches.back() else { return };
         let step = if have_intended_times { u64::from(commands) } else { 0 };
         let mut next_command = self.intended_from + self.intended.len() as u64;
-        self.batches.extend(transmits.iter().map(move |transmit| {
+        let mut start = 0;
+        self.batches.extend(ends.iter().map(move |&end| {
+            let body = Body::InBurst(std::mem::replace(&mut start, end)..end);
             let first_command = next_command;
             next_command += step;
-            Flight { to, first_command, ..Flight::new(transmit.body.clone(), commands, false, sent, retry_at) }
+            Flight { to, first_command, ..Flight::new(body, commands, false, sent, retry_at) }
         }));
+        self.bursts.push_back((self.next_sequence(), bytes));
     }
 
     /// Marks the first of these batches as answered, and those directly after it that were sent with it. Returns `None` if it is
@@ -176,6 +188,24 @@ impl Flights {
         &self.batches[(sequence - self.settled) as usize]
     }
 
+    /// The bytes of such a batch.
+    pub(super) fn body(&self, sequence: u64) -> Cow<'_, Payload> {
+        match &self.get(sequence).body {
+            Body::Own(body) => Cow::Borrowed(body),
+            Body::InBurst(range) => {
+                let (_, bytes) = &self.bursts[self.bursts.partition_point(|&(end, _)| end <= sequence)];
+                Cow::Owned(bytes.slice(range.clone()).into())
+            }
+        }
+    }
+
+    /// Describes how such a batch ends.
+    pub(super) fn ending(&self, sequence: u64) -> Ending {
+        let Flight { answered, refusals, .. } = *self.get(sequence);
+        let body = self.body(sequence);
+        Ending { answered, refused: refusals > 0, writes: has_any(&body, false), reads: has_any(&body, true) }
+    }
+
     /// The batch of this sequence, unless it is settled or was never sent.
     pub(super) fn get_mut(&mut self, sequence: u64) -> Option<&mut Flight> {
         self.batches.get_mut(sequence.checked_sub(self.settled)? as usize)
@@ -199,6 +229,9 @@ impl Flights {
         }
         self.batches.drain(..answered);
         self.settled += answered as u64;
+        while self.bursts.front().is_some_and(|&(end, _)| end <= self.settled) {
+            self.bursts.pop_front();
+        }
         let first = self.batches.front().map_or(u64::MAX, |flight| flight.first_command);
         while self.intended_from < first && self.intended.pop_front().is_some() {
             self.intended_from += 1;
@@ -240,4 +273,11 @@ impl Flights {
             self.intended.range(first..last).for_each(|&intended| show(intended, 1));
         }
     }
+}
+
+/// Returns whether a batch has any read, or any write.
+fn has_any(batch: &Payload, read: bool) -> bool {
+    let Some(head) = BatchHead::read(batch) else { return false };
+    let mut commands = Commands::new(&head, batch);
+    std::iter::from_fn(|| commands.next_command().map(KvCommand::is_get)).any(|is_read| is_read == read)
 }

@@ -6,7 +6,7 @@ use std::ops::Range;
 use bytes::BytesMut;
 use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Payload, PeerSet, ReadMode, Recipients, Slot, Transmit};
 
-use super::flights::{Answered, Flight, Flights};
+use super::flights::{Answered, Body, Flight, Flights};
 use super::liveness::Liveness;
 use super::retries::Retries;
 use super::route::Route;
@@ -293,7 +293,7 @@ impl Lane {
             _ => self.route.target,
         };
         self.transmit(to, body.clone(), reads, shared);
-        let mut flight = Flight::new(body, commands, reads, now, retry_at);
+        let mut flight = Flight::new(Body::Own(body), commands, reads, now, retry_at);
         (flight.held_ns, flight.to) = (held_ns, to);
         self.flights.push(flight);
         self.waits[usize::from(reads)].sent(now);
@@ -427,7 +427,7 @@ impl Lane {
         for sequence in sequences.clone() {
             if shared.keeps_fates {
                 let flight = self.flights.get(sequence);
-                recorder.ended(now, shared.options.id, sent, flight.commands, flight.ending());
+                recorder.ended(now, shared.options.id, sent, flight.commands, self.flights.ending(sequence));
             }
             if let Some(value_bytes) = shared.value_bytes {
                 let (flights, group, results) = (&self.flights, self.group, Some(results));

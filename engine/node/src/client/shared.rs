@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quorumbench_protocols::{Nanos, Payload, Transmit};
 
-use super::flights::Flight;
+use super::flights::{Body, Flight};
 use super::{ClientOptions, Pace, SEARCH_PAUSE_NS};
 use crate::load::planner::Planner;
 use crate::measure::{Recorder, Window};
@@ -104,8 +104,11 @@ impl Shared {
 
     /// Notes the setback of a batch whose commands are a workload's, so that it counts for their users.
     pub(super) fn note(&mut self, setback: Setback, flight: &Flight) {
-        if flight.commands == 0 && matches!(self.stage, Stage::Loading { .. }) {
-            self.setbacks.push((setback, flight.body.clone()));
+        if flight.commands == 0
+            && matches!(self.stage, Stage::Loading { .. })
+            && let Body::Own(body) = &flight.body
+        {
+            self.setbacks.push((setback, body.clone()));
         }
     }
 }

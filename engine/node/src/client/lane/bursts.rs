@@ -30,15 +30,15 @@ impl Lane {
         let bytes = chunk.split().freeze();
 
         let head = Head { group: self.group, ..Request::Submit.head(shared.options.id) };
-        let before = shared.transmits.len();
         let mut start = 0;
-        shared.transmits.extend(shared.batch_ends.drain(..).map(|end| {
+        shared.transmits.extend(shared.batch_ends.iter().map(|&end| {
             let body = Payload::Whole(bytes.slice(start..end));
             let body_len = (end - std::mem::replace(&mut start, end)) as u32;
             Transmit { to: Recipients::One(to), head: Head { body_len, ..head }, body }
         }));
         let all_commands = batches * commands as usize;
-        self.flights.repeat_last(&shared.transmits[before..], !self.due.is_empty());
+        self.flights.repeat_last(bytes, &shared.batch_ends, !self.due.is_empty());
+        shared.batch_ends.clear();
         if self.due.is_empty() {
             shared.in_flight += all_commands;
         } else {

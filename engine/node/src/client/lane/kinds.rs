@@ -28,7 +28,8 @@ impl EndedBatch<'_> {
         let commands = flight.commands as usize;
         let values = flight.body.len() - BatchHead::BYTES - commands * (BatchHead::PREFIX + CommandStream::KV_OVERHEAD);
         let writes = values.checked_div(self.value_bytes);
-        let writes = writes.unwrap_or_else(|| kinds(&flight.body).filter(|&kind| kind == Write).count());
+        let writes =
+            writes.unwrap_or_else(|| kinds(&self.flights.body(self.sequence)).filter(|&kind| kind == Write).count());
         let reads = commands - writes;
         if let Some(results) = self.results {
             let found = results.len().saturating_sub(commands * RESULT_OVERHEAD).checked_div(self.value_bytes);
@@ -44,7 +45,8 @@ impl EndedBatch<'_> {
             _ if !self.flights.has_intended() => record(flight.sent, count as u64),
             _ if count == commands => self.flights.each_intended(self.sequence, record),
             _ => {
-                let mut kinds = kinds(&flight.body);
+                let body = self.flights.body(self.sequence);
+                let mut kinds = kinds(&body);
                 self.flights.each_intended(self.sequence, |intended, count| {
                     if kinds.next() == Some(rare) {
                         record(intended, count);

@@ -104,7 +104,7 @@ impl Lane {
         let flight = self.flights.get(sequence);
         recorder.answered_in(self.group, flight.sent, ended.into(), counts);
         if shared.keeps_fates {
-            recorder.ended(now, shared.options.id, flight.sent, ended, flight.ending());
+            recorder.ended(now, shared.options.id, flight.sent, ended, self.flights.ending(sequence));
         }
         let id = self.id_of(sequence, &shared.options);
         // The stages of a batch explain only an operation with one command.

@@ -10,6 +10,7 @@ use super::kinds::EndedBatch;
 use crate::client::flights::{Copies, Flight};
 use crate::client::{MAX_REDIRECTS, PROBE_PAUSE_NS, SEARCH_PAUSE_NS, Setback, Shared, Stage};
 use crate::load::probe::{LeaderProbe, PING};
+use crate::measure::Ending;
 
 /// The most rounds of pings in the time after which a batch is sent again.
 const PINGS_PER_RESEND: u64 = 10;
@@ -72,13 +73,14 @@ impl Lane {
             return self.postpone(now, sequence, shared);
         };
         flight.refusals = flight.refusals.saturating_add(1);
-        if shared.keeps_fates {
-            recorder.ended(now, shared.options.id, flight.sent, flight.commands, flight.ending());
-        }
         flight.answered = true;
-        shared.in_flight -= flight.commands as usize;
+        let Flight { sent, commands, .. } = *flight;
+        if shared.keeps_fates {
+            let ending = Ending { answered: false, ..self.flights.ending(sequence) };
+            recorder.ended(now, shared.options.id, sent, commands, ending);
+        }
+        shared.in_flight -= commands as usize;
         self.waits[0].gave_up(now);
-        let sent = flight.sent;
         if shared.planner.is_some() {
             self.shed_planned(now, sequence, recorder);
         } else {
@@ -311,8 +313,8 @@ impl Lane {
         let Some(flight) = self.flights.get_mut(sequence) else { return };
         let is_for_leader = flight.needs_leader(shared.options.anywhere);
         flight.to = to.unwrap_or_else(|| if is_for_leader { self.route.target } else { self.route.next_reader() });
-        let (to, body, reads) = (flight.to, flight.body.clone(), flight.reads);
-        self.transmit(to, body, reads, shared);
+        let Flight { to, reads, .. } = *flight;
+        self.transmit(to, self.flights.body(sequence).into_owned(), reads, shared);
     }
 
     /// Gives up all batches in flight.
@@ -354,7 +356,7 @@ impl Lane {
                 recorder.unknown(now, flight.commands);
             }
             if shared.keeps_fates {
-                recorder.ended(now, shared.options.id, flight.sent, flight.commands, flight.ending());
+                recorder.ended(now, shared.options.id, flight.sent, flight.commands, self.flights.ending(sequence));
             }
             if shared.planner.is_some() {
                 self.give_up_planned(now, sequence, recorder);
