@@ -1,10 +1,11 @@
 //! From received bytes to frames: heads are copied out, payloads are sliced.
 
+use std::mem::ManuallyDrop;
 use std::ops::Deref;
 
 use bytes::{Buf, Bytes, BytesMut};
 use quorumbench_protocols::{Frame, Head, Payload};
-use zerocopy::IntoBytes;
+use zerocopy::FromBytes;
 
 /// Cuts one connection's bytes into frames.
 ///
@@ -73,14 +74,14 @@ impl Framer {
             return outcome;
         }
         // Cutting a chunk costs three times as much as slicing what was cut, so all whole frames are cut at once.
-        let whole = received.cut(len);
+        let whole = &received.cut(len);
         let mut end = 0;
-        inbox.extend((0..count).map(|_| {
+        inbox.extend((0..count).map(move |_| {
             let head = &whole[end..][..Head::BYTES];
-            let start = end + Head::BYTES;
-            end = start + body_len(head);
+            let start = end;
+            end += Head::BYTES + body_len(head);
             // The head is read last, straight into its frame. Before the slice, it would be saved on the stack.
-            let body = if start == end { Payload::EMPTY } else { Payload::Whole(whole.slice(start..end)) };
+            let body = if body_len(head) == 0 { Payload::EMPTY } else { payload_of(whole.slice(start..end)) };
             Frame { head: read_head(head), body }
         }));
         outcome
@@ -183,22 +184,31 @@ impl Framer {
     }
 }
 
+/// Removes the head from the bytes of a frame.
+#[inline(always)]
+fn payload_of(frame: Bytes) -> Payload {
+    // A handle that no panic can drop stays in registers. Copying it from the stack would stall on the stores that made it.
+    let mut frame = ManuallyDrop::new(frame);
+    frame.advance(Head::BYTES);
+    Payload::Whole(ManuallyDrop::into_inner(frame))
+}
+
 /// The payload's length in the head at the front of `bytes`, which holds at least one.
 fn body_len(bytes: &[u8]) -> usize {
     u32::from_le_bytes([bytes[0], bytes[1], bytes[2], bytes[3]]) as usize
 }
 
 /// The head at the front of `bytes`, which holds at least one.
+#[inline(always)]
 fn read_head(bytes: &[u8]) -> Head {
-    let mut head = Head::default();
-    head.as_mut_bytes().copy_from_slice(&bytes[..Head::BYTES]);
-    head
+    Head::read_from_prefix(bytes).expect("a whole head").0
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use quorumbench_protocols::Prng;
+    use zerocopy::IntoBytes;
 
     fn encoded(lengths: &[usize]) -> Vec<u8> {
         let mut bytes = Vec::new();

@@ -74,6 +74,10 @@ impl Link {
         if self.written == self.flying.bytes() {
             self.flying.clear();
             self.written = 0;
+            // The list that was just written is still in the cache.
+            if self.filling.is_empty() {
+                std::mem::swap(&mut self.filling, &mut self.flying);
+            }
         }
     }
 

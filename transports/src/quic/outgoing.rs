@@ -57,8 +57,9 @@ pub(super) fn split_run<'a>(transmits: &mut &'a [Transmit]) -> Option<&'a [Trans
     let first = transmits.first()?;
     let mut bytes = 0;
     let run = transmits.iter().take_while(|Transmit { to, head, body }| {
-        bytes += Head::BYTES + body.len();
-        *to == first.to && head.group == first.head.group && body.len() < MIN_BLOCK && bytes <= ROOM_BYTES
+        let len = body.len();
+        bytes += Head::BYTES + len;
+        *to == first.to && head.group == first.head.group && len < MIN_BLOCK && bytes <= ROOM_BYTES
     });
     transmits.split_off(..run.count().max(1))
 }
@@ -202,6 +203,7 @@ impl Stage {
     }
 
     /// Stages a run from [`split_run`], if it is long enough for a block of its own.
+    #[inline(never)]
     pub(super) fn share(
         &mut self,
         run: &[Transmit],
@@ -227,8 +229,9 @@ impl Stage {
     #[inline(always)]
     fn append_frame(&mut self, head: &Head, body: &Payload, rooms: &mut Pool) {
         self.append(head.as_bytes(), rooms);
-        if !body.is_empty() {
-            body.pieces().iter().for_each(|piece| self.append(piece, rooms));
+        match body {
+            Payload::Whole(bytes) => self.append(bytes, rooms),
+            Payload::Pieces(pieces) => pieces.iter().for_each(|piece| self.append(piece, rooms)),
         }
     }
 
