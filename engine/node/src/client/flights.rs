@@ -15,7 +15,7 @@ use crate::measure::{ClientTimes, Ending};
 #[derive(Debug, Default)]
 pub(super) struct Flights {
     batches: VecDeque<Flight>,
-    /// The bytes of each burst among them, with the sequence after its last batch.
+    /// The bytes of each burst in `batches`, with the sequence after its last batch.
     bursts: VecDeque<(u64, Bytes)>,
     /// The sequence of the first batch kept. Every earlier one was answered or given up.
     settled: u64,
@@ -55,7 +55,7 @@ pub(super) struct Flight {
 #[derive(Debug)]
 pub(super) enum Body {
     Own(Payload),
-    /// A part of its burst's bytes. A handle of its own would cost two atomic operations, and is rarely needed.
+    /// A part of its burst's bytes. A `Bytes` of its own would cost two atomic operations, and is rarely needed.
     InBurst(Range<usize>),
 }
 
@@ -188,7 +188,7 @@ impl Flights {
         &self.batches[(sequence - self.settled) as usize]
     }
 
-    /// The bytes of such a batch.
+    /// The bytes of a batch that is sent and not settled.
     pub(super) fn body(&self, sequence: u64) -> Cow<'_, Payload> {
         match &self.get(sequence).body {
             Body::Own(body) => Cow::Borrowed(body),
@@ -199,7 +199,7 @@ impl Flights {
         }
     }
 
-    /// Describes how such a batch ends.
+    /// Describes how a batch ends that is sent and not settled.
     pub(super) fn ending(&self, sequence: u64) -> Ending {
         let Flight { answered, refusals, .. } = *self.get(sequence);
         let body = self.body(sequence);

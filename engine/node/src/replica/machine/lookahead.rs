@@ -16,7 +16,7 @@ pub(super) fn for_each<T: Borrow<Table>>(
     mut commands: Commands<'_>,
     mut apply: impl FnMut(&mut T, &[u8], Lookup),
 ) {
-    // A single command has no other to overlap with, and clearing a group would cost more than applying it.
+    // A single command has no cache misses to overlap, and zeroing `group` would cost more than applying it.
     if commands.left() <= 1 {
         if let Some(command) = commands.next_command() {
             let mut lookup = fetch_slot(table.borrow(), command);

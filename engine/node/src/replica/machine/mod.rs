@@ -35,7 +35,8 @@ pub trait Machine: Default + Send + 'static {
         self.apply(head, Commands::new(head, body), results);
     }
 
-    /// Returns the number of applied commands, if applying a batch does nothing but add to it.
+    /// Returns the counter of applied commands, if the machine has no other state. The caller may then add to it instead of
+    /// calling [`apply`](Self::apply).
     #[doc(hidden)]
     #[inline(always)]
     fn as_counter(&mut self) -> Option<&mut u64> {

@@ -86,7 +86,7 @@ impl<P: Protocol, M: Machine> Node<P, M> {
             self.say_busy(client, sequence);
             return None;
         }
-        self.on_received(&head);
+        self.on_received(&head, 0);
         let admission = self.service.admission.get_or_insert_default();
         match self.service.sessions.seen(&head) {
             Seen::New if self.service.waiting.len() + admission.early() >= MAX_WAITING => {
@@ -126,8 +126,9 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         {
             let requests = rest[..rest.len().min(room)].iter().take_while(|frame| is_request(&frame.head));
             let len = 1 + streak.add_alike(body, requests.map(|frame| &frame.body));
-            (first.sequence..streak.sequences.end)
-                .for_each(|sequence| self.on_received(&BatchHead { sequence, ..first }));
+            for ahead in 0..len {
+                self.on_received(&BatchHead { sequence: first.sequence + ahead as u64, ..first }, ahead);
+            }
             self.service.waiting.extend(frames.by_ref().take(len).map(|frame| frame.body));
         }
         self.service.admission.get_or_insert_default().take_streak(&streak);

@@ -59,25 +59,25 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         leading
     }
 
-    /// Notes a client's batch at its leader.
+    /// Notes a client's batch at its leader. `ahead` earlier batches have yet to join the queue before it.
     #[inline(always)]
-    pub(super) fn on_received(&mut self, head: &BatchHead) {
+    pub(super) fn on_received(&mut self, head: &BatchHead, ahead: usize) {
         let id = BatchId { group: self.group, client: head.client, sequence: head.sequence };
         if self.timer.leading.samples.takes(id) && head.commands > 0 {
-            self.sample(head.client, head.sequence);
+            self.sample(head.client, head.sequence, ahead);
         }
     }
 
     /// Samples a batch, unless it is a copy.
     #[cold]
     #[inline(never)]
-    fn sample(&mut self, client: u32, sequence: u64) {
+    fn sample(&mut self, client: u32, sequence: u64, ahead: usize) {
         let is_queued = self.service.admission.as_ref().is_some_and(|admission| admission.has_taken(client, sequence));
         if !is_queued && self.service.sessions.is_new(client, sequence) {
             self.timer.add(
                 self.turn_start.0,
                 BatchId { group: self.group, client, sequence },
-                self.service.waiting.len(),
+                self.service.waiting.len() + ahead,
             );
         }
     }

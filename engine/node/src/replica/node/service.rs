@@ -141,7 +141,10 @@ impl<M: Machine> Deliver for Applier<'_, M> {
         let end = first + entries.len() as u64;
         while let Some((Entry { kind, body, .. }, rest)) = entries.split_first() {
             self.deliver(end - entries.len() as u64, *kind, body);
-            entries = if self.streak.len() > 0 { &rest[self.count_alike(body, rest)..] } else { rest };
+            let may_count = self.streak.len() > 0
+                && self.service.machine.as_counter().is_some()
+                && rest.first().is_some_and(|next| next.body.len() == body.len());
+            entries = if may_count { &rest[self.count_alike(body, rest)..] } else { rest };
         }
     }
 }

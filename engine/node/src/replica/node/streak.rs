@@ -74,7 +74,8 @@ impl Streak {
     }
 }
 
-/// Returns the header of a batch in one piece. The second word is `sequence`, and the low half of the third is `unsettled`.
+/// Returns a batch's header as little-endian words; `None` unless the payload is contiguous. The second word is `sequence`, and the
+/// low half of the third is `unsettled`.
 #[inline(always)]
 fn header_words(batch: &Payload) -> Option<[u64; 3]> {
     let Payload::Whole(bytes) = batch else { return None };

@@ -355,6 +355,7 @@ fn compare_with_single_batches<M: Machine, T: PartialEq + std::fmt::Debug>(state
     let config = Config { window: 16, ..Config::new(NodeId(0), 1) };
     let mut nodes = [(); 2].map(|()| Node::<_, M>::new(NodeId(0), Star::new(&config, 1)));
     nodes.iter_mut().for_each(Node::keep_trace);
+    nodes.iter_mut().for_each(|node| node.sample_during(Nanos::ZERO..Nanos::NEVER, 1));
     let mut next = [0; 2];
     for turn in 0..300 {
         let mut frames = Vec::new();
@@ -381,6 +382,10 @@ fn compare_with_single_batches<M: Machine, T: PartialEq + std::fmt::Debug>(state
         assert_eq!(together, singly, "turn {turn}");
     }
     assert_eq!(nodes[0].stats().slots, next.iter().sum::<u64>());
+    let [together, singly] = nodes.each_mut().map(|node| {
+        node.take_leading().samples.all.iter().map(|(id, times)| (id.sequence, times.place)).collect::<Vec<_>>()
+    });
+    assert!(together.len() > 10 && together == singly, "samples have the same places in the queue");
     let [together, singly] = nodes.map(|mut node| node.take_trace().expect("a trace").applied);
     assert_eq!(together, singly);
 }
