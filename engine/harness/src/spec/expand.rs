@@ -29,34 +29,35 @@ use crate::text::joined;
 /// A key that does not apply to a combination keeps its default there, so no point occurs twice. Returns `None` for
 /// more than [`MAX_POINTS`].
 pub(super) fn expand(settings: &[Vec<Value>]) -> Option<Vec<Draft>> {
-    let mut drafts = vec![Draft::blank()];
+    // A draft is large, and passes through hundreds of keys. So it is boxed, and copied only where a key has several values.
+    let mut drafts = vec![Box::new(Draft::blank())];
     for (&key, values) in point_keys().iter().zip(tcp::settled(settings).iter()) {
         let default = key.default_value();
-        let branches = drafts.into_iter().flat_map(|mut draft| {
-            let is_decided = systems::decide(&mut draft, key, settings) || workloads::decide(&mut draft, key);
-            let (decided, open) = if is_decided { (Some(draft), None) } else { (None, Some(draft)) };
-            open.into_iter().flat_map(|draft| branch(draft, key, values, default.as_ref())).chain(decided)
-        });
-        drafts = branches.take(MAX_POINTS + 1).collect();
-        if drafts.len() > MAX_POINTS {
-            return None;
+        for mut draft in std::mem::take(&mut drafts) {
+            if systems::decide(&mut draft, key, settings) || workloads::decide(&mut draft, key) {
+                drafts.push(draft);
+            } else {
+                drafts.extend(branch(draft, key, values, default.as_ref()).take(MAX_POINTS + 1));
+            }
+            if drafts.len() > MAX_POINTS {
+                return None;
+            }
         }
     }
     drafts.iter_mut().for_each(|draft| draft.point.settle_window());
-    Some(drafts)
+    Some(drafts.into_iter().map(|draft| *draft).collect())
 }
 
 /// Returns the draft once for each value of the key, or once with the default if the key does not apply.
 fn branch<'a>(
-    draft: Draft,
+    draft: Box<Draft>,
     key: &'static Key,
     values: &'a [Value],
     default: Option<&'a Value>,
-) -> impl Iterator<Item = Draft> {
+) -> impl Iterator<Item = Box<Draft>> {
     let applies = key.applies_to(&draft.point);
     let values = if applies { values } else { default.map_or(values, std::slice::from_ref) };
-    values.iter().map(move |value| {
-        let mut draft = draft.clone();
+    std::iter::repeat_n(draft, values.len()).zip(values).map(move |(mut draft, value)| {
         key.apply(&mut draft, value);
         if key.is_of_family && Some(value) != default {
             draft.point.family_values.push((key.coordinate.into(), value.to_toml()));
