@@ -16,7 +16,7 @@ pub struct SlotLog {
     trimmed_stamp: u64,
     /// The stamp of the last slot, which every append compares.
     last_stamp: u64,
-    /// The last of `entries` that are not part of the log yet, and their bytes.
+    /// The number of undecided entries at the end of `entries`, and their bytes.
     undecided: usize,
     undecided_bytes: usize,
 }
@@ -59,6 +59,7 @@ impl SlotLog {
     /// Appends an entry and returns its slot.
     #[inline(always)]
     pub fn append(&mut self, entry: Entry) -> Slot {
+        // A clone of a Multi-Paxos log can have undecided entries, which its owner cannot see.
         if self.undecided > 0 {
             self.truncate_after(self.last());
         }

@@ -1,6 +1,6 @@
 //! A protocol does the same whether it steps a turn's frames and batches together, or one by one.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 
 use bytes::Bytes;
 use quorumbench_protocols::floors::Star;
@@ -26,6 +26,8 @@ struct Turn {
 struct Bursts {
     frames: usize,
     batches: usize,
+    /// The kinds of those frames.
+    kinds: BTreeSet<u8>,
 }
 
 fn take_turn(node: &mut impl Protocol, mut turn: Turn, mut bursts: Option<&mut Bursts>) -> (Outbox, usize) {
@@ -36,8 +38,12 @@ fn take_turn(node: &mut impl Protocol, mut turn: Turn, mut bursts: Option<&mut B
         malformed += usize::from(node.step(turn.now, Input::Frame(&frame), &mut out).is_err());
         if let Some(bursts) = &mut bursts {
             let before = frames.len();
+            let kind = frames.as_slice().first().map(|frame| frame.head.kind);
             node.step_frames(turn.now, &mut frames, &mut out);
             bursts.frames += before - frames.len();
+            if frames.len() < before {
+                bursts.kinds.extend(kind);
+            }
         }
     }
     while let Some(batch) = turn.batches.pop_front() {
@@ -81,9 +87,9 @@ fn disturb(frames: &mut Vec<Frame>, prng: &mut Prng) {
     }
 }
 
-fn compare<P: Protocol + Clone>(has_faults: bool) {
+fn compare<P: Protocol + Clone>(has_faults: bool) -> Bursts {
     let mut bursts = Bursts::default();
-    for seed in 0..8 {
+    for seed in 0..12 {
         let mut prng = Prng::new(seed);
         let mut singly: Vec<_> =
             (0..NODES as u32).map(|id| P::new(&Config::new(NodeId(id), NODES), prng.next_u64())).collect();
@@ -94,6 +100,10 @@ fn compare<P: Protocol + Clone>(has_faults: bool) {
             let id = prng.below(NODES as u64) as usize;
             // Each node in turn stands still for longer than an election timeout.
             if has_faults && step % 500 >= 300 && step as usize / 500 % NODES == id {
+                // A node that also loses its frames has to catch up.
+                if seed >= 8 {
+                    inboxes[id].clear();
+                }
                 continue;
             }
             let mut frames = std::mem::take(&mut inboxes[id]);
@@ -118,6 +128,7 @@ fn compare<P: Protocol + Clone>(has_faults: bool) {
         }
     }
     assert!(bursts.frames > 5000 && bursts.batches > 5000, "{} frames, {} batches", bursts.frames, bursts.batches);
+    bursts
 }
 
 #[test]
@@ -127,7 +138,7 @@ fn bursts_change_nothing_in_raft() {
 
 #[test]
 fn bursts_change_nothing_in_multipaxos() {
-    compare::<MultiPaxos>(true);
+    assert_eq!(compare::<MultiPaxos>(true).kinds.len(), 2, "accepts, and decided slots for a node that catches up");
 }
 
 #[test]

@@ -187,7 +187,8 @@ impl Framer {
 /// Removes the head from the bytes of a frame.
 #[inline(always)]
 fn payload_of(frame: Bytes) -> Payload {
-    // A handle that no panic can drop stays in registers. Copying it from the stack would stall on the stores that made it.
+    // With `ManuallyDrop`, no unwind path needs the value, so it stays in registers. On the stack, moving it would cause a
+    // store-forwarding stall.
     let mut frame = ManuallyDrop::new(frame);
     frame.advance(Head::BYTES);
     Payload::Whole(ManuallyDrop::into_inner(frame))

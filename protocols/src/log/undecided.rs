@@ -24,7 +24,7 @@ impl SlotLog {
         self.undecided_bytes -= self.entries.replace((slot.0 - self.trimmed.0 - 1) as usize, entry).bytes();
     }
 
-    /// Appends the first undecided entries to the log. There must be so many, and at least one.
+    /// Marks the first `slots` undecided entries as decided; `slots` must be in `1..=self.undecided`.
     #[inline]
     pub(crate) fn decide(&mut self, slots: usize) {
         if slots == self.undecided {

@@ -37,7 +37,7 @@ struct Due {
     len: u64,
 }
 
-/// The accepted values as [`MultiPaxos::accepted`](super::MultiPaxos::accepted) lends them out. They are listed only on demand.
+/// Cache for [`MultiPaxos::accepted`](super::MultiPaxos::accepted), which returns references. It is filled only on demand.
 #[derive(Default)]
 struct ListedValues(OnceLock<Vec<(Slot, Accepted)>>);
 
@@ -186,7 +186,7 @@ impl Replica {
         })
     }
 
-    /// Lends out the same list.
+    /// Returns [`accepted`](Self::accepted) as a cached slice.
     pub(super) fn listed_values(&self) -> &[(Slot, Accepted)] {
         self.acceptor.listed.0.get_or_init(|| self.accepted().collect())
     }

@@ -99,7 +99,7 @@ impl Replica {
     }
 
     /// Takes a burst of decided slots from the `leader`, and returns whether there was one. If catching up took more time for each
-    /// slot than accepting does, a busy node would stay behind for ever.
+    /// slot than accepting does, a busy node would stay behind for ever. A node with undecided slots takes no burst.
     pub(super) fn on_learned_burst(&mut self, leader: NodeId, frames: &mut Drain<'_, Frame>, out: &mut Outbox) -> bool {
         let first = self.log.last() + 1;
         let is_next = |head: &Head, body: &Payload| {
@@ -109,7 +109,7 @@ impl Replica {
         };
         let Some(mut burst) = Burst::of_frames(frames, Learned::STEPS, is_next) else { return false };
         let Some(Message::Learned(learned)) = Message::of_words(&burst.head) else { return false };
-        // The sender's last decided slot ends its answer, and is left to `on_learned`.
+        // The sender's last decided slot ends its answer, and is left to `on_learned`, which resets `asked`.
         burst.len = burst.len.min(learned.decided.saturating_since(first) as usize);
         if burst.len == 0 || learned.stamp == Ballot::ZERO {
             return false;

@@ -243,7 +243,7 @@ impl Accept {
 impl Learned {
     /// The difference between consecutive slots of one answer.
     pub(super) const STEPS: Steps = [1, 0, 0, 0, 0, 0];
-    /// The same between their records, in each of which the slot itself is the last decided one.
+    /// The difference between the records of these slots: `slot` and `decided` both rise.
     pub(super) const RECORD_STEPS: Steps = [1, 0, 1, 0, 0, 0];
 
     #[inline]

@@ -104,7 +104,7 @@ impl Follower {
         let [_, slot, decided, trim, ..] = head.words.map(Slot);
         replica.timer.rearm(now);
         self.heard_at = now;
-        // Deciding first puts the news into this slot's record, so all nodes can trim their logs a round trip earlier.
+        // Deciding first puts the last decided slot into this slot's record, so all nodes can trim their logs a round trip earlier.
         replica.hear(decided, trim);
         replica.learn_accepted();
         replica.accept(slot, Accepted { ballot: replica.promised, kind: DeliveryKind::Batch, body }, out);
@@ -117,6 +117,10 @@ impl Follower {
             return;
         };
         let [_, first, decided, trim, ..] = burst.head.words.map(Slot);
+        // If their decision has overtaken these accepts, each slot is decided before the next is recorded.
+        if replica.heard() >= first {
+            return;
+        }
         replica.hear(decided, trim);
         replica.learn_accepted();
         let room = (replica.log.last() + replica.most_ahead() + 1).saturating_since(first);
