@@ -37,6 +37,8 @@ pub enum Mix {
 pub struct CommandStream {
     mix: Mix,
     zipf: Option<Zipf>,
+    /// The number of the group's keys. Computing it takes a division.
+    keys: u64,
     /// Consensus group that the keys belong to, and the number of groups.
     share: (u64, u64),
     /// Share of the writes that remove their key.
@@ -69,6 +71,7 @@ impl CommandStream {
         Self {
             mix,
             zipf: zipf(mix, (0, 1)),
+            keys: key_count(mix, (0, 1)),
             share: (0, 1),
             deletes: 0.0,
             prng: Prng::new(seed),
@@ -98,7 +101,13 @@ impl CommandStream {
             return self.clone();
         }
         let share = (group.into(), groups.into());
-        Self { zipf: zipf(self.mix, share), share, prng: self.prng.fork(group.into()), ..self.clone() }
+        Self {
+            zipf: zipf(self.mix, share),
+            keys: key_count(self.mix, share),
+            share,
+            prng: self.prng.fork(group.into()),
+            ..self.clone()
+        }
     }
 
     /// Keeps the share of reads, but never mixes reads and writes in a batch: the kind is drawn for the whole batch.
@@ -234,7 +243,15 @@ impl CommandStream {
         let Mix::Kv { reads, .. } = self.mix else { return command.len() };
         let (head, value) = command.split_at_mut(Self::KV_OVERHEAD);
         let key = self.key().to_le_bytes();
-        let reading = if self.apart { self.reading } else { self.prng.unit() < reads };
+        let reading = if self.apart {
+            self.reading
+        } else if reads > 0.0 {
+            self.prng.unit() < reads
+        } else {
+            // A seed's later draws depend on this one. Unused, it costs only an addition.
+            self.prng.next_u64();
+            false
+        };
         if reading {
             KvCommand::Get(&key).write_head(head);
             return head.len();
@@ -256,10 +273,9 @@ impl CommandStream {
     #[inline(always)]
     fn key(&mut self) -> u64 {
         let (group, groups) = self.share;
-        let drawn = match (self.mix, &self.zipf) {
-            (_, Some(zipf)) => zipf.draw(&mut self.prng),
-            (Mix::Kv { keys: Keys::Uniform { count }, .. }, None) => self.prng.below(keys_of(count, self.share)),
-            _ => 0,
+        let drawn = match &self.zipf {
+            Some(zipf) => zipf.draw(&mut self.prng),
+            None => self.prng.below(self.keys),
         };
         drawn * groups + group
     }
@@ -283,15 +299,16 @@ fn opaque_commands(payload: usize, commands: usize) -> Bytes {
     command.repeat(commands).into()
 }
 
-/// Number of keys, of `count` in total, that belong to a group.
-fn keys_of(count: u64, (group, groups): (u64, u64)) -> u64 {
-    count.saturating_sub(group).div_ceil(groups)
+/// Number of keys that belong to a group.
+fn key_count(mix: Mix, (group, groups): (u64, u64)) -> u64 {
+    let Mix::Kv { keys, .. } = mix else { return 0 };
+    keys.count().saturating_sub(group).div_ceil(groups)
 }
 
 /// Zipf's distribution over a group's keys; `None` for other distributions.
 fn zipf(mix: Mix, share: (u64, u64)) -> Option<Zipf> {
     match mix {
-        Mix::Kv { keys: Keys::Zipf { count, exponent }, .. } => Some(Zipf::new(keys_of(count, share), exponent)),
+        Mix::Kv { keys: Keys::Zipf { exponent, .. }, .. } => Some(Zipf::new(key_count(mix, share), exponent)),
         _ => None,
     }
 }

@@ -110,6 +110,13 @@ impl<'a> KvCommand<'a> {
         }
     }
 
+    /// Returns the key and the value of a put whose key has eight bytes, as those of a load have.
+    #[inline(always)]
+    pub(crate) fn read_usual_put(bytes: &[u8]) -> Option<(&[u8; 8], &[u8])> {
+        let (&[Self::PUT, 8, 0, ref key @ ..], value) = bytes.split_first_chunk::<11>()? else { return None };
+        Some((key, value))
+    }
+
     /// Fills `head` with the command's bytes before its value.
     #[inline(always)]
     pub(super) fn write_head(self, head: &mut [u8]) {

@@ -77,16 +77,23 @@ impl Machine for Kv {
             &mut self.table,
             commands,
             #[inline(always)]
-            |table, command, lookup| match KvCommand::read(command) {
-                Some(KvCommand::Get(key)) => push_value(results, table.get(key, lookup)),
-                Some(KvCommand::Put(key, value)) => {
+            |table, command, lookup| {
+                // With a key of a constant length, most checks of bounds disappear.
+                if let Some((key, value)) = KvCommand::read_usual_put(command) {
                     table.put(key, lookup, &[], value);
-                    push_status(results, Status::Found);
+                    return push_status(results, Status::Found);
                 }
-                Some(KvCommand::Delete(key)) => {
-                    push_status(results, if table.remove(key, lookup) { Status::Found } else { Status::Absent });
+                match KvCommand::read(command) {
+                    Some(KvCommand::Get(key)) => push_value(results, table.get(key, lookup)),
+                    Some(KvCommand::Put(key, value)) => {
+                        table.put(key, lookup, &[], value);
+                        push_status(results, Status::Found);
+                    }
+                    Some(KvCommand::Delete(key)) => {
+                        push_status(results, if table.remove(key, lookup) { Status::Found } else { Status::Absent });
+                    }
+                    None => swap(table, command, lookup, self.mutant, results),
                 }
-                None => swap(table, command, lookup, self.mutant, results),
             },
         );
     }

@@ -91,8 +91,8 @@ impl Arena {
     /// Returns the value at an address, if that has a live entry with this key and a value of this length.
     #[inline(always)]
     pub(super) fn live_value_mut(&mut self, address: Address, key: &[u8], len: usize) -> Option<&mut [u8]> {
-        let end = address.offset() + HEADER_BYTES + key.len() + len;
-        let entry = self.chunks.get_mut(address.chunk())?.get_mut(address.offset()..end)?;
+        let from_entry = self.chunks.get_mut(address.chunk())?.get_mut(address.offset()..)?;
+        let entry = from_entry.get_mut(..HEADER_BYTES + key.len() + len)?;
         let (found, rest) = entry.split_first_chunk_mut()?;
         (*found == header(State::Live, key.len(), len) && begins_with(rest, key)).then(|| &mut rest[key.len()..])
     }

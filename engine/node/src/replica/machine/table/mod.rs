@@ -81,12 +81,7 @@ impl Table {
     #[inline(always)]
     pub(super) fn put(&mut self, key: &[u8], lookup: Lookup, head: &[u8], tail: &[u8]) {
         let len = head.len() + tail.len();
-        // The keys of a load have eight bytes. With a constant length, most checks of bounds disappear.
-        let live = match <&[u8; 8]>::try_from(key) {
-            Ok(key) => self.arena.live_value_mut(lookup.guess, key, len),
-            Err(_) => self.arena.live_value_mut(lookup.guess, key, len),
-        };
-        let value = match live {
+        let value = match self.arena.live_value_mut(lookup.guess, key, len) {
             Some(value) if self.walk.is_none() => value,
             _ => self.writable(key, lookup.hash, len),
         };
