@@ -50,6 +50,7 @@ run = { warmup = "50ms", duration = "250ms" }
 # The warm-up writes many of the million keys.
 KV = "machine=kv warmup=1200ms duration=400ms"
 HEAD_BYTES = 64
+BATCH_HEAD_BYTES = 24
 PREFIX_BYTES = 4
 # Bytes of a value, commands of a batch, and commands outstanding.
 SIZES = {"16 B": (16, 64, 256), "1 KiB": (1 << 10, 64, 256), "64 KiB": (64 << 10, 1, 32), "1 MiB": (1 << 20, 1, 32)}
@@ -233,6 +234,22 @@ class Sizes(Interleaved):
         return markdown(["value", "uring, commands/s", *(" / ".join(pair) for pair in self.RATIOS)], lines)
 
 
+class Floors(Interleaved):
+    """Raft with one command in each slot, beside bare programs that move as many bytes."""
+
+    def rows(self) -> Rows:
+        # The commands of a closed loop travel together, so the bare programs get them as one batch, or as four.
+        payload = HEAD_BYTES + BATCH_HEAD_BYTES + 16
+        rows = {f"Raft over `{name}`": row_of(f"commands=1 transport={name}") for name in ("uring", "quic")}
+        bare = {f"bare quic log, in blocks of {block:,} commands": bare_row_of("quic log", payload, block, 1024) for block in (1024, 256)}
+        return rows | bare
+
+    def text(self, samples: Samples) -> str:
+        bases = [row["per_s"] for row in samples.values()][:2]
+        lines = [[each, spread_text(row["per_s"]), *(ratio_text(row["per_s"], base) for base in bases)] for each, row in samples.items()]
+        return markdown(["program", "commands/s", "/ Raft over `uring`", "/ Raft over `quic`"], lines)
+
+
 class LargeAmongSmall(Interleaved):
     """Small commands with and without a few large ones, at half the max throughput of that mix, and a large one alone."""
 
@@ -326,6 +343,7 @@ CONSENSUS = ["star", "raft", "multipaxos", "zab"]
 TABLES = {
     "one-command": Answer("commands=1", protocol=CONSENSUS),
     "transports": Answer("commands=1", transport=["uring", "tokio-tcp", "quic"]),
+    "floors": Floors(),
     "null": Answer(protocol=["echo", *CONSENSUS, "crdt-store"]),
     "threads": Answer(threads=["own", "shared"], transport=["uring", "mem"]),
     "kv": Answer(KV, protocol=[*CONSENSUS, "crdt-store"]),
