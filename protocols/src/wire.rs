@@ -197,11 +197,27 @@ impl PartialEq for Payload {
         if let (Self::Whole(ours), Self::Whole(theirs)) = (self, other) {
             return ours == theirs;
         }
-        self.len() == other.len() && self.pieces().iter().flatten().eq(other.pieces().iter().flatten())
+        self.len() == other.len() && begins_with(self.pieces(), other.pieces())
     }
 }
 
 impl Eq for Payload {}
+
+/// Returns whether the bytes of `pieces` begin with those of `prefix`, which may be cut elsewhere.
+fn begins_with(pieces: &[Bytes], prefix: &[Bytes]) -> bool {
+    let mut pieces = pieces.iter();
+    let mut piece: &[u8] = &[];
+    for mut wanted in prefix.iter().map(|bytes| &bytes[..]) {
+        while wanted.len() > piece.len() {
+            let Some((rest, next)) = wanted.strip_prefix(piece).zip(pieces.next()) else { return false };
+            wanted = rest;
+            piece = next;
+        }
+        let Some(rest) = piece.strip_prefix(wanted) else { return false };
+        piece = rest;
+    }
+    true
+}
 
 /// A frame that no correct peer sends. It did not change the state; the driver should drop the connection and count the
 /// error.
@@ -461,6 +477,12 @@ mod tests {
         assert_eq!(whole, pieces);
         assert_eq!(pieces.len(), 6);
         assert_ne!(whole, Payload::EMPTY);
+        for text in ["abcdef", "xbcdef", "abxdef", "abcdex"] {
+            for cut in 0..=text.len() {
+                let other = Payload::Pieces([&text[..cut], "", &text[cut..]].map(Bytes::from).into());
+                assert_eq!([pieces == other, other == pieces, other == whole], [text == "abcdef"; 3]);
+            }
+        }
     }
 
     #[test]
