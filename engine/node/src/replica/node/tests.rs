@@ -373,7 +373,7 @@ fn compare_with_single_batches<M: Machine, T: PartialEq + std::fmt::Debug>(state
         nodes[0].inbox = frames;
         let [together, singly] = nodes.each_mut().map(|node| {
             node.max_commands_before_output = (turn % 3 == 0).then_some(9);
-            node.turn(Nanos(turn * 1000));
+            node.turn(Nanos(turn * 1_000_000));
             let mut sessions = BytesMut::new();
             node.service.sessions.encode(&mut sessions);
             let sent: Vec<_> = node.transmits().drain(..).map(|it| (it.to, it.head, it.body)).collect();
@@ -385,7 +385,8 @@ fn compare_with_single_batches<M: Machine, T: PartialEq + std::fmt::Debug>(state
     let [together, singly] = nodes.each_mut().map(|node| {
         node.take_leading().samples.all.iter().map(|(id, times)| (id.sequence, times.place)).collect::<Vec<_>>()
     });
-    assert!(together.len() > 10 && together == singly, "samples have the same places in the queue");
+    assert_eq!(together, singly, "samples have the same places in the queue");
+    assert!(together.len() > 10);
     let [together, singly] = nodes.map(|mut node| node.take_trace().expect("a trace").applied);
     assert_eq!(together, singly);
 }
