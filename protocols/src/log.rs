@@ -180,6 +180,7 @@ impl SlotLog {
     /// The last slot up to `slot` whose stamp is at most `stamp`, or [`trimmed`](Self::trimmed) if everything kept is
     /// newer. Stamps never decrease along a log, so this is a binary search.
     pub fn last_at_most(&self, slot: Slot, stamp: u64) -> Slot {
+        // The queue's own search would include undecided entries, whose stamps have no order.
         let (mut found, mut newer) = (self.trimmed.0, slot.clamp(self.trimmed, self.last()).0 + 1);
         while newer - found > 1 {
             let middle = found.midpoint(newer);

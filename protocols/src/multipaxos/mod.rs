@@ -112,15 +112,15 @@ impl Follower {
 
     /// Handles a burst of such accepts.
     fn on_burst(&mut self, replica: &mut Replica, now: Nanos, frames: &mut Drain<'_, Frame>, out: &mut Outbox) {
+        // If their decision has overtaken these accepts, each slot is decided before the next is recorded.
+        if replica.heard() >= replica.next_slot() {
+            return;
+        }
         let Some(mut burst) = Burst::of_frames(frames, Accept::STEPS, |head, body| self.is_next(replica, head, body))
         else {
             return;
         };
         let [_, first, decided, trim, ..] = burst.head.words.map(Slot);
-        // If their decision has overtaken these accepts, each slot is decided before the next is recorded.
-        if replica.heard() >= first {
-            return;
-        }
         replica.hear(decided, trim);
         replica.learn_accepted();
         let room = (replica.log.last() + replica.most_ahead() + 1).saturating_since(first);
