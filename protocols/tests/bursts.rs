@@ -10,6 +10,7 @@ use quorumbench_protocols::zab::Zab;
 use quorumbench_protocols::{Config, Frame, Input, Lsn, Nanos, NodeId, Outbox, Payload, Prng, Protocol};
 
 const NODES: usize = 3;
+const STRANGER: NodeId = NodeId(9);
 
 /// The input of a turn.
 #[derive(Clone)]
@@ -72,17 +73,19 @@ fn observed(node: &impl Protocol, (out, malformed): &(Outbox, usize)) -> impl Pa
     (transmits, records, last, deliveries, *malformed, node.deadline(), node.room(), node.kept(), node.uncommitted())
 }
 
-/// Loses, repeats or damages one of the frames.
+/// Loses, repeats, reorders or damages one of the frames.
 fn disturb(frames: &mut Vec<Frame>, prng: &mut Prng) {
     let at = prng.below(frames.len() as u64) as usize;
-    match prng.below(8) {
+    match prng.below(10) {
         0 => drop(frames.remove(at)),
         1 => frames.insert(at, frames[at].clone()),
         2 => frames[at].head.flags = 0xff,
         3 => frames[at].head.group += 1,
         4 => frames[at].head.body_len += 1,
-        5 => frames[at].head.from = NodeId(9),
+        5 => frames[at].head.from = STRANGER,
         6 => frames[at].head.kind = 0x7f,
+        // The newest frame overtakes others, and may tell of their decision.
+        7 | 8 => frames[at..].rotate_right(1),
         _ => frames[at].body = Payload::Pieces(frames[at].body.pieces().into()),
     }
 }
@@ -121,8 +124,10 @@ fn compare<P: Protocol + Clone>(has_faults: bool) -> Bursts {
             let (out, _) = output;
             written[id] = out.records.last().map_or(written[id], |record| record.lsn);
             for sent in out.transmits {
+                // Raft also responds to a sender that it does not know, which could be a new member.
                 sent.to
                     .iter()
+                    .filter(|&to| to != STRANGER)
                     .for_each(|to| inboxes[to.0 as usize].push(Frame { head: sent.head, body: sent.body.clone() }));
             }
         }
