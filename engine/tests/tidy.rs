@@ -10,7 +10,8 @@ use support::repository::{code_of, is_rust, root, sources, tracked};
 
 const MAX_LINES: usize = 600;
 /// The files that may contain `unsafe` code, because they call the kernel directly.
-const KERNEL: [&str; 5] = [
+const KERNEL: [&str; 6] = [
+    "transports/src/quic/receive.rs",
     "transports/src/tun.rs",
     "transports/src/uring/ring.rs",
     "transports/src/uring/ring/file_flight.rs",

@@ -5,7 +5,10 @@
 //! segments in the same way. Each slot keeps its own frame, record and log entry, so a burst changes nothing that others can see.
 
 use std::collections::VecDeque;
+use std::mem::offset_of;
 use std::vec::Drain;
+
+use zerocopy::IntoBytes;
 
 use crate::io::{DeliveryKind, Outbox};
 use crate::log::{Entry, SlotLog};
@@ -43,12 +46,14 @@ impl<'a, 'b> Burst<'a, Drain<'b, Frame>> {
         if !is_next(first, body) {
             return None;
         }
-        let envelope = |head: &Head| (head.kind, head.flags, head.group, head.from, head.reserved);
+        // As bytes, these five fields take two comparisons.
+        let envelope = offset_of!(Head, kind)..offset_of!(Head, words);
         let mut len = 1;
         for Frame { head, body } in rest {
             let Payload::Whole(bytes) = body else { break };
             let words_match = (0..steps.len()).all(|at| head.words[at] == first.words[at] + len as u64 * steps[at]);
-            if !words_match || envelope(head) != envelope(first) || head.body_len as usize != bytes.len() {
+            let envelopes_match = head.as_bytes()[envelope.clone()] == first.as_bytes()[envelope.clone()];
+            if !words_match || !envelopes_match || head.body_len as usize != bytes.len() {
                 break;
             }
             len += 1;

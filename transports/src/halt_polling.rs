@@ -4,6 +4,10 @@
 //! first, as KVM does for its guests (Linux, `Documentation/virt/kvm/halt-polling.rst`). A node whose waits are longer sleeps at
 //! once, and takes no CPU time for nothing.
 //!
+//! Peers take longer to respond to a burst of frames, so a node that has sent or received one polls for longer. With fixed limits, a
+//! slower transport would exceed them, and also pay for wake-ups. A burst is defined by its frames and not by its duration, so under
+//! a light load all transports have the same limits.
+//!
 //! Between two looks others may have the core, which costs the node nothing. So a node that yields reads its CPU time from the
 //! kernel. It does so before a yield, when it has nothing else to do, and not in the many waits that one yield ends. Like the
 //! other readings of a clock, these count as no system calls.
@@ -23,6 +27,19 @@ use crate::{Counters, Wait};
 const MAX_POLL_NS: u64 = 200_000;
 /// The longest wait that counts as short. Another program that gets the core keeps it for longer: Linux gives it 700 us at least.
 const MAX_SHORT_WAIT_NS: u64 = 650_000;
+/// The fewest frames in one turn that make a burst.
+const MIN_BURST_FRAMES: usize = 128;
+/// The factor by which a burst raises [`MAX_POLL_NS`] and [`MAX_SHORT_WAIT_NS`].
+const BURST_FACTOR: u64 = 4;
+/// The number of waits for which they stay raised.
+const BURST_WAITS: u32 = 8;
+/// Bursts are ignored while a node loses its core more than once in so many waits, on average. Beside a busy program each attempt to
+/// poll costs a time slice, and together they would take a tenth of the throughput.
+const WAITS_PER_LOST_CORE: u32 = 64;
+/// Two losses in a row may be chance.
+const TOLERATED_CONTENTION: u32 = 2 * WAITS_PER_LOST_CORE;
+/// Bounds the waits until a node recovers.
+const MAX_CONTENTION: u32 = 2 * TOLERATED_CONTENTION;
 /// Short waits in a row after which a node polls. Polling in vain starts the count anew, and so costs little per wait.
 const MIN_SHORT_WAITS: u32 = 8;
 /// The longest time between two looks in which a thread that does not yield has kept its core.
@@ -44,6 +61,10 @@ pub(crate) struct HaltPolling {
     /// System calls of the current wait.
     syscalls: u64,
     short_waits: u32,
+    /// The number of waits that still have the limits of a burst.
+    burst_waits: u32,
+    /// A leaky bucket: each loss of the core adds [`WAITS_PER_LOST_CORE`], and each wait takes 1.
+    contention: u32,
     /// Further nodes that wait on the same thread, each of which adds its time to poll.
     others: u64,
     /// The thread's CPU time at the last look of the current wait, from its second on.
@@ -60,15 +81,37 @@ impl HaltPolling {
         Self { others: nodes.saturating_sub(1) as u64, ..Self::default() }
     }
 
+    /// Records the number of frames that the node has sent or received at once. A broadcast counts as one.
+    pub(crate) fn on_frames(&mut self, frames: usize) {
+        if frames >= MIN_BURST_FRAMES && self.contention <= TOLERATED_CONTENTION {
+            self.burst_waits = BURST_WAITS;
+        }
+    }
+
     /// Returns true if a node that found nothing at `now` is to poll, and false if it is to sleep.
     pub(crate) fn goes_on(&mut self, now: Nanos) -> bool {
         let began = *self.began.get_or_insert(now);
-        if self.polled_ns >= (1 + self.others) * MAX_POLL_NS || now.saturating_since(began) > MAX_SHORT_WAIT_NS {
+        if !self.check_wait(began, now) || self.polled_ns >= (1 + self.others) * self.factor() * MAX_POLL_NS {
             self.short_waits = 0;
             // The wait ends with a sleep, whose system call counts.
             self.cost.polling_syscalls += mem::take(&mut self.syscalls);
         }
         self.short_waits >= MIN_SHORT_WAITS && !*IS_OFF
+    }
+
+    /// Returns whether the current wait is still short at `now`, and records if the node has lost its core while it polled.
+    fn check_wait(&mut self, began: Nanos, now: Nanos) -> bool {
+        let is_polling = self.short_waits >= MIN_SHORT_WAITS;
+        // A look that receives for this long counts too. Beside so much work, a wake-up hardly matters.
+        if is_polling && self.last_look.is_some_and(|look| now.saturating_since(look) > MAX_SHORT_WAIT_NS) {
+            self.contention = MAX_CONTENTION.min(self.contention + WAITS_PER_LOST_CORE);
+            return false;
+        }
+        now.saturating_since(began) <= self.factor() * MAX_SHORT_WAIT_NS
+    }
+
+    fn factor(&self) -> u64 {
+        if self.burst_waits > 0 { BURST_FACTOR } else { 1 }
     }
 
     /// Lets others have the core, after a look at `now` that found nothing.
@@ -132,7 +175,9 @@ impl HaltPolling {
     /// Ends the wait, if one is under way.
     pub(crate) fn end(&mut self, now: Nanos) {
         if let Some(began) = self.began.take() {
-            let is_short = now.saturating_since(began) <= MAX_SHORT_WAIT_NS;
+            let is_short = self.check_wait(began, now);
+            self.contention = self.contention.saturating_sub(1);
+            self.burst_waits = self.burst_waits.saturating_sub(1);
             self.short_waits = if is_short { MIN_SHORT_WAITS.min(self.short_waits + 1) } else { 0 };
             // The wait itself counts as one system call, as a sleep would.
             self.cost.polling_syscalls += self.syscalls.saturating_sub(1);
@@ -186,6 +231,45 @@ mod tests {
         assert!(!polling.goes_on(now + (MAX_SHORT_WAIT_NS + 1)), "this one is long");
         polling.end(now + (MAX_SHORT_WAIT_NS + 1));
         assert!(!polling.goes_on(now + 2 * MAX_SHORT_WAIT_NS), "the last one was long");
+    }
+
+    #[test]
+    fn a_node_polls_for_longer_in_the_waits_after_a_burst() {
+        for (frames, waits, poll_us) in [(127, 0, 200), (128, 0, 800), (128, 7, 800), (128, 8, 200)] {
+            let (mut polling, mut now) = after_short_waits();
+            polling.on_frames(frames);
+            for _ in 0..waits {
+                assert!(polling.goes_on(now));
+                polling.end(now);
+            }
+            while polling.goes_on(now) {
+                polling.keep_core(now);
+                now += LOOK_NS;
+            }
+            assert_eq!(polling.split(Counters::default()).polling_cpu_ns, poll_us * 1000);
+        }
+    }
+
+    #[test]
+    fn beside_a_busy_program_bursts_rarely_make_a_node_poll() {
+        let mut polling = HaltPolling::default();
+        let mut now = Nanos::ZERO;
+        // Returns the number of polled waits among 1,000 of 1 ms each.
+        let mut polled_waits = |look_ns: usize| {
+            let mut polled = 0;
+            for _ in 0..1000 {
+                polling.on_frames(MIN_BURST_FRAMES);
+                if polling.goes_on(now) {
+                    (0..1_000_000).step_by(look_ns).for_each(|ns| polling.count_look(now + ns, || 0));
+                    polled += 1;
+                }
+                now += 1_000_000;
+                polling.end(now);
+            }
+            polled
+        };
+        assert!(polled_waits(1_000_000) < 20, "the program keeps the core for the whole wait");
+        assert!(polled_waits(10_000) > 900, "the program has ended");
     }
 
     #[test]

@@ -328,7 +328,7 @@ quorumbench_protocols::names! {
     #[derive(Default)]
     Wait {
         #[default]
-        Block = "block": "sleeps in the kernel until something arrives; it polls for up to 200 us first, if its last waits were short, which the CPU time of commands leaves out",
+        Block = "block": "sleeps in the kernel until something arrives; if its last waits were short, it first polls briefly",
         Spin = "spin": "polls continuously: lower latency, at the cost of a whole core",
         Yield = "yield": "polls, and yields the core between polls: for fewer cores than threads",
     }

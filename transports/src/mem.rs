@@ -258,6 +258,7 @@ impl Mem {
 
 impl Transport for Mem {
     fn send(&mut self, transmits: &mut Vec<Transmit>) -> io::Result<()> {
+        self.polling.on_frames(transmits.len());
         if transmits.is_empty() {
             return Ok(());
         }
@@ -275,6 +276,7 @@ impl Transport for Mem {
     }
 
     fn recv(&mut self, deadline: Nanos, inbox: &mut Vec<Frame>) -> io::Result<()> {
+        let before = inbox.len();
         while !self.take_all(inbox) && !self.writer.any_over() {
             let now = self.clock.now();
             if now >= deadline {
@@ -292,6 +294,7 @@ impl Transport for Mem {
         if self.polling.is_waiting() {
             self.polling.end(self.clock.now());
         }
+        self.polling.on_frames(inbox.len() - before);
         Ok(())
     }
 

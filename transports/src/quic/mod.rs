@@ -50,6 +50,7 @@ mod credentials;
 mod options;
 mod outgoing;
 mod port;
+mod receive;
 mod resets;
 mod streams;
 mod tls;
@@ -59,7 +60,7 @@ pub use credentials::{Authority, Credentials, name};
 pub use options::{Cipher, Congestion, QuicOptions, Streams};
 
 use connection::{PeerConnection, Progress};
-use outgoing::Stage;
+use outgoing::{Run, Stage};
 use port::Port;
 use tls::Tls;
 use turns::turns;
@@ -320,17 +321,17 @@ impl Quic {
     }
 
     /// Queues a run from [`outgoing::split_run`] for each of its recipients.
-    fn push(&mut self, run: &[Transmit]) {
+    fn push(&mut self, run: Run<'_>) {
         let Self { options, scratch, counters, .. } = self;
         let shared =
             if options.quic.datagrams { None } else { scratch.shared.share(run, &mut scratch.rooms, counters) };
-        for peer in run[0].to.iter() {
+        for peer in run.transmits[0].to.iter() {
             let Some(connection) = self.peers.reach(peer).and_then(|at| self.connections[at].as_mut()) else {
-                counters.dropped_frames += run.len() as u64;
+                counters.dropped_frames += run.transmits.len() as u64;
                 continue;
             };
             if !shared.as_ref().is_some_and(|shared| connection.push_shared(shared, options, counters)) {
-                for Transmit { head, body, .. } in run {
+                for Transmit { head, body, .. } in run.transmits {
                     connection.push(head, body, options, &mut scratch.rooms, counters);
                 }
             }
@@ -375,7 +376,6 @@ impl Quic {
     }
 
     fn wait(&mut self, deadline: Nanos) -> io::Result<()> {
-        self.port.prepare();
         let now = self.clock.now();
         if self.options.wait != Wait::Block {
             self.counters.syscalls += self.polling.pause(self.options.wait, now);
@@ -399,6 +399,7 @@ impl Quic {
 
 impl Transport for Quic {
     fn send(&mut self, transmits: &mut Vec<Transmit>) -> io::Result<()> {
+        self.polling.on_frames(transmits.len());
         let mut rest = &transmits[..];
         while let Some(run) = outgoing::split_run(&mut rest) {
             self.push(run);
@@ -424,6 +425,7 @@ impl Transport for Quic {
             let now = self.clock.now();
             if has_news || now >= deadline {
                 self.polling.end(now);
+                self.polling.on_frames(inbox.len() - before);
                 return Ok(());
             }
             self.send_packets(false);

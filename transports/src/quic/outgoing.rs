@@ -25,6 +25,14 @@ pub(super) struct Outgoing {
 #[derive(Debug, Default)]
 pub(super) struct Stage(BytesMut);
 
+/// Small frames of one group to the same recipients, or a single large frame.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Run<'a> {
+    pub(super) transmits: &'a [Transmit],
+    /// The bytes of the small frames, with their headers.
+    small_bytes: usize,
+}
+
 /// Frames of one group that were staged once for all their recipients.
 #[derive(Debug)]
 pub(super) struct SharedFrames {
@@ -53,15 +61,20 @@ pub(super) fn rooms() -> Pool {
 
 /// Splits off the first transmit, together with the following ones that could share its block: small frames of its group to
 /// the same recipients.
-pub(super) fn split_run<'a>(transmits: &mut &'a [Transmit]) -> Option<&'a [Transmit]> {
+pub(super) fn split_run<'a>(transmits: &mut &'a [Transmit]) -> Option<Run<'a>> {
     let first = transmits.first()?;
-    let mut bytes = 0;
-    let run = transmits.iter().take_while(|Transmit { to, head, body }| {
-        let len = body.len();
-        bytes += Head::BYTES + len;
-        *to == first.to && head.group == first.head.group && len < MIN_BLOCK && bytes <= ROOM_BYTES
-    });
-    transmits.split_off(..run.count().max(1))
+    let mut small_bytes = 0;
+    let mut len = 0;
+    for Transmit { to, head, body } in *transmits {
+        let body_len = body.len();
+        let bytes = small_bytes + Head::BYTES + body_len;
+        if *to != first.to || head.group != first.head.group || body_len >= MIN_BLOCK || bytes > ROOM_BYTES {
+            break;
+        }
+        small_bytes = bytes;
+        len += 1;
+    }
+    Some(Run { transmits: transmits.split_off(..len.max(1))?, small_bytes })
 }
 
 impl Outgoing {
@@ -196,42 +209,36 @@ impl Stage {
     /// A frame by itself, for a datagram.
     pub(super) fn frame(&mut self, head: &Head, body: &Payload, rooms: &mut Pool) -> Bytes {
         if !self.fits(Head::BYTES + body.len()) {
-            self.close(rooms);
+            self.renew(rooms);
         }
-        self.append_frame(head, body, rooms);
+        self.append_frame(head, body);
         self.take()
     }
 
     /// Stages a run from [`split_run`], if it is long enough for a block of its own.
     #[inline(never)]
-    pub(super) fn share(
-        &mut self,
-        run: &[Transmit],
-        rooms: &mut Pool,
-        counters: &mut Counters,
-    ) -> Option<SharedFrames> {
-        let first = run.first().filter(|first| first.body.len() < MIN_BLOCK)?;
-        let body_bytes: usize = run.iter().map(|transmit| transmit.body.len()).sum();
-        let bytes = run.len() * Head::BYTES + body_bytes;
+    pub(super) fn share(&mut self, run: Run<'_>, rooms: &mut Pool, counters: &mut Counters) -> Option<SharedFrames> {
+        let Run { transmits, small_bytes: bytes } = run;
         if bytes < MIN_BLOCK {
             return None;
         }
         if !self.fits(bytes) {
-            self.close(rooms);
+            self.renew(rooms);
         }
-        for Transmit { head, body, .. } in run {
-            self.append_frame(head, body, rooms);
+        for Transmit { head, body, .. } in transmits {
+            self.append_frame(head, body);
         }
-        counters.copied_bytes += body_bytes as u64;
-        Some(SharedFrames { group: first.head.group, bytes: self.take(), frames: run.len() })
+        counters.copied_bytes += (bytes - transmits.len() * Head::BYTES) as u64;
+        Some(SharedFrames { group: transmits[0].head.group, bytes: self.take(), frames: transmits.len() })
     }
 
+    /// Adds a frame that [`fits`](Self::fits).
     #[inline(always)]
-    fn append_frame(&mut self, head: &Head, body: &Payload, rooms: &mut Pool) {
-        self.append(head.as_bytes(), rooms);
+    fn append_frame(&mut self, head: &Head, body: &Payload) {
+        self.0.extend_from_slice(head.as_bytes());
         match body {
-            Payload::Whole(bytes) => self.append(bytes, rooms),
-            Payload::Pieces(pieces) => pieces.iter().for_each(|piece| self.append(piece, rooms)),
+            Payload::Whole(bytes) => self.0.extend_from_slice(bytes),
+            Payload::Pieces(pieces) => pieces.iter().for_each(|piece| self.0.extend_from_slice(piece)),
         }
     }
 
@@ -277,7 +284,7 @@ mod tests {
         ];
         let mut rest = &all.concat()[..];
         let runs = std::iter::from_fn(|| split_run(&mut rest));
-        let shared = runs.map(|run| (run.len(), stage.share(run, &mut rooms, &mut counters).is_some()));
+        let shared = runs.map(|run| (run.transmits.len(), stage.share(run, &mut rooms, &mut counters).is_some()));
         let expected = [(20, true), (15, false), (64, true), (16, true), (1, false), (1, false)];
         assert_eq!(shared.collect::<Vec<_>>(), expected);
         assert_eq!(counters.copied_bytes as usize, 100 * len);
@@ -286,7 +293,8 @@ mod tests {
     #[test]
     fn shared_frames_keep_their_place_among_the_others() {
         let (mut outgoing, mut rooms, mut counters) = (Outgoing::default(), rooms(), Counters::default());
-        let shared = Stage::default().share(&transmits(2, BOTH, 0, 9000), &mut rooms, &mut counters);
+        let long = transmits(2, BOTH, 0, 9000);
+        let shared = Stage::default().share(split_run(&mut &long[..]).unwrap(), &mut rooms, &mut counters);
         push(&mut outgoing, 5, &mut rooms, &mut counters);
         outgoing.push_shared(&shared.expect("a long run"), &mut counters);
         push(&mut outgoing, 7, &mut rooms, &mut counters);

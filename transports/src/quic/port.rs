@@ -1,15 +1,15 @@
 //! The node's UDP socket: batches of datagrams out, and batches in, into chunks.
 
-use std::io::{self, ErrorKind, IoSliceMut};
+use std::io::{self, ErrorKind};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 
 use bytes::BytesMut;
-use quinn_proto::EcnCodepoint;
-use quinn_udp::{RecvMeta, UdpSocketState};
+use quinn_udp::UdpSocketState;
 use rustix::net::{AddressFamily, SocketFlags, SocketType, bind, getsockname, ipproto, socket_with, sockopt};
 
 use super::options::MAX_MTU;
+use super::receive::Batch;
 use crate::pool::Pool;
 use crate::{Counters, Mesh, Options};
 
@@ -23,25 +23,15 @@ pub(super) struct Port {
     /// Reserves the TCP port of the same number, so that a free port is free for both protocols.
     _held: OwnedFd,
     pool: Pool,
-    /// The unused rest of the current receive chunk, with an initialized front. Shorter than [`MAX_BYTES`] if there is
-    /// no chunk.
+    /// The unused rest of the current receive chunk. Its capacity is below [`MAX_BYTES`] if there is no chunk.
     chunk: BytesMut,
     /// The receive buffer while every chunk is in use.
-    spare: Vec<u8>,
+    spare: BytesMut,
     /// A datagram that the kernel did not take yet.
     held: Option<(quinn_proto::Transmit, Vec<u8>)>,
 }
 
-/// Datagrams of one sender that came together, one behind the other.
-#[derive(Debug)]
-pub(super) struct Batch {
-    pub(super) from: SocketAddr,
-    pub(super) ecn: Option<EcnCodepoint>,
-    bytes: BytesMut,
-    each: usize,
-}
-
-/// The most bytes that one system call receives.
+/// The most bytes that the kernel delivers at once, and so the least room to receive into.
 const MAX_BYTES: usize = 64 << 10;
 /// The smallest chunk, which holds several receives.
 const MIN_CHUNK_BYTES: usize = 4 * MAX_BYTES;
@@ -76,7 +66,7 @@ impl Port {
             _held: held,
             pool: Pool::new(chunk_bytes(&mesh.options), mesh.options.chunks),
             chunk: BytesMut::new(),
-            spare: Vec::new(),
+            spare: BytesMut::new(),
             held: None,
         })
     }
@@ -140,18 +130,21 @@ impl Port {
     /// A system error.
     pub(super) fn receive(&mut self, counters: &mut Counters) -> io::Result<Option<Batch>> {
         let starved = self.is_starved();
-        self.prepare();
-        let room = if starved { &mut self.spare[..] } else { &mut self.chunk[..] };
-        let Some(meta) = receive(&self.state, &self.socket, room, counters)? else { return Ok(None) };
-        counters.received_bytes += meta.len as u64;
-        let bytes = if starved {
-            counters.copied_bytes += meta.len as u64;
-            BytesMut::from(&self.spare[..meta.len])
-        } else {
-            self.chunk.split_to(meta.len)
+        counters.syscalls += 1;
+        let mut batch = match Batch::receive(&self.socket, if starved { &mut self.spare } else { &mut self.chunk }) {
+            Ok(batch) => batch,
+            Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted) => return Ok(None),
+            // An earlier datagram did not arrive; its connection will notice the missing answer.
+            Err(error) if error.kind() == ErrorKind::ConnectionRefused => return Ok(None),
+            Err(error) => return Err(error),
         };
-        let ecn = meta.ecn.and_then(|ecn| EcnCodepoint::from_bits(ecn as u8));
-        Ok(Some(Batch { from: meta.addr, ecn, bytes, each: meta.stride.max(1) }))
+        counters.received_bytes += batch.bytes.len() as u64;
+        if starved {
+            counters.copied_bytes += batch.bytes.len() as u64;
+            // A slice of the spare buffer would keep it from being reused.
+            batch.bytes = BytesMut::from(&batch.bytes[..]);
+        }
+        Ok(Some(batch))
     }
 
     /// Returns whether every chunk is in use. Otherwise there is one to receive into.
@@ -161,18 +154,12 @@ impl Port {
                 self.pool.give(std::mem::take(&mut self.chunk));
             }
             let Some(chunk) = self.pool.take() else {
-                self.spare.resize(MAX_BYTES, 0);
+                self.spare.reserve(MAX_BYTES);
                 return true;
             };
             self.chunk = chunk;
         }
         false
-    }
-
-    /// Zeroes the room for the next datagrams, because safe code can only receive into initialized memory. Calling it
-    /// before a wait spares the frames that delay.
-    pub(super) fn prepare(&mut self) {
-        self.chunk.resize(MAX_BYTES.clamp(self.chunk.len(), self.chunk.capacity()), 0);
     }
 
     /// Returns the number of chunks in use outside the pool.
@@ -195,30 +182,5 @@ fn hold(address: IpAddr) -> io::Result<OwnedFd> {
 impl AsFd for Port {
     fn as_fd(&self) -> BorrowedFd<'_> {
         self.socket.as_fd()
-    }
-}
-
-impl Iterator for Batch {
-    type Item = BytesMut;
-
-    fn next(&mut self) -> Option<BytesMut> {
-        (!self.bytes.is_empty()).then(|| self.bytes.split_to(self.each.min(self.bytes.len())))
-    }
-}
-
-fn receive(
-    state: &UdpSocketState,
-    socket: &UdpSocket,
-    room: &mut [u8],
-    counters: &mut Counters,
-) -> io::Result<Option<RecvMeta>> {
-    let mut meta = [RecvMeta::default()];
-    counters.syscalls += 1;
-    match state.recv(socket.into(), &mut [IoSliceMut::new(room)], &mut meta) {
-        Ok(_) => Ok(Some(meta[0])),
-        Err(error) if error.kind() == ErrorKind::WouldBlock => Ok(None),
-        // An earlier datagram did not arrive; its connection will notice the missing answer.
-        Err(error) if matches!(error.kind(), ErrorKind::Interrupted | ErrorKind::ConnectionRefused) => Ok(None),
-        Err(error) => Err(error),
     }
 }

@@ -109,6 +109,7 @@ impl TokioTcp {
 
 impl Transport for TokioTcp {
     fn send(&mut self, transmits: &mut Vec<Transmit>) -> io::Result<()> {
+        self.node.polling.on_frames(transmits.len());
         self.node.send(transmits);
         Ok(())
     }
@@ -127,6 +128,7 @@ impl Transport for TokioTcp {
             let done = has_news || now >= deadline;
             if done && polled {
                 node.polling.end(now);
+                node.polling.on_frames(inbox.len() - before);
                 return Poll::Ready(Ok(()));
             }
             polled = true;

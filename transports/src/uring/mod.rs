@@ -343,6 +343,7 @@ impl Uring {
 
 impl Transport for Uring {
     fn send(&mut self, transmits: &mut Vec<Transmit>) -> io::Result<()> {
+        self.polling.on_frames(transmits.len());
         for run in transmits.chunk_by(|one, next| one.to == next.to) {
             run[0].to.iter().for_each(|peer| self.push(peer, run));
         }
@@ -366,6 +367,7 @@ impl Transport for Uring {
             now = self.clock.now();
             if done || now >= deadline {
                 self.polling.end(now);
+                self.polling.on_frames(inbox.len() - before);
                 return self.files.hurry(&mut self.ring);
             }
         }
