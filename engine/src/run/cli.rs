@@ -74,7 +74,7 @@ pub(crate) struct RunArgs {
     #[arg(long, conflicts_with = "dry_run")]
     json: bool,
     /// Records what clients invoked and saw, and verifies after each point, with slot order as the witness, that it was
-    /// linearizable. A violation ends the run: exit code 5
+    /// linearizable. Recording lowers max throughput. A violation ends the run: exit code 5
     #[arg(long)]
     check: bool,
     /// Measures a running cluster until Ctrl-C, and for at most 24 hours; the exit code is that of a finished run
