@@ -241,8 +241,9 @@ class Floors(Interleaved):
         # The commands of a closed loop travel together, so the bare programs get them as one batch, or as four.
         payload = HEAD_BYTES + BATCH_HEAD_BYTES + 16
         rows = {f"Raft over `{name}`": row_of(f"commands=1 transport={name}") for name in ("uring", "quic")}
-        bare = {f"bare quic log, in blocks of {block:,} commands": bare_row_of("quic log", payload, block, 1024) for block in (1024, 256)}
-        return rows | bare
+        for name in ("tcp log", "quic log"):
+            rows |= {f"bare {name}, in blocks of {block:,} commands": bare_row_of(name, payload, block, 1024) for block in (1024, 256)}
+        return rows
 
     def text(self, samples: Samples) -> str:
         bases = [row["per_s"] for row in samples.values()][:2]
