@@ -46,7 +46,7 @@ impl<'a, 'b> Burst<'a, Drain<'b, Frame>> {
         if !is_next(first, body) {
             return None;
         }
-        // As bytes, these five fields take two comparisons.
+        // The five fields from `kind` to `reserved` are compared as bytes, which takes only two comparisons.
         let envelope = offset_of!(Head, kind)..offset_of!(Head, words);
         let mut len = 1;
         for Frame { head, body } in rest {

@@ -36,9 +36,9 @@ const BURST_WAITS: u32 = 8;
 /// Bursts are ignored while a node loses its core more than once in so many waits, on average. Beside a busy program each attempt to
 /// poll costs a time slice, and together they would take a tenth of the throughput.
 const WAITS_PER_LOST_CORE: u32 = 64;
-/// Two losses in a row may be chance.
+/// The highest contention at which bursts still count. It allows two losses of the core in a row, which may be chance.
 const TOLERATED_CONTENTION: u32 = 2 * WAITS_PER_LOST_CORE;
-/// Bounds the waits until a node recovers.
+/// The upper limit of contention, so that bursts count again soon after a busy program has ended.
 const MAX_CONTENTION: u32 = 2 * TOLERATED_CONTENTION;
 /// Short waits in a row after which a node polls. Polling in vain starts the count anew, and so costs little per wait.
 const MIN_SHORT_WAITS: u32 = 8;
@@ -102,7 +102,7 @@ impl HaltPolling {
     /// Returns whether the current wait is still short at `now`, and records if the node has lost its core while it polled.
     fn check_wait(&mut self, began: Nanos, now: Nanos) -> bool {
         let is_polling = self.short_waits >= MIN_SHORT_WAITS;
-        // A look that receives for this long counts too. Beside so much work, a wake-up hardly matters.
+        // A poll that spends this long on receiving also counts as a loss of the core. A wake-up adds little to so much work.
         if is_polling && self.last_look.is_some_and(|look| now.saturating_since(look) > MAX_SHORT_WAIT_NS) {
             self.contention = MAX_CONTENTION.min(self.contention + WAITS_PER_LOST_CORE);
             return false;
