@@ -62,6 +62,7 @@ pub use options::{Cipher, Congestion, QuicOptions, Streams};
 use connection::{PeerConnection, Progress};
 use outgoing::{Run, Stage};
 use port::Port;
+use receive::Batch;
 use tls::Tls;
 use turns::turns;
 
@@ -195,10 +196,10 @@ impl Quic {
             && let Some(batch) = self.port.receive(&mut self.counters)?
         {
             batches += 1;
-            let (from, ecn) = (batch.from, batch.ecn);
+            let Batch { from, to, ecn, .. } = batch;
             for datagram in batch {
                 self.scratch.packets.clear();
-                match self.endpoint.handle(now, from, None, ecn, datagram, &mut self.scratch.packets) {
+                match self.endpoint.handle(now, from, to, ecn, datagram, &mut self.scratch.packets) {
                     Some(DatagramEvent::ConnectionEvent(handle, event)) => {
                         if let Some(Some(connection)) = self.connections.get_mut(handle.0) {
                             connection.handle(event);

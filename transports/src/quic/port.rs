@@ -20,6 +20,9 @@ pub(super) struct Port {
     state: UdpSocketState,
     /// Allows several datagrams to be sent as one.
     gso: bool,
+    /// Set for a socket on all local addresses. It must answer from the address that a peer dialled, since the peer drops
+    /// datagrams from any other. Naming the source costs a control message with each send, so other sockets do not.
+    is_wildcard: bool,
     /// Reserves the TCP port of the same number, so that a free port is free for both protocols.
     _held: OwnedFd,
     pool: Pool,
@@ -62,6 +65,7 @@ impl Port {
         Ok(Self {
             state: UdpSocketState::new((&socket).into())?,
             gso: mesh.options.quic.gso,
+            is_wildcard: address.ip().is_unspecified(),
             socket,
             _held: held,
             pool: Pool::new(chunk_bytes(&mesh.options), mesh.options.chunks),
@@ -131,7 +135,8 @@ impl Port {
     pub(super) fn receive(&mut self, counters: &mut Counters) -> io::Result<Option<Batch>> {
         let starved = self.is_starved();
         counters.syscalls += 1;
-        let mut batch = match Batch::receive(&self.socket, if starved { &mut self.spare } else { &mut self.chunk }) {
+        let chunk = if starved { &mut self.spare } else { &mut self.chunk };
+        let mut batch = match Batch::receive(&self.socket, chunk, self.is_wildcard) {
             Ok(batch) => batch,
             Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted) => return Ok(None),
             // An earlier datagram did not arrive; its connection will notice the missing answer.

@@ -2,7 +2,7 @@
 //!
 //! quinn-udp receives only into initialized memory. With it, each byte would be zeroed before the kernel writes it.
 
-use std::net::{SocketAddr, UdpSocket};
+use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::os::fd::AsRawFd;
 use std::{io, mem};
 
@@ -14,6 +14,8 @@ use rustix::net::SocketAddrAny;
 #[derive(Debug)]
 pub(super) struct Batch {
     pub(super) from: SocketAddr,
+    /// The local address that they came to, if the socket has several.
+    pub(super) to: Option<IpAddr>,
     pub(super) ecn: Option<EcnCodepoint>,
     pub(super) bytes: BytesMut,
     /// The size of each datagram but the last.
@@ -21,9 +23,10 @@ pub(super) struct Batch {
 }
 
 impl Batch {
-    /// Receives into the capacity of `chunk`, which must be empty, and splits the datagrams off it.
+    /// Receives into the capacity of `chunk`, which must be empty, and splits the datagrams off it. `is_wildcard` is true
+    /// for a socket that is bound to all local addresses.
     #[allow(unsafe_code)]
-    pub(super) fn receive(socket: &UdpSocket, chunk: &mut BytesMut) -> io::Result<Self> {
+    pub(super) fn receive(socket: &UdpSocket, chunk: &mut BytesMut, is_wildcard: bool) -> io::Result<Self> {
         assert!(chunk.is_empty(), "earlier datagrams were split off");
         let room = chunk.spare_capacity_mut();
         let mut room = libc::iovec { iov_base: room.as_mut_ptr().cast(), iov_len: room.len() };
@@ -46,7 +49,7 @@ impl Batch {
         // SAFETY: the kernel wrote an address of this length, and `sockaddr_storage` has room for any.
         let from = unsafe { SocketAddrAny::read(message.msg_name.cast(), message.msg_namelen) }.try_into()?;
 
-        let mut batch = Self { from, ecn: None, bytes, segment_bytes: len };
+        let mut batch = Self { from, to: None, ecn: None, bytes, segment_bytes: len };
         // A truncated control message may lack its value.
         if message.msg_flags & libc::MSG_CTRUNC != 0 {
             return Err(io::Error::other("the kernel truncated the control messages of a datagram"));
@@ -62,6 +65,13 @@ impl Batch {
                     (libc::IPPROTO_IP, libc::IP_TOS) => batch.ecn = EcnCodepoint::from_bits(*value),
                     (libc::IPPROTO_IPV6, libc::IPV6_TCLASS) => batch.ecn = EcnCodepoint::from_bits(int() as u8),
                     (libc::SOL_UDP, libc::UDP_GRO) => batch.segment_bytes = int().max(1) as usize,
+                    (libc::IPPROTO_IP, libc::IP_PKTINFO) if is_wildcard => {
+                        let info = value.cast::<libc::in_pktinfo>().read_unaligned();
+                        batch.to = Some(info.ipi_addr.s_addr.to_ne_bytes().into());
+                    }
+                    (libc::IPPROTO_IPV6, libc::IPV6_PKTINFO) if is_wildcard => {
+                        batch.to = Some(value.cast::<libc::in6_pktinfo>().read_unaligned().ipi6_addr.s6_addr.into());
+                    }
                     _ => {}
                 }
                 header = libc::CMSG_NXTHDR(&raw const message, header);
@@ -99,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn datagrams_keep_their_bounds_sender_and_congestion_mark() {
+    fn datagrams_keep_their_bounds_addresses_and_congestion_mark() {
         let ipv6 = or_skip("ipv6", bind("[::1]:0"));
         for (socket, state) in ipv6.into_iter().chain([bind("127.0.0.1:0").unwrap()]) {
             let address = socket.local_addr().unwrap();
@@ -113,8 +123,8 @@ mod tests {
             let start = chunk.as_ptr();
             let mut datagrams = Vec::new();
             while chunk.capacity() > 1000 - contents.len() {
-                let batch = Batch::receive(&socket, &mut chunk).unwrap();
-                assert_eq!((batch.from, batch.ecn), (address, Some(EcnCodepoint::Ce)));
+                let batch = Batch::receive(&socket, &mut chunk, true).unwrap();
+                assert_eq!((batch.from, batch.to, batch.ecn), (address, Some(address.ip()), Some(EcnCodepoint::Ce)));
                 datagrams.extend(batch);
             }
             assert_eq!(datagrams, contents.chunks(100).collect::<Vec<_>>());
@@ -127,9 +137,9 @@ mod tests {
         let (socket, _) = bind("127.0.0.1:0").unwrap();
         let mut chunk = BytesMut::with_capacity(1000);
         socket.send_to(&[], socket.local_addr().unwrap()).unwrap();
-        assert_eq!(Batch::receive(&socket, &mut chunk).unwrap().count(), 0);
+        assert_eq!(Batch::receive(&socket, &mut chunk, false).unwrap().count(), 0);
         socket.set_nonblocking(true).unwrap();
-        assert_eq!(Batch::receive(&socket, &mut chunk).unwrap_err().kind(), io::ErrorKind::WouldBlock);
+        assert_eq!(Batch::receive(&socket, &mut chunk, false).unwrap_err().kind(), io::ErrorKind::WouldBlock);
         assert_eq!((chunk.len(), chunk.capacity()), (0, 1000));
     }
 }

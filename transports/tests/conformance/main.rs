@@ -217,6 +217,7 @@ macro_rules! over_quic {
             #[ignore = "long"]
             quic_paths::frames_arrive_despite_loss_and_delay,
             quic_paths::a_peer_whose_address_changes_stays_connected,
+            quic_paths::a_wildcard_listener_answers_from_the_address_that_was_dialled,
             #[ignore = "long"]
             quic_paths::a_cut_path_is_a_lost_connection,
             quic_paths::a_peer_that_comes_back_with_foreign_keys_is_refused,

@@ -1,7 +1,12 @@
 //! QUIC through a relay that drops and delays datagrams, and changes addresses.
 
+use std::net::{SocketAddr, TcpListener};
+use std::process::Command;
+
 use quorumbench_protocols::{Head, NodeId, Payload, Prng, Transmit};
+use quorumbench_testing::or_skip;
 use quorumbench_transports::quic::{Authority, QuicOptions, Streams};
+use quorumbench_transports::tun::Namespace;
 use quorumbench_transports::{Clock, Options};
 
 use crate::harness::{
@@ -112,6 +117,26 @@ pub(crate) fn a_peer_whose_address_changes_stays_connected<T: Socketed>() {
     assert_eq!(apart.numbers(0), (0..80).collect::<Vec<_>>());
     assert_eq!(apart.numbers(1), (0..80).collect::<Vec<_>>());
     assert_eq!(apart.cluster.all_counters().lost_connections, 0);
+}
+
+/// Node 1 dials 127.0.0.2 from 127.0.0.1, which is also the source that the kernel would choose for the answer.
+pub(crate) fn a_wildcard_listener_answers_from_the_address_that_was_dialled<T: Socketed>() {
+    let Some(namespace) = or_skip("packets", Namespace::alone()) else { return };
+    let test = || {
+        assert!(Command::new("ip").args(["link", "set", "lo", "up"]).status().expect("ip runs").success());
+        let ipv6 = or_skip("ipv6", TcpListener::bind("[::]:0"));
+        for zero in ipv6.into_iter().chain([TcpListener::bind("0.0.0.0:0").expect("a free port")]) {
+            let clock = Clock::start();
+            let dialled = SocketAddr::from(([127, 0, 0, 2], address(&zero).port()));
+            let zero = T::join(mesh(0, Some(zero), &[], clock, &patient())).expect("joins");
+            let one = T::join(mesh(1, None, &[dialled], clock, &patient())).expect("joins");
+            let mut cluster = Cluster::of(vec![zero, one], clock);
+            cluster.send(0, [transmit(0, 1, 7, payload(7, 5000))]);
+            cluster.pump_until(1, 1);
+            assert!(is_payload(&cluster.inboxes[1][0].body, 7, 5000));
+        }
+    };
+    namespace.within(test).expect("it can be entered");
 }
 
 /// The path is cut for longer than the time-out: both ends notice, and find each other again behind it.
