@@ -19,7 +19,7 @@ inputs:
   name:
     description: Each night, the folder of this job's results on that branch [default, bench]
   accept:
-    description: Each night, the commit up to which changes are accepted. It becomes the reference
+    description: Each night, the commit up to which changes are accepted. The first measured commit that contains it becomes the reference
   reference:
     description: Each night, `false` measures a program without the last accepted commit, for a dedicated machine [default, true]
 runs:
@@ -33,7 +33,7 @@ runs:
         files=$(find Cargo.* bench-configs engine protocols transports -type f -exec sha256sum {} + | sort | sha256sum)
         echo "key=quorumbench-$RUNNER_ARCH-$(getconf GNU_LIBC_VERSION | tr ' ' -)-${files%% *}" >>"$GITHUB_OUTPUT"
     - id: cache
-      uses: actions/cache@v5
+      uses: actions/cache/restore@v5
       with:
         path: ~/quorumbench
         key: ${{ steps.source.outputs.key }}
@@ -41,6 +41,12 @@ runs:
     - if: steps.cache.outputs.cache-hit != 'true'
       shell: bash
       run: cargo +stable install --locked --root ~/quorumbench --path "$GITHUB_ACTION_PATH/engine"
+    # Saved now, because `actions/cache` saves only at the end of a job that succeeds, and a regression fails the job.
+    - if: steps.cache.outputs.cache-hit != 'true'
+      uses: actions/cache/save@v5
+      with:
+        path: ~/quorumbench
+        key: ${{ steps.source.outputs.key }}
     - shell: bash
       env:
         MODE: ${{ inputs.mode }}

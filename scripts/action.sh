@@ -149,12 +149,40 @@ push_results() {
     fail "cannot push to the branch $BRANCH; the job needs the permission 'contents: write'"
 }
 
+fetch_history() {
+    [ "$(git rev-parse --is-shallow-repository)" = false ] ||
+        git fetch --quiet --no-tags --no-recurse-submodules --unshallow origin "$(git rev-parse HEAD)"
+}
+
 # Refuses a branch of results whose newest commit, $1, shares history with the code. A shallow clone hides that history.
 check_branch() {
-    if [ "$(git log -1 --format=%ce "$1")" != quorumbench@localhost ] && [ "$(git rev-parse --is-shallow-repository)" = true ]; then
-        git fetch --quiet --no-tags --no-recurse-submodules --unshallow origin "$(git rev-parse HEAD)"
-    fi
+    [ "$(git log -1 --format=%ce "$1")" = quorumbench@localhost ] || fetch_history
     ! git merge-base "$1" HEAD >/dev/null || fail "the branch $BRANCH has the project's code; name another in the input 'branch'"
+}
+
+# Prints the first measured commit that contains the commit $1, since a night measures only the last of its day.
+# It fails if $1 is no such commit, or needs no replacement.
+first_measured_with() {
+    local measured id
+    [[ $1 =~ ^[0-9a-fA-F]{7,64}$ ]] || return
+    measured=$(grep -rhsoE '"(commit|id)": ?"[0-9a-f]{40,64}"' --include=manifest.json --include=data.js "$tree/$NAME" | cut -d'"' -f4)
+    measured+=${measured:+$'\n'}$commit
+    ! grep -qi "^$1" <<<"$measured" && fetch_history && id=$(git rev-parse --quiet --verify "$1^{commit}") || return
+    grep -Fx -m 1 -f <(echo "$measured") <(git rev-list --ancestry-path --topo-order --reverse "$id..HEAD")
+}
+
+# Sets `accepting` to the options of `history` for the input `accept`.
+read_accepted() {
+    local names name measured
+    accepting=()
+    IFS=, read -r -d '' -a names < <(printf %s "${ACCEPT-}") || true
+    for name in "${names[@]}"; do
+        if measured=$(first_measured_with "${name//[[:space:]]/}"); then
+            echo "note: no night measured the accepted commit, so all changes up to $measured are accepted" >&2
+            name=$measured
+        fi
+        accepting+=("--accept=$name")
+    done
 }
 
 # Prints the commit that `history` with these options wants as the reference.
@@ -168,6 +196,11 @@ measure() {
     "$QUORUMBENCH" measure --name "$NAME" --commit "$commit" --out "$out" "${measuring[@]}" "$@" "./$PROGRAM" || code=$?
 }
 
+# Succeeds if the last measurement ended because the build $1, `base` or `new`, failed.
+has_failed() {
+    grep -qs '^  "error": ' "$out"/*/"$1"/manifest.json
+}
+
 measure_with_reference() {
     local reference folder=$base
     reference=$(reference_commit "${accepting[@]}" || reference_commit || echo "$commit")
@@ -176,7 +209,8 @@ measure_with_reference() {
         measure --base "$folder/$PROGRAM" --base-commit "$reference" --partial --repetitions "${repetitions:-auto}" "${pairing[@]}"
         # `history` judges the pair, also if its builds have no point in common.
         case $code in 2 | 3) [ -z "$(ls "$out")" ] || code=0 ;; esac
-        [ "$code" = 1 ] && [ "$folder" != . ] || return 0
+        ! has_failed new || fail "the benchmark of this commit, $commit, failed; see the job's log"
+        has_failed base && [ "$folder" != . ] || return 0
     fi
     # Only a commit with a stored run can be accepted in place of a broken reference.
     measure
@@ -222,10 +256,10 @@ nightly() {
     *) fail "the input 'reference' must be true or false; the input 'accept' chooses its commit" ;;
     esac
     read_options ""
-    accepting=(${ACCEPT:+"--accept=$ACCEPT"})
     newest=$(fetch_results)
     check_branch "$newest"
     git worktree add --quiet --detach "$tree" "$newest"
+    read_accepted
     build_this_commit
     verdict=0
     if [ -n "${CONFIG-}" ]; then

@@ -114,6 +114,40 @@ fn a_reference_that_no_longer_builds_fails_until_another_is_accepted() {
 
 #[test]
 #[ignore = "long"]
+fn a_build_that_fails_now_and_then_is_blamed_and_never_offered_for_acceptance() {
+    // Each build fails once if a file names it, and so passes a second measurement.
+    let script = r#"
+        export OPTIONS='--repetitions 2'
+        for build in old new; do
+            commit 1000; echo "[ ! -e $RUNNER_TEMP/$build ] || { rm $RUNNER_TEMP/$build; . $RUNNER_TEMP/how; }" >>bench.in
+            git commit --quiet -am $build; git push --quiet origin main
+            [ $build = new ] || night job
+        done
+        for how in 'exit 134' 'echo window_ns \"window_ns'; do
+            echo "$how" >../how; touch ../new; : >../summary; night job
+            grep -q "this commit, $(git rev-parse HEAD), failed" ../summary; [ "$(grep -c accept ../summary)" = 0 ]
+        done
+        touch ../old; night job; grep -q "the reference, .* accept: \"$(git rev-parse HEAD)" ../summary"#;
+    let said = in_project(&Desk::new(""), script);
+    assert_eq!((said.code, said.out.as_str()), (Some(0), "0111"), "{said:?}");
+}
+
+#[test]
+#[ignore = "long"]
+fn accepting_a_commit_between_two_nights_accepts_the_later_night_and_no_more() {
+    let script = r#"
+        export OPTIONS='--metric p50 --repetitions 10'
+        commit 1000; git push --quiet origin main; night job
+        commit 2000; culprit=$(git rev-parse --short HEAD); commit 2001; git push --quiet origin main
+        export ACCEPT=$culprit; night job
+        commit 3000; git push --quiet origin main; night job
+        grep -q "measured against commit $(git rev-parse HEAD~1)" ../summary"#;
+    let said = in_project(&Desk::new(""), script);
+    assert_eq!((said.code, said.out.as_str()), (Some(0), "003"), "{said:?}");
+}
+
+#[test]
+#[ignore = "long"]
 fn the_base_gets_a_submodule_whose_remote_is_closed_from_the_checkout() {
     let script = r#"
         git init --quiet ../library; (cd ../library; commit 1000000)

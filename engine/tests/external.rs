@@ -100,6 +100,18 @@ fn line(answered: usize, ns: u64, errors: u64) -> String {
     format!(r#"echo '{{"window_ns": 1000000, "response_ns": {:?}, "errors": {errors}}}'"#, vec![ns; answered])
 }
 
+#[test]
+fn a_program_may_log_json_beside_its_points() {
+    let desk = Desk::new("");
+    let log = r#"echo '{"level": "info", "message": "elected", "errors": 3}'"#;
+    desk.script("bench", &format!("{log}\n{}\n{log}", line(4, 5000, 0)));
+    let said = desk.run(&["measure", "--quiet", "--repetitions", "1", "./bench"]);
+    assert_eq!(said.code, Some(0), "{said:?}");
+    let stored = fs::read_to_string(desk.only_run("results").join("points.jsonl")).expect("results");
+    let point: Json = serde_json::from_str(&stored).expect("one point");
+    assert_eq!([&point["commands"], &point["errors"]], [4, 0]);
+}
+
 /// Measures `./new` in turn with `./old`. Returns what `measure` said, and the rows of a later `compare`.
 fn gate(desk: &Desk, out: &str, options: &[&str]) -> (Said, Vec<Json>) {
     let said = desk.run(&[&["measure", "--quiet", "--out", out, "--base", "./old"], options, &["./new"]].concat());

@@ -93,7 +93,7 @@ Examples:
 
 For each point that it has measured, the program prints a line with how long
 that took and the latency of each command, in nanoseconds. The JSON may follow
-other text, and span lines. Other lines are ignored, unless they begin with {:
+other text, and span lines. Other lines are ignored, as are logs in JSON:
   {\"window_ns\": 1000000000, \"response_ns\": [211000, 187000, 1940000]}
 
 `errors` counts the commands that failed, which have no latency. A build
@@ -231,7 +231,10 @@ impl MeasureArgs {
                     turn_text(turn, least * sides, "", began).iter().for_each(|line| note(line));
                 }
                 // The order is base, new, new, base, so that drift affects both alike.
-                subjects[(turn + round) % sides].measure(&self.program[1..], round, counter, interrupted)?;
+                let subject = &mut subjects[(turn + round) % sides];
+                subject
+                    .measure(&self.program[1..], round, counter, interrupted)
+                    .inspect_err(|why| subject.blame(why))?;
             }
             round += 1;
             if round == planned && self.repetitions == Repetitions::Auto {

@@ -241,6 +241,18 @@ impl MeasuredProgram {
         line
     }
 
+    /// Records an error in the manifest if the program caused it, so that scripts can tell which of two builds failed.
+    fn blame(&mut self, error: &ExternalError) {
+        let is_own = match error {
+            ExternalError::File(path, _) => *path == self.program,
+            ExternalError::Failed(..) | ExternalError::Output(..) => true,
+            ExternalError::Unreadable(_) | ExternalError::Interrupted => false,
+        };
+        if is_own {
+            self.manifest["error"] = error.to_string().into();
+        }
+    }
+
     /// Records in the manifest how the run ended.
     fn end(&mut self, ending: Ending) -> Result<(), ExternalError> {
         self.write_manifest(ending.name()).map_err(|error| ExternalError::File(self.folder.clone(), error))

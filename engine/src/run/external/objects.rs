@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use serde::de::IgnoredAny;
-use serde_json::Deserializer;
+use serde_json::{Deserializer, Map, Value as Json};
 
 /// Removes a byte-order mark, and a terminal's control sequences (ECMA-48), such as colours.
 pub(crate) fn without_colours(text: &str) -> String {
@@ -19,37 +19,47 @@ pub(crate) fn without_colours(text: &str) -> String {
     plain
 }
 
-/// Returns the objects that begin a line or have a key of a point. Such a key anywhere else is an error, so that no point is
-/// dropped silently.
+/// Returns the objects that are meant as points, and skips logs. A key of a point outside of an object is an error, so that no
+/// point is dropped silently. If there is no point, it returns the first object that begins a line, which may be a misspelt one.
 pub(crate) fn find(text: &str) -> Result<Vec<&str>, String> {
     if text.contains("_\0n\0s\0\"") {
         return Err("its output has a point in UTF-16, and must be UTF-8".into());
     }
     let mut objects = Vec::new();
+    let mut first_log = None;
     let mut last_end = 0;
     let mut from = 0;
     while let Some(start) = text[from..].find('{').map(|offset| from + offset) {
         let begins_line = text[..start].chars().rev().take_while(|&c| c != '\n').all(char::is_whitespace);
         let mut values = Deserializer::from_str(&text[start..]).into_iter::<IgnoredAny>();
         if let Some(Err(error)) = values.next() {
-            if begins_line {
-                return Err(format!("the JSON from line {} of its output is damaged: {error}", line_at(text, start)));
-            }
             // Going on at the error keeps the time linear.
             let lines: usize = text[start..].split_inclusive('\n').take(error.line() - 1).map(str::len).sum();
             let failed = start + (lines + error.column()).saturating_sub(1).max(1);
             from = (failed..text.len()).find(|&at| text.is_char_boundary(at)).unwrap_or(text.len());
+            if begins_line && (key_in(&text[start..from]).is_some() || text[start..from].contains("\"axes\"")) {
+                return Err(format!("the JSON from line {} of its output is damaged: {error}", line_at(text, start)));
+            }
             continue;
         }
         from = start + values.byte_offset();
-        if begins_line || key_in(&text[start..from]).is_some() {
+        let object = &text[start..from];
+        if key_in(object).is_some() || begins_line && is_incomplete_point(object) {
             check_skipped(text, last_end..start)?;
-            objects.push(&text[start..from]);
+            objects.push(object);
             last_end = from;
+        } else if begins_line {
+            first_log.get_or_insert(object);
         }
     }
     check_skipped(text, last_end..text.len())?;
-    Ok(objects)
+    Ok(if objects.is_empty() { Vec::from_iter(first_log) } else { objects })
+}
+
+/// Returns true for an object with axes, or with nothing but a count of errors. Logs count errors too, but say more.
+fn is_incomplete_point(object: &str) -> bool {
+    let fields: Map<String, Json> = serde_json::from_str(object).unwrap_or_default();
+    fields.contains_key("axes") || fields.keys().eq(["errors"])
 }
 
 fn check_skipped(text: &str, skipped: Range<usize>) -> Result<(), String> {
@@ -87,6 +97,17 @@ mod tests {
             let text = without_colours(&format!("{before}{} ok {POINT}", POINT.replace('9', "\x1b[0;39m9\x1b[0m")));
             assert_eq!(find(&text), Ok(vec![POINT; 2]), "{before}");
         }
+    }
+
+    #[test]
+    fn logs_are_skipped_and_incomplete_points_are_not() {
+        for log in [r#"{"level": "info", "errors": 0, "peer": {"id": 1}}"#, "{}", "{1: [2]}", r#"{"level": "in"#] {
+            assert_eq!(find(&format!("{log}\n{POINT}\n{log}")), Ok(vec![POINT]), "{log}");
+        }
+        for incomplete in [r#"{"errors": 5}"#, r#"{"axes": {"n": 1}, "window": 9}"#] {
+            assert_eq!(find(&format!("{incomplete}\n{POINT}")), Ok(vec![incomplete, POINT]));
+        }
+        assert!(find(&format!("{POINT}\n{{\"axes\": {{")).is_err());
     }
 
     #[test]
