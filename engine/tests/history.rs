@@ -9,6 +9,7 @@ use std::process::Output;
 
 use crate::support::desk::{all_text, program};
 use quorumbench::analysis::history::change_points;
+use quorumbench_protocols::Prng;
 use serde_json::{Value as Json, json};
 use support::edit_manifest;
 
@@ -555,4 +556,136 @@ fn earlier_reverted_losses_do_not_shrink_a_regression_against_the_reference() {
     nights_with_reference(at.path(), &[100.0, 130.0, 131.0, 100.0, 130.0, 131.0, 100.0, 200.0]);
     let text = gate(at.path(), &["worse"]).1;
     assert_eq!(text.matches("commit c7: 100 ns to 200 ns").count(), 2, "{text}");
+}
+
+fn document(folder: &Path, options: &[&str]) -> Json {
+    serde_json::from_slice(&history(folder, &[options, &["--json"]].concat()).stdout).expect("JSON")
+}
+
+/// Returns the commit that is blamed for the p99 of the point that varies, if that is worse.
+fn blamed(folder: &Path, options: &[&str]) -> Option<String> {
+    let document = document(folder, &[options, &["--metric", "p99"]].concat());
+    let worse = document["series"].as_array().expect("series").iter().find(|series| series["verdict"] == "worse")?;
+    Some(worse["blamed_commit"].as_str().unwrap_or_default().to_owned())
+}
+
+#[test]
+fn the_loss_of_a_gain_that_its_pairs_prove_fails_at_once_and_until_it_is_accepted() {
+    for (values, culprit) in [
+        (&[1000.0, 1001.0, 999.0, 500.0, 501.0, 900.0][..], "c5"),
+        (&[1000.0, 1001.0, 999.0, 500.0, 501.0, 900.0, 901.0, 899.0, 900.0], "c5"),
+        (&[1000.0, 500.0, 1000.0], "c2"),
+        (&[1000.0, 1001.0, 500.0, 501.0, 499.0, 500.0, 501.0, 600.0], "c7"),
+    ] {
+        let at = tempfile::tempdir().expect("a folder");
+        nights_with_reference(at.path(), values);
+        assert_eq!(blamed(at.path(), &[]).as_deref(), Some(culprit), "{values:?}");
+        assert_eq!(blamed(at.path(), &["--accept", culprit]), None, "{values:?}");
+    }
+}
+
+#[test]
+fn a_gain_sets_no_standard_if_the_code_may_not_have_caused_it() {
+    let edits: [fn(&Path); 4] = [
+        |run| edit_manifest(run, |manifest| manifest["host"]["cpu"] = "B".into()),
+        |run| edit_manifest(run, |manifest| manifest["host"]["build"]["commit"] = "c2".into()),
+        |run| {
+            support::edit_points(run, |index, line| {
+                if index == 0 {
+                    line["response_ns"]["p99"] = 1000.into();
+                }
+            });
+        },
+        |run| {
+            edit_manifest(run, |manifest| manifest["program"] = "bench".into());
+            support::edit_points(run, |_, line| (line["commands"], line["errors"]) = (100.into(), 50.into()));
+        },
+    ];
+    for (number, edit) in edits.into_iter().enumerate() {
+        let at = tempfile::tempdir().expect("a folder");
+        let nights = nights_with_reference(at.path(), &[1000.0, 1001.0, 999.0, 850.0, 1000.0, 1001.0]);
+        assert_eq!(blamed(at.path(), &[]).as_deref(), Some("c4"));
+        edit(&nights[3].join("new"));
+        assert_eq!(blamed(at.path(), &[]), None, "{number}");
+    }
+}
+
+/// Each night's pairs agree exactly, so only the series shows that ratios vary by 3 % from night to night.
+#[test]
+#[ignore = "long"]
+fn ratios_that_vary_between_nights_lose_no_gain() {
+    for seed in 0..10 {
+        let mut prng = Prng::new(seed);
+        let mut values = vec![1000.0];
+        values.extend((0..27).map(|_| 500.0 * (1.0 + 0.03 * ((0..12).map(|_| prng.unit()).sum::<f64>() - 6.0))));
+        let at = tempfile::tempdir().expect("a folder");
+        nights_with_reference(at.path(), &values);
+        assert_eq!(blamed(at.path(), &[]), None, "{seed}");
+    }
+}
+
+#[test]
+fn another_profile_ends_a_series_of_ratios() {
+    let at = tempfile::tempdir().expect("a folder");
+    let nights = nights_with_reference(at.path(), &[1000.0, 800.0, 801.0, 800.0, 900.0, 901.0]);
+    assert_eq!(blamed(at.path(), &[]).as_deref(), Some("c4"));
+    for (night, folder) in nights.iter().enumerate() {
+        let profile = if night < 4 { "dist" } else { "release" };
+        edit_manifest(&folder.join("new"), |manifest| manifest["host"]["build"]["cargo_profile"] = profile.into());
+    }
+    assert_eq!(blamed(at.path(), &[]), None);
+}
+
+#[test]
+fn a_reference_of_another_profile_blames_no_commit() {
+    let at = tempfile::tempdir().expect("a folder");
+    let nights = nights_with_reference(at.path(), &[1000.0, 1001.0, 1000.0, 1200.0, 1201.0]);
+    for (night, folder) in nights.iter().enumerate() {
+        for (side, profile) in [("base", "dist"), ("new", if night < 3 { "dist" } else { "release" })] {
+            edit_manifest(&folder.join(side), |manifest| manifest["host"]["build"]["cargo_profile"] = profile.into());
+        }
+    }
+    assert_eq!(blamed(at.path(), &[]), None);
+    assert_eq!(blamed(at.path(), &["--across-hosts"]).as_deref(), Some("c3"));
+}
+
+/// Returns the history of twelve entries of Go's benchmarks, whose values change with the ninth. All have one name and unit.
+fn imported(unit: &str, before: &[f64], after: &[f64]) -> Json {
+    let at = tempfile::tempdir().expect("a folder");
+    let entry = |night: u32| {
+        let bench =
+            |value: &f64| json!({"name": "put", "unit": unit, "value": value * (1.0 + f64::from(night % 3) / 500.0)});
+        let benches: Vec<Json> = if night < 8 { before } else { after }.iter().map(bench).collect();
+        json!({"commit": {"id": format!("c{night}")}, "date": night * 86_400_000, "tool": "go", "benches": benches})
+    };
+    let file = at.path().join("data.js");
+    fs::write(&file, json!({"entries": {"kv": (0..12).map(entry).collect::<Vec<_>>()}}).to_string()).expect("written");
+    document(&file, &[])
+}
+
+#[test]
+fn a_halved_rate_is_worse_in_any_spelling_and_an_unknown_unit_has_a_note() {
+    let rates = ["tps", "QPS", "rps", "kIOPS", "Mbps", "write-tps", "ops/sec", "tx/second", "requests per second"];
+    let costs = ["ns/op", "ps", "p99-ms", "B/op", "allocs/op", "ms per op"];
+    for (units, is_worse, notes) in [(&rates[..], true, 0), (&costs, false, 0), (&["hits", "ops", ""], false, 1)] {
+        for unit in units {
+            let history = imported(unit, &[5000.0], &[2500.0]);
+            assert_eq!(history["regressed"], is_worse, "{unit}");
+            assert_eq!(history["notes"].as_array().map(Vec::len), Some(notes), "{unit}");
+        }
+    }
+}
+
+#[test]
+fn benchmarks_of_one_name_have_a_series_each_unless_they_are_repetitions() {
+    for (before, after, series, is_worse) in [
+        (&[20.0, 5000.0][..], &[60.0, 5000.0][..], 2, true),
+        (&[20.0, 21.0, 20.0], &[20.0, 21.0, 26.0], 3, true),
+        (&[20.0, 21.0, 20.0], &[30.0, 31.0, 30.0], 1, true),
+        (&[20.0, 5000.0], &[900.0, 20.0, 5000.0], 5, false),
+    ] {
+        let history = imported("ns/op", before, after);
+        assert_eq!(history["series"].as_array().map(Vec::len), Some(series), "{history}");
+        assert_eq!(history["regressed"], is_worse, "{history}");
+    }
 }

@@ -137,3 +137,135 @@ fn history_finds_the_first_run_with_more_instructions_within_one_source() {
     let changed: Vec<_> = changed.map(|series| (&series["metric"], &series["point"])).collect();
     assert_eq!(changed, [(&json!("leader-instructions"), &json!({"counter": "valgrind on x86_64"}))]);
 }
+
+#[test]
+fn a_threshold_below_one_percent_holds_for_the_history_of_counts() {
+    let at = tempfile::tempdir().expect("a folder");
+    for (day, leader) in (1..).zip([1004.0, 1000.0, 1004.0]) {
+        counted(at.path(), day, "valgrind", leader);
+    }
+    let code = |threshold: &str| {
+        let options = ["history", "--metric", "instructions", "--fail-on", "worse", "--threshold", threshold];
+        program().args(options).arg(at.path()).output().expect("it runs").status.code()
+    };
+    assert_eq!(["0.2%", "0.5%"].map(code), [Some(3), Some(0)]);
+}
+
+fn built_with(run: PathBuf, profile: &str) -> PathBuf {
+    edit_manifest(&run, |manifest| manifest["host"]["build"]["cargo_profile"] = json!(profile));
+    run
+}
+
+#[test]
+fn builds_of_different_profiles_do_not_compare_and_one_without_a_profile_does() {
+    let at = tempfile::tempdir().expect("a folder");
+    for (world, metric, code) in
+        [("real", "p99", 2), ("real", "instructions", 2), ("virtual", "instructions", 2), ("virtual", "p99", 0)]
+    {
+        let [older, dist, release] = [1, 2, 3].map(|day| {
+            let run = counted(at.path(), day, "valgrind", 1000.0);
+            edit_manifest(&run, |manifest| manifest["host"]["cpu"] = json!("A"));
+            edit_points(&run, |_, line| line["world"] = json!(world));
+            run
+        });
+        let [dist, release] = [built_with(dist, "dist"), built_with(release, "release")];
+        let output = compare(&dist, &release, &["--metric", metric]);
+        assert_eq!(output.status.code(), Some(code), "{world} {metric}");
+        assert_eq!(said(&output).contains("cargo_profile: dist and release"), code == 2, "{}", said(&output));
+        assert_eq!(compare(&dist, &release, &["--metric", metric, "--across-hosts"]).status.code(), Some(0));
+        assert_eq!(compare(&older, &release, &["--metric", metric]).status.code(), Some(0));
+    }
+}
+
+#[test]
+fn another_profile_begins_a_series_and_the_first_recorded_one_does_not() {
+    let at = tempfile::tempdir().expect("a folder");
+    for day in 1..=9 {
+        let slower = if day > 6 { 1.5 } else { 1.0 };
+        let run = counted(at.path(), day, "valgrind", 1000.0 * slower);
+        edit_manifest(&run, |manifest| manifest["host"]["cpu"] = json!("A"));
+        edit_points(&run, |_, line| line["response_ns"]["p99"] = json!(100.0 * slower));
+        if day > 3 {
+            built_with(run, if day > 6 { "release" } else { "dist" });
+        }
+    }
+    let history = history(at.path());
+    for metric in ["p99", "leader-instructions"] {
+        let series = history["series"].as_array().expect("series").iter().filter(|series| series["metric"] == metric);
+        let mut lengths: Vec<usize> = series.map(|series| series["values"].as_array().expect("values").len()).collect();
+        lengths.sort_unstable();
+        assert_eq!(lengths, [3, 6], "{history}");
+    }
+    assert_eq!(history["regressed"], false);
+}
+
+/// The downtime of a drill, in milliseconds.
+#[derive(Clone, Copy, Debug)]
+enum Downtime {
+    Ended(u64),
+    Unfinished(u64),
+    NoFault,
+}
+
+use Downtime::{Ended, NoFault, Unfinished};
+
+fn drill(at: &Path, day: usize, downtime: Downtime) -> PathBuf {
+    let run = run_folder(at, &day.to_string(), "A", "real", &BEFORE);
+    edit_manifest(&run, |manifest| manifest["started"] = json!(format!("2026-12-{day:02}T00:00:00Z")));
+    edit_points(&run, |number, line| {
+        line["timeline"] = json!({});
+        if let Ended(ms) | Unfinished(ms) = downtime {
+            let length_ns = ms * 1_000_000 + number as u64;
+            line["faults"] = json!([{"gap_ns": length_ns}]);
+            line["effects"] =
+                json!([{"outage": {"length_ns": length_ns, "lasted": matches!(downtime, Unfinished(_))}}]);
+        }
+    });
+    run
+}
+
+#[test]
+fn an_unfinished_downtime_differs_only_from_one_below_it_and_a_run_without_a_fault_has_none() {
+    let at = tempfile::tempdir().expect("a folder");
+    for (base, new, verdict) in [
+        (Ended(900), Unfinished(500), "inconclusive"),
+        (Ended(900), Unfinished(900), "inconclusive"),
+        (Ended(900), Unfinished(2000), "worse"),
+        (Unfinished(900), Ended(500), "better"),
+        (Unfinished(900), Ended(2000), "inconclusive"),
+        (Unfinished(900), Unfinished(900), "inconclusive"),
+        (NoFault, Ended(900), "worse"),
+        (Ended(900), NoFault, "better"),
+    ] {
+        let output = compare(&drill(at.path(), 1, base), &drill(at.path(), 2, new), &["--json"]);
+        let document: Json = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{}", said(&output)));
+        let row = document["rows"].as_array().expect("rows").iter().find(|row| row["metric"] == "no-service");
+        let row = row.expect("a row of the downtime");
+        assert_eq!(row["verdict"], verdict, "{base:?} {new:?}");
+        let [base, new] = [base, new].map(|downtime| matches!(downtime, Unfinished(_)));
+        assert_eq!(row["lower_bound"], json!({"base": base, "new": new}));
+        assert!(row["needs_repetitions"].is_null() && (!base && !new || row["ratio"].is_null()), "{row}");
+    }
+}
+
+#[test]
+fn history_takes_an_unfinished_downtime_for_no_gain_and_no_standard() {
+    for (levels, verdict, changes) in [
+        (&[Ended(900), Unfinished(400)][..], "lower bound", 0),
+        (&[Ended(900), Unfinished(2000)], "worse", 1),
+        (&[Ended(900), Unfinished(400), Ended(900)], "steady", 0),
+        (&[Unfinished(400), Ended(900)], "steady", 0),
+        (&[Unfinished(900), Ended(400)], "steady", 1),
+        (&[NoFault, Ended(900)], "worse", 1),
+    ] {
+        let at = tempfile::tempdir().expect("a folder");
+        for (day, &downtime) in (1..).zip(levels.iter().flat_map(|level| [level; 4])) {
+            drill(at.path(), day, downtime);
+        }
+        let history = history(at.path());
+        let series = history["series"].as_array().expect("series").iter().find(|it| it["metric"] == "no-service");
+        let series = series.expect("a series of the downtime");
+        assert_eq!(series["verdict"], verdict, "{levels:?}");
+        assert_eq!(series["changes"].as_array().map(Vec::len), Some(changes), "{levels:?}");
+    }
+}

@@ -11,7 +11,7 @@ use crate::text::{json_text, time_text};
 
 /// Properties in a manifest that must be equal, as JSON pointers (RFC 6901). The host's name is not among them: cloud
 /// machines of one kind are alike, and a container has a new name each time.
-const FINGERPRINT: [&str; 23] = [
+const FINGERPRINT: [&str; 24] = [
     "/host/hosts",
     "/host/roles",
     "/host/processors",
@@ -35,8 +35,11 @@ const FINGERPRINT: [&str; 23] = [
     "/host/tuning/idle_limit_us",
     "/host/tuning/mitigations",
     "/host/build/profile",
+    "/host/build/cargo_profile",
 ];
 
+/// Property with the build's Cargo profile. Unlike the machine, it also changes counts of instructions.
+pub const CARGO_PROFILE: &str = "cargo_profile";
 /// Property that changes with system updates.
 pub(crate) const KERNEL: &str = "kernel";
 /// Property that varies a little between boots, because the kernel reserves more or less memory.

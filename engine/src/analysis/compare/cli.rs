@@ -229,16 +229,18 @@ fn json_text(
             ComparisonVerdict::Better => ("better", None),
             ComparisonVerdict::Worse => ("worse", None),
             ComparisonVerdict::Same => ("same", None),
-            ComparisonVerdict::Inconclusive { needs } => ("inconclusive", Some(needs)),
+            ComparisonVerdict::Inconclusive { needs } => ("inconclusive", (needs > 0).then_some(needs)),
         };
+        let [is_base_bound, is_new_bound] = row.lower_bounds();
         json!({
             "point": row.point,
             "metric": row.metric.name,
             "repetitions": row.repetitions,
             "base": row.judged.base,
             "new": row.judged.new,
-            "ratio": ratio(&row.judged),
-            "interval": ratio(&row.judged).map_or([f64::NAN; 2], |_| row.judged.interval),
+            "lower_bound": {"base": is_base_bound, "new": is_new_bound},
+            "ratio": ratio(row),
+            "interval": ratio(row).map_or([f64::NAN; 2], |_| row.judged.interval),
             "p": row.judged.p,
             "verdict": name,
             "needs_repetitions": needs,

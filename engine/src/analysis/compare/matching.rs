@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorumbench_harness::figures::void;
+use quorumbench_harness::host::fingerprint::CARGO_PROFILE;
 use quorumbench_harness::results::doubts::doubts;
 use quorumbench_harness::results::warnings::BUSY_MACHINE;
 use quorumbench_harness::results::{Coordinates, Leaders, StoredRun, THREADS, WORLD, counter_of, default_of};
@@ -50,7 +51,8 @@ impl Sample<'_> {
 impl<'a> Pair<'a> {
     pub(super) fn samples(&'a self, metrics: &[Metric], design: Design) -> Vec<Sample<'a>> {
         let sample = |&metric: &Metric| {
-            let [base, new] = self.values(design, &|line| metric.rank_value(line));
+            self.base.iter().chain(self.new).find_map(|line| metric.rank_value(line))?;
+            let [base, new] = self.values(design, &|line| gated_value(metric, line));
             // Results of commands have no metrics of epidemics, and vice versa.
             (!base.is_empty() && !new.is_empty()).then_some(Sample { pair: self, metric, base, new })
         };
@@ -103,6 +105,31 @@ impl<'a> Pair<'a> {
     /// Returns true if the point was measured on a wall clock.
     fn is_real(&self) -> bool {
         self.point.get(WORLD).is_some_and(|world| world == "real")
+    }
+}
+
+/// Returns the value that a gate judges. A run lists a downtime only with a fault that it noticed, so without one this is the
+/// downtime that an SLO would judge.
+pub(crate) fn gated_value(metric: Metric, line: &Json) -> Option<f64> {
+    metric.rank_value(line).or_else(|| metric.limited_value(line))
+}
+
+/// Returns the properties of the machines and builds that differ, as far as they affect these metrics.
+pub(super) fn other_origins(base: &StoredRun, new: &StoredRun, metrics: &[Metric]) -> Vec<(String, [String; 2])> {
+    let differences = base.differences(new);
+    if !differences.is_empty() && !metrics.iter().all(|metric| metric.is_counted()) {
+        return differences;
+    }
+    // Counts are the same on every machine, and simulated runs have them too.
+    let has_counts = |run: &StoredRun| {
+        let mut lines = run.points.values().flatten();
+        lines.any(|line| metrics.iter().any(|metric| metric.is_counted() && metric.of(line).is_some()))
+    };
+    match [base, new].map(|run| run.fingerprint.get(CARGO_PROFILE)) {
+        [Some(ours), Some(theirs)] if ours != theirs && has_counts(base) && has_counts(new) => {
+            vec![(CARGO_PROFILE.into(), [ours.clone(), theirs.clone()])]
+        }
+        _ => Vec::new(),
     }
 }
 
@@ -200,8 +227,11 @@ pub(super) fn lost(base: &StoredRun, new: &StoredRun, pairs: &[Pair<'_>], metric
         lost.push(format!("instructions counted by {ours}, which cannot be compared with counts by {theirs}"));
     }
     for metric in metrics {
-        let has = |lines: &[Json]| lines.iter().any(|line| metric.rank_value(line).is_some());
-        let points = pairs.iter().filter(|pair| has(pair.base) && !has(pair.new)).count();
+        let is_lost = |pair: &&Pair<'_>| {
+            pair.base.iter().any(|line| metric.rank_value(line).is_some())
+                && pair.new.iter().all(|line| gated_value(*metric, line).is_none())
+        };
+        let points = pairs.iter().filter(is_lost).count();
         if points > 0 {
             lost.push(format!("{} of {points} points", metric.name));
         }

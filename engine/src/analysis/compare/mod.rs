@@ -41,6 +41,7 @@ mod disturbance;
 mod failures;
 mod interleave;
 pub(crate) mod judgement;
+pub(crate) mod lower_bounds;
 mod markdown;
 mod matching;
 mod settings;
@@ -52,7 +53,10 @@ pub use disturbance::{Disturbance, DisturbanceKind};
 pub(crate) use failures::{CRASHED, failed_share};
 pub(crate) use interleave::{INTERLEAVED, UntilKnown, interleave_rates, wait};
 pub use interleave::{InterleaveError, Interleaving, SIDES, end_with_conductor, interleave};
-use matching::{Axes, Sample, apart, circumstances, design, lost, only, other_defaults, other_leaders, pairs, voids};
+pub(crate) use matching::gated_value;
+use matching::{
+    Axes, Sample, apart, circumstances, design, lost, only, other_defaults, other_leaders, other_origins, pairs, voids,
+};
 pub use quorumbench_harness::figures::{Figure as Metric, Unit};
 pub(crate) use settings::differences as changed_settings;
 use settings::{Difference, disjoint};
@@ -88,7 +92,8 @@ pub struct ComparisonRow {
     /// True if a repetition on either side is unfit as a reference, or the machine was disturbed.
     pub doubtful: bool,
     /// Codes of the warnings and harms that put the metric in doubt, and `changed_default` if a default of the program
-    /// can explain the row's change. With that, the row has no verdict.
+    /// can explain the row's change. With that, the row has no verdict. `lower_bound_in_base` and `lower_bound_in_new` mark
+    /// a value that is only a lower bound.
     pub warned: BTreeSet<String>,
     /// Disturbances of the machine that can explain as large a change. If there are any, the row has no verdict.
     pub disturbances: Vec<Disturbance>,
@@ -104,9 +109,38 @@ impl ComparisonRow {
     pub fn is_decided(&self) -> bool {
         !matches!(self.verdict(), None | Some(ComparisonVerdict::Inconclusive { .. }))
     }
+
+    /// Records which of the base's value and the new one are lower bounds, and keeps only a verdict that any larger value would
+    /// have too.
+    pub(super) fn mark_lower_bounds(&mut self, [base, new]: [bool; 2]) {
+        for (code, is_bound) in LOWER_BOUNDS.into_iter().zip([base, new]) {
+            if is_bound {
+                self.warned.insert(code.into());
+                self.doubtful = true;
+            }
+        }
+        let stands = match self.judged.verdict {
+            ComparisonVerdict::Worse => !base || self.metric.is_void(self.judged.new),
+            ComparisonVerdict::Better => !new || self.metric.is_void(self.judged.base),
+            ComparisonVerdict::Same => !base && !new,
+            // More repetitions can still show that a lower bound exceeds an exact value.
+            ComparisonVerdict::Inconclusive { .. } if self.judged.new > self.judged.base => !base,
+            ComparisonVerdict::Inconclusive { .. } => !new,
+        };
+        if !stands {
+            self.judged.verdict = ComparisonVerdict::Inconclusive { needs: 0 };
+            self.judged.detectable = f64::INFINITY;
+        }
+    }
+
+    /// Returns whether the base's value and the new one are lower bounds.
+    pub(crate) fn lower_bounds(&self) -> [bool; 2] {
+        LOWER_BOUNDS.map(|code| self.warned.contains(code))
+    }
 }
 
 const CHANGED_DEFAULT: &str = "changed_default";
+const LOWER_BOUNDS: [&str; 2] = ["lower_bound_in_base", "lower_bound_in_new"];
 
 /// Result of comparing two samples.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -137,9 +171,9 @@ pub enum ComparisonVerdict {
     Worse,
     /// Any difference is within the threshold.
     Same,
-    /// There are too few repetitions to decide.
+    /// There are too few repetitions to decide, or a value is only a lower bound.
     Inconclusive {
-        /// Estimated number of repetitions on each side that would decide.
+        /// Estimated number of repetitions on each side that would decide; 0 if no number would.
         needs: usize,
     },
 }
@@ -150,6 +184,7 @@ impl std::fmt::Display for ComparisonVerdict {
             Self::Better => f.write_str("better"),
             Self::Worse => f.write_str("worse"),
             Self::Same => f.write_str("~"),
+            Self::Inconclusive { needs: 0 } => f.write_str("inconclusive"),
             Self::Inconclusive { needs } => write!(f, "inconclusive: needs about {needs} repetitions"),
         }
     }
@@ -160,9 +195,14 @@ impl std::fmt::Display for ComparisonVerdict {
 pub enum Incomparable {
     /// The hosts or builds differ in these properties, with the value in each run.
     #[error(
-        "the runs are of different machines or builds:\n  {}\nTheir results are not comparable. run --interleave \
-         measures both builds on one machine; --across-hosts compares these runs anyway",
-        listed(.0, |(what, [base, new])| format!("{what}: {base} and {new}"), "\n  ")
+        "the runs are of different machines or builds:\n  {}\nTheir results are not comparable. {}; \
+         --across-hosts compares these runs anyway",
+        listed(.0, |(what, [base, new])| format!("{what}: {base} and {new}"), "\n  "),
+        if .0.iter().all(|(what, _)| what.ends_with("profile")) {
+            "Build both with the same profile"
+        } else {
+            "run --interleave measures both builds on one machine"
+        }
     )]
     Fingerprint(Vec<(String, [String; 2])>),
     /// An axis that varies in one run is unknown to the other.
@@ -232,8 +272,8 @@ impl Comparison {
     ) -> Result<Self, Incomparable> {
         let metrics = &terms.metrics;
         let mut notes = circumstances(base, new);
-        let differences = base.differences(new);
-        if !differences.is_empty() && !metrics.iter().all(|metric| metric.is_counted()) {
+        let differences = other_origins(base, new, metrics);
+        if !differences.is_empty() {
             if !terms.across_hosts {
                 return Err(Incomparable::Fingerprint(differences));
             }
@@ -295,7 +335,7 @@ impl Comparison {
             let disturbances = disturbance::doubts(found, sample.metric, &mut judged, terms.threshold);
             beyond_doubt += usize::from(was_disturbed && disturbances.is_empty());
             let warned = sample.pair.warned(sample.metric);
-            ComparisonRow {
+            let mut row = ComparisonRow {
                 point: only(sample.pair.point, &shown),
                 metric: sample.metric,
                 repetitions: [sample.base.len(), sample.new.len()],
@@ -303,7 +343,12 @@ impl Comparison {
                 doubtful: !warned.is_empty() || !disturbances.is_empty(),
                 warned,
                 disturbances,
-            }
+            };
+            row.mark_lower_bounds(
+                [(base, sample.pair.base), (new, sample.pair.new)]
+                    .map(|(run, lines)| lower_bounds::is_lower_bound(run, sample.metric, lines)),
+            );
+            row
         };
         let mut rows: Vec<ComparisonRow> = samples.iter().map(row).collect();
         if !is_one_program {
@@ -318,6 +363,7 @@ impl Comparison {
         let failed = pairs.iter().filter_map(|pair| failures::row(pair, only(pair.point, &shown), new, design, terms));
         notes.extend(failures::merge(failed.collect(), &mut rows));
         notes.extend(disturbed(&rows));
+        notes.extend(bounded(&rows));
         Ok(Self { rows, design, notes })
     }
 
@@ -363,6 +409,18 @@ fn disturbed(rows: &[ComparisonRow]) -> Vec<String> {
         ))
     };
     DisturbanceKind::ALL.into_iter().filter_map(say).collect()
+}
+
+/// Returns a note with the number of rows that have a lower bound.
+fn bounded(rows: &[ComparisonRow]) -> Option<String> {
+    let bounded = rows.iter().filter(|row| row.lower_bounds().contains(&true)).count();
+    (bounded > 0).then(|| {
+        format!(
+            "{bounded} of {} rows have a lower bound, because the run or its clients gave up waiting: it differs only from a \
+             value below it",
+            rows.len()
+        )
+    })
 }
 
 /// Threshold of measured figures, unless another is given.

@@ -6,13 +6,13 @@ use quorumbench_harness::results::StoredRun;
 use quorumbench_harness::sorting::SharedSort;
 use quorumbench_harness::text::NONE;
 
-use super::{Comparison, ComparisonRow, ComparisonVerdict, Judged};
+use super::{Comparison, ComparisonRow, ComparisonVerdict, lower_bounds};
 use crate::analysis::lists::grouped;
 
 /// Returns a line with the repetitions that would decide the inconclusive rows.
 pub(crate) fn needs(comparison: &Comparison) -> Option<String> {
     let needs = comparison.rows.iter().filter_map(|row| match row.verdict() {
-        Some(ComparisonVerdict::Inconclusive { needs }) => Some(needs),
+        Some(ComparisonVerdict::Inconclusive { needs: needs @ 1.. }) => Some(needs),
         _ => None,
     });
     let (least, most) = needs.fold((usize::MAX, 0), |(least, most), needs| (least.min(needs), most.max(needs)));
@@ -53,10 +53,11 @@ pub(crate) fn figures_of(row: &ComparisonRow) -> [String; 6] {
     let judged = &row.judged;
     let [low, high] = judged.interval;
     let [base, new] = row.repetitions;
-    let ratio = ratio(judged);
+    let ratio = ratio(row);
+    let [is_base_bound, is_new_bound] = row.lower_bounds();
     [
-        row.metric.text(judged.base),
-        row.metric.text(judged.new),
+        lower_bounds::text(row.metric, judged.base, is_base_bound),
+        lower_bounds::text(row.metric, judged.new, is_new_bound),
         ratio.map_or_else(|| NONE.into(), |ratio| format!("{ratio:.3}")),
         match ratio {
             None => NONE.into(),
@@ -72,9 +73,11 @@ pub(crate) fn figures_of(row: &ComparisonRow) -> [String; 6] {
     ]
 }
 
-/// Returns the ratio of new to base, if both have a figure and the base's is not zero.
-pub(crate) fn ratio(judged: &Judged) -> Option<f64> {
-    [judged.base, judged.new, judged.ratio].iter().all(|value| value.is_finite()).then_some(judged.ratio)
+/// Returns the ratio of new to base, if both have a figure that is no lower bound, and the base's is not zero.
+pub(crate) fn ratio(row: &ComparisonRow) -> Option<f64> {
+    let judged = &row.judged;
+    let are_finite = [judged.base, judged.new, judged.ratio].iter().all(|value| value.is_finite());
+    (are_finite && !row.lower_bounds().contains(&true)).then_some(judged.ratio)
 }
 
 /// Returns the verdict without the repetitions needed, which are printed below the table.

@@ -194,7 +194,7 @@ fn text(tracking: &Tracking) -> String {
         lines.extend([String::new(), format!("{} {}  {}", series.name, series.point_text(), series.metric.label())]);
         let runs = series.values.len();
         let (first, last) = (&series.values[0], &series.values[runs - 1]);
-        let now = series.metric.text(last.value);
+        let now = tracked.last_text();
         let when = if tracked.has_ended { "last" } else { "now" };
         let ratio = tracked.ratios.last().filter(|ratio| ratio.is_finite());
         let ratio = ratio.map(|ratio| format!(", {ratio:.3}x the reference")).unwrap_or_default();
@@ -248,6 +248,7 @@ fn document(tracking: &Tracking) -> Json {
             "values": values,
             "changes": tracked.changes.iter().map(change).collect::<Vec<_>>(),
             "ratios": tracked.ratios,
+            "lower_bounds": (0..values.len()).filter(|&at| tracked.lower_bounds[at]).collect::<Vec<_>>(),
             "ended": tracked.has_ended,
             "blamed_commit": tracked.blamed().map(|at| &values[at].commit),
             "verdict": tracked.verdict.map(Verdict::name),

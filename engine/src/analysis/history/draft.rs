@@ -108,39 +108,47 @@ impl<'a> Draft<'a> {
     pub(super) fn tracked(&self, mut levels: Levels, criteria: &Criteria, notes: &mut BTreeSet<String>) -> Tracked {
         let Reading { run, metric, number, .. } = self.last;
         let Samples { values, may_swing, .. } = self.samples();
-        let reference = Reference::of(&self.readings, criteria.accepted, criteria.threshold(metric, 0.0));
+        let least = criteria.threshold(metric, 0.0);
+        let reference = Reference::of(&self.readings, criteria.accepted, least);
+        let lost_gain = Reference::of_lost_gain(&self.readings, criteria.accepted, least);
         let early_step = early_step(metric, &values);
         let lasting_step = if may_swing { lasting_step(metric, &values, criteria.significance) } else { None };
-        for at in early_step.into_iter().chain(lasting_step).chain(reference.and_then(|reference| reference.step)) {
+        for at in early_step.into_iter().chain(lasting_step) {
             levels.split(at, &values);
         }
-        if let Some(reference) = reference
-            && let Some(at) = reference.hidden_level(&values, &levels.fitted, criteria.threshold(metric, 0.0))
-        {
-            levels.split(at, &values);
+        for standard in reference.into_iter().chain(lost_gain) {
+            if let Some(at) = standard.step {
+                levels.split(at, &values);
+            }
+            if let Some(at) = standard.hidden_level(&values, &levels.fitted, least) {
+                levels.split(at, &values);
+            }
         }
+        let lost_gain = lost_gain.map(|standard| standard.at_level(&levels.fitted, least));
+        let threshold = criteria.threshold(metric, levels.margin);
         let values = self.readings.iter().map(Reading::stored).collect();
         let series = Series { name: run.name().into(), point: self.point.clone(), metric, values, changes: Vec::new() };
-        let mut tracked = Tracked::new(series, &levels);
+        let mut tracked = Tracked::new(series, &levels, threshold);
         tracked.ratios = self.readings.iter().filter_map(|reading| Some(reading.pair?.ratio)).collect();
         notes.extend(notes::drop_gains_by_failing(&mut tracked, &self.readings));
+        tracked.set_lower_bounds(self.readings.iter().map(|reading| reading.is_lower_bound).collect());
         let around = |&at: &usize| notes::kernel_update(self.readings[at - 1].run, self.readings[at].run);
         notes.extend(tracked.series.changes.iter().filter_map(around));
-        let threshold = criteria.threshold(metric, levels.margin);
         // Values that were scaled by an earlier reference are no standard for those after an accepted one.
         let accepted = criteria.accepted.map(|accepted| match reference {
             Some(reference) => reference.first,
             None => self.readings.partition_point(|reading| reading.number < accepted).min(self.readings.len() - 1),
         });
         let mut verdict = tracked.judge(&levels, accepted, threshold, early_step.is_some());
-        if let Some(reference) = reference {
-            verdict = reference.judge(&tracked, verdict, threshold);
+        for standard in reference.into_iter().chain(lost_gain) {
+            verdict = standard.judge(&tracked, verdict, threshold);
         }
         let is_left_out = self.readings.last().is_some_and(|kept| kept.number != number);
         tracked.verdict = Some(match self.last.value.is_finite() {
             false if criteria.accepted >= Some(number) => Verdict::NotWorse,
             false => Verdict::NoResult,
             true if is_left_out && !verdict.is_worse() => Verdict::Disturbed,
+            true if self.last.is_lower_bound && verdict == Verdict::NotWorse => Verdict::LowerBound,
             true => verdict,
         });
         tracked

@@ -21,11 +21,11 @@ pub(super) fn markdown(tracking: &Tracking) -> String {
     }
     for (tracked, verdict) in rows.iter().take(MAX_ROWS) {
         let series = &tracked.series;
-        let newest = series.values.last().filter(|_| !tracked.has_ended && *verdict != Verdict::NoResult);
+        let has_newest = !tracked.has_ended && *verdict != Verdict::NoResult;
         let cells = [
             series.place(),
             series.metric.label().into(),
-            newest.map(|newest| series.metric.text(newest.value)).unwrap_or_default(),
+            if has_newest { tracked.last_text() } else { String::new() },
             verdict.name().into(),
             tracked.culprit().or(tracked.changes.last()).map(|change| tracked.change_text(change)).unwrap_or_default(),
         ];

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorumbench_harness::figures::void;
+use quorumbench_harness::host::fingerprint::CARGO_PROFILE;
 use quorumbench_harness::results::StoredRun;
 use quorumbench_harness::results::doubts::warned;
 
@@ -30,7 +31,7 @@ pub(super) fn drop_gains_by_failing(tracked: &mut Tracked, readings: &[Reading<'
 }
 
 /// Factor by which the share of failed commands must rise to explain a gain.
-const MORE_FAILED: f64 = 1.05;
+pub(super) const MORE_FAILED: f64 = 1.05;
 
 /// Returns a note if a run had no valid results at some points.
 pub(super) fn came_to_nothing(run: &StoredRun) -> Option<String> {
@@ -66,6 +67,17 @@ pub(super) fn kernel_update(before: &StoredRun, after: &StoredRun) -> Option<Str
     let [before, kernel] = [before.kernel()?, after.kernel()?];
     let started = after.started();
     (before != kernel).then(|| format!("the kernel changed too with the run of {started}: {before} to {kernel}"))
+}
+
+/// Returns a note on the last change of the build's profile among the runs of an experiment.
+pub(super) fn other_profile(runs: &[(usize, &StoredRun)]) -> Option<String> {
+    runs.windows(2).rev().find_map(|pair| {
+        let before = pair[0].1.fingerprint.get(CARGO_PROFILE)?;
+        let profile = pair[1].1.fingerprint.get(CARGO_PROFILE)?;
+        let started = pair[1].1.started();
+        (before != profile)
+            .then(|| format!("the build profile changed with the run of {started}: {before} to {profile}"))
+    })
 }
 
 /// Explains the values of a newest run that was measured against a reference.

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorumbench_harness::host::fingerprint::CARGO_PROFILE;
 use quorumbench_harness::results::{Coordinates, Machines, StoredRun, default_of};
 use quorumbench_harness::sorting::InsertAll;
 
@@ -87,9 +88,21 @@ pub(super) fn of_ratios(mut shown: Coordinates) -> Coordinates {
     shown
 }
 
-/// Returns the coordinates that do not depend on the machine.
+/// Returns the Cargo profile of each run, if it differs from the first that its experiment recorded. Runs that recorded none
+/// continue with that first one. Debug builds have series of their own anyway.
+pub(super) fn other_profiles(runs: &[StoredRun]) -> Vec<Option<&String>> {
+    let mut first = BTreeMap::new();
+    let mut others = Vec::new();
+    for run in runs {
+        let key = (run.name(), run.fingerprint.get("profile"));
+        others.push(run.fingerprint.get(CARGO_PROFILE).filter(|&own| *first.entry(key).or_insert(own) != own));
+    }
+    others
+}
+
+/// Returns the coordinates that do not depend on the machine or the build.
 pub(super) fn without_host(shown: &Coordinates) -> Vec<(&String, &String)> {
-    shown.iter().filter(|(axis, _)| *axis != HOST).collect()
+    shown.iter().filter(|(axis, _)| ![HOST, CARGO_PROFILE].contains(&axis.as_str())).collect()
 }
 
 /// Coordinate of a series for the kind of machine.

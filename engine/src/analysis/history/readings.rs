@@ -11,8 +11,9 @@ use serde::Deserialize;
 use serde_json::Value as Json;
 
 use super::series::RunValue;
+use crate::analysis::compare::lower_bounds::is_lower_bound;
 use crate::analysis::compare::statistics::{median, ratio};
-use crate::analysis::compare::{Metric, failed_share, is_exact};
+use crate::analysis::compare::{Metric, failed_share, gated_value, is_exact};
 use crate::analysis::estimate::Estimate;
 use crate::analysis::lists::grouped;
 use crate::analysis::points::RATE;
@@ -58,6 +59,10 @@ pub(super) struct Reading<'a> {
     pub(super) disturbance: Option<f64>,
     /// True for a count on which the repetitions agree.
     pub(super) is_exact: bool,
+    /// True if the run or its clients gave up waiting, so that the true value is larger.
+    pub(super) is_lower_bound: bool,
+    /// False for the downtime of a run that noticed no fault.
+    pub(super) is_listed: bool,
     /// Share of the commands that failed.
     pub(super) failed: f64,
     pub(super) pair: Option<Pair<'a>>,
@@ -76,6 +81,8 @@ pub(super) struct Pair<'a> {
     pub(super) ratio: f64,
     /// The most favourable ratio at 99.9 % confidence, by the sign test; `None` with fewer than ten repetitions.
     pub(super) bound: Option<f64>,
+    /// The least favourable ratio at that confidence.
+    pub(super) worst: Option<f64>,
 }
 
 impl<'a> Pair<'a> {
@@ -94,7 +101,7 @@ impl<'a> Pair<'a> {
             new.filter_map(|(repetition, new)| Some((*old.get(&repetition)?, new))).unzip();
         let mut ratios: Vec<f64> = old.iter().zip(&new).map(|(&old, &new)| ratio(old, new)).collect();
         let base = Estimate::of(metric, old)?.value;
-        if !reading.is_timed() || metric.is_void(base) {
+        if !reading.is_timed() || metric.is_void(base) || is_lower_bound(reference, metric, &reference.points[point]) {
             return None;
         }
         let ratio = match metric.combine {
@@ -106,8 +113,10 @@ impl<'a> Pair<'a> {
         );
         let count = ratios.len() as f64;
         let spare = count - BOUND_DEVIATIONS * count.sqrt();
-        let bound = (spare > 0.0).then(|| ratios[((spare - 1.0) / 2.0) as usize]);
-        Some(Self { commit: &reference.commit, measured_in, base, ratio, bound })
+        let rank = (spare > 0.0).then_some(((spare - 1.0) / 2.0) as usize);
+        let bound = rank.map(|rank| ratios[rank]);
+        let worst = rank.map(|rank| ratios[ratios.len() - 1 - rank]);
+        Some(Self { commit: &reference.commit, measured_in, base, ratio, bound, worst })
     }
 }
 
@@ -126,6 +135,8 @@ impl<'a> Reading<'a> {
             value,
             disturbance,
             is_exact: false,
+            is_lower_bound: false,
+            is_listed: true,
             failed: failed(run, lines),
             pair: None,
         }
@@ -141,8 +152,12 @@ impl<'a> Reading<'a> {
     fn measured(run: &'a StoredRun, metric: Metric, lines: &'a [Json]) -> Option<Self> {
         let quiet: Vec<&Json> = lines.iter().filter(|line| disturbance(line).is_none()).collect();
         let lines = if quiet.is_empty() { lines.iter().collect() } else { quiet };
-        let value = Estimate::of(metric, lines.iter().filter_map(|line| metric.rank_value(line)).collect())?.value;
-        Some(Self::new(run, metric, &lines, value))
+        let value = Estimate::of(metric, lines.iter().filter_map(|line| gated_value(metric, line)).collect())?.value;
+        Some(Self {
+            is_lower_bound: is_lower_bound(run, metric, lines.iter().copied()),
+            is_listed: lines.iter().any(|line| metric.rank_value(line).is_some()),
+            ..Self::new(run, metric, &lines, value)
+        })
     }
 
     /// Returns true for a figure of a wall clock.

@@ -2,13 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorumbench_harness::host::fingerprint::CARGO_PROFILE;
 use quorumbench_harness::results::{StoredRun, counter_of};
 use quorumbench_harness::sorting::{InsertAll, SharedSort};
 
 use super::changes::{clusters, steps};
 use super::draft::{Criteria, Draft};
 use super::levels::{Levels, Samples, levels};
-use super::places::{Places, of_counts, of_ratios};
+use super::places::{Places, of_counts, of_ratios, other_profiles};
 use super::readings::{Pair, Reading, readings};
 use super::succession::Succession;
 use super::verdict::{Tracked, Verdict};
@@ -34,7 +35,8 @@ impl Tracking {
     /// Tracks `runs`, which are sorted from the oldest to the newest.
     pub(crate) fn of(mut runs: Vec<StoredRun>, criteria: &Criteria, mut notes: Vec<String>) -> Self {
         // The points of a run and of its base must get the same coordinates.
-        let (numbers, bases): (Vec<usize>, Vec<StoredRun>) = reference::bases(&runs, &mut notes).into_iter().unzip();
+        let (numbers, bases): (Vec<usize>, Vec<StoredRun>) =
+            reference::bases(&runs, criteria.across_hosts, &mut notes).into_iter().unzip();
         runs.extend(bases);
         let defaults = Defaults::align(&mut runs);
         let bases = runs.split_off(runs.len() - numbers.len());
@@ -49,11 +51,11 @@ impl Tracking {
         let (mut alone, mut begun) = (0, 0);
         let places = Places::of(&runs, criteria.across_hosts);
         for (name, drafts) in grouped(drafts(&runs, &bases, &tops, &places, criteria), |draft| draft.last.run.name()) {
-            let (found, begun_before) = (levels_of(&drafts, criteria.significance), begun);
+            let (found, begun_before) = (levels_of(&drafts, criteria), begun);
             let parts = drafts.into_iter().zip(&found);
             let parts: Vec<Draft<'_>> =
                 parts.flat_map(|(draft, levels)| draft.cut_at_defaults(levels, &defaults, &mut later_notes)).collect();
-            let found = if parts.len() > found.len() { levels_of(&parts, criteria.significance) } else { found };
+            let found = if parts.len() > found.len() { levels_of(&parts, criteria) } else { found };
             let judged =
                 parts.iter().zip(found).map(|(draft, levels)| draft.tracked(levels, criteria, &mut later_notes));
             let mut judged: Vec<Tracked> = judged.collect();
@@ -66,6 +68,7 @@ impl Tracking {
                     parts.iter().map(|draft| draft.last).filter(|last| last.number == *newest).collect();
                 later_notes.extend(notes::of_reference(base, &lasts));
             }
+            later_notes.extend(notes::other_profile(&experiments[name]));
             for tracked in judged {
                 let is_finding =
                     tracked.verdict.is_some_and(|verdict| verdict.is_worse() || verdict == Verdict::Missing);
@@ -118,6 +121,7 @@ fn drafts<'a>(
 ) -> Vec<Draft<'a>> {
     let mut all: BTreeMap<_, Vec<Reading<'_>>> = BTreeMap::new();
     let mut last_measured = BTreeMap::new();
+    let profiles = other_profiles(runs);
     for (number, ((run, place), tops)) in runs.iter().zip(&places.of_runs).zip(tops).enumerate() {
         last_measured.insert((run.name(), &run.commit), number);
         for (index, &metric) in criteria.metrics.iter().enumerate() {
@@ -130,24 +134,34 @@ fn drafts<'a>(
                 if reading.pair.is_some() {
                     shown = of_ratios(shown);
                 }
+                // These series span all machines, so the machine's name does not tell their builds apart.
+                if let Some(profile) = profiles[number]
+                    && (reading.pair.is_some() || metric.is_counted())
+                    && !criteria.across_hosts
+                {
+                    shown.insert(CARGO_PROFILE.to_owned(), profile.clone());
+                }
                 let counter = counter_of(reading.line).filter(|_| metric.is_counted());
                 let shown = counter.into_iter().fold(shown, of_counts);
                 all.entry((run.name(), shown, index, reading.metric.name)).or_default().push(reading);
             }
         }
     }
+    // A downtime that no run lists needs no series.
+    all.retain(|_, readings| readings.iter().any(|reading| reading.is_listed));
     all.into_iter().filter_map(|((_, point, ..), readings)| Draft::new(point, readings)).collect()
 }
 
-fn levels_of(drafts: &[Draft<'_>], significance: f64) -> Vec<Levels> {
+fn levels_of(drafts: &[Draft<'_>], criteria: &Criteria) -> Vec<Levels> {
     let noisy: Vec<Samples> = drafts.iter().filter(|draft| !draft.is_exact()).map(Draft::samples).collect();
-    let mut of_noisy = levels(&noisy, significance).into_iter();
+    let mut of_noisy = levels(&noisy, criteria.significance).into_iter();
     let of_draft = |draft: &Draft<'_>| {
         if !draft.is_exact() {
             return of_noisy.next().expect("each series has levels");
         }
         let values = draft.samples().values;
-        Levels::exact(&values, clusters(&steps(&values, COUNTED_THRESHOLD), values.len()))
+        let least = COUNTED_THRESHOLD.min(criteria.threshold(draft.last.metric, 0.0));
+        Levels::exact(&values, clusters(&steps(&values, least), values.len()))
     };
     drafts.iter().map(of_draft).collect()
 }

@@ -22,6 +22,8 @@ pub(crate) struct Tracked {
     pub(super) predecessor: Option<String>,
     /// Ratio of each run to its reference; empty without references.
     pub(super) ratios: Vec<f64>,
+    /// True for each value that is only a lower bound.
+    pub(super) lower_bounds: Vec<bool>,
 }
 
 /// A step or a drift.
@@ -51,6 +53,8 @@ pub(crate) enum Verdict {
     Missing,
     /// The machine was busy, so the run is left out.
     Disturbed,
+    /// The value is only a lower bound, which does not show that the run is no worse.
+    LowerBound,
     TooFewRuns,
     NotWorse,
 }
@@ -63,6 +67,7 @@ impl Verdict {
             Self::Suspect => "suspect",
             Self::Missing => "missing",
             Self::Disturbed => "disturbed",
+            Self::LowerBound => "lower bound",
             Self::TooFewRuns => "too few runs",
             Self::NotWorse => "steady",
         }
@@ -73,13 +78,13 @@ impl Verdict {
     }
 
     pub(crate) const fn is_inconclusive(self) -> bool {
-        matches!(self, Self::Suspect | Self::Missing | Self::Disturbed | Self::TooFewRuns)
+        matches!(self, Self::Suspect | Self::Missing | Self::Disturbed | Self::LowerBound | Self::TooFewRuns)
     }
 }
 
 impl Tracked {
-    /// Finds the changes. Those below [`MIN_CHANGE`] are left out.
-    pub(super) fn new(mut series: Series, levels: &Levels) -> Self {
+    /// Finds the changes. Those below [`MIN_CHANGE`] are left out, unless they exceed the threshold.
+    pub(super) fn new(mut series: Series, levels: &Levels, threshold: f64) -> Self {
         let mut changes = Vec::new();
         let mut after_drift = false;
         for stretch in &levels.stretches {
@@ -88,13 +93,14 @@ impl Tracked {
             let [from, to] = [at - 1, until.unwrap_or(stretch.from)].map(|index| levels.fitted[index]);
             // The end of a drift is known only to within the noise.
             let least = if after_drift { MIN_CHANGE.max(levels.margin) } else { MIN_CHANGE };
-            if from.max(to) > from.min(to) * (1.0 + least) {
+            if from.max(to) > from.min(to) * (1.0 + least.min(threshold)) {
                 changes.push(Change { at, until, from, to, is_better: (to > from) == series.metric.more_is_better });
             }
             after_drift = stretch.drifts();
         }
         series.changes = changes.iter().map(|change| change.at).collect();
         Self {
+            lower_bounds: vec![false; series.values.len()],
             series,
             levels: levels.fitted.clone(),
             changes,
@@ -104,6 +110,15 @@ impl Tracked {
             predecessor: None,
             ratios: Vec::new(),
         }
+    }
+
+    /// Marks the lower bounds, and removes the changes that a larger value would undo: gains to a bound, and losses from one.
+    pub(super) fn set_lower_bounds(&mut self, lower_bounds: Vec<bool>) {
+        let lower_end =
+            |change: &Change| if change.is_better { change.until.unwrap_or(change.at) } else { change.at - 1 };
+        self.changes.retain(|change| !lower_bounds[lower_end(change)]);
+        self.series.changes = self.changes.iter().map(|change| change.at).collect();
+        self.lower_bounds = lower_bounds;
     }
 
     /// Judges the last value. `accepted` is the index of the first value whose level counts as a reference.
@@ -130,16 +145,16 @@ impl Tracked {
             .iter()
             .filter(|each| (each.to - each.from >= fewest || each.from == 0 && first_counts) && is_listed(each.from));
         let references = steady.flat_map(|each| each.from..each.to).filter(|&at| Some(at) >= accepted).chain(accepted);
+        let references = references.filter(|&at| !self.lower_bounds[at]);
         let best = |one: f64, other: f64| if metric.more_is_better { one.max(other) } else { one.min(other) };
         let last = self.levels.len() - 1;
         let newest = self.series.values[last].value;
+        let is_worse_than_first = !self.lower_bounds[0] && is_worse(self.levels[last], self.levels[0]);
         match references.map(|at| self.levels[at]).reduce(best).filter(|&best| is_worse(self.levels[last], best)) {
             Some(reference) if levels.ends_far && !is_worse(newest, reference) => Verdict::Suspect,
             Some(reference) => Verdict::Worse { reference },
             _ if accepted == Some(last) => Verdict::NotWorse,
-            _ if last < fewest || accepted.is_none() && is_worse(self.levels[last], self.levels[0]) => {
-                Verdict::TooFewRuns
-            }
+            _ if last < fewest || accepted.is_none() && is_worse_than_first => Verdict::TooFewRuns,
             _ if levels.ends_far && is_worse(newest, self.levels[last]) => Verdict::Suspect,
             _ => Verdict::NotWorse,
         }

@@ -5,6 +5,7 @@ use quorumbench_harness::sorting::SharedSort;
 use super::series::{RunValue, Series, percent_text};
 use super::tracking::Tracking;
 use super::verdict::{Change, Tracked, Verdict};
+use crate::analysis::compare::lower_bounds;
 use crate::analysis::lists::{grouped, listed};
 
 impl Tracking {
@@ -19,6 +20,7 @@ impl Tracking {
             (count(|verdict| verdict == Verdict::Suspect), "may be worse, which the next run will show"),
             (count(|verdict| verdict == Verdict::Missing), "missing"),
             (count(|verdict| verdict == Verdict::Disturbed), "not judged, because the machine was busy"),
+            (count(|verdict| verdict == Verdict::LowerBound), "not judged, with only a lower bound"),
             (too_few, "not judged, with too few runs"),
         ];
         let undecided = undecided.iter().filter(|(count, _)| *count > 0);
@@ -106,12 +108,13 @@ impl Tracked {
                     };
                     format!(", {how} {}{others}", values[change.at].name())
                 });
-                format!("is worse{}: {}", since.unwrap_or_default(), self.series.shift_text(reference, level))
+                format!("is worse{}: {}", since.unwrap_or_default(), self.shift_to_last(reference, level))
             }
             Verdict::NoResult => format!("is worse: it has no result, and was {}", metric.text(last.value)),
             Verdict::Suspect => {
-                format!("may be worse with {}: {}", last.name(), self.series.shift_text(level, last.value))
+                format!("may be worse with {}: {}", last.name(), self.shift_to_last(level, last.value))
             }
+            Verdict::LowerBound => format!("may be worse with {}: it is {}", last.name(), self.last_text()),
             Verdict::Missing => format!("is missing, although the run of {} had it", last.name()),
             _ => return None,
         };
@@ -138,8 +141,34 @@ impl Tracked {
             None if before.is_empty() || *before == at.commit => String::new(),
             None => format!("; the previous run was of {before}"),
         };
-        let shift = self.series.shift_text(change.from, change.to);
+        let shift = self.shift_text(
+            [change.from, change.to],
+            [change.at - 1, change.until.unwrap_or(change.at)].map(|at| self.lower_bounds[at]),
+        );
         format!("{} from {}{commit}: {shift}{detail}", change.direction(), at.started)
+    }
+
+    /// Formats the last value.
+    pub(crate) fn last_text(&self) -> String {
+        let last = self.series.values.len() - 1;
+        lower_bounds::text(self.series.metric, self.series.values[last].value, self.lower_bounds[last])
+    }
+
+    fn shift_to_last(&self, from: f64, to: f64) -> String {
+        self.shift_text([from, to], [false, self.lower_bounds.last() == Some(&true)])
+    }
+
+    /// Formats two levels, and their ratio unless either is a lower bound.
+    fn shift_text(&self, [from, to]: [f64; 2], are_bounds: [bool; 2]) -> String {
+        if !are_bounds.contains(&true) {
+            return self.series.shift_text(from, to);
+        }
+        let metric = self.series.metric;
+        format!(
+            "{} to {}",
+            lower_bounds::text(metric, from, are_bounds[0]),
+            lower_bounds::text(metric, to, are_bounds[1])
+        )
     }
 }
 

@@ -58,7 +58,7 @@ fn change(row: &ComparisonRow) -> Option<String> {
     let [base, new, ratio_text, interval, ..] = figures_of(row);
     let place = listed(&row.point, |(axis, value)| format!("{axis}={value}"), ", ");
     let place = if place.is_empty() { place } else { format!(" at {place}") };
-    let times = ratio(&row.judged).map(|_| format!(", {ratio_text} times ({interval})")).unwrap_or_default();
+    let times = ratio(row).map(|_| format!(", {ratio_text} times ({interval})")).unwrap_or_default();
     Some(format!("{} is {verdict}{place}: {base} to {new}{times}.", row.metric.label()))
 }
 
@@ -66,7 +66,7 @@ fn table(comparison: &Comparison) -> Table {
     let axes = axes(comparison);
     let row = |row: &ComparisonRow| {
         let [base, new, _, interval, p, runs] = figures_of(row);
-        let ratio = ratio(&row.judged);
+        let ratio = ratio(row);
         let shade = (row.verdict() == Some(ComparisonVerdict::Worse)).then_some(1.0);
         let ratio = Cell { text: ratio.map(|_| interval).unwrap_or_default(), shade, ..Cell::of(ratio) };
         let names = axes.iter().map(|&axis| row.point.get(axis).cloned().unwrap_or_default());

@@ -116,7 +116,7 @@ fn newest(tracking: &Tracking) -> Table {
         let cells = vec![
             Cell::text(verdict.name()),
             Cell::text(series.metric.text(reference)),
-            Cell::text(value.map(|value| series.metric.text(value)).unwrap_or_default()),
+            Cell::text(value.map(|_| tracked.last_text()).unwrap_or_default()),
             Cell { shade: verdict.is_worse().then_some(1.0), ..Cell::of(ratio) },
             Cell::text(since.unwrap_or_default()),
         ];

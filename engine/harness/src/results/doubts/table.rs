@@ -243,6 +243,11 @@ fn is_late(line: &Json, figure: Figure) -> bool {
 }
 
 /// Returns true if so many commands were never answered that a percentile only tells when they were given up.
+/// Returns true if a figure of one repetition has one of the [`LOWER_BOUNDS`].
+pub fn is_cut_short(line: &Json, figure: Figure) -> bool {
+    is_endless(line, figure) || is_given_up(line, figure)
+}
+
 fn is_given_up(line: &Json, figure: Figure) -> bool {
     let all = if figure.percentile().is_none() { figure.commands(line) } else { line["commands"].as_u64() };
     let beyond = figure.quantile().zip(all).map(|(quantile, all)| (1.0 - quantile) * all as f64);
