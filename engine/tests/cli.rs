@@ -334,6 +334,27 @@ fn a_run_that_ignores_sighup_survives_its_terminal() {
 
 #[test]
 #[ignore = "long"]
+fn a_request_to_stop_that_arrives_several_times_is_one() {
+    let desk = Desk::new(&five_points());
+    // The full pipe keeps the run from ending before the last signal.
+    let (reader, writer) = pipe_with_room(0);
+    let child = desk.command(&["run", "x.toml"]).args(MANY_POINTS).stdout(writer).spawn().expect("run");
+    desk.wait_for_points(2);
+    // A stopped process gets both requests together, however slow this test is.
+    for each in [Signal::STOP, Signal::INT, Signal::TERM, Signal::CONT] {
+        signal(&child, each);
+    }
+    wait_until("the run is closed", || desk.stored("manifest.json").contains("\"interrupted\""));
+    // The loss of the terminal is no second request, however late it comes.
+    std::thread::sleep(std::time::Duration::from_millis(1200));
+    signal(&child, Signal::HUP);
+    let out = std::io::read_to_string(reader).expect("a text");
+    let said = end(child);
+    assert!(said.code == Some(1) && out.contains("Results: results/"), "{said:?}");
+}
+
+#[test]
+#[ignore = "long"]
 fn a_second_ctrl_c_ends_it_at_once() {
     let desk = Desk::new(&five_points());
     // The full pipe blocks the table that follows the first signal.
@@ -343,7 +364,11 @@ fn a_second_ctrl_c_ends_it_at_once() {
     signal(&child, Signal::INT);
     wait_until("the run is closed", || desk.stored("manifest.json").contains("\"interrupted\""));
     assert!(child.try_wait().expect("a child").is_none(), "it would print its table, if it could");
-    signal(&child, Signal::INT);
+    // A signal that closely follows the first belongs to the same request.
+    wait_until("it has ended", || {
+        signal(&child, Signal::INT);
+        child.try_wait().expect("a child").is_some()
+    });
     assert_eq!(end(child).code, Some(1));
     let run = desk.only_run("results");
     assert_eq!(manifest(&run)["finished_points"], points_on_disk(&run).len());

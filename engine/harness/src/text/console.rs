@@ -3,10 +3,15 @@
 //! Any text may hold names, paths or values of users, so all output is made `harmless` here.
 
 use std::fmt::Display;
-use std::io::{self, IsTerminal, Write as _};
+use std::io::{self, IsTerminal, Read as _, Write as _};
+use std::os::unix::net::UnixStream;
 use std::process::ExitCode;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
+use std::time::Duration;
+
+use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 
 use super::terminal::{harmless, width, wrap};
 use super::without_middle;
@@ -102,19 +107,32 @@ fn write_out(text: &str) -> u8 {
 }
 
 /// Signals that stop a run but keep finished results: Ctrl-C, a request to terminate, and the loss of the terminal.
-pub(crate) const STOPS: [i32; 3] =
-    [signal_hook::consts::SIGINT, signal_hook::consts::SIGTERM, signal_hook::consts::SIGHUP];
+pub(crate) const STOPS: [i32; 3] = [SIGINT, SIGTERM, SIGHUP];
 
-/// Returns a flag that any of `STOPS` sets. A second signal ends the program at once.
+/// Returns a flag that any of `STOPS` sets. A second request to stop ends the program at once.
 pub fn stop_on_signals() -> Result<Arc<AtomicBool>, CommandError> {
-    let flag = Arc::new(AtomicBool::new(false));
-    let ignored = hangup_is_ignored().then_some(signal_hook::consts::SIGHUP);
-    for signal in STOPS.into_iter().filter(|&signal| Some(signal) != ignored) {
-        signal_hook::flag::register_conditional_shutdown(signal, exit::FAILED.into(), flag.clone())
-            .and_then(|_| signal_hook::flag::register(signal, flag.clone()))
-            .map_err(|error| CommandError::failed(format!("cannot listen for signals: {error}")))?;
+    listen_for_stops().map_err(|error| CommandError::failed(format!("cannot listen for signals: {error}")))
+}
+
+fn listen_for_stops() -> io::Result<Arc<AtomicBool>> {
+    let is_stopped = Arc::new(AtomicBool::new(false));
+    let next_exits = Arc::new(AtomicBool::new(false));
+    let (mut signals, sender) = UnixStream::pair()?;
+    for signal in STOPS.into_iter().filter(|&signal| signal != SIGHUP || !hangup_is_ignored()) {
+        // The shell and the kernel each report the loss of the terminal, and neither asks for haste.
+        if signal != SIGHUP {
+            signal_hook::flag::register_conditional_shutdown(signal, exit::FAILED.into(), next_exits.clone())?;
+        }
+        signal_hook::flag::register(signal, is_stopped.clone())?;
+        signal_hook::low_level::pipe::register(signal, sender.try_clone()?)?;
     }
-    Ok(flag)
+    thread::Builder::new().name("signals".into()).spawn(move || {
+        if signals.read_exact(&mut [0]).is_ok() {
+            thread::sleep(SAME_REQUEST);
+            next_exits.store(true, Ordering::SeqCst);
+        }
+    })?;
+    Ok(is_stopped)
 }
 
 /// Returns whether SIGHUP is ignored, as under `nohup`, so that the run should outlive its terminal. False if `/proc` does
@@ -123,7 +141,7 @@ fn hangup_is_ignored() -> bool {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
     let mask = mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok()).unwrap_or_default();
-    mask >> (signal_hook::consts::SIGHUP - 1) & 1 == 1
+    mask >> (SIGHUP - 1) & 1 == 1
 }
 
 #[doc(hidden)]
@@ -153,3 +171,5 @@ pub fn shown(line: &str) -> String {
 
 /// Most characters in a line of a note.
 const MAX_NOTE: usize = 2000;
+/// The time in which further signals belong to the first request to stop. `timeout` signals its child, and then its group.
+const SAME_REQUEST: Duration = Duration::from_secs(1);
