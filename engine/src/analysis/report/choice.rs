@@ -6,7 +6,7 @@ use quorumbench_harness::results::{StoredRun, runs_in};
 use quorumbench_harness::sorting::SharedSort;
 use quorumbench_harness::text::console::CommandError;
 
-use super::{Report, caption};
+use super::{Report, caption, is_partial};
 use crate::analysis::compare::judgement::Request;
 use crate::analysis::conditions::Conditions;
 use crate::analysis::history::cli::TrackingArgs;
@@ -28,6 +28,7 @@ pub(super) fn report(paths: &[PathBuf], request: &Request, options: &TrackingArg
         if !tracking.series.is_empty() {
             let mut report = Report::of_history(&tracking);
             report.layout.caption = caption(&Conditions::of_runs(&runs));
+            report.is_partial = Some(is_partial(&runs));
             return Ok(report);
         }
     }

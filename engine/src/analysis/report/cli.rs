@@ -114,6 +114,7 @@ impl ReportArgs {
             let document = json!({
                 "schema": REPORT_FILES_SCHEMA,
                 "page": path(&page),
+                "partial": report.is_partial,
                 "charts": charts.iter().map(path).collect::<Vec<_>>(),
                 "removed": removed.iter().map(path).collect::<Vec<_>>(),
             });

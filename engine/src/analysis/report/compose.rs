@@ -12,7 +12,7 @@ impl Report {
     pub(crate) fn new(title: String, subject: String, answer: Vec<String>, badges: Vec<Badge>) -> Self {
         let document =
             ReportDocument { schema: REPORT_SCHEMA, title, asked: Vec::new(), answer, badges, sections: Vec::new() };
-        Self { document, layout: PageLayout::new(vec![subject], None), notes: Vec::new() }
+        Self { document, layout: PageLayout::new(vec![subject], None), notes: Vec::new(), is_partial: None }
     }
 
     /// Puts these lines at the top of the page, and gives saved charts these conditions.

@@ -87,6 +87,8 @@ pub struct Report {
     layout: PageLayout,
     /// Notes on parts that the report lacks, with their causes.
     notes: Vec<String>,
+    /// True if a run has not finished all its points; `None` on the page of a search.
+    is_partial: Option<bool>,
 }
 
 impl Report {
@@ -140,7 +142,7 @@ impl Report {
         sections.extend([setup::warnings(&groups), setup::config(runs)]);
         sections.extend([setup::host(runs, &unused), setup::doctor(runs, &unused)]);
         let document = answer::document(runs, &groups, sections.into_iter().flatten().collect(), &mut layout)?;
-        Ok(Self { document, layout, notes })
+        Ok(Self { document, layout, notes, is_partial: Some(is_partial(runs)) })
     }
 
     /// Returns the content of the report.
@@ -193,6 +195,10 @@ impl Report {
     pub fn write(&self, path: &Path) -> io::Result<()> {
         results::replace(path, self.html().as_bytes())
     }
+}
+
+fn is_partial(runs: &[StoredRun]) -> bool {
+    runs.iter().any(|run| run.unfinished().is_some())
 }
 
 /// Returns the last line of a saved chart, which says what the page around it would.
