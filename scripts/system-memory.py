@@ -83,6 +83,7 @@ def measure(program, system, server_program, settings):
             time.sleep(0.2)
         before = server.peak_bytes(process)
         usual = [f"protocol={system}", f"{system}.endpoints=127.0.0.1:{port}", f"{system}.max_bytes=2GiB", "reads=1"]
+        usual += [f"{system}.max_log_bytes=2GiB"]
         arguments = [word for setting in usual + settings for word in ("--set", setting)]
         run = subprocess.run([program, "run", "my-etcd", "--quiet", *arguments], cwd=folder, capture_output=True, text=True)
         if run.returncode != 0:

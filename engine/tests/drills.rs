@@ -1,6 +1,7 @@
 //! Drills on a running etcd: the downtime that its own clients see, and the result that is left however a drill ends.
 
 use std::fs;
+use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
 use quorumbench_testing::{skip, wait_until};
@@ -9,7 +10,7 @@ use serde_json::Value as Json;
 
 use crate::support::desk::{Desk, PROGRAM, Said, fails, signal, whole};
 use crate::support::mock_etcd::{self, Flaw};
-use crate::support::servers::{Etcd, are_installed};
+use crate::support::servers::{Etcd, ZooKeeper, are_installed};
 use crate::support::set_arguments;
 use crate::support::story::number;
 
@@ -72,7 +73,50 @@ fn a_run_without_an_end_stops_at_the_guards_limit_and_leaves_its_result() {
     let line =
         Drill::start(&desk, &["--until-stopped"], &[&endpoints, "payload=1KiB", "etcd.max_bytes=100KiB"]).result(1);
     assert!(is_warned(&line, "partial") && number(&line, "/system/check/operations") >= 40.0, "{line}");
+    assert_eq!(whole(&desk.run(&["report", "--json"]).out)["partial"], true);
     fails(&desk.run(&["run", "my-etcd", "--until-stopped", "--set", &endpoints]), 2, &["one point"]);
+}
+
+#[test]
+fn an_slo_judges_a_wait_that_is_usual_for_its_cluster() {
+    let desk = Desk::new(CONFIG);
+    let endpoints = format!("etcd.endpoints={}", mock_etcd::start(Flaw::Slow));
+    let set = set_arguments(&[&endpoints, "rate=3", "until_answered=3"]);
+    let said = desk.run(&[&["run", "x.toml", "--quiet", "--slo", "downtime<150ms"], &set[..]].concat());
+    assert!(said.code == Some(4) && said.out.contains("By member:"), "{said:?}");
+    let line = whole(&desk.stored("points.jsonl"));
+    assert!(number(&line, "/longest_wait/length_ns") >= mock_etcd::SLOW_WRITE.as_nanos() as f64, "{line}");
+    assert_eq!(whole(&desk.run(&["report", "--json"]).out)["partial"], false);
+}
+
+/// Returns the bytes in the files of a folder, without the zeros for which a log has reserved room.
+fn written_bytes(folder: &Path) -> usize {
+    let files = fs::read_dir(folder).expect("a folder").map(|entry| fs::read(entry.expect("a file").path()));
+    let zeros = [0; 4096];
+    let written = |bytes: Vec<u8>| bytes.chunks(zeros.len()).filter(|&page| page != &zeros[..page.len()]).count();
+    files.map(|bytes| written(bytes.expect("it is readable")) * zeros.len()).sum()
+}
+
+#[test]
+#[ignore = "long"]
+fn endless_overwrites_stop_before_the_log_on_disk_passes_its_limit() {
+    const MAX_BYTES: usize = 4 << 20;
+    if !are_installed() {
+        return;
+    }
+    let (etcd, zookeeper) = (Etcd::plain(CONFIG, 1, &[]), ZooKeeper::start(CONFIG, 96, ""));
+    for (system, desk, address, log) in [
+        ("etcd", &etcd.desk, etcd.address(0), "m0.etcd/member/wal"),
+        ("zookeeper", &zookeeper.desk, &zookeeper.address, "data/version-2"),
+    ] {
+        let own = [format!("{system}.endpoints={address}"), format!("{system}.max_log_bytes={MAX_BYTES}B")];
+        let load = [&*format!("protocol={system}"), &own[0], &own[1], "keys=uniform:10", "payload=8KiB", "rate=400"]
+            .map(String::from);
+        let line = Drill::start(desk, &["--until-stopped"], &load.each_ref().map(String::as_str)).result(1);
+        assert!(line["warnings"].to_string().contains(&format!("`{system}.max_log_bytes`")), "{line}");
+        let bytes = written_bytes(&desk.path(log));
+        assert!((MAX_BYTES * 3 / 4..=MAX_BYTES).contains(&bytes), "{system} has logged {bytes} bytes");
+    }
 }
 
 #[test]

@@ -24,7 +24,7 @@ pub(super) struct Breakdown {
     pub(super) is_told_under_load: bool,
     /// The columns of the report's table; none if the table of figures has them.
     pub(super) columns: &'static [&'static str],
-    /// Returns the names of a point's parts; none unless there are several.
+    /// Returns the names of a point's parts; none if they add nothing to its own figures.
     pub(super) parts: fn(&Point) -> Vec<String>,
     /// Returns a figure of one part.
     pub(super) figure: fn(Figure, &str) -> Option<Figure>,
@@ -75,10 +75,15 @@ impl Point {
         all.into_iter().map(|region| region.name).collect()
     }
 
-    /// Returns the endpoints of a running cluster; none unless there are several.
+    /// Returns the endpoints of a running cluster.
     pub(super) fn members(&self) -> Vec<String> {
-        let members = self.lines[0]["system"]["members"].as_object().filter(|members| members.len() > 1);
+        let members = self.lines[0]["system"]["members"].as_object();
         members.into_iter().flat_map(|members| members.keys().cloned()).collect()
+    }
+
+    /// Returns true if the downtime at a member lasted until the end of some repetition.
+    pub(super) fn has_lasting_downtime_at(&self, endpoint: &str) -> bool {
+        self.lines.iter().any(|line| line["system"]["members"][endpoint]["downtime_lasted"] == true)
     }
 
     fn operations(&self) -> Vec<String> {

@@ -18,6 +18,9 @@ pub(super) struct Row<'a> {
     occurrences: Vec<(&'a Json, usize)>,
 }
 
+/// The mark before a value that is only a lower bound.
+pub(super) const AT_LEAST: &str = "\u{2265}";
+
 /// Most faults of a point that have a row each. More share rows by kind.
 const MAX_FAULTS: usize = 8;
 
@@ -57,6 +60,11 @@ impl Row<'_> {
         }
         let values = self.occurrences.iter().filter_map(|&(line, fault)| figure.of_fault(line, fault)).collect();
         Some(Estimate::of(figure, values)?.trimmed(figure))
+    }
+
+    /// Returns true for a downtime that lasted until the end of some repetition.
+    pub(super) fn is_lower_bound(&self, figure: Figure) -> bool {
+        self.occurrences.iter().any(|&(line, fault)| figure.has_lasted_after(line, fault))
     }
 
     /// Returns true if some line has a flag, or a number above zero, at a place.

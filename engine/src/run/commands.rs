@@ -111,6 +111,7 @@ pub(super) fn store(mut job: Job<'_>, mut examined: Examined) -> Result<(), RunE
         line.saturated = limit.filter(|limit| limit.resource != Resource::Unknown);
     }
     line.other_outage = other_outage;
+    line.longest_wait = measured.longest_wait;
     line.parts = parts;
     job.dir.append_point(job.finished.count(), &line, job.label, &outcome.recording, outcome.window_closed)?;
     job.observer.finished(&result);

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use quorumbench_harness::figures::{COMMANDS, Figure};
-use quorumbench_harness::results::doubts::named;
+use quorumbench_harness::results::doubts::{ENDLESS, named};
 use quorumbench_harness::results::warnings::OVERLOADED;
 use quorumbench_harness::spec::Spec;
 use quorumbench_harness::text::{joined, thousands};
@@ -277,7 +277,11 @@ impl Condition {
                 self.name,
                 thousands(seen.figure(PROOF_TRIALS))
             ),
-            Some(&value) => format!("{} {}", self.name, self.limit.figure.text(value)),
+            Some(&value) => {
+                let has_lasted = seen.figures.contains_key(&format!("{FAILED}{ENDLESS}"));
+                let bound = if has_lasted && self.limit.figure == Figure::known("downtime") { "at least " } else { "" };
+                format!("{} {bound}{}", self.name, self.limit.figure.text(value))
+            }
             None => format!("no {}", self.name),
         }
     }
@@ -318,6 +322,14 @@ mod tests {
     fn refused(text: &str, goal: Goal, says: &str) {
         let error = Slo::parse(text, goal).expect_err(text).to_string();
         assert!(error.contains(says), "{text}: {error}");
+    }
+
+    #[test]
+    fn an_unfinished_downtime_is_a_lower_bound() {
+        let slo = Slo::parse("downtime<1s", Goal::MaxThroughput).expect("an SLO");
+        let verdict = |ns| slo.verdict(&seen(&[(slo.conditions[0].name, ns), (&format!("{FAILED}{ENDLESS}"), 1.0)]));
+        assert_ne!(verdict(5e8), SloVerdict::Held);
+        assert!(matches!(verdict(2e9), SloVerdict::Missed(why) if why.ends_with("at least 2.00 s")));
     }
 
     #[test]

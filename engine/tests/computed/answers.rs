@@ -362,6 +362,16 @@ fn a_fault_that_recovers_does_not_hide_one_that_never_does() {
 }
 
 #[test]
+fn a_downtime_that_outlasts_the_run_is_a_lower_bound_in_the_table_and_the_slo() {
+    let desk = Desk::new(&format!("{CLUSTER}load.rate = 200\n{FOLLOWERS_DIE}"));
+    let said = desk.run(&["run", "x.toml", "--quiet", "--slo", "downtime<1m"]);
+    assert!(said.code == Some(4) && said.out.contains('\u{2265}'), "{said:?}");
+    let stored: Json = serde_json::from_str(&desk.stored("findings.json")).expect("findings");
+    assert_eq!(stored["findings"]["slo"]["misses"][0]["is_lower_bound"], true, "{stored}");
+    assert!(desk.stored("report.html").contains("or more"));
+}
+
+#[test]
 fn an_outage_that_is_older_than_a_fault_is_not_blamed_on_it() {
     let faults = "faults = [{ at = '1500ms', kind = 'kill', target = 'follower' }]";
     let set = ["sync=20ms", "commands=1", "window=2", "rate=400", "load.timeout=200ms"];

@@ -1,8 +1,9 @@
-//! A server that answers as one member of etcd, and can spoil an event of its watchers.
+//! A server that answers as one member of etcd, and can be slow, or spoil an event of its watchers.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 use std::thread;
+use std::time::Duration;
 
 use bytes::{BufMut as _, Bytes, BytesMut};
 use h2::server::SendResponse;
@@ -10,7 +11,7 @@ use h2::{RecvStream, SendStream};
 use http::{HeaderMap, Request, Response};
 use prost::Message;
 
-/// The mistake that the server makes with the event of one write.
+/// The mistake that the server makes with the event of one write, unless it is slow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Flaw {
     None,
@@ -20,6 +21,8 @@ pub enum Flaw {
     Late,
     /// The event comes in a message of 65 MiB, as a backlog may.
     Huge,
+    /// Each write takes [`SLOW_WRITE`].
+    Slow,
 }
 
 #[derive(Default)]
@@ -113,8 +116,11 @@ async fn answer(
     let message = body.data().await?.ok()?;
     body.flow_control().release_capacity(message.len()).ok()?;
     let mut stream = respond.send_response(Response::new(()), false).ok()?;
-    let mut store = store.lock().expect("no task panics");
     let method = head.uri.path().rsplit('/').next()?;
+    if flaw == Flaw::Slow && method == "Put" {
+        tokio::task::spawn_blocking(|| thread::sleep(SLOW_WRITE)).await.ok()?;
+    }
+    let mut store = store.lock().expect("no task panics");
     let question = Question::decode(message.slice(5..)).unwrap_or_default();
     let found = store.keys.get(&question.key).filter(|_| method == "Range").cloned();
     if method == "Put" {
@@ -139,7 +145,7 @@ impl Store {
         let events = vec![Event { kv: if is_huge { KeyValue { value: vec![0; 65 << 20], ..kv } } else { kv } }];
         let event = framed(&Answer { events, ..Answer::default() });
         let sent = match if self.revision == SPOILT_REVISION { flaw } else { Flaw::None } {
-            Flaw::None | Flaw::Huge => [event].into_iter().chain(self.late.take()).collect(),
+            Flaw::None | Flaw::Huge | Flaw::Slow => [event].into_iter().chain(self.late.take()).collect(),
             Flaw::Missing => Vec::new(),
             Flaw::Repeated => vec![event; 2],
             Flaw::Late => Vec::from_iter(self.late.replace(event)),
@@ -158,3 +164,4 @@ fn framed(answer: &Answer) -> Bytes {
 }
 
 pub const SPOILT_REVISION: u64 = 10;
+pub const SLOW_WRITE: Duration = Duration::from_millis(200);

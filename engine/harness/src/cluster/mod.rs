@@ -30,6 +30,7 @@ mod build;
 mod control;
 mod core_thread;
 pub mod counting;
+mod downtime;
 pub(crate) mod endpoint;
 mod event;
 mod faults;
@@ -68,6 +69,7 @@ pub use crate::process::error::DriveError;
 pub(crate) use build::Builder;
 pub use control::Phase;
 use control::{Begun, Control};
+pub use downtime::LongestWait;
 pub(crate) use event::voters_up;
 pub use event::{Event, EventKind, VotersUp};
 pub use faults::OBSERVED;
@@ -183,6 +185,8 @@ pub struct Measured {
     pub operations: Option<OperationRecording>,
     /// The longest outage that no fault began.
     pub other_outage: Option<quorumbench_node::measure::Outage>,
+    /// `None` for a point that can have no faults.
+    pub longest_wait: Option<LongestWait>,
     /// The measurements of each node that only its family reads.
     pub(crate) notes: Vec<Vec<u8>>,
     /// The protocol's own counters, for each node.
@@ -285,6 +289,7 @@ pub fn measure_partly(
     let stages = Stages::of(&report.nodes, &outcome.recording, faults.is_empty() && !has_election);
     let nodes = NodeUses::of(point, &report.nodes, outcome.window_ns);
     let other_outage = outcome.other_outage(point, longest_wait);
+    let longest_wait = outcome.longest_wait(point, report.longest_wait_ns);
     if !point.is_virtual() {
         let mover_cpu_ns =
             outcome.packets.as_ref().and_then(|packets| packets.effort).map_or(0, |effort| effort.cpu_ns);
@@ -311,6 +316,7 @@ pub fn measure_partly(
         regions,
         operations,
         other_outage,
+        longest_wait,
         notes,
         counts,
         peer_traffic,

@@ -3,7 +3,7 @@
 use std::time::SystemTime;
 
 use hdrhistogram::Histogram;
-use quorumbench_node::measure::{Outage, Recording, Staleness, Timeline, Wait, Window};
+use quorumbench_node::measure::{Recording, Staleness, Timeline, Window};
 use quorumbench_node::replica::node::NodeStats;
 use quorumbench_protocols::NodeId;
 
@@ -13,11 +13,9 @@ use super::faults::{self, Evidence, FaultPlan, FaultReport, Offer};
 use super::node_report::{Memory, NodeReport, Timings, Usage};
 use super::system::report::SystemReport;
 use crate::check::witness::Trace;
-use crate::cluster::event::EventKind;
 use crate::host::Interference;
 use crate::packets::PacketsReport;
 use crate::process::error::DriveError;
-use crate::registry::wait_for_blocks;
 use crate::remote::HostsReport;
 use crate::spec::Point;
 
@@ -106,6 +104,8 @@ pub(super) struct ClusterReport {
     pub(super) system: Option<SystemReport>,
     /// An error that has left the measurements intact.
     pub(super) failure: Option<DriveError>,
+    /// The longest wait of a client, or for a member. [`Self::outcome`] finds it, if the point has a timeline.
+    pub(super) longest_wait_ns: u64,
 }
 
 impl ClusterReport {
@@ -159,7 +159,7 @@ impl ClusterReport {
 
     /// Returns the reports of a plan's faults, and adds the service after each to the timeline.
     fn faults(
-        &self,
+        &mut self,
         point: &Point,
         plan: FaultPlan,
         window: Window,
@@ -183,36 +183,18 @@ impl ClusterReport {
         };
         let (effects, others) = evidence.effects();
         let faults = (0..faults.len()).map(|index| evidence.with_recovery(index, &effects, &others)).collect();
+        self.longest_wait_ns = evidence.longest_wait_ns();
         (timeline.effects, timeline.other_outages) = (effects, others);
-        let observed = self.system.as_ref().filter(|_| point.observes_faults());
-        observed.map_or(faults, |system| faults::observed::of(system, point.routing(), window, timeline))
+        match &self.system {
+            Some(system) if point.observes_faults() => {
+                let waits = system.by_member.waits.iter().map(|wait| wait.length_within(window));
+                self.longest_wait_ns = waits.fold(self.longest_wait_ns, u64::max);
+                faults::observed::of(system, window, timeline)
+            }
+            _ => faults,
+        }
     }
 }
-
-impl Outcome {
-    /// Returns the longest outage that no fault began, if it stands out. A point without faults has only its longest wait.
-    pub(super) fn other_outage(&self, point: &Point, longest_wait: Option<(Wait, Window)>) -> Option<Outage> {
-        let alone = longest_wait.map(|(Wait { during, .. }, window)| Outage {
-            at_ns: during.start.saturating_since(window.from),
-            length_ns: during.end.min(window.until).saturating_since(during.start),
-            lasted: during.end >= window.until,
-            of: if point.load.clients * usize::from(point.cluster.groups) > 1 { "some commands" } else { "" }.into(),
-        });
-        let usual_ns = (10 * self.recording.service.value_at_quantile(0.5))
-            .max((wait_for_blocks(point).max(8 * point.longest_way())).as_nanos() as u64);
-        let stands_out = |outage: &Outage| {
-            let during = outage.at_ns.cast_signed()..(outage.at_ns + outage.length_ns).cast_signed();
-            let has_election =
-                self.events.iter().any(|event| event.kind == EventKind::Leader && during.contains(&event.at_ns));
-            has_election || outage.length_ns > usual_ns.max(MIN_OTHER_OUTAGE_NS) && !self.recording.service.is_empty()
-        };
-        let others = self.recording.timeline.iter().flat_map(|timeline| timeline.other_outages.clone());
-        others.chain(alone).filter(stands_out).max_by_key(|outage| outage.length_ns)
-    }
-}
-
-/// The shortest wait without a fault or an election that counts as an outage. Busy machines cause shorter ones.
-const MIN_OTHER_OUTAGE_NS: u64 = 100_000_000;
 
 fn usage(nodes: &[NodeReport]) -> Usage {
     nodes.iter().map(|node| node.usage).fold(Usage::default(), Usage::plus)

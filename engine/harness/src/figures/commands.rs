@@ -182,7 +182,8 @@ const fn instructions(name: &'static str, place: &'static str, definition: &'sta
 #[rustfmt::skip]
 const FAULTS: &[Figure] = &[
     less("no-service", "/faults/*/gap_ns", Time, "longest downtime after a fault")
-        .or_larger("/effects/*/outage/length_ns").also_limited("/other_outage/length_ns").rank(0).compared(),
+        .or_larger("/effects/*/outage/length_ns")
+        .also_limited(&["/other_outage/length_ns", "/longest_wait/length_ns"]).rank(0).compared(),
     less("new-leader", "/faults/*/leader_ns", Time, "time from a fault until a new leader was elected")
         .rank(0).awaited(ended_service),
     more("throughput-after", "/effects/*/completed_per_s", PerSecond, "throughput after a fault, downtime excluded")

@@ -44,8 +44,8 @@ pub struct Figure {
     pub(crate) doubted_if: Option<&'static str>,
     /// Place of a count without which the figure is not measured.
     measured_if: Option<&'static str>,
-    /// Place of a further value that a limit on the figure applies to.
-    also_limited: Option<&'static str>,
+    /// Places of further values that a limit on the figure applies to.
+    also_limited: &'static [&'static str],
     /// Tells whether a fault of a line should have come to a value. Without one, it then has the worst of all.
     is_awaited: fn(&Json, usize) -> bool,
     /// A setting or flag without which the figure is not measured; empty if its table's needs suffice.
@@ -162,7 +162,7 @@ pub const fn less(name: &'static str, place: &'static str, scale: Scale, definit
         shown_if: None,
         doubted_if: None,
         measured_if: None,
-        also_limited: None,
+        also_limited: &[],
         is_awaited: |_, _| false,
         option: "",
         unit_axis: None,
@@ -228,8 +228,8 @@ impl Figure {
         Self { measured_if: Some(place), ..self }
     }
 
-    pub(crate) const fn also_limited(self, place: &'static str) -> Self {
-        Self { also_limited: Some(place), ..self }
+    pub(crate) const fn also_limited(self, places: &'static [&'static str]) -> Self {
+        Self { also_limited: places, ..self }
     }
 
     pub(crate) const fn awaited(self, is_awaited: fn(&Json, usize) -> bool) -> Self {
@@ -342,9 +342,9 @@ impl Figure {
     #[doc(hidden)]
     pub fn limited_value(self, line: &Json) -> Option<f64> {
         // A running cluster whose timeline shows no fault had no outage of one.
-        let is_spared = self.also_limited.is_some() && line["timeline"].is_object() && line["faults"][0].is_null();
+        let is_spared = !self.also_limited.is_empty() && line["timeline"].is_object() && line["faults"][0].is_null();
         let value = self.rank_value(line).or(is_spared.then_some(0.0))?;
-        Some(self.also_limited.and_then(|place| self.at(line, place)).map_or(value, |other| self.worse(value, other)))
+        Some(self.also_limited.iter().filter_map(|place| self.at(line, place)).fold(value, |a, b| self.worse(a, b)))
     }
 
     /// Returns the value for comparisons after one fault of a line.
@@ -356,6 +356,14 @@ impl Figure {
         value.or_else(|| {
             (line["faults"][fault]["gap_ns"].is_number() && (self.is_awaited)(line, fault)).then_some(worst)
         })
+    }
+
+    /// Returns true for a downtime that lasted from one fault of a line until the end of the run.
+    #[doc(hidden)]
+    pub fn has_lasted_after(self, line: &Json, fault: usize) -> bool {
+        let mut outages = self.places().filter_map(|place| place.strip_suffix("/length_ns"));
+        outages
+            .any(|outage| line.pointer(&outage.replace('*', &fault.to_string())).is_some_and(|it| it["lasted"] == true))
     }
 
     /// Returns the value that theory predicts for a result line.

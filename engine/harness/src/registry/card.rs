@@ -12,6 +12,7 @@ use crate::sim::cli::SimArgs;
 use crate::sim::{CheckedProtocol, Opaque, Simulator};
 use crate::spec::routing::Routing;
 use crate::spec::{ExperimentKind, Point};
+use crate::systems::log::LogModel;
 use crate::systems::memory::MemoryModel;
 use crate::systems::{System, SystemSession, SystemSettings};
 
@@ -87,7 +88,9 @@ pub struct SystemCard {
     pub(crate) stale_reads: Option<&'static str>,
     /// True if removing a key may not free the room of its writes. Limits then count its database, and otherwise its memory.
     pub(crate) keeps_versions: bool,
-    pub(crate) memory: MemoryModel,
+    pub(crate) memory: &'static MemoryModel,
+    /// A system with a model of its log has the key `max_log_bytes`, and if it keeps versions also `max_memory_bytes`.
+    pub(crate) log: Option<LogModel>,
     /// True if it takes [`Watch`](crate::systems::SystemRequest::Watch), and has the keys `watchers` and `prefixes`.
     pub(crate) has_watches: bool,
     /// True if a member can take more than `max_value_bytes`, and says so if it does not.
@@ -121,7 +124,8 @@ impl SystemCard {
             warm_up_writes: 0,
             stale_reads: None,
             keeps_versions: true,
-            memory: MemoryModel::GUESS,
+            memory: &MemoryModel::GUESS,
+            log: None,
             has_watches: false,
             tells_value_limit: false,
             limit_questions: &[],

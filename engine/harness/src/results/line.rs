@@ -13,7 +13,7 @@ use super::bottleneck::Bottleneck;
 use super::counters::OwnCount;
 use super::operations::ByOperation;
 use super::regions::ByRegion;
-use crate::cluster::{CpuLayout, NodeUses, Stages, Stall};
+use crate::cluster::{CpuLayout, LongestWait, NodeUses, Stages, Stall};
 use crate::host::instructions::Instructions;
 use crate::registry;
 use crate::sorting::InsertAll;
@@ -31,6 +31,9 @@ pub struct PointLine<'a> {
     /// The longest outage that no fault began; absent without any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub other_outage: Option<Outage>,
+    /// The wait that an SLO on downtime judges besides the outages; absent without `timeline`, and in older lines.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub longest_wait: Option<LongestWait>,
     /// Answers over time; absent without faults.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     timeline: Option<Steps>,
@@ -110,6 +113,7 @@ impl<'a> PointLine<'a> {
         Self {
             result,
             other_outage: None,
+            longest_wait: None,
             instructions: None,
             stalls: Vec::new(),
             stages: None,

@@ -31,6 +31,11 @@ impl Point {
         endpoints(split_chroot(self.system_text(ENDPOINTS).unwrap_or_default()).0)
     }
 
+    /// Returns a name that all points on the same cluster of a user share.
+    pub(crate) fn cluster_name(&self) -> String {
+        self.endpoints().collect::<Vec<_>>().join(",")
+    }
+
     /// Returns the text of a key that only systems with a known client have.
     pub(crate) fn client_text(&self, name: &str) -> Option<&str> {
         self.cluster.protocol.card().system?.routing?;

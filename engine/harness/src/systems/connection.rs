@@ -89,6 +89,11 @@ impl MemberConnection {
         Ok(rustix::net::sockopt::set_tcp_user_timeout(&self.socket, timeout.as_millis() as u32)?)
     }
 
+    /// Returns whether the system's own client leaves a member that has been silent for this long.
+    pub(crate) fn gives_up_after(&mut self, silence: Duration) -> bool {
+        self.session.gives_up_after(silence)
+    }
+
     pub(crate) fn peer(&self) -> SocketAddr {
         self.peer
     }

@@ -2,6 +2,7 @@
 
 use std::fmt::Write as _;
 
+use super::log::LoggedWrites;
 use crate::registry::SystemCard;
 use crate::spec::{OperationKind, Point, Run};
 
@@ -28,6 +29,8 @@ pub(crate) struct Growth {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct TotalGrowth {
     pub(crate) writes: u64,
+    /// The writes that do not just create a key.
+    pub(crate) value_writes: u64,
     pub(crate) disk_bytes: u64,
     pub(crate) memory_bytes: u64,
 }
@@ -78,6 +81,7 @@ impl Growth {
         let value_bytes = point.payloads().mean();
         let total = writes.map(|writes| writes.saturating_add(preloaded)).map(|writes| TotalGrowth {
             writes: writes.saturating_add(created),
+            value_writes: writes,
             disk_bytes: writes
                 .saturating_mul(write_bytes(point, value_bytes))
                 .saturating_add(created * write_bytes(point, 0)),
@@ -90,6 +94,16 @@ impl Growth {
 /// Estimates the growth of a member's disk by a write. Key and value count twice, because pages may be half empty.
 pub(crate) fn write_bytes(point: &Point, value_bytes: usize) -> u64 {
     RECORD_BYTES + 2 * (point.chroot().len() + KEY_BYTES + value_bytes) as u64
+}
+
+/// Describes so many writes of a point's mean size.
+pub(crate) fn logged_writes(point: &Point, created_keys: u64, writes: u64) -> LoggedWrites {
+    LoggedWrites {
+        key_bytes: (point.chroot().len() + KEY_BYTES) as u64,
+        created_keys,
+        writes,
+        value_bytes: writes.saturating_mul(point.payloads().mean() as u64),
+    }
 }
 
 /// Bytes that a member keeps in memory for a key, besides its value.

@@ -13,6 +13,8 @@ pub(crate) struct MemoryModel {
     pub(crate) write: MemoryCost,
     /// The number of its last writes that it keeps; `None` for all.
     pub(crate) kept_writes: Option<usize>,
+    /// Bytes that remain of an older write.
+    pub(crate) past_write_bytes: u64,
     /// An older write than those, while it waits in a queue for a follower.
     pub(crate) queued_write: MemoryCost,
     /// The number of keys whose last response to a read it keeps, even after they are removed.
@@ -55,6 +57,7 @@ impl MemoryModel {
         key_bytes: 512,
         write: MemoryCost { bytes: 512, copies: 4 },
         kept_writes: None,
+        past_write_bytes: 0,
         queued_write: MemoryCost { bytes: 0, copies: 0 },
         cached_reads: 0,
         open_request: MemoryCost { bytes: 16 << 10, copies: 4 },
@@ -69,6 +72,7 @@ impl MemoryModel {
         keys.saturating_mul(self.key_bytes)
             .saturating_add(copies.saturating_mul((self.allocated)(value_bytes as u64)))
             .saturating_add(kept.saturating_mul(self.bytes_of(self.write, value_bytes)))
+            .saturating_add((writes - kept).saturating_mul(self.past_write_bytes))
             .saturating_mul(SAFETY_FACTOR)
     }
 
@@ -115,9 +119,15 @@ impl MemoryAccount {
         if self.writes.len() > kept
             && let Some(oldest) = self.writes.pop_front()
         {
-            self.write_bytes -= model.bytes_of(model.write, oldest);
+            self.write_bytes -= model.bytes_of(model.write, oldest) - model.past_write_bytes;
             self.released_bytes += model.bytes_of(model.queued_write, oldest);
         }
+    }
+
+    /// Frees the values of all keys, which a point has removed. The next point's keys are new ones.
+    pub(crate) fn remove_values(&mut self) {
+        self.values.clear();
+        self.value_bytes = 0;
     }
 
     pub(crate) fn sent_bytes(&self) -> u64 {
@@ -147,7 +157,7 @@ mod tests {
 
     #[test]
     fn the_account_of_a_run_agrees_with_the_estimate_before_it() {
-        for model in [MODEL, MemoryModel::GUESS] {
+        for model in [MODEL, MemoryModel { past_write_bytes: 64, ..MODEL }, MemoryModel::GUESS] {
             let mut account = MemoryAccount::new(model, 3);
             for write in 0..20 {
                 account.write(write % 3, 1000);

@@ -19,6 +19,7 @@ use crate::spec::Point;
 pub(crate) mod address;
 pub(crate) mod connection;
 pub(crate) mod growth;
+pub(crate) mod log;
 pub(crate) mod memory;
 pub(crate) mod tls;
 
@@ -72,6 +73,13 @@ pub trait SystemSession {
     #[doc(hidden)]
     fn max_open(&self) -> Option<usize> {
         None
+    }
+
+    /// Takes the time for which the member has sent nothing although requests are open, and may queue a ping. Returns whether
+    /// the system's own client closes the connection now.
+    #[doc(hidden)]
+    fn gives_up_after(&mut self, _silence: Duration) -> bool {
+        false
     }
 
     /// Appends the last output of a connection that the client closes.
@@ -202,6 +210,8 @@ pub struct MemberStatus {
     /// True if this user may not ask for its role.
     pub(crate) is_denied: bool,
     pub(crate) heap_bytes: Option<u64>,
+    /// The estimated size of a snapshot of its data before the point.
+    pub(crate) snapshot_bytes: Option<u64>,
     /// The most connections that it takes from one address.
     pub(crate) max_connections: Option<usize>,
     /// Bytes of its database, if a quota limits them.
@@ -231,8 +241,17 @@ pub struct SystemSettings {
     pub(crate) root: String,
     /// The scheme, host and port of the member that a session is for.
     pub(crate) origin: String,
-    /// True if a member without a leader is to hold the session's requests, and not to refuse them.
-    pub(crate) waits_for_leader: bool,
+    /// True if the session is to behave as the system's own client does: it waits for a leader, and has that client's timeouts.
+    pub(crate) is_native: bool,
+}
+
+/// The pings of a gRPC client.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Keepalive {
+    /// The silence before a ping.
+    pub(crate) time: Duration,
+    /// The wait for its response.
+    pub(crate) timeout: Duration,
 }
 
 /// The place of a member that is about to start.
@@ -270,8 +289,17 @@ impl SystemSettings {
             own: point.settings.clone(),
             root: point.root(),
             origin: String::new(),
-            waits_for_leader: false,
+            is_native: false,
         }
+    }
+
+    /// Returns the keepalive of a system that has the keys for one, as gRPC applies them; `None` if it is switched off.
+    pub(crate) fn keepalive(&self) -> Option<Keepalive> {
+        const MIN_TIME: Duration = Duration::from_secs(10);
+        const USUAL_TIMEOUT: Duration = Duration::from_secs(20);
+        let setting = |name| self.own.duration(name).ok().filter(|time| !time.is_zero());
+        let time = setting("keepalive_time")?.max(MIN_TIME);
+        Some(Keepalive { time, timeout: setting("keepalive_timeout").unwrap_or(USUAL_TIMEOUT) })
     }
 }
 

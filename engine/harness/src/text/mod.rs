@@ -173,6 +173,11 @@ pub fn bytes_text(bytes: f64) -> String {
     }
 }
 
+/// Formats bytes in the unit of quotas and heaps.
+pub(crate) fn mib_text(bytes: u64) -> String {
+    format!("{} MiB", three_digits(bytes as f64 / f64::from(1 << 20)))
+}
+
 /// Escapes the program's own text for a cell of a table in Markdown.
 pub(crate) fn table_cell(text: &str) -> String {
     text.replace('|', "\\|").replace('<', "&lt;").replace('*', "\\*")

@@ -41,8 +41,7 @@ pub use samples::ClientTimes;
 pub use staleness::Staleness;
 pub use timeline::{BIN_NS, Bin, SLICE_NS, Timeline};
 pub use transactions::{TransactionCounts, TransactionRecording};
-pub(crate) use waits::WaitTimer;
-pub use waits::{MIN_WAIT_NS, Stream, Wait};
+pub use waits::{MIN_WAIT_NS, Stream, Wait, WaitTimer};
 pub use window::{INTERVAL_NS, Window};
 
 /// The measurements of one client at a point.

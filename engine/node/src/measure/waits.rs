@@ -29,7 +29,8 @@ pub struct Wait {
 
 /// Finds the long waits of a stream. A pause in its load is no wait, however long.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct WaitTimer {
+#[doc(hidden)]
+pub struct WaitTimer {
     in_flight: u32,
     /// The start of the current wait. Giving up a batch does not end it.
     since: Option<Nanos>,
@@ -41,7 +42,7 @@ pub(crate) struct WaitTimer {
 }
 
 impl WaitTimer {
-    pub(crate) fn sent(&mut self, now: Nanos) {
+    pub fn sent(&mut self, now: Nanos) {
         self.sent_all(now, 1);
     }
 
@@ -53,14 +54,14 @@ impl WaitTimer {
         self.since.get_or_insert(now);
     }
 
-    pub(crate) fn gave_up(&mut self, now: Nanos) {
+    pub fn gave_up(&mut self, now: Nanos) {
         self.in_flight = self.in_flight.saturating_sub(1);
         self.idle_since = (self.in_flight == 0).then_some(now);
         self.idle_ns = 0;
     }
 
     /// Ends the current wait with the response to so many `batches`, which were sent at `sent`. Returns the wait if it was long.
-    pub(crate) fn answered(&mut self, now: Nanos, sent: Nanos, batches: u32) -> Option<Range<Nanos>> {
+    pub fn answered(&mut self, now: Nanos, sent: Nanos, batches: u32) -> Option<Range<Nanos>> {
         let wait = self.long_wait(Nanos(now.0 - self.idle_ns));
         self.idle_ns = 0;
         let trip_ns = now.saturating_since(sent);
@@ -71,7 +72,7 @@ impl WaitTimer {
     }
 
     /// Returns the wait that no answer has ended, if it is long. Call this after all batches are given up.
-    pub(crate) fn unanswered(&self, now: Nanos) -> Option<Range<Nanos>> {
+    pub fn unanswered(&self, now: Nanos) -> Option<Range<Nanos>> {
         let wait = self.long_wait(self.idle_since?)?;
         let has_lasted = now.saturating_since(wait.end) <= wait.end.saturating_since(wait.start);
         Some(if has_lasted { wait.start..now } else { wait })

@@ -198,7 +198,7 @@ fn closest_miss(limits: &Limits, group: &Group, curve: &Curve<'_>) -> Miss {
     Miss {
         metric: figure.map(Metric),
         cause: cause.unwrap_or(Cause::Overloaded),
-        is_lower_bound: false,
+        is_lower_bound: figure.is_some_and(|figure| !Cell::of(step.point(), figure).is_exact()),
         at: Place::of(&step.point().at, &group.axes_but(&[WORLD])),
         repetitions: step.point().lines.len(),
         scope: None,

@@ -70,7 +70,11 @@ fn table(breakdown: &Breakdown, group: &Group) -> Table {
     let figures = || breakdown.columns.iter().map(|name| Figure::known(name));
     let row = |point: &Point, part: String| TableRow {
         cells: figures()
-            .map(|figure| Cell::of((breakdown.figure)(figure, &part).and_then(|it| point.value(it))))
+            .map(|figure| {
+                let is_lower_bound = figure.label() == "downtime" && point.has_lasting_downtime_at(&part);
+                let cell = Cell::of((breakdown.figure)(figure, &part).and_then(|it| point.value(it)));
+                if is_lower_bound { Cell { text: "or more".into(), ..cell } } else { cell }
+            })
             .collect(),
         names: names(group, point).into_iter().chain([part]).collect(),
         doubts: Vec::new(),

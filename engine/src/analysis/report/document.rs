@@ -262,7 +262,7 @@ pub struct Cell {
     /// Figure, if the cell has one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub value: Option<f64>,
-    /// Text of a cell without a figure, or else the interval of the figure, if it is shown.
+    /// Text of a cell without a figure, or else the interval of the figure, if it is shown, or the words for a lower bound.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub text: String,
     /// Strength of the background shade, from 0 (as good as the best) to 1.

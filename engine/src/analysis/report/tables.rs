@@ -86,8 +86,9 @@ fn filled(group: &Group, precedence: &Precedence, table: &figures::Table) -> Opt
             let estimate = row.estimate(figure).filter(|estimate| estimate.value.is_finite());
             let interval =
                 estimate.as_ref().and_then(|estimate| estimate.interval).filter(|_| answered.contains(&figure));
+            let text = interval.map(|ends| interval_text(figure, ends)).unwrap_or_default();
             Cell {
-                text: interval.map(|ends| interval_text(figure, ends)).unwrap_or_default(),
+                text: if row.is_lower_bound(figure) { "or more".into() } else { text },
                 grey: row.point.too_few(figure).is_some(),
                 ..Cell::of(estimate.map(|estimate| estimate.value))
             }

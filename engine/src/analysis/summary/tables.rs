@@ -13,7 +13,7 @@ use crate::analysis::estimate::Estimate;
 use crate::analysis::lists::distinct;
 use crate::analysis::places::axis_text;
 use crate::analysis::points::{Group, LED_BY, Point, Varied, setting_text};
-use crate::analysis::rows::{Row, columns, rows};
+use crate::analysis::rows::{AT_LEAST, Row, columns, rows};
 
 /// Tables of some points of a group.
 pub(super) struct Tables<'a> {
@@ -71,7 +71,11 @@ impl<'a> Tables<'a> {
         {
             let cells = rows.iter().map(|(point, member)| {
                 let figure = Figure::of_member(title, member)?;
-                point.value(figure).filter(|&value| value > 0.0).map(|value| figure.short_text(value))
+                let mark = if title == "downtime" && point.has_lasting_downtime_at(member) { AT_LEAST } else { "" };
+                point
+                    .value(figure)
+                    .filter(|&value| value > 0.0)
+                    .map(|value| format!("{mark}{}", figure.short_text(value)))
             });
             columns.push(Column::figures(title, rank, cells.map(Option::unwrap_or_default)));
         }
@@ -257,6 +261,7 @@ fn cell(row: &Row<'_>, figure: Figure, has_spread: bool, marks: &mut Marks) -> S
     let mark = match () {
         () if doubted => "?",
         () if too_few => "~",
+        () if row.is_lower_bound(figure) => AT_LEAST,
         () => "",
     };
     format!("{mark}{}{spread}", figure.short_text(estimate.value))

@@ -2,8 +2,8 @@
 //!
 //! An outage belongs to the fault that began it, however many follow, and counts for no other. One that begins after a
 //! second of service, and four election timeouts after the last fault stopped hampering the cluster, belongs to none.
-//! The answer names the longest such outage, also in a run without faults, if it spans an election, or lasts 100 ms and
-//! ten times the median.
+//! The answer names the longest such outage, also in a run without faults, if it spans an election, or is far longer
+//! than the median latency.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -130,6 +130,19 @@ impl Evidence<'_> {
         }
     }
 
+    /// Returns the longest of all waits, however usual it is, except those on the small side of a partition.
+    pub(in crate::cluster) fn longest_wait_ns(&self) -> u64 {
+        self.waits().filter(|wait| self.cut_off_by(wait).is_none()).map(|wait| wait.length_ns()).max().unwrap_or(0)
+    }
+
+    /// Lists the part of each wait that lies in the window.
+    fn waits(&self) -> impl Iterator<Item = Wait> {
+        self.timeline.waits.iter().map(|wait| {
+            let [from, until] = [wait.during.start, wait.during.end].map(|at| at.saturating_since(self.window.from));
+            Wait { stream: wait.stream, during: from..until.min(self.window.length_ns()) }
+        })
+    }
+
     fn is_simultaneous(&self, one: usize, other: usize) -> bool {
         self.done[one].0.at == self.done[other].0.at
             && self.start(one).zip(self.start(other)).is_some_and(|(a, b)| a.abs_diff(b) < MIN_WAIT_NS)
@@ -139,11 +152,7 @@ impl Evidence<'_> {
     /// their starts. Also returns those before that fault.
     fn unusual_waits(&self) -> (Vec<Wait>, Vec<Wait>) {
         let length = self.window.length_ns();
-        let inside = self.timeline.waits.iter().map(|wait| {
-            let [from, until] = [wait.during.start, wait.during.end].map(|at| at.saturating_since(self.window.from));
-            Wait { stream: wait.stream, during: from..until.min(length) }
-        });
-        let long = inside.filter(|wait| wait.length_ns() >= MIN_WAIT_NS.max(usual_wait_ns(self.point)));
+        let long = self.waits().filter(|wait| wait.length_ns() >= MIN_WAIT_NS.max(usual_wait_ns(self.point)));
         let first = self.first_start();
         let (early, mut waits): (Vec<Wait>, Vec<Wait>) = long.partition(|wait| wait.during.end <= first);
         let usual = early.iter().map(Wait::length_ns).max().unwrap_or_default();
@@ -216,8 +225,10 @@ impl Evidence<'_> {
         let alike = waits.iter().filter(|wait| 2 * wait.length_ns() >= longest.length_ns());
         let streams: Vec<Stream> = alike.map(|wait| wait.stream).collect();
         let is_total = self.is_silent(start, end);
-        // The gap between any two answers starts with the last one, before the first batch that waited.
-        let around = if is_total { self.timeline.gap_around(start.midpoint(end)) } else { start..end };
+        // The gap between any two answers starts with the last one, before the first batch that waited. A drill has a light
+        // load, whose pauses would count.
+        let counts_gap = is_total && !self.point.observes_faults();
+        let around = if counts_gap { self.timeline.gap_around(start.midpoint(end)) } else { start..end };
         Some(Outage {
             at_ns: start.min(around.start),
             length_ns: longest.length_ns().max(around.end - around.start),

@@ -2,14 +2,14 @@
 
 use std::cmp::Reverse;
 
-use quorumbench_node::measure::{Effect, Outage, Timeline, Window};
+use quorumbench_node::measure::{Effect, MIN_WAIT_NS, Outage, Timeline, Window};
 use quorumbench_protocols::{Nanos, NodeId, PeerSet};
 
 use super::report::{FaultReport, gap_ns};
+use crate::cluster::downtime::longest_usual_wait_ns;
 use crate::cluster::system::report::SystemReport;
 use crate::sorting::SharedSort;
 use crate::spec::FaultKind;
-use crate::spec::routing::Routing;
 
 /// The kind of such a fault in results.
 pub const OBSERVED: &str = "observed";
@@ -20,6 +20,8 @@ struct Sighting {
     at_ns: u64,
     /// The endpoint that stopped answering, and the time of its return; `None` for an election.
     lost: Option<(usize, Nanos)>,
+    /// The endpoint of the leader before an election, if it has one of its own.
+    deposed: Option<usize>,
 }
 
 /// Waits and news that have one cause.
@@ -37,22 +39,14 @@ struct Incident {
 
 /// Returns a fault for each election, each lost member and each stalled one in the window, or one for several in the same outage.
 /// Their outages leave the timeline's other ones.
-pub(in crate::cluster) fn of(
-    system: &SystemReport,
-    routing: Routing,
-    window: Window,
-    timeline: &mut Timeline,
-) -> Vec<FaultReport> {
+pub(in crate::cluster) fn of(system: &SystemReport, window: Window, timeline: &mut Timeline) -> Vec<FaultReport> {
     system.by_member.unknown.iter().for_each(|&at| timeline.unknown(at, 1));
     let mut incidents: Vec<Incident> = timeline
         .other_outages
         .drain(..)
         .map(|outage| Incident { total_ns: outage.length_ns, ..Incident::of(outage) })
         .collect();
-    // A client that seeks the leader does not wait for the requests that it has left at other members.
-    if routing != Routing::Leader {
-        add_member_waits(&mut incidents, system, window);
-    }
+    add_member_waits(&mut incidents, system, window);
     let sightings = sightings(system, window);
     for &sighting in &sightings {
         let near = incidents.iter_mut().filter(|incident| incident.explains(sighting, LATE_NS));
@@ -67,9 +61,13 @@ pub(in crate::cluster) fn of(
     let min_stall_ns = min_stall_ns(system);
     let (mut faults, others): (Vec<_>, Vec<_>) =
         incidents.into_iter().partition(|incident| incident.is_fault(min_stall_ns));
-    if !system.proxies.is_empty() {
-        faults.dedup_by(|later, earlier| earlier.absorb_behind_proxy(later));
-    }
+    faults.dedup_by(|later, earlier| {
+        let is_one = earlier.is_handover_with(later) || !system.proxies.is_empty() && earlier.is_failover_with(later);
+        if is_one {
+            earlier.absorb(later);
+        }
+        is_one
+    });
     for other in others {
         if !faults.iter().any(|fault| fault.has_side_effect(&other)) {
             timeline.other_outages.extend(other.outage);
@@ -92,18 +90,18 @@ pub(in crate::cluster) fn of(
 fn min_stall_ns(system: &SystemReport) -> u64 {
     let used = system.by_member.requests.iter().filter(|requests| !requests.latencies.is_empty());
     let best_median_ns = used.map(|requests| requests.latencies.value_at_quantile(0.5)).min();
-    MIN_STALL_NS.max(10 * best_median_ns.unwrap_or(0))
+    MIN_STALL_NS.max(longest_usual_wait_ns(best_median_ns.unwrap_or(0)))
 }
 
 fn sightings(system: &SystemReport, window: Window) -> Vec<Sighting> {
-    let elections = system.elections.iter().skip(1).map(|election| (election.at, None));
+    let elections = system.elections.windows(2).map(|pair| (pair[1].at, None, pair[0].leader));
     let losses = system
         .absences
         .iter()
-        .map(|absence| (absence.from, Some((absence.endpoint, absence.until.unwrap_or(Nanos::NEVER)))));
-    let inside = elections.chain(losses).filter(|&(at, _)| window.contains(at));
+        .map(|absence| (absence.from, Some((absence.endpoint, absence.until.unwrap_or(Nanos::NEVER))), None));
+    let inside = elections.chain(losses).filter(|&(at, ..)| window.contains(at));
     let mut sightings: Vec<_> =
-        inside.map(|(at, lost)| Sighting { at_ns: at.saturating_since(window.from), lost }).collect();
+        inside.map(|(at, lost, deposed)| Sighting { at_ns: at.saturating_since(window.from), lost, deposed }).collect();
     sightings.shared_sort_by_key(|sighting| sighting.at_ns);
     sightings
 }
@@ -116,7 +114,7 @@ fn add_member_waits(incidents: &mut Vec<Incident>, system: &SystemReport, window
         let member = NodeId(wait.endpoint as u32);
         let outage = Outage {
             at_ns: wait.during.start.saturating_since(window.from),
-            length_ns: window.overlap_ns(wait.during.start, wait.during.end),
+            length_ns: wait.length_within(window),
             lasted: wait.during.end >= window.until,
             of: format!("commands at {}", system.endpoints[wait.endpoint]),
         };
@@ -150,18 +148,29 @@ impl Incident {
         }
     }
 
-    /// Takes over an incident that follows closely, unless both have an election. A proxy passes on some requests while others
+    /// Returns whether an incident follows closely, and not both have an election. A proxy passes on some requests while others
     /// hang, so one failover shows in pieces.
-    fn absorb_behind_proxy(&mut self, later: &mut Self) -> bool {
+    fn is_failover_with(&self, later: &Self) -> bool {
         let is_close = later.at_ns <= self.at_ns + self.length_ns() + MAX_PROXY_DELAY_NS;
-        if !is_close || self.election().is_some() && later.election().is_some() {
-            return false;
-        }
+        is_close && (self.election().is_none() || later.election().is_none())
+    }
+
+    /// Returns whether this and a later incident are the two halves of a leader's graceful stop: an election, and its loss.
+    fn is_handover_with(&self, later: &Self) -> bool {
+        let (elected, lost, max_delay_ns) = match (self.election(), later.election()) {
+            (Some(_), None) => (self, later, MAX_EXIT_NS),
+            (None, Some(_)) => (later, self, MAX_DRAIN_NS),
+            _ => return false,
+        };
+        let is_deposed = |endpoint| elected.sightings.iter().any(|sighting| sighting.deposed == Some(endpoint));
+        later.at_ns <= self.at_ns + max_delay_ns && lost.lost().is_some_and(is_deposed)
+    }
+
+    fn absorb(&mut self, later: &mut Self) {
         self.sightings.append(&mut later.sightings);
         if let Some(outage) = later.outage.take() {
             self.lengthen(outage);
         }
-        true
     }
 
     /// Returns whether a wait for a member began with this incident, or lies mostly in a time in which that member served nothing.
@@ -209,10 +218,12 @@ impl Incident {
     /// Returns its report, with the commands that were repeated before `until`: a member may hold a lost write for seconds.
     fn report(&self, window: Window, until: Nanos, timeline: &Timeline) -> FaultReport {
         let around = self.at_ns.saturating_sub(LATE_NS)..window.length_ns().min(self.at_ns + EARLY_NS);
+        // A longer wait would be an outage, so the rest of a longer gap is a pause in the load.
+        let unnoticed_ns = || gap_ns(timeline, around, &[], &[]).min(MIN_WAIT_NS);
         let outage = self.outage.as_ref();
         FaultReport {
             at_ns: Some(self.at_ns.cast_signed()),
-            gap_ns: Some(outage.map_or_else(|| gap_ns(timeline, around, &[], &[]), |outage| outage.length_ns)),
+            gap_ns: Some(outage.map_or_else(unnoticed_ns, |outage| outage.length_ns)),
             leader_ns: self
                 .election()
                 .zip(outage)
@@ -267,11 +278,15 @@ const MAX_SILENCE_BEFORE_WAIT_NS: u64 = 500_000_000;
 const MIN_STALL_NS: u64 = 500_000_000;
 /// The longest time between two pieces of one failover behind a proxy.
 const MAX_PROXY_DELAY_NS: u64 = 2_000_000_000;
+/// The longest time from a leader's handover to its exit.
+const MAX_EXIT_NS: u64 = 2_000_000_000;
+/// The longest time from the closing of a leader's port to its handover. etcd first waits 7 s for its clients' streams.
+const MAX_DRAIN_NS: u64 = 10_000_000_000;
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::system::report::{Absence, Election, MemberWait};
+    use crate::cluster::system::report::{Absence, Election, MemberRequests, MemberWait};
 
     const MS: u64 = 1_000_000;
 
@@ -303,7 +318,7 @@ mod tests {
                 of: String::new(),
             });
         }
-        let faults = of(system, Routing::RoundRobin, window, &mut timeline);
+        let faults = of(system, window, &mut timeline);
         faults.iter().map(|fault| (fault.gap_ns.unwrap_or(0) / MS, fault.leader_ns.map(|ns| ns / MS))).collect()
     }
 
@@ -322,6 +337,29 @@ mod tests {
     fn an_election_during_the_stall_of_a_follower_is_a_fault_of_its_own() {
         let system = cluster(&[(0, 1000, 11_000), (1, 5000, 6000)], &[5900]);
         assert_eq!(faults(&system, &[(5000, 6000)]), [(10_000, None), (1000, Some(900))]);
+    }
+
+    #[test]
+    fn a_leader_that_hands_over_and_stops_is_one_fault_in_either_order() {
+        for (deposed, election, count) in [(0, 400, 1), (0, 8000, 1), (0, 15_000, 2), (1, 400, 2)] {
+            let mut system = cluster(&[], &[election]);
+            system.elections[0].leader = Some(deposed);
+            assert_eq!(faults(&system, &[]).len(), count, "member {deposed} is deposed at {election} ms");
+        }
+    }
+
+    #[test]
+    fn a_stall_is_a_fault_although_it_has_raised_the_median_itself() {
+        let mut system = SystemReport { absences: Vec::new(), ..cluster(&[(1, 1000, 8500)], &[]) };
+        let mut requests = MemberRequests::default();
+        requests.latencies.saturating_record(2500 * MS);
+        system.by_member.requests = vec![requests; 3];
+        assert_eq!(faults(&system, &[]), [(7500, None)]);
+    }
+
+    #[test]
+    fn a_pause_in_the_load_around_a_lost_member_is_no_downtime() {
+        assert_eq!(faults(&cluster(&[], &[]), &[]), [(MIN_WAIT_NS / MS, None)]);
     }
 
     #[test]

@@ -250,7 +250,7 @@ impl Cluster for Processes {
         let hosts = self.hosts.as_ref().map(|hosts| hosts.report(&self.point, &cpu_ns, datagram_bytes));
         let hosts = hosts.transpose().map_err(lost_host)?;
         let elsewhere_cpu_ns = cpu_ns.iter().sum();
-        Ok(ClusterReport { nodes, elsewhere_cpu_ns, hosts, packets: self.network.end()?, system: None, failure: None })
+        Ok(ClusterReport { nodes, elsewhere_cpu_ns, hosts, packets: self.network.end()?, ..ClusterReport::default() })
     }
 }
 

@@ -6,14 +6,14 @@ use std::io::{self, ErrorKind};
 use parking_lot::Mutex;
 
 use super::board::{FIRST_QUESTIONS, WatchedMember};
-use super::guard::mib_text;
 use super::service::Service;
 use crate::registry::SystemCard;
-use crate::spec::Point;
+use crate::spec::{OperationKind, Point};
 use crate::systems::address::{MemberAddress, WrittenEndpoint};
 use crate::systems::growth::{Growth, write_bytes};
 use crate::systems::tls::tls_of;
 use crate::text::console::note;
+use crate::text::{mib_text, thousands, three_digits};
 
 /// Finds the members that a user's `endpoints` name. Some of them may be down.
 pub(super) fn reach(point: &Point, card: SystemCard) -> io::Result<Vec<MemberAddress>> {
@@ -74,20 +74,33 @@ fn failure(service: &Service, address: &MemberAddress, error: Option<&io::Error>
 pub(super) fn tell_limit(service: &Service, growth: Growth) {
     static TOLD: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
     let Some((bytes, limit)) = service.guard.allowance() else { return };
-    if TOLD.lock().insert(limit.clone()) {
-        let Service { point, card, .. } = service;
-        let system = point.cluster.protocol;
-        let who = if card.keeps_versions { "the run" } else { "a point" };
-        let added = mib_text(bytes);
-        note(&format!("note: {who} may add {added} to each member of {system}, which keeps it within {limit}"));
-        if card.keeps_versions && growth.total.is_none() {
-            let value_bytes = point.payloads().mean();
-            // A database that tells its size may take twice as many writes as their estimate allows.
-            let writes = 2 * bytes / write_bytes(point, value_bytes);
-            let memory = mib_text(card.memory.estimate(growth.keys.min(writes), writes, value_bytes));
-            note(&format!(
-                "note: that many writes take up to {memory} of a member's memory; if it has less to spare, set `{system}.max_bytes`"
-            ));
-        }
+    if !TOLD.lock().insert(limit.clone()) {
+        return;
+    }
+    let Service { point, card, guard, .. } = service;
+    let system = point.cluster.protocol;
+    let (who, what) = if card.keeps_versions { ("the run", "database") } else { ("a point", "memory") };
+    let added = mib_text(bytes);
+    note(&format!(
+        "note: {who} may add {added} to the {what} of each member of {system}, which keeps it within {limit}"
+    ));
+    if growth.total.is_some() {
+        return;
+    }
+    if let Some((writes, key)) = guard.max_writes() {
+        let write_share = 1.0 - point.shares().of(OperationKind::Read);
+        let time = match point.load.arrival.rate().map(|rate| writes as f64 / (rate * write_share)) {
+            Some(seconds @ 120.0..) => format!(", which take {} minutes at this rate", thousands(seconds / 60.0)),
+            Some(seconds) => format!(", which take {} s at this rate", three_digits(seconds)),
+            None => String::new(),
+        };
+        note(&format!("note: `{system}.{key}` stops the run after at most {} writes{time}", thousands(writes as f64)));
+    } else if card.keeps_versions {
+        let value_bytes = point.payloads().mean();
+        let writes = bytes / write_bytes(point, value_bytes);
+        let memory = mib_text(card.memory.estimate(growth.keys.min(writes), writes, value_bytes));
+        note(&format!(
+            "note: that many writes take up to {memory} of a member's memory; if it has less to spare, set `{system}.max_bytes`"
+        ));
     }
 }

@@ -54,6 +54,8 @@ pub(super) struct Gateway {
     path: String,
     counters: Counters,
     counts: RequestCounts,
+    /// For each link, the writes that were left at its silent member, which has not been back since.
+    abandoned: Vec<u64>,
 }
 
 /// A connection that is opened again and again, with its open requests.
@@ -66,7 +68,7 @@ struct MemberLink {
     is_due: bool,
     /// The last time of a dial, a failure or a request.
     used_at: Nanos,
-    /// The time since which open requests have had no reply.
+    /// The time since which the member has sent nothing, although requests are open.
     silent_since: Nanos,
     open: FxHashMap<u64, OpenRequest>,
     /// Batches that wait because the guard allows no further request, oldest first.
@@ -115,7 +117,8 @@ impl Gateway {
     pub(super) fn new(service: Arc<Service>, client: NodeId, seed: u64, is_checked: bool, has_faults: bool) -> Self {
         let members = service.addresses.len();
         let has_witnesses = is_checked && has_faults && !service.point.is_attached();
-        let links = (0..members).cycle().take(if has_witnesses { 2 * members } else { members });
+        let link_count = if has_witnesses { 2 * members } else { members };
+        let links = (0..members).cycle().take(link_count);
         Self {
             client,
             clock: service.control.clock(),
@@ -131,6 +134,7 @@ impl Gateway {
             next_id: 0,
             path: String::new(),
             counts: RequestCounts::default(),
+            abandoned: vec![0; link_count],
             counters: Counters::default(),
             service,
         }
@@ -202,7 +206,11 @@ impl Gateway {
         let link = &mut self.links[index];
         link.is_due = false;
         let Some(connection) = &mut link.connection else { return Ok(()) };
+        let received_bytes = connection.received_bytes();
         let turned = connection.turn(is_readable);
+        if connection.received_bytes() > received_bytes {
+            link.silent_since = self.clock.now();
+        }
         let is_up = turned.is_ok() && (link.is_up || connection.is_ready());
         let mut replies = std::mem::take(connection.replies());
         let handled = replies.drain(..).map(|(id, reply)| self.on_reply(index, id, reply)).fold(Ok(()), Result::and);
@@ -225,6 +233,9 @@ impl Gateway {
         if std::mem::replace(&mut self.links[index].is_up, is_up) == is_up || index >= self.service.addresses.len() {
             return;
         }
+        if is_up {
+            self.abandoned[index] = 0;
+        }
         match &mut self.balancer {
             Some(balancer) => balancer.on_connection(index, is_up, self.clock.now()),
             None => self.changes.push(ConnectionChange::new(NodeId(index as u32), is_up)),
@@ -239,7 +250,6 @@ impl Gateway {
         let OpenRequest { purpose, operation, .. } = request;
         let from = if self.balancer.is_some() { BALANCER } else { NodeId(link.member as u32) };
         let now = self.clock.now();
-        link.silent_since = now;
         self.end_request(index, &request, Some(&reply));
         self.counts.expired += u64::from(reply == SystemReply::LoginExpired);
         // Only an earlier copy of an insert can have created its key.
@@ -289,7 +299,9 @@ impl Gateway {
             matches!(reply, Some(SystemReply::Refused(_) | SystemReply::LoginExpired | SystemReply::Failed(_)));
         let has_succeeded = !is_unknown && !is_refused;
         let now = self.clock.now();
-        self.meter.end(stream, now, has_succeeded);
+        if has_succeeded {
+            self.meter.succeed(sequence, now);
+        }
         if self.service.control.window().is_some_and(|window| window.contains(request.sent_at)) {
             self.meter.record_request(index, now.saturating_since(request.sent_at), has_succeeded);
         }
@@ -346,7 +358,11 @@ impl Gateway {
     /// Dials links that are closed or hang, and keeps idle sessions alive.
     fn tend(&mut self, now: Nanos) -> io::Result<()> {
         for index in 0..self.links.len() {
-            if self.is_dead(index, now) {
+            let is_silent = self.poll_silence(index, now);
+            if is_silent && !self.service.card.needs_keys {
+                self.abandoned[index] += self.links[index].open_writes();
+            }
+            if is_silent || self.is_useless(index) {
                 self.set_up(index, false);
                 self.hang_up(index);
             }
@@ -365,13 +381,24 @@ impl Gateway {
         self.flush()
     }
 
-    /// Returns whether a link's member has moved to another address, or was silent for longer than its client waits.
-    fn is_dead(&self, index: usize, now: Nanos) -> bool {
+    /// Returns whether a link's member was silent for longer than the system's own client waits. That client may first ping it.
+    fn poll_silence(&mut self, index: usize, now: Nanos) -> bool {
+        let link = &mut self.links[index];
+        let Some(connection) = &mut link.connection else { return false };
+        if self.balancer.is_none() || link.open.is_empty() {
+            return false;
+        }
+        let silence = Duration::from_nanos(now.saturating_since(link.silent_since));
+        link.is_due |= silence >= PING_TURN_AFTER;
+        connection.gives_up_after(silence)
+    }
+
+    /// Returns whether a link's member has moved to another address, or has turned out to be a learner.
+    fn is_useless(&self, index: usize) -> bool {
         let link = &self.links[index];
         let Some(connection) = &link.connection else { return false };
-        let max_silence_ns = self.balancer.as_ref().map_or(u64::MAX, Balancer::max_silence_ns);
         self.service.addresses[link.member].has_left(connection.peer())
-            || !link.open.is_empty() && now.saturating_since(link.silent_since) > max_silence_ns
+            || link.open.is_empty() && self.service.board.lock().members[link.member].status.is_learner
     }
 
     /// Stops the load after an error. The client must not see it, or its measurements would be lost.
@@ -391,6 +418,12 @@ impl Gateway {
         let mut events = interests.iter().map(|interest| !interest.revents().is_empty());
         indices.retain(|_| events.next() == Some(true));
         indices.into_iter().try_for_each(|index| self.turn(index, true))
+    }
+}
+
+impl MemberLink {
+    fn open_writes(&self) -> u64 {
+        self.open.values().filter(|request| request.bytes > 0).count() as u64
     }
 }
 
@@ -447,8 +480,7 @@ impl Drop for Gateway {
     /// Waits for the open writes to a user's cluster, which would otherwise land after the keys were removed.
     fn drop(&mut self) {
         let limit = self.clock.now() + if self.service.point.is_attached() { DRAIN_NS } else { 0 };
-        let has_writes = |link: &MemberLink| link.open.values().any(|request| request.bytes > 0);
-        while self.clock.now() < limit && self.links.iter().any(has_writes) {
+        while self.clock.now() < limit && self.links.iter().any(|link| link.open_writes() > 0) {
             if self
                 .flush()
                 .and_then(|()| self.serve(DIAL_PAUSE_NS))
@@ -457,8 +489,7 @@ impl Drop for Gateway {
                 break;
             }
         }
-        let open = self.links.iter().flat_map(|link| link.open.values());
-        self.counts.abandoned = open.filter(|request| request.bytes > 0).count() as u64;
+        self.counts.abandoned = self.links.iter().map(MemberLink::open_writes).chain(self.abandoned.drain(..)).sum();
         (0..self.links.len()).for_each(|index| self.hang_up(index));
         self.service.counts.lock().add(self.counts);
         self.service.by_member.lock().add(self.meter.finish(self.clock.now()));
@@ -489,4 +520,6 @@ const WITNESSED_WRITES: usize = 8;
 const DIAL_PAUSE_NS: u64 = 20_000_000;
 const DIAL_PATIENCE_NS: u64 = 5_000_000_000;
 const KEEP_ALIVE_NS: u64 = 1_000_000_000;
+/// The silence from which a link gets turns without any input, so that a ping can leave.
+const PING_TURN_AFTER: Duration = Duration::from_secs(1);
 const DRAIN_NS: u64 = 20_000_000_000;

@@ -14,7 +14,11 @@ use crate::spec::{Point, size_text};
 use crate::systems::MemberStatus;
 use crate::systems::growth::{GUESSED_BYTES, Growth, NODE_BYTES, USUAL_OPEN_BYTES, write_bytes};
 use crate::systems::memory::MemoryAccount;
-use crate::text::{bytes_text, thousands, three_digits};
+use crate::text::{bytes_text, mib_text, thousands};
+
+mod residue;
+
+use residue::Residue;
 
 /// Counts the estimated bytes of a point's writes against the tightest limit of any member, and bounds its open requests.
 #[derive(Debug)]
@@ -24,6 +28,7 @@ pub(super) struct Guard {
     is_attached: bool,
     /// `None` if limits count the system's database.
     memory: Option<Mutex<MemoryAccount>>,
+    residue: Option<Mutex<Residue>>,
     followers: Mutex<FollowerProgress>,
     /// Set when the point is admitted, if open requests have a limit.
     open_limit: OnceLock<OpenLimit>,
@@ -91,12 +96,13 @@ impl Guard {
             point: point.clone(),
             card,
             is_attached: point.is_attached(),
-            memory: (!card.keeps_versions).then(|| Mutex::new(MemoryAccount::new(card.memory, created_keys))),
+            memory: (!card.keeps_versions).then(|| Mutex::new(MemoryAccount::new(*card.memory, created_keys))),
+            residue: Residue::new(point).map(Mutex::new),
             followers: Mutex::default(),
             open_limit: OnceLock::new(),
             sent_bytes: AtomicU64::new(0),
             settled_bytes: AtomicU64::new(0),
-            earlier_bytes: SENT_BYTES.lock().get(&cluster_name(point)).copied().unwrap_or_default(),
+            earlier_bytes: SENT_BYTES.lock().get(&point.cluster_name()).copied().unwrap_or_default(),
             allowances: Mutex::default(),
             first_sizes: Mutex::default(),
             max_connections: Mutex::default(),
@@ -125,6 +131,9 @@ impl Guard {
         self.allowances.lock().extend(tightest.map(|allowance| ((endpoint, status.id), allowance)));
         let mut max_connections = self.max_connections.lock();
         *max_connections = max_connections.iter().copied().chain(told.max_connections).min();
+        if let Some((residue, bytes)) = self.residue.as_ref().zip(told.snapshot_bytes) {
+            residue.lock().note_snapshot(bytes);
+        }
     }
 
     /// Returns the allowance of a database that had the size `first` before the point, and now includes `own_bytes` of it.
@@ -169,6 +178,11 @@ impl Guard {
         self.admit_connections(growth.connections)?;
         self.admit_preload()?;
         self.admit_open_requests()?;
+        self.admit_data(growth)?;
+        self.residue.as_ref().map_or(Ok(()), |residue| residue.lock().admit(growth))
+    }
+
+    fn admit_data(&self, growth: Growth) -> io::Result<()> {
         let Some(Allowance { bytes, limit }) = self.tightest() else { return Ok(()) };
         let (limit_text, remedy) = self.texts(limit);
         let keys = self.point.load.keys.count();
@@ -293,6 +307,9 @@ impl Guard {
         } else {
             self.reserve(bytes)?;
         }
+        if let Some(residue) = &self.residue {
+            residue.lock().reserve_write(key, value_bytes)?;
+        }
         Ok(bytes)
     }
 
@@ -321,6 +338,11 @@ impl Guard {
     /// Returns the bytes that the point may write, and their limit in words.
     pub(super) fn allowance(&self) -> Option<(u64, String)> {
         self.tightest().map(|Allowance { bytes, limit }| (bytes, self.texts(limit).0))
+    }
+
+    /// Returns the most writes that the limits on the log and on old versions allow, and the key of the tighter one.
+    pub(super) fn max_writes(&self) -> Option<(u64, &'static str)> {
+        self.residue.as_ref().map(|residue| residue.lock().max_writes())
     }
 
     /// Returns the most requests that a client may have open at one member.
@@ -366,18 +388,9 @@ impl Guard {
 impl Drop for Guard {
     fn drop(&mut self) {
         if self.is_attached && self.card.keeps_versions {
-            *SENT_BYTES.lock().entry(cluster_name(&self.point)).or_default() += self.settled_bytes();
+            *SENT_BYTES.lock().entry(self.point.cluster_name()).or_default() += self.settled_bytes();
         }
     }
-}
-
-/// Formats bytes in the unit of quotas and heaps.
-pub(super) fn mib_text(bytes: u64) -> String {
-    format!("{} MiB", three_digits(bytes as f64 / f64::from(1 << 20)))
-}
-
-fn cluster_name(point: &Point) -> String {
-    point.endpoints().collect::<Vec<_>>().join(",")
 }
 
 /// The most that is preloaded into all members that the run starts, unless they have a quota.

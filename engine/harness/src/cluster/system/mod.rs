@@ -412,7 +412,8 @@ impl Cluster for SystemCluster {
             watchers: watchers.map_err(|error| self.failed(error))?,
             ..report
         });
-        Ok(ClusterReport { nodes, elsewhere_cpu_ns, hosts, packets: self.network.end()?, system, failure })
+        let packets = self.network.end()?;
+        Ok(ClusterReport { nodes, elsewhere_cpu_ns, hosts, packets, system, failure, ..ClusterReport::default() })
     }
 }
 

@@ -152,6 +152,12 @@ impl MemberRecords {
     }
 }
 
+impl MemberWait {
+    pub(crate) fn length_within(&self, window: Window) -> u64 {
+        window.overlap_ns(self.during.start, self.during.end)
+    }
+}
+
 impl Default for MemberRequests {
     fn default() -> Self {
         Self { latencies: histogram(), errors: 0 }

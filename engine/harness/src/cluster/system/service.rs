@@ -91,11 +91,14 @@ impl Service {
         MemberConnection::open(&self.addresses[member], self.card.adapter.session(&self.settings_for(member)))
     }
 
-    /// Connects as the system's own client does: requests wait for a leader, and a dead host is left.
+    /// Connects as the system's own client does: requests wait for a leader, and its timeouts apply.
     pub(super) fn connect_natively(&self, member: usize) -> io::Result<MemberConnection> {
-        let settings = SystemSettings { waits_for_leader: true, ..self.settings_for(member) };
+        let settings = SystemSettings { is_native: true, ..self.settings_for(member) };
         let connection = MemberConnection::open(&self.addresses[member], self.card.adapter.session(&settings))?;
-        connection.set_user_timeout(USER_TIMEOUT)?;
+        // gRPC gives the timeout of its pings to TCP too.
+        if let Some(keepalive) = settings.keepalive() {
+            connection.set_user_timeout(keepalive.timeout)?;
+        }
         Ok(connection)
     }
 
@@ -288,6 +291,7 @@ impl Service {
         let merged = answers.reduce(|first, next| MemberStatus {
             max_connections: first.max_connections.or(next.max_connections),
             heap_bytes: first.heap_bytes.or(next.heap_bytes),
+            snapshot_bytes: first.snapshot_bytes.or(next.snapshot_bytes),
             ..first
         });
         merged.unwrap_or_default()
@@ -302,6 +306,4 @@ const HURRY: Duration = Duration::from_millis(100);
 const HURRY_QUEUE_SHARE: f64 = 0.5;
 const STATUS_PATIENCE: Duration = Duration::from_secs(5);
 const RESOLVE_PAUSE: Duration = Duration::from_millis(250);
-/// The default of `etcdctl --keepalive-timeout`.
-const USER_TIMEOUT: Duration = Duration::from_secs(6);
 const MAX_RECORDED_BYTES: u64 = 512 << 20;

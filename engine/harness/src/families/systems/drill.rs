@@ -19,6 +19,9 @@ pub(super) struct MemberLine {
     errors: u64,
     /// The longest time in which commands for this member waited and none succeeded; 0 below 100 ms.
     downtime_ns: u64,
+    /// True if that time lasted until the end of the window, and so is a lower bound.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    downtime_lasted: bool,
     /// The total time in which it did not respond to requests for its status.
     unreachable_ns: u64,
 }
@@ -47,11 +50,14 @@ pub(super) fn members(report: &SystemReport) -> BTreeMap<&str, MemberLine> {
     let Some(window) = report.window else { return BTreeMap::new() };
     let lines = report.by_member.requests.iter().enumerate().map(|(endpoint, requests)| {
         let waits = report.by_member.waits.iter().filter(|wait| wait.endpoint == endpoint);
+        let longest = waits.filter(|wait| wait.length_within(window) >= MIN_DOWNTIME_NS);
+        let longest = longest.max_by_key(|wait| wait.length_within(window));
         let absences = report.absences.iter().filter(|absence| absence.endpoint == endpoint);
         MemberLine {
             response_ns: Percentiles::from(&requests.latencies),
             errors: requests.errors,
-            downtime_ns: waits.map(|wait| window.overlap_ns(wait.during.start, wait.during.end)).max().unwrap_or(0),
+            downtime_ns: longest.map_or(0, |wait| wait.length_within(window)),
+            downtime_lasted: longest.is_some_and(|wait| wait.during.end >= window.until),
             unreachable_ns: absences
                 .map(|absence| window.overlap_ns(absence.from, absence.until.unwrap_or(Nanos::NEVER)))
                 .sum(),
@@ -95,3 +101,6 @@ pub(super) fn lost_by_fault(lost: &[LostWrite], faults: &[FaultReport]) -> Vec<O
 fn since_start(report: &SystemReport, at_ns: u64) -> i64 {
     at_ns.cast_signed() - report.window.map_or(0, |window| window.from.0.cast_signed())
 }
+
+/// The shortest wait that a member's row shows. Busy machines cause shorter ones.
+const MIN_DOWNTIME_NS: u64 = 100_000_000;

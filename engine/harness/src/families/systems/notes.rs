@@ -9,7 +9,7 @@ use crate::spec::keys::{FOLLOWERS, RESEND};
 use crate::spec::routing::Routing;
 use crate::spec::{OperationKind, Point, Run, Spec, size_text};
 use crate::systems::growth::{GUESSED_BYTES, Growth, TotalGrowth, USUAL_OPEN_BYTES};
-use crate::text::{bytes_text, thousands};
+use crate::text::{bytes_text, joined, thousands};
 
 /// Describes the writes of some points, given their growths, as the end of a sentence.
 type DescribeWrites = fn(SystemCard, Run, &[Growth]) -> String;
@@ -63,16 +63,29 @@ fn growth(points: &[&Point], run: Run, writes: DescribeWrites) -> Option<String>
         let bytes = size_text(setting("max_open_bytes").unwrap_or(USUAL_OPEN_BYTES));
         format!("Open requests take up to {bytes} of a member's memory (`{system}.max_open_bytes`).")
     } else {
-        "That limit counts memory, also that of open requests, but not the log on disk.".into()
+        "That limit counts memory, also that of open requests.".into()
     };
+    let residue = residue_limits(first, card);
     let root = first.root();
     let removal = card.removal_below(&root).map(|command| format!(" After a crash, `{command}` removes the keys."));
     Some(format!(
         "{system} at {} gets up to {keys} keys{inserted} below {root}, {connections} connections to each member, and {writes}. {whose} stops \
-         at {limit} (`{system}.max_bytes`). {open}{}",
+         at {limit} (`{system}.max_bytes`). {open}{residue}{}",
         first.endpoints().collect::<Vec<_>>().join(", "),
         removal.unwrap_or_default()
     ))
+}
+
+/// Describes the limits on a member's log and on its memory of old versions; empty for a system without them.
+fn residue_limits(point: &Point, card: SystemCard) -> String {
+    let Some(log) = card.log else { return String::new() };
+    let system = point.cluster.protocol;
+    let limits =
+        [("max_log_bytes", log.name()), ("max_memory_bytes", "memory")].into_iter().filter_map(|(key, name)| {
+            let bytes = size_text(point.settings.count(key).ok()?);
+            Some(format!("{bytes} to a member's {name} (`{system}.{key}`)"))
+        });
+    format!(" The whole run adds at most {}.", joined(&limits.collect::<Vec<_>>(), "and"))
 }
 
 fn writes_of_run(card: SystemCard, run: Run, growths: &[Growth]) -> String {

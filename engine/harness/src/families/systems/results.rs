@@ -27,6 +27,8 @@ pub(super) const PART: LinePart =
 pub(super) const TROUBLES: &[Trouble] = &[
     warning("endpoint_lost", "an endpoint of the service did not respond for some time", "check that member").told(""),
     warning("new_leader", "a running cluster elected a leader under the load", "unless you caused it, read the members' logs").told(""),
+    warning("unknown_writes", "writes timed out at a member or lost their connection, and were sent again; some may have been applied twice",
+        "check that your clients retry such writes, and can bear a repeated one").told(""),
     warning("proxied", "several members responded at one address, so latencies include a proxy and forwarding",
         "name the members")
         .told(""),
@@ -110,6 +112,7 @@ struct SystemCheckLine {
 fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Findings>, WitnessViolation> {
     let Some(report) = &measured.system else { return Ok(None) };
     let mut warnings = warnings(report);
+    warnings.extend(unknown_writes(report));
     warnings.extend(keys_left(point, report));
     warnings.extend(throttled(point, report));
     warnings.extend(cached_reads(point, report));
@@ -178,6 +181,18 @@ fn events_missing(watch: &WatchLine, report: &SystemReport) -> Option<String> {
         ),
         None => format!("events_missing: {count} events never reached their watchers"),
     })
+}
+
+fn unknown_writes(report: &SystemReport) -> Option<String> {
+    let window = report.window?;
+    let writes = match report.by_member.unknown.iter().filter(|&&sent_at| window.contains(sent_at)).count() {
+        0 => return None,
+        1 => "1 write was".into(),
+        count => format!("{} writes were", thousands(count as f64)),
+    };
+    Some(format!(
+        "unknown_writes: {writes} sent again after a timeout or a lost connection, and may have been applied twice"
+    ))
 }
 
 fn cached_reads(point: &Point, report: &SystemReport) -> Option<String> {
@@ -322,6 +337,16 @@ const MAX_LISTED_LOST_WRITES: usize = 10_000;
 mod tests {
     use super::*;
     use crate::spec::Spec;
+
+    #[test]
+    fn writes_that_timed_out_in_the_window_are_counted_in_a_warning() {
+        let window = quorumbench_node::measure::Window { from: Nanos(10), until: Nanos(20) };
+        let mut report = SystemReport { window: Some(window), ..SystemReport::default() };
+        report.by_member.unknown.push(Nanos(5));
+        assert_eq!(unknown_writes(&report), None);
+        report.by_member.unknown.extend([Nanos(11), Nanos(12)]);
+        assert!(unknown_writes(&report).is_some_and(|text| text.starts_with("unknown_writes: 2 writes")));
+    }
 
     #[test]
     fn writes_that_a_users_member_may_still_commit_are_named_with_their_removal() {

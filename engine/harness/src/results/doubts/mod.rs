@@ -11,7 +11,7 @@ pub mod reference;
 mod table;
 mod trouble;
 
-pub use table::{FLAGGED, LOWER_BOUNDS, POLLED, is_cut_short, named, troubles};
+pub use table::{ENDLESS, FLAGGED, LOWER_BOUNDS, POLLED, is_cut_short, named, troubles};
 pub use trouble::{Found, Source, Telling, Trouble, TroubleSeverity, stored_stall};
 pub(crate) use trouble::{found, harm, warning};
 

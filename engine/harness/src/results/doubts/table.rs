@@ -35,7 +35,8 @@ pub const POLLED: &str = "polled";
 
 /// The codes of figures that are only lower bounds, because the run or the client gave up first.
 pub const LOWER_BOUNDS: [&str; 2] = [ENDLESS, GIVEN_UP];
-const ENDLESS: &str = "endless";
+/// The code of a downtime that lasted until the run ended.
+pub const ENDLESS: &str = "endless";
 const GIVEN_UP: &str = "given_up";
 
 const ERRORS: &[&str] = &["errors", "availability"];
@@ -242,12 +243,12 @@ fn is_late(line: &Json, figure: Figure) -> bool {
     line["axes"]["arrival"] == "closed" || overall.percentile().is_some_and(is_lag)
 }
 
-/// Returns true if so many commands were never answered that a percentile only tells when they were given up.
 /// Returns true if a figure of one repetition has one of the [`LOWER_BOUNDS`].
 pub fn is_cut_short(line: &Json, figure: Figure) -> bool {
     is_endless(line, figure) || is_given_up(line, figure)
 }
 
+/// Returns true if so many commands were never answered that a percentile only tells when they were given up.
 fn is_given_up(line: &Json, figure: Figure) -> bool {
     let all = if figure.percentile().is_none() { figure.commands(line) } else { line["commands"].as_u64() };
     let beyond = figure.quantile().zip(all).map(|(quantile, all)| (1.0 - quantile) * all as f64);
@@ -255,12 +256,9 @@ fn is_given_up(line: &Json, figure: Figure) -> bool {
 }
 
 fn is_endless(line: &Json, figure: Figure) -> bool {
-    let key = match figure.name {
-        "no-service" => "outage",
-        "small-no-service" => "cut_off",
-        _ => return false,
-    };
-    line["effects"].as_array().into_iter().flatten().any(|effect| effect[key]["lasted"] == true)
+    let faults = line["effects"].as_array().map_or(0, Vec::len);
+    (0..faults).any(|fault| figure.has_lasted_after(line, fault))
+        || figure.name == "no-service" && line["longest_wait"]["is_lower_bound"] == true
 }
 
 fn is_flagged(line: &Json, figure: Figure) -> bool {
@@ -276,4 +274,23 @@ fn lacks_tail(line: &Json, figure: Figure) -> bool {
         .quantile()
         .zip(figure.commands(line))
         .is_some_and(|(quantile, count)| (1..commands_beyond(quantile, 1)).contains(&count))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::results::doubts::failing;
+
+    #[test]
+    fn an_unfinished_outage_without_a_fault_meets_no_limit_on_downtime() {
+        let downtime = Figure::known("downtime");
+        for is_lower_bound in [false, true] {
+            let line = json!({"timeline": {}, "longest_wait": {"length_ns": 600, "is_lower_bound": is_lower_bound}});
+            assert_eq!(downtime.limited_value(&line), Some(600.0));
+            let code = failing(&[line], downtime, &[downtime]).map(|doubt| doubt.trouble.code);
+            assert_eq!(code, is_lower_bound.then_some(ENDLESS));
+        }
+    }
 }

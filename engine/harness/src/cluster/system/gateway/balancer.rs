@@ -68,11 +68,6 @@ impl<T> Balancer<T> {
         }
     }
 
-    /// Returns the time without a response after which a connection is closed.
-    pub(super) fn max_silence_ns(&self) -> u64 {
-        if self.has_sessions { MAX_SILENCE_NS } else { u64::MAX }
-    }
-
     fn back_off(&mut self, queue: usize, now: Nanos) {
         if self.has_sessions {
             self.sessions[queue].reconnects_at = now + self.prng.below(MAX_BACKOFF_NS);
@@ -87,8 +82,6 @@ impl<T> Balancer<T> {
 
 /// The Java client sleeps for a random time up to this before each attempt to reconnect.
 const MAX_BACKOFF_NS: u64 = 1_000_000_000;
-/// Two thirds of the session timeout of `zkCli.sh`.
-const MAX_SILENCE_NS: u64 = 20_000_000_000;
 
 #[cfg(test)]
 mod tests {

@@ -1,5 +1,11 @@
 //! One client's measurements by member: latencies, errors and downtime.
+//!
+//! A command waits for the member that it was last routed to, through all errors, until it succeeds or is routed to another.
 
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use quorumbench_node::measure::WaitTimer;
 use quorumbench_protocols::Nanos;
 use rustc_hash::FxHashSet;
 
@@ -7,55 +13,54 @@ use crate::cluster::system::report::{MemberRecords, MemberRequests, MemberWait};
 
 pub(super) struct MemberMeter {
     /// The timers of each endpoint's writes and reads. A member without a leader still serves stale reads.
-    timers: Vec<[DowntimeTimer; 2]>,
+    timers: Vec<[WaitTimer; 2]>,
+    /// The stream of each command that waits, by its sequence.
+    waiting: BTreeMap<u64, MemberStream>,
     records: MemberRecords,
     /// The sequences of the writes that are recorded as unknown.
     unknown: FxHashSet<u64>,
 }
 
 /// The writes, or the reads, that are routed to one endpoint.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) struct MemberStream {
     pub(super) endpoint: usize,
     pub(super) is_read: bool,
 }
 
-#[derive(Clone, Copy, Default)]
-struct DowntimeTimer {
-    waiting: usize,
-    /// The start of the present wait.
-    since: Option<Nanos>,
-    /// The time at which a command last ended.
-    ended_at: Nanos,
-}
-
 impl MemberMeter {
     pub(super) fn new(endpoints: usize) -> Self {
-        let records =
-            MemberRecords { requests: vec![MemberRequests::default(); endpoints], ..MemberRecords::default() };
-        Self { timers: vec![Default::default(); endpoints], records, unknown: FxHashSet::default() }
+        Self {
+            timers: vec![Default::default(); endpoints],
+            waiting: BTreeMap::new(),
+            records: MemberRecords { requests: vec![MemberRequests::default(); endpoints], ..MemberRecords::default() },
+            unknown: FxHashSet::default(),
+        }
     }
 
-    /// Counts a command that begins to wait. The prompt retry of a failed one continues its wait.
-    pub(super) fn begin(&mut self, stream: MemberStream, now: Nanos) {
-        let DowntimeTimer { waiting, ended_at, .. } = *self.timer(stream);
-        if waiting == 0 && now.saturating_since(ended_at) > MIN_DOWNTIME_NS {
-            self.end_wait(stream, ended_at);
+    /// Counts a command that is routed to a stream, for the first time or again.
+    pub(super) fn route(&mut self, sequence: u64, stream: MemberStream, now: Nanos) {
+        match self.waiting.insert(sequence, stream) {
+            Some(former) if former == stream => return,
+            Some(former) => self.leave(former, now),
+            None => {}
         }
-        let timer = self.timer(stream);
-        timer.waiting += 1;
-        timer.since.get_or_insert(now);
+        self.timer(stream).sent(now);
     }
 
-    pub(super) fn end(&mut self, stream: MemberStream, now: Nanos, has_succeeded: bool) {
-        if has_succeeded {
-            self.end_wait(stream, now);
+    pub(super) fn succeed(&mut self, sequence: u64, now: Nanos) {
+        if let Some(stream) = self.waiting.remove(&sequence) {
+            self.leave(stream, now);
         }
-        let timer = self.timer(stream);
-        timer.waiting -= 1;
-        timer.ended_at = now;
-        if timer.waiting > 0 {
-            timer.since.get_or_insert(now);
+    }
+
+    /// Forgets the commands below a sequence, which the client no longer awaits.
+    pub(super) fn give_up_below(&mut self, sequence: u64, now: Nanos) {
+        while let Some(oldest) = self.waiting.first_entry()
+            && *oldest.key() < sequence
+        {
+            let stream = oldest.remove();
+            self.timer(stream).gave_up(now);
         }
     }
 
@@ -74,48 +79,87 @@ impl MemberMeter {
 
     /// Ends all waits, and takes the records.
     pub(super) fn finish(&mut self, now: Nanos) -> MemberRecords {
+        self.give_up_below(u64::MAX, now);
         for endpoint in 0..self.timers.len() {
             for is_read in [false, true] {
-                let stream = MemberStream { endpoint, is_read };
-                let timer = *self.timer(stream);
-                self.end_wait(stream, if timer.waiting > 0 { now } else { timer.ended_at });
+                let wait = self.timer(MemberStream { endpoint, is_read }).unanswered(now);
+                self.record_wait(endpoint, wait);
             }
         }
         std::mem::take(&mut self.records)
     }
 
-    fn end_wait(&mut self, stream: MemberStream, until: Nanos) {
-        if let Some(since) = self.timer(stream).since.take()
-            && until.saturating_since(since) >= MIN_DOWNTIME_NS
-        {
-            self.records.waits.push(MemberWait { endpoint: stream.endpoint, during: since..until });
-        }
+    /// Ends a stream's wait, because one of its commands has succeeded or has moved on.
+    fn leave(&mut self, stream: MemberStream, now: Nanos) {
+        // With a round trip of zero, the timer also keeps the waits of a member that is always slow.
+        let wait = self.timer(stream).answered(now, now, 1);
+        self.record_wait(stream.endpoint, wait);
     }
 
-    fn timer(&mut self, stream: MemberStream) -> &mut DowntimeTimer {
+    fn record_wait(&mut self, endpoint: usize, wait: Option<Range<Nanos>>) {
+        self.records.waits.extend(wait.map(|during| MemberWait { endpoint, during }));
+    }
+
+    fn timer(&mut self, stream: MemberStream) -> &mut WaitTimer {
         &mut self.timers[stream.endpoint][usize::from(stream.is_read)]
     }
 }
-
-/// The shortest wait that is kept. Busy machines cause shorter ones.
-const MIN_DOWNTIME_NS: u64 = 100_000_000;
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    fn ms(at: u64) -> Nanos {
+        Nanos(at * 1_000_000)
+    }
+
+    fn writes_at(endpoint: usize) -> MemberStream {
+        MemberStream { endpoint, is_read: false }
+    }
+
     #[test]
     fn downtime_outlasts_errors_but_not_a_pause_in_the_load() {
-        let stream = MemberStream { endpoint: 0, is_read: false };
         let mut meter = MemberMeter::new(1);
-        for (from, until, has_succeeded) in [(0, 700, false), (705, 900, true), (2000, 2001, false), (5000, 5001, true)]
-        {
-            meter.begin(stream, Nanos(from * 1_000_000));
-            meter.end(stream, Nanos(until * 1_000_000), has_succeeded);
+        meter.route(1, writes_at(0), ms(0));
+        meter.route(1, writes_at(0), ms(705));
+        meter.succeed(1, ms(900));
+        meter.route(2, writes_at(0), ms(2000));
+        meter.give_up_below(3, ms(2001));
+        meter.route(3, writes_at(0), ms(5000));
+        meter.succeed(3, ms(5001));
+        assert_eq!(meter.finish(ms(6000)).waits, [MemberWait { endpoint: 0, during: ms(0)..ms(900) }]);
+    }
+
+    #[test]
+    fn commands_that_one_member_refuses_and_another_serves_have_no_downtime() {
+        let mut meter = MemberMeter::new(2);
+        // The member that refuses always has five commands that are about to be retried.
+        for sequence in 0..5000_u64 {
+            meter.route(sequence, writes_at(0), ms(sequence));
+            if let Some(retried) = sequence.checked_sub(5) {
+                meter.route(retried, writes_at(1), ms(sequence));
+                meter.succeed(retried, ms(sequence));
+            }
         }
-        assert_eq!(
-            meter.finish(Nanos::NEVER).waits,
-            [MemberWait { endpoint: 0, during: Nanos::ZERO..Nanos(900_000_000) }]
-        );
+        assert_eq!(meter.finish(ms(5000)).waits, []);
+    }
+
+    #[test]
+    fn the_wait_for_a_frozen_member_ends_when_its_commands_move_on() {
+        let mut meter = MemberMeter::new(2);
+        meter.route(1, writes_at(0), ms(0));
+        meter.route(1, writes_at(1), ms(1500));
+        meter.succeed(1, ms(1501));
+        assert_eq!(meter.finish(ms(9000)).waits, [MemberWait { endpoint: 0, during: ms(0)..ms(1500) }]);
+    }
+
+    #[test]
+    fn commands_that_time_out_one_after_another_are_one_downtime() {
+        let mut meter = MemberMeter::new(1);
+        for sequence in 0..5 {
+            meter.give_up_below(sequence, ms(1000 * sequence));
+            meter.route(sequence, writes_at(0), ms(1000 * sequence));
+        }
+        assert_eq!(meter.finish(ms(5000)).waits, [MemberWait { endpoint: 0, during: ms(0)..ms(5000) }]);
     }
 }

@@ -19,12 +19,14 @@ use crate::spec::EntryName;
 impl Gateway {
     /// Handles a frame of the client for a member.
     pub(super) fn take(&mut self, member: usize, head: &Head, body: &Payload) -> io::Result<()> {
-        if let Some(times) = &mut self.first_sent
-            && let Some(batch) = BatchHead::read(body)
-        {
-            times.entry(batch.sequence).or_insert(self.clock.now());
-            while times.first_key_value().is_some_and(|(&first, _)| first < settled(&batch)) {
-                times.pop_first();
+        if let Some(batch) = BatchHead::read(body) {
+            let now = self.clock.now();
+            self.meter.give_up_below(settled(&batch), now);
+            if let Some(times) = &mut self.first_sent {
+                times.entry(batch.sequence).or_insert(now);
+                while times.first_key_value().is_some_and(|(&first, _)| first < settled(&batch)) {
+                    times.pop_first();
+                }
             }
         }
         if self.balancer.is_some() { self.balance(member, head, body) } else { self.take_at(member, head, body) }
@@ -51,12 +53,10 @@ impl Gateway {
         }
         let now = self.clock.now();
         let endpoint = balancer.pick(sequence);
-        self.meter.begin(MemberStream { endpoint, is_read: read_mode(head).is_some() }, now);
+        self.meter.route(sequence, MemberStream { endpoint, is_read: read_mode(head).is_some() }, now);
         let queue = &mut balancer.queues[endpoint];
         let timed_out = queue.iter().take_while(|waiting| waiting.sequence < settled(&batch)).count();
-        for expired in queue.drain(..timed_out) {
-            self.meter.end(MemberStream { endpoint, is_read: read_mode(&expired.head).is_some() }, now, false);
-        }
+        queue.drain(..timed_out);
         queue.push_back(WaitingBatch { sequence, elections: 0, head: *head, body: body.clone() });
         if balancer.member_for(endpoint, now).is_some_and(|member| !self.has_room(member)) {
             self.counts.throttled += 1;
@@ -127,7 +127,7 @@ impl Gateway {
             return Ok(());
         }
         let stream = MemberStream { endpoint: member, is_read: mode.is_some() };
-        self.meter.begin(stream, self.clock.now());
+        self.meter.route(sequence, stream, self.clock.now());
         self.send_batch(member, stream, head, body)
     }
 

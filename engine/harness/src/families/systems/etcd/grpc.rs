@@ -10,8 +10,8 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Wake, Waker};
 
 use bytes::{Buf as _, BufMut as _, Bytes, BytesMut};
-use h2::SendStream;
 use h2::client::{Builder, Connection, ResponseFuture, SendRequest};
+use h2::{Ping, PingPong, Reason, SendStream};
 use http::header::{CONTENT_TYPE, TE};
 use http::{HeaderName, HeaderValue, Method, Request, Uri};
 use parking_lot::Mutex;
@@ -34,6 +34,7 @@ pub(super) struct GrpcClient<T> {
     pipe: BufferPipe,
     connection: Connection<BufferPipe, Bytes>,
     sender: SendRequest<Bytes>,
+    pings: PingPong,
     /// Calls that wait for a stream, of which servers may allow only a few.
     queued: VecDeque<(T, Request<()>, Bytes, Replies)>,
     slots: Vec<CallSlot<T>>,
@@ -67,9 +68,22 @@ impl<T: Copy> GrpcClient<T> {
         let mut builder = Builder::new();
         builder.initial_window_size(WINDOW_BYTES).initial_connection_window_size(WINDOW_BYTES).enable_push(false);
         let handshake = pin!(builder.handshake(pipe.clone())).poll(&mut Context::from_waker(Waker::noop()));
-        let Poll::Ready(Ok((sender, connection))) = handshake else { unreachable!("a client only writes its preface") };
+        let Poll::Ready(Ok((sender, mut connection))) = handshake else {
+            unreachable!("a client only writes its preface")
+        };
+        let pings = connection.ping_pong().expect("this is the first call");
         let (queued, woken) = Default::default();
-        Self { pipe, connection, sender, queued, slots: Vec::new(), free: Vec::new(), woken, chunk: BytesMut::new() }
+        Self {
+            pipe,
+            connection,
+            sender,
+            pings,
+            queued,
+            slots: Vec::new(),
+            free: Vec::new(),
+            woken,
+            chunk: BytesMut::new(),
+        }
     }
 
     pub(super) fn call(
@@ -91,6 +105,13 @@ impl<T: Copy> GrpcClient<T> {
         self.queued.push_back((tag, request, self.chunk.split().freeze(), replies));
     }
 
+    /// Sends a ping of HTTP/2 with the next exchange. A server responds to it however long its calls take.
+    pub(super) fn ping(&mut self) {
+        // Both fail only on a closed connection, which the exchange reports, or while an earlier ping is still under way.
+        let _ = self.pings.poll_pong(&mut Context::from_waker(Waker::noop()));
+        let _ = self.pings.send_ping(Ping::opaque());
+    }
+
     /// Returns the most calls that the server takes at once.
     pub(super) fn max_streams(&self) -> usize {
         self.connection.max_concurrent_send_streams()
@@ -109,16 +130,15 @@ impl<T: Copy> GrpcClient<T> {
     }
 
     fn drive(&mut self, answers: &mut Vec<(T, GrpcAnswer)>) -> io::Result<()> {
-        let broken = |error| io::Error::new(io::ErrorKind::InvalidData, format!("HTTP/2: {error}"));
         let mut woken = Vec::new();
         loop {
-            self.begin_calls().map_err(broken)?;
+            self.begin_calls().map_err(|error| broken(&error))?;
             let ended = Pin::new(&mut self.connection).poll(&mut Context::from_waker(Waker::noop()));
             mem::swap(&mut woken, &mut *self.woken.lock());
             let answered = answers.len();
             woken.drain(..).for_each(|index| self.poll_call(index, answers));
             match ended {
-                Poll::Ready(ended) => return Err(ended.map_or_else(broken, |()| io::ErrorKind::UnexpectedEof.into())),
+                Poll::Ready(ended) => return Err(ended.map_or_else(|error| broken(&error), |()| shut_down())),
                 // An answer frees a stream for a call that waits.
                 Poll::Pending if answers.len() == answered || self.queued.is_empty() => return Ok(()),
                 Poll::Pending => {}
@@ -156,6 +176,18 @@ impl<T: Copy> GrpcClient<T> {
     }
 }
 
+fn broken(error: &h2::Error) -> io::Error {
+    if error.reason() == Some(Reason::NO_ERROR) {
+        return shut_down();
+    }
+    io::Error::new(io::ErrorKind::InvalidData, format!("HTTP/2: {error}"))
+}
+
+/// Returns the error for a server that has ended the connection in good order.
+fn shut_down() -> io::Error {
+    io::Error::new(io::ErrorKind::UnexpectedEof, "it shut down")
+}
+
 /// Returns the end of a call. A `stream` keeps its sending side open, since a proxy takes its end for that of the call.
 async fn answer(
     response: ResponseFuture,
@@ -166,7 +198,7 @@ async fn answer(
     let max_bytes = if stream.is_some() { MAX_STREAMED_BYTES } else { WINDOW_BYTES as usize };
     while let Some(data) = body.data().await.transpose()? {
         if message.len() + data.len() > max_bytes {
-            return Err(h2::Reason::ENHANCE_YOUR_CALM.into());
+            return Err(Reason::ENHANCE_YOUR_CALM.into());
         }
         body.flow_control().release_capacity(data.len())?;
         message.extend_from_slice(&data);

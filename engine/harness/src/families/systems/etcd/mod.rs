@@ -15,6 +15,7 @@ use quorumbench_protocols::{Feature, SettingError};
 
 use crate::registry::{CLIENT_SETTINGS, Card, OwnSetting, SYSTEM_SETTINGS, SettingForm, SystemCard, flattened};
 use crate::spec::routing::Routing;
+use crate::systems::log::LogModel;
 use crate::systems::memory::{MemoryCost, MemoryModel};
 use crate::systems::{MemberPlan, System, SystemSession, SystemSettings};
 use login::NOBODY;
@@ -37,7 +38,8 @@ pub(super) static CARD: Card = Card {
             has_versions: true,
             has_watches: true,
             routing: Some(Routing::RoundRobin),
-            memory: MEMORY,
+            memory: &MEMORY,
+            log: Some(LOG),
             limit_questions: &[metrics::question],
             removal: Some("etcdctl del --prefix ROOT/"),
             variables: Some(login::variables),
@@ -46,16 +48,22 @@ pub(super) static CARD: Card = Card {
     )
 };
 
-/// Resident memory. It includes the pages of the database, and the garbage by which Go lets a heap double.
+/// Resident memory. It includes the database's pages for the last writes, and the garbage by which Go lets a heap double.
 const MEMORY: MemoryModel = MemoryModel {
     key_bytes: 512,
-    // Raft's log stays in memory until a snapshot, by default for 100,000 writes, and the index has each revision.
     write: MemoryCost { bytes: 2048, copies: 4 },
+    // Raft's log stays in memory until a snapshot, by default for 100,000 writes, and then keeps 5,000 for slow followers.
+    kept_writes: Some(105_000),
+    // The index has each revision.
+    past_write_bytes: 64,
     open_request: MemoryCost { bytes: 32 << 10, copies: 6 },
     ..MemoryModel::GUESS
 };
 
-const SETTINGS: [OwnSetting; 7] = [
+/// A transaction names its key three times, and each commit may add a record of its own. A member's snapshots have no keys.
+const LOG: LogModel = LogModel { record_bytes: 192, key_copies: 3, snapshots: None };
+
+const SETTINGS: [OwnSetting; 11] = [
     OwnSetting::new(
         "ca",
         SettingForm::Path,
@@ -75,6 +83,30 @@ const SETTINGS: [OwnSetting; 7] = [
         SettingForm::Single,
         "0B",
         "the quota of the database, at half of which the run stops; 0B for the one that etcd reports",
+    ),
+    OwnSetting::new(
+        "max_log_bytes",
+        SettingForm::Single,
+        "1GiB",
+        "the most that a run writes to the write-ahead log of each member of a running cluster",
+    ),
+    OwnSetting::new(
+        "max_memory_bytes",
+        SettingForm::Single,
+        "1GiB",
+        "the most memory that a run's keys and writes may take in each member of a running cluster",
+    ),
+    OwnSetting::new(
+        "keepalive_time",
+        SettingForm::Single,
+        "10s",
+        "the silence of a running cluster's member after which a client pings it; gRPC raises a shorter one to 10s; 0s for no pings",
+    ),
+    OwnSetting::new(
+        "keepalive_timeout",
+        SettingForm::Single,
+        "6s",
+        "the wait for the response to such a ping, after which the client leaves the member; 0s for gRPC's 20s",
     ),
     OwnSetting::new(
         "watchers",
@@ -104,7 +136,8 @@ impl System for Etcd {
 
     fn session(&self, settings: &SystemSettings) -> Box<dyn SystemSession> {
         let mut session = EtcdSession::new(&settings.origin, &settings.root, login(&settings.own).unwrap_or_default());
-        session.waits_for_leader = settings.waits_for_leader;
+        session.waits_for_leader = settings.is_native;
+        session.keepalive = settings.keepalive();
         Box::new(session)
     }
 

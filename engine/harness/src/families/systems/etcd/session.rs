@@ -1,6 +1,7 @@
 //! A client's connection to etcd: requests as calls of gRPC, and the meaning of their errors.
 
 use std::io::{self, ErrorKind};
+use std::time::Duration;
 
 use bytes::Bytes;
 use http::{HeaderName, HeaderValue, Uri};
@@ -12,7 +13,7 @@ use super::messages::{
     RangeRequest, RangeResponse, StatusResponse, TARGET_MOD, TxnRequest, TxnResponse, WatchCreateRequest, WatchRequest,
     WatchResponse,
 };
-use crate::systems::{MemberStatus, SessionBuffers, SystemReply, SystemRequest, SystemSession};
+use crate::systems::{Keepalive, MemberStatus, SessionBuffers, SystemReply, SystemRequest, SystemSession};
 
 #[expect(clippy::struct_excessive_bools, reason = "the member tells each of these by itself")]
 pub(super) struct EtcdSession {
@@ -31,6 +32,9 @@ pub(super) struct EtcdSession {
     is_heard: bool,
     /// True to let requests wait at a member without a leader, as etcd's client does by default.
     pub(super) waits_for_leader: bool,
+    pub(super) keepalive: Option<Keepalive>,
+    /// The length of the present silence when it caused a ping.
+    pinged_after: Option<Duration>,
     answers: Vec<((u64, EtcdMethod), GrpcAnswer)>,
 }
 
@@ -76,6 +80,8 @@ impl EtcdSession {
             is_denied: false,
             is_heard: false,
             waits_for_leader: false,
+            keepalive: None,
+            pinged_after: None,
             answers: Vec::new(),
         };
         session.log_in();
@@ -220,6 +226,9 @@ impl SystemSession for EtcdSession {
 
     fn exchange(&mut self, buffers: &mut SessionBuffers) -> io::Result<()> {
         let has_input = !buffers.input.is_empty();
+        if has_input {
+            self.pinged_after = None;
+        }
         let mut answers = std::mem::take(&mut self.answers);
         let mut result = self.grpc.exchange(buffers, &mut answers);
         self.is_heard |= has_input && result.is_ok();
@@ -250,6 +259,15 @@ impl SystemSession for EtcdSession {
 
     fn max_open(&self) -> Option<usize> {
         Some(self.grpc.max_streams())
+    }
+
+    fn gives_up_after(&mut self, silence: Duration) -> bool {
+        let Some(keepalive) = self.keepalive else { return false };
+        if self.pinged_after.is_none() && silence >= keepalive.time {
+            self.grpc.ping();
+            self.pinged_after = Some(silence);
+        }
+        self.pinged_after.is_some_and(|pinged_after| silence >= pinged_after + keepalive.timeout)
     }
 }
 
@@ -358,6 +376,51 @@ mod tests {
             ["request timed out", "leader changed"].iter().all(|text| matches!(reply(text), SystemReply::Unknown(_)))
         );
         assert!(matches!(reply("mvcc: database space exceeded"), SystemReply::Failed(_)));
+    }
+
+    /// Returns a frame of HTTP/2 for the whole connection.
+    fn frame(kind: u8, flags: u8, payload: &[u8]) -> Vec<u8> {
+        [&[0, 0, payload.len() as u8, kind, flags, 0, 0, 0, 0], payload].concat()
+    }
+
+    /// Returns a session that has got the server's settings, and has no output left.
+    fn connected() -> (EtcdSession, SessionBuffers) {
+        let (mut session, mut buffers) = (EtcdSession::new("http://a:1", "/a", None), SessionBuffers::default());
+        buffers.input.extend(frame(4, 0, &[]));
+        session.exchange(&mut buffers).expect("valid settings");
+        buffers.output.clear();
+        (session, buffers)
+    }
+
+    #[test]
+    fn a_member_is_left_only_if_it_ignores_a_ping() {
+        const PING: u8 = 6;
+        let seconds = Duration::from_secs;
+        let (mut session, mut buffers) = connected();
+        assert!(!session.gives_up_after(Duration::MAX), "it has no keepalive");
+        session.keepalive = Some(Keepalive { time: seconds(10), timeout: seconds(6) });
+        for responds in [true, true, false] {
+            assert!(!session.gives_up_after(seconds(9)) && !session.gives_up_after(seconds(10)));
+            session.exchange(&mut buffers).expect("no input is no error");
+            let ping = buffers.output.split();
+            assert_eq!(ping[..], frame(PING, 0, &ping[9..]));
+            assert!(!session.gives_up_after(seconds(15)));
+            if responds {
+                buffers.input.extend(frame(PING, 1, &ping[9..]));
+                session.exchange(&mut buffers).expect("a valid response");
+            }
+        }
+        assert!(session.gives_up_after(seconds(16)));
+    }
+
+    #[test]
+    fn a_graceful_stop_is_no_error_of_the_protocol() {
+        const GOAWAY: u8 = 7;
+        for (code, kind) in [(0, ErrorKind::UnexpectedEof), (1, ErrorKind::InvalidData)] {
+            let (mut session, mut buffers) = connected();
+            buffers.input.extend(frame(GOAWAY, 0, &[0, 0, 0, 0, 0, 0, 0, code]));
+            assert_eq!(session.exchange(&mut buffers).map_err(|error| error.kind()), Err(kind));
+        }
     }
 
     #[test]

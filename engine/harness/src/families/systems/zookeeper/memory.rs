@@ -8,6 +8,7 @@ pub(super) const MODEL: MemoryModel = MemoryModel {
     write: MemoryCost { bytes: 1024, copies: 3 },
     // The default of `zookeeper.commitLogCount`.
     kept_writes: Some(500),
+    past_write_bytes: 0,
     // The leader has the proposal. A follower that resumes reads it, and parses it.
     queued_write: MemoryCost { bytes: 256, copies: 2 },
     // The default of `zookeeper.maxResponseCacheSize`.

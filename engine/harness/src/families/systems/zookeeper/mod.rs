@@ -12,14 +12,15 @@ use std::time::Duration;
 
 use quorumbench_protocols::{Feature, SettingError};
 
-use crate::registry::{CLIENT_SETTINGS, Card, OwnSetting, SYSTEM_SETTINGS, SystemCard, flattened};
+use crate::registry::{CLIENT_SETTINGS, Card, OwnSetting, SYSTEM_SETTINGS, SettingForm, SystemCard, flattened};
 use crate::spec::routing::Routing;
+use crate::systems::log::{LogModel, SnapshotModel};
 use crate::systems::{MemberPlan, System, SystemSession, SystemSettings};
 
 pub(super) static CARD: Card = Card {
     features: &[Feature::IndexReads, Feature::SyncedReads, Feature::StaleReads],
     elects_on_disconnect: true,
-    settings: flattened!(OwnSetting, [&SYSTEM_SETTINGS, &CLIENT_SETTINGS]),
+    settings: flattened!(OwnSetting, [&SYSTEM_SETTINGS, &CLIENT_SETTINGS, &SETTINGS]),
     differences: Some("a whole service, which also keeps sessions and a tree of nodes, in a JVM"),
     ..Card::of_system(
         "zookeeper",
@@ -34,8 +35,14 @@ pub(super) static CARD: Card = Card {
             // The JVM compiles the path of a write meanwhile.
             warm_up_writes: 20_000,
             keeps_versions: false,
-            memory: memory::MODEL,
-            limit_questions: &[status::heap_question, status::connections_question],
+            memory: &memory::MODEL,
+            log: Some(LOG),
+            limit_questions: &[
+                status::heap_question,
+                status::connections_question,
+                status::data_question,
+                status::nodes_question,
+            ],
             connection_limit: Some("the members' maxClientCnxns (60 by default)"),
             // Each question is a line in the member's log.
             status_pause: Duration::from_secs(1),
@@ -45,6 +52,28 @@ pub(super) static CARD: Card = Card {
         },
     )
 };
+
+const LOG: LogModel = LogModel {
+    record_bytes: 112,
+    key_copies: 1,
+    // A member takes a snapshot after a random number of writes, from half of `snapCount` up.
+    snapshots: Some(SnapshotModel { min_writes: 50_000, node_bytes: status::SNAPSHOT_NODE_BYTES }),
+};
+
+const SETTINGS: [OwnSetting; 2] = [
+    OwnSetting::new(
+        "max_log_bytes",
+        SettingForm::Single,
+        "100MiB",
+        "the most that a run adds to the transaction log and the snapshots on the disk of each member of a running cluster",
+    ),
+    OwnSetting::new(
+        "session_timeout",
+        SettingForm::Single,
+        "30s",
+        "the timeout that clients ask of a running cluster; they leave a silent member after two thirds of what it grants",
+    ),
+];
 
 #[derive(Debug)]
 struct ZooKeeper;
@@ -59,7 +88,8 @@ impl System for ZooKeeper {
     }
 
     fn session(&self, settings: &SystemSettings) -> Box<dyn SystemSession> {
-        Box::new(session::ZooKeeperSession::new(&settings.root))
+        let timeout = if settings.is_native { settings.own.duration("session_timeout").ok() } else { None };
+        Box::new(session::ZooKeeperSession::new(&settings.root, timeout))
     }
 
     fn status_session(&self, _: &SystemSettings) -> Box<dyn SystemSession> {

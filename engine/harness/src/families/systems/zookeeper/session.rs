@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io::{self, ErrorKind};
+use std::time::Duration;
 
 use bytes::{Buf as _, BufMut as _, Bytes, BytesMut};
 
@@ -13,7 +14,9 @@ pub(super) struct ZooKeeperSession {
     /// The parent of the nodes of all runs.
     root: String,
     has_greeted: bool,
-    is_ready: bool,
+    asked_timeout_ms: i32,
+    /// `None` until the member has opened the session.
+    granted_timeout: Option<Duration>,
     last_xid: i32,
     /// The open requests: the xid, the operation, and the caller's id.
     open: VecDeque<(i32, OpCode, u64)>,
@@ -32,8 +35,10 @@ enum OpCode {
 }
 
 impl ZooKeeperSession {
-    pub(super) fn new(root: &str) -> Self {
-        Self { root: root.into(), ..Self::default() }
+    /// Creates a session that asks for a timeout, or else for one that outlasts any pause.
+    pub(super) fn new(root: &str, timeout: Option<Duration>) -> Self {
+        let asked_timeout_ms = timeout.map_or(TIMEOUT_MS, |timeout| timeout.as_millis() as i32);
+        Self { root: root.into(), asked_timeout_ms, ..Self::default() }
     }
 
     /// Appends a request, whose fields are written by `fields`.
@@ -64,10 +69,13 @@ impl ZooKeeperSession {
     }
 
     fn on_record(&mut self, mut record: Bytes, output: &mut BytesMut) -> io::Result<Option<(u64, SystemReply)>> {
-        if !self.is_ready {
+        if !self.is_ready() {
             // The version of the protocol comes first. A refused session has no time-out.
-            self.is_ready = record.try_get_i32()? == 0 && record.try_get_i32()? > 0;
-            return if self.is_ready { Ok(None) } else { Err(invalid("it refuses a session")) };
+            let (0, timeout_ms @ 1..) = (record.try_get_i32()?, record.try_get_i32()?) else {
+                return Err(invalid("it refuses a session"));
+            };
+            self.granted_timeout = Some(Duration::from_millis(timeout_ms.unsigned_abs().into()));
+            return Ok(None);
         }
         let (xid, _zxid, error) = (record.try_get_i32()?, record.try_get_i64()?, record.try_get_i32()?);
         let (_, op, id) =
@@ -160,7 +168,7 @@ impl SystemSession for ZooKeeperSession {
             put_record(&mut buffers.output, |record| {
                 // The version of the protocol and the last zxid seen; then the time-out, and no earlier session.
                 record.put_bytes(0, 4 + 8);
-                record.put_i32(TIMEOUT_MS);
+                record.put_i32(self.asked_timeout_ms);
                 record.put_i64(0);
                 put_buffer(record, &[0; 16]);
                 record.put_u8(NOT_READ_ONLY);
@@ -180,7 +188,12 @@ impl SystemSession for ZooKeeperSession {
     }
 
     fn is_ready(&self) -> bool {
-        self.is_ready
+        self.granted_timeout.is_some()
+    }
+
+    fn gives_up_after(&mut self, silence: Duration) -> bool {
+        // The `readTimeout` of the Java client.
+        self.granted_timeout.is_some_and(|timeout| silence >= timeout * 2 / 3)
     }
 
     fn close(&mut self, buffers: &mut SessionBuffers) {
@@ -210,7 +223,7 @@ fn invalid(why: &str) -> io::Error {
     io::Error::new(ErrorKind::InvalidData, why)
 }
 
-/// The time-out that a session asks for: longer than any pause of a member. A server may grant less.
+/// The time-out that the run's own sessions ask for: longer than any pause of a member. A server may grant less.
 pub(super) const TIMEOUT_MS: i32 = 15 * 60 * 1000;
 const PREFIX_BYTES: usize = 4;
 const MAX_RECORD_BYTES: usize = 16 << 20;
@@ -261,6 +274,16 @@ mod tests {
             session.exchange(&mut buffers).expect("valid records");
         }
         assert_eq!(buffers.replies, [(7, SystemReply::ValueAt(Some("value".into()), 9))]);
+    }
+
+    #[test]
+    fn a_silent_member_is_left_after_two_thirds_of_the_timeout_that_it_grants() {
+        let mut session = ZooKeeperSession::new("/a", Some(Duration::from_secs(30)));
+        let mut buffers = SessionBuffers::default();
+        put_record(&mut buffers.input, |record| record.put_i64(6000));
+        session.exchange(&mut buffers).expect("a session");
+        assert_eq!(buffers.output[PREFIX_BYTES + 12..][..4], 30_000_i32.to_be_bytes());
+        assert_eq!([3999, 4000].map(|ms| session.gives_up_after(Duration::from_millis(ms))), [false, true]);
     }
 
     #[test]

@@ -31,6 +31,26 @@ pub(super) fn connections_question(_: &SystemSettings) -> Box<dyn SystemSession>
     })
 }
 
+pub(super) fn data_question(_: &SystemSettings) -> Box<dyn SystemSession> {
+    question("mntr", |text| {
+        let number = |name| value(text, name)?.parse::<u64>().ok();
+        snapshot_of(number("zk_znode_count\t")?, number("zk_approximate_data_size\t")?)
+    })
+}
+
+/// Guesses the size of the data from the number of nodes, for a member that does not respond to `mntr`.
+pub(super) fn nodes_question(_: &SystemSettings) -> Box<dyn SystemSession> {
+    question("srvr", |text| {
+        let nodes: u64 = value(text, "Node count: ")?.parse().ok()?;
+        snapshot_of(nodes, nodes.checked_mul(GUESSED_DATA_BYTES)?)
+    })
+}
+
+fn snapshot_of(nodes: u64, data_bytes: u64) -> Option<SystemReply> {
+    let snapshot_bytes = nodes.checked_mul(SNAPSHOT_NODE_BYTES)?.checked_add(data_bytes);
+    Some(SystemReply::Status(MemberStatus { snapshot_bytes, ..MemberStatus::default() }))
+}
+
 fn question(word: &'static str, reply_in: fn(&str) -> Option<SystemReply>) -> Box<dyn SystemSession> {
     Box::new(StatusQuestion { word, reply_in, id: None, is_used: false })
 }
@@ -83,6 +103,10 @@ fn value<'a>(text: &'a str, name: &str) -> Option<&'a str> {
     text.split_inclusive('\n').find_map(|line| line.strip_prefix(name)?.strip_suffix('\n'))
 }
 
+/// The bytes of a node in a snapshot, besides its path and its value.
+pub(super) const SNAPSHOT_NODE_BYTES: u64 = 80;
+/// The path and the value of a node whose size is unknown.
+const GUESSED_DATA_BYTES: u64 = 1 << 10;
 const MAX_BYTES: usize = 64 << 10;
 
 #[cfg(test)]
