@@ -89,6 +89,14 @@ fn an_slo_judges_a_wait_that_is_usual_for_its_cluster() {
     assert_eq!(whole(&desk.run(&["report", "--json"]).out)["partial"], false);
 }
 
+#[test]
+fn a_checked_drill_without_a_fault_has_lost_no_write() {
+    let endpoints = format!("etcd.endpoints={}", mock_etcd::start(Flaw::None));
+    let desk = Desk::new(CONFIG);
+    let line = Drill::start(&desk, &["--slo", "lost<=0"], &[&endpoints, "until_answered=5"]).result(0);
+    assert_eq!(line["system"]["check"]["lost_writes"], 0);
+}
+
 /// Returns the bytes in the files of a folder, without the zeros for which a log has reserved room.
 fn written_bytes(folder: &Path) -> usize {
     let files = fs::read_dir(folder).expect("a folder").map(|entry| fs::read(entry.expect("a file").path()));

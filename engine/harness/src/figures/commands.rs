@@ -206,7 +206,8 @@ const FAULTS: &[Figure] = &[
         .rank(10),
     less("unknown", "/faults/*/unknown", Number, "commands whose outcome was unknown after a fault").rank(7),
     less("resent", "/faults/*/resent", Number, "commands that were sent again after a fault").rank(8),
-    less("lost", "/faults/*/lost", Number, "acknowledged writes that were lost").rank(1).summed().only_with("--check"),
+    less("lost", "/faults/*/lost", Number, "acknowledged writes that were lost").rank(1).summed().only_with("--check")
+        .also_limited(&["/system/check/lost_writes"]),
 ];
 
 #[rustfmt::skip]

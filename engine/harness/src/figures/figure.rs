@@ -341,10 +341,13 @@ impl Figure {
     /// Returns the value that a limit is held against.
     #[doc(hidden)]
     pub fn limited_value(self, line: &Json) -> Option<f64> {
-        // A running cluster whose timeline shows no fault had no outage of one.
-        let is_spared = !self.also_limited.is_empty() && line["timeline"].is_object() && line["faults"][0].is_null();
-        let value = self.rank_value(line).or(is_spared.then_some(0.0))?;
-        Some(self.also_limited.iter().filter_map(|place| self.at(line, place)).fold(value, |a, b| self.worse(a, b)))
+        let further = self.also_limited.iter().filter_map(|place| self.at(line, place)).reduce(|a, b| self.worse(a, b));
+        // A running cluster whose timeline shows no fault has only the further values. Older lines lack a downtime of zero.
+        if line["timeline"].is_object() && line["faults"][0].is_null() && self.is_of_faults() {
+            return further.or((self.name == "no-service").then_some(0.0));
+        }
+        let value = self.rank_value(line)?;
+        Some(further.map_or(value, |further| self.worse(value, further)))
     }
 
     /// Returns the value for comparisons after one fault of a line.
