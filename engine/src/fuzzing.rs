@@ -2,7 +2,7 @@
 
 use crate::analysis::history::imported;
 use crate::run::external::{objects, printed};
-pub use quorumbench_harness::fuzzing::{feed, is_trace, sessions};
+pub use quorumbench_harness::fuzzing::{described_session, feed, is_trace, sessions};
 
 /// Returns whether the text is an output of a program that `measure` takes.
 pub fn is_printed(text: &str) -> bool {

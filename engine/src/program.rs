@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use quorumbench_harness::registry::{self, Card, OwnSetting, SettingForm, SystemCard};
 use quorumbench_harness::sim::CheckedProtocol;
-use quorumbench_harness::spec::{is_top_level, kind_of};
+use quorumbench_harness::spec::kind_of;
 use quorumbench_harness::systems::System;
 use quorumbench_harness::text::console::{exit, fail};
 use quorumbench_harness::text::program;
@@ -86,31 +86,16 @@ impl Program {
     }
 
     fn with(mut self, card: &Card) -> Self {
-        let checked = self.check_name(card.name);
+        let others: Vec<&Card> = registry::known().into_iter().chain(&self.cards).collect();
+        let checked = registry::check_protocol_name(card.name, &others);
         self.mistake = self.mistake.or(checked.err().map(|why| format!("the protocol's name {:?} {why}", card.name)));
         self.cards.push(*card);
         self
     }
 
-    fn check_name(&self, name: &str) -> Result<(), String> {
-        check_form(name)?;
-        // Configs may leave these characters out.
-        let folded = |name: &str| name.replace(['-', '_'], "");
-        let mut taken = registry::built_in().map(|card| card.name).chain(self.cards.iter().map(|card| card.name));
-        if let Some(other) = taken.find(|other| folded(other) == folded(name)) {
-            return Err(format!("is taken by the protocol {other}: each protocol needs a name of its own"));
-        }
-        if is_top_level(name) {
-            return Err(
-                "is taken by a key or table of configs: a protocol's settings are in a table of its name".into()
-            );
-        }
-        Ok(())
-    }
-
     fn add_setting(&mut self, setting: OwnSetting) -> Result<(), String> {
         let card = self.cards.last_mut().ok_or("belongs to no protocol: call `protocol` before `setting`")?;
-        check_form(setting.name)?;
+        registry::check_name(setting.name)?;
         if card.settings.iter().any(|each| each.name == setting.name) {
             return Err(format!("is taken: {} has declared it already", card.name));
         }
@@ -124,17 +109,6 @@ impl Program {
         Ok(())
     }
 }
-
-/// Requires a name that is a key in TOML, and needs no quotes in a shell.
-fn check_form(name: &str) -> Result<(), String> {
-    let is_allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || "-_".contains(c);
-    if name.len() <= MAX_NAME && name.starts_with(|c: char| c.is_ascii_lowercase()) && name.chars().all(is_allowed) {
-        return Ok(());
-    }
-    Err(format!("must begin with a small letter, and have at most {MAX_NAME} small letters, digits, `-` and `_`"))
-}
-
-const MAX_NAME: usize = 32;
 
 #[cfg(test)]
 #[expect(clippy::disallowed_types, reason = "a program adds some protocol")]

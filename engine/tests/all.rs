@@ -12,6 +12,7 @@ mod computed;
 mod consumers;
 mod core_threads;
 mod deployed;
+mod described;
 mod doctor;
 mod drills;
 mod durable;

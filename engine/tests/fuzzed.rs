@@ -3,6 +3,8 @@
 
 use quorumbench_protocols::Prng;
 
+#[path = "../../fuzz/src/described.rs"]
+mod described;
 #[path = "../../fuzz/src/frames.rs"]
 mod frames;
 #[path = "../../fuzz/src/inputs.rs"]
@@ -34,6 +36,13 @@ fn no_reply_stops_a_session() {
     let mut prng = Prng::new(2);
     let replies: usize = (0..2048_u32).map(|round| replies::receive(&bytes(&mut prng, round as u8, 60))).sum();
     assert!(replies > 20, "{replies}");
+}
+
+#[test]
+fn no_reply_stops_the_session_of_a_described_system() {
+    let mut prng = Prng::new(4);
+    let replies: usize = (0..2048_u32).map(|round| described::receive(&bytes(&mut prng, round as u8, 60))).sum();
+    assert!(replies > 200, "{replies}");
 }
 
 #[test]

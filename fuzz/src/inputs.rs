@@ -5,7 +5,7 @@ use std::fs;
 use std::path::Path;
 
 use bytes::BytesMut;
-use quorumbench::fuzzing::{is_history, is_printed, is_slot, is_trace};
+use quorumbench::fuzzing::{described_session, is_history, is_printed, is_slot, is_trace};
 use quorumbench::host::doctor::{Counts, examine};
 use quorumbench::host::{Root, Tuning};
 use quorumbench::machine::{Kv, Machine};
@@ -45,6 +45,7 @@ pub const PARSERS: &[Parser] = &[
     ("cpu  100 0 100 800 0 0 0 0 0 0\nctxt 5000\nsome avg10=0.10 total=1\nMemTotal: 16 kB\n", is_host),
     ("Tcp: OutSegs RetransSegs\nTcp: 1000 5\n  30: 1 0 eth0-rx-0\nMax open files  64  64  files\n", is_host),
     ("0-1,4", is_host),
+    (DESCRIPTION, |bytes| described_session(&text(bytes)).is_some()),
     ("", |mut bytes| Sessions::decode(&mut bytes).is_some()),
     // The head of a bundle of two batches.
     ("", |bytes| is_slot(&[&[0xff; 4][..], &2_u32.to_le_bytes(), &[0xff; 8], &[0; 8], bytes].concat())),
@@ -124,6 +125,19 @@ cluster = { transport = 'sim', machine = 'kv', replicas = [3, 5] }
 load.rate = 1_000
 question.figures = ['p99']
 faults = [{ at = '1s', kind = 'pause', target = 'leader', for = '1s' }]
+";
+const DESCRIPTION: &str = "name='a'
+start=['a','{client}{l}','{durability}']
+lists.l={item='{s}{peer}'}
+settings.s=1
+files.a.b='{{c}}'
+[http]
+put='PUT /{key} {value}'
+get='GET /{key}'
+status='GET /'
+leads='{id}'
+term='{n}'
+headers.a='b'
 ";
 const HOST_FILES: &str = "/proc/cmdline /proc/cpuinfo /proc/interrupts /proc/meminfo /proc/net/snmp /proc/net/softnet_stat
     /proc/pressure/cpu /proc/self/cgroup /proc/self/limits /proc/self/mountinfo /proc/stat /proc/sys/net/ipv4/tcp_rmem

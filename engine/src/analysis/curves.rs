@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorumbench_harness::figures::Figure;
+use quorumbench_harness::results::doubts::troubles;
 use quorumbench_harness::results::{Coordinates, PointResult, Resource, Shortfall, setting_of};
 use quorumbench_harness::sorting::SharedSort;
 use serde_json::Value as Json;
@@ -142,7 +143,10 @@ impl<'a> Curve<'a> {
     /// Says why the top is only a lower bound, with the remedy; `None` if it is that of the cluster on its machines.
     pub(super) fn why_at_least(&self) -> Option<&'static str> {
         match self.limit() {
-            Some(Shortfall::Cluster) => None,
+            Some(Shortfall::Cluster) => {
+                let result = &self.lightest().results[0];
+                troubles().filter(|trouble| result.is_warned(trouble.code)).find_map(|trouble| trouble.understates)
+            }
             Some(Shortfall::Generator) => Some("the load generator was the bottleneck; add load.clients or hosts"),
             Some(Shortfall::InFlightLimit) => Some("load.in_flight_limit was the bottleneck; raise it"),
             Some(Shortfall::Emulation) => Some("the emulated links were the bottleneck; try network.mover \"netem\""),

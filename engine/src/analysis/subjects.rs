@@ -8,7 +8,7 @@ use quorumbench_harness::sorting::{InsertAll, SharedSort};
 use quorumbench_harness::spec::Placement;
 use quorumbench_harness::spec::value::AUTO;
 use quorumbench_harness::text::terminal::visible;
-use quorumbench_harness::text::{joined, json_text, shortened};
+use quorumbench_harness::text::{joined, json_text, percent_text, shortened};
 use serde_json::Value as Json;
 
 use super::lists::{distinct, grouped};
@@ -42,7 +42,11 @@ impl<'a> Subject<'a> {
 
     /// Returns words such as `3 members of etcd 3.5.30, started here.`
     fn sentence(&self) -> String {
-        let system = format!("{} {}", self.name, self.versions().as_deref().unwrap_or("(version unknown)"));
+        let system = match self.versions() {
+            Some(versions) => format!("{} {versions}", self.name),
+            None if self.description().is_some() => self.name.to_owned(),
+            None => format!("{} (version unknown)", self.name),
+        };
         let endpoints = listed_in(&self.lines, "endpoints");
         if !endpoints.is_empty() {
             return format!("The running cluster of {system} at {}.", shortened(&endpoints.join(", ")));
@@ -59,7 +63,33 @@ impl<'a> Subject<'a> {
             Json::Array(_) => format!(" with the arguments in {}", self.axis(ARGS)),
             _ => String::new(),
         };
-        format!("{} {members} of {system}, started {place}{arguments}.", joined(&sizes, "or"))
+        format!(
+            "{} {members} of {system}, started {place}{arguments}.{}{}",
+            joined(&sizes, "or"),
+            self.own_settings_sentence(),
+            self.driver_sentence()
+        )
+    }
+
+    /// Names the settings that a described system does not take from the config; empty without any.
+    fn own_settings_sentence(&self) -> String {
+        let own = &self.lines[0]["described"]["own_settings"];
+        let durability = own["durability"].as_str().map(|durability| format!("the durability {durability}"));
+        let timeout = own.get("election_timeout").map(|_| "an election timeout of its own".to_owned());
+        let parts: Vec<String> = durability.into_iter().chain(timeout).collect();
+        if parts.is_empty() { String::new() } else { format!(" It has {}.", joined(&parts, "and")) }
+    }
+
+    /// Returns the CPU time of the driver at the point where it was busiest; empty without a driver.
+    fn driver_sentence(&self) -> String {
+        let cores = |line: &&Json| Some(line["described"]["driver_cpu_ns"].as_f64()? / line["window_ns"].as_f64()?);
+        let most = self.lines.iter().filter_map(cores).reduce(f64::max);
+        most.map(|cores| format!(" Its driver used up to {} of a core.", percent_text(cores))).unwrap_or_default()
+    }
+
+    /// Returns the text of its description; `None` unless `--system` has added it.
+    pub(super) fn description(&self) -> Option<&'a str> {
+        self.run.manifest["protocols"][self.name]["description"]["text"].as_str()
     }
 
     fn axis(&self, key: &str) -> String {

@@ -12,6 +12,8 @@ use quorumbench_harness::text::console::{CommandError, print};
 use quorumbench_harness::text::program;
 use quorumbench_harness::text::terminal::{width, wrap};
 
+use crate::run::systems::SystemArgs;
+
 /// Lists the bundled configs, protocols, keys, metrics and warnings.
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
@@ -23,6 +25,8 @@ pub(super) struct ListArgs {
     /// Prints `keys`, `metrics` or `warnings` as a page, with all details
     #[arg(long, requires = "config")]
     markdown: bool,
+    #[command(flatten)]
+    systems: SystemArgs,
 }
 
 const EXAMPLES: &str = "\
@@ -39,7 +43,8 @@ Examples:
 Change it, and `quorumbench run mine.toml`.";
 
 impl ListArgs {
-    pub(super) fn execute(&self) -> Result<u8, CommandError> {
+    pub(super) fn execute(mut self) -> Result<u8, CommandError> {
+        self.systems.register()?;
         let Some(path) = &self.config else { return Ok(print_list(&bundled::overview())) };
         let is_file =
             path.extension().is_some_and(|extension| extension == "toml") || BundledConfig::named(path).is_some();

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::{Instant, SystemTime};
 
-use clap::Args;
+use clap::{ArgGroup, Args};
 use quorumbench_harness::figures::Needs;
 use quorumbench_harness::host::doctor::Watch;
 use quorumbench_harness::remote::pass_to_children;
@@ -22,6 +22,7 @@ use super::hosts::{HostsArgs, settle_tcp};
 use super::output::{draw, places_text, show};
 use super::plan::{details, summary};
 use super::sweep::{LOGS, Sweep, with_logs};
+use super::systems::SystemArgs;
 use super::{Experiment, Finished, StoppedRun, notes, rates};
 use crate::analysis::compare::cli::{FailOn, gate, metric, percent};
 use crate::analysis::compare::judgement::Request;
@@ -35,10 +36,11 @@ use crate::progress::{self, Progress};
 
 /// Runs experiments: progress while they run, a table at the end, results on disk.
 #[derive(Debug, Args)]
-#[command(after_help = RUN_EXAMPLES)]
+#[command(after_help = RUN_EXAMPLES, group = ArgGroup::new(BASE).multiple(true))]
 #[expect(clippy::struct_excessive_bools, reason = "flags are what a command line has")]
 pub(crate) struct RunArgs {
-    /// Experiments: TOML files, or names of bundled ones, as `quorumbench list` shows them [default: curves]
+    /// Experiments: TOML files, or names of bundled ones, as `quorumbench list` shows them [default: curves, or system-curve
+    /// with --system]
     #[arg(value_name = "CONFIG")]
     configs: Vec<PathBuf>,
     /// Creates the run's folder inside this one
@@ -47,7 +49,7 @@ pub(crate) struct RunArgs {
     /// Resumes a run that ended early, from its folder: measures the points that are missing or had failed, with its
     /// stored config
     #[arg(long, value_name = "DIR", conflicts_with_all = ["configs", "out", "overrides", "points", "dry_run", "check",
-        "interleave"])]
+        BASE])]
     resume: Option<PathBuf>,
     /// Resumes a run even if machine, kernel or build have changed. Not needed for simulated runs
     #[arg(long, requires = "resume")]
@@ -59,6 +61,8 @@ pub(crate) struct RunArgs {
     /// May be given several times
     #[arg(long = "point", value_name = "NUMBER")]
     points: Vec<usize>,
+    #[command(flatten)]
+    systems: SystemArgs,
     #[command(flatten)]
     hosts: HostsArgs,
     /// Says what would be run, for how long and where, and runs nothing
@@ -78,34 +82,38 @@ pub(crate) struct RunArgs {
     #[arg(long)]
     check: bool,
     /// Measures a running cluster until Ctrl-C, and for at most 24 hours; the exit code is that of a finished run
-    #[arg(long, conflicts_with_all = ["resume", "interleave"])]
+    #[arg(long, conflicts_with_all = ["resume", BASE])]
     until_stopped: bool,
     /// An SLO, such as 'p99<5ms,downtime<2s': exit code 4 if any repetition of any point misses it.
     /// With the rate `auto`, finds the highest rate at which each curve meets it, and fails only if a curve has none
     /// [default: the config's `question.slo`]
-    #[arg(long, value_name = "SLO", value_parser = Limits::parse, conflicts_with = "interleave")]
+    #[arg(long, value_name = "SLO", value_parser = Limits::parse, conflicts_with = BASE)]
     slo: Option<Limits>,
     /// Measures this build and another one in turn, and compares: exit code 3 if this one is worse. Taking turns
     /// cancels out drift in the machine's speed
-    #[arg(long, value_name = "BASE_BINARY", conflicts_with_all = ["dry_run", "json", "check"])]
+    #[arg(long, value_name = "BASE_BINARY", conflicts_with_all = ["dry_run", "json", "check"], group = BASE)]
     interleave: Option<PathBuf>,
+    /// Measures the system of --system in turn with another build of it, which this file describes, and compares as
+    /// --interleave does
+    #[arg(long, value_name = "FILE", requires = "system", conflicts_with_all = ["dry_run", "json", "check"], group = BASE)]
+    base_system: Option<PathBuf>,
     /// A metric that --interleave compares, or else that the answer gives; may be given several times. `instructions` are
     /// counted if they are named
     #[arg(long = "metric", value_name = "METRIC", value_parser = metric, conflicts_with = "resume")]
     compared: Vec<Metric>,
     /// Tolerated change with --interleave: a smaller one counts as neither better nor worse [default: 5%, and 1% for
     /// instructions]
-    #[arg(long, value_name = "PERCENT", value_parser = percent, requires = "interleave")]
+    #[arg(long, value_name = "PERCENT", value_parser = percent, requires = BASE)]
     threshold: Option<f64>,
     /// Which result of --interleave fails: `inconclusive` also fails, with exit code 6, if anything could not be decided
-    #[arg(long, value_name = "RESULT", default_value = "worse", requires = "interleave")]
+    #[arg(long, value_name = "RESULT", default_value = "worse", requires = BASE)]
     fail_on: FailOn,
     /// Serves the current point's metrics to Prometheus at `/metrics` of ADDR; a port alone listens on localhost
-    #[arg(long, value_name = "ADDR", value_parser = metrics::address, conflicts_with_all = ["dry_run", "interleave"])]
+    #[arg(long, value_name = "ADDR", value_parser = metrics::address, conflicts_with_all = ["dry_run", BASE])]
     metrics: Option<SocketAddr>,
     /// Shows the run on the whole screen: the latency-throughput curve as it grows. `q` stops it
     #[cfg(feature = "tui")]
-    #[arg(long, conflicts_with_all = ["dry_run", "interleave", "quiet"])]
+    #[arg(long, conflicts_with_all = ["dry_run", BASE, "quiet"])]
     tui: bool,
 }
 
@@ -126,17 +134,27 @@ Examples:
   quorumbench run peak --interleave ./quorumbench-of-main --metric instructions
   quorumbench run --resume results/20261120T101500Z-peak
   quorumbench run peak --hosts n1,n2,n3,n4
+  quorumbench run system-failover --system kv.toml --check
+  quorumbench run --system kv.toml --base-system ../base/kv.toml
 
 Ctrl-C stops a run and keeps what was finished. A point that cannot be measured is named at the end, with exit code 1; the
 others are measured. --resume goes on in either case, and after a crash or a reboot.";
 
 /// Config that runs if none is named.
 const DEFAULT_CONFIG: &str = "curves";
+const DEFAULT_SYSTEM_CONFIG: &str = "system-curve";
+const DEFAULT_GATE_CONFIG: &str = "system-gate";
+/// The group of the options that name a base to interleave with.
+const BASE: &str = "base";
+/// The running program, even if its file has been replaced meanwhile.
+const THIS_PROGRAM: &str = "/proc/self/exe";
 
 impl RunArgs {
     pub(crate) fn execute(mut self) -> Result<u8, CommandError> {
+        self.systems.register()?;
+        let base_systems = self.systems.with_base(self.base_system.as_deref())?;
         if self.configs.is_empty() && self.resume.is_none() {
-            self.configs.push(DEFAULT_CONFIG.into());
+            self.configs.push(self.default_config().into());
         }
         // All configs are read before the first is run: a typo in the last must not cost an hour.
         let mut specs = self.specs().map_err(CommandError::usage)?;
@@ -157,11 +175,10 @@ impl RunArgs {
             return Err(CommandError::usage(conflict));
         }
         specs.iter().try_for_each(|spec| sim::try_out(&spec.points())).map_err(CommandError::usage)?;
-        // This path is the running program, even if its file has been replaced meanwhile.
-        cluster::set_program("/proc/self/exe");
+        cluster::set_program(THIS_PROGRAM);
         // Until all hosts are connected, Ctrl-C ends this process at once, and so the connections. Interleaved builds are programs
         // of their own, and connect themselves.
-        let connects = self.interleave.is_none() && self.resume.is_none();
+        let connects = self.base().is_none() && self.resume.is_none();
         let _hosts = if connects { self.hosts.connect(&specs, None, self.quiet)? } else { None };
         settle_tcp(&mut specs);
         let interrupted = stop_on_signals()?;
@@ -179,12 +196,14 @@ impl RunArgs {
         let rank = |code: u8| if code == exit::INCONCLUSIVE { 1 } else { code };
         let mut worst = 0;
         for (spec, config) in specs.iter().zip(&self.configs) {
-            let (code, goes_on) = if let Some(base) = &self.interleave {
-                let code = self.run_in_turn(base, spec, config, &interrupted).unwrap_or_else(CommandError::report);
+            let (code, goes_on) = if let Some(base) = self.base() {
+                let code = self
+                    .run_in_turn((base, &base_systems), spec, config, &interrupted)
+                    .unwrap_or_else(CommandError::report);
                 (code, ![exit::FAILED, exit::USAGE].contains(&code))
             } else {
                 let experiment = Experiment { spec, config, out: &self.out, command_line: typed(), check: self.check };
-                let open = |progress: &mut Progress<'_>| Ok(super::begin(&experiment, progress)?);
+                let open = |progress: &mut Progress<'_>| Ok(super::begin(&experiment, &interrupted, progress)?);
                 let slo = self.slo(spec).map_err(CommandError::usage)?;
                 let finished = self.with_progress(slo.as_ref(), metrics.as_ref(), &interrupted, &open)?;
                 (show(&finished, spec, slo.as_ref(), self.json)?, !finished.ended_early())
@@ -195,6 +214,24 @@ impl RunArgs {
             worst = std::cmp::max_by_key(worst, code, |&code| rank(code));
         }
         Ok(worst)
+    }
+
+    fn default_config(&self) -> &'static str {
+        match () {
+            () if self.base_system.is_some() => DEFAULT_GATE_CONFIG,
+            () if !self.systems.paths().is_empty() => DEFAULT_SYSTEM_CONFIG,
+            () => DEFAULT_CONFIG,
+        }
+    }
+
+    /// Returns the program that measures the base; `None` unless the run is interleaved.
+    fn base(&self) -> Option<&Path> {
+        self.interleave.as_deref().or(self.base_system.as_ref().map(|_| Path::new(THIS_PROGRAM)))
+    }
+
+    /// Returns the overrides of a config, with those that the options imply.
+    fn overrides_of(&self, config: &Path) -> Vec<String> {
+        self.systems.and(config, self.hosts.and(&self.overrides))
     }
 
     /// Reads the configs, keeps the points that are to run, and prints each note about them once.
@@ -218,11 +255,14 @@ impl RunArgs {
                      axis one value with --set, or choose a point with --point"
                 ));
             }
-            if self.slo(&spec)?.is_some() && self.interleave.is_some() {
+            if self.slo(&spec)?.is_some() && self.base().is_some() {
                 lines.insert("`question.slo` has no effect with --interleave, which compares two builds".into());
             }
             lines.extend(notes(&spec).into_iter().chain(bundled::note(config)).chain(left_out));
             specs.push(spec);
+        }
+        if self.resume.is_none() {
+            self.systems.check_used(&specs)?;
         }
         lines.iter().for_each(|line| note(&format!("note: {line}")));
         Ok(specs)
@@ -230,8 +270,8 @@ impl RunArgs {
 
     /// Reads a config with its overrides, and with those that the figures of `--metric` and `--slo` need.
     fn load(&self, config: &Path) -> Result<Spec, Box<dyn std::error::Error>> {
-        let mut overrides = self.hosts.and(&self.overrides);
-        if self.interleave.is_none() && !self.compared.is_empty() {
+        let mut overrides = self.overrides_of(config);
+        if self.base().is_none() && !self.compared.is_empty() {
             let names: Vec<&str> = self.compared.iter().map(|figure| figure.name).collect();
             overrides.push(format!("question.figures={names:?}"));
         }
@@ -267,7 +307,7 @@ impl RunArgs {
 
     /// Returns true if `--interleave` compares only counts, for which one repetition is enough.
     fn compares_only_counts(&self) -> bool {
-        self.interleave.is_some() && !self.compared.is_empty() && self.compared.iter().all(|metric| metric.is_counted())
+        self.base().is_some() && !self.compared.is_empty() && self.compared.iter().all(|metric| metric.is_counted())
     }
 
     /// Reduces a config to the points that `--point` names.
@@ -281,25 +321,30 @@ impl RunArgs {
     }
 
     /// Names a flag that does not suit the configs.
-    fn conflict(&self, specs: &[Spec]) -> Option<&'static str> {
+    fn conflict(&self, specs: &[Spec]) -> Option<String> {
         let has_no_check = |point: &Point| {
             point.cluster.protocol.merges()
                 && !point.cluster.protocol.is_coordinated()
                 && point.cluster.machine != MachineName::Text
         };
         let only_merges = |spec: &Spec| spec.points().iter().all(has_no_check);
-        let has_short_values =
-            |point: &Point| point.payloads().smallest() < point.cluster.protocol.card().min_checked_value_bytes;
+        let lacking_bytes = |point: Point| {
+            Some(point.cluster.protocol.card().min_checked_value_bytes).filter(|&min| point.payloads().smallest() < min)
+        };
         if self.check && specs.iter().flat_map(Spec::points).any(|point| !point.cluster.protocol.orders()) {
             Some(
-                "--check verifies responses to commands, and gossip and replicas that reconcile have none: leave it out",
+                "--check verifies responses to commands, and gossip and replicas that reconcile have none: leave it out".into(),
             )
         } else if self.check && specs.iter().any(only_merges) {
-            Some("replicas that merge are not linearizable: leave --check out")
-        } else if self.check && specs.iter().flat_map(Spec::points).any(|point| has_short_values(&point)) {
-            Some("--check tells the writes to a system apart by their values: set `load.payload` to at least 8B")
+            Some("replicas that merge are not linearizable: leave --check out".into())
+        } else if self.check
+            && let Some(min) = specs.iter().flat_map(Spec::points).filter_map(lacking_bytes).max()
+        {
+            Some(format!(
+                "--check tells the writes to a system apart by their values: set `load.payload` to at least {min}B"
+            ))
         } else {
-            (self.json && specs.len() > 1).then_some("--json prints one document: give it one CONFIG")
+            (self.json && specs.len() > 1).then(|| "--json prints one document: give it one CONFIG".into())
         }
     }
 
@@ -351,15 +396,15 @@ impl RunArgs {
     /// Interleaves this build with the base, one repetition of each at a time, and compares them. Returns the exit code.
     fn run_in_turn(
         &self,
-        base: &Path,
+        (base, base_systems): (&Path, &[PathBuf]),
         spec: &Spec,
         config: &Path,
         interrupted: &AtomicBool,
     ) -> Result<u8, CommandError> {
         let (run, started) = (spec.run(), Instant::now());
-        let programs = [base, Path::new("/proc/self/exe")];
+        let programs = [base, Path::new(THIS_PROGRAM)];
         self.hosts.list().into_iter().for_each(pass_to_children);
-        let mut overrides = self.hosts.and(&self.overrides);
+        let mut overrides = self.overrides_of(config);
         if spec.slo().is_some() {
             overrides.push("question.slo=[]".into());
         }
@@ -405,7 +450,15 @@ impl RunArgs {
         let request = Request { metrics: self.compared.clone(), threshold: self.threshold, ..Request::default() };
         let precisions = &|base: &_, new: &_| request.precisions(base, new);
         let until = spec.stopping_rule().map(|rule| UntilKnown { rule, precisions, began: started });
-        let sides = interleave_rates(&plan, scouted.is_some(), until, &out, interrupted, progress);
+        let sides = interleave_rates(
+            &plan,
+            &[base_systems.to_vec(), self.systems.paths()],
+            scouted.is_some(),
+            until,
+            &out,
+            interrupted,
+            progress,
+        );
         let sides = sides.map_err(|error| CommandError {
             message: format!("{error}\nthe finished points are in {}", out.display()),
             code: match error {

@@ -1,8 +1,11 @@
 //! The description of protocols from elsewhere in a manifest.
 
-use quorumbench_harness::spec::{Point, ProtocolName};
+use quorumbench_harness::spec::{DescriptionFile, Point, ProtocolName};
 use quorumbench_harness::text::program;
+use serde::Deserialize;
 use serde_json::{Value as Json, json};
+
+use super::systems::mismatch;
 
 /// Adds the protocols from elsewhere that these points run to a manifest.
 pub(super) fn add_guests(manifest: &mut Json, points: &[Point]) {
@@ -20,8 +23,14 @@ pub(super) fn other_versions(manifest: &Json) -> Vec<String> {
     versions(manifest).filter_map(other).collect()
 }
 
-/// Names the program that has a protocol of a manifest, if this one lacks it.
+/// Names the program or the description that has a protocol of a manifest, if this one lacks it.
 pub(super) fn foreign(manifest: &Json) -> Option<String> {
+    let protocols = manifest["protocols"].as_object().into_iter().flatten();
+    let mut described =
+        protocols.filter_map(|(name, about)| Some((name, DescriptionFile::deserialize(&about["description"]).ok()?)));
+    if let Some(why) = described.find_map(|(name, stored)| mismatch(name, &stored)) {
+        return Some(why);
+    }
     let (name, version) = versions(manifest).find(|(name, _)| ProtocolName::named(name).is_none())?;
     Some(format!("its protocol {name} is part of {version}; resume it with that program"))
 }
@@ -33,6 +42,9 @@ fn versions(manifest: &Json) -> impl Iterator<Item = (&str, &str)> {
 }
 
 fn version_of(protocol: ProtocolName) -> Option<String> {
+    if protocol.description_file().is_some() {
+        return None;
+    }
     let of_program = program::guest().map(|(name, version)| format!("{name} {version}"));
     protocol.card().version.map(str::to_owned).or(of_program)
 }
@@ -40,10 +52,14 @@ fn version_of(protocol: ProtocolName) -> Option<String> {
 /// Describes a protocol from elsewhere, so that a build without it can report the run.
 fn described_guest(protocol: ProtocolName) -> Json {
     let card = protocol.card();
-    json!({
+    let mut about = json!({
         "purpose": card.purpose,
         "version": version_of(protocol),
         "differences": card.differences,
         "features": card.features.iter().map(|feature| feature.name()).collect::<Vec<_>>(),
-    })
+    });
+    if let Some(file) = protocol.description_file() {
+        about["description"] = json!(file);
+    }
+    about
 }

@@ -34,12 +34,14 @@ pub(crate) mod search;
 mod settings;
 mod stalls;
 mod sweep;
+pub(crate) mod systems;
 
 #[doc(hidden)]
 pub use crate::progress::NoObserver as Silence;
 pub use crate::progress::{NoObserver, Observer};
 pub(crate) use notes::{notes, search_notes};
 use order::{RunOrder, SHARED_SEEDS};
+pub(crate) use plan::commands_text;
 pub use quorumbench_harness::results::store::ResumeError;
 pub use quorumbench_harness::runner::finished::{FailedPoint, Finished, RunError};
 pub use quorumbench_harness::runner::job::Experiment;
@@ -70,13 +72,17 @@ pub(crate) fn run_to_prove(
     interrupted: &AtomicBool,
     observer: &mut dyn Observer,
 ) -> Result<Finished, RunError> {
-    let mut sweep = Sweep { to_prove, ..begin(experiment, observer)? };
+    let mut sweep = Sweep { to_prove, ..begin(experiment, interrupted, observer)? };
     sweep.scout(interrupted, &mut |_, _| ());
     Ok(sweep.run(None, interrupted, observer))
 }
 
 /// Creates the folder of a run.
-fn begin<'a>(experiment: &'a Experiment<'a>, observer: &mut dyn Observer) -> Result<Sweep<'a>, RunError> {
+fn begin<'a>(
+    experiment: &'a Experiment<'a>,
+    interrupted: &AtomicBool,
+    observer: &mut dyn Observer,
+) -> Result<Sweep<'a>, RunError> {
     let spec = experiment.spec;
     let points = spec.points();
     for &mover in Mover::ALL {
@@ -91,6 +97,7 @@ fn begin<'a>(experiment: &'a Experiment<'a>, observer: &mut dyn Observer) -> Res
     }
     check_counter(&points).map_err(|source| RunError::Drive { label: String::new(), source })?;
     hosts_of(&points).iter().for_each(|hosts| hosts.assign(&points));
+    systems::run_trials(&points, experiment.out, interrupted)?;
     let watch = watch(&points, experiment.out);
     let manifest = manifest(experiment, &points, &watch);
     let plan = RunOrder::of(spec, &manifest).plan(0..spec.run().repetitions);

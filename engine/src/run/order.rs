@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
+use quorumbench_harness::cluster;
 use quorumbench_harness::results::scouted::SCOUTED;
 use quorumbench_harness::runner::job::PointRun;
 use quorumbench_harness::runner::references::without_protocol;
@@ -116,5 +117,5 @@ pub(super) fn rounds_in(lines: &[Json]) -> usize {
 
 /// Returns the minimum duration of one repetition of a point.
 pub(super) fn lasts(point: &Point, run: Run) -> Duration {
-    point.estimate().unwrap_or(run.warmup + run.duration)
+    point.estimate().unwrap_or(cluster::start_time(point) + run.warmup + run.duration)
 }

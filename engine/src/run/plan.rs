@@ -7,6 +7,7 @@ use quorumbench_harness::cluster::CpuLayout;
 use quorumbench_harness::host::core_ids;
 use quorumbench_harness::sorting::SharedSort;
 use quorumbench_harness::spec::{Placement, Point, Run, Spec, StoppingRule, duration_text};
+use quorumbench_harness::systems::described;
 use quorumbench_harness::text::terminal::{fill, visible, wrap};
 use quorumbench_harness::text::{joined, share_text};
 use serde_json::{Map, Value as Json};
@@ -35,11 +36,22 @@ pub(super) fn summary(spec: &Spec, on_hosts: &[String], width: usize) -> String 
         names => format!("Settings without effect:\n{}", indented(vec![names.join(", ")])),
     };
     format!(
-        "{}Settings other than the defaults:\n{}{ignored}Nodes:\n{}--verbose numbers the points for --point, and prints every key.\n",
+        "{}Settings other than the defaults:\n{}{ignored}Nodes:\n{}{}--verbose numbers the points for --point, and prints every key.\n",
         heading(spec, width),
         indented(if lines.is_empty() { vec!["none".into()] } else { lines }),
-        indented(places)
+        indented(places),
+        commands_text(spec)
     )
+}
+
+/// Returns the commands that start the described systems. They are not wrapped, so that they can be copied.
+pub(crate) fn commands_text(spec: &Spec) -> String {
+    let mut text = String::new();
+    for (system, lines) in described::commands(&spec.points()) {
+        let _ = writeln!(text, "Commands of {system} at its first point, with other ports in the run:");
+        lines.iter().for_each(|line| _ = writeln!(text, "  {}", visible(line)));
+    }
+    text
 }
 
 /// Returns the list of points with the axes that tell them apart and their places, and the whole config.
@@ -52,7 +64,7 @@ pub(super) fn details(spec: &Spec, on_hosts: &[String], width: usize) -> String 
         let _ = writeln!(text, "{number:3}  {}", object_text(&axes, width));
         let _ = writeln!(text, "{}", wrap(&format!("     {place}"), width, "     "));
     }
-    let _ = writeln!(text, "\n{}", spec.to_toml());
+    let _ = writeln!(text, "{}\n{}", commands_text(spec), spec.to_toml());
     text
 }
 

@@ -12,7 +12,7 @@ use quorumbench_harness::host::fingerprint::differences_to;
 use quorumbench_harness::results::{self, StoreError};
 use quorumbench_harness::sorting::InsertAll;
 use quorumbench_harness::spec::keys::{NODES, TRANSPORT};
-use quorumbench_harness::spec::{Point, Spec, Value, protocols_with_trials};
+use quorumbench_harness::spec::{DescriptionFile, Point, Spec, Value, protocols_with_trials};
 use quorumbench_harness::text::console::{CommandError, exit, note, print, say, stop_on_signals, typed};
 use quorumbench_harness::text::files::MAX_RECORD;
 use quorumbench_harness::text::{program, shortened};
@@ -34,7 +34,8 @@ use crate::analysis::report::Report;
 use crate::analysis::report::cli::{report_in, store};
 use crate::run::cli::check_origin;
 use crate::run::hosts::{HostsArgs, settle_tcp};
-use crate::run::{RunError, described, search_notes};
+use crate::run::systems::{SystemArgs, mismatch};
+use crate::run::{RunError, commands_text, described, search_notes};
 
 /// Version of `tune.json`, and of the output of `tune --json`.
 pub const TUNE_SCHEMA: &str = "quorumbench.tune/1";
@@ -48,8 +49,8 @@ pub(crate) struct TuneArgs {
     /// The experiment: one point, and `tune = ["batch.commands", ...]` for what may change
     #[arg(value_name = "CONFIG", required_unless_present = "resume", conflicts_with = "resume")]
     config: Option<PathBuf>,
-    #[arg(long, value_name = "GOAL", help = goal_help(), value_parser = Aim::parse, required_unless_present = "resume", conflicts_with = "resume")]
-    goal: Option<Aim>,
+    #[arg(long, value_name = "GOAL", help = goal_help(), required_unless_present = "resume", conflicts_with = "resume")]
+    goal: Option<String>,
     #[arg(long, value_name = "SLO", help = SLO_HELP, conflicts_with = "resume")]
     slo: Option<String>,
     /// Precision of the max throughput, and the gain that is too small to matter
@@ -62,6 +63,8 @@ pub(crate) struct TuneArgs {
     /// Overrides a key of the config. May be given several times
     #[arg(long = "set", value_name = "KEY=VALUE", conflicts_with = "resume")]
     overrides: Vec<String>,
+    #[command(flatten)]
+    systems: SystemArgs,
     #[command(flatten)]
     hosts: HostsArgs,
     /// Creates the search's folder inside this one
@@ -136,6 +139,9 @@ struct Request {
     /// Absent in searches of older versions, which knew neither the time nor the bandwidth of gossip.
     #[serde(default)]
     knows_trade_offs: bool,
+    /// The descriptions of `--system`, by the names of their systems.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    systems: BTreeMap<String, DescriptionFile>,
 }
 
 impl Request {
@@ -188,7 +194,8 @@ impl Request {
 type Stop = JournalError<TrialError>;
 
 impl TuneArgs {
-    pub(crate) fn execute(&self) -> Result<u8, CommandError> {
+    pub(crate) fn execute(mut self) -> Result<u8, CommandError> {
+        self.systems.register()?;
         let (mut request, before) = self.request()?;
         let by_size = request.by_size()?;
         let (mut space, mut plan) = by_size.first().map_or(&request, |(_, first)| first).prepare()?;
@@ -205,7 +212,7 @@ impl TuneArgs {
             } else {
                 format!("one such search for each of {} cluster sizes\n", by_size.len())
             };
-            return Ok(print(&(text::plan(&space, &plan) + &each)));
+            return Ok(print(&(text::plan(&space, &plan) + &each + &commands_text(&space.spec))));
         }
         if let Some(folder) = before.as_ref().filter(|folder| folder.is_complete()) {
             return self.show(&request, folder);
@@ -306,14 +313,24 @@ impl TuneArgs {
     /// Returns the request of the command line, or that of the resumed search with its folder.
     fn request(&self) -> Result<(Request, Option<Folder>), CommandError> {
         if let Some(dir) = &self.resume {
-            return resumed(dir).map(|(request, document)| (request, Some(Folder { path: dir.clone(), document })));
+            let (request, document) = resumed(dir)?;
+            if let Some(why) = request.systems.iter().find_map(|(name, stored)| mismatch(name, stored)) {
+                return Err(CommandError::usage(format!("{}: {why}", dir.display())));
+            }
+            return Ok((request, Some(Folder { path: dir.clone(), document })));
         }
-        let (Some(config), Some(aim)) = (&self.config, self.goal) else {
+        let (Some(config), Some(goal)) = (&self.config, &self.goal) else {
             return Err(CommandError::usage("CONFIG and --goal are needed, or --resume DIR"));
         };
+        // A goal may name a setting of a description, so it is parsed only now.
+        let aim = Aim::parse(goal)
+            .map_err(|why| CommandError::usage(format!("invalid value '{goal}' for '--goal <GOAL>': {why}")))?;
         let config_text = bundled::read(config).map_err(CommandError::usage)?.into_owned();
-        let overrides = self.hosts.and(&self.overrides);
+        let overrides = self.systems.and(config, self.hosts.and(&self.overrides));
         let spec = || Spec::parse(&config_text, &config.display().to_string(), &overrides).map_err(CommandError::usage);
+        if !self.systems.paths().is_empty() {
+            self.systems.check_used(&[spec()?]).map_err(CommandError::usage)?;
+        }
         let slo = if self.slo.is_some() { self.slo.clone() } else { spec()?.slo() };
         if slo.is_none() && !matches!(aim, Aim::Metric(_)) {
             return Err(CommandError::usage(format!(
@@ -335,6 +352,7 @@ impl TuneArgs {
             has_auto_window: true,
             counts_last: true,
             knows_trade_offs: true,
+            systems: self.systems.files().into_iter().insert_all(),
         };
         Ok((request, None))
     }
@@ -530,6 +548,8 @@ pub(crate) fn report(dir: &Path) -> Option<Result<Report, CommandError>> {
 
 fn page(dir: &Path) -> Result<Report, CommandError> {
     let (request, document) = resumed(dir)?;
+    // The page needs the keys of a description, and starts none of its commands. This fails if the search has added them already.
+    request.systems.values().for_each(|file| drop(file.register()));
     if let Some(&(nodes, _)) = request.by_size()?.first() {
         let first = Folder { path: dir.to_owned(), document }.of_size(nodes);
         return Err(CommandError::usage(format!(

@@ -21,6 +21,7 @@ use crate::packets::Network;
 use crate::registry;
 use crate::remote::{self, HostsReport};
 use crate::spec::{Placement, Point, ProtocolName, Run};
+use crate::systems::described::CONNECTIONS;
 use crate::text::{program, thousands};
 use footprint::Footprint;
 
@@ -89,8 +90,8 @@ use sharing::{MachineTimes, MachineUse};
 pub use stages::{StageTimes, Stages};
 pub use stalls::{Stall, StallCause};
 use system::SystemCluster;
-pub(crate) use system::{RecordedOperation, SystemReport, WatchEvent, WatcherReport};
-pub use system::{keeper, try_hosts};
+pub(crate) use system::{RecordedOperation, SystemReport, TrialFindings, WatchEvent, WatcherReport};
+pub use system::{keeper, start_time, try_described, try_hosts};
 use threads::Threads;
 pub use utilisation::{NodeRole, NodeUse, NodeUses};
 use virtual_time::World;
@@ -369,6 +370,16 @@ pub(crate) fn feed_replica(point: &Point, frames: &[quorumbench_protocols::Frame
 /// Adds the causes that only a protocol from elsewhere has to a lack of answers.
 fn of_guest(protocol: ProtocolName, error: DriveError) -> DriveError {
     match error {
+        DriveError::NoAnswer { waited }
+            if protocol.card().settings.iter().any(|key| key.name == CONNECTIONS)
+                && protocol.description_file().is_some() =>
+        {
+            DriveError::at(protocol.name())(std::io::Error::other(format!(
+                "its members are up, but did not respond on all connections within {} s; if they have a fixed number of \
+                 threads, set `{protocol}.{CONNECTIONS}` below that",
+                waited.as_secs()
+            )))
+        }
         DriveError::NoAnswer { waited } if protocol.card().system.is_some() => {
             let setting =
                 protocol.card().system.and_then(|card| card.connection_limit).unwrap_or("its connection limit");

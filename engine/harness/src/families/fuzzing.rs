@@ -1,12 +1,15 @@
 //! Entries to private parsers, for the targets in `fuzz/`.
 
+use std::sync::LazyLock;
+
 use quorumbench_protocols::Frame;
 
-use super::editing;
+use super::{described, editing};
 use crate::cluster::feed_replica;
 use crate::registry;
-use crate::spec::Point;
-use crate::systems::{SystemSession, SystemSettings};
+use crate::spec::{DescriptionFile, Point, Spec};
+use crate::systems::described::sample_settings;
+use crate::systems::{System as _, SystemSession, SystemSettings};
 
 /// Gives a replica of the point, or a host of its trials, one frame in each turn.
 pub fn feed(point: &Point, frames: &[Frame]) {
@@ -22,6 +25,17 @@ pub fn sessions(point: &Point) -> Vec<Box<dyn SystemSession>> {
     let settings = SystemSettings::of(point);
     let questions = card.limit_questions.iter().map(|question| question(&settings));
     [card.adapter.session(&settings), card.adapter.status_session(&settings)].into_iter().chain(questions).collect()
+}
+
+/// Returns a session with the first member of a described system; `None` if the description is invalid.
+pub fn described_session(text: &str) -> Option<Box<dyn SystemSession>> {
+    static POINT: LazyLock<Point> =
+        LazyLock::new(|| Spec::parse("name = 'fuzz'", "fuzz.toml", &[]).expect("a config").points().remove(0));
+    let settings = sample_settings(&POINT);
+    let (description, _) =
+        described::parse::parse(&DescriptionFile { path: "fuzz.toml".into(), text: text.into() }).ok()?;
+    description.sample_commands(&POINT);
+    Some(description.session(&settings))
 }
 
 /// Returns whether the bytes are an editing trace.

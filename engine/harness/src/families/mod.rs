@@ -2,6 +2,7 @@
 
 mod chains;
 pub(crate) mod consensus;
+pub(crate) mod described;
 mod editing;
 #[cfg(feature = "fuzzing")]
 pub mod fuzzing;
@@ -30,6 +31,7 @@ pub(crate) const FAMILIES: &[&Family] = &[
     &chains::nakamoto::FAMILY,
     &editing::FAMILY,
     &systems::FAMILY,
+    &described::FAMILY,
 ];
 
 /// The families in the order in which `quorumbench list` names their protocols and configs.
@@ -48,4 +50,5 @@ pub(crate) const LISTED: &[&Family] = &[
     &chains::nakamoto::FAMILY,
     &editing::FAMILY,
     &systems::FAMILY,
+    &described::FAMILY,
 ];

@@ -276,7 +276,10 @@ fn is_change(line: &Json, fault: usize) -> bool {
 fn left_behind(line: &Json, index: usize) -> bool {
     let fault = &line["faults"][index];
     let mut starts = line["faults"].as_array().into_iter().flatten().map(|other| other["at_ns"].as_i64());
-    let has_returned = fault["until_ns"].is_number() && fault["lag_slots"].as_u64() > Some(0);
+    // A system tells no lag, but a member that was down has one.
+    let was_down = ["kill", "restart", "pause", "power-off", "partition"].iter().any(|kind| fault["kind"] == *kind);
+    let had_lag = fault["lag_slots"].as_u64() > Some(0) || was_down && line["described"]["tells_applied"] == true;
+    let has_returned = fault["until_ns"].is_number() && had_lag;
     let is_behind = if is_change(line, index) { fault["kind"] != "remove" } else { has_returned };
     is_behind && starts.all(|start| start <= fault["at_ns"].as_i64())
 }

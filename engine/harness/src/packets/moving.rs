@@ -51,6 +51,7 @@ impl Moving {
         let mut moving = Self { process, outlet, reader: None };
         descriptors::send(&stream, &devices)?;
         let assignment = Assignment { point: Cow::Borrowed(point), seed, epoch_ns: clock.epoch_ns() };
+        moving.outlet.send(&point.cluster.protocol.description_file())?;
         moving.outlet.send(&ToMover::Assignment(Box::new(assignment)))?;
         let mut inlet = Inlet::new(stream);
         moving.reader = Some(spawn_named("reader for the packet forwarder", move || inlet.receive())?);

@@ -18,11 +18,11 @@ use super::{LinkCounts, descriptors};
 use crate::host::thread_cpu_ns;
 use crate::process::channel::{Inlet, Outlet};
 use crate::process::child::{self, ChildError};
-use crate::spec::{Emulation, Point, Wait};
+use crate::spec::{DescriptionFile, Emulation, Point, Wait};
 use crate::text::console::{exit, note};
 use crate::threading::spawn_named;
 
-/// A message to the mover. They follow the devices, in this order.
+/// A message to the mover. They follow the devices and the description of the point's system, in this order.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum ToMover<'a> {
     /// The links between the devices.
@@ -72,6 +72,8 @@ pub fn mover() -> Result<(), ChildError> {
     let devices = descriptors::receive(&stream)?;
     let outlet = Outlet::new(stream.try_clone()?);
     let mut inlet = Inlet::new(stream);
+    let Ok(Some(description)) = inlet.receive::<Option<DescriptionFile>>() else { return Err(by_hand()) };
+    description.as_ref().map(DescriptionFile::register).transpose().map_err(|_| ChildError::Failed)?;
     let Ok(Some(ToMover::Assignment(assignment))) = inlet.receive() else { return Err(by_hand()) };
     let Assignment { point, seed, epoch_ns } = *assignment;
     inlet.wait_for_ever();

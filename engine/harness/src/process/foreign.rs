@@ -2,9 +2,13 @@
 //!
 //! A member starts as `quorumbench member`, which asks the kernel to kill it with the run, and then becomes the other program. A
 //! further child, the sweeper, outlives the run to kill what these have started, and to remove their folder.
+//!
+//! A daemon leaves its process group, and may clear its environment. So members also get a random mark that all their descendants
+//! inherit: the value of `RLIMIT_LOCKS`, which Linux has not enforced since 2.4.25 (getrlimit(2)).
 
 use std::ffi::OsString;
 use std::fs::{self, File};
+use std::hash::{BuildHasher as _, RandomState};
 use std::io::{self, Read as _, Write as _};
 use std::os::unix::ffi::OsStringExt as _;
 use std::os::unix::process::CommandExt as _;
@@ -14,7 +18,10 @@ use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
-use rustix::process::{Pid, Signal, getppid, kill_process_group, set_parent_process_death_signal};
+use rustix::process::{
+    Pid, Resource, Rlimit, Signal, getppid, getrlimit, kill_process, kill_process_group, prlimit,
+    set_parent_process_death_signal,
+};
 use serde::{Deserialize, Serialize};
 
 use super::channel::{Inlet, Outlet};
@@ -25,6 +32,7 @@ use crate::text::console::note;
 #[derive(Debug)]
 pub(crate) struct Sweeper {
     folder: PathBuf,
+    mark: u64,
     process: Child,
     outlet: Outlet,
 }
@@ -34,6 +42,7 @@ pub(crate) struct Sweeper {
 struct Leftovers {
     folder: Vec<u8>,
     groups: Vec<u32>,
+    mark: u64,
 }
 
 impl Sweeper {
@@ -43,7 +52,8 @@ impl Sweeper {
         // Signals to the run's process group or name must miss the sweeper.
         let (process, stream) =
             child::start_as(Command::new(child::program()?).arg0(SWEEPER).process_group(0), SWEEPER)?;
-        let sweeper = Self { folder, process, outlet: Outlet::new(stream) };
+        let mark = MIN_MARK | RandomState::new().hash_one(()) >> 2;
+        let sweeper = Self { folder, mark, process, outlet: Outlet::new(stream) };
         sweeper.watch(Vec::new())?;
         fs::create_dir_all(&sweeper.folder)?;
         Ok(sweeper)
@@ -55,12 +65,29 @@ impl Sweeper {
 
     /// Names the process groups that run now.
     pub(crate) fn watch(&self, groups: Vec<u32>) -> io::Result<()> {
-        self.outlet.send(&Leftovers { folder: self.folder.clone().into_os_string().into_vec(), groups })
+        self.outlet.send(&Leftovers {
+            folder: self.folder.clone().into_os_string().into_vec(),
+            groups,
+            mark: self.mark,
+        })
+    }
+
+    /// Marks a member and lets it run, once the sweeper knows its process group. Children that it had started earlier could
+    /// outlive the run.
+    pub(crate) fn release(&self, member: &mut Child) {
+        // Under a finite hard limit this fails, and only the group is killed.
+        let limit = Rlimit { current: Some(self.mark), ..getrlimit(Resource::Locks) };
+        let _ = prlimit(Some(Pid::from_child(member)), Resource::Locks, limit);
+        if let Some(mut input) = member.stdin.take() {
+            // The next check finds a member that has ended already.
+            let _ = input.write_all(&[0]);
+        }
     }
 }
 
 impl Drop for Sweeper {
     fn drop(&mut self) {
+        kill_marked(self.mark);
         remove(&self.folder);
         let _ = self.process.kill();
         let _ = self.process.wait();
@@ -68,7 +95,7 @@ impl Drop for Sweeper {
 }
 
 /// Starts a command in a folder and in a process group of its own, with its output in `log`. The calling thread must outlive it.
-/// It waits for [`release`].
+/// It waits for [`Sweeper::release`].
 pub(crate) fn start(command: &Command, folder: &Path, log: &Path) -> io::Result<Child> {
     let log = File::options().create(true).append(true).open(log)?;
     let mut member = Command::new(std::path::absolute(child::program()?)?);
@@ -80,14 +107,6 @@ pub(crate) fn start(command: &Command, folder: &Path, log: &Path) -> io::Result<
         };
     }
     member.current_dir(folder).process_group(0).stdin(Stdio::piped()).stdout(log.try_clone()?).stderr(log).spawn()
-}
-
-/// Lets a member run, once the sweeper knows its process group. Children that it had started earlier could outlive the run.
-pub(crate) fn release(member: &mut Child) {
-    if let Some(mut input) = member.stdin.take() {
-        // The next check finds a member that has ended already.
-        let _ = input.write_all(&[0]);
-    }
 }
 
 /// Sends a signal to a process group.
@@ -117,10 +136,52 @@ pub fn sweep() -> Result<(), ChildError> {
     while let Ok(Some(leftovers)) = inlet.receive() {
         last = Some(leftovers);
     }
-    let Leftovers { folder, groups } = last.ok_or(ChildError::Failed)?;
+    let Leftovers { folder, groups, mark } = last.ok_or(ChildError::Failed)?;
     groups.into_iter().for_each(|group| signal(group, Signal::KILL));
+    kill_marked(mark);
     remove(Path::new(&OsString::from_vec(folder)));
     Ok(())
+}
+
+/// Lists the processes of a group.
+pub(crate) fn processes_in_group(group: u32) -> impl Iterator<Item = u32> {
+    // Reading all processes would delay a kill by milliseconds. Those of a group have higher ids than its leader, unless the
+    // kernel's counter has wrapped around since.
+    let newest =
+        fs::read_to_string("/proc/loadavg").ok().and_then(|text| text.split_whitespace().last()?.parse::<u32>().ok());
+    let has_wrapped = newest.is_none_or(|newest| newest < group);
+    let candidates = processes().filter(move |&process| process >= group || has_wrapped);
+    let group = group.to_string();
+    candidates.filter(move |process| {
+        let stat = fs::read_to_string(format!("/proc/{process}/stat")).unwrap_or_default();
+        stat.rsplit(')').next().and_then(|fields| fields.split_ascii_whitespace().nth(2)) == Some(&group)
+    })
+}
+
+/// Kills all processes with this mark, and those that they start meanwhile.
+fn kill_marked(mark: u64) {
+    let is_marked = |process: &u32| {
+        let limits = fs::read_to_string(format!("/proc/{process}/limits")).unwrap_or_default();
+        let limit = limits.lines().find_map(|line| line.strip_prefix("Max file locks")?.split_whitespace().next());
+        limit.and_then(|limit| limit.parse().ok()) == Some(mark)
+    };
+    // A zombie keeps its mark until its parent waits for it.
+    let mut killed = Vec::new();
+    for _ in 0..MAX_TRIES {
+        let found: Vec<u32> = processes().filter(|process| !killed.contains(process)).filter(is_marked).collect();
+        if found.is_empty() {
+            return;
+        }
+        for process in found.iter().filter_map(|process| Pid::from_raw(process.cast_signed())) {
+            let _ = kill_process(process, Signal::KILL);
+        }
+        killed.extend(found);
+    }
+}
+
+fn processes() -> impl Iterator<Item = u32> {
+    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
+    entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok())
 }
 
 fn by_hand(subcommand: &'static str) -> ChildError {
@@ -142,4 +203,6 @@ pub(crate) fn remove(folder: &Path) {
 
 const MEMBER: &str = "member";
 const SWEEPER: &str = "sweeper";
+/// Far above any limit that somebody would set.
+const MIN_MARK: u64 = 1 << 62;
 const MAX_TRIES: usize = 100;

@@ -12,6 +12,7 @@ use crate::sim::cli::SimArgs;
 use crate::sim::{CheckedProtocol, Opaque, Simulator};
 use crate::spec::routing::Routing;
 use crate::spec::{ExperimentKind, Point};
+use crate::systems::described::Description;
 use crate::systems::log::LogModel;
 use crate::systems::memory::MemoryModel;
 use crate::systems::{System, SystemSession, SystemSettings};
@@ -107,6 +108,8 @@ pub struct SystemCard {
     pub(crate) variables: Option<ReadVariables>,
     /// The routing of its own client. A system with one has the keys of [`CLIENT_SETTINGS`].
     pub(crate) routing: Option<Routing>,
+    /// The same adapter, if a file describes the system.
+    pub(crate) description: Option<&'static Description>,
 }
 
 type NewSession = fn(&SystemSettings) -> Box<dyn SystemSession>;
@@ -134,6 +137,7 @@ impl SystemCard {
             removal: None,
             variables: None,
             routing: None,
+            description: None,
         }
     }
 

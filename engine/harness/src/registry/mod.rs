@@ -1,25 +1,28 @@
-//! The built-in families, and the protocols of this program: theirs, and those that a `Program` adds.
+//! The built-in families, and the protocols of this program: theirs, and those that a `Program` or `--system` adds.
 //!
 //! Every layer may import this folder, because released functions such as `Spec::parse` take no registry as an argument.
 
-use crate::spec::Point;
 use std::sync::OnceLock;
 use std::time::Duration;
+
+use parking_lot::Mutex;
 
 mod card;
 mod family;
 pub(crate) mod lists;
+mod names;
 
 pub(crate) use card::{CLIENT_SETTINGS, Checker, Role, SYSTEM_SETTINGS};
 pub use card::{Card, OwnSetting, SettingForm, SystemCard};
 pub use family::{Checked, Family, Findings};
 pub(crate) use family::{LinePart, Requirement, Trials};
 pub(crate) use lists::flattened;
+pub use names::{check_name, check_protocol_name};
 
 use crate::bundled::BundledConfig;
-use crate::families::{FAMILIES, LISTED};
+use crate::families::{FAMILIES, LISTED, described};
 use crate::figures::{ResultKind, Table};
-use crate::spec::ProtocolName;
+use crate::spec::{DescriptionFile, Point, ProtocolName};
 use lists::gathered;
 
 /// The tables that families add to the results of commands.
@@ -50,6 +53,8 @@ pub(crate) fn usual_wait_ns(point: &Point) -> u64 {
 }
 
 static CARDS: OnceLock<Vec<&'static Card>> = OnceLock::new();
+/// The cards of a program and of descriptions.
+static ADDED: Mutex<Vec<&'static Card>> = Mutex::new(Vec::new());
 
 /// Returns the trials of a protocol; `None` if it orders commands.
 pub(crate) fn trials_of(protocol: ProtocolName) -> Option<&'static Trials> {
@@ -59,7 +64,7 @@ pub(crate) fn trials_of(protocol: ProtocolName) -> Option<&'static Trials> {
 
 /// Returns the cards of all protocols. From the first call on, none can be added.
 pub(crate) fn cards() -> &'static [&'static Card] {
-    CARDS.get_or_init(|| built_in().collect())
+    CARDS.get_or_init(known)
 }
 
 /// Returns the cards of the built-in families.
@@ -67,7 +72,19 @@ pub fn built_in() -> impl Iterator<Item = &'static Card> {
     LISTED.iter().flat_map(|family| family.protocols).copied()
 }
 
+/// Returns the cards so far, while more can still be added.
+pub fn known() -> Vec<&'static Card> {
+    built_in().chain(ADDED.lock().iter().copied()).collect()
+}
+
 /// Adds the cards of a program. Returns `false` if the registry is in use already.
 pub fn add(cards: &[&'static Card]) -> bool {
-    cards.is_empty() || CARDS.set(built_in().chain(cards.iter().copied()).collect()).is_ok()
+    ADDED.lock().extend(cards);
+    cards.is_empty() || CARDS.get().is_none()
+}
+
+/// Adds the system that a file describes, and returns its name.
+pub(crate) fn add_described(file: &DescriptionFile) -> Result<&'static str, String> {
+    let card = described::card_of(file).map_err(|error| error.to_string())?;
+    if add(&[card]) { Ok(card.name) } else { Err(format!("a config was read before the description of {}", card.name)) }
 }

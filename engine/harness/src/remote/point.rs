@@ -136,7 +136,7 @@ impl PointHosts {
             )));
         }
         let wanted = ports_of(point, id).map(|(port, _)| SocketAddr::new(host.address, port));
-        wanted.map(|wanted| host.connection.ask(Question::Reserve { wanted, datagrams: false })).collect()
+        wanted.map(|wanted| host.connection.ask(Question::Reserve { wanted, datagrams: true })).collect()
     }
 
     /// Returns the CPUs of a node on its host.

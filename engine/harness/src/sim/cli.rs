@@ -21,7 +21,7 @@ use crate::registry::Checker;
 use crate::spec::{Key, Point, ProtocolName, ReadsMode, Spec};
 use crate::text::console::{exit, fail, note};
 use crate::text::terminal::{harmless, line_width, wrap};
-use crate::text::{program, thousands};
+use crate::text::{program, shell_word, thousands};
 
 /// Checks a protocol: runs the benchmarked code in a deterministic simulation with faults, and tests every property
 /// after every event.
@@ -341,24 +341,18 @@ impl SimArgs {
 
     /// Returns the command that runs this seed again.
     fn replay(&self, seed: u64, without: &[SimFault], length: Option<u64>, clusters: &[Checked]) -> String {
-        let mut command = vec![format!("{} sim", quoted(program::command()))];
-        command.extend(self.config.iter().map(|config| quoted(&config.display().to_string())));
+        let mut command = vec![format!("{} sim", shell_word(program::command()))];
+        command.extend(self.config.iter().map(|config| shell_word(&config.display().to_string())));
         if self.config.is_none() || self.protocol.is_some() {
             command.push(format!("--protocol {}", pick(seed, clusters).protocol));
         }
         command.push(format!("--seed {seed}"));
-        command.extend(self.overrides.iter().map(|set| format!("--set {}", quoted(set))));
+        command.extend(self.overrides.iter().map(|set| format!("--set {}", shell_word(set))));
         command.extend(self.reads.map(|mode| format!("--reads {mode}")));
         command.extend(without.iter().map(|fault| format!("--without {fault}")));
         command.extend(length.map(|length| format!("--length {length}")));
         command.join(" ")
     }
-}
-
-/// Quotes a word for the shell if it needs that.
-fn quoted(word: &str) -> String {
-    let plain = |c: char| c.is_ascii_alphanumeric() || "/._-=,".contains(c);
-    if word.chars().all(plain) { word.to_owned() } else { format!("'{}'", word.replace('\'', r"'\''")) }
 }
 
 fn run(seed: u64, clusters: &[Checked], overrides: &ScenarioOverrides, trace: bool) -> SeedOutcome {
@@ -446,7 +440,7 @@ mod tests {
         }
         let set = parse("quorumbench sim x.toml --seed 3 --set commands=[1,64]");
         assert_eq!(set.replay(3, &[], None, &clusters), "quorumbench sim x.toml --seed 3 --set 'commands=[1,64]'");
-        assert_eq!((quoted("a b.toml"), quoted("it's")), ("'a b.toml'".into(), r"'it'\''s'".into()));
+        assert_eq!((shell_word("a b.toml"), shell_word("it's")), ("'a b.toml'".into(), r"'it'\''s'".into()));
         let many = parse("quorumbench sim --seeds 1000 --jobs 2");
         let replay = many.replay(17, &[SimFault::Rot], Some(5), &clusters);
         assert_eq!(replay, "quorumbench sim --protocol raft --seed 17 --without rot --length 5");

@@ -148,31 +148,31 @@ fn without_password_of_user(text: &str) -> Option<String> {
 
 /// An error message and a suggestion, not yet tied to a place.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Complaint {
+pub(crate) struct Complaint {
     pub(super) message: String,
     pub(super) help: Option<String>,
 }
 
 impl Complaint {
-    pub(super) fn new(message: impl Into<String>) -> Self {
+    pub(crate) fn new(message: impl Into<String>) -> Self {
         Self { message: message.into(), help: None }
     }
 
-    pub(super) fn help(self, help: impl Into<String>) -> Self {
+    pub(crate) fn help(self, help: impl Into<String>) -> Self {
         Self { help: Some(help.into()), ..self }
     }
 }
 
 /// A text with settings: a file or an override.
 #[derive(Clone, Debug)]
-pub(super) struct Source<'a> {
-    pub(super) file: String,
-    pub(super) text: &'a str,
+pub(crate) struct Source<'a> {
+    pub(crate) file: String,
+    pub(crate) text: &'a str,
 }
 
 impl Source<'_> {
     /// Creates the error at this range of bytes.
-    pub(super) fn error(&self, at: &Range<usize>, key: Option<String>, complaint: Complaint) -> SpecError {
+    pub(crate) fn error(&self, at: &Range<usize>, key: Option<String>, complaint: Complaint) -> SpecError {
         let start = self.boundary(at.start);
         let end = self.boundary(at.end.max(start));
         let line_start = self.text[..start].rfind('\n').map_or(0, |newline| newline + 1);

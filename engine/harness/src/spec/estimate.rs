@@ -4,16 +4,16 @@ use std::time::Duration;
 
 use super::key::{Draft, Key};
 use super::keys::STREAM;
-use super::names::ProtocolName;
 use super::point::Point;
 use super::value::{Kind, Value};
-use crate::registry;
+use crate::registry::{self, Role};
 use crate::text::joined;
 
 /// Lists the protocols that run trials instead of commands.
 pub fn protocols_with_trials() -> String {
-    let protocols = ProtocolName::all().iter().filter(|protocol| !protocol.orders());
-    joined(&protocols.map(|protocol| protocol.name()).collect::<Vec<_>>(), "and")
+    // The help has this list, and is built before `--system` adds its protocols.
+    let cards = registry::built_in().filter(|card| matches!(card.role, Role::Trials(_)));
+    joined(&cards.map(|card| card.name).collect::<Vec<_>>(), "and")
 }
 
 impl Point {

@@ -53,6 +53,7 @@
 
 // Values and typed settings. Each group of modules imports only from itself and the groups before it.
 mod any_path;
+mod description_file;
 mod environment;
 mod error;
 mod fault_kinds;
@@ -129,21 +130,21 @@ use crate::figures::Needs;
 use crate::sorting::InsertAll;
 use crate::text::files::MAX_CONFIG;
 use crate::text::json_text;
-use error::{Complaint, Source};
 use ignored::Ignored;
 use keys::point_keys;
 use tables::{List, Row};
 
 pub use auto_rate::{CurveRates, curve_id, sets_auto_rate, without_auto_rate};
 pub use auto_repetitions::{StoppingRule, is_of_repetitions, without_repetitions};
+pub use description_file::{DescriptionFile, names_protocol};
 pub use error::SpecError;
-pub(crate) use error::nearest;
+pub(crate) use error::{Complaint, Source, nearest};
 pub use estimate::protocols_with_trials;
 pub use fault::fault_values;
 pub(crate) use fault::fewest_voters;
 pub use fault_kinds::{Fault, FaultKind, FaultName, Nodes, Ratio, Target};
 pub use key::{Key, MAX_ROUNDS, MIN_ROUNDS};
-pub use keys::is_top_level;
+pub(crate) use keys::is_top_level;
 pub(crate) use names::TRANSPORTS;
 pub use names::{
     ArrivalName, Choice, Cipher, CounterName, Durability, Emulation, EntryName, ExperimentKind, JitterDistribution,

@@ -31,7 +31,7 @@ pub(super) fn own_key(protocol: &'static str, setting: &OwnSetting, is_free: boo
 }
 
 /// Returns the type that a default stands for; `None` if it has none that a key can take.
-pub fn kind_of(default: &'static str) -> Option<Kind> {
+pub fn kind_of(default: &str) -> Option<Kind> {
     let written = scalar(default);
     let kinds: &[Kind] = match written {
         DeValue::Boolean(_) => &[Kind::Switch],
@@ -40,7 +40,7 @@ pub fn kind_of(default: &'static str) -> Option<Kind> {
         _ if default.starts_with(|c: char| c.is_ascii_digit()) => &[duration(Duration::ZERO, DAY), size(0, 1 << 50)],
         _ => &[Kind::Label { max: 64 }],
     };
-    kinds.iter().copied().find(|&kind| Value::read(&written, &axis("", kind, default)).is_ok())
+    kinds.iter().copied().find(|&kind| Value::read(&written, &axis("", kind, "")).is_ok())
 }
 
 #[cfg(test)]

@@ -11,6 +11,7 @@ use quorumbench_protocols::names::Choice;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+use super::description_file::DescriptionFile;
 use crate::registry::{self, Card, Role};
 pub use crate::released::ProtocolName;
 
@@ -92,6 +93,12 @@ impl ProtocolName {
     #[doc(hidden)]
     pub const fn is_system(self) -> bool {
         self.card().system.is_some()
+    }
+
+    /// Returns the file that describes this system; `None` for a protocol that is part of the program.
+    #[doc(hidden)]
+    pub fn description_file(self) -> Option<&'static DescriptionFile> {
+        Some(&self.card().system?.description?.file)
     }
 
     /// Returns the kind of experiment that the protocol takes part in.
@@ -217,6 +224,16 @@ impl ProtocolName {
     /// Returns whether a leader may answer reads alone while it holds a lease.
     pub const fn has_leases(self) -> bool {
         self.has(Feature::LeaseReads)
+    }
+}
+
+impl DescriptionFile {
+    /// Parses the description, and adds its system to this program's protocols. Returns the system's name.
+    ///
+    /// # Errors
+    /// A mistake in the description, or a config has been read already.
+    pub fn register(&self) -> Result<&'static str, String> {
+        registry::add_described(self)
     }
 }
 

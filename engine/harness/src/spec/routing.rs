@@ -9,6 +9,8 @@ pub(crate) enum Routing {
     RoundRobin,
     /// A session at each member, which reconnects as the Java client of `ZooKeeper` does.
     Sessions,
+    /// The driver of a described system, whose client library chooses.
+    Driver,
 }
 
 impl Routing {
@@ -21,6 +23,7 @@ impl Routing {
             Self::Leader => "leader",
             Self::RoundRobin => "round-robin",
             Self::Sessions => "sessions",
+            Self::Driver => "driver",
         }
     }
 }

@@ -10,7 +10,7 @@ use super::keys::{
     SEGMENT, SNAPSHOT_BASIS, SNAPSHOT_BYTES, SNAPSHOT_SLOTS, STORAGE_LINGER, THREADS, TRANSPORT, WAIT, WINDOW, WRITES,
     point_keys,
 };
-use super::names::{EntryName, Pin, Placement, ProtocolName, TCP, TransportName, transport_named};
+use super::names::{Durability, EntryName, Pin, Placement, ProtocolName, TCP, TransportName, transport_named};
 use super::point::Point;
 use super::routing::Routing;
 use super::rules::listed;
@@ -43,6 +43,9 @@ impl Point {
     }
 
     pub(crate) fn routing(&self) -> Routing {
+        if self.description().is_some_and(|description| description.driver.is_some()) {
+            return Routing::Driver;
+        }
         if !self.is_attached() || self.cluster.entry != EntryName::Leader {
             return Routing::Leader;
         }
@@ -152,6 +155,7 @@ pub(super) fn decide(draft: &mut Draft, key: &Key, settings: &[Vec<Value>]) -> b
     if !is_decided(key, protocol, settings) {
         return false;
     }
+    let is_described = protocol.description_file().is_some();
     let value = match () {
         () if is(&TRANSPORT) => Value::Choice(TransportName::TokioTcp.name()),
         () if is(&PLACEMENT) => Value::Choice(Placement::Processes.name()),
@@ -159,6 +163,12 @@ pub(super) fn decide(draft: &mut Draft, key: &Key, settings: &[Vec<Value>]) -> b
         () if is(&BYTES) => Value::Size(MAX_BATCH_BYTES),
         () if is(&WINDOW) => Value::Count(MAX_SLOTS as u64),
         () if is(&REPLICAS) => Value::Count(endpoint_count(protocol, settings).unwrap_or_default() as u64),
+        () if is(&DURABILITY) && is_described => Value::Choice(durability_of(protocol).name()),
+        // The clients keep the timing that those of the other rows have.
+        () if is(&ELECTION_TIMEOUT) && is_described => settings[keys::position(key)][0].clone(),
+        () if is(&HEARTBEAT) && is_described => {
+            Value::Duration(settings[keys::position(key)][0].duration().min(draft.point.cluster.election_timeout / 3))
+        }
         () => key.default_value().expect("these keys have defaults"),
     };
     key.apply(draft, &value);
@@ -179,10 +189,12 @@ pub(super) fn assume(settings: &mut [Vec<Value>], is_given: impl Fn(&Key) -> boo
         || settings[keys::position(&RMW)] != [Value::Number(0.0)]
         || workloads::is_named(settings);
     let has_timeouts = is_given(&ELECTION_TIMEOUT) || is_given(&HEARTBEAT);
+    let systems = protocols(settings).filter(|protocol| protocol.is_system());
+    let durability = systems.map(durability_of).max().unwrap_or(Durability::Fsync);
     let assumed = [
         (&MACHINE, "kv", true),
         (&COMMANDS, "1", true),
-        (&DURABILITY, "fsync", true),
+        (&DURABILITY, durability.name(), true),
         (&KEYS, "uniform:10000", true),
         (&RATE, "1000", true),
         (&MODE, "index", has_reads),
@@ -199,8 +211,43 @@ pub(super) fn assume(settings: &mut [Vec<Value>], is_given: impl Fn(&Key) -> boo
     keys
 }
 
-/// Refuses a system in a config without TCP, which would take its figures for those of another transport.
+/// Returns the durability that a system has, unless the config sets it.
+fn durability_of(system: ProtocolName) -> Durability {
+    system.card().system.and_then(|card| card.description?.durability).unwrap_or(Durability::Fsync)
+}
+
 pub(super) fn conflict(settings: &[Vec<Value>]) -> Option<Conflict> {
+    without_tcp(settings).or_else(|| protocols(settings).find_map(|protocol| ignored_list(protocol, settings)))
+}
+
+/// Refuses a list of values for a key that a description does not pass on. Its rows would differ in nothing.
+fn ignored_list(system: ProtocolName, settings: &[Vec<Value>]) -> Option<Conflict> {
+    let (key, placeholder) = not_passed_on(system).find(|(key, _)| settings[keys::position(key)].len() > 1)?;
+    Some(Conflict {
+        keys: [key, &PROTOCOL],
+        message: format!(
+            "{key} {} with {PROTOCOL} \"{system}\", which has its own",
+            listed(&settings[keys::position(key)])
+        ),
+        help: format!("give it one value, or pass {{{placeholder}}} to the members in the description"),
+    })
+}
+
+/// Lists the keys that no template of a described system uses, each with its placeholder.
+fn not_passed_on(system: ProtocolName) -> impl Iterator<Item = (&'static Key, &'static str)> {
+    let description = system.card().system.and_then(|card| card.description);
+    let keys = description.into_iter().flat_map(|description| {
+        [
+            (!description.takes_election_timeout).then_some((&ELECTION_TIMEOUT, "election_ms")),
+            (!description.takes_heartbeat).then_some((&HEARTBEAT, "heartbeat_ms")),
+            description.durability.is_some().then_some((&DURABILITY, "durability")),
+        ]
+    });
+    keys.flatten()
+}
+
+/// Refuses a system in a config without TCP, which would take its figures for those of another transport.
+fn without_tcp(settings: &[Vec<Value>]) -> Option<Conflict> {
     let system = protocols(settings).find(|protocol| protocol.is_system())?;
     let transports = &settings[keys::position(&TRANSPORT)];
     let is_tcp = |value: &Value| transport_named(&value.to_string()).is_some_and(TransportName::is_tcp);
@@ -219,7 +266,8 @@ pub(super) fn notes(settings: &[Vec<Value>]) -> Vec<String> {
     let note = |system: ProtocolName| {
         let is_set = |key: &&&Key| {
             let values = &settings[keys::position(key)];
-            let is_true = *values == [Value::Choice(Placement::Processes.name())];
+            let is_true = *values == [Value::Choice(Placement::Processes.name())]
+                || system.description_file().is_some() && *values == [Value::Choice(durability_of(system).name())];
             !is_true && key.default_value().is_some_and(|default| *values != [default])
         };
         let decided = point_keys().iter().filter(|key| is_decided(key, system, settings));
@@ -239,6 +287,7 @@ pub(super) fn is_decided(key: &Key, protocol: ProtocolName, settings: &[Vec<Valu
         && !(is_among(&[&PLACEMENT, &BASE_PORT]) && is_on_hosts())
         && (key.section == "transport"
             || is_among(&OWN)
+            || not_passed_on(protocol).any(|(own, _)| is_among(&[own]))
             || is_among(&OWNERS) && endpoint_count(protocol, settings).is_some())
 }
 

@@ -2,7 +2,7 @@
 //!
 //! An adapter says how a member is started ([`System`]), and translates requests to and from bytes ([`SystemSession`]). The
 //! engine owns the processes, sockets, retries and histories, so all systems are measured alike.
-//! `Program::system` adds one.
+//! `Program::system` adds one, and so does a [description](described) in TOML.
 
 use std::fmt::Debug;
 use std::io;
@@ -14,13 +14,16 @@ use std::time::Duration;
 use bytes::{Bytes, BytesMut};
 use quorumbench_protocols::{SettingError, Settings};
 
-use crate::spec::Point;
+use crate::spec::{Durability, Point};
 
 pub(crate) mod address;
 pub(crate) mod connection;
+pub mod described;
 pub(crate) mod growth;
 pub(crate) mod log;
 pub(crate) mod memory;
+pub(crate) mod pool;
+mod stream;
 pub(crate) mod tls;
 
 /// The adapter of a system.
@@ -96,6 +99,8 @@ pub struct SessionBuffers {
     pub output: BytesMut,
     /// Replies, each with the id of its request.
     pub replies: Vec<(u64, SystemReply)>,
+    /// True once the member has closed the connection, so that no input follows.
+    pub(crate) is_at_end: bool,
 }
 
 /// A request to a member. Keys are paths such as `/quorumbench/00c0ffee00c0ffee/17`. An adapter answers a variant that it
@@ -219,6 +224,8 @@ pub struct MemberStatus {
     /// The part of those bytes that is not in free pages.
     pub(crate) used_bytes: Option<u64>,
     pub(crate) quota_bytes: Option<u64>,
+    /// The response of a described system, quoted for messages.
+    pub(crate) response: String,
 }
 
 /// The settings of a point that concern its system.
@@ -243,6 +250,13 @@ pub struct SystemSettings {
     pub(crate) origin: String,
     /// True if the session is to behave as the system's own client does: it waits for a leader, and has that client's timeouts.
     pub(crate) is_native: bool,
+    /// The id of the member that a session is for.
+    pub(crate) member: usize,
+    /// The addresses of the members that the run has started.
+    pub(crate) cluster: Vec<MemberPorts>,
+    pub(crate) driver: Option<SocketAddr>,
+    pub(crate) durability: Durability,
+    pub(crate) max_value_bytes: usize,
 }
 
 /// The pings of a gRPC client.
@@ -266,6 +280,8 @@ pub struct MemberPlan<'a> {
     pub program: &'a Path,
     /// The member's own folder.
     pub folder: &'a Path,
+    /// False for a restart.
+    pub(crate) is_first_start: bool,
 }
 
 /// The addresses that are reserved for a member. It must listen on no other, and set `SO_REUSEADDR`.
@@ -276,6 +292,13 @@ pub struct MemberPorts {
     pub client: SocketAddr,
     /// Two addresses for the other members.
     pub peers: [SocketAddr; 2],
+}
+
+impl Point {
+    /// Returns the description of the point's system; `None` unless `--system` has added that.
+    pub(crate) fn description(&self) -> Option<&'static described::Description> {
+        self.cluster.protocol.card().system?.description
+    }
 }
 
 impl SystemSettings {
@@ -290,6 +313,11 @@ impl SystemSettings {
             root: point.root(),
             origin: String::new(),
             is_native: false,
+            member: 0,
+            cluster: Vec::new(),
+            driver: None,
+            durability: point.storage.durability,
+            max_value_bytes: point.payloads().largest(),
         }
     }
 

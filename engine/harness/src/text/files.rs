@@ -16,6 +16,8 @@ pub struct Limit {
 
 /// Limit of a config, and of a file of hosts.
 pub(crate) const MAX_CONFIG: Limit = Limit { mib: 16, subject: "a config", remedy: "is this the right file?" };
+pub(crate) const MAX_DESCRIPTION: Limit =
+    Limit { mib: 1, subject: "the description of a system", remedy: "is this the right file?" };
 /// Limit of a manifest, of `tune.json`, and of each line in the other files of a run or a search. The timeline of a day full
 /// of faults fits.
 pub const MAX_RECORD: Limit =

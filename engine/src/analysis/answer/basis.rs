@@ -73,9 +73,13 @@ pub(super) fn inequalities(run: &StoredRun, groups: &[Group], compared: &Compare
     let mut found = Vec::new();
     for group in groups.iter().filter(|group| group.results().next().is_some()) {
         let points = contenders(&group.points, |point| point);
+        let own = points.iter().filter_map(|point| own_settings(point)).flat_map(|settings| settings.keys());
+        let own = distinct(own.map(String::as_str));
         let optional = [FOLLOWER_READS, ON_DISCONNECT, FORMED_BY, RELAYS].into_iter();
         let optional = optional.filter(|&name| distinct(points.iter().filter_map(|it| it.at.get(name))).len() <= 1);
-        for name in group.choices().into_iter().chain(optional).chain([CONSISTENCY]) {
+        for name in
+            group.choices().into_iter().chain(optional).chain(own.iter().map(String::as_str)).chain([CONSISTENCY])
+        {
             let values = |row: &Row<'_>| distinct(row.rivals().iter().filter_map(|cell| choice(cell.point, name)));
             if !asked().flat_map(|cells| &cells.rows).any(|row| values(row).len() > 1) {
                 continue;
@@ -104,6 +108,9 @@ fn choice(point: &Point, name: &str) -> Option<String> {
         let protocol = ProtocolName::named(point.axis("protocol")).filter(|protocol| !protocol.is_chain())?;
         return Some(if protocol.merges() { "eventual" } else { "strong" }.into());
     }
+    if let Some(own) = own_settings(point).and_then(|settings| settings.get(name)?.as_str()) {
+        return Some(own.into());
+    }
     let line = &point.lines[0];
     if name == ON_DISCONNECT && line["faults"][0].is_null() {
         return None;
@@ -111,6 +118,11 @@ fn choice(point: &Point, name: &str) -> Option<String> {
     Some(point.setting(name))
         .filter(|value| !["", "native"].contains(&value.as_str()))
         .or_else(|| implied_choice(line, name).map(Into::into))
+}
+
+/// Returns the settings that a described system does not take from the config.
+fn own_settings(point: &Point) -> Option<&serde_json::Map<String, Json>> {
+    point.lines[0]["described"]["own_settings"].as_object()
 }
 
 fn without_nics(group: &Group) -> Option<Caveat> {

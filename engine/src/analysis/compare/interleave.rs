@@ -99,13 +99,14 @@ pub fn interleave(
     interrupted: &AtomicBool,
     progress: &mut dyn FnMut(usize, usize),
 ) -> Result<[PathBuf; 2], InterleaveError> {
-    interleave_rates(plan, false, None, out, interrupted, progress)
+    interleave_rates(plan, &Default::default(), false, None, out, interrupted, progress)
 }
 
 /// Measures like [`interleave`]. If the rates `are_scouted`, the last override of `load.rate` lists them, and some are meant
-/// to overload. With `until`, further rounds follow those of the plan.
+/// to overload. With `until`, further rounds follow those of the plan. `systems` has the descriptions of each side.
 pub(crate) fn interleave_rates(
     plan: &Interleaving<'_>,
+    systems: &[Vec<PathBuf>; 2],
     are_scouted: bool,
     until: Option<UntilKnown<'_>>,
     out: &Path,
@@ -115,7 +116,7 @@ pub(crate) fn interleave_rates(
     let paths = SIDES.map(|side| out.join(side));
     let mut sides = paths.clone().map(|path| Side::new(path, are_scouted));
     let mut heard = StderrLines::default();
-    let measured = measure(plan, until, out, &mut sides, &mut heard, interrupted, progress);
+    let measured = measure((plan, systems), until, out, &mut sides, &mut heard, interrupted, progress);
     heard.lines().iter().for_each(|line| note(line));
     let (ending, why) = match &measured {
         Ok(()) => (Ending::Complete, None),
@@ -130,7 +131,7 @@ pub(crate) fn interleave_rates(
 }
 
 fn measure(
-    plan: &Interleaving<'_>,
+    (plan, systems): (&Interleaving<'_>, &[Vec<PathBuf>; 2]),
     until: Option<UntilKnown<'_>>,
     out: &Path,
     sides: &mut [Side; 2],
@@ -162,6 +163,9 @@ fn measure(
         let overrides = plan.overrides.iter().filter(|set| !is_of_repetitions(set));
         for set in overrides.filter(|set| side == 1 || !is_of_question(set) && !sets_auto_rate(set)) {
             command.args(["--set", set]);
+        }
+        for description in &systems[side] {
+            command.arg("--system").arg(description);
         }
         command.args(passed_to_children().into_iter().flat_map(|hosts| ["--hosts", hosts]));
         // The last value of a key takes precedence.

@@ -50,6 +50,9 @@ pub(crate) fn differences(runs: [&StoredRun; 2]) -> Vec<Difference> {
     for pair in ours.iter().filter_map(|base| Some([base, theirs.iter().find(|new| new.name == base.name)?])) {
         let versions = pair.map(|subject| subject.versions().unwrap_or_else(|| "unknown".into()));
         add(format!("the version of {}", pair[0].name), versions);
+        if let [Some(base), Some(new)] = pair.map(Subject::description) {
+            add(format!("the description of {}", pair[0].name), [lines_not_in(base, new), lines_not_in(new, base)]);
+        }
     }
     let mut named = BTreeSet::new();
     // Rates that both runs have found themselves are results.
@@ -68,6 +71,14 @@ pub(crate) fn differences(runs: [&StoredRun; 2]) -> Vec<Difference> {
         base.iter().for_each(|(&name, value)| add(name.into(), [value, &new[name]].map(text)));
     }
     all
+}
+
+/// Quotes the lines of a description that another lacks, without comments.
+fn lines_not_in(description: &str, other: &str) -> String {
+    let others: BTreeSet<&str> = other.lines().map(str::trim).collect();
+    let is_own = |line: &&str| !line.is_empty() && !line.starts_with('#') && !others.contains(line);
+    let own: Vec<&str> = description.lines().map(str::trim).filter(is_own).collect();
+    if own.is_empty() { "without that".into() } else { format!("`{}`", own.join("; ")) }
 }
 
 /// Removes the settings on which each run has one value of its own, so that their points match. Returns their number.

@@ -388,6 +388,10 @@ impl FaultPlan {
     /// Tells replicas to report when they have been delivered `slot`. Those of different groups have no slots in common.
     fn catch_up(&mut self, index: usize, replicas: PeerSet, slot: Option<u64>, cluster: &mut dyn FaultTarget) {
         let Some(slot) = slot.filter(|_| !self.point.is_sharded() && !replicas.is_empty()) else { return };
+        // A described system that does not tell its applied index would seem to catch up at once.
+        if slot == 0 && self.point.description().is_some() {
+            return;
+        }
         self.done[index].behind = Some(slot);
         self.done[index].catching_up = replicas;
         order(replicas, Order::CatchUp { slot }, cluster);

@@ -19,6 +19,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use super::report::{RecordedOperation, RequestCounts, hash_of};
 use super::service::Service;
 use crate::systems::connection::{MemberConnection, wait};
+use crate::systems::described::Description;
 use crate::systems::{SystemReply, SystemRequest};
 
 mod balancer;
@@ -163,6 +164,11 @@ impl Gateway {
                 SystemRequest::Insert(&self.path, value)
             }
             (Some(value), None) => SystemRequest::Put(&self.path, value),
+            (None, _)
+                if key == ABSENT_KEY && self.service.card.description.is_some_and(Description::has_text_protocol) =>
+            {
+                SystemRequest::Status
+            }
             (None, _) if is_stale => SystemRequest::StaleGet(&self.path),
             (None, _) => SystemRequest::Get(&self.path),
         };
@@ -269,7 +275,7 @@ impl Gateway {
         self.frames.extend(
             answer.map(|answer| Frame { head: answer.head(from), body: result(&self.service, &reply, version) }),
         );
-        if let (RequestPurpose::Ping, SystemReply::Value(_)) = (purpose, &reply) {
+        if let (RequestPurpose::Ping, SystemReply::Value(_) | SystemReply::Status(_)) = (purpose, &reply) {
             self.tell(Head { kind: PING, from, ..Head::default() });
         }
         let Some(operation) = operation else { return Ok(()) };
@@ -373,8 +379,12 @@ impl Gateway {
             } else if !link.is_up && idle_ns > if link.connection.is_some() { DIAL_PATIENCE_NS } else { DIAL_PAUSE_NS }
             {
                 let is_wanted = !self.service.board.lock().members[link.member].is_passed_over();
-                let connect = if self.balancer.is_some() { Service::connect_natively } else { Service::connect };
-                link.connection = if is_wanted { connect(&self.service, link.member).ok() } else { None };
+                link.connection = match () {
+                    () if !is_wanted => None,
+                    () if self.balancer.is_some() => self.service.connect_natively(link.member).ok(),
+                    () if index == link.member => self.service.connect_client(link.member, self.client).ok(),
+                    () => self.service.connect(link.member).ok(),
+                };
                 link.used_at = now;
             }
         }

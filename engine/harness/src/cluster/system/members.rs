@@ -8,7 +8,6 @@ use quorumbench_node::measure::Window;
 use quorumbench_protocols::NodeId;
 use quorumbench_transports::Clock;
 use rustix::process::Signal;
-use serde::{Deserialize, Serialize};
 
 use crate::cluster::endpoint::fresh_run;
 use crate::cluster::node_report::NodeReport;
@@ -19,11 +18,15 @@ use crate::spec::{Placement, Point};
 use crate::systems::address::MemberAddress;
 use crate::systems::{MemberPorts, System};
 
+mod driver;
+mod groups;
 mod hosted;
 mod keeper;
 mod last_words;
 mod local;
 
+use driver::Driver;
+use groups::MemberUsage;
 use hosted::HostedMembers;
 pub use keeper::keeper;
 use local::LocalMembers;
@@ -31,8 +34,10 @@ use local::LocalMembers;
 /// The members of a system, each with a folder and ports. Dropping them ends all processes, and removes all files.
 #[derive(Debug)]
 pub(super) struct StartedMembers {
+    /// Dropped first, so that it does not see its members fail.
+    pub(super) driver: Option<Driver>,
     processes: Box<dyn MemberProcesses>,
-    ports: Vec<MemberPorts>,
+    pub(super) ports: Vec<MemberPorts>,
     is_up: Vec<bool>,
     /// The command line of member 0.
     pub(super) command: Vec<String>,
@@ -60,13 +65,6 @@ trait MemberProcesses: Debug {
     fn last_words(&self, id: usize) -> String;
 }
 
-/// The CPU time and the peak memory of all incarnations of a member.
-#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
-struct MemberUsage {
-    cpu_ns: u64,
-    peak_rss_bytes: u64,
-}
-
 impl StartedMembers {
     /// Reserves ports, finds the program and creates the folders, but starts no member.
     pub(super) fn new(point: &Point, adapter: &'static dyn System, run: u64, network: &Network) -> io::Result<Self> {
@@ -79,7 +77,7 @@ impl StartedMembers {
             }
             let id = NodeId(id as u32);
             for _ in 0..PORTS {
-                let port = network.at(id, || reserve(network.address(point, id), false))??;
+                let port = network.at(id, || reserve(network.address(point, id), true))??;
                 addresses.push(port.address);
                 reserved.push(port);
             }
@@ -89,7 +87,16 @@ impl StartedMembers {
             Some(hosts) => Box::new(HostedMembers::new(point, hosts, &addresses)?),
             None => Box::new(LocalMembers::new(point, adapter, run, &ports)?),
         };
-        Ok(Self { processes, is_up: vec![false; ports.len()], ports, command: Vec::new(), _reserved: reserved, hosts })
+        let driver = Driver::of(point, network)?;
+        Ok(Self {
+            driver,
+            processes,
+            is_up: vec![false; ports.len()],
+            ports,
+            command: Vec::new(),
+            _reserved: reserved,
+            hosts,
+        })
     }
 
     /// Starts a member that is down.
@@ -111,7 +118,8 @@ impl StartedMembers {
     /// A member has ended unasked, or a host is lost.
     pub(super) fn check(&mut self) -> io::Result<()> {
         self.hosts.as_ref().map_or(Ok(()), PointHosts::check)?;
-        self.processes.check()
+        self.processes.check()?;
+        self.driver.as_mut().map_or(Ok(()), Driver::check)
     }
 
     /// Returns the observations of the hosts, given the reports of all nodes; `None` on this machine.
@@ -139,7 +147,12 @@ impl StartedMembers {
     pub(super) fn addresses(&self) -> Vec<MemberAddress> {
         let address = |(id, ports): (usize, &MemberPorts)| {
             let place = self.hosts.as_ref().map(|hosts| format!(" on {}", hosts.name(id))).unwrap_or_default();
-            MemberAddress::fixed(format!("member {id}{place}"), ports.client)
+            match &self.driver {
+                Some(driver) => {
+                    MemberAddress::fixed(format!("member {id}{place} (through the driver)"), driver.address())
+                }
+                None => MemberAddress::fixed(format!("member {id}{place}"), ports.client),
+            }
         };
         self.ports.iter().enumerate().map(address).collect()
     }

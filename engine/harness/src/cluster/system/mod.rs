@@ -2,7 +2,6 @@
 //! client.
 
 use std::io::{self, ErrorKind};
-use std::net::TcpStream;
 use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
@@ -29,24 +28,26 @@ use crate::registry::SystemCard;
 use crate::spec::{Point, Run};
 use crate::systems::growth::Growth;
 use crate::text::console::note;
-use crate::threading::spawn_named;
 
 mod attach;
 mod board;
 mod followers;
+mod formation;
 mod gateway;
 mod guard;
 mod members;
 pub(super) mod report;
 mod service;
+mod trial;
 mod upkeep;
 mod watchers;
 
 use gateway::Gateway;
 use members::StartedMembers;
 pub use members::{keeper, try_hosts};
-pub(crate) use report::{RecordedOperation, SystemReport, WatchEvent, WatcherReport};
+pub(crate) use report::{RecordedOperation, SystemReport, TrialFindings, WatchEvent, WatcherReport};
 use service::Service;
+pub use trial::{start_time, try_described};
 use upkeep::Upkeep;
 use watchers::Watchers;
 
@@ -66,6 +67,7 @@ pub(super) struct SystemCluster {
     allowance: Option<(u64, String)>,
     /// Readings from the start and the end of the window, as far as these have passed.
     readings: Vec<MembersReading>,
+    trial: TrialFindings,
     is_checked: bool,
     /// True if this run has created the parent of the keys of all runs.
     has_root: bool,
@@ -76,6 +78,7 @@ pub(super) struct SystemCluster {
 
 struct MembersReading {
     cpu_ns: Vec<u64>,
+    driver_cpu_ns: Option<u64>,
     /// The endpoint that leads, and the one that stands for the leader if none does.
     leader: Option<usize>,
     elected: Option<usize>,
@@ -91,12 +94,32 @@ impl SystemCluster {
         network: Network,
         goes_on: &mut dyn FnMut() -> bool,
     ) -> Result<Self, DriveError> {
-        let (run, failed) = (fresh_run(), DriveError::at(point.cluster.protocol.name()));
-        let members = (!point.is_attached()).then(|| StartedMembers::new(point, card.adapter, run, &network));
-        let members = members.transpose().map_err(failed)?;
-        let addresses = members.as_ref().map_or_else(|| attach::reach(point, card), |members| Ok(members.addresses()));
-        let mut cluster = Self {
-            service: Arc::new(Service::new(point, card, addresses.map_err(failed)?, run, control)),
+        let failed = DriveError::at(point.cluster.protocol.name());
+        let trial = trial::findings(point, goes_on)?;
+        let mut cluster = Self::new(point, control, network).map_err(failed)?;
+        cluster.trial = trial;
+        cluster.is_checked = setups.iter().any(|setup| setup.record.trace);
+        let prepared = cluster.prepare(Growth::of(point, card, timing), goes_on);
+        prepared.map_err(|error| if goes_on() { failed(error) } else { DriveError::Interrupted })?;
+        setups[point.cluster.replicas..].iter().try_for_each(|&setup| cluster.start_client(setup)).map_err(failed)?;
+        Ok(cluster)
+    }
+
+    /// Finds the members, or reserves their ports and folders.
+    fn new(point: &Point, control: &Control, network: Network) -> io::Result<Self> {
+        let card = point.cluster.protocol.card().system.expect("the protocol is a system");
+        let run = fresh_run();
+        let members =
+            (!point.is_attached()).then(|| StartedMembers::new(point, card.adapter, run, &network)).transpose()?;
+        let addresses =
+            members.as_ref().map_or_else(|| attach::reach(point, card), |members| Ok(members.addresses()))?;
+        let mut service = Service::new(point, card, addresses, run, control);
+        if let Some(members) = &members {
+            service.settings.cluster.clone_from(&members.ports);
+            service.settings.driver = members.driver.as_ref().map(|driver| driver.address());
+        }
+        Ok(Self {
+            service: Arc::new(service),
             members,
             faults: (0..point.cluster.replicas).map(|_| ActiveFaults::default()).collect(),
             clients: Vec::new(),
@@ -105,38 +128,18 @@ impl SystemCluster {
             watchers: Watchers::default(),
             allowance: None,
             readings: Vec::new(),
-            is_checked: setups.iter().any(|setup| setup.record.trace),
+            trial: TrialFindings::default(),
+            is_checked: false,
             has_root: false,
             served_at: None,
             network,
-        };
-        let prepared = cluster.prepare(Growth::of(point, card, timing), goes_on);
-        prepared.map_err(|error| if goes_on() { failed(error) } else { DriveError::Interrupted })?;
-        setups[point.cluster.replicas..].iter().try_for_each(|&setup| cluster.start_client(setup)).map_err(failed)?;
-        Ok(cluster)
+        })
     }
 
     fn prepare(&mut self, growth: Growth, goes_on: &mut dyn FnMut() -> bool) -> io::Result<()> {
         let service = self.service.clone();
-        let (count, first) = (service.addresses.len(), service.settings.first_leader);
-        if let Some(members) = &mut self.members {
-            members.start(first, &self.network)?;
-            let listens = |cluster: &Self| {
-                cluster.network.at(NodeId(first as u32), || {
-                    service.addresses[first]
-                        .socket()
-                        .is_ok_and(|socket| TcpStream::connect_timeout(&socket, ATTACH_PATIENCE).is_ok())
-                })
-            };
-            self.wait_until(&listens, goes_on)?;
-            (0..count).filter(|&id| id != first).try_for_each(|id| self.start_member(id))?;
-        }
-        for member in 0..count {
-            let (service, name) = (service.clone(), format!("status {member}"));
-            let start = || spawn_named(name, move || service.poll(member));
-            self.pollers.push(self.network.at(NodeId(member as u32), start)??);
-        }
-        self.wait_until(&Self::serves, goes_on)?;
+        let first = service.settings.first_leader;
+        self.form(goes_on)?;
         service.guard.admit(growth)?;
         self.allowance = service.guard.allowance();
         if self.members.is_none() {
@@ -179,43 +182,6 @@ impl SystemCluster {
         self.members.as_mut().map_or(Ok(()), |members| members.start(id, &self.network))
     }
 
-    fn wait_until(
-        &mut self,
-        is_so: &dyn Fn(&Self) -> io::Result<bool>,
-        goes_on: &mut dyn FnMut() -> bool,
-    ) -> io::Result<()> {
-        let usual = if self.members.is_some() { START_PATIENCE } else { ATTACH_PATIENCE };
-        let (began, patience) = (Instant::now(), usual + 4 * self.service.point.cluster.election_timeout);
-        while !is_so(self)? {
-            look(&mut self.members, goes_on)?;
-            if began.elapsed() > patience {
-                let board = self.service.board.lock();
-                let id = board.members.iter().position(|member| !member.status.serves).unwrap_or_default();
-                let why = board.members[id].error.as_ref().map_or("it knows no leader".into(), ToString::to_string);
-                let words = self.members.as_ref().map(|members| members.last_words(id)).unwrap_or_default();
-                let (name, seconds) = (&self.service.addresses[id].name, patience.as_secs());
-                return Err(io::Error::other(format!("{name} is not ready after {seconds} s: {why}{words}")));
-            }
-            self.service.hurry();
-            thread::sleep(PAUSE);
-        }
-        Ok(())
-    }
-
-    /// Returns whether all started members serve, or enough of a user's.
-    fn serves(&self) -> io::Result<bool> {
-        if self.members.is_none() {
-            return attach::serves(&self.service);
-        }
-        let board = self.service.board.lock();
-        for (member, address) in board.members.iter().zip(&self.service.addresses) {
-            if let Some(error) = member.error.as_ref().filter(|error| error.kind() == ErrorKind::PermissionDenied) {
-                return Err(io::Error::other(format!("{}: {error}", address.name)));
-            }
-        }
-        Ok(board.leader.is_some() && board.serving().count() == board.members.len())
-    }
-
     fn start_client(&mut self, setup: NodeSetup) -> io::Result<()> {
         let (service, is_checked) = (self.service.clone(), self.is_checked);
         let Service { point, control, .. } = &*self.service;
@@ -240,8 +206,14 @@ impl SystemCluster {
         while [window.from, window.until].get(self.readings.len()).is_some_and(|&edge| self.now() >= edge) {
             let cpu_ns = |id| self.members.as_ref().map_or(0, |members| members.cpu_ns(id));
             let cpu_ns = (0..self.faults.len()).map(cpu_ns).collect();
+            let driver_cpu_ns = self.members.as_ref().and_then(|members| Some(members.driver.as_ref()?.cpu_ns()));
             let board = self.service.board.lock();
-            self.readings.push(MembersReading { cpu_ns, leader: board.leader, elected: board.elected() });
+            self.readings.push(MembersReading {
+                cpu_ns,
+                driver_cpu_ns,
+                leader: board.leader,
+                elected: board.elected(),
+            });
         }
     }
 
@@ -258,7 +230,7 @@ impl SystemCluster {
     }
 
     /// Ends all faults that keep a majority from serving, and reads the written keys.
-    fn read_back(&mut self, history: &[RecordedOperation]) -> io::Result<Vec<RecordedOperation>> {
+    fn read_back(&mut self, history: &mut Vec<RecordedOperation>) -> io::Result<Vec<RecordedOperation>> {
         if let Some(members) = &mut self.members {
             let ids = 0..self.faults.len();
             ids.clone().filter(|&id| self.faults[id].is_off).for_each(|id| members.kill(id));
@@ -302,7 +274,13 @@ impl SystemCluster {
         let report =
             SystemReport { versions, counts: *counts.lock(), window: control.window(), ..SystemReport::default() };
         if let Some(members) = &self.members {
-            return SystemReport { command: members.command.clone(), ..report };
+            return SystemReport {
+                command: members.command.clone(),
+                trial: self.trial,
+                tells_applied: board.members.iter().any(|member| member.status.applied > 0),
+                driver_cpu_ns: self.driver_cpu_ns(),
+                ..report
+            };
         }
         let proxies: Vec<usize> = (0..addresses.len()).filter(|&id| board.members[id].is_shared).collect();
         let is_denied = board.members.iter().any(|member| member.status.is_denied);
@@ -319,6 +297,11 @@ impl SystemCluster {
             by_member: std::mem::take(&mut self.service.by_member.lock()),
             ..report
         }
+    }
+
+    fn driver_cpu_ns(&self) -> Option<u64> {
+        let [before, after] = &self.readings[..] else { return None };
+        Some(after.driver_cpu_ns?.saturating_sub(before.driver_cpu_ns?))
     }
 
     fn member_report(&self, id: usize) -> NodeReport {
@@ -381,13 +364,13 @@ impl Cluster for SystemCluster {
         self.service.control.stop();
         let clients: Vec<_> = self.clients.drain(..).map(loops::join).collect();
         let mut nodes: Vec<_> = (0..self.faults.len()).map(|id| self.member_report(id)).collect();
-        let elsewhere_cpu_ns = nodes.iter().map(|node| node.usage.cpu_ns).sum();
+        let elsewhere_cpu_ns = nodes.iter().map(|node| node.usage.cpu_ns).chain(self.driver_cpu_ns()).sum();
         nodes.extend(clients.into_iter().collect::<Result<Vec<_>, _>>()?);
         let hosts = self.members.as_mut().map_or(Ok(None), |members| members.hosts_report(&self.service.point, &nodes));
         let hosts = hosts.map_err(|error| self.failed(error))?;
-        let history = std::mem::take(&mut *self.service.history.lock());
+        let mut history = std::mem::take(&mut *self.service.history.lock());
         let report = self.report();
-        let last_reads = if self.is_checked { self.read_back(&history) } else { Ok(Vec::new()) };
+        let last_reads = if self.is_checked { self.read_back(&mut history) } else { Ok(Vec::new()) };
         let watchers = self.watchers.end(&self.service, &history);
         let (last_reads, read_error) = match last_reads {
             Ok(reads) => (reads, None),
@@ -509,7 +492,6 @@ fn look(members: &mut Option<StartedMembers>, goes_on: &mut dyn FnMut() -> bool)
 }
 
 const START_PATIENCE: Duration = Duration::from_secs(60);
-const ATTACH_PATIENCE: Duration = Duration::from_secs(10);
 const PAUSE: Duration = Duration::from_millis(10);
 const FAILURE_MARGIN_NS: u64 = 50_000_000;
 /// The longest wait, after the load, for a user's cluster in which no member serves.

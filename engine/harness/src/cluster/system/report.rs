@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::ops::Range;
+use std::time::Duration;
 
 use bytes::BytesMut;
 use hdrhistogram::Histogram;
@@ -42,6 +43,27 @@ pub(crate) struct SystemReport {
     /// The message about keys that could not be removed.
     pub(crate) keys_left: Option<String>,
     pub(crate) by_member: MemberRecords,
+    pub(crate) trial: TrialFindings,
+    /// True if a started member has told an applied index.
+    pub(crate) tells_applied: bool,
+    /// The CPU time of a described system's driver in the window.
+    pub(crate) driver_cpu_ns: Option<u64>,
+}
+
+/// What the trial of a described system has found.
+#[derive(Clone, Copy, Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a finding of its own")]
+pub(crate) struct TrialFindings {
+    /// The time from the start of the first member until the cluster was ready.
+    pub(crate) start_time: Duration,
+    /// True if the leader acknowledged a write while all followers were paused.
+    pub(crate) is_unreplicated: bool,
+    /// True if it served a read then.
+    pub(crate) has_local_reads: bool,
+    /// True if an open write held up a later request on its connection.
+    pub(crate) is_serial: bool,
+    /// True if it closes each connection after one response.
+    pub(crate) closes_connections: bool,
 }
 
 /// The service that clients got from each member of a user's cluster.

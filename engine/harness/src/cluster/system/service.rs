@@ -18,7 +18,9 @@ use crate::registry::SystemCard;
 use crate::spec::{Point, size_text};
 use crate::systems::address::MemberAddress;
 use crate::systems::connection::MemberConnection;
+use crate::systems::described::CONNECTIONS;
 use crate::systems::growth::KeyLayout;
+use crate::systems::pool::PoolSize;
 use crate::systems::{MemberStatus, SystemReply, SystemRequest, SystemSession, SystemSettings};
 
 /// A running system. A thread for each member [polls](Self::poll) its status.
@@ -88,7 +90,35 @@ impl Service {
     }
 
     pub(super) fn connect(&self, member: usize) -> io::Result<MemberConnection> {
-        MemberConnection::open(&self.addresses[member], self.card.adapter.session(&self.settings_for(member)))
+        self.open(member, self.connections().map(PoolSize::UpTo))
+    }
+
+    /// Connects a client for its commands. Its share of a pool opens before the load, and on demand after a fault.
+    pub(super) fn connect_client(&self, member: usize, client: NodeId) -> io::Result<MemberConnection> {
+        let clients = self.point.load.clients;
+        let share = self.connections().map(|all| (all + client.0 as usize % clients) / clients);
+        self.open(member, share.map(if self.control.window().is_none() { PoolSize::Exactly } else { PoolSize::UpTo }))
+    }
+
+    fn open(&self, member: usize, pool: Option<PoolSize>) -> io::Result<MemberConnection> {
+        let (adapter, settings) = (self.card.adapter, self.settings_for(member));
+        match pool {
+            Some(size) => {
+                MemberConnection::open_pool(&self.addresses[member], Box::new(move || adapter.session(&settings)), size)
+            }
+            None => MemberConnection::open(&self.addresses[member], adapter.session(&settings)),
+        }
+    }
+
+    /// Returns the connections of all clients to one member; `None` if one connection carries all of a client's requests.
+    fn connections(&self) -> Option<usize> {
+        self.card.description?.http()?;
+        self.settings.own.count(CONNECTIONS).ok().map(|count| count as usize)
+    }
+
+    /// Returns the node from whose network a member is reached without an emulated link.
+    pub(super) fn node_beside(&self, member: usize) -> NodeId {
+        NodeId(if self.settings.driver.is_some() { self.point.cluster.replicas } else { member } as u32)
     }
 
     /// Connects as the system's own client does: requests wait for a leader, and its timeouts apply.
@@ -123,8 +153,8 @@ impl Service {
         }
     }
 
-    fn settings_for(&self, member: usize) -> SystemSettings {
-        SystemSettings { origin: self.addresses[member].origin(), ..self.settings.clone() }
+    pub(super) fn settings_for(&self, member: usize) -> SystemSettings {
+        SystemSettings { member, origin: self.addresses[member].origin(), ..self.settings.clone() }
     }
 
     /// Returns the member that takes writes, and the number of its changes so far. Without the leader among the endpoints, it

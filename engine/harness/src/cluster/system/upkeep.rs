@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use bytes::BytesMut;
 use quorumbench_node::load::preload::Preload;
-use quorumbench_protocols::NodeId;
+use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::report::{RecordedOperation, hash_of};
 use super::service::Service;
@@ -91,11 +91,28 @@ impl<'a> Upkeep<'a> {
         Ok(())
     }
 
-    /// Reads each key that the history has written.
-    pub(super) fn read_back(&mut self, history: &[RecordedOperation]) -> io::Result<Vec<RecordedOperation>> {
+    /// Reads each key that the history has written. A read that seems to show a lost write is repeated a second later. If the
+    /// write has appeared by then, the first read was stale, and joins the history.
+    pub(super) fn read_back(&mut self, history: &mut Vec<RecordedOperation>) -> io::Result<Vec<RecordedOperation>> {
         let mut keys: Vec<u64> = history.iter().filter(|each| each.is_write).map(|each| each.key).collect();
         keys.sort_unstable();
         keys.dedup();
+        let mut reads = self.read(keys)?;
+        let outdated = outdated(history, &reads);
+        if outdated.is_empty() {
+            return Ok(reads);
+        }
+        thread::sleep(REREAD_PAUSE);
+        let rereads = self.read(outdated.iter().map(|&index| reads[index].key).collect())?;
+        for (index, reread) in outdated.into_iter().zip(rereads) {
+            if reread.value != reads[index].value {
+                history.push(std::mem::replace(&mut reads[index], reread));
+            }
+        }
+        Ok(reads)
+    }
+
+    fn read(&mut self, keys: Vec<u64>) -> io::Result<Vec<RecordedOperation>> {
         let clock = self.service.control.clock();
         let sent_ns = clock.now().0;
         let replies = self.for_keys(keys.iter().copied(), self.at_once(), |key| SystemRequest::Get(key))?;
@@ -205,7 +222,7 @@ impl<'a> Upkeep<'a> {
     }
 
     /// Sends requests that may be repeated, until all of them succeed together.
-    fn ask(&mut self, requests: &[SystemRequest<'_>]) -> io::Result<Vec<SystemReply>> {
+    pub(super) fn ask(&mut self, requests: &[SystemRequest<'_>]) -> io::Result<Vec<SystemReply>> {
         let patience = PATIENCE + 4 * self.service.point.cluster.election_timeout;
         let began = Instant::now();
         loop {
@@ -229,10 +246,14 @@ impl<'a> Upkeep<'a> {
     /// Sends requests over the open connection, or else over a new one to `member`.
     fn ask_member(&mut self, member: usize, requests: &[SystemRequest<'_>]) -> io::Result<Vec<SystemReply>> {
         let Self { service, network, look, .. } = self;
-        let dial = || network.at(NodeId(member as u32), || service.connect(member))?;
-        let mut connection = self.connection.take().map_or_else(dial, Ok)?;
+        let kept = self.connection.take();
         let began = Instant::now();
-        let replies = connection.ask(requests, &mut || began.elapsed() > PATIENCE / 2 || look().is_err())?;
+        // A pool also dials while it is asked.
+        let (connection, replies) = network.at(service.node_beside(member), || {
+            let mut connection = kept.map_or_else(|| service.connect(member), Ok)?;
+            let replies = connection.ask(requests, &mut || began.elapsed() > PATIENCE / 2 || look().is_err());
+            replies.map(|replies| (connection, replies))
+        })??;
         for reply in &replies {
             match reply {
                 SystemReply::Failed(why) => return Err(io::Error::new(ErrorKind::PermissionDenied, why.clone())),
@@ -246,10 +267,26 @@ impl<'a> Upkeep<'a> {
     }
 }
 
+/// Returns the indices of the last reads whose value was overwritten for certain.
+fn outdated(history: &[RecordedOperation], last_reads: &[RecordedOperation]) -> Vec<usize> {
+    let writes = || history.iter().filter(|each| each.is_write);
+    let mut last_sent_ns = FxHashMap::<u64, u64>::default();
+    for write in writes().filter(|write| write.answered_ns.is_some()) {
+        let last = last_sent_ns.entry(write.key).or_default();
+        *last = write.sent_ns.max(*last);
+    }
+    let may_be_last = |write: &&RecordedOperation| write.answered_ns.is_none_or(|ns| ns >= last_sent_ns[&write.key]);
+    let current: FxHashSet<_> = writes().filter(may_be_last).map(|write| (write.key, write.value)).collect();
+    let is_outdated =
+        |read: &RecordedOperation| last_sent_ns.contains_key(&read.key) && !current.contains(&(read.key, read.value));
+    (0..last_reads.len()).filter(|&index| is_outdated(&last_reads[index])).collect()
+}
+
 /// Limits of the requests that are open at once, and of their values.
 const MAX_OPEN: usize = 250;
 const MAX_OPEN_BYTES: usize = 4 << 20;
 /// Values up to this size take no more room than the writes of others.
 const MAX_KEPT_VALUE_BYTES: usize = 1 << 10;
 const PATIENCE: Duration = Duration::from_secs(30);
+const REREAD_PAUSE: Duration = Duration::from_secs(1);
 const PAUSE: Duration = Duration::from_millis(20);

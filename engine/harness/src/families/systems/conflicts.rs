@@ -26,6 +26,10 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
         });
     }
     let card = point.cluster.protocol.card().system?;
+    // The family of described systems refuses a running cluster by name.
+    if card.description.is_some() && point.is_attached() {
+        return None;
+    }
     unlike(point, card).or_else(|| {
         let refusal = if point.is_attached() { of_endpoints(point, card) } else { of_members(point, card) };
         let SettingError { name, reason, .. } = refusal
@@ -65,7 +69,7 @@ fn unlike(point: &Point, card: SystemCard) -> Option<Conflict> {
             refused(&MACHINE, "which stores keys and values", "set it to \"kv\"")
         }
         () if point.batch.commands != 1 => refused(&COMMANDS, "which takes one command per request", "set it to 1"),
-        () if point.storage.durability != Durability::Fsync && !point.is_attached() => {
+        () if point.storage.durability != Durability::Fsync && !point.is_attached() && card.description.is_none() => {
             refused(&DURABILITY, "which syncs its log", "set it to \"fsync\"")
         }
         () if point.read_share() > 0.0 && point.reads.mode == ReadsMode::Log => {

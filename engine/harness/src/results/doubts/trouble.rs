@@ -33,6 +33,8 @@ pub struct Trouble {
     pub is_noise: bool,
     /// True if the load could not be offered, so that the run says nothing about the cluster's limit.
     pub is_of_generator: bool,
+    /// The reason why max throughput is only a lower bound with it.
+    pub understates: Option<&'static str>,
     /// Tells whether a fault brings it about, so that it is no news below a table.
     pub(crate) follows_from: fn(&FaultLine) -> bool,
 }
@@ -111,6 +113,7 @@ pub(crate) const fn found(code: &'static str, source: Source) -> Trouble {
         is_of_overload: false,
         is_noise: false,
         is_of_generator: false,
+        understates: None,
         follows_from: |_| false,
     }
 }
@@ -146,6 +149,10 @@ impl Trouble {
 
     pub(super) const fn untold(self) -> Self {
         Self { telling: Telling::Never, ..self }
+    }
+
+    pub(crate) const fn understates(self, reason: &'static str) -> Self {
+        Self { understates: Some(reason), ..self }
     }
 
     pub(crate) const fn of_overload(self) -> Self {

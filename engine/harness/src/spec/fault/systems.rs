@@ -1,14 +1,22 @@
 //! Checks of the faults of a system, which the run can only signal, and whose packets it can touch.
 
-use super::setting::{KIND, Setting, Wrong};
+use super::setting::{FROM, KIND, Setting, TARGET, TO, Wrong};
 use crate::spec::error::Complaint;
-use crate::spec::fault_kinds::FaultName;
+use crate::spec::fault_kinds::{FaultName, Target};
+use crate::spec::key::Key;
 use crate::spec::keys::{EMULATION, MOVER, PROTOCOL};
 use crate::spec::names::{Emulation, Mover};
 
 pub(super) fn at_point(setting: &Setting<'_>) -> Option<Wrong> {
     let (kind, point) = (setting.name(), setting.point);
     let system = Some(point.cluster.protocol).filter(|protocol| protocol.is_system())?;
+    if let Some(key) = [&TARGET, &FROM, &TO].into_iter().find(|key| names_unknown_role(setting, key)) {
+        let wrong = format!("{key} names a role, which {PROTOCOL} \"{system}\" does not tell");
+        return Some((
+            key,
+            Complaint::new(wrong).help("name a member by its id, or add `http.status` to the description"),
+        ));
+    }
     let (wrong, help) = match kind {
         _ if point.is_attached() => (
             format!("`{system}.endpoints`: no fault is injected into a running cluster"),
@@ -29,4 +37,12 @@ pub(super) fn at_point(setting: &Setting<'_>) -> Option<Wrong> {
         _ => return None,
     };
     Some((&KIND, Complaint::new(format!("{KIND} \"{kind}\" with {wrong}")).help(help)))
+}
+
+/// Returns whether a key of a fault names the leader or a follower of a system without a status.
+fn names_unknown_role(setting: &Setting<'_>, key: &Key) -> bool {
+    let has_target = !matches!(setting.name(), FaultName::Cut | FaultName::Loss | FaultName::Load);
+    setting.point.description().is_some_and(|description| !description.has_status())
+        && (has_target || key.name != TARGET.name)
+        && matches!(setting.nodes(key), Target::Leader | Target::Follower)
 }

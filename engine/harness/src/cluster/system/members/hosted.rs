@@ -7,8 +7,9 @@ use parking_lot::Mutex;
 use rustix::process::Signal;
 use serde::de::DeserializeOwned;
 
+use super::MemberProcesses;
+use super::groups::MemberUsage;
 use super::keeper::{Assignment, Request, SUBCOMMAND};
-use super::{MemberProcesses, MemberUsage};
 use crate::host::NodeCpus;
 use crate::packets::Network;
 use crate::process::channel::{Inlet, Outlet};
@@ -103,6 +104,7 @@ impl Keeper {
         let (process, stream) = hosts.start(SUBCOMMAND, id)?;
         let outlet = Outlet::new(stream.try_clone()?);
         // The first answer tells why a keeper did not start.
+        let _ = outlet.send(&assignment.point.cluster.protocol.description_file());
         let _ = outlet.send(assignment);
         Ok(Self { id, host: hosts.name(id).to_owned(), process, outlet, inlet: Inlet::new(stream), failure: None })
     }

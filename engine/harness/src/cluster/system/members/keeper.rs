@@ -20,13 +20,14 @@ use crate::cluster::endpoint::fresh_run;
 use crate::packets::Network;
 use crate::process::channel::{Inlet, Outlet};
 use crate::process::child::{self, ChildError};
-use crate::spec::{Placement, Point};
+use crate::spec::{DescriptionFile, Placement, Point};
 use crate::threading::spawn_named;
 
 /// Subcommand that starts a keeper.
 pub(super) const SUBCOMMAND: &str = "keeper";
 
-/// The first message to a keeper, which answers `()` once it has found the program.
+/// The message to a keeper that follows the description of its system, if that has one. The keeper answers `()` once it has
+/// found the program.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Assignment {
     /// The point, with the host's folder for logs.
@@ -58,6 +59,8 @@ pub fn keeper() -> Result<(), ChildError> {
     child::set_program("/proc/self/exe");
     let outlet = Outlet::new(stream.try_clone()?);
     let mut inlet = Inlet::new(stream);
+    let Ok(Some(description)) = inlet.receive::<Option<DescriptionFile>>() else { return Err(by_hand()) };
+    description.as_ref().map(DescriptionFile::register).transpose().map_err(|_| ChildError::Failed)?;
     let Ok(Some(assignment)) = inlet.receive() else { return Err(by_hand()) };
     inlet.wait_for_ever();
     serve(&assignment, inlet, &outlet).map_err(|error| {

@@ -3,17 +3,14 @@
 use std::fs;
 use std::io;
 use std::path::PathBuf;
-use std::process::Child;
 
 use quorumbench_protocols::NodeId;
 use rustix::process::Signal;
 
-use super::{MemberProcesses, MemberUsage, last_words};
+use super::MemberProcesses;
+use super::groups::{MemberUsage, ProcessGroups};
 use crate::cluster::log;
-use crate::host;
 use crate::packets::Network;
-use crate::process::error::ending;
-use crate::process::foreign::{self, Sweeper};
 use crate::spec::Point;
 use crate::systems::{MemberPlan, MemberPorts, System, SystemSettings};
 
@@ -24,16 +21,7 @@ pub(super) struct LocalMembers {
     settings: SystemSettings,
     program: PathBuf,
     ports: Vec<MemberPorts>,
-    processes: Vec<MemberProcess>,
-    sweeper: Sweeper,
-}
-
-#[derive(Debug, Default)]
-struct MemberProcess {
-    /// `None` while the member is down.
-    child: Option<Child>,
-    /// The usage of earlier incarnations.
-    past: MemberUsage,
+    groups: ProcessGroups,
 }
 
 impl LocalMembers {
@@ -45,97 +33,46 @@ impl LocalMembers {
         ports: &[MemberPorts],
     ) -> io::Result<Self> {
         let settings = SystemSettings::of(point);
+        let names = (0..ports.len()).map(|id| format!("member {id}")).collect();
         Ok(Self {
             adapter,
             program: adapter.program(&settings).map_err(io::Error::other)?,
             settings,
             ports: ports.to_vec(),
-            processes: ports.iter().map(|_| MemberProcess::default()).collect(),
-            sweeper: Sweeper::start(&log::folder(point, run))?,
+            groups: ProcessGroups::new(names, &log::folder(point, run))?,
         })
-    }
-
-    fn log(&self, id: usize) -> PathBuf {
-        self.sweeper.folder().join(format!("member-{id}.log"))
-    }
-
-    fn tell_sweeper(&self) -> io::Result<()> {
-        self.sweeper.watch(self.processes.iter().flat_map(|process| &process.child).map(Child::id).collect())
     }
 }
 
 impl MemberProcesses for LocalMembers {
     fn start(&mut self, id: usize, network: &Network) -> io::Result<Vec<String>> {
-        let folder = self.sweeper.folder().join(format!("member-{id}"));
+        let folder = self.groups.folder(id);
+        let is_first_start = !folder.exists();
         fs::create_dir_all(&folder)?;
-        let plan = MemberPlan { id, cluster: &self.ports, program: &self.program, folder: &folder };
+        let plan = MemberPlan { id, cluster: &self.ports, program: &self.program, folder: &folder, is_first_start };
         let command = self.adapter.command(&self.settings, &plan)?;
-        // The output of an earlier incarnation explains no failure of this one.
-        let _ = fs::remove_file(self.log(id));
-        let child = network.at(NodeId(id as u32), || foreign::start(&command, &folder, &self.log(id)))??;
-        self.processes[id].child = Some(child);
-        self.tell_sweeper()?;
-        self.processes[id].child.iter_mut().for_each(foreign::release);
+        network.at(NodeId(id as u32), || self.groups.start(id, &command))??;
         let words = [command.get_program()].into_iter().chain(command.get_args());
         Ok(words.map(|word| word.to_string_lossy().into_owned()).collect())
     }
 
     fn kill(&mut self, id: usize) {
-        let past = self.usage(id);
-        self.signal(id, Signal::KILL);
-        let last = std::mem::replace(&mut self.processes[id], MemberProcess { child: None, past });
-        // The id of the group is free again after the wait.
-        let _ = self.tell_sweeper();
-        last.child.into_iter().for_each(|mut child| drop(child.wait()));
+        self.groups.kill(id);
     }
 
     fn check(&mut self) -> io::Result<()> {
-        for id in 0..self.processes.len() {
-            if let Some(status) = self.processes[id].child.as_mut().map_or(Ok(None), Child::try_wait)? {
-                return Err(io::Error::other(format!("member {id} {}{}", ending(status), self.last_words(id))));
-            }
-        }
-        Ok(())
+        self.groups.check()
     }
 
     fn signal(&self, id: usize, signal: Signal) {
-        self.processes[id].child.iter().for_each(|child| foreign::signal(child.id(), signal));
+        self.groups.signal(id, signal);
     }
 
     fn usage(&self, id: usize) -> MemberUsage {
-        let MemberProcess { child, past } = &self.processes[id];
-        let Some(child) = child else { return *past };
-        let ticks = fs::read_to_string(format!("/proc/{}/stat", child.id())).map_or(0, |stat| cpu_ticks(&stat));
-        MemberUsage {
-            cpu_ns: past.cpu_ns + ticks * (1_000_000_000 / rustix::param::clock_ticks_per_second()),
-            peak_rss_bytes: past.peak_rss_bytes.max(host::peak_rss_bytes_of(child.id())),
-        }
+        self.groups.usage(id)
     }
 
     fn last_words(&self, id: usize) -> String {
-        last_words::of(&self.log(id))
-    }
-}
-
-impl Drop for LocalMembers {
-    fn drop(&mut self) {
-        (0..self.processes.len()).for_each(|id| self.signal(id, Signal::KILL));
-        (0..self.processes.len()).for_each(|id| self.kill(id));
-    }
-}
-
-/// Adds up `utime` and `stime` of a process's `stat` (proc(5)). Its name may have any character.
-fn cpu_ticks(stat: &str) -> u64 {
-    let fields = stat.rsplit(')').next().unwrap_or_default().split_ascii_whitespace();
-    fields.skip(11).take(2).filter_map(|ticks| ticks.parse::<u64>().ok()).sum()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn cpu_time_is_the_sum_of_user_and_system_time() {
-        assert_eq!(cpu_ticks("7 (a) b) S 1 7 7 0 -1 4194560 100 0 0 0 30 12 5 6 20 0 9"), 42);
+        self.groups.last_words(id)
     }
 }

@@ -7,11 +7,15 @@ use super::{Bottleneck, Evidence, Resource, Used, commands_text, percent};
 use crate::cluster::{NodeRole, StageTimes};
 use crate::spec::Placement;
 use crate::spec::keys::{FORMED_BY, SEND};
+use crate::systems::described::CONNECTIONS;
 use crate::text::time_text;
 
 impl Evidence<'_> {
     /// Names the streams that a member of a system allows a connection, if most requests waited for one.
     pub(super) fn streams(&self) -> Option<Bottleneck> {
+        if self.has_pool() {
+            return None;
+        }
         let counts = self.measured.system.as_ref()?.counts;
         let share = Some(counts.held as f64 / counts.all as f64).filter(|&share| share >= MIN_FULL)?;
         let evidence = format!(
@@ -21,6 +25,20 @@ impl Evidence<'_> {
         );
         let remedy = "Raise load.clients, or the stream limit of the server or its proxy";
         Some(Bottleneck::new(Resource::Outstanding, "the stream limit of a connection", evidence, remedy))
+    }
+
+    /// Names the HTTP connections of a described system, if most requests waited for one.
+    pub(super) fn pool(&self) -> Option<Bottleneck> {
+        let counts = self.measured.system.as_ref()?.counts;
+        let share = counts.held as f64 / counts.all as f64;
+        let key = format!("{}.{CONNECTIONS}", self.point.cluster.protocol);
+        let evidence = format!("{} of the requests waited for a free connection", percent(share));
+        (self.has_pool() && share >= MIN_WAITING_FOR_POOL)
+            .then(|| Bottleneck::new(Resource::Outstanding, &key, evidence, &format!("Raise {key}")))
+    }
+
+    fn has_pool(&self) -> bool {
+        self.point.description().is_some_and(|description| description.http().is_some())
     }
 
     /// Names the linger of a closed loop whose users spend much of their time in batches that wait for more commands.
@@ -165,6 +183,8 @@ impl Evidence<'_> {
 }
 
 const MIN_FULL: f64 = 0.9;
+/// The share of requests that wait for a connection from which the pool is the bottleneck. The first ones of a run never wait.
+const MIN_WAITING_FOR_POOL: f64 = 0.5;
 /// The share of the latency from which a linger is the bottleneck.
 const MIN_LINGERING: f64 = 0.25;
 /// The factor by which turns lengthen the delays, where nothing queues.

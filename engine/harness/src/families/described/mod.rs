@@ -1,0 +1,107 @@
+//! Systems that a user describes in a TOML file: the parser of that file, their cards, and the results that only they have.
+//!
+//! [`crate::systems::described`] starts their members and talks to them. The rules and the check of all systems apply to them too.
+
+pub(super) mod parse;
+mod parse_http;
+mod reader;
+mod results;
+mod scope;
+#[cfg(test)]
+mod tests;
+
+use quorumbench_protocols::Feature;
+
+use crate::bundled::configs;
+use crate::registry::{Card, Family, OwnSetting, SYSTEM_SETTINGS, SettingForm, SystemCard};
+use crate::spec::conflict::Conflict;
+use crate::spec::keys::{CLIENTS, ENTRY, PAYLOAD, PROTOCOL};
+use crate::spec::{DescriptionFile, EntryName, Key, Point, Spec, SpecError};
+use crate::systems::described::encoding::MIN_UNIQUE_VALUE_BYTES;
+use crate::systems::described::{CONNECTIONS, Description};
+
+pub(super) static FAMILY: Family = Family {
+    conflict,
+    preflight: |point| point.description().map_or(Ok(()), |description| description.find_driver(point)),
+    subject: "your own system",
+    configs: configs!("system-curve" "system-failover" "system-gate"),
+    part: Some(results::PART),
+    troubles: results::TROUBLES,
+    ..Family::EMPTY
+};
+
+/// Parses a description, and returns its card, which lives as long as the program.
+pub(crate) fn card_of(file: &DescriptionFile) -> Result<&'static Card, SpecError> {
+    let (description, lender) = parse::parse(file)?;
+    Ok(Box::leak(Box::new(card(Box::leak(Box::new(description)), lender))))
+}
+
+/// Describes a system. `lender` is the built-in one whose wire protocol it has.
+fn card(description: &'static Description, lender: Option<&Card>) -> Card {
+    let mut system = SystemCard { description: Some(description), ..SystemCard::new(description) };
+    if let Some(SystemCard { needs_keys, warm_up_writes, stale_reads, .. }) = lender.and_then(|card| card.system) {
+        system = SystemCard { needs_keys, warm_up_writes, stale_reads, ..system };
+    }
+    let mut settings = SYSTEM_SETTINGS.to_vec();
+    settings.extend(description.http().map(|_| CONNECTIONS_SETTING));
+    for (name, default) in &description.settings {
+        settings.push(OwnSetting::new(name, SettingForm::Axis, default, "a setting of the system's description"));
+    }
+    let features: &[Feature] = match lender {
+        Some(card) => {
+            card.features.iter().copied().filter(|&feature| feature != Feature::Transfer).collect::<Vec<_>>().leak()
+        }
+        None if description.http().is_some_and(|api| api.stale_get.is_none()) => &[Feature::IndexReads],
+        None => &[Feature::IndexReads, Feature::StaleReads],
+    };
+    Card {
+        features,
+        settings: settings.leak(),
+        min_checked_value_bytes: MIN_UNIQUE_VALUE_BYTES,
+        ..Card::of_system(&description.name, "system: described by a file that --system names", system)
+    }
+}
+
+fn conflict(point: &Point) -> Option<Conflict> {
+    let description = point.description()?;
+    let system = point.cluster.protocol;
+    let own_key = |name| Spec::keys().iter().copied().find(|key| key.section == system.name() && key.name == name);
+    let refused = |key: &'static Key, why: &str, help: &str| {
+        Some(Conflict { keys: [key, &PROTOCOL], message: format!("{key} {why}"), help: help.into() })
+    };
+    if point.is_attached() {
+        return refused(
+            own_key("endpoints")?,
+            "names a running cluster, which a description cannot measure",
+            "leave it out",
+        );
+    }
+    if description.has_text_protocol() && point.payloads().smallest() == 0 {
+        return refused(
+            &PAYLOAD,
+            &format!("has empty values, which {system} cannot tell from absent keys"),
+            "set it to at least 1B",
+        );
+    }
+    if description.driver.is_some() && point.cluster.entry != EntryName::Leader {
+        return refused(&ENTRY, &format!("chooses a member, but the driver of {system} does that"), "leave it out");
+    }
+    let connections = point.settings.count(CONNECTIONS).ok()?;
+    let min = point.load.clients as u64;
+    if !(min..=MAX_CONNECTIONS).contains(&connections) {
+        return refused(
+            own_key(CONNECTIONS)?,
+            &format!("must be from {min}, which is {CLIENTS}, to {MAX_CONNECTIONS}"),
+            "change it",
+        );
+    }
+    None
+}
+
+const CONNECTIONS_SETTING: OwnSetting = OwnSetting::new(
+    CONNECTIONS,
+    SettingForm::Axis,
+    "128",
+    "HTTP connections to each member, which the clients share; each has one request open at a time",
+);
+const MAX_CONNECTIONS: u64 = 4096;

@@ -1,0 +1,184 @@
+//! One TCP connection to a member: a socket that never blocks, TLS if the address has it, and the adapter's session.
+
+use std::io::{self, ErrorKind, Read as _, Write as _};
+use std::net::{SocketAddr, TcpStream};
+use std::os::fd::{AsFd, BorrowedFd};
+use std::time::Duration;
+
+use bytes::Buf as _;
+use rustix::event::{PollFd, PollFlags};
+use rustix::io::Errno;
+use rustix::net::{AddressFamily, SocketFlags, SocketType, connect, ipproto, socket_with};
+use rustls::ClientConnection;
+
+use super::address::MemberAddress;
+use super::{SessionBuffers, SystemReply, SystemRequest, SystemSession};
+
+/// A connection to a member. After an error it is of no more use, but its replies are still valid.
+pub(super) struct Stream {
+    socket: TcpStream,
+    peer: SocketAddr,
+    received_bytes: usize,
+    is_connected: bool,
+    tls: Option<ClientConnection>,
+    session: Box<dyn SystemSession>,
+    buffers: SessionBuffers,
+    scratch: Vec<u8>,
+}
+
+impl Stream {
+    /// Begins to connect, in the network of this thread.
+    pub(super) fn open(address: &MemberAddress, session: Box<dyn SystemSession>) -> io::Result<Self> {
+        let peer = address.socket()?;
+        let family = if peer.is_ipv4() { AddressFamily::INET } else { AddressFamily::INET6 };
+        let flags = SocketFlags::CLOEXEC | SocketFlags::NONBLOCK;
+        let socket = TcpStream::from(socket_with(family, SocketType::STREAM, flags, Some(ipproto::TCP))?);
+        socket.set_nodelay(true)?;
+        match connect(&socket, &peer) {
+            Ok(()) | Err(Errno::INPROGRESS) => {}
+            Err(error) => return Err(error.into()),
+        }
+        let tls = address.tls.clone().map(|(config, name)| ClientConnection::new(config, name));
+        let mut tls = tls.transpose().map_err(io::Error::other)?;
+        tls.iter_mut().for_each(|tls| tls.set_buffer_limit(None));
+        let (buffers, scratch) = (SessionBuffers::default(), vec![0; READ_BYTES]);
+        Ok(Self { socket, peer, received_bytes: 0, is_connected: false, tls, session, buffers, scratch })
+    }
+
+    /// Takes a request, which leaves with the next turn.
+    pub(super) fn request(&mut self, id: u64, request: SystemRequest<'_>) {
+        self.session.request(id, request, &mut self.buffers);
+    }
+
+    /// Reads the socket if it `is_readable`, lets the session work, and writes as much as the socket takes.
+    pub(super) fn turn(&mut self, is_readable: bool) -> io::Result<()> {
+        if !self.is_connected {
+            self.socket.take_error()?.map_or(Ok(()), Err)?;
+            self.is_connected = self.socket.peer_addr().is_ok();
+            if !self.is_connected {
+                return Ok(());
+            }
+        }
+        let unread_bytes = self.buffers.input.len();
+        let read = if is_readable { unless_blocked(self.read()) } else { Ok(()) };
+        self.received_bytes += self.buffers.input.len() - unread_bytes;
+        self.buffers.is_at_end = read.as_ref().is_err_and(|error| error.kind() == ErrorKind::UnexpectedEof);
+        self.session.exchange(&mut self.buffers)?;
+        read.and_then(|()| unless_blocked(self.write()))
+    }
+
+    /// Returns the replies so far, for the caller to take.
+    pub(super) fn replies(&mut self) -> &mut Vec<(u64, SystemReply)> {
+        &mut self.buffers.replies
+    }
+
+    /// Makes the connection fail once its peer's host has acknowledged nothing for this long.
+    pub(super) fn set_user_timeout(&self, timeout: Duration) -> io::Result<()> {
+        Ok(rustix::net::sockopt::set_tcp_user_timeout(&self.socket, timeout.as_millis() as u32)?)
+    }
+
+    /// Returns whether the system's own client leaves a member that has been silent for this long.
+    pub(super) fn gives_up_after(&mut self, silence: Duration) -> bool {
+        self.session.gives_up_after(silence)
+    }
+
+    pub(super) fn peer(&self) -> SocketAddr {
+        self.peer
+    }
+
+    pub(super) fn received_bytes(&self) -> usize {
+        self.received_bytes
+    }
+
+    /// Returns whether the connection takes requests.
+    pub(super) fn is_ready(&self) -> bool {
+        self.is_connected && self.session.is_ready()
+    }
+
+    /// Returns the number of open requests beyond which further ones wait, if the member has told one.
+    pub(super) fn max_open(&self) -> Option<usize> {
+        self.session.max_open()
+    }
+
+    /// Returns the events after which the connection needs a turn.
+    pub(super) fn interest(&self) -> PollFd<'_> {
+        let out = if self.wants_write() { PollFlags::OUT } else { PollFlags::empty() };
+        PollFd::new(&self.socket, PollFlags::IN | out)
+    }
+
+    /// Returns whether it needs a turn as soon as its socket is writable.
+    pub(super) fn wants_write(&self) -> bool {
+        !self.is_connected || self.tls.as_ref().map_or(!self.buffers.output.is_empty(), |tls| tls.wants_write())
+    }
+
+    fn read(&mut self) -> io::Result<()> {
+        let Self { socket, tls, buffers, scratch, .. } = self;
+        let closed = || io::Error::new(ErrorKind::UnexpectedEof, "it closed the connection");
+        let Some(tls) = tls else {
+            let bytes = socket.read(scratch)?;
+            buffers.input.extend_from_slice(&scratch[..bytes]);
+            return if bytes > 0 { Ok(()) } else { Err(closed()) };
+        };
+        if tls.read_tls(socket)? == 0 {
+            return Err(closed());
+        }
+        let state = tls.process_new_packets().map_err(|error| refusal(&error))?;
+        let start = buffers.input.len();
+        buffers.input.resize(start + state.plaintext_bytes_to_read(), 0);
+        tls.reader().read_exact(&mut buffers.input[start..])?;
+        if state.peer_has_closed() { Err(closed()) } else { Ok(()) }
+    }
+
+    fn write(&mut self) -> io::Result<()> {
+        let Self { socket, tls, buffers: SessionBuffers { output, .. }, .. } = self;
+        while !output.is_empty() {
+            let bytes = if let Some(tls) = tls { tls.writer().write(output)? } else { socket.write(output)? };
+            output.advance(bytes);
+        }
+        while let Some(tls) = tls.as_mut().filter(|tls| tls.wants_write()) {
+            tls.write_tls(socket)?;
+        }
+        Ok(())
+    }
+}
+
+impl AsFd for Stream {
+    fn as_fd(&self) -> BorrowedFd<'_> {
+        self.socket.as_fd()
+    }
+}
+
+impl Drop for Stream {
+    fn drop(&mut self) {
+        if self.is_ready() {
+            self.session.close(&mut self.buffers);
+            let _ = self.write();
+        }
+    }
+}
+
+fn unless_blocked(result: io::Result<()>) -> io::Result<()> {
+    match result {
+        Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted) => Ok(()),
+        result => result,
+    }
+}
+
+/// Explains a failure of TLS, which no new connection would cure.
+fn refusal(error: &rustls::Error) -> io::Error {
+    let remedy = match error {
+        rustls::Error::InvalidCertificate(_) => {
+            "its certificate must be signed by `ca` or be in that file, be valid now, and name the host in `endpoints`; \
+             without `ca`, this machine's authorities count"
+        }
+        rustls::Error::AlertReceived(rustls::AlertDescription::HandshakeFailure) => {
+            "its key may be on the curve P-521, as that of --auto-tls is, which this client lacks; give it one of P-256, P-384, \
+             Ed25519 or RSA. Over TLS 1.2, it may instead miss `cert` and `key`"
+        }
+        rustls::Error::AlertReceived(_) => "it requires a client certificate that it trusts, in `cert` and `key`",
+        _ => "if it has no TLS, leave `ca` out, and write no https",
+    };
+    io::Error::new(ErrorKind::PermissionDenied, format!("TLS: {error}; {remedy}"))
+}
+
+const READ_BYTES: usize = 64 << 10;

@@ -1,0 +1,108 @@
+//! Option `--system`: adds the systems that files describe. Nothing else does, so no config or stored run can run a description.
+
+use std::path::{Path, PathBuf};
+use std::sync::atomic::AtomicBool;
+
+use clap::Args;
+use quorumbench_harness::runner::finished::RunError;
+use quorumbench_harness::spec::{DescriptionFile, Point, ProtocolName, Spec, names_protocol};
+use quorumbench_harness::text::console::CommandError;
+use quorumbench_harness::text::shell_word;
+use quorumbench_harness::{bundled, cluster};
+
+use super::sweep::with_logs;
+
+/// Option `--system`.
+#[derive(Debug, Args)]
+pub(crate) struct SystemArgs {
+    /// Adds the system that this TOML file describes, whose commands a run executes. It replaces the protocols of a config
+    /// that does not name it. May be given several times
+    #[arg(long, value_name = "FILE")]
+    system: Vec<PathBuf>,
+    /// The systems by their names, once they are registered.
+    #[arg(skip)]
+    files: Vec<(String, DescriptionFile)>,
+}
+
+impl SystemArgs {
+    /// Adds the systems to the protocols. No config may have been read.
+    pub(crate) fn register(&mut self) -> Result<(), CommandError> {
+        for path in &self.system {
+            let file = DescriptionFile::read(path).map_err(CommandError::usage)?;
+            self.files.push((file.register().map_err(CommandError::usage)?.into(), file));
+        }
+        Ok(())
+    }
+
+    pub(crate) fn files(&self) -> Vec<(String, DescriptionFile)> {
+        self.files.clone()
+    }
+
+    pub(crate) fn paths(&self) -> Vec<PathBuf> {
+        self.system.clone()
+    }
+
+    /// Returns the paths of the descriptions, with `base` in place of the one that has its name.
+    pub(super) fn with_base(&self, base: Option<&Path>) -> Result<Vec<PathBuf>, CommandError> {
+        let mut paths = self.paths();
+        let Some(base) = base else { return Ok(paths) };
+        let name = DescriptionFile::read(base).and_then(|file| file.name()).map_err(CommandError::usage)?;
+        let Some(index) = self.files.iter().position(|(each, _)| *each == name) else {
+            return Err(CommandError::usage(format!(
+                "--base-system {} describes {name}, which no --system does; give both builds the same name",
+                base.display()
+            )));
+        };
+        paths[index] = base.to_owned();
+        Ok(paths)
+    }
+
+    /// Makes the systems the protocols of a config that names none of them. The overrides come later, and so take precedence.
+    pub(crate) fn and(&self, config: &Path, mut overrides: Vec<String>) -> Vec<String> {
+        let names: Vec<&str> = self.files.iter().map(|(name, _)| name.as_str()).collect();
+        if !names.is_empty() && !bundled::read(config).is_ok_and(|text| names_protocol(&text, &names)) {
+            overrides.insert(0, format!("cluster.protocol={names:?}"));
+        }
+        overrides
+    }
+
+    /// Refuses a description that none of the configs would measure.
+    pub(crate) fn check_used(&self, specs: &[Spec]) -> Result<(), String> {
+        for ((name, _), path) in self.files.iter().zip(&self.system) {
+            // With --point, each turn of an interleaved run measures only one of the systems.
+            if !specs.iter().flat_map(|spec| spec.whole().points()).any(|point| point.cluster.protocol.name() == name) {
+                return Err(format!(
+                    "--system {} describes {name}, which is not in `cluster.protocol`; add it there, or leave the option out",
+                    path.display()
+                ));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Says why a stored run cannot go on with the descriptions of `--system`; `None` if one has the `stored` text.
+pub(crate) fn mismatch(name: &str, stored: &DescriptionFile) -> Option<String> {
+    match ProtocolName::named(name).and_then(ProtocolName::description_file) {
+        Some(file) if file.text == stored.text => None,
+        Some(file) => Some(format!(
+            "{} differs from the description of {name} that it was begun with; undo the change, or begin anew",
+            file.path.display()
+        )),
+        None => Some(format!(
+            "it measures the described system {name}; add --system {}",
+            shell_word(&stored.path.display().to_string())
+        )),
+    }
+}
+
+/// Runs the trial of each described system, with its files in the folder `out`, and leaves nothing there.
+pub(super) fn run_trials(points: &[Point], out: &Path, interrupted: &AtomicBool) -> Result<(), RunError> {
+    let described = points.iter().filter(|point| point.cluster.protocol.description_file().is_some());
+    let had_folder = out.exists();
+    let tried = cluster::try_described(&with_logs(described.cloned().collect(), out), interrupted);
+    if tried.is_err() && !had_folder {
+        let _ = std::fs::remove_dir(out);
+    }
+    tried.map_err(|source| RunError::of_point("", source))
+}

@@ -1,0 +1,7 @@
+//! `cargo +nightly fuzz run described_replies`
+
+#![no_main]
+
+libfuzzer_sys::fuzz_target!(|data: &[u8]| {
+    quorumbench_fuzz::described::receive(data);
+});
