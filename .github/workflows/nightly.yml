@@ -15,17 +15,23 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [units, assertions, searches, seeds, sweeps, hosts, systems, netem, figures, verdicts, fuzz, stalls, release]
+        part: [units, assertions, searches, seeds, sweeps, hosts, systems, examples, netem, figures, verdicts, fuzz, stalls, release]
     steps:
       - uses: actions/checkout@v5
       - run: rustup toolchain install 1.95.0 --profile minimal --component clippy && rustup default 1.95.0
       # The runners' kernel has netem in a package of its own.
       - if: matrix.part == 'netem'
         run: sudo apt-get update && sudo apt-get install --yes "linux-modules-extra-$(uname -r)"
-      # The newer systems are Debian's packages, and the runners have Ubuntu.
-      - if: matrix.part == 'systems'
-        run: docker run --rm --init --privileged --volume "$PWD:/source" --workdir /source rust:1.95.0-bookworm .ci/nightly systems
-      - if: matrix.part != 'systems'
+      # The newer systems and the examples' libraries are Debian's packages, and the runners have Ubuntu.
+      - if: matrix.part == 'examples'
+        uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: ${{ github.workspace }}/target/tools/bin/micromamba
+      - if: matrix.part == 'systems' || matrix.part == 'examples'
+        env:
+          PART: ${{ matrix.part }}
+        run: docker run --rm --init --privileged --volume "$PWD:/source" --workdir /source rust:1.95.0-bookworm .ci/nightly "$PART"
+      - if: matrix.part != 'systems' && matrix.part != 'examples'
         env:
           PART: ${{ matrix.part }}
         run: sudo --preserve-env=QUORUMBENCH_SKIP env "PATH=$PATH" "HOME=$HOME" .ci/nightly "$PART"

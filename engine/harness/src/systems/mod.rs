@@ -294,13 +294,6 @@ pub struct MemberPorts {
     pub peers: [SocketAddr; 2],
 }
 
-impl Point {
-    /// Returns the description of the point's system; `None` unless `--system` has added that.
-    pub(crate) fn description(&self) -> Option<&'static described::Description> {
-        self.cluster.protocol.card().system?.description
-    }
-}
-
 impl SystemSettings {
     pub(crate) fn of(point: &Point) -> Self {
         Self {

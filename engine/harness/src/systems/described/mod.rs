@@ -230,6 +230,13 @@ impl System for Description {
     }
 }
 
+impl Point {
+    /// Returns the description of the point's system; `None` unless `--system` has added that.
+    pub(crate) fn description(&self) -> Option<&'static Description> {
+        self.cluster.protocol.card().system?.description
+    }
+}
+
 /// Returns the commands that start the described systems of these points, for the first point of each.
 pub fn commands(points: &[Point]) -> Vec<(&'static str, Vec<String>)> {
     let mut all: Vec<(&str, Vec<String>)> = Vec::new();
