@@ -278,7 +278,9 @@ fn nothing_outlives_a_killed_run_and_only_the_same_description_resumes_it() {
 }
 
 #[test]
-fn members_run_on_hosts() {
+fn members_run_on_hosts_that_have_their_program() {
+    let said = run(&desk(&LINES.replace("./mock", "./absent"), ""), &["--hosts", "here"], &[]);
+    fails(&said, 2, &["here: ", "system/absent of `start` is not an executable"]);
     let line = &checked(&desk(&format!("{LINES}{DRIVER}env.SHARED = '{{here}}'"), KILL), &["--hosts", "here"], &[])[0];
     assert!(line["hosts"].is_object() && number(line, "/faults/0/leader_ns") > 0.0, "{line}");
 }

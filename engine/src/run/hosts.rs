@@ -90,7 +90,11 @@ impl HostsArgs {
         manifest.iter().for_each(|manifest| all.restore_roles(manifest));
         all.assign(&compared(specs));
         let points: Vec<_> = specs.iter().flat_map(Spec::points).collect();
-        cluster::try_hosts(&points)?;
+        let (described, others): (Vec<_>, Vec<_>) =
+            points.iter().cloned().partition(|point| point.cluster.protocol.description_file().is_some());
+        // A description that does not fit the hosts is bad usage, as it is on this machine.
+        cluster::try_hosts(&described).map_err(CommandError::usage)?;
+        cluster::try_hosts(&others)?;
         let line = all.overview(&points)?;
         if !quiet {
             note(&line);

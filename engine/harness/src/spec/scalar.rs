@@ -74,7 +74,9 @@ impl Value {
                 return chosen(own, choices).ok_or_else(|| {
                     let names = choices.iter().map(|choice| choice.name);
                     let help = nearest(text, names).map(|name| format!("did you mean `{name}`?"));
-                    Complaint { help, ..refused() }
+                    let of_system = || "a system of your own needs --system with its description".to_owned();
+                    let may_be_system = key.coordinate == "protocol" && !text.is_empty();
+                    Complaint { help: help.or_else(|| may_be_system.then(of_system)), ..refused() }
                 });
             }
             (Kind::Quorum { .. }, DeValue::String(text)) if is_word(text, MAJORITY) => Some(Self::Majority),

@@ -153,7 +153,8 @@ impl Trial<'_> {
                 }
                 Ok((SystemReply::Refused(why) | SystemReply::Unknown(why), _)) => why,
                 Ok((reply, stays_open)) => {
-                    self.findings.closes_connections |= !stays_open;
+                    // Some servers close the connection only after an error, such as the 404 of a read.
+                    self.findings.closes_connections |= !stays_open && reply == SystemReply::Done;
                     return Ok((reply, quoted));
                 }
                 Err(error) if error.kind() == ErrorKind::PermissionDenied => {
