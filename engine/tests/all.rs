@@ -13,6 +13,7 @@ mod consumers;
 mod core_threads;
 mod deployed;
 mod described;
+mod described_gate;
 mod doctor;
 mod drills;
 mod durable;

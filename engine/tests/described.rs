@@ -39,7 +39,7 @@ const STATUS: &str = "status = 'GET /status'\nleads = 'leader'\nterm = 'er {n}'\
 const DRIVER: &str =
     "driver = ['./mock', 'driver', 'none', '{driver}', '-', '{clients}']\nlists.clients = '{client}'\n";
 
-static MOCK: LazyLock<PathBuf> = LazyLock::new(|| {
+pub(crate) static MOCK: LazyLock<PathBuf> = LazyLock::new(|| {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR"));
     let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/described/mock_store.rs");
     // Another test program may run the last build meanwhile.

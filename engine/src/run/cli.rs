@@ -11,6 +11,7 @@ use std::time::{Instant, SystemTime};
 use clap::{ArgGroup, Args};
 use quorumbench_harness::figures::Needs;
 use quorumbench_harness::host::doctor::Watch;
+use quorumbench_harness::host::measured_commit;
 use quorumbench_harness::remote::pass_to_children;
 use quorumbench_harness::spec::keys::RATE;
 use quorumbench_harness::spec::{CounterName, MachineName, Point, Spec};
@@ -27,8 +28,8 @@ use super::{Experiment, Finished, StoppedRun, notes, rates};
 use crate::analysis::compare::cli::{FailOn, gate, metric, percent};
 use crate::analysis::compare::judgement::Request;
 use crate::analysis::compare::{
-    Design, InterleaveError, Interleaving, Metric, SIDES, UntilKnown, end_with_conductor, interleave_rates,
-    least_observations,
+    Build, Design, InterleaveError, InterleaveFailure, Interleaving, Metric, SIDES, UntilKnown, end_with_conductor,
+    interleave_rates, least_observations, store_failure,
 };
 use crate::analysis::limits::Limits;
 use crate::progress::metrics::{self, Metrics};
@@ -97,6 +98,10 @@ pub(crate) struct RunArgs {
     /// --interleave does
     #[arg(long, value_name = "FILE", requires = "system", conflicts_with_all = ["dry_run", "json", "check"], group = BASE)]
     base_system: Option<PathBuf>,
+    /// The commit that the base was built from, which `history` needs to follow the ratio. The variable
+    /// `QUORUMBENCH_MEASURED_COMMIT` names that of the new build
+    #[arg(long, value_name = "COMMIT", requires = BASE)]
+    base_commit: Option<String>,
     /// A metric that --interleave compares, or else that the answer gives; may be given several times. `instructions` are
     /// counted if they are named
     #[arg(long = "metric", value_name = "METRIC", value_parser = metric, conflicts_with = "resume")]
@@ -152,7 +157,6 @@ const THIS_PROGRAM: &str = "/proc/self/exe";
 impl RunArgs {
     pub(crate) fn execute(mut self) -> Result<u8, CommandError> {
         self.systems.register()?;
-        let base_systems = self.systems.with_base(self.base_system.as_deref())?;
         if self.configs.is_empty() && self.resume.is_none() {
             self.configs.push(self.default_config().into());
         }
@@ -197,9 +201,7 @@ impl RunArgs {
         let mut worst = 0;
         for (spec, config) in specs.iter().zip(&self.configs) {
             let (code, goes_on) = if let Some(base) = self.base() {
-                let code = self
-                    .run_in_turn((base, &base_systems), spec, config, &interrupted)
-                    .unwrap_or_else(CommandError::report);
+                let code = self.run_in_turn(base, spec, config, &interrupted).unwrap_or_else(CommandError::report);
                 (code, ![exit::FAILED, exit::USAGE].contains(&code))
             } else {
                 let experiment = Experiment { spec, config, out: &self.out, command_line: typed(), check: self.check };
@@ -396,7 +398,7 @@ impl RunArgs {
     /// Interleaves this build with the base, one repetition of each at a time, and compares them. Returns the exit code.
     fn run_in_turn(
         &self,
-        (base, base_systems): (&Path, &[PathBuf]),
+        base: &Path,
         spec: &Spec,
         config: &Path,
         interrupted: &AtomicBool,
@@ -413,6 +415,7 @@ impl RunArgs {
             overrides.push(format!("run.instructions={counter}"));
         }
         let out = results::stamped_folder(&self.out, &format!("{}-interleaved", spec.name()), SystemTime::now())?;
+        let builds = self.builds(&out)?;
         let scouted = spec.has_auto_rate().then(|| self.scout_for_both(spec, &out, interrupted)).transpose()?;
         overrides.extend(scouted.iter().map(|spec| spec.override_of(&RATE)));
         let spec = scouted.as_ref().unwrap_or(spec);
@@ -450,17 +453,12 @@ impl RunArgs {
         let request = Request { metrics: self.compared.clone(), threshold: self.threshold, ..Request::default() };
         let precisions = &|base: &_, new: &_| request.precisions(base, new);
         let until = spec.stopping_rule().map(|rule| UntilKnown { rule, precisions, began: started });
-        let sides = interleave_rates(
-            &plan,
-            &[base_systems.to_vec(), self.systems.paths()],
-            scouted.is_some(),
-            until,
-            &out,
-            interrupted,
-            progress,
-        );
-        let sides = sides.map_err(|error| CommandError {
-            message: format!("{error}\nthe finished points are in {}", out.display()),
+        let sides = interleave_rates(&plan, &builds, scouted.is_some(), until, &out, interrupted, progress);
+        let sides = sides.map_err(|InterleaveFailure { error, side }| CommandError {
+            message: match (side, &error) {
+                (None, _) | (_, InterleaveError::Invalid { .. }) => error.to_string(),
+                (Some(side), _) => build_failure(side, &error.to_string()),
+            } + &format!("\nthe finished points are in {}", out.display()),
             code: match error {
                 InterleaveError::Failed { status, .. } if status.code() == Some(exit::USAGE.into()) => exit::USAGE,
                 InterleaveError::NoRun { .. } => exit::USAGE,
@@ -473,6 +471,18 @@ impl RunArgs {
         print(&format!("Other metrics: quorumbench compare {} --metric ...\n", out.display()));
         print(&places_text(&out));
         Ok(code)
+    }
+
+    /// Returns the base and the new build. A base whose description does not fit is stored in `out` as failed.
+    fn builds(&self, out: &Path) -> Result<[Build; 2], CommandError> {
+        let systems = self.systems.with_base(self.base_system.as_deref()).map_err(|error| {
+            // The description is the error to report, even if it cannot be stored.
+            let _ = store_failure(&out.join(SIDES[0]), &error.message);
+            CommandError { message: build_failure(SIDES[0], &error.message), ..error }
+        })?;
+        // Under the commit of quorumbench, `history` would take every base of a system for the same reference.
+        let commit = self.base_commit.clone().or(self.base_system.as_ref().map(|_| String::new()));
+        Ok([Build { systems, commit }, Build { systems: self.systems.paths(), commit: measured_commit() }])
     }
 
     /// Scouts with this build, and returns the config with the rates at which both builds are measured.
@@ -489,6 +499,10 @@ impl RunArgs {
         let _ = std::fs::remove_dir(logs);
         Ok(scouted?.0)
     }
+}
+
+fn build_failure(side: &str, why: &str) -> String {
+    format!("cannot measure the {side} build: {why}")
 }
 
 /// Steps around this build's top. A faster base can show on them that it holds two more.

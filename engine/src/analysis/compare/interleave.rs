@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use std::{env, thread};
 
 use quorumbench_harness::bundled;
-use quorumbench_harness::host::MEASURED_COMMIT;
+use quorumbench_harness::host::{MEASURED_COMMIT, measured_commit};
 use quorumbench_harness::remote::passed_to_children;
 use quorumbench_harness::results::{Ending, StoredRun, shared_unasked};
 use quorumbench_harness::runner::observer::is_same_cause;
@@ -26,6 +26,7 @@ use rustix::process::{Pid, Signal, kill_process, set_parent_process_death_signal
 use side::Side;
 
 pub use quorumbench_harness::results::SIDES;
+pub(crate) use side::store_failure;
 pub(crate) use until_known::UntilKnown;
 
 mod side;
@@ -76,6 +77,23 @@ pub struct Interleaving<'a> {
     pub quiet: bool,
 }
 
+/// The properties of a build besides its program.
+#[derive(Debug, Default)]
+pub(crate) struct Build {
+    /// Descriptions of its systems.
+    pub(crate) systems: Vec<PathBuf>,
+    /// Empty if unknown; `None` for the commit of its program.
+    pub(crate) commit: Option<String>,
+}
+
+/// An error that has ended an interleaving.
+#[derive(Debug)]
+pub(crate) struct InterleaveFailure {
+    pub(crate) error: InterleaveError,
+    /// Name of the side whose build failed; `None` if the cause is another.
+    pub(crate) side: Option<&'static str>,
+}
+
 /// Key in the manifests of interleaved runs; both sides have the same value.
 pub(crate) const INTERLEAVED: &str = "interleaved";
 
@@ -99,39 +117,45 @@ pub fn interleave(
     interrupted: &AtomicBool,
     progress: &mut dyn FnMut(usize, usize),
 ) -> Result<[PathBuf; 2], InterleaveError> {
-    interleave_rates(plan, &Default::default(), false, None, out, interrupted, progress)
+    let builds = [None, measured_commit()].map(|commit| Build { commit, ..Build::default() });
+    interleave_rates(plan, &builds, false, None, out, interrupted, progress).map_err(|failure| failure.error)
 }
 
 /// Measures like [`interleave`]. If the rates `are_scouted`, the last override of `load.rate` lists them, and some are meant
-/// to overload. With `until`, further rounds follow those of the plan. `systems` has the descriptions of each side.
+/// to overload. With `until`, further rounds follow those of the plan.
 pub(crate) fn interleave_rates(
     plan: &Interleaving<'_>,
-    systems: &[Vec<PathBuf>; 2],
+    builds: &[Build; 2],
     are_scouted: bool,
     until: Option<UntilKnown<'_>>,
     out: &Path,
     interrupted: &AtomicBool,
     progress: &mut dyn FnMut(usize, usize),
-) -> Result<[PathBuf; 2], InterleaveError> {
+) -> Result<[PathBuf; 2], InterleaveFailure> {
     let paths = SIDES.map(|side| out.join(side));
-    let mut sides = paths.clone().map(|path| Side::new(path, are_scouted));
+    let mut sides = [0, 1].map(|side| Side::new(paths[side].clone(), builds[side].commit.clone(), are_scouted));
     let mut heard = StderrLines::default();
-    let measured = measure((plan, systems), until, out, &mut sides, &mut heard, interrupted, progress);
+    let measured = measure((plan, builds), until, out, &mut sides, &mut heard, interrupted, progress);
     heard.lines().iter().for_each(|line| note(line));
     let (ending, why) = match &measured {
         Ok(()) => (Ending::Complete, None),
         Err(error @ InterleaveError::Interrupted) => (Ending::Interrupted, Some(error.to_string())),
         Err(error) => (Ending::Failed, Some(error.to_string())),
     };
-    let ended = sides
-        .iter_mut()
-        .zip(&paths)
-        .try_for_each(|(side, path)| side.end(ending, why.clone()).map_err(|source| failure(path, source)));
-    measured.and(ended).map(|()| paths)
+    let failed = sides.iter().position(|side| side.has_failed);
+    let ended = sides.iter_mut().zip(&paths).try_for_each(|(side, path)| {
+        // Scripts tell by the error in its manifest which build failed.
+        let why = if failed.is_none() || side.has_failed { why.clone() } else { None };
+        side.end(ending, why).map_err(|source| failure(path, source))
+    });
+    measured
+        .and(ended)
+        .map(|()| paths)
+        .map_err(|error| InterleaveFailure { error, side: failed.map(|side| SIDES[side]) })
 }
 
 fn measure(
-    (plan, systems): (&Interleaving<'_>, &[Vec<PathBuf>; 2]),
+    (plan, builds): (&Interleaving<'_>, &[Build; 2]),
     until: Option<UntilKnown<'_>>,
     out: &Path,
     sides: &mut [Side; 2],
@@ -164,25 +188,27 @@ fn measure(
         for set in overrides.filter(|set| side == 1 || !is_of_question(set) && !sets_auto_rate(set)) {
             command.args(["--set", set]);
         }
-        for description in &systems[side] {
+        for description in &builds[side].systems {
             command.arg("--system").arg(description);
         }
         command.args(passed_to_children().into_iter().flat_map(|hosts| ["--hosts", hosts]));
         // The last value of a key takes precedence.
         let seed = plan.seed.wrapping_add(repetition as u64);
         command.args(["--point", &point.to_string()]).env(CONDUCTOR, process::id().to_string());
-        if side == 0 {
-            // The variable names the commit of the new build only.
-            command.env_remove(MEASURED_COMMIT);
-        }
+        command.env_remove(MEASURED_COMMIT).envs(builds[side].commit.iter().map(|commit| (MEASURED_COMMIT, commit)));
         command.args(["--set", "run.repetitions=1", "--set", &format!("run.seed={seed}")]).stdout(Stdio::null());
         if counts && repetition > 0 {
             // Every repetition would have the same count.
             command.args(["--set", "run.instructions=off"]);
         }
-        let is_scouted = sides[side].is_scouted;
-        let mut once =
-            |command: &mut Command| measure_once(command, plan, side, is_scouted, &scratch, heard, interrupted);
+        // Two builds of a system have the same program, so messages name their descriptions.
+        let own = builds[side].systems.iter().find(|path| !builds[1 - side].systems.contains(path));
+        let name = own.map_or(plan.programs[side], PathBuf::as_path);
+        let mut once = |command: &mut Command| {
+            let run = measure_once(command, name, side, sides[side].is_scouted, &scratch, heard, interrupted);
+            sides[side].has_failed = run.is_err() && !interrupted.load(Ordering::Relaxed);
+            run
+        };
         let mut run = None;
         if side == 1 || !sharing.contains(&point) {
             run = Some(once(&mut command)?);
@@ -219,14 +245,14 @@ fn measure(
 /// Runs one side once, and returns the run that it has stored under `scratch`.
 fn measure_once(
     command: &mut Command,
-    plan: &Interleaving<'_>,
+    name: &Path,
     side: usize,
     may_answer_nothing: bool,
     scratch: &Path,
     heard: &mut StderrLines,
     interrupted: &AtomicBool,
 ) -> Result<PathBuf, InterleaveError> {
-    let program = plan.programs[side].to_owned();
+    let program = name.to_owned();
     let status = hear(command, heard, interrupted).map_err(|source| failure(&program, source))?;
     if interrupted.load(Ordering::Relaxed) {
         return Err(InterleaveError::Interrupted);

@@ -46,20 +46,21 @@ mod markdown;
 mod matching;
 mod settings;
 pub mod statistics;
+pub(crate) mod unreplicated;
 pub(super) mod words;
 
 use curves::{CurvePair, at_shared_rates};
 pub use disturbance::{Disturbance, DisturbanceKind};
 pub(crate) use failures::{CRASHED, failed_share};
-pub(crate) use interleave::{INTERLEAVED, UntilKnown, interleave_rates, wait};
+pub(crate) use interleave::{Build, INTERLEAVED, InterleaveFailure, UntilKnown, interleave_rates, store_failure, wait};
 pub use interleave::{InterleaveError, Interleaving, SIDES, end_with_conductor, interleave};
 pub(crate) use matching::gated_value;
 use matching::{
     Axes, Sample, apart, circumstances, design, lost, only, other_defaults, other_leaders, other_origins, pairs, voids,
 };
 pub use quorumbench_harness::figures::{Figure as Metric, Unit};
-pub(crate) use settings::differences as changed_settings;
 use settings::{Difference, disjoint};
+pub(crate) use settings::{differences as changed_settings, set_described_defaults_aside};
 use statistics::{ALPHA, benjamini_hochberg, detectable_change, median, observations_needed};
 pub use statistics::{Design, least_observations};
 
@@ -284,6 +285,7 @@ impl Comparison {
             return Err(Incomparable::Empty(name));
         }
         let mut runs = [base.clone(), new.clone()];
+        set_described_defaults_aside(&mut runs);
         let defaults = Defaults::align(&mut runs);
         settings::set_systems_aside(&mut runs);
         let [base, new] = &runs;
@@ -354,6 +356,7 @@ impl Comparison {
         if !is_one_program {
             notes.extend(doubt_by_defaults(&mut rows, &samples, &defaults, [base, new]));
         }
+        notes.extend(unreplicated::fail(&mut rows, &samples));
         if beyond_doubt > 0 {
             let all = rows.len();
             notes.push(format!(

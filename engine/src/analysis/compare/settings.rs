@@ -1,6 +1,6 @@
 //! Settings in which two runs differ: keys of their configs, and the versions of a system.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use quorumbench_harness::results::scouted::SCOUTED;
@@ -54,7 +54,11 @@ pub(crate) fn differences(runs: [&StoredRun; 2]) -> Vec<Difference> {
             add(format!("the description of {}", pair[0].name), [lines_not_in(base, new), lines_not_in(new, base)]);
         }
     }
-    let mut named = BTreeSet::new();
+    let described = described_defaults(&runs);
+    for setting in &described {
+        add(format!("{}.{}", setting.system, setting.name), runs.map(|run| text(setting.value_in(run, "spec"))));
+    }
+    let mut named: BTreeSet<&str> = described.iter().map(|setting| setting.axis.as_str()).collect();
     // Rates that both runs have found themselves are results.
     let are_scouted = runs.iter().all(|run| run.manifest.get(SCOUTED).is_some());
     for key in Spec::keys().iter().filter(|key| !(is_incidental(key) || are_scouted && key.coordinate == RATE)) {
@@ -81,8 +85,64 @@ fn lines_not_in(description: &str, other: &str) -> String {
     if own.is_empty() { "without that".into() } else { format!("`{}`", own.join("; ")) }
 }
 
+/// A setting of a described system.
+struct DescribedSetting {
+    system: String,
+    name: String,
+    axis: String,
+}
+
+impl DescribedSetting {
+    /// Returns its value in a part of a manifest, `spec` or `defaults`; null if the run's description lacks it.
+    fn value_in<'a>(&self, run: &'a StoredRun, part: &str) -> &'a Json {
+        &run.manifest[part][&self.system][&self.name]
+    }
+}
+
+/// Returns the settings that all runs leave to their descriptions, and that these give different defaults, or none.
+fn described_defaults(runs: &[&StoredRun]) -> Vec<DescribedSetting> {
+    let mut runs_by_system: BTreeMap<&str, Vec<&StoredRun>> = BTreeMap::new();
+    for &run in runs {
+        for (system, protocol) in run.manifest["protocols"].as_object().into_iter().flatten() {
+            if protocol["description"].is_object() {
+                runs_by_system.entry(system).or_default().push(run);
+            }
+        }
+    }
+    let mut settings = Vec::new();
+    for (system, runs) in runs_by_system {
+        let tables = runs.iter().filter_map(|run| run.manifest["defaults"][system].as_object());
+        for name in tables.flat_map(serde_json::Map::keys).collect::<BTreeSet<_>>() {
+            let setting =
+                DescribedSetting { system: system.into(), name: name.clone(), axis: format!("{system}_{name}") };
+            let first = setting.value_in(runs[0], "defaults");
+            if runs.iter().all(|run| setting.value_in(run, "spec") == setting.value_in(run, "defaults"))
+                && runs.iter().any(|run| setting.value_in(run, "defaults") != first)
+            {
+                settings.push(setting);
+            }
+        }
+    }
+    settings
+}
+
+/// Removes the settings whose defaults differ between the descriptions of a system, so that the points match. A description is
+/// under test with its build, so unlike a default of quorumbench, these excuse no change.
+pub(crate) fn set_described_defaults_aside(runs: &mut [StoredRun]) {
+    for setting in described_defaults(&Vec::from_iter(&*runs)) {
+        for run in &mut *runs {
+            remove_axes(run, std::slice::from_ref(&setting.axis));
+            let defaults = run.manifest.get_mut("defaults").and_then(|defaults| defaults.get_mut(&setting.system));
+            if let Some(Json::Object(defaults)) = defaults {
+                defaults.remove(&setting.name);
+            }
+        }
+    }
+}
+
 /// Removes the settings on which each run has one value of its own, so that their points match. Returns their number.
 pub(super) fn set_aside(runs: &mut [StoredRun; 2]) -> usize {
+    set_described_defaults_aside(runs);
     let of_systems = axes_of_systems(&runs[0]);
     remove_single_values(runs, |axis| !of_systems.contains(axis))
 }
@@ -101,13 +161,17 @@ fn remove_single_values(runs: &mut [StoredRun; 2], is_chosen: impl Fn(&str) -> b
     let axes = single_values(runs.each_ref()).into_iter().map(|(axis, _)| axis);
     let axes: Vec<String> = axes.filter(|axis| is_chosen(axis)).map(str::to_owned).collect();
     for run in runs {
-        let without = |(mut point, lines): (Coordinates, Vec<Json>)| {
-            point.retain(|axis, _| !axes.contains(axis));
-            (point, lines)
-        };
-        run.points = std::mem::take(&mut run.points).into_iter().map(without).insert_all();
+        remove_axes(run, &axes);
     }
     axes.len()
+}
+
+fn remove_axes(run: &mut StoredRun, axes: &[String]) {
+    let without = |(mut point, lines): (Coordinates, Vec<Json>)| {
+        point.retain(|axis, _| !axes.contains(axis));
+        (point, lines)
+    };
+    run.points = std::mem::take(&mut run.points).into_iter().map(without).insert_all();
 }
 
 /// Returns the axes on which each run has one value of its own, except those across which no figure compares.

@@ -40,6 +40,13 @@ pub(super) fn came_to_nothing(run: &StoredRun) -> Option<String> {
     Some(format!("run of {}: {why} at {} of {of} points", run.started(), voids.len()))
 }
 
+pub(super) fn unreplicated(run: &StoredRun) -> String {
+    format!(
+        "run of {}: the system acknowledges writes before it replicates them, and earlier did not, so its results do not count",
+        run.started()
+    )
+}
+
 /// Returns a line for each reason to doubt runs, with the runs that have it or did not finish.
 pub(super) fn doubts(runs: &[StoredRun]) -> Vec<String> {
     let mut doubtful: BTreeMap<String, Vec<&str>> = BTreeMap::new();

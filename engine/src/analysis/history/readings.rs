@@ -13,6 +13,7 @@ use serde_json::Value as Json;
 use super::series::RunValue;
 use crate::analysis::compare::lower_bounds::is_lower_bound;
 use crate::analysis::compare::statistics::{median, ratio};
+use crate::analysis::compare::unreplicated::is_unreplicated;
 use crate::analysis::compare::{Metric, failed_share, gated_value, is_exact};
 use crate::analysis::estimate::Estimate;
 use crate::analysis::lists::grouped;
@@ -44,8 +45,25 @@ pub(super) fn readings<'a>(
     readings
 }
 
+/// Takes the value from each unreplicated reading of a series that once replicated, unless that change was accepted. Such a run
+/// fails, and its speed sets no standard.
+pub(super) fn void_unreplicated(readings: &mut [Reading<'_>], accepted: Option<usize>) {
+    let mut must_replicate = false;
+    for reading in readings {
+        if !reading.is_unreplicated {
+            must_replicate = true;
+        } else if Some(reading.number) <= accepted {
+            must_replicate = false;
+        } else if must_replicate {
+            reading.value = f64::NAN;
+            reading.pair = reading.pair.map(|pair| Pair { ratio: f64::NAN, ..pair });
+        }
+    }
+}
+
 /// Value of a series, with its run.
 #[derive(Clone, Copy)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a property of its own")]
 pub(super) struct Reading<'a> {
     pub(super) run: &'a StoredRun,
     /// Number of the run among all.
@@ -63,6 +81,8 @@ pub(super) struct Reading<'a> {
     pub(super) is_lower_bound: bool,
     /// False for the downtime of a run that noticed no fault.
     pub(super) is_listed: bool,
+    /// True if the system acknowledged writes before it replicated them.
+    pub(super) is_unreplicated: bool,
     /// Share of the commands that failed.
     pub(super) failed: f64,
     pub(super) pair: Option<Pair<'a>>,
@@ -137,6 +157,7 @@ impl<'a> Reading<'a> {
             is_exact: false,
             is_lower_bound: false,
             is_listed: true,
+            is_unreplicated: is_unreplicated(lines.iter().copied()),
             failed: failed(run, lines),
             pair: None,
         }

@@ -10,11 +10,11 @@ use super::changes::{clusters, steps};
 use super::draft::{Criteria, Draft};
 use super::levels::{Levels, Samples, levels};
 use super::places::{Places, of_counts, of_ratios, other_profiles};
-use super::readings::{Pair, Reading, readings};
+use super::readings::{Pair, Reading, readings, void_unreplicated};
 use super::succession::Succession;
 use super::verdict::{Tracked, Verdict};
 use super::{notes, reference};
-use crate::analysis::compare::{COUNTED_THRESHOLD, changed_settings};
+use crate::analysis::compare::{COUNTED_THRESHOLD, changed_settings, set_described_defaults_aside};
 use crate::analysis::defaults::Defaults;
 use crate::analysis::lists::grouped;
 use crate::analysis::tops::Tops;
@@ -38,6 +38,7 @@ impl Tracking {
         let (numbers, bases): (Vec<usize>, Vec<StoredRun>) =
             reference::bases(&runs, criteria.across_hosts, &mut notes).into_iter().unzip();
         runs.extend(bases);
+        set_described_defaults_aside(&mut runs);
         let defaults = Defaults::align(&mut runs);
         let bases = runs.split_off(runs.len() - numbers.len());
         let bases: BTreeMap<usize, StoredRun> = numbers.into_iter().zip(bases).insert_all();
@@ -149,6 +150,7 @@ fn drafts<'a>(
     }
     // A downtime that no run lists needs no series.
     all.retain(|_, readings| readings.iter().any(|reading| reading.is_listed));
+    all.values_mut().for_each(|readings| void_unreplicated(readings, criteria.accepted));
     all.into_iter().filter_map(|((_, point, ..), readings)| Draft::new(point, readings)).collect()
 }
 

@@ -17,6 +17,8 @@ use super::{INTERLEAVED, Interleaving};
 #[derive(Debug)]
 pub(super) struct Side {
     path: PathBuf,
+    /// Commit to record in place of the one that the parts name.
+    commit: Option<String>,
     /// Manifest of the merged run, once it has a part.
     manifest: Json,
     /// Number of lines in `points.jsonl`.
@@ -25,12 +27,14 @@ pub(super) struct Side {
     start: Duration,
     /// True if the rates were found by scouting.
     pub(super) is_scouted: bool,
+    /// True if this build has ended the interleaving by failing.
+    pub(super) has_failed: bool,
 }
 
 impl Side {
     /// Creates an empty run at `path`. Files are written once a part is added.
-    pub(super) fn new(path: PathBuf, is_scouted: bool) -> Self {
-        Self { path, manifest: Json::Null, finished: 0, start: Duration::ZERO, is_scouted }
+    pub(super) fn new(path: PathBuf, commit: Option<String>, is_scouted: bool) -> Self {
+        Self { path, commit, manifest: Json::Null, finished: 0, start: Duration::ZERO, is_scouted, has_failed: false }
     }
 
     /// Adds the part that a build has stored at `run`. `began` is its start, since the interleaving began.
@@ -89,7 +93,10 @@ impl Side {
     /// Records in the manifest how the run ended, and `why` if it is not complete.
     pub(super) fn end(&mut self, ending: Ending, why: Option<String>) -> io::Result<()> {
         if self.finished == 0 {
-            return Ok(());
+            return match why {
+                Some(why) if self.has_failed => store_failure(&self.path, &why),
+                _ => Ok(()),
+            };
         }
         if let Some(why) = why {
             self.manifest["error"] = why.into();
@@ -99,9 +106,10 @@ impl Side {
 
     /// Turns the manifest of the first part into that of the whole run.
     fn of_all(&self, mut manifest: Json, plan: &Interleaving<'_>) -> Json {
-        // The folder that holds both sides identifies them as a pair.
-        manifest[INTERLEAVED] =
-            json!(self.path.parent().and_then(Path::file_name).unwrap_or_default().to_string_lossy());
+        manifest[INTERLEAVED] = pair_name(&self.path);
+        if let Some(commit) = &self.commit {
+            manifest["commit"] = json!(commit);
+        }
         if self.is_scouted {
             // Only one build was probed, and both must be judged alike.
             manifest[SCOUTED] = json!([]);
@@ -151,6 +159,19 @@ impl Side {
     fn append(&self, name: &str, text: &str) -> io::Result<()> {
         File::options().create(true).append(true).open(self.path.join(name))?.write_all(text.as_bytes())
     }
+}
+
+/// Stores a run without points for a build that failed before it measured any, so that scripts can tell which of the two it was.
+pub(crate) fn store_failure(side: &Path, why: &str) -> io::Result<()> {
+    let mut manifest = json!({"schema": "quorumbench.manifest/1", INTERLEAVED: pair_name(side), "error": why});
+    fs::create_dir_all(side)?;
+    File::create(side.join("points.jsonl"))?;
+    write_manifest(side, &mut manifest, Ending::Failed.name(), 0)
+}
+
+/// Returns the name of the folder that holds both sides, which identifies them as a pair.
+fn pair_name(side: &Path) -> Json {
+    json!(side.parent().and_then(Path::file_name).unwrap_or_default().to_string_lossy())
 }
 
 /// Place of the build's description in a manifest.
