@@ -1,15 +1,17 @@
 name: quorumbench
-description: Measures your benchmark against its base or against earlier nights, and fails if it got worse
+description: Measures your benchmark or your system against its base or against earlier nights, and fails if it got worse
 inputs:
   mode:
     description: "`compare` measures this commit and its base in turn; `nightly` measures it in turn with the last accepted commit, and tracks the ratio on a branch"
     default: compare
   build:
-    description: The command that builds the benchmark. It runs in each checkout that is measured
+    description: The command that builds the benchmark or the system. It runs in each checkout that is measured
   program:
     description: The path of the benchmark within a checkout
+  system:
+    description: The path of a system's description within a checkout, in place of a program
   config:
-    description: Each night, a config of `quorumbench run` in place of a program
+    description: A config of `quorumbench run` for the system [default, system-gate]; each night also alone, in place of a program
   base:
     description: The commit to compare with [default, the first parent; for a pull request the commit that it is merged into]
   options:
@@ -21,7 +23,7 @@ inputs:
   accept:
     description: Each night, the commit up to which changes are accepted. The first measured commit that contains it becomes the reference
   reference:
-    description: Each night, `false` measures a program without the last accepted commit, for a dedicated machine [default, true]
+    description: Each night, `false` measures a program or a system without the last accepted commit, for a dedicated machine [default, true]
 runs:
   using: composite
   steps:
@@ -57,6 +59,7 @@ runs:
         REFERENCE: ${{ inputs.reference }}
         BUILD: ${{ inputs.build }}
         PROGRAM: ${{ inputs.program }}
+        SYSTEM: ${{ inputs.system }}
         BASE: ${{ inputs.base }}
         OPTIONS: ${{ inputs.options }}
         COMMIT: ${{ github.event.pull_request.head.sha }}

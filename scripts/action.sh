@@ -1,11 +1,14 @@
 #!/usr/bin/env bash
 # The work of `action.yml`, whose inputs are variables here. It runs in the project's checkout.
 #
-#   MODE=compare   builds the benchmark at two commits, measures both in turn, and ends with the exit code of `measure`
+#   MODE=compare   builds the benchmark or the system at two commits, measures both in turn, and ends with the exit code of
+#                  `measure` or `run`
 #   MODE=nightly   measures this commit in turn with the last accepted one, stores the run on a branch, and ends with the
 #                  exit code of `history`
 set -euo pipefail
 export QUORUMBENCH_IN_ACTION=1
+# Build scripts take this variable for the name of the operating system.
+export -n SYSTEM
 
 # Prints an error on one line, in the log and in the job's summary.
 complain() {
@@ -78,7 +81,7 @@ build_base() (
 # Sorts the options into `terms`, which say how to judge, `pairing`, which need a base, and `measuring`.
 read_options() {
     read -r -d '' -a options <<<"${OPTIONS:-$1}" || true
-    terms=() pairing=() measuring=() fail_on=worse repetitions=
+    terms=() pairing=() measuring=() fail_on=worse repetitions="" threshold=""
     set -- "${options[@]}"
     while [ $# != 0 ]; do
         case ${1%%=*} in
@@ -89,9 +92,17 @@ read_options() {
         case $MODE$1 in
         compare--accept | compare--significance | nightly--partial) fail "$1 in the input 'options' does nothing with the mode $MODE" ;;
         esac
+        case $MODE${SYSTEM:+-system}$1 in
+        compare-system--partial | compare-system--across-hosts) fail "$1 in the input 'options' does nothing with the input 'system'" ;;
+        esac
+        # `run` has keys in place of these options.
+        case ${PROGRAM:+program}$1 in
+        --repetitions | --precision | --budget) [ $# = 1 ] || set -- "--set=${1#--}=$2" "${@:3}" ;;
+        esac
         case $1 in
-        --metric) terms+=("${@:1:2}") && { [ -n "${CONFIG-}" ] || measuring+=("${@:1:2}"); } && shift ;;
-        --threshold | --significance) terms+=("${@:1:2}") && shift ;;
+        --metric) terms+=("${@:1:2}") && { [ -z "${PROGRAM-}${SYSTEM-}" ] || measuring+=("${@:1:2}"); } && shift ;;
+        --threshold) terms+=("${@:1:2}") && threshold=${2-} && shift ;;
+        --significance) terms+=("${@:1:2}") && shift ;;
         --accept) ACCEPT=${ACCEPT:+$ACCEPT,}${2-} && shift ;;
         --fail-on) fail_on=${2-} && shift ;;
         --repetitions) repetitions=${2-} && shift ;;
@@ -103,19 +114,29 @@ read_options() {
     done
 }
 
+# Runs the config with these options, and with the system of this commit if there is one.
+run_config() {
+    QUORUMBENCH_MEASURED_COMMIT=$commit "$QUORUMBENCH" run "${CONFIG:-system-gate}" ${SYSTEM:+"--system=$SYSTEM"} "${measuring[@]}" "$@"
+}
+
 compare() {
-    refuse CONFIG BRANCH NAME ACCEPT REFERENCE
-    [ -n "${PROGRAM-}" ] || fail "the input 'program' is missing"
+    refuse BRANCH NAME ACCEPT REFERENCE
+    [ -n "${PROGRAM-}${SYSTEM-}" ] || fail "give the input 'program' or the input 'system'"
     git rev-parse --quiet --verify 'HEAD^1' >/dev/null || git fetch --no-tags --depth=2 origin "$(git rev-parse HEAD)" || true
     : "${BASE:=HEAD^1}"
     base_commit=$(git rev-parse --quiet --verify "$BASE^{commit}") ||
         fail "the checkout has no commit $BASE, which is the input 'base'; actions/checkout fetches all with fetch-depth: 0"
-    read_options "--repetitions 20"
+    read_options "${PROGRAM:+--repetitions 20}"
     build_this_commit
     build_base "$base_commit" "the base"
     code=0
-    "$QUORUMBENCH" measure --name bench --commit "$commit" --base-commit "$base_commit" "${options[@]}" \
-        --base "$base/$PROGRAM" "./$PROGRAM" || code=$?
+    if [ -n "${SYSTEM-}" ]; then
+        run_config --base-system "$base/$SYSTEM" --base-commit "$base_commit" --fail-on "$fail_on" \
+            ${threshold:+"--threshold=$threshold"} || code=$?
+    else
+        "$QUORUMBENCH" measure --name bench --commit "$commit" --base-commit "$base_commit" "${options[@]}" \
+            --base "$base/$PROGRAM" "./$PROGRAM" || code=$?
+    fi
     case $code in 0 | 3 | 6) "$QUORUMBENCH" compare --markdown "${terms[@]}" >>"$GITHUB_STEP_SUMMARY" || true ;; esac
     exit "$code"
 }
@@ -190,10 +211,14 @@ reference_commit() {
     "$QUORUMBENCH" history "$tree/$NAME" --json "$@" 2>/dev/null | grep -oE '"reference_commit":"[0-9a-f]{40,64}"' | cut -d'"' -f4
 }
 
-# Measures the program into a new folder `out`, and sets `code`.
+# Measures this commit into a new folder `out`, and sets `code`.
 measure() {
     out=$(mktemp --directory "$RUNNER_TEMP/run.XXXXXX") code=0
-    "$QUORUMBENCH" measure --name "$NAME" --commit "$commit" --out "$out" "${measuring[@]}" "$@" "./$PROGRAM" || code=$?
+    if [ -n "${PROGRAM-}" ]; then
+        "$QUORUMBENCH" measure --name "$NAME" --commit "$commit" --out "$out" "${measuring[@]}" "$@" "./$PROGRAM" || code=$?
+    else
+        run_config --out "$out" "$@" || code=$?
+    fi
 }
 
 # Succeeds if the last measurement ended because the build $1, `base` or `new`, failed.
@@ -206,11 +231,16 @@ measure_with_reference() {
     reference=$(reference_commit "${accepting[@]}" || reference_commit || echo "$commit")
     [ "$reference" != "$commit" ] || folder=.
     if [ "$folder" = . ] || build_base "$reference" "the reference"; then
-        measure --base "$folder/$PROGRAM" --base-commit "$reference" --partial --repetitions "${repetitions:-auto}" "${pairing[@]}"
+        if [ -n "${SYSTEM-}" ]; then
+            measure --base-system "$folder/$SYSTEM" --base-commit "$reference"
+        else
+            measure --base "$folder/$PROGRAM" --base-commit "$reference" --partial --repetitions "${repetitions:-auto}" "${pairing[@]}"
+        fi
         # `history` judges the pair, also if its builds have no point in common.
         case $code in 2 | 3) [ -z "$(ls "$out")" ] || code=0 ;; esac
         ! has_failed new || fail "the benchmark of this commit, $commit, failed; see the job's log"
-        has_failed base && [ "$folder" != . ] || return 0
+        has_failed base || return 0
+        [ "$folder" != . ] || fail "the benchmark of this commit, $commit, failed; see the job's log"
     fi
     # Only a commit with a stored run can be accepted in place of a broken reference.
     measure
@@ -249,10 +279,10 @@ nightly() {
     : "${BRANCH:=results}" "${NAME:=bench}"
     [[ $NAME =~ ^[A-Za-z0-9_][A-Za-z0-9_.-]*$ ]] || fail "the input 'name' must be letters, digits, '-', '_' and '.'"
     git check-ref-format "refs/heads/$BRANCH" || fail "the input 'branch' is not a valid name of a branch"
-    [ "${PROGRAM:+x}" != "${CONFIG:+x}" ] || fail "give either the input 'program' or the input 'config'"
+    [ -n "${PROGRAM-}${SYSTEM-}${CONFIG-}" ] || fail "give the input 'program', 'system' or 'config'"
     case ${REFERENCE-} in
     "" | false) ;;
-    true) [ -z "${CONFIG-}" ] || fail "the input 'reference' needs the input 'program', since a config has no build of its own" ;;
+    true) [ -n "${PROGRAM-}${SYSTEM-}" ] || fail "the input 'reference' needs 'program' or 'system', since a config has no build of its own" ;;
     *) fail "the input 'reference' must be true or false; the input 'accept' chooses its commit" ;;
     esac
     read_options ""
@@ -262,19 +292,17 @@ nightly() {
     read_accepted
     build_this_commit
     verdict=0
-    if [ -n "${CONFIG-}" ]; then
-        out=$(mktemp --directory "$RUNNER_TEMP/run.XXXXXX") code=0
-        QUORUMBENCH_MEASURED_COMMIT=$commit "$QUORUMBENCH" run "$CONFIG" --out "$out" "${measuring[@]}" "${pairing[@]}" \
-            ${repetitions:+"--set=repetitions=$repetitions"} || code=$?
-    elif [ "${REFERENCE-}" = false ]; then
+    if [ "${REFERENCE-}" != false ] && [ -n "${PROGRAM-}${SYSTEM-}" ]; then
+        measure_with_reference
+    elif [ -n "${PROGRAM-}" ]; then
         measure --repetitions "${repetitions:-20}" "${pairing[@]}"
     else
-        measure_with_reference
+        measure
     fi
     # A run that misses its SLO or answers nothing is a result too.
     case $code in
     0 | 4 | 5) ;;
-    *) complain "the measurement failed; see the job's log, and check the inputs 'program', 'config' and 'options'" && exit "$code" ;;
+    *) complain "the measurement failed; see the job's log, and check the inputs 'program', 'system', 'config' and 'options'" && exit "$code" ;;
     esac
     # Two runs may begin in the same second.
     run=$NAME/$(basename "$out"/*/)-$(date +%s%N)
@@ -290,6 +318,7 @@ commit=${COMMIT:-$(git rev-parse HEAD)}
 tree=$(mktemp --directory "$RUNNER_TEMP/tree.XXXXXX")
 base=$(mktemp --directory "$RUNNER_TEMP/base.XXXXXX")
 trap 'rm -rf "$tree" "$base"; git worktree prune' EXIT
+[ -z "${PROGRAM-}" ] || [ -z "${SYSTEM-}${CONFIG-}" ] || fail "the input 'program' goes with neither 'system' nor 'config'"
 case ${MODE:=compare} in
 compare) compare ;;
 nightly) nightly ;;

@@ -5,7 +5,8 @@ use std::process::Command;
 
 use quorumbench_testing::wait_until;
 
-use crate::support::desk::{Desk, PROGRAM, Said};
+use crate::described::MOCK;
+use crate::support::desk::{Desk, PROGRAM, Said, fails, whole};
 use crate::support::repository::root;
 
 /// Shell functions for a project with a remote. Its benchmark prints the time in a file, which may be in a submodule.
@@ -164,4 +165,83 @@ fn a_shallow_clone_stores_no_results_on_a_branch_of_code() {
         "commit 1; git branch release; commit 2; git push --quiet origin main release; BRANCH=release night job";
     let said = in_project(&Desk::new(""), script);
     assert!(said.out == "1" && said.err.contains("has the project's code"), "{said:?}");
+}
+
+/// Turns the project into the mock store, with a description that `describe FLAW` commits.
+const SYSTEM: &str = r#"
+export PROGRAM= SYSTEM=kv/kv.toml CONFIG=gate.toml BUILD='[ -z "$SYSTEM" ]; ln -s "$MOCK" kv/mock'
+mkdir kv; echo "name = 'gate'
+load = { arrival = 'closed', outstanding = 1 }
+run = { warmup = '10ms', duration = '3m', until_answered = 3 }" >gate.toml
+describe() {
+    echo "name = 'mock'
+        durability = 'none'
+        start = ['./mock', 'lines', '{flaw}', '{client}', '{peer}', '{peers}']
+        lists.peers = '{peer}'
+        settings.flaw = '$1'" >kv/kv.toml
+    git add .; git commit --quiet -m "$1"; git push --quiet origin main
+}
+stored_commits() {
+    git -C ../remote grep -h '^  "commit"' results -- "*/$1/manifest.json" | cut -d'"' -f4 | xargs
+}
+"#;
+
+fn with_system(desk: &Desk, script: &str) -> Said {
+    in_project(desk, &format!("export MOCK='{}'{SYSTEM}{script}", MOCK.display()))
+}
+
+#[test]
+#[ignore = "long"]
+fn a_pull_request_whose_system_stops_replicating_fails_and_has_a_summary() {
+    let script = r#"
+        describe slow; describe unreplicated; git clone --quiet . ../job; cd ../job
+        OPTIONS='--repetitions=1 --metric p50 --threshold 10%' "$ACTION" >&2 || echo -n $?
+        grep -q '^### 1 worse, 0 better' ../summary
+        grep -q "base is commit .$(git rev-parse HEAD~1)., new is commit .$(git rev-parse HEAD)" ../summary"#;
+    let said = with_system(&Desk::new(""), script);
+    assert_eq!((said.code, said.out.as_str()), (Some(0), "3"), "{said:?}");
+}
+
+#[test]
+#[ignore = "long"]
+fn nights_fail_from_a_system_that_stops_replicating_until_it_is_accepted() {
+    let script = r#"
+        describe slow; first=$(git rev-parse HEAD); night job
+        describe unreplicated; second=$(git rev-parse HEAD); night job
+        grep -q "the input accept: \"$second" ../summary
+        ACCEPT=$second night job
+        [ "$(stored_commits base)" = "$first $first $second" ]; [ "$(stored_commits new)" = "$first $second $second" ]
+        git clone --quiet --branch results ../remote ../stored; "$QUORUMBENCH" history ../stored/bench --metric p50 --json --accept $second >../history"#;
+    let desk = Desk::new("");
+    let said = with_system(&desk, script);
+    assert_eq!((said.code, said.out.as_str()), (Some(0), "030"), "{said:?}");
+    // The default of a setting has changed, and the series of ratios goes on.
+    let history = whole(&fs::read_to_string(desk.path("history")).expect("a history"));
+    assert_eq!(history["series"][0]["ratios"].as_array().map(Vec::len), Some(3), "{history}");
+}
+
+#[test]
+#[ignore = "long"]
+fn a_night_blames_the_build_of_a_system_that_fails() {
+    let script = r#"
+        describe none; REFERENCE=false night job; [ -z "$(stored_commits base)" ]
+        describe garbage; : >../summary; night job
+        grep -q "this commit, $(git rev-parse HEAD), failed" ../summary; [ "$(grep -c accept ../summary)" = 0 ]
+        git mv kv/kv.toml kv/moved.toml; sed -i s/garbage/none/ kv/moved.toml; git commit --quiet -am moved; git push --quiet origin main
+        SYSTEM=kv/moved.toml night job; grep -q "the reference, .* accept: \"$(git rev-parse HEAD)" ../summary"#;
+    let said = with_system(&Desk::new(""), script);
+    assert_eq!((said.code, said.out.as_str()), (Some(0), "011"), "{said:?}");
+}
+
+#[test]
+fn inputs_that_a_system_would_ignore_are_refused() {
+    for (inputs, message) in [
+        ("PROGRAM=bench", "'program' goes with neither"),
+        ("SYSTEM=", "give the input 'program' or the input 'system'"),
+        ("REFERENCE=false", "'reference' does nothing"),
+        ("OPTIONS=--partial", "--partial in the input 'options' does nothing"),
+    ] {
+        let script = format!(r#"describe none; describe slow; {inputs} "$ACTION""#);
+        fails(&with_system(&Desk::new(""), &script), 1, &[message]);
+    }
 }
