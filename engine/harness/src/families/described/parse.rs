@@ -237,5 +237,5 @@ fn durability(table: &Table<'_>, scope: &Scope) -> Result<Option<Durability>, Sp
 }
 
 /// Keys of the built-in systems, which shared code reads from the table of any system.
-const RESERVED: [&str; 4] = ["ca", "cert", "user", "quota"];
+const RESERVED: [&str; 5] = ["ca", "cert", "user", "quota", "keepalive_time"];
 const MAX_ITEM_BYTES: usize = 1000;
