@@ -177,7 +177,7 @@ fn a_server_that_breaks_the_protocol_ends_the_run_with_a_quote() {
         assert_refused(&desk(LINES, ""), &[flaw], 1, parts);
     }
     let without_found = http(STATUS).replace("found = ", "# ");
-    assert_refused(&desk(&without_found, ""), &[], 1, &["set `found`", r#"with the body `"#]);
+    assert_refused(&desk(&without_found, ""), &[], 1, &["set `found`", "with the body `"]);
     let wrong_path = http(STATUS);
     assert_refused(&desk(&wrong_path, ""), &["flaw=needs-setup"], 1, &["`HTTP/1.1 400 OK`", "there is no table"]);
 }

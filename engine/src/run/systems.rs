@@ -53,7 +53,7 @@ impl SystemArgs {
                 base.display()
             )));
         };
-        paths[index] = base.to_owned();
+        base.clone_into(&mut paths[index]);
         Ok(paths)
     }
 

@@ -115,7 +115,7 @@ impl Pool {
         }
         match request {
             SystemRequest::Put(key, value) => {
-                self.waiting.push_back((id, WaitingRequest::Put(key.into(), value.into())))
+                self.waiting.push_back((id, WaitingRequest::Put(key.into(), value.into())));
             }
             SystemRequest::Get(key) => self.waiting.push_back((id, WaitingRequest::Get(key.into()))),
             SystemRequest::StaleGet(key) => self.waiting.push_back((id, WaitingRequest::StaleGet(key.into()))),

@@ -8,11 +8,12 @@ use std::time::{Duration, Instant};
 use quorumbench_protocols::NodeId;
 
 use super::board::WatchedMember;
+use super::members::Driver;
 use super::{PAUSE, START_PATIENCE, SystemCluster, attach, look};
-use crate::systems::SystemReply;
-use crate::systems::SystemRequest;
+use crate::systems::address::MemberAddress;
 use crate::systems::connection::MemberConnection;
 use crate::systems::described::Description;
+use crate::systems::{MemberPorts, SystemReply, SystemRequest};
 use crate::threading::spawn_named;
 
 impl SystemCluster {
@@ -21,13 +22,12 @@ impl SystemCluster {
         let first = self.service.settings.first_leader;
         let others: Vec<usize> = (0..self.service.addresses.len()).filter(|&id| id != first).collect();
         self.start_member(first)?;
-        match self.service.card.description {
-            Some(description) => self.form_described(description, &others, goes_on)?,
-            None => {
-                self.wait_until(&|cluster| Ok(cluster.listens(first)), goes_on)?;
-                others.iter().try_for_each(|&id| self.start_member(id))?;
-                self.start_pollers()?;
-            }
+        if let Some(description) = self.service.card.description {
+            self.form_described(description, &others, goes_on)?;
+        } else {
+            self.wait_until(&|cluster| Ok(cluster.listens(first)), goes_on)?;
+            others.iter().try_for_each(|&id| self.start_member(id))?;
+            self.start_pollers()?;
         }
         self.wait_until(&Self::serves, goes_on)
     }
@@ -160,7 +160,7 @@ impl SystemCluster {
 
     /// Returns whether a started member accepts connections from clients. A user's own counts as doing so.
     fn listens(&self, id: usize) -> bool {
-        let connects = |ports: &crate::systems::MemberPorts| {
+        let connects = |ports: &MemberPorts| {
             let connect = || TcpStream::connect_timeout(&ports.client, ATTACH_PATIENCE).is_ok();
             self.network.at(NodeId(id as u32), connect).unwrap_or(false)
         };
@@ -208,7 +208,7 @@ impl SystemCluster {
         let driver = self.members.as_ref().and_then(|members| members.driver.as_ref());
         let outputs = [
             (format!("member {id}"), words),
-            ("the driver".into(), driver.map(|it| it.last_words()).unwrap_or_default()),
+            ("the driver".into(), driver.map(Driver::last_words).unwrap_or_default()),
         ];
         let outputs = outputs
             .iter()
@@ -224,7 +224,7 @@ impl SystemCluster {
     /// Returns a line for each member, with its last response to a status request.
     fn last_responses(&self) -> String {
         let board = self.service.board.lock();
-        let line = |(member, address): (&WatchedMember, &crate::systems::address::MemberAddress)| {
+        let line = |(member, address): (&WatchedMember, &MemberAddress)| {
             let status = &member.status;
             let news = match (&member.error, status.leads, status.serves) {
                 (Some(error), ..) => format!("has no status: {error}"),

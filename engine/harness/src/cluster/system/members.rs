@@ -25,7 +25,7 @@ mod keeper;
 mod last_words;
 mod local;
 
-use driver::Driver;
+pub(super) use driver::Driver;
 use groups::MemberUsage;
 use hosted::HostedMembers;
 pub use keeper::keeper;

@@ -43,7 +43,7 @@ mod upkeep;
 mod watchers;
 
 use gateway::Gateway;
-use members::StartedMembers;
+use members::{Driver, StartedMembers};
 pub use members::{keeper, try_hosts};
 pub(crate) use report::{RecordedOperation, SystemReport, TrialFindings, WatchEvent, WatcherReport};
 use service::Service;
@@ -116,7 +116,7 @@ impl SystemCluster {
         let mut service = Service::new(point, card, addresses, run, control);
         if let Some(members) = &members {
             service.settings.cluster.clone_from(&members.ports);
-            service.settings.driver = members.driver.as_ref().map(|driver| driver.address());
+            service.settings.driver = members.driver.as_ref().map(Driver::address);
         }
         Ok(Self {
             service: Arc::new(service),

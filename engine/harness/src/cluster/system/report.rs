@@ -12,6 +12,7 @@ use quorumbench_protocols::Nanos;
 
 /// The results of a run of a system, besides its outcome.
 #[derive(Clone, Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a finding of its own")]
 pub(crate) struct SystemReport {
     /// The versions that the members told.
     pub(crate) versions: BTreeSet<String>,

@@ -29,6 +29,7 @@ use crate::systems::{SessionBuffers, SystemReply, SystemRequest, SystemSession};
 /// The outcome of each trial so far, with the settings that can change it.
 static TRIALS: Mutex<Vec<(TrialKey, Result<TrialFindings, String>)>> = Mutex::new(Vec::new());
 
+type Replies = [(u64, SystemReply)];
 type TrialKey = (ProtocolName, usize, Durability, Settings);
 
 /// Runs the trial of each described system at the first of its points, so that a mistake shows before anything is measured.
@@ -234,7 +235,7 @@ impl Trial<'_> {
 fn listen(
     connections: &mut [MemberConnection],
     replies: &mut Vec<(u64, SystemReply)>,
-    is_done: &dyn Fn(&[(u64, SystemReply)]) -> bool,
+    is_done: &dyn Fn(&Replies) -> bool,
     limit: Duration,
 ) -> io::Result<()> {
     for _ in 0..limit.div_duration_f64(STEP) as usize {
@@ -256,7 +257,7 @@ fn listen(
     Ok(())
 }
 
-fn reply_to(replies: &[(u64, SystemReply)], id: u64) -> Option<&SystemReply> {
+fn reply_to(replies: &Replies, id: u64) -> Option<&SystemReply> {
     replies.iter().find(|(each, _)| *each == id).map(|(_, reply)| reply)
 }
 

@@ -94,7 +94,7 @@ fn members_join_the_first_one_and_restart_with_start() {
         description.command(&settings, &plan).expect("a command")
     };
     let arguments =
-        |id, is_first_start| command(id, is_first_start).get_args().map(|it| it.to_owned()).collect::<Vec<_>>();
+        |id, is_first_start| command(id, is_first_start).get_args().map(ToOwned::to_owned).collect::<Vec<_>>();
     assert_eq!(arguments(0, true), ["1/3", "127.0.0.1:7000", "1000", "fsync", "/descriptions"]);
     assert_eq!(arguments(1, true), ["7002", "0=127.0.0.1:7001 2=127.0.0.1:7021"]);
     assert_eq!(arguments(2, false), ["3/3", "127.0.0.1:7020", "1000", "fsync", "/descriptions"]);
