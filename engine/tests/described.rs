@@ -125,7 +125,9 @@ fn an_honest_store_survives_a_failover_without_a_warning_over_each_wire_protocol
 
 #[test]
 fn the_trial_names_each_way_in_which_a_store_cuts_corners() {
-    let lines = checked(&desk(LINES, ""), &[], &["flaw=unreplicated,local-reads,serial"]);
+    let desk = desk(LINES, "");
+    let lines = checked(&desk, &[], &["flaw=unreplicated,local-reads,serial"]);
+    assert!(desk.run(&["export", "results", "--format", "csv"]).err.contains("before replicating them"));
     for (flaw, warning) in
         [("unreplicated", "unreplicated"), ("local-reads", "local_reads"), ("serial", "serial_server")]
     {
@@ -199,7 +201,11 @@ fn a_cluster_that_never_forms_ends_the_run_with_each_members_last_status() {
     let claims = ["every member claims to lead", "member 2 leads, by `0 ok leader"];
     assert_refused(&desk(LINES, ""), &["flaw=all-lead"], 1, &claims);
     let statuses = ["member 0 knows no leader, by `0 ok none 0 0 searching`", "member 2 knows no leader"];
-    assert_refused(&desk(LINES, ""), &["flaw=no-leader"], 1, &statuses);
+    // Each of these takes a minute.
+    std::thread::scope(|scope| {
+        scope.spawn(|| assert_refused(&desk(LINES, ""), &["flaw=no-leader"], 1, &statuses));
+        assert_refused(&desk(LINES, ""), &["flaw=silent"], 1, &["member 1 sends no complete response"]);
+    });
 }
 
 #[test]
@@ -208,6 +214,16 @@ fn a_member_that_closes_new_connections_ends_the_run_unless_there_are_fewer() {
     assert!(said.code == Some(1) && said.err.contains("of a client's 128 connections"), "{said:?}");
     let line = &checked(&desk(&http(STATUS), ""), &[], &["flaw=few-connections", "connections=2"])[0];
     assert_eq!(line["axes"]["mock_connections"], 2);
+}
+
+#[test]
+fn errors_without_a_fault_are_counted_quoted_and_named_as_the_bottleneck() {
+    let desk = desk(LINES, "");
+    let set = ["flaw=full", "reads=0", "keys=uniform:3", "arrival=closed", "outstanding=4", "load.timeout=50ms"];
+    run(&desk, &[], &set);
+    let line = whole(&desk.stored("points.jsonl"));
+    assert!(line["warnings"].to_string().contains("unknown the disk is full"), "{line}");
+    assert_eq!(line["limit"]["name"], "the server's errors");
 }
 
 #[test]
@@ -229,7 +245,8 @@ fn what_a_description_cannot_do_is_refused_before_anything_starts() {
         (LINES.replace("{peers}", "{peer_s}"), "", "rate=1", "system/mock.toml:3:"),
         (format!("{LINES}#{}", " ".repeat(1 << 20)), "", "rate=1", "more than 1 MiB"),
         (http(""), KILL, "rate=1", "name a member by its id"),
-        (http(""), "", "mode=stale", "stale"),
+        (http(""), "", "mode=stale", "add `http.stale_get`"),
+        (LINES.replace("page-cache", "none"), KILL, "rate=1", "its description has the `durability`"),
         (http(""), "", "connections=0", "must be from 1"),
     ] {
         assert_refused(&desk(&description, config), &[set], 2, &[message]);

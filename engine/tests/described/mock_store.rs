@@ -109,6 +109,7 @@ fn handle(verb: &str, key: &str, value: &str) -> String {
         }
         "stale" => format!("ok {}", load(key)),
         _ if !leads => "refused not the leader".into(),
+        "put" if has("full") && key.ends_with("-2") => "unknown the disk is full".into(),
         "put" => {
             if !has("unreplicated") {
                 wait_for_a_follower();
@@ -172,6 +173,7 @@ fn serve_lines(stream: &TcpStream) -> io::Result<()> {
             let words: Vec<&str> = line.split(' ').chain([""]).collect();
             let handle = if ARGUMENTS[0] == "driver" { drive } else { handle };
             let reply = match words[1] {
+                _ if has("silent") => String::new(),
                 "put" if has("garbage") => "\u{1b}[31mwhat?\n".into(),
                 "put" if has("other-id") => "999 ok\n".into(),
                 "get" if has("endless") => format!("{} ok {}", words[0], "a".repeat(2 << 20)),

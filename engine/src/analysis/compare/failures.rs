@@ -1,5 +1,5 @@
-//! Failed commands of programs that `measure` ran. Failing is often quicker than answering, so a build that fails more is
-//! worse, whatever its other figures are.
+//! Failures that make a build quicker: failed commands of programs that `measure` ran, and writes that a described system does
+//! not replicate. A build with more of them is worse, whatever its other figures are.
 
 use std::collections::BTreeSet;
 
@@ -8,9 +8,10 @@ use quorumbench_harness::results::{Coordinates, StoredRun};
 use quorumbench_harness::text::share_text;
 use serde_json::Value as Json;
 
-use super::matching::Pair;
+use super::matching::{Pair, Sample};
 use super::statistics::ratio;
-use super::{ComparisonRow, ComparisonVerdict, Design, Metric, Terms, judge};
+use super::{CHANGED_DEFAULT, ComparisonRow, ComparisonVerdict, Design, Metric, Terms, judge};
+use crate::analysis::subjects::is_unreplicated;
 
 /// Key in the manifest of a program that ended with a failure, which stored no line for that repetition.
 pub(crate) const CRASHED: &str = "crashed";
@@ -77,4 +78,25 @@ fn metric() -> Metric {
     let mut errors = Metric::known("errors");
     errors.scale = Scale::Share;
     errors
+}
+
+/// Makes the rows worse at whose points only the new build acknowledges writes before it replicates them, since that is
+/// quicker. Returns a note if there are any.
+pub(super) fn fail_unreplicated(rows: &mut [ComparisonRow], samples: &[Sample<'_>]) -> Option<String> {
+    let mut failed = 0;
+    for (row, Sample { pair, .. }) in rows.iter_mut().zip(samples) {
+        if is_unreplicated(pair.new) && !is_unreplicated(pair.base) {
+            row.judged.verdict = ComparisonVerdict::Worse;
+            row.disturbances.clear();
+            row.warned.remove(CHANGED_DEFAULT);
+            failed += 1;
+        }
+    }
+    (failed > 0).then(|| {
+        format!(
+            "the new build acknowledges writes before it replicates them, and the base does not: {failed} of {} rows are \
+             worse, whatever their figures",
+            rows.len()
+        )
+    })
 }

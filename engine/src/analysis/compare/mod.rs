@@ -46,7 +46,6 @@ mod markdown;
 mod matching;
 mod settings;
 pub mod statistics;
-pub(crate) mod unreplicated;
 pub(super) mod words;
 
 use curves::{CurvePair, at_shared_rates};
@@ -356,7 +355,7 @@ impl Comparison {
         if !is_one_program {
             notes.extend(doubt_by_defaults(&mut rows, &samples, &defaults, [base, new]));
         }
-        notes.extend(unreplicated::fail(&mut rows, &samples));
+        notes.extend(failures::fail_unreplicated(&mut rows, &samples));
         if beyond_doubt > 0 {
             let all = rows.len();
             notes.push(format!(

@@ -27,6 +27,8 @@ use quorumbench_harness::figures::Figure;
 use quorumbench_harness::results::StoredRun;
 use serde_json::{Value as Json, json};
 
+use crate::analysis::subjects::is_unreplicated;
+
 mod benchstat;
 pub mod cli;
 mod dashboards;
@@ -108,7 +110,14 @@ fn export_of(runs: &[StoredRun], format: Format, figures: &[Figure]) -> Vec<Expo
 
 /// Returns notes on runs that the files leave out.
 fn notes(runs: &[StoredRun], format: Format, figures: &[Figure]) -> Vec<String> {
-    if format == Format::Otava { otava::History::of(runs, figures).notes() } else { Vec::new() }
+    let mut notes = if format == Format::Otava { otava::History::of(runs, figures).notes() } else { Vec::new() };
+    for run in runs.iter().filter(|run| is_unreplicated(run.points.values().flatten())) {
+        notes.push(format!(
+            "{} has points whose system acknowledged writes before replicating them; its report names them",
+            run.path.display()
+        ));
+    }
+    notes
 }
 
 /// Returns a document with the manifests and result lines of all runs.

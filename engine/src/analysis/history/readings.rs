@@ -13,11 +13,11 @@ use serde_json::Value as Json;
 use super::series::RunValue;
 use crate::analysis::compare::lower_bounds::is_lower_bound;
 use crate::analysis::compare::statistics::{median, ratio};
-use crate::analysis::compare::unreplicated::is_unreplicated;
 use crate::analysis::compare::{Metric, failed_share, gated_value, is_exact};
 use crate::analysis::estimate::Estimate;
 use crate::analysis::lists::grouped;
 use crate::analysis::points::RATE;
+use crate::analysis::subjects::is_unreplicated;
 use crate::analysis::tops::{HIGHEST_RATE, Tops};
 
 /// Returns the values of a metric in a run, each with its point. The throughput of a scouted curve is its highest rate.

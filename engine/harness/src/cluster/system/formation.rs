@@ -227,8 +227,9 @@ impl SystemCluster {
         let line = |(member, address): (&WatchedMember, &MemberAddress)| {
             let status = &member.status;
             let news = match (&member.error, status.leads, status.serves) {
+                (Some(error), ..) if error.kind() == ErrorKind::TimedOut => SILENT.into(),
                 (Some(error), ..) => format!("has no status: {error}"),
-                (None, ..) if status.response.is_empty() && !status.serves => "does not respond".into(),
+                (None, ..) if status.response.is_empty() && !status.serves => SILENT.into(),
                 (None, true, _) => format!("leads, by {}", status.response),
                 (None, false, true) => format!("follows, by {}", status.response),
                 (None, false, false) => format!("knows no leader, by {}", status.response),
@@ -239,6 +240,7 @@ impl SystemCluster {
     }
 }
 
+const SILENT: &str = "sends no complete response to `status`; it must end and flush each response";
 const ATTACH_PATIENCE: Duration = Duration::from_secs(10);
 /// The time for which members may each lead a cluster of their own before they join.
 const MAX_ALL_LEAD: Duration = Duration::from_secs(10);

@@ -258,6 +258,10 @@ impl Gateway {
         let now = self.clock.now();
         self.end_request(index, &request, Some(&reply));
         self.counts.expired += u64::from(reply == SystemReply::LoginExpired);
+        if let (RequestPurpose::Batch(..), SystemReply::Refused(why) | SystemReply::Unknown(why)) = (purpose, &reply) {
+            self.counts.errors += 1;
+            self.service.last_error.lock().clone_from(why);
+        }
         // Only an earlier copy of an insert can have created its key.
         let (reply, version) = if reply == SystemReply::Exists { (SystemReply::Done, None) } else { reply.split() };
         let applied = |first| Request::Applied { first, batches: 1, slot: Slot::ZERO };

@@ -275,6 +275,7 @@ impl SystemCluster {
             SystemReport { versions, counts: *counts.lock(), window: control.window(), ..SystemReport::default() };
         if let Some(members) = &self.members {
             return SystemReport {
+                last_error: self.service.last_error.lock().clone(),
                 command: members.command.clone(),
                 trial: self.trial,
                 tells_applied: board.members.iter().any(|member| member.status.applied > 0),

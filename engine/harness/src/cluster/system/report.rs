@@ -27,6 +27,8 @@ pub(crate) struct SystemReport {
     /// The bytes that the point was allowed to write at its start, and their limit in words.
     pub(crate) allowance: Option<(u64, String)>,
     pub(crate) counts: RequestCounts,
+    /// The last of the errors that `counts` has.
+    pub(crate) last_error: String,
     pub(crate) window: Option<Window>,
     pub(crate) watchers: Vec<WatcherReport>,
     /// The command line of member 0; empty if the run did not start it.
@@ -121,6 +123,8 @@ pub(crate) struct RequestCounts {
     pub(crate) throttled: u64,
     /// Requests that were refused because the login had expired.
     pub(crate) expired: u64,
+    /// Commands' requests that were refused, or that failed with an unknown outcome.
+    pub(crate) errors: u64,
     /// Writes that a member had not answered when their client ended.
     pub(crate) abandoned: u64,
 }
@@ -192,6 +196,7 @@ impl RequestCounts {
         (self.all, self.held, self.expired) =
             (self.all + other.all, self.held + other.held, self.expired + other.expired);
         self.abandoned += other.abandoned;
+        self.errors += other.errors;
         self.throttled += other.throttled;
         self.max_open = self.max_open.max(other.max_open);
     }

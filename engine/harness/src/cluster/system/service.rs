@@ -48,6 +48,8 @@ pub(super) struct Service {
     pub(super) history: Mutex<Vec<RecordedOperation>>,
     /// The counts of clients that have ended.
     pub(super) counts: Mutex<RequestCounts>,
+    /// The last error that a member has answered a command with.
+    pub(super) last_error: Mutex<String>,
     /// The measurements by member of clients that have ended.
     pub(super) by_member: Mutex<MemberRecords>,
     /// The first error that has stopped the load, with its time.
@@ -82,6 +84,7 @@ impl Service {
             first_versions: Mutex::default(),
             history: Mutex::default(),
             counts: Mutex::default(),
+            last_error: Mutex::default(),
             by_member: Mutex::default(),
             failure: OnceLock::new(),
             recorded_bytes: AtomicU64::new(0),
@@ -230,7 +233,8 @@ impl Service {
             let is_slow = status.as_ref().is_err_and(|error| error.kind() == ErrorKind::TimedOut);
             let is_unreachable = status.as_ref().is_err_and(|error| error.kind() != ErrorKind::Other);
             // A leader that is merely slow stays one until another is elected.
-            if !is_slow || self.point.is_attached() && !self.is_closed() {
+            let is_down = !self.board.lock().members[member].status.serves;
+            if !is_slow || (self.point.is_attached() || is_down) && !self.is_closed() {
                 self.note(member, status);
             }
             if is_unreachable && !self.is_closed() {

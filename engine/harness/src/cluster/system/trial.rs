@@ -25,6 +25,8 @@ use crate::systems::described::encoding::sample_value;
 use crate::systems::described::quoting::quote_message;
 use crate::systems::described::{Description, Wire};
 use crate::systems::{SessionBuffers, SystemReply, SystemRequest, SystemSession};
+use crate::text::console::note;
+use crate::text::json_text;
 
 /// The outcome of each trial so far, with the settings that can change it.
 static TRIALS: Mutex<Vec<(TrialKey, Result<TrialFindings, String>)>> = Mutex::new(Vec::new());
@@ -67,10 +69,27 @@ pub(super) fn findings(point: &Point, goes_on: &mut dyn FnMut() -> bool) -> Resu
         if !goes_on() {
             return Err(DriveError::Interrupted);
         }
+        if outcome.as_ref().is_ok_and(|findings| findings.is_unreplicated) {
+            // A curve takes minutes, and a search does not show the warnings of the candidates that it drops.
+            note(&format!(
+                "note: {} acknowledges writes before it replicates them, so it is not ranked",
+                with_settings(point, description)
+            ));
+        }
         TRIALS.lock().push((key, outcome.clone()));
         outcome
     };
     outcome.map_err(|why| DriveError::at(point.cluster.protocol.name())(io::Error::other(why)))
+}
+
+/// Names a system with the values of its description's settings.
+fn with_settings(point: &Point, description: &Description) -> String {
+    let axes = point.axes();
+    let setting = |(name, _): &(String, String)| {
+        Some(format!(" {name}={}", json_text(axes.get(&format!("{}_{name}", description.name))?)))
+    };
+    let settings: String = description.settings.iter().filter_map(setting).collect();
+    if settings.is_empty() { description.name.clone() } else { format!("{} with{settings}", description.name) }
 }
 
 fn run(point: &Point, description: &Description, goes_on: &mut dyn FnMut() -> bool) -> io::Result<TrialFindings> {

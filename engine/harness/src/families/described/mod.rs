@@ -15,8 +15,8 @@ use quorumbench_protocols::Feature;
 use crate::bundled::configs;
 use crate::registry::{Card, Family, OwnSetting, SYSTEM_SETTINGS, SettingForm, SystemCard};
 use crate::spec::conflict::Conflict;
-use crate::spec::keys::{CLIENTS, ENTRY, PAYLOAD, PROTOCOL};
-use crate::spec::{DescriptionFile, EntryName, Key, Point, Spec, SpecError};
+use crate::spec::keys::{CLIENTS, ENTRY, MODE, PAYLOAD, PROTOCOL};
+use crate::spec::{DescriptionFile, EntryName, Key, Point, ReadsMode, Spec, SpecError};
 use crate::systems::described::encoding::MIN_UNIQUE_VALUE_BYTES;
 use crate::systems::described::{CONNECTIONS, Description};
 
@@ -85,6 +85,9 @@ fn conflict(point: &Point) -> Option<Conflict> {
     }
     if description.driver.is_some() && point.cluster.entry != EntryName::Leader {
         return refused(&ENTRY, &format!("chooses a member, but the driver of {system} does that"), "leave it out");
+    }
+    if point.reads.mode == ReadsMode::Stale && description.http()?.stale_get.is_none() {
+        return refused(&MODE, "is \"stale\", but the description has no such read", "add `http.stale_get` to it");
     }
     let connections = point.settings.count(CONNECTIONS).ok()?;
     let min = point.load.clients as u64;

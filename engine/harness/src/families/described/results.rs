@@ -7,12 +7,13 @@ use serde::Serialize;
 use serde_json::json;
 
 use crate::check::witness::WitnessViolation;
-use crate::cluster::{Measured, TrialFindings};
+use crate::cluster::{Measured, SystemReport, TrialFindings};
 use crate::registry::{Findings, LinePart};
 use crate::results::doubts::TroubleSeverity::Failing;
 use crate::results::doubts::{Trouble, warning};
 use crate::spec::keys::{DURABILITY, ELECTION_TIMEOUT, MODE};
 use crate::spec::{Point, ReadsMode};
+use crate::text::thousands;
 
 pub(super) const PART: LinePart =
     LinePart { key: "described", of: findings, schema: SchemaGenerator::subschema_for::<DescribedLine> };
@@ -27,6 +28,9 @@ pub(super) const TROUBLES: &[Trouble] = &[
     warning("serial_server", "a described system handles the requests of a connection one after another, which limits its throughput",
         "handle each line concurrently, and reply in any order")
         .told("").understates("the server handles a connection's requests one after another"),
+    warning("server_errors", "a described system answered requests with errors that no fault explains; their commands were sent again",
+        "remove the cause that the quoted error names")
+        .told(""),
     warning("no_keep_alive", "a described system closes each HTTP connection after one response, so latencies include a TCP handshake",
         "serve HTTP/1.1 with Content-Length or chunks"),
 ];
@@ -57,11 +61,18 @@ fn findings(point: &Point, measured: &Measured, _: bool) -> Result<Option<Findin
         own_settings.insert(MODE.coordinate, "local");
     }
     let line = DescribedLine { own_settings, tells_applied: report.tells_applied, driver_cpu_ns: report.driver_cpu_ns };
-    Ok(Some(Findings {
-        value: json!(line),
-        warnings: warnings(&description.name, report.trial),
-        ..Findings::default()
-    }))
+    let mut warnings = warnings(&description.name, report.trial);
+    warnings.extend(server_errors(point, report));
+    Ok(Some(Findings { value: json!(line), warnings, ..Findings::default() }))
+}
+
+/// Warns of error replies. A failover brings some about, so with faults they must be most of all replies.
+fn server_errors(point: &Point, report: &SystemReport) -> Option<String> {
+    let SystemReport { counts, last_error, .. } = report;
+    let explained = if point.faults().is_empty() { 0 } else { counts.all / 2 };
+    let [errors, all] = [counts.errors, counts.all].map(|count| thousands(count as f64));
+    (counts.errors > explained)
+        .then(|| format!("server_errors: {errors} of {all} requests got an error; the last one: {last_error}"))
 }
 
 fn warnings(system: &str, trial: TrialFindings) -> Vec<String> {

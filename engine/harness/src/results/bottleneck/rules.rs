@@ -96,7 +96,8 @@ impl<'a> Evidence<'a> {
             used.as_ref().filter(|used| used.share >= min).map(|used| used.limit.clone())
         };
         let is_client_busier = client.as_ref().map(|used| used.share) >= replica.as_ref().map(|used| used.share);
-        self.streams()
+        self.server_errors()
+            .or_else(|| self.streams())
             .or_else(|| self.quota())
             .or_else(|| above(&disk, MIN_SATURATED))
             .or_else(|| above(&commits, MIN_SATURATED))

@@ -248,7 +248,12 @@ fn at_point(setting: &Setting<'_>, point: &Point, spares: usize) -> Option<Wrong
                 if kind == FaultName::Restart { format!("\"{kind}\"") } else { format!("\"{kind}\" with {FOR}") };
             let with = format!("{KIND} {what} and {PLACEMENT} \"{}\"", Placement::Processes);
             let complaint = Complaint::new(format!("{with}: it comes back blank without a log, and could vote twice"));
-            Some((&KIND, complaint.help(format!("set {DURABILITY} to \"{}\"", Durability::Fsync))))
+            let help = if point.description().is_some_and(|description| description.durability.is_some()) {
+                format!("its description has the `durability` \"none\"; use \"pause\", or \"kill\" without {FOR}")
+            } else {
+                format!("set {DURABILITY} to \"{}\"", Durability::Fsync)
+            };
+            Some((&KIND, complaint.help(help)))
         }
         _ if kind == FaultName::SlowDisk && !has_disk(point) => {
             let complaint = Complaint::new(format!("{KIND} \"{kind}\" of a replica without a disk"));

@@ -226,6 +226,8 @@ fn saturation(saturation: &Saturation) -> String {
 fn inequality(inequality: &Inequality) -> Entry {
     match inequality {
         Inequality::Setting { name, values } => {
+            // Alone, this axis does not say what it is the mode of.
+            let name = if name == "mode" { "reads.mode" } else { name };
             Entry::main(listed(values, |(value, scope)| coordinate(name, &[value]) + &scope.suffix(), "; "))
         }
         // A terminal has this below its table.

@@ -27,6 +27,15 @@ impl Evidence<'_> {
         Some(Bottleneck::new(Resource::Outstanding, "the stream limit of a connection", evidence, remedy))
     }
 
+    /// Names the errors of a described system, if they are so many that retries explain the rest.
+    pub(super) fn server_errors(&self) -> Option<Bottleneck> {
+        let counts = self.point.description().and(self.measured.system.as_ref())?.counts;
+        let share = counts.errors as f64 / counts.all as f64;
+        let evidence = format!("{} of the requests got an error", percent(share));
+        (share >= MIN_ERRORS)
+            .then(|| Bottleneck::new(Resource::Unknown, "the server's errors", evidence, "Remove their cause"))
+    }
+
     /// Names the HTTP connections of a described system, if most requests waited for one.
     pub(super) fn pool(&self) -> Option<Bottleneck> {
         let counts = self.measured.system.as_ref()?.counts;
@@ -183,6 +192,7 @@ impl Evidence<'_> {
 }
 
 const MIN_FULL: f64 = 0.9;
+const MIN_ERRORS: f64 = 0.1;
 /// The share of requests that wait for a connection from which the pool is the bottleneck. The first ones of a run never wait.
 const MIN_WAITING_FOR_POOL: f64 = 0.5;
 /// The share of the latency from which a linger is the bottleneck.
