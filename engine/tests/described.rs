@@ -12,6 +12,7 @@ use serde_json::Value as Json;
 
 use crate::support::alive::is_alive;
 use crate::support::desk::{Desk, ENDLESS, Said, end, fails, signal, whole};
+use crate::support::servers::are_installed;
 use crate::support::story::number;
 use crate::support::{manifest, packets_work, set_arguments};
 
@@ -311,6 +312,21 @@ fn a_command_takes_two_round_trips_over_emulated_links() {
     for description in [LINES.to_owned(), http(STATUS), format!("{LINES}{DRIVER}")] {
         let line = &checked(&desk(&description, ""), &[], &["emulation=packets", "delay=10ms"])[0];
         assert!(number(line, "/response_ns/p50") >= 40e6, "{line}");
+    }
+}
+
+#[test]
+#[ignore = "long"]
+fn etcd_fails_over_through_its_json_gateway_and_through_its_own_wire_protocol() {
+    if !are_installed() {
+        return;
+    }
+    let gateway = include_str!("../../example/systems/etcd-http.toml");
+    let compatible = format!("{}wire = 'etcd'", gateway.split("[http]").next().expect("a first part"));
+    for description in [gateway, &compatible] {
+        let line = &checked(&desk(description, KILL), &[], &[])[0];
+        assert_eq!(trial_warnings(line), [""; 0]);
+        assert!(number(line, "/faults/0/leader_ns") > 0.0 && line["faults"][0]["catch_up_ns"].is_number(), "{line}");
     }
 }
 

@@ -17,7 +17,7 @@ error = "error"
 "#;
 const REQUESTS: [SystemRequest<'_>; 4] =
     [SystemRequest::Put("/a", b"b"), SystemRequest::Get("/a"), SystemRequest::StaleGet("/a"), SystemRequest::Status];
-/// Whether a session speaks HTTP, and the valid bytes before and after the fuzzer's, which lead these to the deeper parsers.
+/// Valid bytes before and after the fuzzer's, which lead these to the deeper parsers. The flag is set for HTTP.
 const FRAMES: [(bool, &str, &str); 8] = [
     (false, "", ""),
     (false, "7 ", "\n"),

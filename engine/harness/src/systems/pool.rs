@@ -23,9 +23,9 @@ pub(crate) type NewSession = Box<dyn Fn() -> Box<dyn SystemSession>>;
 /// The number of connections of a pool, and the time at which it opens them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum PoolSize {
-    /// All of them before it takes requests. It is an error if the member accepts fewer.
+    /// Opens all of them before it takes requests. It is an error if the member accepts fewer.
     Exactly(usize),
-    /// One, and more while requests wait.
+    /// Opens one, and more while requests wait.
     UpTo(usize),
 }
 

@@ -1,4 +1,4 @@
-//! One TCP connection to a member: a socket that never blocks, TLS if the address has it, and the adapter's session.
+//! A TCP connection to a member: a socket that never blocks, TLS if the address has it, and the adapter's session.
 
 use std::io::{self, ErrorKind, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};

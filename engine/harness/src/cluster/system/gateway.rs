@@ -526,7 +526,8 @@ fn result(service: &Service, reply: &SystemReply, version: Option<u64>) -> Paylo
     [status.head(value.len()).to_vec().into(), value].into_iter().collect()
 }
 
-/// The key for reads that only show that a member lives. A key of the load might have a large value.
+/// The key for reads that only show that a member lives. A key of the load might have a large value. In `lines` and HTTP, a
+/// status request takes the place of such a read.
 const ABSENT_KEY: u64 = u64::MAX;
 /// The sender of all replies behind a balancer. The client takes it for a leader that never changes.
 const BALANCER: NodeId = NodeId(0);

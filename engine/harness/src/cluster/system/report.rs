@@ -53,7 +53,7 @@ pub(crate) struct SystemReport {
     pub(crate) driver_cpu_ns: Option<u64>,
 }
 
-/// What the trial of a described system has found.
+/// The findings of a described system's trial.
 #[derive(Clone, Copy, Debug, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a finding of its own")]
 pub(crate) struct TrialFindings {

@@ -232,8 +232,8 @@ impl Service {
             }
             let is_slow = status.as_ref().is_err_and(|error| error.kind() == ErrorKind::TimedOut);
             let is_unreachable = status.as_ref().is_err_and(|error| error.kind() != ErrorKind::Other);
-            // A leader that is merely slow stays one until another is elected.
             let is_down = !self.board.lock().members[member].status.serves;
+            // A leader that is merely slow stays one until another is elected.
             if !is_slow || (self.point.is_attached() || is_down) && !self.is_closed() {
                 self.note(member, status);
             }

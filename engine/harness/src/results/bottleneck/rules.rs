@@ -5,7 +5,7 @@
 //! that applies decides.
 //!
 //! Only replicas and links that a quorum needs count, and a follower needs the relays on its route.
-//! Busy time leaves out idle polling. Unless a CPU quota was used up, the
+//! Busy time leaves out idle polling. Unless a CPU quota was used up, or a described system answered with many errors, the
 //! limit is:
 //!
 //! 1. The disk, if it spends 85 % of its time on bytes, syncs left out.
