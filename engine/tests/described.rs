@@ -305,12 +305,13 @@ fn members_run_on_hosts_that_have_their_program() {
 
 #[test]
 #[ignore = "long"]
-fn a_command_takes_two_round_trips_over_emulated_links() {
+fn emulated_links_delay_the_messages_between_members() {
     if !packets_work() {
         return;
     }
     for description in [LINES.to_owned(), http(STATUS), format!("{LINES}{DRIVER}")] {
         let line = &checked(&desk(&description, ""), &[], &["emulation=packets", "delay=10ms"])[0];
+        // The mock connects to a follower for each command, which takes two round trips with the echo.
         assert!(number(line, "/response_ns/p50") >= 40e6, "{line}");
     }
 }

@@ -99,7 +99,7 @@ impl SystemCluster {
         Ok(())
     }
 
-    /// Starts the driver once the first member listens, since many client libraries do not retry their first connection.
+    /// Starts the driver once the members listen, since many client libraries do not retry their first connection.
     fn start_driver(&mut self, goes_on: &mut dyn FnMut() -> bool) -> io::Result<()> {
         if self.service.settings.driver.is_none() {
             return Ok(());
