@@ -11,7 +11,7 @@ use rustix::process::{Pid, Signal};
 use serde_json::Value as Json;
 
 use crate::support::alive::is_alive;
-use crate::support::desk::{Desk, ENDLESS, Said, end, fails, signal, whole};
+use crate::support::desk::{Desk, ENDLESS, MANY_POINTS, Said, end, fails, signal, whole};
 use crate::support::servers::are_installed;
 use crate::support::story::number;
 use crate::support::{manifest, packets_work, set_arguments};
@@ -293,6 +293,22 @@ fn nothing_outlives_a_killed_run_and_only_the_same_description_resumes_it() {
     fails(&desk.run(&resume), 2, &["add --system /"]);
     describe(&desk, "changed", LINES);
     fails(&desk.run(&[&resume[..], &["--system", "changed/mock.toml"]].concat()), 2, &["differs from the description"]);
+}
+
+#[test]
+fn an_interrupted_run_goes_on_with_the_command_that_it_prints() {
+    let desk = desk(LINES, "");
+    let child = desk.command(&[&RUN[..], &MANY_POINTS].concat()).spawn().expect("it starts");
+    desk.wait_for_points(1);
+    signal(&child, Signal::INT);
+    let said = end(child);
+    let stored = desk.wait_for_points(1);
+    let (_, arguments) = said.err.split_once("\n  quorumbench ").unwrap_or_else(|| panic!("{said:?}"));
+    let arguments: Vec<&str> = arguments.lines().next().expect("a line").split(' ').collect();
+    let child = desk.command(&arguments).spawn().expect("it starts");
+    desk.wait_for_points(stored + 1);
+    signal(&child, Signal::INT);
+    end(child);
 }
 
 #[test]

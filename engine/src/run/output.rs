@@ -15,7 +15,7 @@ use quorumbench_harness::text::program;
 use quorumbench_harness::text::terminal::{self, wrap};
 use serde_json::{Value as Json, json};
 
-use super::{Finished, RunError};
+use super::{Finished, RunError, systems};
 use crate::analysis::answer::{Answer, IGNORED};
 use crate::analysis::compare::judgement::Request;
 use crate::analysis::limits::Limits;
@@ -157,7 +157,11 @@ fn conclude(finished: &Finished, excused: usize) -> u8 {
             if done > 0 && !is_violated && (partial == 0 || done + partial < planned) {
                 let hosts = remote::connected().map_or(String::new(), |hosts| format!(" --hosts {}", hosts.typed()));
                 let rest = if done < planned { "the others" } else { "further rounds" };
-                note(&format!("to measure {rest}:\n  {} run --resume {dir}{hosts}", program::command()));
+                note(&format!(
+                    "to measure {rest}:\n  {} run --resume {dir}{hosts}{}",
+                    program::command(),
+                    systems::options()
+                ));
             }
         } else {
             note(&format!("{done} of {planned} points are finished, and {dir} is gone"));

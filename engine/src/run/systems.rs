@@ -81,6 +81,16 @@ impl SystemArgs {
     }
 }
 
+/// Returns the options that add this process's described systems to another command, each after a space.
+pub(crate) fn options() -> String {
+    let mut options = String::new();
+    for file in ProtocolName::all().iter().filter_map(|protocol| protocol.description_file()) {
+        options.push_str(" --system ");
+        options.push_str(&shell_word(&file.path.display().to_string()));
+    }
+    options
+}
+
 /// Says why a stored run cannot go on with the descriptions of `--system`; `None` if one has the `stored` text.
 pub(crate) fn mismatch(name: &str, stored: &DescriptionFile) -> Option<String> {
     match ProtocolName::named(name).and_then(ProtocolName::description_file) {

@@ -34,7 +34,7 @@ use crate::analysis::report::Report;
 use crate::analysis::report::cli::{report_in, store};
 use crate::run::cli::check_origin;
 use crate::run::hosts::{HostsArgs, settle_tcp};
-use crate::run::systems::{SystemArgs, mismatch};
+use crate::run::systems::{self, SystemArgs, mismatch};
 use crate::run::{RunError, commands_text, described, search_notes};
 
 /// Version of `tune.json`, and of the output of `tune --json`.
@@ -503,9 +503,10 @@ impl Folder {
         // A journal that differs from the search would differ again after a resume.
         if !matches!(error, JournalError::Differs { .. }) {
             note(&format!(
-                "finished runs are kept; to continue: {} tune --resume {}",
+                "finished runs are kept; to continue: {} tune --resume {}{}",
                 program::command(),
-                self.path.display()
+                self.path.display(),
+                systems::options()
             ));
         }
         Ok(exit::FAILED)

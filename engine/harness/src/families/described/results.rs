@@ -27,7 +27,7 @@ pub(super) const TROUBLES: &[Trouble] = &[
         "ask for consistent reads in the description, or run with --check and a paused leader"),
     warning("serial_server", "a described system handles the requests of a connection one after another, which limits its throughput",
         "handle each line concurrently, and reply in any order")
-        .told("").understates("the server handles a connection's requests one after another"),
+        .told("Serial server: ").understates("the server handles a connection's requests one after another"),
     warning("server_errors", "a described system answered requests with errors that no fault explains; their commands were sent again",
         "remove the cause that the quoted error names")
         .told(""),
