@@ -1,19 +1,12 @@
 //! The places of the nodes of a point, and warnings about them.
 
-use quorumbench_harness::cluster::{EventKind, Measured, Outcome};
+use quorumbench_harness::cluster::{EventKind, Outcome};
 use quorumbench_harness::remote::{HostsReport, LOOSE_NS, UNLISTED};
 use quorumbench_harness::results::HostsLine;
-use quorumbench_harness::sorting::SharedSort;
-use quorumbench_harness::spec::liar::LiarName;
-use quorumbench_harness::spec::{FaultKind, Point, ProtocolName};
-use quorumbench_harness::text::{thousands, time_text};
-use quorumbench_protocols::NodeId;
+use quorumbench_harness::spec::{Point, ProtocolName};
+use quorumbench_harness::text::time_text;
 use quorumbench_transports::quic::QuicOptions;
 use serde_json::{Map, Value as Json};
-
-/// Share of the commands that a replica may lack at the end, and time that it may be behind besides emulated delays.
-const MAX_MISSING_SHARE: f64 = 0.1;
-const MAX_BEHIND_S: f64 = 0.25;
 
 /// Returns the part of a stored line that says where the point ran.
 pub(super) fn line(point: &Point, hosts: &HostsReport) -> HostsLine {
@@ -100,47 +93,6 @@ fn has_served(point: &Point, outcome: &Outcome, id: usize) -> bool {
     let may_have_read =
         point.cluster.protocol.card().has_clients_here && point.reads.followers && point.read_share() > 0.0;
     has_taken_commands || may_have_read || outcome.totals[id].reads > 0 || point.is_entry(id)
-}
-
-/// Warns of a replica that stored far fewer commands than another, although no fault hit it.
-pub(super) fn replica_behind(point: &Point, measured: &Measured) -> Option<String> {
-    let Measured { outcome, hosts, nodes, .. } = measured;
-    let stored = |id: usize| outcome.totals[id].commands.saturating_sub(nodes.each[id].unsynced_commands);
-    let protocol = point.cluster.protocol;
-    let has_one_log = protocol.has_log() && protocol.card().reports_log && point.liar() == LiarName::None;
-    let hits_any =
-        |kind| matches!(kind, FaultKind::Cut { .. } | FaultKind::Split { .. } | FaultKind::Reconfigure { .. });
-    if protocol == ProtocolName::Echo
-        || hosts.is_none() && !has_one_log
-        || outcome.faults.iter().any(|fault| hits_any(fault.kind))
-    {
-        return None;
-    }
-    let is_hit = |id| outcome.events.iter().any(|event| event.node.0 as usize == id && event.kind != EventKind::Leader);
-    let per_s = outcome.busiest.commands as f64 * 1e9 / outcome.window_ns as f64;
-    let on_the_way = per_s * (MAX_BEHIND_S + 4.0 * point.longest_way().as_secs_f64());
-    let members = 0..point.cluster.replicas - point.cluster.spares;
-    let groups: Vec<_> = members.clone().map(|id| point.groups_of(NodeId(id as u32))).collect();
-    members.clone().filter(|&id| !is_hit(id)).find_map(|id| {
-        // A replica with other groups has other commands.
-        let alike = members.clone().filter(|&other| groups[other].iter().all(|group| groups[id].contains(group)));
-        // A replica that the quorum needs is behind the leader, and still a part of the cluster.
-        let mut counts: Vec<u64> = alike.map(stored).collect();
-        counts.shared_sort_by(|a, b| b.cmp(a));
-        let needed = if has_one_log && !protocol.is_floor() { point.quorums().phase2().min(counts.len()) } else { 1 };
-        let most = *counts.get(needed.checked_sub(1)?)? as f64;
-        let own = stored(id) as f64;
-        let suspect = if 2.0 * nodes.each[id].unsynced_commands as f64 > most - own { "disk" } else { "links" };
-        (most - own > on_the_way.max(MAX_MISSING_SHARE * most)).then(|| {
-            format!(
-                "replica_behind: replica {id}{} fell behind, and stored only {} of {} commands, so the results are those \
-                 of a smaller cluster; check that replica and its {suspect}",
-                hosts.as_ref().map(|hosts| format!(" on {}", hosts.names[id])).unwrap_or_default(),
-                thousands(own),
-                thousands(most)
-            )
-        })
-    })
 }
 
 /// Warns if datagrams stayed far below an `mtu` that the config has set.

@@ -22,6 +22,7 @@ mod equal_choices;
 mod export;
 mod gate;
 mod gossip;
+mod lag;
 mod libraries;
 mod oracle;
 mod outages;

@@ -1,0 +1,106 @@
+//! Warnings about a replica that lacks many commands at the end of a point, although no fault hit it.
+
+use quorumbench_protocols::NodeId;
+
+use crate::cluster::{EventKind, Measured};
+use crate::sorting::SharedSort;
+use crate::spec::liar::LiarName;
+use crate::spec::{FaultKind, Point, ProtocolName, Way};
+use crate::text::thousands;
+
+/// The commands that a replica has stored, and those that a quorum has.
+struct Lag {
+    replica: usize,
+    stored: f64,
+    of_quorum: f64,
+    /// True if most of the missing commands had reached the replica, but not its disk.
+    waits_for_disk: bool,
+}
+
+/// Warns of a replica that stored far fewer commands than a quorum. If it is as fast as the others, the warning is only a note.
+pub fn lagging_replica(point: &Point, measured: &Measured) -> Option<String> {
+    let lags = lags(point, measured);
+    let slow = lags.iter().find(|lag| !lag.is_by_chance(point, measured));
+    let Lag { replica, stored, of_quorum, waits_for_disk } = *slow.or(lags.first())?;
+    let host = measured.hosts.as_ref().map(|hosts| format!(" on {}", hosts.names[replica])).unwrap_or_default();
+    let [stored, of_quorum] = [stored, of_quorum].map(thousands);
+    Some(if slow.is_some() {
+        format!(
+            "replica_behind: replica {replica}{host} fell behind, and stored only {stored} of {of_quorum} commands, so the \
+             results are those of a smaller cluster; check that replica and its {}",
+            if waits_for_disk { "disk" } else { "links" }
+        )
+    } else {
+        format!(
+            "replica_lagged: replica {replica}{host} had stored {stored} of {of_quorum} commands at the end; a quorum did \
+             not need it, and its disk and links are configured like the others'"
+        )
+    })
+}
+
+fn lags(point: &Point, measured: &Measured) -> Vec<Lag> {
+    let Measured { outcome, hosts, nodes, .. } = measured;
+    let stored = |id: usize| outcome.totals[id].commands.saturating_sub(nodes.each[id].unsynced_commands);
+    let protocol = point.cluster.protocol;
+    let has_one_log = protocol.has_log() && protocol.card().reports_log && point.liar() == LiarName::None;
+    let hits_any =
+        |kind| matches!(kind, FaultKind::Cut { .. } | FaultKind::Split { .. } | FaultKind::Reconfigure { .. });
+    if protocol == ProtocolName::Echo
+        || hosts.is_none() && !has_one_log
+        || outcome.faults.iter().any(|fault| hits_any(fault.kind))
+    {
+        return Vec::new();
+    }
+    let is_hit = |id| outcome.events.iter().any(|event| event.node.0 as usize == id && event.kind != EventKind::Leader);
+    let per_s = outcome.busiest.commands as f64 * 1e9 / outcome.window_ns as f64;
+    let in_transit = per_s * (MAX_BEHIND_S + 4.0 * point.longest_way().as_secs_f64());
+    let in_flight = outcome.recording.tally.in_flight_ns as f64 / outcome.window_ns as f64;
+    let members = 0..point.cluster.replicas - point.cluster.spares;
+    let groups: Vec<_> = members.clone().map(|id| point.groups_of(NodeId(id as u32))).collect();
+    let lag = |replica: usize| {
+        // A replica with other groups has other commands.
+        let alike = members.clone().filter(|&other| groups[other].iter().all(|group| groups[replica].contains(group)));
+        // A replica that the quorum needs is behind the leader, and still a part of the cluster.
+        let mut counts: Vec<u64> = alike.map(stored).collect();
+        counts.shared_sort_by(|a, b| b.cmp(a));
+        let needed = if has_one_log && !protocol.is_floor() { point.quorums().phase2().min(counts.len()) } else { 1 };
+        let of_quorum = *counts.get(needed.checked_sub(1)?)? as f64;
+        let stored = stored(replica) as f64;
+        // A point ends with its last response. The notice that commits the last commands in flight may then still be queued.
+        let unnoticed = (of_quorum - outcome.totals[replica].commands as f64).clamp(0.0, in_flight);
+        let waits_for_disk = 2.0 * nodes.each[replica].unsynced_commands as f64 > of_quorum - stored;
+        let is_far = of_quorum - stored - unnoticed > in_transit.max(MAX_MISSING_SHARE * of_quorum);
+        is_far.then_some(Lag { replica, stored, of_quorum, waits_for_disk })
+    };
+    members.clone().filter(|&id| !is_hit(id)).filter_map(lag).collect()
+}
+
+impl Lag {
+    /// Returns whether the replica is known to be as fast as the others. Random losses let one of several equal followers lead
+    /// for a long time, and in virtual time the config states every speed.
+    fn is_by_chance(&self, point: &Point, measured: &Measured) -> bool {
+        let has_losses = point.has_links() && point.has_unsteady_links() && !self.waits_for_disk;
+        let is_all_known = point.is_virtual() && measured.outcome.faults.is_empty();
+        let mut others = (0..point.cluster.replicas).filter(|&other| other != self.replica);
+        (has_losses || is_all_known) && !others.any(|other| is_slower(point, self.replica, other))
+    }
+}
+
+/// Returns whether the config gives a replica a slower disk than `other`, or a narrower or lossier link to a third replica.
+fn is_slower(point: &Point, replica: usize, other: usize) -> bool {
+    let is_narrower =
+        |own: Option<usize>, other: Option<usize>| own.unwrap_or(usize::MAX) < other.unwrap_or(usize::MAX);
+    let is_worse = |own: Way, other: Way| is_narrower(own.bandwidth, other.bandwidth) || own.loss > other.loss;
+    let [disk, other_disk] = [replica, other].map(|id| point.disk_of(id));
+    let mut thirds = (0..point.cluster.replicas).filter(|&third| third != replica && third != other);
+    is_narrower(disk.bandwidth, other_disk.bandwidth)
+        || [0.5, 1.0].into_iter().any(|share| disk.sync.quantile_ns(share) > other_disk.sync.quantile_ns(share))
+        || thirds.any(|third| {
+            is_worse(point.way(third, replica), point.way(third, other))
+                || is_worse(point.way(replica, third), point.way(other, third))
+        })
+}
+
+/// Share of the commands that a replica may lack at the end, and time that it may be behind besides emulated delays.
+const MAX_MISSING_SHARE: f64 = 0.1;
+const MAX_BEHIND_S: f64 = 0.25;
