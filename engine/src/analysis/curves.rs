@@ -202,7 +202,7 @@ impl<'a> Step<'a> {
         let bottleneck = if self.point().is_virtual() { self.point().bottleneck() } else { None };
         let commonest = match bottleneck.map(|bottleneck| bottleneck.resource) {
             Some(Resource::Generator) => Shortfall::Generator,
-            Some(Resource::Cpu) if commonest == Shortfall::Generator => Shortfall::Cluster,
+            Some(Resource::Cpu | Resource::Elections) if commonest == Shortfall::Generator => Shortfall::Cluster,
             _ => commonest,
         };
         // The scout has tried a higher limit.

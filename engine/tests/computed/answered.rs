@@ -121,6 +121,15 @@ impl Answered {
     }
 }
 
+/// Returns the stored line of a config's only point, even if no command of it completed.
+pub(super) fn only_line(config: &str, set: &[&str]) -> Json {
+    let desk = Desk::new(config);
+    let said = desk.run(&[&["run", "x.toml", "--quiet"], &set_arguments(set)[..]].concat());
+    let mut lines = lines(&desk.only_run("results"));
+    assert_eq!(lines.len(), 1, "{}", said.err);
+    lines.remove(0)
+}
+
 pub(super) const CLUSTER: &str =
     "name = 'x'\ncluster.transport = 'sim'\nload.resend = '50ms'\nrun.warmup = '100ms'\nrun.duration = '2s'\n";
 pub(super) const THREE_PROTOCOLS: &str =

@@ -1,7 +1,5 @@
 //! A replica that is behind at the end of a point fails it only if the replica is slow.
 
-use quorumbench::results::code_of;
-
 use crate::support::{run_spec, spec};
 
 const LOSSY: &str = "cluster.election_timeout = '1s'\ncluster.heartbeat = '100ms'
@@ -12,8 +10,8 @@ const LOSSY: &str = "cluster.election_timeout = '1s'\ncluster.heartbeat = '100ms
 /// Returns the codes of the warnings about lag, over all points of a config.
 fn codes(config: &str) -> Vec<String> {
     let points = run_spec(&spec(&format!("cluster.transport = 'sim'\n{config}"))).finished.points;
-    let codes = points.iter().flat_map(|point| &point.warnings).map(|warning| code_of(warning).to_owned());
-    codes.filter(|code| code.starts_with("replica_")).collect()
+    let codes = points.iter().flat_map(|point| &point.warnings).filter_map(|warning| warning.split(':').next());
+    codes.filter(|code| code.starts_with("replica_")).map(str::to_owned).collect()
 }
 
 #[test]

@@ -39,6 +39,7 @@ mod sim;
 mod spec_errors;
 mod stored_slo;
 mod textbook;
+mod timeouts;
 mod transactions;
 mod unanswered;
 mod until_answered;

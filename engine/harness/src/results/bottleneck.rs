@@ -41,6 +41,8 @@ pub enum Resource {
     Connection,
     /// `batch.linger`, in a closed loop.
     Linger,
+    /// `cluster.election_timeout`, which expires without a fault.
+    Elections,
     /// No single limit was found.
     Unknown,
 }

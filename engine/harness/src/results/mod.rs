@@ -6,6 +6,7 @@
 mod bottleneck;
 mod counters;
 pub mod doubts;
+mod elections;
 mod encode;
 mod lag;
 mod latest;
@@ -24,6 +25,7 @@ pub mod warnings;
 
 pub use bottleneck::{Bottleneck, Resource};
 pub use counters::OwnCount;
+pub use elections::timeout_too_short;
 pub use encode::{decode_histogram, encode_histogram};
 pub use encode::{log_head, log_line};
 pub use lag::lagging_replica;

@@ -20,7 +20,7 @@ use super::names::{Durability, Emulation, MachineName, Placement, ProtocolName, 
 use super::point::{Batch, MAX_HOSTS, Point};
 use super::rules::listed;
 use super::value::Value;
-use super::{copies, guesses, leader, load, netem, places, relays, systems, tcp, workloads};
+use super::{copies, guesses, leader, load, netem, places, relays, systems, tcp, timeout, workloads};
 use crate::registry;
 use crate::text::joined;
 
@@ -100,7 +100,11 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
 
 /// Returns the notes on settings that hardly work at a point.
 pub(super) fn notes(point: &Point) -> Vec<String> {
-    registry::families().filter_map(|family| (family.note)(point)).chain(leader::notes(point)).collect()
+    registry::families()
+        .filter_map(|family| (family.note)(point))
+        .chain(leader::notes(point))
+        .chain(timeout::note(point))
+        .collect()
 }
 
 fn payload_fits(point: &Point) -> Option<Conflict> {

@@ -106,6 +106,7 @@ mod netem;
 mod places;
 mod systems;
 mod threads;
+mod timeout;
 mod workloads;
 
 // Whole configs: expansion, parsing and schema.
@@ -162,6 +163,7 @@ pub(crate) use quorumbench_node::settings::{KeyPattern, OnConflict, Payloads, Sh
 pub use quorumbench_node::settings::{Keys, OperationKind, SyncTimes, rounded};
 pub use regions::Regions;
 pub use schema::config_schema;
+pub(crate) use timeout::ShortTimeout;
 pub use value::{Kind, Value};
 pub(crate) use window::PARTIAL_BATCHES;
 pub use ycsb::is_ycsb_property;

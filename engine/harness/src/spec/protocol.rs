@@ -181,7 +181,7 @@ impl ProtocolName {
     }
 
     /// Returns whether the replicas elect their leader.
-    pub(super) const fn elects(self) -> bool {
+    pub(crate) const fn elects(self) -> bool {
         self.has_leader() && self.has_log()
     }
 

@@ -90,7 +90,7 @@ impl Point {
         delays
     }
 
-    fn hops(&self, group: u16, leader: usize) -> Vec<Hop> {
+    pub(super) fn hops(&self, group: u16, leader: usize) -> Vec<Hop> {
         let from = NodeId(leader as u32);
         let observers = PeerSet::first(self.voters() + self.cluster.observers).minus(PeerSet::first(self.voters()));
         let followers = (self.voters_of(group) | observers).without(from);

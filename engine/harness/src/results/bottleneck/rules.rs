@@ -5,8 +5,8 @@
 //! that applies decides.
 //!
 //! Only replicas and links that a quorum needs count, and a follower needs the relays on its route.
-//! Busy time leaves out idle polling. Unless a CPU quota was used up, or a described system answered with many errors, the
-//! limit is:
+//! Busy time leaves out idle polling. Unless a CPU quota was used up, a described system answered with many errors, or
+//! replicas kept losing their leader, the limit is:
 //!
 //! 1. The disk, if it spends 85 % of its time on bytes, syncs left out.
 //! 2. A link, if committed batches, or answers, take 85 % of its configured bandwidth.
@@ -53,6 +53,7 @@ use crate::text::{thousands, time_text};
 
 mod cards;
 mod connections;
+mod elections;
 mod in_flight;
 mod links;
 mod processors;
@@ -99,6 +100,7 @@ impl<'a> Evidence<'a> {
         self.server_errors()
             .or_else(|| self.streams())
             .or_else(|| self.quota())
+            .or_else(|| self.elections())
             .or_else(|| above(&disk, MIN_SATURATED))
             .or_else(|| above(&commits, MIN_SATURATED))
             .or_else(|| above(&card, MIN_BACKLOGGED).filter(|_| follower.is_none_or(|(_, busy)| busy < MIN_BACKLOGGED)))

@@ -10,6 +10,7 @@ use super::trouble::{Found, Trouble, found, harm, warning};
 use crate::cluster::StallCause;
 use crate::figures::{Figure, void};
 use crate::registry;
+use crate::results::elections::TIMEOUT_TOO_SHORT;
 use crate::results::warnings::{
     BUSY_MACHINE, CPU_QUOTA, GENERATOR_LIMITED, LIVELOCK, NOT_LINEARIZABLE, OVERLOADED, PARTIAL, UNCHECKED, VIOLATED,
     commands_beyond, is_mostly_lag,
@@ -53,6 +54,9 @@ const SERVICE: &[Trouble] = &[
     warning(PARTIAL, "a point on a running cluster was interrupted or failed, and has the results up to then",
         "to end a drill with Ctrl-C, add --until-stopped")
         .marks(Doubtful, "partial").told("Partial result: "),
+    warning(TIMEOUT_TOO_SHORT,
+        "one slot takes so long to send or to process, or a vote so long to sync, that cluster.election_timeout can expire without a fault",
+        "raise cluster.election_timeout, or lower load.payload or batch.bytes").told(""),
     found("no_quorum", Commands(faults::no_quorum)),
     found("minority", Line(faults::lacks_quorum)).marks(Doubtful, QUORUM).unless_shared().untold(),
     warning("no_majority", "faults left too few replicas to decide anything", "use more replicas, or spread them over more zones")

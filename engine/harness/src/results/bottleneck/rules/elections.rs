@@ -1,0 +1,40 @@
+//! The rule for a cluster that loses its leaders without a fault. Resent commands then fill resources that are not the cause.
+
+use super::{Bottleneck, Evidence, Resource};
+use crate::results::elections::{has_lost_a_leader, short_timeout};
+use crate::spec::duration_text;
+use crate::spec::keys::ELECTION_TIMEOUT;
+
+impl Evidence<'_> {
+    /// Names the election timeout, if arithmetic explains the loss of a leader, or timeouts took much of the window.
+    pub(super) fn elections(&self) -> Option<Bottleneck> {
+        let Self { point, .. } = self;
+        let outcome = &self.measured.outcome;
+        let protocol = point.cluster.protocol;
+        if !protocol.elects() || !protocol.card().uses_transports || !has_lost_a_leader(point, outcome) {
+            return None;
+        }
+        let key = ELECTION_TIMEOUT.full();
+        let timeout = point.cluster.election_timeout;
+        let lost = format!("replicas lost their leader without a fault, at a timeout of {}", duration_text(timeout));
+        if let Some(short) = short_timeout(point, outcome) {
+            let evidence = format!("{lost}, because {}", short.evidence());
+            return Some(Bottleneck::new(
+                Resource::Elections,
+                &key,
+                evidence,
+                &format!("Raise {key} {}", short.remedy()),
+            ));
+        }
+        // Each replica of a group counts each election.
+        let per_group =
+            outcome.together.leader_changes as f64 / point.copies() as f64 / f64::from(point.cluster.groups);
+        let is_leaderless = outcome.groups_led.iter().all(|led| *led == [0, 0]);
+        let is_frequent = per_group * timeout.as_nanos() as f64 >= MIN_TIMED_OUT * outcome.window_ns as f64;
+        (is_frequent || is_leaderless)
+            .then(|| Bottleneck::new(Resource::Elections, &key, lost, &format!("Raise {key}")))
+    }
+}
+
+/// The share of the window from which the timeouts before elections limit the throughput.
+const MIN_TIMED_OUT: f64 = 0.1;

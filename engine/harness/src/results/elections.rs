@@ -1,0 +1,32 @@
+//! Elections that the config itself causes.
+
+use quorumbench_protocols::NodeId;
+
+use crate::cluster::Outcome;
+use crate::spec::{Point, ShortTimeout};
+
+/// The code of a point whose election timeout expires although no replica has failed.
+pub(super) const TIMEOUT_TOO_SHORT: &str = "timeout_too_short";
+
+/// Warns if one slot or one election takes longer than the election timeout.
+pub fn timeout_too_short(point: &Point, outcome: &Outcome) -> Option<String> {
+    short_timeout(point, outcome).map(|short| format!("{TIMEOUT_TOO_SHORT}: {short}"))
+}
+
+pub(super) fn short_timeout(point: &Point, outcome: &Outcome) -> Option<ShortTimeout> {
+    if outcome.faults.is_empty() && !has_lost_a_leader(point, outcome) {
+        let commands = outcome.busiest.commands.div_ceil(outcome.busiest.slots.max(1));
+        return point.timeout_in_slot(commands.max(1) as usize);
+    }
+    // The commands that have waited for a leader fill its batches.
+    let of_slot = |commands| point.timeout_in_slot(commands);
+    of_slot(1).or_else(|| of_slot(point.max_slot_commands())).or_else(|| point.timeout_in_election())
+}
+
+/// Returns whether a replica ever had to find a leader again, or a group had none at an end of the window.
+pub(super) fn has_lost_a_leader(point: &Point, outcome: &Outcome) -> bool {
+    let groups_led = |at: usize| outcome.groups_led.iter().map(|led| led[at]).sum::<u32>();
+    let mut replicas = (0..).map(NodeId).zip(&outcome.totals);
+    groups_led(0).min(groups_led(1)) < u32::from(point.cluster.groups)
+        || replicas.any(|(id, stats)| stats.leader_changes > point.groups_of(id).len() as u64)
+}
