@@ -217,6 +217,7 @@ fn evaluate(job: &mut Job<'_>, examined: Examined) -> Result<(PointResult, Measu
     let own: Vec<String> = registry::families().flat_map(|family| (family.warnings)(point, &result)).collect();
     result.warnings.extend(own);
     result.warnings.extend(settings::warnings(point, outcome, &result));
+    result.warnings.extend(settings::capped_setting(experiment.spec, point));
     result.warnings.extend(hosts.iter().flat_map(|hosts| placed::warnings(point, outcome, hosts, check)));
     result.warnings.extend(stalls::warnings(stalls, result.response_ns.p50));
     result.chosen.extend(hosts.iter().flat_map(|hosts| placed::chosen(point, hosts)));

@@ -3,8 +3,8 @@
 use quorumbench_harness::cluster::{Event, EventKind, Outcome};
 use quorumbench_harness::results::PointResult;
 use quorumbench_harness::results::warnings::LIVELOCK;
-use quorumbench_harness::spec::{Point, duration_text};
-use quorumbench_harness::text::{thousands, time_text};
+use quorumbench_harness::spec::{Cap, Point, Spec, duration_text};
+use quorumbench_harness::text::{joined, thousands, time_text};
 use quorumbench_node::measure::Outage;
 
 /// The most that a leader has in flight to one follower: the protocols' private `MAX_WINDOWS_SENT` and `MAX_SLOTS_SENT`.
@@ -19,6 +19,23 @@ pub(super) fn warnings(point: &Point, outcome: &Outcome, result: &PointResult) -
     let proposers = livelock(point, outcome).or_else(|| more_proposers(point, outcome, result));
     let resend = resend_limited(point, outcome);
     [window.flatten(), proposers, resend, idle_cpu(point), partly_preloaded(point)].into_iter().flatten()
+}
+
+/// Warns if a second limit makes a point equal to another of its sweep. A config that varies that limit too knows of it.
+pub(super) fn capped_setting(spec: &Spec, point: &Point) -> Option<String> {
+    point.batch_caps().into_iter().chain(point.load_caps()).find_map(|cap| {
+        let Cap { key, by, .. } = cap;
+        let equal: Vec<String> =
+            spec.values(key).iter().filter(|it| cap.holds_back(it)).map(ToString::to_string).collect();
+        if equal.len() < 2 || spec.values(by).len() > 1 || !cap.holds_back(point.coordinate(key)?) {
+            return None;
+        }
+        let (key, limit, by) = (key.full(), point.coordinate(by)?, by.full());
+        Some(format!(
+            "capped_setting: with {by}={limit}, {key}={} are the same cluster; raise {by}",
+            joined(&equal, "and")
+        ))
+    })
 }
 
 fn partly_preloaded(point: &Point) -> Option<String> {

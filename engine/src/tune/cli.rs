@@ -139,6 +139,9 @@ struct Request {
     /// Absent in searches of older versions, which knew neither the time nor the bandwidth of gossip.
     #[serde(default)]
     knows_trade_offs: bool,
+    /// Absent in searches of older versions, which tried candidates that the second limit of a batch made equal.
+    #[serde(default)]
+    knows_batch_limits: bool,
     /// The descriptions of `--system`, by the names of their systems.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     systems: BTreeMap<String, DescriptionFile>,
@@ -147,7 +150,11 @@ struct Request {
 impl Request {
     fn space(&self) -> Result<Space, CommandError> {
         let file = self.config.display().to_string();
-        let rules = SpaceRules { has_auto_window: self.has_auto_window, knows_trade_offs: self.knows_trade_offs };
+        let rules = SpaceRules {
+            has_auto_window: self.has_auto_window,
+            knows_trade_offs: self.knows_trade_offs,
+            knows_batch_limits: self.knows_batch_limits,
+        };
         let aim = self.lowered.as_deref().map_or(Ok(Aim::Goal(self.goal)), Aim::parse).map_err(CommandError::usage)?;
         let mut space =
             Space::new(&self.config_text, &file, &self.overrides, aim, rules).map_err(CommandError::usage)?;
@@ -352,6 +359,7 @@ impl TuneArgs {
             has_auto_window: true,
             counts_last: true,
             knows_trade_offs: true,
+            knows_batch_limits: true,
             systems: self.systems.files().into_iter().insert_all(),
         };
         Ok((request, None))

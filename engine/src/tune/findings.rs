@@ -3,6 +3,7 @@
 use quorumbench_harness::spec::Point;
 use quorumbench_harness::text::thousands;
 
+use super::caps::BatchLimits;
 use super::space::Space;
 use super::text::value_text;
 use super::{Contender, Goal, Plan, TuneConclusion, TuneOutcome};
@@ -23,16 +24,20 @@ pub(super) fn lines(outcome: &TuneOutcome, bottleneck: Option<&str>, space: &Spa
     };
     let conditions = space.conditions().text(MAX_SETTINGS);
     let basis = format!("{conditions}; {} runs of each finalist", plan.repetitions);
+    let (capped, raised) = match space.batch_limits {
+        Some(limits @ BatchLimits::Capped { .. }) => (Some(limits.text()), None),
+        limits => (None, limits.map(BatchLimits::text)),
+    };
     let mut lines = vec![
         Line::new("Recommended", recommendation(outcome, space, plan)),
-        Line::new("Problems", problem(outcome, space, plan).map(Entry::main)),
+        Line::new("Problems", problem(outcome, space, plan).into_iter().chain(capped).map(Entry::main)),
         Line::new("SLO", slo(outcome, plan).map(Entry::main)),
         Line::new(
             &capitalized(space.figures()[0].label()),
             best.map(|best| achieved(best, space, plan)).unwrap_or_default(),
         ),
         Line::new("Bottleneck", bottleneck.map(Entry::main)),
-        Line::new("Basis", [&basis].into_iter().chain(&outcome.notes).map(Entry::main)),
+        Line::new("Basis", [&basis].into_iter().chain(&raised).chain(&outcome.notes).map(Entry::main)),
     ];
     lines.retain(|line| !line.entries.is_empty());
     lines
@@ -157,7 +162,11 @@ mod tests {
                     "x.toml",
                     &[],
                     Aim::Goal(Goal::MaxThroughput),
-                    crate::tune::space::SpaceRules { has_auto_window: true, knows_trade_offs: true },
+                    crate::tune::space::SpaceRules {
+                        has_auto_window: true,
+                        knows_trade_offs: true,
+                        knows_batch_limits: true,
+                    },
                 )
                 .expect("a space"),
             )

@@ -45,6 +45,7 @@
 //! ```
 
 mod bottleneck;
+mod caps;
 pub mod cli;
 mod confirm;
 mod findings;

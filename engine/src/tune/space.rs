@@ -9,6 +9,7 @@ use quorumbench_harness::spec::{
     Arrival, FaultName, Key, Kind, Point, Spec, SpecError, Value, duration_text, protocols_with_trials,
 };
 
+use super::caps::BatchLimits;
 use super::grid::{fine_grid, grid};
 use super::objective::{Aim, Objective};
 use super::slo::Slo;
@@ -30,6 +31,7 @@ pub(super) struct Space {
     pub(super) combinations: usize,
     default: Settings,
     pub(super) candidates: Vec<Settings>,
+    pub(super) batch_limits: Option<BatchLimits>,
 }
 
 /// The rules that searches of older versions lacked, and must lack again when they resume.
@@ -38,6 +40,7 @@ pub(super) struct SpaceRules {
     /// False for a default window of 32.
     pub(super) has_auto_window: bool,
     pub(super) knows_trade_offs: bool,
+    pub(super) knows_batch_limits: bool,
 }
 
 /// Most combinations to try. In a larger grid, the longest axes are thinned out.
@@ -103,8 +106,18 @@ impl Space {
         }
         let axes: Vec<_> = axes.into_iter().map(|(key, values, _)| (key, values)).collect();
         let (text, file, overrides) = (text.to_owned(), file.to_owned(), overrides.to_owned());
-        let mut space =
-            Self { text, file, overrides, spec, objective, axes, combinations, default, candidates: Vec::new() };
+        let mut space = Self {
+            text,
+            file,
+            overrides,
+            spec,
+            objective,
+            axes,
+            combinations,
+            default,
+            candidates: Vec::new(),
+            batch_limits: None,
+        };
         // Combinations of values that exclude each other are dropped. Only grids can have them, because lists were checked
         // with the config.
         let fits = |settings: &Settings| {
@@ -114,6 +127,13 @@ impl Space {
         if space.tunes_linger() && space.candidates.iter().all(|settings| space.has_usual_linger(settings)) {
             let why = "has no effect here, because a batch is full with one command: leave it out of `tune`";
             return Err(format!("{LINGER} {why}").into());
+        }
+        // Of equal candidates, a search for the lowest value of a key needs the lowest, and not the default.
+        if rules.knows_batch_limits && lowered.is_none() {
+            let mut candidates = std::mem::take(&mut space.candidates);
+            let point_of = |settings: &Settings| Some(space.with(settings.overrides()).ok()?.points().swap_remove(0));
+            space.batch_limits = BatchLimits::settle(&mut candidates, &space.default, &space.spec, &point_of);
+            space.candidates = candidates;
         }
         if !space.candidates.contains(&space.default) {
             return Err("the config's own settings are not among the candidates".into());
@@ -419,7 +439,7 @@ mod tests {
             "x.toml",
             &set,
             Aim::Goal(goal),
-            SpaceRules { has_auto_window: true, knows_trade_offs: true },
+            SpaceRules { has_auto_window: true, knows_trade_offs: true, knows_batch_limits: true },
         )
         .map_err(|error| error.to_string())
     }

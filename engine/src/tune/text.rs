@@ -24,6 +24,9 @@ pub(super) fn plan(space: &Space, plan: &Plan) -> String {
         return text + &format!("the max throughput of the config as it is, confirmed by {} runs\n", plan.repetitions);
     }
     let _ = writeln!(text, "  {:20} {}", "the default", plan.default.text());
+    if let Some(limits) = space.batch_limits {
+        let _ = writeln!(text, "{}", wrap(&limits.text(), width(), ""));
+    }
     let (tried, all) = (plan.candidates.len(), space.combinations);
     let thinned = if tried < all { format!(" of {all}, sampled from the grid,") } else { String::new() };
     let length = match plan.goal {

@@ -20,7 +20,10 @@ fn one_command_at_a_time_takes_two_round_trips_and_a_sync() {
     let run = Run::of(&format!("{ONE_AT_A_TIME}\ncost = {{ {FREE}, sync = '600us' }}"));
     assert_eq!(run.stages("mean").map(|ns| (ns / 1e3).round() as u64), [0, 0, 900, 0, 300, 0]);
     assert_eq!(run.line["limit"]["name"], "load.outstanding");
-    run.says("Mean by stage: total 1.20 ms, the commit 900 us, the network to the leader and back 300 us");
+    run.says(
+        "Mean by stage: total 1.20 ms, the commit's wait for disks 600 us, the network to the leader and back 300 us, the \
+         commit's network 300 us",
+    );
 }
 
 /// M/D/1: a wait of `load / (2 * (1 - load))` service times.

@@ -6,6 +6,7 @@ mod batching;
 mod bottlenecks;
 mod bursts;
 mod capacity;
+mod causes;
 mod chains;
 mod client;
 mod compare;

@@ -287,7 +287,7 @@ pub fn measure_partly(
     recordings.for_each(|more| operations.iter_mut().for_each(|all| all.merge(&more)));
     let (mut outcome, trace) = report.outcome(point, plan, &control).ok_or(DriveError::Interrupted)?;
     let has_election = outcome.events.iter().any(|event| event.kind == EventKind::Leader && event.at_ns >= 0);
-    let stages = Stages::of(&report.nodes, &outcome.recording, faults.is_empty() && !has_election);
+    let stages = Stages::of(point, &report.nodes, &outcome.recording, faults.is_empty() && !has_election);
     let nodes = NodeUses::of(point, &report.nodes, outcome.window_ns);
     let other_outage = outcome.other_outage(point, longest_wait);
     let longest_wait = outcome.longest_wait(point, report.longest_wait_ns);

@@ -15,6 +15,11 @@ use serde::{Deserialize, Serialize};
 
 use super::node_report::NodeReport;
 use crate::sorting::SharedSort;
+use crate::spec::Point;
+
+mod commit;
+
+use commit::CommitTimes;
 
 /// The stages of the commands that were due in the window.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize, JsonSchema)]
@@ -25,6 +30,9 @@ pub struct Stages {
     pub mean: StageTimes,
     /// The means of the slowest hundredth of the sampled commands; null without samples.
     pub slowest: Option<StageTimes>,
+    /// The mean commit, divided into disk and network; absent if no replica waited for a disk.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub commit: Option<CommitTimes>,
 }
 
 /// Mean times. Those at the leader and on the way are null unless commands go through a log of this program.
@@ -55,13 +63,13 @@ struct Joined {
 
 impl Stages {
     /// Returns `None` if no command was due. In a cluster that `is_steady`, the first copy of each batch reaches the leader.
-    pub(super) fn of(nodes: &[NodeReport], recording: &Recording, is_steady: bool) -> Option<Self> {
+    pub(super) fn of(point: &Point, nodes: &[NodeReport], recording: &Recording, is_steady: bool) -> Option<Self> {
         let service_ns = Some(recording.service.mean()).filter(|_| !recording.response.is_empty())?;
         let client_ns = (recording.response.mean() - service_ns).max(0.0).round();
         let mut batches = joined(nodes, is_steady);
         if batches.is_empty() {
             let mean = StageTimes { client_ns, other_ns: service_ns.round(), ..StageTimes::default() };
-            return Some(Self { samples: 0, mean, slowest: None });
+            return Some(Self { samples: 0, mean, slowest: None, commit: None });
         }
         // The histograms have every command, so the samples give only the proportions.
         let mut mean = means(&batches, 1.0);
@@ -69,11 +77,26 @@ impl Stages {
         mean = mean.map(|ns| ns * scale);
         mean[0] = client_ns;
         batches.shared_sort_by_key(|batch| std::cmp::Reverse(batch.stages.iter().sum::<u64>()));
-        Some(Self { samples: batches.len(), mean: mean.into(), slowest: Some(means(&batches, 0.01).into()) })
+        let mean = StageTimes::from(mean);
+        let commit = mean.commit_ns.and_then(|commit_ns| CommitTimes::of(point, nodes, commit_ns));
+        Some(Self { samples: batches.len(), mean, slowest: Some(means(&batches, 0.01).into()), commit })
+    }
+
+    /// Returns the mean times as [`StageTimes::named`] does, with the parts of the commit in its place.
+    pub fn named(self) -> Vec<(&'static str, f64)> {
+        let mut named = self.mean.named();
+        if let Some(CommitTimes { disk_ns, network_ns }) = self.commit {
+            let parts = [("the commit's network", network_ns), ("the commit's wait for disks", disk_ns)];
+            named.splice(StageTimes::COMMIT..=StageTimes::COMMIT, parts);
+        }
+        named
     }
 }
 
 impl StageTimes {
+    /// The index of the commit in [`Self::named`].
+    pub const COMMIT: usize = 2;
+
     /// Returns the times in their order, each with the words for it in a sentence.
     pub fn named(self) -> Vec<(&'static str, f64)> {
         vec![

@@ -148,6 +148,8 @@ const STAGES: &[Figure] = &[
     less("stage-apply", "/stages/mean/apply_ns", Time, "mean time to apply and respond"),
     less("stage-way", "/stages/mean/way_ns", Time, "mean time on the network to the leader and back"),
     less("stage-other", "/stages/mean/other_ns", Time, "mean time not attributed to any stage"),
+    less("commit-disk", "/stages/commit/disk_ns", Time, "part of the mean commit spent waiting for disks"),
+    less("commit-network", "/stages/commit/network_ns", Time, "rest of the mean commit: links and followers' turns"),
 ];
 
 #[rustfmt::skip]

@@ -19,8 +19,8 @@ use super::conditions::{
 };
 use super::implementation::{FormedBy, NoticeName, OnDisconnect};
 use super::key::{
-    BATCH_BYTES, DAY, HOUR, Key, MAX_ROUNDS, MIN_ROUNDS, MINUTE, SECOND, Syntax, axis, count, duration, key, places,
-    size, sync_times, table,
+    BATCH_BYTES, BATCH_COMMANDS, DAY, HOUR, Key, MAX_ROUNDS, MIN_ROUNDS, MINUTE, SECOND, Syntax, axis, count, duration,
+    key, places, size, sync_times, table,
 };
 use super::liar::LiarName;
 use super::names::{
@@ -190,7 +190,7 @@ table! {
     }
     "batch" {
         /// most commands per batch, which fills one log slot
-        COMMANDS = axis("commands", count(1, 65536), "64") => batch.commands;
+        COMMANDS = axis("commands", count(1, BATCH_COMMANDS), "64") => batch.commands;
         /// most bytes per batch; a larger command has a batch to itself
         BYTES = axis("bytes", size(1, BATCH_BYTES), "64KiB") => batch.bytes;
         /// the longest wait for more commands in a batch

@@ -92,6 +92,7 @@ mod tcp;
 // Properties derived from a point, and checks that name its keys.
 mod auto_rate;
 mod auto_repetitions;
+mod caps;
 pub(crate) mod conflict;
 mod copies;
 mod disks;
@@ -137,6 +138,7 @@ use tables::{List, Row};
 
 pub use auto_rate::{CurveRates, curve_id, sets_auto_rate, without_auto_rate};
 pub use auto_repetitions::{StoppingRule, is_of_repetitions, without_repetitions};
+pub use caps::Cap;
 pub use description_file::{DescriptionFile, names_protocol};
 pub use error::SpecError;
 pub(crate) use error::{Complaint, Source, nearest};

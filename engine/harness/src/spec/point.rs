@@ -87,7 +87,7 @@ pub struct Point {
     pub(super) sync_spread: Option<SyncTimes>,
     /// The disks of `[[disks]]`, each with the id of its replica.
     #[serde(default)]
-    pub(super) disks: Vec<(usize, VirtualDisk)>,
+    pub(crate) disks: Vec<(usize, VirtualDisk)>,
     /// The rest of `[load]`.
     #[serde(default = "blank")]
     pub(super) operations: Operations,

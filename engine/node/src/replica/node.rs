@@ -37,6 +37,7 @@ mod snapshots;
 mod stages;
 mod stats;
 mod streak;
+mod sync_waits;
 mod trace;
 mod work;
 
@@ -56,6 +57,7 @@ use stages::StageTimer;
 pub use stages::{LeaderTimes, Leading};
 pub use stats::NodeStats;
 use streak::Streak;
+pub use sync_waits::SyncWait;
 pub use work::TurnWork;
 
 // Former name.
@@ -218,6 +220,7 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         self.step_inbox(now);
         if let Some(lsn) = self.durable.take() {
             self.service.tracer.on_durable(lsn);
+            self.timer.syncs.on_durable(now, lsn);
             self.step(now, Input::Durable(lsn));
         }
         if let Some(target) = self.transfer_to.take() {
@@ -257,6 +260,9 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         self.trace_records();
         if let Some(last) = self.outbox.records.last() {
             self.progress.on_written(last.lsn, applied_before);
+            if self.timer.window.contains(&now) {
+                self.timer.syncs.on_written(now, &self.outbox.records);
+            }
         }
         if let Some(log) = &mut self.memory_log {
             log.write(&self.outbox.records);

@@ -117,17 +117,18 @@ fn by_stage(group: &Group) -> Vec<Values> {
     let is_overloaded =
         !point.is_closed() && point.bottleneck().is_some() || point.results.iter().any(|it| it.errors > 0);
     let Some(stages) = point.stages().filter(|_| !is_overloaded) else { return Vec::new() };
-    let values = |times: StageTimes| {
-        let mut all = times.named();
+    let values = |times: StageTimes, mut all: Vec<(&str, f64)>| {
         all.retain(|&(_, ns)| ns > times.sum() / 10.0);
         all.shared_sort_by(|a, b| b.1.total_cmp(&a.1));
         let all = [("total", times.sum())].into_iter().chain(all);
         let values = all.map(|(name, value)| Value { name: name.into(), value, ..Value::default() }).collect();
         divided(Figure::known("mean"), "stage", true, vec![ValueRow { at: Place::default(), values }])
     };
-    let longest = |values: &Values| values.rows[0].values.get(1).map(|value| value.name.clone());
-    let mean = values(stages.mean);
-    let slowest = stages.slowest.map(values).filter(|slowest| longest(slowest) != longest(&mean));
+    let longest =
+        |times: StageTimes| times.named().into_iter().max_by(|a, b| a.1.total_cmp(&b.1)).map(|(name, _)| name);
+    let mean = values(stages.mean, stages.named());
+    let slowest = stages.slowest.filter(|&slowest| longest(slowest) != longest(stages.mean));
+    let slowest = slowest.map(|times| values(times, times.named()));
     let slowest = slowest.map(|values| Values { part: "of the slowest 1 %".into(), ..values });
     [mean].into_iter().chain(slowest).collect()
 }

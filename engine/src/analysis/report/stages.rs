@@ -25,7 +25,8 @@ pub(super) fn section(group: &Group) -> Option<Section> {
             let stack = |&(point, stages): &(&Point, Stages)| {
                 let times = if is_slowest { stages.slowest? } else { stages.mean };
                 let name = if rows.is_empty() { point.axis("protocol").into() } else { label(point, &rows) };
-                Some(Stack { name, times, overload: overloads.doubt(point) })
+                let disk_ns = if is_slowest { None } else { stages.commit.map(|commit| commit.disk_ns) };
+                Some(Stack { name, times, disk_ns, overload: overloads.doubt(point) })
             };
             let stacks: Vec<Stack> = staged.iter().filter_map(stack).collect();
             let id = format!("{STAGES}-{}", bars.len() + 1);
@@ -34,7 +35,8 @@ pub(super) fn section(group: &Group) -> Option<Section> {
     }
     bars.truncate(MAX_CHARTS);
     let text = "Each bar shows the repetition whose mean latency is the median. `client`: waiting to be sent. \
-                `queue`: at the leader, until its window had room. `commit`: followers, their links and disks. \
+                `queue`: at the leader, until its window had room. `commit`: followers, their links and disks; the mean \
+                shows the disks apart. \
                 `apply`: applying and responding. `network`: to the leader and back. A bar with an arrow is \
                 overloaded, and shrunk to fit.";
     Section { bars, ..Section::new(STAGES, "Stages", &[text]) }.unless_empty()
@@ -50,6 +52,8 @@ pub(super) fn limits(group: &Group) -> Option<Section> {
 struct Stack {
     name: String,
     times: StageTimes,
+    /// The part of the commit that waited for disks.
+    disk_ns: Option<f64>,
     overload: Option<String>,
 }
 
@@ -58,17 +62,25 @@ fn chart(id: String, title: String, stacks: &[Stack]) -> Bars {
         stacks.iter().filter(|stack| all || stack.overload.is_none()).map(|stack| stack.times.sum()).reduce(f64::max)
     };
     let max = longest(false).or(longest(true)).unwrap_or_default().max(1.0);
-    let entry = |(index, name): (usize, &str)| LegendEntry {
-        name: name.into(),
-        colour: if index + 1 == NAMES.len() { COLOURS } else { index },
-        dash: 0,
-    };
+    let entry = |name: &str, colour| LegendEntry { name: name.into(), colour, dash: 0 };
+    let colours = (0..NAMES.len() - 1).chain([COLOURS]);
+    let mut legend: Vec<_> = NAMES.into_iter().zip(colours).map(|(name, colour)| entry(name, colour)).collect();
+    let commit = StageTimes::COMMIT;
+    let has_disks = stacks.iter().any(|stack| stack.disk_ns.is_some());
+    if has_disks {
+        legend.splice(commit..=commit, [entry("commit: network", commit), entry("commit: disk", NAMES.len() - 1)]);
+    }
     let row = |stack: &Stack| {
+        let mut values: Vec<f64> = stack.times.named().into_iter().map(|(_, ns)| ns).collect();
+        if has_disks {
+            let disk_ns = stack.disk_ns.unwrap_or_default();
+            values[commit] -= disk_ns;
+            values.insert(commit + 1, disk_ns);
+        }
         let doubts = Vec::from_iter(stack.overload.clone());
-        let bar = |(key, (_, value))| Bar { key, value, range: None, part: None, doubts: doubts.clone() };
-        BarGroup { name: stack.name.clone(), bars: stack.times.named().into_iter().enumerate().map(bar).collect() }
+        let bar = |(key, value)| Bar { key, value, range: None, part: None, doubts: doubts.clone() };
+        BarGroup { name: stack.name.clone(), bars: values.into_iter().enumerate().map(bar).collect() }
     };
-    let legend = NAMES.into_iter().enumerate().map(entry).collect();
     let groups = stacks.iter().map(row).collect();
     Bars { id, title, unit: ReportUnit::Nanoseconds, max, part: String::new(), legend, groups }
 }

@@ -163,7 +163,7 @@ impl<'a> Evidence<'a> {
 
     fn unknown(&self) -> Bottleneck {
         let stages = self.measured.stages.filter(|stages| stages.mean.other_ns < stages.mean.sum() / 10.0);
-        let longest = stages.into_iter().flat_map(|stages| stages.mean.named()).max_by(|a, b| a.1.total_cmp(&b.1));
+        let longest = stages.into_iter().flat_map(|stages| stages.named()).max_by(|a, b| a.1.total_cmp(&b.1));
         let evidence = match longest {
             _ if self.point.load.timeout.is_some() && self.result.errors > 0 => {
                 "commands timed out after load.timeout".into()

@@ -7,7 +7,7 @@ use super::faults;
 use super::trouble::Source::{self, Commands, Line};
 use super::trouble::TroubleSeverity::{Disturbing, Doubtful, Failing};
 use super::trouble::{Found, Trouble, found, harm, warning};
-use crate::cluster::StallCause;
+use crate::cluster::{EventKind, StallCause};
 use crate::figures::{Figure, void};
 use crate::registry;
 use crate::results::elections::TIMEOUT_TOO_SHORT;
@@ -113,6 +113,9 @@ const SERVICE: &[Trouble] = &[
         "a replica without a fault fell far behind, so the results are those of a smaller cluster",
         "lower the load, or check that replica's disk, links and host")
         .marks(Failing, "ran without a replica").told("").of_overload(),
+    warning("capped_setting",
+        "a second limit, such as batch.bytes for batch.commands, makes several values of a sweep the same cluster",
+        "raise the limit that the warning names").told(""),
     warning("partly_preloaded", "not all keys were written before the load, so reads of the others found nothing",
         "raise load.preload_limit, or lower load.keys")
         .marks(Doubtful, "on a partly empty store").unless_shared().told("The store was partly empty: "),
@@ -228,7 +231,11 @@ fn overload(result: &PointResult, effects: &[Effect]) -> Option<Found> {
 }
 
 fn deposed(result: &PointResult, _: &[Effect]) -> Option<Found> {
-    let is_lost = result.faults.is_empty() && (result.is_warned("leader_changed") || result.is_warned("no_leader"));
+    let elections = || result.events.iter().filter(|event| event.kind == EventKind::Leader.name());
+    let is_reelected =
+        elections().zip(elections().skip(1)).any(|(last, next)| next.at_ns >= 0 && next.node == last.node);
+    let is_lost = result.faults.is_empty()
+        && (result.is_warned("leader_changed") || result.is_warned("no_leader") || is_reelected);
     is_lost.then(|| Found { size: None, text: "a leader was deposed without any fault".into() })
 }
 

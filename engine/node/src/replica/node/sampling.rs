@@ -45,7 +45,8 @@ impl<P: Protocol, M: Machine> Node<P, M> {
     pub fn take_leading(&mut self) -> Leading {
         let now = self.turn_start.0;
         self.timer.set_full(now, false);
-        let StageTimer { mut leading, applied, .. } = std::mem::take(&mut self.timer);
+        let StageTimer { mut leading, applied, syncs, .. } = std::mem::take(&mut self.timer);
+        leading.sync_waits = syncs.waits;
         let commits =
             leading.samples.all[..applied].iter().map(|(_, times)| times.applied.saturating_since(times.admitted));
         let latest_ns = self.service.admission.as_ref().map(Admission::commit_ns);

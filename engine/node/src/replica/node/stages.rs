@@ -5,6 +5,7 @@ use std::ops::Range;
 use quorumbench_protocols::Nanos;
 use serde::{Deserialize, Serialize};
 
+use super::sync_waits::{SyncTimer, SyncWait};
 use crate::load::samples::{BatchId, Samples};
 
 /// The measurements of a replica while it led one consensus group.
@@ -18,6 +19,8 @@ pub struct Leading {
     pub commit_ns: Option<u64>,
     /// The shortest commit of a batch with commands, those of the warm-up included.
     pub min_commit_ns: Option<u64>,
+    /// A sample of its waits for the disk, as a follower too.
+    pub sync_waits: Vec<SyncWait>,
 }
 
 /// The moments of a batch, on the leader's clock.
@@ -38,6 +41,7 @@ pub struct LeaderTimes {
 #[derive(Debug, Default)]
 pub(super) struct StageTimer {
     pub(super) leading: Leading,
+    pub(super) syncs: SyncTimer,
     pub(super) window: Range<Nanos>,
     /// Batches that have left the queue.
     pub(super) dequeued: u64,

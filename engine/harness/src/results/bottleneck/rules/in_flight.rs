@@ -129,8 +129,9 @@ impl Evidence<'_> {
         let [commit, shortest] = self.commit_ns()?.map(time_text);
         let idle = if commit == shortest { "as when idle".into() } else { format!("compared with {shortest} at best") };
         let busy = self.measured.nodes.leader_busy.map(|busy| format!(", while the leader was {} busy", percent(busy)));
+        let (in_syncs, or_faster_disk) = self.slow_syncs(self.commit_ns()?[0]).unwrap_or_default();
         let evidence = format!(
-            "the window was full {full} of the time, and a commit took {commit}, {idle}{}",
+            "the window was full {full} of the time, and a commit took {commit}{in_syncs}, {idle}{}",
             busy.unwrap_or_default()
         );
         let protocol = self.point.cluster.protocol;
@@ -143,13 +144,18 @@ impl Evidence<'_> {
                 }
                 None => String::new(),
             };
-            Bottleneck::new(Resource::Window, "batch.window", evidence, &format!("Raise batch.window{key}"))
+            Bottleneck::new(
+                Resource::Window,
+                "batch.window",
+                evidence,
+                &format!("Raise batch.window{key}{or_faster_disk}"),
+            )
         } else {
             Bottleneck::new(
                 Resource::Window,
                 "the protocol's window",
                 evidence,
-                &format!("Raise {}", self.batch_key()?),
+                &format!("Raise {}{or_faster_disk}", self.batch_key()?),
             )
         })
     }
@@ -158,17 +164,64 @@ impl Evidence<'_> {
         let key = if self.point.load.arrival.is_open() { "load.in_flight_limit" } else { "load.outstanding" };
         // Transactions may wait for each other's locks, and a system for resources that it does not tell of.
         let is_known = !self.point.has_transactions() && self.point.cluster.protocol.card().uses_transports;
-        let service_ns = self.result.service_ns.mean;
+        let service_ns = self.service_ns();
         let batches = Some(self.result.cost.commands_per_slot).filter(|commands| commands.is_finite());
         let batches =
             batches.map(|commands| format!(" with {} per batch", commands_text(commands))).unwrap_or_default();
-        let evidence = format!("a response took {}{batches}, and no resource was saturated", time_text(service_ns));
-        (self.has_all_in_flight() && is_known && self.result.errors == 0)
-            .then(|| Bottleneck::new(Resource::Outstanding, key, evidence, &format!("Raise {key}")))
+        let took = time_text(service_ns);
+        let (evidence, remedy) = match self.slow_syncs(service_ns) {
+            Some((in_syncs, or_faster_disk)) => {
+                (format!("a response took {took}{batches}{in_syncs}"), format!("Raise {key}{or_faster_disk}"))
+            }
+            None => (format!("a response took {took}{batches}, and no resource was saturated"), format!("Raise {key}")),
+        };
+        (self.has_all_in_flight() && is_known && self.limit_explains_errors())
+            .then(|| Bottleneck::new(Resource::Outstanding, key, evidence, &remedy))
+    }
+
+    /// Returns what the evidence and the remedy add if disks take much of a time. With group commit they are not saturated, since
+    /// more commands would share each sync, but they are the reason that a limit in flight is reached.
+    fn slow_syncs(&self, time_ns: f64) -> Option<(String, &'static str)> {
+        let Self { point, .. } = self;
+        let disk_ns = self.measured.stages?.commit?.disk_ns;
+        let share = disk_ns / time_ns;
+        // A record waits for at most two syncs, so here most of its wait is for bytes.
+        let is_writing = point.cost.disk_bandwidth.is_some() && disk_ns > 4.0 * point.cost.sync.as_nanos() as f64;
+        let remedy = match () {
+            () if !point.is_virtual() => ", or set storage.path to a disk that syncs faster",
+            () if !point.disks.is_empty() => ", or make the disks of [cost] and [[disks]] faster",
+            () if is_writing => ", or raise cost.disk_bandwidth",
+            () => ", or lower cost.sync",
+        };
+        (share >= MIN_SYNCING).then(|| (format!(", {} of it in disk syncs", percent(share)), remedy))
+    }
+
+    /// Returns whether the commands without a response, if any, only waited too long for a place in flight.
+    fn limit_explains_errors(&self) -> bool {
+        let Self { point, result, .. } = self;
+        let is_in_time =
+            |timeout: Duration| self.time_in_flight_ns().is_some_and(|(_, ns)| ns < timeout.as_nanos() as f64);
+        result.errors == 0
+            || point.load.arrival.is_open() && result.completed_per_s > 0.0 && point.load.timeout.is_none_or(is_in_time)
     }
 
     fn has_all_in_flight(&self) -> bool {
-        !self.point.load.arrival.is_open() || self.result.late > 0
+        let outcome = &self.measured.outcome;
+        // Under a long backlog, no command of the window is sent at all, so none is late.
+        let in_flight = outcome.recording.tally.in_flight_ns as f64 / outcome.window_ns as f64;
+        !self.point.load.arrival.is_open()
+            || self.result.late > 0
+            || in_flight >= MIN_FULL * self.point.load.in_flight_limit as f64
+    }
+
+    /// Returns the mean time from sending a command until its response. Commands that were given up have none.
+    fn service_ns(&self) -> f64 {
+        let tally = &self.measured.outcome.recording.tally;
+        if self.result.errors == 0 || tally.completed == 0 {
+            self.result.service_ns.mean
+        } else {
+            tally.service_sum_ns as f64 / tally.completed as f64
+        }
     }
 
     /// Returns the time for which a batch holds its limited place, and the part of it that links and syncs take when idle.
@@ -187,11 +240,13 @@ impl Evidence<'_> {
             return Some((self.commit_ns()?[0], commit_ns));
         }
         let way = (point.cluster.replicas..point.nodes()).map(|client| point.round_trip(client, leader, 1)).min()?;
-        Some((self.result.service_ns.mean, commit_ns + of_links(way)))
+        Some((self.service_ns(), commit_ns + of_links(way)))
     }
 }
 
 const MIN_FULL: f64 = 0.9;
+/// The share of a commit or a response from which the disks are named as its cause.
+const MIN_SYNCING: f64 = 0.4;
 const MIN_ERRORS: f64 = 0.1;
 /// The share of requests that wait for a connection from which the pool is the bottleneck. The first ones of a run never wait.
 const MIN_WAITING_FOR_POOL: f64 = 0.5;
