@@ -23,6 +23,7 @@ mod equal_choices;
 mod export;
 mod gate;
 mod gossip;
+mod inputs;
 mod lag;
 mod libraries;
 mod oracle;

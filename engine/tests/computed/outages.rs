@@ -258,3 +258,23 @@ fn users_of_transactions_resend_and_give_up() {
     assert!(point.resent > 0 && point.errors > 0, "{}", ran.said);
     assert!(point.availability.is_some_and(|share| (0.7..0.97).contains(&share)), "{:?}", point.availability);
 }
+
+#[test]
+fn the_gap_of_a_fault_is_that_of_the_groups_that_it_stops() {
+    let ran = through("{ at = '1s', kind = 'kill', target = 0 }", &["groups=3"]);
+    assert!(gap_ms(&ran.points[0]) >= 250, "{:?}", ran.points[0].faults);
+}
+
+#[test]
+fn a_leader_that_only_renews_its_ballot_is_no_new_leader() {
+    let set = ["protocol=multipaxos", "round_trips=a-b 20ms, a-c 60ms, b-c 60ms"];
+    for point in through("{ at = '1s', kind = ['pause', 'partition', 'kill'], target = 2, for = '1s' }", &set).points {
+        let has_changed = point.events.iter().any(|event| event.kind == "leader" && event.node != 0);
+        assert_eq!(
+            [warns(&point, "leader_changed"), point.faults[0].leader_ns.is_some()],
+            [has_changed; 2],
+            "{:?}",
+            point.events
+        );
+    }
+}

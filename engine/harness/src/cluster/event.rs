@@ -16,6 +16,16 @@ pub struct Event {
     pub node: NodeId,
 }
 
+impl Event {
+    /// Returns whether a replica began to lead, unless it only renewed its leadership: it led last among the `events`, which are in
+    /// order of time, and no fault has hit it since. Multi-Paxos does that when a returning follower has a higher ballot.
+    pub(crate) fn is_new_leader(&self, events: &[Self]) -> bool {
+        let mut earlier = events.iter().rev().filter(|other| other.at_ns < self.at_ns);
+        let mut last = || earlier.find(|other| other.kind == EventKind::Leader || other.node == self.node);
+        self.kind == EventKind::Leader && last().is_none_or(|last| last.kind != self.kind || last.node != self.node)
+    }
+}
+
 /// Kind of event in a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum EventKind {

@@ -186,7 +186,7 @@ pub fn page() -> String {
         );
         for figure in alike.iter().flat_map(|table| table.figures) {
             let name = figure.label();
-            let place = figure.place;
+            let place = figure.places().collect::<Vec<_>>().join("` or `");
             let mark = if figure.by_default { " \\*" } else { "" };
             let better = if figure.more_is_better { "more" } else { "less" };
             let (definition, unit, combine) =
@@ -207,7 +207,8 @@ const INTRODUCTION: &str = "\
 A metric has the same name in [questions, SLOs and comparisons](answers.md#metrics). Those with \\* are compared by
 default. The unit is that of exports; a metric without a unit is a count. *Repetitions* says how the values of
 repetitions are combined. The last column is the place in a line of `points.jsonl`, where `*` is a fault; with several
-faults, the worst one counts. With clients in several [regions](regions.md), a latency or `errors` of one region is
+faults, the worst one counts. Of two places, the larger value counts.
+With clients in several [regions](regions.md), a latency or `errors` of one region is
 named as in `p99@tokyo`. A [protocol's own counter](own-protocol.md#counters) gives `count.NAME`, its increase in the
 window over all replicas, and `per-command.NAME`.
 ";

@@ -340,7 +340,7 @@ pub struct FaultLine {
     pub at_ns: Option<i64>,
     /// The actual end, or the commit of a change of membership.
     pub until_ns: Option<i64>,
-    /// The longest time without any completed command.
+    /// The longest time without any completed command; with several consensus groups, at least the outage of any of them.
     pub gap_ns: Option<u64>,
     /// Time until a replica began to lead.
     pub leader_ns: Option<u64>,

@@ -3,7 +3,7 @@
 use hdrhistogram::Histogram;
 use quorumbench_node::measure::{BIN_NS, Effect, INTERVAL_NS, Tally};
 
-use crate::cluster::{Event, EventKind, FaultReport, Outcome, voters_up};
+use crate::cluster::{Event, FaultReport, Outcome, voters_up};
 use crate::host::Interference;
 use crate::host::disk::Disk;
 use crate::registry::{self, usual_wait_ns};
@@ -356,7 +356,7 @@ fn leader_changed(point: &Point, outcome: &Outcome) -> Option<Warning> {
         return None;
     }
     let groups_led = |at: usize| outcome.groups_led.iter().map(|led| led[at]).sum::<u32>();
-    let is_new_leader = |event: &Event| event.at_ns >= 0 && event.kind == EventKind::Leader;
+    let is_new_leader = |event: &Event| event.at_ns >= 0 && event.is_new_leader(&outcome.events);
     let moved = outcome.groups_led.iter().any(|[start, end]| end > start);
     if groups_led(0) > 0 && groups_led(1) == 0 {
         Some(Warning::NoLeader)

@@ -29,6 +29,8 @@ pub(super) struct Matrix {
     /// Titles of the columns of numbers that are not read.
     unread: HashSet<String>,
     entries: Vec<Entry>,
+    /// The columns of the two regions, if each row is a pair.
+    pair_columns: Option<[usize; 2]>,
     /// Regions in the order of first mention.
     names: Vec<String>,
     /// Indices of the regions by their folded names.
@@ -116,6 +118,7 @@ impl Matrix {
         };
         let [a, b] = ends[..] else { return Err(several(names, "a region; title two columns `from` and `to`")) };
         let [column] = chosen[..] else { return Err(several(&times, "the round trip; keep one of these columns")) };
+        self.pair_columns = Some([a, b]);
         let unread = times.iter().filter(|&&other| other != column).filter_map(|&other| head.get(other));
         self.unread.extend(unread.map(|cell| cell.text.clone()));
         let is_title =
@@ -252,7 +255,14 @@ impl Matrix {
         let is_theirs =
             |entry: &&Entry| [[a, b], [b, a]].iter().any(|ends| ends.map(|it| self.find(it)) == entry.ends.map(Some));
         let cell = self.entries.iter().find(is_theirs).map(|entry| &self.rows[entry.row][entry.column]);
-        format!("it has no time between {a} and {b}{}", cell.map(|cell| format!(", only {cell}")).unwrap_or_default())
+        // A row without a time has no entry if it is too short, or was taken for the titles.
+        let is_their_row = |row: &&Vec<Cell>| {
+            let ends = self.pair_columns.map(|columns| columns.map(|at| self.find(&label(row.get(at)?)?)));
+            [[a, b], [b, a]].iter().any(|names| Some(names.map(|name| self.find(name))) == ends)
+        };
+        let row = || self.rows.iter().find(is_their_row).map(|row| cells::whole_line(row).to_string());
+        let only = cell.map(ToString::to_string).or_else(row).map(|found| format!(", only {found}"));
+        format!("it has no time between {a} and {b}{}", only.unwrap_or_default())
     }
 }
 

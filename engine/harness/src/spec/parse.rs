@@ -47,6 +47,10 @@ pub(super) fn read(document: &Source<'_>, overrides: &[Source<'_>], is_resolved:
     fault::assume_targets(&mut faults);
     let mut tuned = Vec::new();
     let mut question = Question::default();
+    let replaced: Vec<&Key> = overridden.iter().flatten().map(|written| written.key).collect();
+    let is_replaced = |written: &Written<'_>| {
+        std::ptr::eq(written.source, document) && replaced.iter().any(|&key| std::ptr::eq(key, written.key))
+    };
     for written in written.into_iter().map(Ok).chain(overridden) {
         mistakes.keep(|| {
             match written? {
@@ -54,6 +58,7 @@ pub(super) fn read(document: &Source<'_>, overrides: &[Source<'_>], is_resolved:
                 written if written.key.section == keys::FIGURES.section => question.read(written)?,
                 written if written.key.section == fault::LIST.name && !has_all_faults => {}
                 written if written.key.section == fault::LIST.name => fault::set(&mut faults, &written)?,
+                written if is_replaced(&written) => {}
                 written => {
                     let place = keys::position(written.key);
                     given[place] = Some(check(written)?);
@@ -201,12 +206,26 @@ fn missing(key: &Key, document: &Source<'_>) -> SpecError {
 /// Validates the values of one key, none of which may occur twice.
 fn check(written: Written<'_>) -> Result<Given<'_>, SpecError> {
     written.check_length()?;
-    let values = written.values()?;
+    let values = written.values().map_err(|error| with_help_on_clients(error, &written))?;
     let Written { source, at, list, items, .. } = written;
     let is_one_value = values.len() < items.len();
     let places = if is_one_value { vec![at.clone()] } else { items.into_iter().map(|(_, at)| at).collect() };
     let list = list && !is_one_value;
     Ok(Given { source, at, list, values, places })
+}
+
+/// Says how to get many users, if a config asks for more clients than there can be.
+fn with_help_on_clients(mut error: SpecError, written: &Written<'_>) -> SpecError {
+    if std::ptr::eq(written.key, &raw const keys::CLIENTS) && written.items.iter().all(|(item, _)| item.is_integer()) {
+        error.help.get_or_insert_with(|| {
+            format!(
+                "a client is a load generator for many users; for 100 users, set {} = \"closed\" and {} = 100",
+                keys::ARRIVAL.full(),
+                keys::OUTSTANDING.full()
+            )
+        });
+    }
+    error
 }
 
 /// Expands the settings, and checks the rules that involve several keys.

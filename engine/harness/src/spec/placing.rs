@@ -53,7 +53,7 @@ fn picked(text: &str, span: Span, settings: &[Vec<Value>], notes: &mut Vec<Strin
     let matrix = match Regions::parse(text) {
         Ok(regions) if span == Span::OneWay => return regions.doubled(),
         Ok(regions) => return Ok(regions),
-        Err(_) => Matrix::parse(text)?,
+        Err(_) => Regions::bad_line(text).map_or_else(|| Matrix::parse(text), Err)?,
     };
     let values = |key: &Key| &settings[keys::position(key)];
     let mut names: Vec<String> = Vec::new();

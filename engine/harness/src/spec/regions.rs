@@ -150,13 +150,28 @@ impl Regions {
     fn words(pair: &str) -> Option<(&str, &str, Duration)> {
         let digit = pair.rfind(|c: char| c.is_ascii_digit())?;
         let (ends, time) = pair.split_at(pair[..digit].rfind(char::is_whitespace)?);
-        let time = units::parse(time, DURATIONS).ok().map(Duration::from_nanos).filter(|time| *time <= LONGEST)?;
+        let time = without_exponent(time.trim()).unwrap_or_else(|| time.into());
+        let time = units::parse(&time, DURATIONS).ok().map(Duration::from_nanos).filter(|time| *time <= LONGEST)?;
         let (a, b) = match ends.split_whitespace().collect::<Vec<_>>()[..] {
             [ends] => ends.split_once('-').filter(|(_, b)| !b.contains('-'))?,
             [a, b] if units::parse(b, DURATIONS).is_err() => (a, b),
             _ => ends.split_once(" - ")?,
         };
         Some((a.trim(), b.trim(), time))
+    }
+
+    /// Names the first bad line of a text that has pairs such as `a-b 68ms`, and so is no table.
+    pub(super) fn bad_line(text: &str) -> Option<String> {
+        let mut lines = text.lines().zip(1..).filter(|(line, _)| !line.trim().is_empty());
+        let pairs = |line| str::split(line, ',').map(str::trim).filter(|pair| !pair.is_empty());
+        let is_pair = |pair: &str| Self::words(pair).is_some_and(|(a, b, _)| pair.starts_with(&format!("{a}-{b}")));
+        if !lines.clone().any(|(line, _)| pairs(line).any(is_pair)) {
+            return None;
+        }
+        lines.find_map(|(line, number)| {
+            let pair = pairs(line).find(|pair| Self::words(pair).is_none())?;
+            Some(format!("in line {number}, {}", Self::unfit(pair)))
+        })
     }
 
     fn unfit(pair: &str) -> BadRegions {
@@ -261,6 +276,14 @@ pub(super) fn name_of(label: &str) -> Option<String> {
         _ => typed_name(&words.join("-")),
     }
     .filter(|name| units::parse(name, DURATIONS).is_err())
+}
+
+/// Rewrites a number as spreadsheets write it, such as `6.8E+01`, with a decimal point. A unit after it stays.
+pub(super) fn without_exponent(text: &str) -> Option<String> {
+    let (number, unit) = text.split_at(text.trim_end_matches(|c: char| !c.is_ascii_digit()).len());
+    let has_exponent = number.contains(['e', 'E']) && number.contains(['.', ',', '+', '-']);
+    let number: f64 = number.replace(',', ".").parse().ok()?;
+    (has_exponent && (number == 0.0 || (1e-9..1e12).contains(&number))).then(|| format!("{number:.9}{unit}"))
 }
 
 /// Errors in a list of regions.

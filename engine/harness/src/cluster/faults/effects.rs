@@ -107,6 +107,10 @@ impl Evidence<'_> {
             of_others.filter_map(|(_, effect)| effect.outage.as_ref()).chain(others).filter(|it| it.of.is_empty());
         let foreign: Vec<Range<u64>> = foreign.map(|outage| outage.at_ns..outage.at_ns + outage.length_ns).collect();
         report.gap_ns = self.start(index).map(|at| gap_ns(self.timeline, at..self.next_start(at), self.done, &foreign));
+        if self.point.cluster.groups > 1 {
+            // The timeline counts the commands of all groups together, so it hides the outage of some.
+            report.gap_ns = report.gap_ns.max(effect.outage.as_ref().map(|outage| outage.length_ns));
+        }
         let (Some(at), Some(per_s)) = (self.start(index), effect.expected_per_s) else { return report };
         let earlier = effects.iter().enumerate().filter(|&(other, _)| self.start(other) <= Some(at));
         let outages = earlier.filter_map(|(_, effect)| effect.outage.as_ref());

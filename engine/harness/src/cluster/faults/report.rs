@@ -28,7 +28,8 @@ pub struct FaultReport {
     /// Real end of the fault, on the same scale.
     pub until_ns: Option<i64>,
     /// Longest time without a completed command in the scope. It counts from the last command before the fault, and up to
-    /// the end of the scope. An outage that this fault did not begin is left out. Exact from a millisecond up.
+    /// the end of the scope. An outage that this fault did not begin is left out. Exact from a millisecond up. With several
+    /// consensus groups, it is at least the outage of any of them.
     pub gap_ns: Option<u64>,
     /// Time from the fault until a replica became leader; with several consensus groups, of the first one.
     pub leader_ns: Option<u64>,
@@ -207,7 +208,7 @@ impl FaultReport {
             inside.min_by_key(|event| event.at_ns).copied()
         };
         let at = times.began.unwrap_or_default();
-        let leads = first(at..scope.end.cast_signed(), &|event| event.kind == EventKind::Leader);
+        let leads = first(at..scope.end.cast_signed(), &|event| event.is_new_leader(events));
         self.leader_ns = leads.map(|event| (event.at_ns - at).cast_unsigned());
         let from = if matches!(self.kind, FaultKind::Reconfigure { .. }) { times.began } else { times.ended };
         let Some(from) = from.filter(|_| !done.catching_up.is_empty()) else { return };

@@ -5,6 +5,7 @@ use std::fmt;
 use quorumbench_node::settings::quoting::brief;
 
 use super::titles::unit_ns;
+use crate::spec::regions::without_exponent;
 
 /// A cell with its place, both counted from 1.
 #[derive(Debug)]
@@ -72,12 +73,7 @@ impl Cell {
     fn new(text: &str, line: usize, column: usize) -> Self {
         let is_markup = |c: char| c.is_whitespace() || "*`\"'~=\u{200b}\u{feff}".contains(c);
         let text = text.trim_matches(is_markup);
-        // Spreadsheets write numbers such as `6.8E+01`.
-        let has_exponent = text.contains(['e', 'E']) && text.contains(['.', ',', '+']);
-        let number = has_exponent.then(|| text.replace(',', ".").parse::<f64>().ok()).flatten();
-        let text = number
-            .filter(|&number| number == 0.0 || (1e-9..1e12).contains(&number))
-            .map_or_else(|| text.into(), |number| format!("{number:.9}"));
+        let text = without_exponent(text).unwrap_or_else(|| text.into());
         let mut cell = Self { text, kind: CellKind::Text, line, column };
         let (number, unit) = cell.number_and_unit();
         let is_missing = MISSING.iter().any(|word| cell.text.eq_ignore_ascii_case(word));
