@@ -68,6 +68,56 @@ fn a_slot_keeps_within_its_commands_and_bytes() {
     ran.has("/cost/commands_per_slot", 4.0..4.01);
 }
 
+/// A command takes 1,032 bytes in a slot. So four followers and this NIC allow 12.5 MB/s / (4 × 1,032 B × 1.05) = 2,880/s.
+#[test]
+fn the_leader_gets_each_command_alone_however_slow_it_is() {
+    let config = "cluster.replicas = 5\nnetwork.nic = '100Mbit'\nbatch.formed_by = 'leader'\nload.payload = '1000B'";
+    for load in [&["rate=4000"][..], &["rate=4000", "in_flight_limit=256"], &["arrival=closed", "outstanding=256"]] {
+        let ran = Answered::of_cluster(config, &[load, &["resend=1s", "duration=500ms"]].concat());
+        ran.has("/completed_per_s", 2600.0..2950.0);
+        let [sent, completed] = ["/nodes/each/5/sent_bytes_per_s", "/completed_per_s"].map(|it| ran.numbers(it)[0]);
+        assert!(sent / completed > 1080.0, "{load:?}: each command has a header, but takes {} B", sent / completed);
+    }
+}
+
+/// The NIC allows 6,100 commands/s in full slots, and 1,800/s in a slot each.
+#[test]
+fn a_leader_whose_nic_is_full_fills_its_slots_under_the_default_window() {
+    let config = "cluster.replicas = 5\nnetwork.nic = '10Mbit'\nbatch.formed_by = 'leader'\nload.clients = 4
+        run = { warmup = '1s', duration = '1s' }\n";
+    let ran = Answered::of_protocols(config, &["rate=3500"]);
+    ran.has("/completed_per_s", 3300.0..3700.0);
+    ran.has("/response_ns/p99", 0.0..200e6);
+    Answered::of_protocols(config, &["protocol=raft", "rate=8000"]).has("/completed_per_s", 5200.0..6150.0);
+}
+
+/// A commit takes one and a half syncs.
+#[test]
+fn a_client_takes_no_slow_disk_for_an_outage() {
+    let ran = Answered::of_cluster("cost.sync = '60ms'", &["rate=500", "resend=1s", "warmup=500ms"]);
+    ran.has("/stages/mean/client_ns", 0.0..1e6);
+}
+
+/// Full batches of ZAB take 100 us for each command, and 26 frames for 64 of them: 7,100 commands/s, if no frame serves two.
+#[test]
+fn a_cpu_is_not_saturated_by_the_acknowledgements_of_partial_batches() {
+    let config = "cluster.replicas = 9\nnetwork.delay = '1ms'\ncost = { frame = '100us', command = '100us' }
+        load.clients = 4\nrun = { warmup = '500ms', duration = '1s' }";
+    let ran = Answered::of_protocols(config, &["rate=630,4000"]);
+    ran.has("/nodes/leader_busy", 0.0..0.95);
+    ran.has("/response_ns/p99", 0.0..60e6);
+}
+
+/// Each replica applies the commands of all three groups, which takes 70 % of its CPU.
+#[test]
+fn a_cpu_is_not_saturated_by_the_partial_batches_of_other_groups() {
+    let config = "cluster.groups = 3\ncost = { slot = '500us', command = '100us' }\nload.rate = 7000
+        run = { warmup = '500ms', duration = '1s' }";
+    let ran = Answered::of_protocols(config, &[]);
+    ran.has("/completed_per_s", 6700.0..7300.0);
+    ran.has("/response_ns/p99", 0.0..30e6);
+}
+
 #[test]
 #[ignore = "long unless optimised"]
 fn shared_slots_are_linearizable_through_a_failover() {

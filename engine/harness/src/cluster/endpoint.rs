@@ -230,10 +230,16 @@ fn spare_frames(point: &Point, most: usize) -> usize {
 }
 
 /// Returns the most frames that one node may have queued for another. An open loop that reaches its in-flight limit is
-/// overloaded anyway, so its commands do not count.
+/// overloaded anyway, so its commands count only where each is a frame.
 fn frames_on_the_way(point: &Point) -> usize {
     let slots = slots_on_the_way(point);
-    if point.load.arrival.is_open() { slots } else { slots.max(commands_in_flight(point)) }
+    if !point.load.arrival.is_open() {
+        slots.max(commands_in_flight(point))
+    } else if point.batches_at_leader() {
+        slots.max(commands_in_flight(point).div_ceil(point.load.clients))
+    } else {
+        slots
+    }
 }
 
 /// Links from one node to all others, for a node that delays its own frames.

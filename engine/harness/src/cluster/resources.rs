@@ -1,4 +1,4 @@
-//! The links, cards, disks and CPUs of known speed on a batch's way, for which clients space their batches.
+//! The links, NICs, disks and CPUs of known speed on a batch's way, for which clients space their batches.
 
 use quorumbench_node::client::Resource;
 use quorumbench_node::virtual_time::cards::{OVERHEAD_BYTES, PACKET_BYTES};
@@ -43,35 +43,36 @@ pub(super) fn resources_of(point: &Point, client: usize) -> Vec<Resource> {
         let disk = &disks[point.quorums().phase2().clamp(1, disks.len()) - 1];
         let sync_ns = disk.sync.median().as_nanos() as f64;
         resources.push(resource(logs * point.load.clients as f64, 0.0, byte_ns(disk.bandwidth), sync_ns));
-        let copies_of = |id: usize| -> f64 {
-            routes.iter().filter(|link| link.from == id && followers.contains(&link.to)).map(|link| link.share).sum()
-        };
+        let sent_by = |id: usize| routes.iter().filter(|link| link.from == id).map(|link| link.share).sum::<f64>();
         // The busiest sender stands for the leader, which it is without relays.
-        let copies = (0..point.cluster.replicas).map(copies_of).fold(0.0, f64::max);
-        // The leader receives a batch and sends it on. Acknowledgements and answers can serve many.
-        let frames = 1.0 + copies;
+        let has_followers = !followers.is_empty();
+        let copies = if has_followers { (0..point.cluster.replicas).map(sent_by).fold(0.0, f64::max) } else { 0.0 };
+        let acknowledgements = followers.len() as f64;
+        // For each group that a replica leads, it follows in so many others.
+        let followed = if has_followers { (logs / lanes - 1.0).max(0.0) } else { 0.0 };
+        let received = 1.0 + followed;
+
+        // Acknowledgements, notices of commits and responses can serve several batches, but only once the CPU is saturated and
+        // its turns are long. So each batch pays for its own. Notices count for every protocol, so that all get the same clients.
+        let batches = received + copies;
+        let heads = 1.0 + acknowledgements + copies + 2.0 * followed;
         let cpu = resource(
             sharers,
-            frames * frame as f64 + slot as f64,
-            frames * kib as f64 / 1024.0,
-            turn as f64 + frames * send as f64,
+            (batches + heads) * frame as f64 + received * slot as f64,
+            batches * kib as f64 / 1024.0,
+            turn as f64 + (1.0 + copies) * send as f64,
         );
-        resources.push(Resource { command_ns: cpu.command_ns + sharers * command as f64, ..cpu });
-        // The leader's card sends each batch and a notice of its commit to every follower, and an answer to the client.
+        resources.push(Resource { command_ns: cpu.command_ns + sharers * received * command as f64, ..cpu });
+
         let wire_ns = byte_ns(point.card()) * (1.0 + OVERHEAD_BYTES as f64 / PACKET_BYTES as f64);
-        let heads_ns = frames * (Head::BYTES as u64 + 2 * OVERHEAD_BYTES) as f64 * wire_ns;
-        resources.push(resource(sharers, heads_ns + copies * envelope_bytes * wire_ns, copies.max(1.0) * wire_ns, 0.0));
-        if point.relays().is_some() {
-            // All followers still acknowledge directly, which can take more than the few copies do.
-            let senders = (1 + followers.len()) as f64;
-            resources.push(resource(
-                sharers,
-                senders * (Head::BYTES as u64 + OVERHEAD_BYTES) as f64 * wire_ns,
-                wire_ns,
-                0.0,
-            ));
-            resources.push(resource(sharers, (senders + copies) * frame as f64, 0.0, 0.0));
-        }
+        let packet_ns = OVERHEAD_BYTES as f64 * wire_ns;
+        let head_ns = Head::BYTES as f64 * wire_ns + packet_ns;
+        // The NIC sends each batch and a notice of its commit to every follower, and a response to the client.
+        let sent_ns = (1.0 + copies) * (head_ns + packet_ns) + copies * envelope_bytes * wire_ns + followed * head_ns;
+        resources.push(resource(sharers, sent_ns, copies.max(1.0) * wire_ns, 0.0));
+        // It can receive more than that: the batches of other groups, and with relays the acknowledgements of all followers.
+        let received_ns = received * packet_ns + (acknowledgements + followed) * head_ns;
+        resources.push(resource(sharers, received_ns, received * wire_ns, 0.0));
     }
     resources
 }

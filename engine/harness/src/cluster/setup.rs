@@ -89,11 +89,13 @@ impl NodeSetup {
 
 pub(super) fn client(point: &Point, id: NodeId, seed: u64, record: RecordOptions) -> Client {
     let (load, batch) = (&point.load, &point.batch);
+    // A client that sent its ready commands together would batch for a leader that cannot keep up.
+    let batch_commands = if point.batches_at_leader() { 1 } else { batch.commands };
     let options = ClientOptions {
         id,
         replicas: point.cluster.replicas,
         groups: point.cluster.groups,
-        batch_commands: batch.commands,
+        batch_commands,
         batch_bytes: batch.bytes,
         linger: if point.batches_at_leader() { Duration::ZERO } else { batch.linger },
         resend: point.resend_time(),
@@ -117,7 +119,7 @@ pub(super) fn client(point: &Point, id: NodeId, seed: u64, record: RecordOptions
     let mut client = Client::new(options, commands).with_timeout(load.timeout);
     let index = id.0 as usize - point.cluster.replicas;
     if let Some(planner) = planner(point, index, seed) {
-        client.plan_with(planner, point.full_batch());
+        client.plan_with(planner, point.full_batch().min(batch_commands));
     }
     if point.cluster.machine == MachineName::Kv {
         client.record_kinds(point.shares(), load.payload);

@@ -1,5 +1,7 @@
 //! The window that the program chooses: one that limits nothing.
 
+use quorumbench_node::replica::node::LeaderBatching;
+
 use super::key::BATCH_BYTES;
 use super::names::MachineName;
 use super::point::{Arrival, Batch, Point};
@@ -27,6 +29,7 @@ impl Point {
             Arrival::Closed { outstanding } => slots_for(outstanding),
             _ => slots_for(self.load.in_flight_limit) + clients * PARTIAL_BATCHES,
         };
+        let needed = needed + if self.batches_at_leader() { LeaderBatching::PARTIAL_SLOTS } else { 0 };
         let most = MAX_BYTES / (groups * full_batch * self.command_bytes());
         let least = if self.cluster.protocol.is_chain() { MIN_CHAIN_SLOTS } else { MIN_SLOTS };
         let least = least.max(MIN_COMMANDS / (groups * self.batch.commands));

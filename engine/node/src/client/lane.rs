@@ -71,6 +71,8 @@ pub struct Lane {
     spacing: Option<Spacing>,
     /// The load of the leader's window, from the last answer that reported it.
     window_load: WindowLoad,
+    /// The shortest commit time that an answer has reported.
+    min_commit_ns: Option<u64>,
     /// The last time that an answer arrived while commands were held back. It may have shortened their distance.
     load_changed_at: Nanos,
     /// The last batch that was sent through the log.
@@ -115,6 +117,7 @@ impl Lane {
             spaced_from: Nanos::ZERO,
             spacing: None,
             window_load: WindowLoad::default(),
+            min_commit_ns: None,
             load_changed_at: Nanos::ZERO,
             ordered: None,
             seen: Slot::ZERO,
@@ -213,7 +216,9 @@ impl Lane {
     /// and large batches, which the next leader commits in a few rounds. Reads that are still served are not held up.
     fn outage_distance_ns(&self, shared: &Shared) -> u64 {
         let waited_ns = self.flights.oldest().map_or(0, |(flight, _)| self.left_at.saturating_since(flight.sent));
-        let is_outage = shared.usual_wait_ns.is_some_and(|usual_ns| waited_ns > usual_ns);
+        // A leader whose commits are always slow, as on a slow disk, has no outage.
+        let explained_ns = self.min_commit_ns.unwrap_or(0).saturating_mul(2).saturating_add(PROBE_PAUSE_NS);
+        let is_outage = shared.usual_wait_ns.is_some_and(|usual_ns| waited_ns > usual_ns.max(explained_ns));
         if !is_outage || shared.options.anywhere || self.has_due_reads(shared) && self.serves_reads(shared) {
             return 0;
         }
@@ -328,6 +333,7 @@ impl Lane {
                 let load = WindowLoad::read(&frame.head);
                 if load.commit_ns > 0 {
                     self.window_load = load;
+                    self.min_commit_ns = Some(self.min_commit_ns.unwrap_or(u64::MAX).min(load.commit_ns));
                 }
                 let to = first.saturating_add(batches).min(self.flights.next_sequence());
                 self.on_answers(now, first.max(self.flights.settled())..to, &frame.body, None, shared);

@@ -29,6 +29,8 @@ pub(super) struct Admission {
     timed: Option<(BatchHead, Nanos)>,
     /// Moving average of the time that a batch spends in the window.
     commit_ns: u64,
+    /// The last such time. It follows a growing queue sooner than the average does.
+    pub(super) last_commit_ns: u64,
     /// The shortest such time of a batch with commands.
     pub(super) min_commit_ns: Option<u64>,
 }
@@ -163,6 +165,7 @@ impl Admission {
     #[inline(never)]
     fn stop_timer(&mut self, took_ns: u64, commands: u32) {
         self.timed = None;
+        self.last_commit_ns = took_ns;
         let before_ns = if self.commit_ns == 0 { took_ns } else { self.commit_ns };
         self.commit_ns = (3 * before_ns + took_ns.min(2 * before_ns)) / 4;
         if commands > 0 && self.min_commit_ns.is_none_or(|min_ns| took_ns < min_ns) {

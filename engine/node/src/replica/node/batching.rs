@@ -1,4 +1,7 @@
 //! Batching at the leader: the requests that wait for the window share a slot, as in etcd and hashicorp/raft.
+//!
+//! A large window never makes requests wait, so each would get a slot, and the slots would queue for the NIC or the disk. A slot
+//! that is not full therefore keeps a distance from the last one. That distance grows with the commit time, and so with the queue.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -15,6 +18,8 @@ pub struct LeaderBatching {
     max_commands: u64,
     max_bytes: usize,
     linger_ns: u64,
+    /// The time at which the last slot was taken.
+    taken_at: Nanos,
     next: NextSlot,
 }
 
@@ -24,20 +29,32 @@ struct NextSlot {
     batches: usize,
     commands: u64,
     bytes: usize,
-    /// The end of its wait for more. The wait begins once the window has room for the slot, so that the clients of the last
-    /// commit can join it.
+    /// The start of its linger: the time at which the window had room for the slot, so that the clients of the last commit can
+    /// join it.
+    lingers_from: Option<Nanos>,
+    /// The end of its wait for more.
     due_at: Option<Nanos>,
 }
 
 impl LeaderBatching {
+    /// The slots that are not full, of which a leader starts so many in the time of a commit. Their distance adds about a
+    /// hundredth to that time.
+    pub const PARTIAL_SLOTS: usize = 64;
+
     pub fn new(max_commands: usize, max_bytes: usize, linger: Duration) -> Self {
         let linger_ns = linger.as_nanos() as u64;
-        Self { max_commands: max_commands as u64, max_bytes, linger_ns, next: NextSlot::default() }
+        Self {
+            max_commands: max_commands as u64,
+            max_bytes,
+            linger_ns,
+            taken_at: Nanos::ZERO,
+            next: NextSlot::default(),
+        }
     }
 
     /// Returns the number of `waiting` batches that go into the next slot; `None` while it lingers. Call it only if batches wait
     /// and the window has room, and then remove them.
-    pub(super) fn take_slot(&mut self, now: Nanos, waiting: &VecDeque<Payload>) -> Option<usize> {
+    pub(super) fn take_slot(&mut self, now: Nanos, waiting: &VecDeque<Payload>, commit_ns: u64) -> Option<usize> {
         let next = &mut self.next;
         for batch in waiting.range(next.batches..) {
             let commands = next.commands + BatchHead::read(batch).map_or(0, |head| u64::from(head.commands));
@@ -50,9 +67,13 @@ impl LeaderBatching {
         // The slot is also full if another command of the mean size would not fit.
         let has_room = BatchHead::BYTES + next.bytes + next.bytes / next.commands.max(1) as usize <= self.max_bytes;
         let is_full = next.batches < waiting.len() || next.commands >= self.max_commands || !has_room;
-        if is_full || now >= *next.due_at.get_or_insert(now + self.linger_ns) {
+        let lingered_at = *next.lingers_from.get_or_insert(now) + self.linger_ns;
+        let due_at = lingered_at.max(self.taken_at + commit_ns / Self::PARTIAL_SLOTS as u64);
+        if is_full || now >= due_at {
+            self.taken_at = now;
             return Some(std::mem::take(next).batches);
         }
+        next.due_at = Some(due_at);
         None
     }
 

@@ -159,9 +159,11 @@ impl<P: Protocol, M: Machine> Node<P, M> {
     /// Fills the window with slots of several batches each.
     #[inline(never)]
     fn admit_together(&mut self, now: Nanos) {
+        let commit_ns = self.service.admission.as_ref().map_or(0, |admission| admission.last_commit_ns);
         while !self.service.waiting.is_empty()
             && self.protocol.room() > 0
-            && let Some(count) = self.batching.as_mut().and_then(|it| it.take_slot(now, &self.service.waiting))
+            && let Some(count) =
+                self.batching.as_mut().and_then(|it| it.take_slot(now, &self.service.waiting, commit_ns))
         {
             let waiting = &mut self.service.waiting;
             self.timer.dequeued += count as u64;
