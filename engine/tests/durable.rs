@@ -144,6 +144,23 @@ fn a_slow_disk_delays_the_writes_of_its_replica() {
     assert!(kinds.contains(&EventKind::Slowed) && kinds.contains(&EventKind::Recovered), "{kinds:?}");
 }
 
+/// The timeout is far shorter than the leader's sync, which only an election can get past.
+#[test]
+#[ignore = "long"]
+fn replicas_that_wait_for_their_syncs_replace_a_leader_whose_disk_stalls() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let stall = FaultKind::SlowDisk { extra: Duration::from_secs(60) };
+    let slow = Fault::new(Duration::ZERO, stall).on(Target::Leader).lasting(ms(5));
+    for protocol in ["protocol=raft", "protocol=multipaxos", "protocol=zab"] {
+        for more in [["transport=mem", "durability=page-cache"], ["transport=tokio-tcp", "groups=2"]] {
+            let set = [&[protocol, "blocking=true", "commands=1", "outstanding=16"][..], &more].concat();
+            let (outcome, _) = checked(point(folder.path(), &set), &[slow]);
+            let is_elected = outcome.events.iter().any(|event| event.at_ns >= 0 && event.kind == EventKind::Leader);
+            assert!(is_elected, "{set:?}: {:?}", outcome.events);
+        }
+    }
+}
+
 #[test]
 fn a_folder_that_cannot_be_written_to_is_one_clear_error() {
     let file = tempfile::NamedTempFile::new().expect("a file");

@@ -384,6 +384,7 @@ fn bundled_configs_are_valid_and_ask_a_question() {
         ("coordinator-dies", 6, 140_400),
         ("cross-region", 6, 36_000),
         ("curves", 4, 85_000),
+        ("disk-timeout", 5, 13_515_000),
         ("durability-long", 30, 220_000),
         ("durability", 9, 42_000),
         ("editing", 4, 336_000),

@@ -5,7 +5,7 @@ use std::io;
 use quorumbench_node::relays::{RelayOptions, Relaying};
 use quorumbench_node::replica::machine::AnyMachine;
 use quorumbench_node::replica::node::{
-    LeaderBatching, MemoryLog, Node, Shedding, SnapshotPolicy, StorageMode, TurnBudget,
+    BlockingSyncs, LeaderBatching, MemoryLog, Node, Shedding, SnapshotPolicy, StorageMode, TurnBudget,
 };
 use quorumbench_protocols::mutant::Switch;
 use quorumbench_protocols::twins::{LIAR, Twins};
@@ -19,7 +19,7 @@ use super::orders::AppliedSlots;
 use super::replica::{MeasuredStore, Replica};
 use super::setup::NodeSetup;
 use super::work::Prices;
-use crate::spec::keys::{MAX_BURST, MAX_QUEUE, MAX_RATE, POLICY};
+use crate::spec::keys::{BLOCKING, MAX_BURST, MAX_QUEUE, MAX_RATE, POLICY};
 use crate::spec::liar::LiarName;
 use crate::spec::shedding::Policy;
 use crate::spec::{Batch, EntryName, MachineName, Point};
@@ -222,6 +222,9 @@ fn node<P: Protocol>(
     if point.batches_at_leader() {
         let Batch { commands, bytes, linger, .. } = point.batch;
         node.batching = Some(Box::new(LeaderBatching::new(commands, bytes, linger)));
+    }
+    if point.get(&BLOCKING) {
+        node.blocking = Some(Box::new(BlockingSyncs::new(point.cluster.heartbeat)));
     }
     // With the other machines, commands take less time than a further turn. In virtual time their costs decide.
     if point.is_virtual() {

@@ -32,6 +32,7 @@ pub(crate) const FAMILIES: &[&Family] = &[
     &editing::FAMILY,
     &systems::FAMILY,
     &described::FAMILY,
+    &consensus::FAULTS,
 ];
 
 /// The families in the order in which `quorumbench list` names their protocols and configs.

@@ -20,7 +20,8 @@ pub(super) fn short_timeout(point: &Point, outcome: &Outcome) -> Option<ShortTim
     }
     // The commands that have waited for a leader fill its batches.
     let of_slot = |commands| point.timeout_in_slot(commands);
-    of_slot(1).or_else(|| of_slot(point.max_slot_commands())).or_else(|| point.timeout_in_election())
+    let in_slot = of_slot(1).or_else(|| of_slot(point.max_slot_commands()));
+    in_slot.or_else(|| point.timeout_in_sync(1.0)).or_else(|| point.timeout_in_election())
 }
 
 /// Returns whether a replica ever had to find a leader again, or a group had none at an end of the window.

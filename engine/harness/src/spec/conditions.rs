@@ -64,6 +64,10 @@ pub(crate) const WITH_LIARS: Condition =
     when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(|each| each.has_log() || each.is_chain())));
 pub(crate) const WITH_DISK: Condition =
     when(&DURABILITY, Names(|name| name != Durability::None.name())).released_as(Applies::Disk);
+/// The leader is a node of this program, and can have a real or a simulated disk.
+pub(crate) const WITH_LEADER_DISK: Condition = when(&DURABILITY, Names(|name| name != Durability::None.name()))
+    .or(&TRANSPORT, Name(TransportName::Sim.name()))
+    .within(&WITH_OWN_LEADER);
 pub(crate) const WITH_SYNCS: Condition = when(&DURABILITY, Name(Durability::Fsync.name())).released_as(Applies::Synced);
 pub(crate) const WITH_GROUPS: Condition = when(&GROUPS, AboveDefault).released_as(Applies::ManyGroups);
 pub(crate) const WITH_OPEN_LOOP: Condition =

@@ -11,7 +11,7 @@ use super::condition::Rule;
 use super::conflict::{Conflict, excluded};
 use super::key::{BATCH_BYTES, Draft, Key, MAX_POINTS};
 use super::keys::{
-    self, ARRIVAL, BASE_PORT, BIND, BYTES, CARD, CLIENT_DELAY, CLIENTS, DELAY, DISK_BANDWIDTH, DURABILITY,
+    self, ARRIVAL, BASE_PORT, BIND, BLOCKING, BYTES, CARD, CLIENT_DELAY, CLIENTS, DELAY, DISK_BANDWIDTH, DURABILITY,
     ELECTION_TIMEOUT, EMULATION, GROUPS, HEARTBEAT, HOSTS, KEYS, LOSS, MODE, OBSERVERS, ON_DISCONNECT, PAYLOAD, PHASE1,
     PHASE2, PLACEMENT, PROPOSERS, PROTOCOL, REORDER, REPLICAS, SYNC, TRANSPORT, TURN, point_keys,
 };
@@ -179,7 +179,19 @@ fn reads_exist(point: &Point) -> Option<Conflict> {
 }
 
 fn leases_hold(point: &Point) -> Option<Conflict> {
-    (point.reads.mode == ReadsMode::Lease && point.settings.elects_on_disconnect() == Some(true)).then(|| Conflict {
+    if point.reads.mode != ReadsMode::Lease {
+        return None;
+    }
+    if point.get(&BLOCKING) {
+        return Some(Conflict {
+            keys: [&BLOCKING, &MODE],
+            message: format!(
+                "{BLOCKING} with {MODE} \"lease\": the leader's clock stops during a sync, so it would outlast its lease"
+            ),
+            help: format!("set {BLOCKING} to false, or {MODE} to \"index\""),
+        });
+    }
+    (point.settings.elects_on_disconnect() == Some(true)).then(|| Conflict {
         keys: [&ON_DISCONNECT, &MODE],
         message: format!(
             "{ON_DISCONNECT} \"elect\" with {MODE} \"lease\": an early election would break the leader's lease"

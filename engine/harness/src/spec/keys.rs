@@ -12,10 +12,11 @@ use serde_json::{Map, Value as Json};
 use super::condition::Allows::{Auto, Name, Names};
 use super::conditions::{
     WITH_CLIENT_LINKS, WITH_CLOSED_LOOP, WITH_COMMIT_NOTICE, WITH_DISCONNECTS, WITH_DISK, WITH_ELECTIONS, WITH_GROUPS,
-    WITH_HOSTS, WITH_JITTER, WITH_KV, WITH_LEADER, WITH_LEADER_READS, WITH_LIARS, WITH_LOG, WITH_LOSS, WITH_NODE_LINKS,
-    WITH_NODE_SOCKETS, WITH_OBSERVERS, WITH_OPEN_LOOP, WITH_OWN_LEADER, WITH_PACKETS, WITH_PROPOSERS, WITH_QUIC,
-    WITH_QUORUMS, WITH_REAL_LINKS, WITH_REAL_TIME, WITH_REGIONS, WITH_RELAYS, WITH_REORDER, WITH_SHEDDING,
-    WITH_SOCKETS, WITH_STREAMS, WITH_SYNCS, WITH_TCP, WITH_TRIALS, WITH_URING, WITH_VIRTUAL_LINKS, WITH_VIRTUAL_TIME,
+    WITH_HOSTS, WITH_JITTER, WITH_KV, WITH_LEADER, WITH_LEADER_DISK, WITH_LEADER_READS, WITH_LIARS, WITH_LOG,
+    WITH_LOSS, WITH_NODE_LINKS, WITH_NODE_SOCKETS, WITH_OBSERVERS, WITH_OPEN_LOOP, WITH_OWN_LEADER, WITH_PACKETS,
+    WITH_PROPOSERS, WITH_QUIC, WITH_QUORUMS, WITH_REAL_LINKS, WITH_REAL_TIME, WITH_REGIONS, WITH_RELAYS, WITH_REORDER,
+    WITH_SHEDDING, WITH_SOCKETS, WITH_STREAMS, WITH_SYNCS, WITH_TCP, WITH_TRIALS, WITH_URING, WITH_VIRTUAL_LINKS,
+    WITH_VIRTUAL_TIME,
 };
 use super::implementation::{FormedBy, NoticeName, OnDisconnect};
 use super::key::{
@@ -306,6 +307,8 @@ table! {
         /// where a command is stored before it is acknowledged
         DURABILITY = axis("durability", Kind::Choice(Durability::CHOICES), "none")
             .only(WITH_LOG) => storage.durability;
+        /// true if a replica waits for each sync of its log, as etcd does, and meanwhile sends nothing, not even heartbeats
+        BLOCKING = axis("blocking", Kind::Switch, "false").only(WITH_LEADER_DISK).of_family();
         /// the folder that logs are written to while a point runs; auto for the run's own
         PATH = axis("path", Kind::Folder, "auto").only(WITH_DISK) => storage.path;
         /// true to write logs past the kernel's cache, with O_DIRECT

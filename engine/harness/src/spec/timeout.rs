@@ -1,4 +1,4 @@
-//! Compares the election timeout with the work that nothing can interrupt: sending one slot, one turn, and the syncs of a vote.
+//! Compares the election timeout with the work that nothing can interrupt: sending one slot, one turn, and syncs.
 
 use std::fmt;
 use std::time::Duration;
@@ -7,7 +7,7 @@ use quorumbench_node::settings::units::duration_text;
 use quorumbench_node::virtual_time::cards::card_ns;
 use quorumbench_protocols::Head;
 
-use super::keys::{COMMAND, ELECTION_TIMEOUT, SEND, SLOT};
+use super::keys::{BLOCKING, COMMAND, ELECTION_TIMEOUT, SEND, SLOT};
 use super::point::{Arrival, Batch, Point};
 use crate::text::{bytes_text, time_text};
 
@@ -32,6 +32,8 @@ enum Cause {
     Turn,
     /// A candidate and then its voters sync their votes.
     Votes,
+    /// Heartbeats wait for a sync that blocks its replica.
+    Sync,
 }
 
 impl Point {
@@ -66,10 +68,23 @@ impl Point {
         if !self.has_timed_elections() || !self.is_virtual() {
             return None;
         }
+        if self.get(&BLOCKING) {
+            // The candidate's clock stops during its own sync.
+            return self.timeout_in_sync(0.5);
+        }
         let mut syncs: Vec<_> = self.voters_of(0).iter().map(|id| self.disk_of(id.0 as usize).sync.median()).collect();
         syncs.sort_unstable();
         let time = 2 * *syncs.get(self.quorums().phase1().checked_sub(1)?)?;
         self.short_timeout(Cause::Votes, time, time + self.quorum_round_trip(self.first_leader(0)?, 1))
+    }
+
+    /// Finds that replicas time out while another waits for a sync, at this quantile of the slowest simulated disk.
+    pub(crate) fn timeout_in_sync(&self, share: f64) -> Option<ShortTimeout> {
+        if !self.has_timed_elections() || !self.is_virtual() || !self.get::<bool>(&BLOCKING) {
+            return None;
+        }
+        let time = Duration::from_nanos((0..self.voters()).map(|id| self.disk_of(id).sync.quantile_ns(share)).max()?);
+        self.short_timeout(Cause::Sync, time, self.cluster.heartbeat + time)
     }
 
     /// Returns whether replicas elect their leader, over links whose speed the config states.
@@ -132,6 +147,7 @@ impl ShortTimeout {
             }
             Cause::Turn => format!("heartbeats wait {time} for the CPU time that [cost] gives one slot"),
             Cause::Votes => format!("an election waits {time} for two syncs"),
+            Cause::Sync => format!("heartbeats wait {time} for a sync, because {BLOCKING} is set"),
         }
     }
 
@@ -141,7 +157,7 @@ impl ShortTimeout {
         let other = match self.cause {
             Cause::Value { .. } => ", or lower load.payload",
             Cause::Batch { .. } => ", or lower batch.bytes",
-            Cause::Turn | Cause::Votes => "",
+            Cause::Turn | Cause::Votes | Cause::Sync => "",
         };
         format!("to \"{}\"{other}", duration_text(enough))
     }

@@ -21,6 +21,7 @@ mod admission;
 mod answers;
 mod backlog;
 mod batching;
+mod blocking;
 mod budget;
 mod counters;
 mod durability;
@@ -42,6 +43,7 @@ mod trace;
 mod work;
 
 pub use batching::LeaderBatching;
+pub use blocking::BlockingSyncs;
 pub use budget::TurnBudget;
 pub use counters::Counts;
 use counters::OwnCounters;
@@ -88,6 +90,11 @@ pub struct Node<P, M> {
     /// `None` if each batch gets a slot of its own.
     #[doc(hidden)]
     pub batching: Option<Box<LeaderBatching>>,
+    /// `None` if the replica goes on during a sync.
+    #[doc(hidden)]
+    pub blocking: Option<Box<BlockingSyncs>>,
+    /// The time by which the clock of the protocol and the relays is behind, because it stops during such syncs.
+    clock_lag_ns: u64,
     /// The node that an operator wants as the leader.
     transfer_to: Option<NodeId>,
     /// The membership change that an operator wants.
@@ -142,6 +149,8 @@ impl<P: Protocol, M: Machine> Node<P, M> {
             relaying: None,
             shedding: None,
             batching: None,
+            blocking: None,
+            clock_lag_ns: 0,
             transfer_to: None,
             change: None,
             reconfiguration: Reconfiguration::None,
@@ -214,10 +223,16 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         }
         let reads_records = self.service.tracer.is_on() || self.memory_log.is_some();
         self.outbox.merges_records = self.storage == StorageMode::Immediate && !reads_records;
+        let is_blocked = self.blocking.is_some() && self.is_blocked(now);
+        let protocol_now = self.protocol_time(now);
         if let Some(relaying) = &mut self.relaying {
-            relaying.receive(now, &mut self.inbox, &mut self.outbox);
+            relaying.receive(protocol_now, &mut self.inbox, &mut self.outbox);
         }
-        self.step_inbox(now);
+        self.step_inbox(protocol_now);
+        if is_blocked && let Some(blocking) = &mut self.blocking {
+            blocking.hold(&mut self.outbox);
+            return self.count_leader_change(led_by);
+        }
         if let Some(lsn) = self.durable.take() {
             self.service.tracer.on_durable(lsn);
             self.timer.syncs.on_durable(now, lsn);
@@ -230,7 +245,7 @@ impl<P: Protocol, M: Machine> Node<P, M> {
             self.outbox.refused.clear();
             self.step(now, Input::Reconfigure(change));
         }
-        if now >= self.protocol.deadline() {
+        if protocol_now >= self.protocol.deadline() {
             self.step(now, Input::Timeout);
         }
         self.ask_reads(now);
@@ -242,7 +257,7 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         loop {
             self.admit(now);
             self.make_durable(now);
-            self.protocol.begin_flush(now, &mut self.outbox);
+            self.protocol.begin_flush(protocol_now, &mut self.outbox);
             self.deliver(now);
             self.snapshot(now);
             if let Reconfiguration::Wanted(wanted) = self.reconfiguration
@@ -263,6 +278,9 @@ impl<P: Protocol, M: Machine> Node<P, M> {
             if self.timer.window.contains(&now) {
                 self.timer.syncs.on_written(now, &self.outbox.records);
             }
+            if let Some(blocking) = &mut self.blocking {
+                blocking.block(now, last.lsn);
+            }
         }
         if let Some(log) = &mut self.memory_log {
             log.write(&self.outbox.records);
@@ -270,7 +288,7 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         }
         self.stats.count_messages(&self.outbox.transmits);
         if let Some(relaying) = &mut self.relaying {
-            relaying.send(now, self.protocol.leader(), &mut self.outbox);
+            relaying.send(protocol_now, self.protocol.leader(), &mut self.outbox);
         }
         self.time_stages(now);
         self.redirect_waiting();
@@ -283,7 +301,7 @@ impl<P: Protocol, M: Machine> Node<P, M> {
             self.claim();
         }
         self.stats.rounds = self.protocol.rounds();
-        self.stats.leader_changes += u64::from(led_by != self.protocol.leader() && self.protocol.leader().is_some());
+        self.count_leader_change(led_by);
     }
 
     /// Tells the protocol that the connection to a node has opened (`up`) or closed. Take a turn next.
@@ -292,15 +310,20 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         if let Some(relaying) = &mut self.relaying {
             relaying.connection(peer, up);
         }
-        self.protocol.connection(now, peer, up, &mut self.outbox);
+        self.clock_lag_ns = self.blocking.as_ref().map_or(0, |blocking| blocking.clock_lag_ns(now));
+        self.protocol.connection(self.protocol_time(now), peer, up, &mut self.outbox);
     }
 
     /// The latest time for the next turn if nothing arrives.
     pub fn deadline(&self) -> Nanos {
-        let mut deadline = self.protocol.deadline().min(self.lingers_until().unwrap_or(Nanos::NEVER));
+        if let Some(deadline) = self.blocking.as_ref().and_then(|blocking| blocking.deadline(self.durable)) {
+            return deadline;
+        }
+        let mut deadline = self.protocol.deadline();
         if let Some(relaying) = &self.relaying {
             deadline = deadline.min(relaying.deadline());
         }
+        let deadline = deadline.later(self.clock_lag_ns).min(self.lingers_until().unwrap_or(Nanos::NEVER));
         if !self.has_steps() && !self.reads.waits_for_cpu() {
             return deadline;
         }
@@ -422,8 +445,27 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         LogPosition { slot: self.service.delivered, commands: self.stats.commands }
     }
 
+    /// Returns whether the replica still waits for a sync, and sets the protocol's clock.
+    #[inline(never)]
+    fn is_blocked(&mut self, now: Nanos) -> bool {
+        let Some(blocking) = &mut self.blocking else { return false };
+        self.clock_lag_ns = blocking.clock_lag_ns(now);
+        !blocking.try_resume(now, self.durable, &mut self.outbox)
+    }
+
+    /// Converts the driver's time, in which everything is measured, to the protocol's.
+    #[inline(always)]
+    fn protocol_time(&self, now: Nanos) -> Nanos {
+        Nanos(now.0 - self.clock_lag_ns)
+    }
+
+    #[inline(always)]
+    fn count_leader_change(&mut self, led_by: Option<NodeId>) {
+        self.stats.leader_changes += u64::from(led_by != self.protocol.leader() && self.protocol.leader().is_some());
+    }
+
     fn step(&mut self, now: Nanos, input: Input<'_>) {
-        if self.protocol.step(now, input, &mut self.outbox).is_err() {
+        if self.protocol.step(self.protocol_time(now), input, &mut self.outbox).is_err() {
             self.stats.malformed += 1;
         }
     }

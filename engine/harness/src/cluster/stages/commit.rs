@@ -16,6 +16,7 @@ use serde::{Deserialize, Serialize};
 use crate::cluster::node_report::NodeReport;
 use crate::sorting::SharedSort;
 use crate::spec::Point;
+use crate::spec::keys::BLOCKING;
 
 /// The parts of the mean commit, which add up to it.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -92,7 +93,13 @@ fn disk_delay_ns(point: &Point, group: u16, nodes: &[NodeReport], disks: &[Waits
     let mut prng = Prng::new(group.into());
     let independent_ns = mean_ns(&mut |_| prng.unit());
     let coinciding_ns = mean_ns(&mut |draw| (f64::from(draw) + 0.5) / f64::from(DRAWS));
-    let with_disks_ns = commit_ns.clamp(independent_ns.min(coinciding_ns), independent_ns.max(coinciding_ns));
+    let mut longest_ns = independent_ns.max(coinciding_ns);
+    if point.get(&BLOCKING) {
+        // A slot may also wait for the follower's sync before its own, and the acknowledgement for the leader's next.
+        let at_leader = |draw| disks[leader?].quantile_ns((f64::from(draw) + 0.5) / f64::from(DRAWS));
+        longest_ns += longest_ns + (0..DRAWS).filter_map(at_leader).sum::<u64>() as f64 / f64::from(DRAWS);
+    }
+    let with_disks_ns = commit_ns.clamp(independent_ns.min(coinciding_ns), longest_ns);
     with_disks_ns - of_quorum(stored.iter().map(|&(trip_ns, _)| trip_ns).collect())
 }
 

@@ -2,6 +2,7 @@
 #![expect(clippy::disallowed_types, reason = "only a protocol's family names it")]
 
 mod checked;
+mod elections;
 mod routing;
 
 use quorumbench_protocols::CommitNotice;
@@ -29,10 +30,11 @@ pub(super) static FAMILY: Family = Family {
 
 /// Further configs, which are listed under subjects of their own.
 pub(super) static FAULTS: Family = Family {
+    part: Some(elections::PART),
     subject: "failover, partitions",
     configs: configs! {
         "failover" "failover-long" "slow-follower" "split-brain" "minority" "client-timeout" "overload" "lost-majority"
-        "partial-partition" "lose-a-zone" "rolling-restart" "members" "repair"
+        "partial-partition" "lose-a-zone" "rolling-restart" "members" "repair" "disk-timeout"
     },
     ..Family::EMPTY
 };

@@ -19,6 +19,7 @@ const MAX_WAITING: usize = 1 << 17;
 const MIN_BURST: usize = 3;
 
 impl<P: Protocol, M: Machine> Node<P, M> {
+    /// Handles the frames that have arrived. `now` is the protocol's time.
     #[inline(never)]
     pub(super) fn step_inbox(&mut self, now: Nanos) {
         let mut inbox = std::mem::take(&mut self.inbox);
@@ -139,18 +140,19 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         if self.batching.is_some() {
             return self.admit_together(now);
         }
+        let protocol_now = self.protocol_time(now);
         while !self.service.waiting.is_empty() && self.protocol.room() > 0 {
             let Some(batch) = self.service.waiting.pop_front() else { return };
             self.timer.dequeued += 1;
             if let Some(admission) = &mut self.service.admission {
                 admission.on_submitted(now, &batch);
             }
-            if self.protocol.step_batch(now, batch, &mut self.outbox).is_err() {
+            if self.protocol.step_batch(protocol_now, batch, &mut self.outbox).is_err() {
                 self.stats.malformed += 1;
             }
             let waiting = self.service.waiting.len();
             if waiting >= MIN_BURST {
-                self.protocol.step_batches(now, &mut self.service.waiting, &mut self.outbox);
+                self.protocol.step_batches(protocol_now, &mut self.service.waiting, &mut self.outbox);
                 self.timer.dequeued += (waiting - self.service.waiting.len()) as u64;
             }
         }
