@@ -11,7 +11,7 @@ use quorumbench::check::witness::{Claim, Trace};
 use quorumbench::cluster::{self, EventKind, Fault, FaultKind, Outcome, Target};
 use quorumbench::run::{self, Experiment};
 use quorumbench::spec::{ProtocolName, Spec};
-use support::desk::{Desk, PROGRAM, fails};
+use support::desk::{Desk, PROGRAM};
 use support::{PATIENT, points_on_disk, uring_works};
 
 const GROUPS: u32 = 8;
@@ -269,8 +269,10 @@ fn results_say_how_leaders_were_spread() {
 }
 
 #[test]
-fn the_simulator_of_faults_says_that_it_takes_one_group() {
+fn the_simulator_of_faults_takes_a_config_with_groups() {
     let desk = Desk::new(CONFIG);
-    fails(&desk.run(&["sim", "x.toml", "--seeds", "1"]), 2, &["`cluster.groups` 8", "--set groups=1"]);
-    assert!(desk.run(&["sim", "x.toml", "--seeds", "1", "--set", "groups=1"]).code == Some(0));
+    for shape in [&[][..], &["--set", "replicas=6", "--set", "copies=3"]] {
+        let said = desk.run(&[&["sim", "x.toml", "--seeds", "2", "--length", "20"], shape].concat());
+        assert_eq!(said.code, Some(0), "{said:?}");
+    }
 }

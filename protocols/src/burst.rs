@@ -12,6 +12,7 @@ use zerocopy::IntoBytes;
 
 use crate::io::{DeliveryKind, Outbox};
 use crate::log::{Entry, SlotLog};
+use crate::mutant::{Mutant, Switch};
 use crate::wire::{Frame, Head, Lsn, Payload};
 
 /// The increase of each of a header's words from one slot to the next.
@@ -59,6 +60,17 @@ impl<'a, 'b> Burst<'a, Drain<'b, Frame>> {
             len += 1;
         }
         Some(Self { head: *first, queue: frames, steps, len })
+    }
+
+    /// Plants a bug.
+    #[inline(always)]
+    pub(crate) fn with_mutant(mut self, mutant: Switch) -> Self {
+        if mutant.is(Mutant::B1) {
+            let is_alike =
+                |head: &Head| (head.kind, head.from) == (self.head.kind, self.head.from) && head.body_len > 0;
+            self.len = self.queue.as_slice().iter().take_while(|frame| is_alike(&frame.head)).count();
+        }
+        self
     }
 }
 

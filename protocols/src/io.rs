@@ -21,7 +21,10 @@ use crate::wire::{Frame, Head, Lsn, Malformed, Nanos, NodeId, Payload, PeerSet, 
 /// when to call again ([`deadline`](Self::deadline)), how much more the node can take
 /// ([`room`](Self::room)) and where clients should go ([`leader`](Self::leader)).
 ///
-/// [`step_frame`](Self::step_frame) and the three methods after it do the same as `step` and `flush` with fewer clones.
+/// Six optional methods do the same faster. [`step_frame`](Self::step_frame), [`step_batch`](Self::step_batch),
+/// [`begin_flush`](Self::begin_flush) and [`end_flush`](Self::end_flush) save clones of payloads.
+/// [`step_frames`](Self::step_frames) and [`step_batches`](Self::step_batches) take a turn's consecutive slots together. The
+/// built-in protocols implement all six, and the simulator calls them as a benchmark does.
 ///
 /// # Contract
 ///
@@ -36,6 +39,8 @@ use crate::wire::{Frame, Head, Lsn, Malformed, Nanos, NodeId, Payload, PeerSet, 
 /// 6. A slot's record has the batch as its body, unless the protocol lists [`Feature::OwnRecords`].
 /// 7. Every [`Input::Read`] is answered, if only with [`ReadOutcome::Refused`].
 /// 8. A [`deadline`](Self::deadline) that has passed moves on after [`Input::Timeout`] and a flush.
+/// 9. [`step_frames`](Self::step_frames) and [`step_batches`](Self::step_batches) take only from the front of their queues, and
+///    leave frames that are not the protocol's.
 pub trait Protocol: Sized {
     /// Every node takes clients' batches at any time, because the protocol has no leader. Each node then delivers and
     /// answers the batches that were submitted to it.
@@ -112,6 +117,21 @@ pub trait Protocol: Sized {
         }
     }
 
+    /// Steps any number of frames from the front of a turn's input, with the same result as
+    /// [`step_frame`](Self::step_frame) for each. The driver steps the frames that are left.
+    ///
+    /// The driver may call it after it has stepped a frame with a body, if several more wait. It has not looked at these, so they
+    /// may be of any sender, kind or group. Look ahead with [`Drain::as_slice`], and stop before the first frame that is
+    /// malformed, of another group, or of a kind from [`Head::FIRST_FOREIGN_KIND`] on.
+    fn step_frames(&mut self, _now: Nanos, _frames: &mut Drain<'_, Frame>, _out: &mut Outbox) {}
+
+    /// Steps any number of batches from the front of the leader's queue, with the same result as
+    /// [`step_batch`](Self::step_batch) for each. The driver steps the batches that are left.
+    ///
+    /// The driver may call it after it has stepped a batch, if several more wait. Take no more than there is
+    /// [`room`](Self::room) for, which may be none.
+    fn step_batches(&mut self, _now: Nanos, _batches: &mut VecDeque<Payload>, _out: &mut Outbox) {}
+
     /// The time to step [`Input::Timeout`] if nothing else comes. It is read anew after each turn, so there is no timer
     /// to cancel. A new node's deadline has always passed. [`Nanos::NEVER`] for none.
     fn deadline(&self) -> Nanos;
@@ -163,16 +183,6 @@ pub trait Protocol: Sized {
         Vec::new()
     }
 
-    /// Steps any number of frames from the front, with the same result as [`step_frame`](Self::step_frame) for each. It leaves
-    /// frames that are malformed, or not the protocol's.
-    #[doc(hidden)]
-    fn step_frames(&mut self, _now: Nanos, _frames: &mut Drain<'_, Frame>, _out: &mut Outbox) {}
-
-    /// Steps any number of batches from the front, as far as there is room, with the same result as
-    /// [`step_batch`](Self::step_batch) for each.
-    #[doc(hidden)]
-    fn step_batches(&mut self, _now: Nanos, _batches: &mut VecDeque<Payload>, _out: &mut Outbox) {}
-
     /// Sets the time in which a built-in protocol counts for its [`notes`](Self::notes).
     #[doc(hidden)]
     fn count_during(&mut self, _window: Range<Nanos>) {}
@@ -190,7 +200,10 @@ pub trait Deliver {
     fn deliver(&mut self, slot: Slot, kind: DeliveryKind, body: &Payload);
 
     /// Takes consecutive slots from `first` on, with the same effect as [`deliver`](Self::deliver) for each.
-    #[doc(hidden)]
+    /// [`Entry::stamp`] is ignored. A snapshot is no entry, and needs `deliver`.
+    ///
+    /// A state machine that only counts commands takes a client's consecutive batches in one step, so pass slices that are as
+    /// long as the log has them.
     #[inline]
     fn deliver_all(&mut self, first: Slot, entries: &[Entry]) {
         for (slot, entry) in (first.0..).zip(entries) {
@@ -393,8 +406,8 @@ pub struct Outbox {
     /// The first record that [`Protocol::recover`] still needs, which holds a snapshot. The driver may cut the journal
     /// before it at any time.
     pub release: Option<Lsn>,
-    /// Set by a driver without a disk, which reads only the last record's number. A slot then raises that number instead of
-    /// adding a record.
+    /// Set by a driver without a disk, which reads only the last record's number. A slot may then raise that number instead of
+    /// adding a record, and a record may skip the numbers of the slots before it.
     pub merges_records: bool,
 }
 

@@ -318,6 +318,16 @@ mutants! {
         found as "relays keep order";
     RL3: "only a closed connection takes a relay out of the routes", seen in "our own",
         found as "silent relays are bypassed";
+    G1: "a sync of the shared log vouches for records that were written after it began", seen in "our own",
+        found as "nothing acknowledged is lost" | "leader completeness" | "committed slots never change"
+            | "election safety";
+    // Only a restart shows it: a group then has no snapshot to begin with, or has lost its term and its slots.
+    G2: "the shared log is truncated at one group's snapshot, although others need earlier records", seen in "our own",
+        found as "correct nodes are well-formed" | "leader completeness" | "election safety";
+    B1: "a follower's burst goes on across a lost, repeated or overtaken frame", seen in "our own",
+        found as "log matching" | "committed slots never change";
+    B2: "batches that are applied together count as one command each", seen in "our own",
+        found as "state machine safety";
 }
 
 /// The bug that is switched on in this node, if any.

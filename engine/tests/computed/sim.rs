@@ -16,6 +16,8 @@ use quorumbench::sim::{
     SimCluster, SimFault, protocols, report, shrink,
 };
 use quorumbench::spec::{ProtocolName, ReadsMode};
+use quorumbench_harness::sim::Coverage;
+use quorumbench_harness::sim::protocols::run_with_coverage;
 use quorumbench_protocols::paxos::Paxos;
 use quorumbench_protocols::quorum::Quorums;
 use quorumbench_protocols::raft::Raft;
@@ -71,6 +73,36 @@ fn raft_survives_and_every_fault_is_injected() {
     }
     assert!(leaders > 5 * count, "too calm: {leaders} terms were led");
     assert!(commands > 100 * count, "too wild: {commands} commands were answered");
+}
+
+#[test]
+#[ignore = "long"]
+fn a_hundred_seeds_reach_several_groups_and_thousands_of_bursts() {
+    for protocol in [ProtocolName::Raft, ProtocolName::MultiPaxos, ProtocolName::Zab] {
+        let mut coverage = Coverage::default();
+        for seed in 1..=100 {
+            let (outcome, reached) =
+                run_with_coverage(protocol, seed, &ScenarioOverrides::default(), None).expect("no baseline");
+            if let Some(failure) = &outcome.failure {
+                panic!("{protocol}: {}", report::failure(&outcome, failure, ""));
+            }
+            coverage += reached;
+        }
+        for (count, least) in [
+            (coverage.group_seeds, 15),
+            (coverage.split_logs, 200),
+            (coverage.split_truncated_logs, 20),
+            (coverage.burst_seeds, 15),
+            (coverage.client_bursts, 500),
+            (coverage.leader_bursts, 1000),
+            (coverage.follower_bursts, 2000),
+            (coverage.relayed_bursts, 100),
+            (coverage.merged_bursts, 500),
+            (coverage.applied_bursts, 200),
+        ] {
+            assert!(count >= least, "{protocol}: {count} is below {least} in {coverage:?}");
+        }
+    }
 }
 
 #[test]

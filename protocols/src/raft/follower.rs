@@ -98,6 +98,7 @@ impl Follower {
         else {
             return;
         };
+        let burst = burst.with_mutant(replica.mutant);
         let [.., commit, trim] = burst.head.words;
         replica.timer.rearm_times(now, burst.len);
         self.heard_at = now;

@@ -246,8 +246,9 @@ impl<P: CheckedProtocol> World<P> {
 
     fn tell(&mut self, id: NodeId, peer: NodeId, up: bool) {
         let Some(replica) = self.replicas.get_mut(id.0 as usize).filter(|_| id != peer) else { return };
-        if let Some(node) = &mut replica.node {
-            node.connection(replica.clock.local(self.now), peer, up);
+        let now = replica.clock.local(self.now);
+        if let Some(running) = replica.running() {
+            running.connection(now, peer, up);
             self.plan_wake(id);
         }
     }
@@ -380,8 +381,8 @@ impl<P: CheckedProtocol> World<P> {
     /// Asks a node to hand over leadership. A node that does not lead must tolerate the request.
     fn transfer(&mut self) -> Result<(), Violation> {
         let (id, target) = (self.victim(), self.anyone());
-        let Some(node) = &mut self.replicas[id.0 as usize].node else { return Ok(()) };
-        node.transfer(target);
+        let Some(running) = self.replicas[id.0 as usize].running() else { return Ok(()) };
+        running.transfer(target);
         self.stats.injected[SimFault::Transfer] += 1;
         self.turn(id, What::Fault(SimFault::Transfer, target))
     }
@@ -393,8 +394,8 @@ impl<P: CheckedProtocol> World<P> {
         let (id, heir, timeout) = (NodeId(leader as u32), self.anyone(), self.scenario.cluster.election_timeout_ns);
         let hands_over = self.prng.below(2) == 0;
         let replica = &mut self.replicas[leader];
-        if let Some(node) = replica.node.as_mut().filter(|_| hands_over) {
-            node.transfer(heir);
+        if hands_over && let Some(running) = replica.running() {
+            running.transfer(heir);
         } else {
             replica.held_until = replica.held_until.max(self.now + timeout + self.prng.below(2 * timeout));
         }

@@ -4,12 +4,14 @@ use std::fs::{self, File};
 use std::io::{self, BufWriter, IsTerminal, Write};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use clap::Args;
 use quorumbench_node::virtual_time::fault::SimFault;
 use quorumbench_protocols::Settings;
 
+use super::coverage::Coverage;
 use super::report::{self, Totals};
 use super::runner::{self, Print, SeedOutcome};
 use super::swarm::{ScenarioOverrides, SimCluster};
@@ -166,7 +168,12 @@ impl SimArgs {
         let mut progress = Progress { begun, shown: begun, on: io::stderr().is_terminal() && !self.trace };
         let until = self.seconds.and_then(|seconds| begun.checked_add(Duration::from_secs(seconds)));
         let go_on = || until.is_none_or(|until| Instant::now() < until);
-        let run = |seed| run(seed, &clusters, &self.overrides(seed, &clusters), self.trace);
+        let coverage = Mutex::new(Coverage::default());
+        let run = |seed| {
+            let (outcome, reached) = run(seed, &clusters, &self.overrides(seed, &clusters), self.trace);
+            *coverage.lock().expect("no thread panics while it holds the lock") += reached;
+            outcome
+        };
         runner::run_many_while(first, count, jobs, &go_on, run, &mut |outcome| {
             totals.add(&outcome);
             progress.show(&totals, count);
@@ -186,7 +193,8 @@ impl SimArgs {
             return self.unwritable(&error);
         }
         let width = line_width(io::stdout().is_terminal());
-        for line in totals.text().lines() {
+        let coverage = coverage.into_inner().expect("no thread has panicked while it held the lock");
+        for line in totals.text().lines().chain(report::coverage(&coverage).lines()) {
             say(&format!("{}\n", wrap(line, width, &" ".repeat(16))));
         }
         say_held(
@@ -195,7 +203,7 @@ impl SimArgs {
         if let Some(seconds) = self.seconds.filter(|_| totals.seeds < count) {
             say(&format!("stopped         by --seconds {seconds}: {} of {count} seeds were run\n", totals.seeds));
         }
-        let rate = totals.stats.events as f64 / elapsed;
+        let rate = (totals.stats.events + coverage.variant_events) as f64 / elapsed;
         eprintln!("no violation in {elapsed:.1} s: {} events/s on {jobs} threads", thousands(rate));
         ExitCode::SUCCESS
     }
@@ -268,10 +276,6 @@ impl SimArgs {
         if points.iter().any(Point::has_transactions) {
             return Err(format!("the simulator runs no transactions; `{} run --check` checks them", program::name()));
         }
-        if let Some(groups) = points.iter().map(|point| point.cluster.groups).find(|&groups| groups > 1) {
-            let why = "groups are independent of each other, so the simulator checks only one";
-            return Err(format!("`cluster.groups` {groups}: {why}; add `--set groups=1`"));
-        }
         let mut clusters: Vec<_> = points.iter().map(|point| Checked::of(point, Some(SimCluster::of(point)))).collect();
         clusters.dedup();
         if let Some(protocol) = self.protocol {
@@ -332,7 +336,8 @@ impl SimArgs {
             return;
         }
         let overrides = self.overrides(seed, clusters);
-        let (fewer, outcome) = shrink::shrink(&overrides, outcome, &|overrides| run(seed, clusters, overrides, false));
+        let (fewer, outcome) =
+            shrink::shrink(&overrides, outcome, &|overrides| run(seed, clusters, overrides, false).0);
         let needed = outcome.scenario.fault_names();
         let needed = if needed.is_empty() { "no fault at all".into() } else { needed.join(" ") };
         say(&format!("\nshrunk    it takes {needed}; it fails after {} events\n", outcome.stats.events));
@@ -355,7 +360,7 @@ impl SimArgs {
     }
 }
 
-fn run(seed: u64, clusters: &[Checked], overrides: &ScenarioOverrides, trace: bool) -> SeedOutcome {
+fn run(seed: u64, clusters: &[Checked], overrides: &ScenarioOverrides, trace: bool) -> (SeedOutcome, Coverage) {
     let print = trace.then(|| Box::new(|line: &str| say(&format!("{line}\n"))) as Print);
     let Checked { protocol, settings, .. } = pick(seed, clusters);
     protocols::run_with(*protocol, settings, seed, overrides, print).expect("baselines are refused before")

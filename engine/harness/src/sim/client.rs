@@ -19,6 +19,7 @@ use quorumbench_node::measure::Window;
 use quorumbench_protocols::{Frame, Nanos, NodeId, Payload, Prng, Recipients, Transmit};
 
 use super::checks::{Checks, Read, Violation};
+use super::variant::Variant;
 use crate::spec::{KeyPattern, Keys, OnConflict, Payloads, ReadsMode, Shares};
 
 // Former names.
@@ -103,10 +104,11 @@ pub(super) struct Client {
     prng: Prng,
     /// True once the client has found the cluster.
     loads: bool,
-    /// Range of the operations of each batch that was sent, by sequence.
-    batches: Vec<Range<usize>>,
-    /// Batches below this sequence were given up, unless they were answered.
-    given_up_below: u64,
+    variant: Variant,
+    /// The sessions, by group.
+    sessions: Vec<Session>,
+    /// Number of bursts that the measured client has written in one piece.
+    pub(super) bursts: u64,
     pub(super) operations: Vec<SimOperation>,
     /// Frames to send, with their recipients.
     pub(super) outbox: Vec<(NodeId, Frame)>,
@@ -117,7 +119,7 @@ pub(super) struct Client {
     next_at: Nanos,
     /// Time of the next planned turn; [`Nanos::NEVER`] if none is planned.
     wake_at: Nanos,
-    /// Number of new batches that it may still start.
+    /// Number of new batches or bursts that it may still start.
     budget: u64,
     /// True if frames sometimes go to another replica than the one that the client has chosen.
     strays: bool,
@@ -129,6 +131,21 @@ pub(super) struct Client {
     pub(super) given_up: u64,
 }
 
+/// The batches that a client has sent to one group.
+#[derive(Clone, Debug, Default)]
+struct Session {
+    /// Range of the operations of each batch, by sequence.
+    batches: Vec<Range<usize>>,
+    /// Batches below this sequence were given up, unless they were answered.
+    given_up_below: u64,
+}
+
+impl Session {
+    fn is_answered(&self, sequence: u64, operations: &[SimOperation]) -> bool {
+        operations[self.batches[sequence as usize].clone()].iter().all(|operation| operation.returned.is_some())
+    }
+}
+
 const STRAYS_ONE_IN: u64 = 4;
 /// Share of the writes that remove their key.
 const DELETES: f64 = 0.125;
@@ -136,11 +153,18 @@ const DELETES: f64 = 0.125;
 const NEVER: Window = Window { from: Nanos(u64::MAX / 2), until: Nanos(u64::MAX / 2 + 1) };
 
 impl Client {
-    pub(super) fn new(id: NodeId, replicas: usize, anywhere: bool, options: SimClientOptions, mut prng: Prng) -> Self {
+    pub(super) fn new(
+        id: NodeId,
+        replicas: usize,
+        anywhere: bool,
+        options: SimClientOptions,
+        variant: Variant,
+        mut prng: Prng,
+    ) -> Self {
         let client_options = client::ClientOptions {
             id,
             replicas,
-            groups: 1,
+            groups: variant.groups,
             batch_commands: options.commands as usize,
             batch_bytes: u32::MAX as usize,
             linger: Duration::ZERO,
@@ -151,15 +175,18 @@ impl Client {
         };
         let keys = Keys::Uniform { count: options.keys };
         let mix = Mix::Kv { payload: options.payload.max(size_of::<u64>()), reads: options.reads as f64 / 100.0, keys };
-        let commands = CommandStream::new(mix, prng.next_u64()).with_deletes(DELETES);
+        // Only batches of one size are applied together.
+        let deletes = if variant.only_counts { 0.0 } else { DELETES };
+        let commands = CommandStream::new(mix, prng.next_u64()).with_deletes(deletes);
         Self {
             id,
             measured: client::Client::new(client_options, commands),
             replicas: replicas as u64,
             prng,
             loads: false,
-            batches: Vec::new(),
-            given_up_below: 0,
+            variant,
+            sessions: vec![Session::default(); variant.groups.into()],
+            bursts: 0,
             operations: Vec::new(),
             outbox: Vec::new(),
             duplicates: 0,
@@ -190,11 +217,12 @@ impl Client {
             on_conflict: OnConflict::Fail,
             has_keys: true,
             preloaded_keys: 0,
-            groups: 1,
+            groups: self.variant.groups,
             reads_apart: self.options.mode != ReadsMode::Log,
             batch_bytes: u32::MAX as usize,
         };
-        let keys = KeyChooser::new(KeyPattern::Plain(Keys::Uniform { count: self.options.keys }), 0, 1, 1);
+        let keys =
+            KeyChooser::new(KeyPattern::Plain(Keys::Uniform { count: self.options.keys }), 0, 1, self.variant.groups);
         self.measured.plan_with(Planner::new(mix, keys, seed), self.options.commands as usize);
         self
     }
@@ -209,10 +237,11 @@ impl Client {
         Self { measured: self.measured.entering_at(replica), ..self }
     }
 
-    /// Ends the client's faults: it is present for good, starts at most two more batches, gives up nothing, and its frames go
+    /// Ends the client's faults: it is present for good, sends at most twice more to each group, gives up nothing, and its frames go
     /// where it sends them.
     pub(super) fn stop_faults(&mut self) {
-        (self.away_until, self.budget, self.strays, self.gives_up) = (Nanos::ZERO, 2, false, 0);
+        (self.away_until, self.budget, self.strays, self.gives_up) =
+            (Nanos::ZERO, 2 * u64::from(self.variant.groups), false, 0);
     }
 
     /// Returns whether the client awaits no answer and will send nothing new.
@@ -226,7 +255,7 @@ impl Client {
     }
 
     /// Takes a planned turn. Returns false if an earlier one has replaced it.
-    pub(super) fn on_wake(&mut self, now: Nanos, checks: &mut Checks) -> bool {
+    pub(super) fn on_wake(&mut self, now: Nanos, checks: &mut [Checks]) -> bool {
         if now < self.wake_at {
             return false;
         }
@@ -241,7 +270,7 @@ impl Client {
     }
 
     /// Handles a frame from a replica.
-    pub(super) fn on_frame(&mut self, now: Nanos, frame: Frame, checks: &mut Checks) -> Result<(), Violation> {
+    pub(super) fn on_frame(&mut self, now: Nanos, frame: Frame, checks: &mut [Checks]) -> Result<(), Violation> {
         if now >= self.away_until {
             self.on_answer(now, &frame, checks)?;
             self.measured.inbox.push(frame);
@@ -274,19 +303,37 @@ impl Client {
         }
         if self.loads && self.budget > 0 && self.in_flight() < self.options.in_flight {
             self.budget -= 1;
+            if self.variant.has_bursts {
+                return self.send_burst(now);
+            }
             let commands = 1 + self.prng.below(self.options.commands) as usize;
             self.measured.send_next(now, commands);
         }
     }
 
+    /// Sends several full batches, in the way of a closed loop that has got many responses at once.
+    fn send_burst(&mut self, now: Nanos) {
+        let commands = self.options.commands as usize;
+        let room = self.options.in_flight - self.in_flight();
+        let goal = self.in_flight() + 1 + self.prng.below(room as u64) as usize;
+        while self.in_flight() < goal && self.measured.send_next(now, commands) {
+            let singly = self.in_flight();
+            self.measured.send_burst(now, goal.saturating_sub(singly) * commands);
+            self.bursts += u64::from(self.in_flight() > singly + 1);
+        }
+    }
+
     fn give_up(&mut self, now: Nanos) {
-        let sent = self.batches.len() as u64;
-        self.given_up += (self.given_up_below..sent).filter(|&sequence| !self.is_answered(sequence)).count() as u64;
-        self.given_up_below = sent;
+        for session in &mut self.sessions {
+            let sent = session.batches.len() as u64;
+            let is_open = |&sequence: &u64| !session.is_answered(sequence, &self.operations);
+            self.given_up += (session.given_up_below..sent).filter(is_open).count() as u64;
+            session.given_up_below = sent;
+        }
         self.measured.give_up(now);
     }
 
-    fn turn(&mut self, now: Nanos, checks: &mut Checks) {
+    fn turn(&mut self, now: Nanos, checks: &mut [Checks]) {
         self.measured.turn(now);
         let mut transmits = std::mem::take(self.measured.transmits());
         transmits.drain(..).for_each(|transmit| self.on_transmit(now, transmit, checks));
@@ -294,11 +341,11 @@ impl Client {
     }
 
     /// Handles a frame that the client sends. A batch that was not seen before is an invocation.
-    fn on_transmit(&mut self, now: Nanos, Transmit { to, head, body }: Transmit, checks: &mut Checks) {
+    fn on_transmit(&mut self, now: Nanos, Transmit { to, head, body }: Transmit, checks: &mut [Checks]) {
         let Recipients::One(to) = to else { unreachable!("a client asks one replica at a time") };
         let frame = Frame { head, body };
         let batch = BatchHead::read(&frame.body).expect("clients send batches");
-        if batch.sequence == self.batches.len() as u64 {
+        if batch.sequence == self.sessions[usize::from(head.group)].batches.len() as u64 {
             self.on_invoke(now, &batch, &frame, checks);
             if self.prng.below(100) < self.options.duplicates {
                 self.duplicates += 1;
@@ -315,38 +362,37 @@ impl Client {
         NodeId(self.prng.below(self.replicas) as u32)
     }
 
-    fn on_invoke(&mut self, now: Nanos, batch: &BatchHead, frame: &Frame, checks: &mut Checks) {
+    fn on_invoke(&mut self, now: Nanos, batch: &BatchHead, frame: &Frame, checks: &mut [Checks]) {
         let mode = match Request::read(&frame.head) {
             Some(Request::Read { mode, .. }) => Some(mode),
             _ => None,
         };
-        checks.on_invoke(self.id.0, batch.sequence, mode.map(|mode| Read { mode, body: frame.body.clone() }));
+        let group = usize::from(frame.head.group);
+        checks[group].on_invoke(self.id.0, batch.sequence, mode.map(|mode| Read { mode, body: frame.body.clone() }));
         let first = self.operations.len();
         let stale = self.options.mode == ReadsMode::Stale && mode.is_some();
         let mut commands = Commands::new(batch, &frame.body);
         while let Some((key, command)) = commands.next_command().map(parse) {
             self.operations.push(SimOperation { client: self.id.0, command, key, invoked: now, returned: None, stale });
         }
-        self.batches.push(first..self.operations.len());
-    }
-
-    fn is_answered(&self, sequence: u64) -> bool {
-        self.operations[self.batches[sequence as usize].clone()].iter().all(|operation| operation.returned.is_some())
+        self.sessions[group].batches.push(first..self.operations.len());
     }
 
     /// Checks an answer, and records the results of the batches that it answers.
-    fn on_answer(&mut self, now: Nanos, frame: &Frame, checks: &mut Checks) -> Result<(), Violation> {
+    fn on_answer(&mut self, now: Nanos, frame: &Frame, checks: &mut [Checks]) -> Result<(), Violation> {
+        let group = usize::from(frame.head.group);
+        let checks = &mut checks[group];
         match Request::read(&frame.head) {
             Some(Request::Applied { first, batches, .. }) => (first..first + batches).try_for_each(|sequence| {
                 let results = frame.body.pieces().concat();
                 checks.on_reply(self.id.0, sequence, &results, now)?;
-                self.on_return(now, sequence, &frame.body);
+                self.on_return(now, group, sequence, &frame.body);
                 Ok(())
             }),
             Some(Request::Served { sequence, slot }) => {
                 let results = frame.body.pieces().concat();
                 checks.on_served(self.id.0, sequence, &results, slot, now)?;
-                self.on_return(now, sequence, &frame.body);
+                self.on_return(now, group, sequence, &frame.body);
                 Ok(())
             }
             _ => Ok(()),
@@ -354,12 +400,13 @@ impl Client {
     }
 
     /// Records the results of a batch, unless it was answered before or given up.
-    fn on_return(&mut self, now: Nanos, sequence: u64, results: &Payload) {
-        if sequence < self.given_up_below || self.is_answered(sequence) {
+    fn on_return(&mut self, now: Nanos, group: usize, sequence: u64, results: &Payload) {
+        let session = &self.sessions[group];
+        if sequence < session.given_up_below || session.is_answered(sequence, &self.operations) {
             return;
         }
         let mut outcomes = outcomes(results);
-        for operation in &mut self.operations[self.batches[sequence as usize].clone()] {
+        for operation in &mut self.operations[session.batches[sequence as usize].clone()] {
             operation.returned = Some(now);
             // The checkers have already compared every byte.
             let outcome = outcomes.next().unwrap_or_default();

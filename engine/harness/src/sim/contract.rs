@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorumbench_node::load::bundle;
 use quorumbench_protocols::{
-    Config, Delivery, DeliveryKind, Feature, Head, Input, Lsn, NodeId, Outbox, Payload, PeerSet, Record, SettingError,
-    Slot, Transmit,
+    Config, Delivery, DeliveryKind, Feature, Frame, Head, Input, Lsn, NodeId, Outbox, Payload, PeerSet, Record,
+    SettingError, Slot, Transmit,
 };
 
 use super::checks::{Violation, property, same};
@@ -36,14 +36,13 @@ pub(super) struct Contract {
 pub(super) struct Lengths {
     transmits: usize,
     records: usize,
-    pub(super) deliveries: usize,
     reads: usize,
 }
 
 impl Lengths {
     pub(super) fn of(out: &Outbox) -> Self {
-        let Outbox { transmits, records, deliveries, reads, .. } = out;
-        Self { transmits: transmits.len(), records: records.len(), deliveries: deliveries.len(), reads: reads.len() }
+        let Outbox { transmits, records, reads, .. } = out;
+        Self { transmits: transmits.len(), records: records.len(), reads: reads.len() }
     }
 }
 
@@ -80,17 +79,42 @@ impl Contract {
 
     /// Checks the output since `before`. After a breach it is removed, so that the driver does not fail on it first.
     pub(super) fn on_output(&mut self, leader: Option<NodeId>, before: Lengths, out: &mut Outbox) {
-        if let Err((rule, what)) = self.check(before, out) {
-            self.fail(&format!("{what} (rule {rule} of the contract)"));
+        if let Err(breach) = self.check(before, out) {
+            self.on_breach(breach);
         }
         if self.breach.is_some() {
             out.transmits.truncate(before.transmits);
             out.records.truncate(before.records);
-            out.deliveries.truncate(before.deliveries);
             out.reads.truncate(before.reads);
         }
         if leader != Some(self.id) {
             self.submitted.clear();
+        }
+    }
+
+    /// Checks a slot on its way to the state machine. Returns `false` after any breach.
+    pub(super) fn admits(&mut self, delivery: &Delivery) -> bool {
+        if let Err(breach) = self.on_delivery(delivery) {
+            self.on_breach(breach);
+        }
+        self.breach.is_none()
+    }
+
+    /// Checks the frames that `step_frames` has `taken`, and that it has left the rest of its queue as it was.
+    pub(super) fn on_frames(&mut self, taken: &[Frame], has_left_rest: bool) {
+        let is_foreign = |frame: &Frame| frame.head.kind >= Head::FIRST_FOREIGN_KIND;
+        if taken.iter().any(is_foreign) {
+            self.on_breach((9, "takes a frame in `step_frames` that is not the protocol's".into()));
+        } else if !has_left_rest {
+            self.on_breach((9, "takes other frames in `step_frames` than the first ones".into()));
+        }
+    }
+
+    /// Records the batches that `step_batches` has `taken`, and checks that it has left the rest of its queue as it was.
+    pub(super) fn on_batches(&mut self, taken: &[Payload], has_left_rest: bool) {
+        taken.iter().for_each(|batch| self.on_input(Input::Submit(batch)));
+        if !has_left_rest {
+            self.on_breach((9, "takes other batches in `step_batches` than the first ones".into()));
         }
     }
 
@@ -131,14 +155,22 @@ impl Contract {
         ))
     }
 
+    fn on_breach(&mut self, (rule, what): Breach) {
+        self.fail(&format!("{what} (rule {rule} of the contract)"));
+    }
+
     fn fail(&mut self, what: &str) {
         self.breach.get_or_insert_with(|| Violation::new(property::CONTRACT, format!("{} {what}", self.id)));
     }
 
     fn check(&mut self, before: Lengths, out: &Outbox) -> Result<(), Breach> {
         out.transmits[before.transmits..].iter().try_for_each(|transmit| self.on_transmit(transmit))?;
-        out.records[before.records..].iter().try_for_each(|record| self.on_record(record))?;
-        out.deliveries[before.deliveries..].iter().try_for_each(|delivery| self.on_delivery(delivery))?;
+        out.records[before.records..].iter().try_for_each(|record| self.on_record(record, out.merges_records))?;
+        if let Some(last) = out.records.last()
+            && out.merges_records
+        {
+            self.last_record = last.lsn;
+        }
         match out.reads[before.reads..].iter().find(|answer| !self.unanswered_reads.remove(&answer.id)) {
             Some(answer) => Err((7, format!("responds to read {}, which is not open", answer.id))),
             None => Ok(()),
@@ -164,11 +196,11 @@ impl Contract {
         Err((4, what))
     }
 
-    fn on_record(&mut self, Record { lsn, head, body }: &Record) -> Result<(), Breach> {
+    fn on_record(&mut self, Record { lsn, head, body }: &Record, may_be_merged: bool) -> Result<(), Breach> {
         let expected = self.last_record + 1;
         self.last_record = *lsn;
         self.has_recorded_batch |= bundle::batches(body).next().is_some();
-        let what = if *lsn != expected {
+        let what = if *lsn < expected || *lsn > expected && !may_be_merged {
             format!("gives a record the number {lsn} instead of {expected}")
         } else if head.body_len as usize != body.len() {
             format!("records {} bytes with a `body_len` of {}", body.len(), head.body_len)

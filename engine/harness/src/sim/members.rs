@@ -69,15 +69,14 @@ impl MembershipHistory {
 impl<P: CheckedProtocol> World<P> {
     /// Records the membership that `id` uses after a turn.
     pub(super) fn note_membership(&mut self, id: NodeId) {
-        let Some(node) = &self.replicas[id.0 as usize].node else { return };
-        let protocol = &node.protocol().protocol;
+        let Some(protocol) = self.replicas[id.0 as usize].protocol(0) else { return };
         if let Some(members) = protocol.members()
-            && self.checks.stamp(members.slot).is_none()
+            && self.checks[0].stamp(members.slot).is_none()
             && let Some(stamp) = protocol.stamp(members.slot).filter(|_| members.slot > Slot::ZERO)
         {
             self.membership_history.note(members, stamp);
         }
-        self.membership_history.settle(|slot| self.checks.stamp(slot));
+        self.membership_history.settle(|slot| self.checks[0].stamp(slot));
     }
 
     /// Returns the nodes whose disks are readable.
@@ -106,13 +105,13 @@ impl<P: CheckedProtocol> World<P> {
         if !has_majority(voters, self.sound()) || (shrinks && self.prng.below(4) > 0) {
             return None;
         }
-        self.replicas[id.0 as usize].node.as_mut()?.reconfigure(change);
+        self.replicas[id.0 as usize].nodes_mut().first_mut()?.reconfigure(change);
         Some(target)
     }
 
     /// Counts the requested change, if the node did not refuse it in its turn.
     pub(super) fn count_change(&mut self, id: NodeId, fault: SimFault) {
-        let node = self.replicas[id.0 as usize].node.as_ref();
+        let node = self.replicas[id.0 as usize].nodes().first();
         self.stats.injected[fault] += u64::from(node.is_some_and(|node| node.refused().is_none()));
     }
 
@@ -122,7 +121,7 @@ impl<P: CheckedProtocol> World<P> {
         let strength = |fault: SimFault| u64::from(self.scenario.strengths[fault]);
         let in_four = SimFault::MEMBERSHIP.into_iter().map(strength).max().filter(|&in_four| in_four > 0)?;
         let replica = &self.replicas[id.0 as usize];
-        let hears_votes = replica.node.as_ref().is_some_and(|node| !node.inbox.is_empty());
+        let hears_votes = replica.nodes().first().is_some_and(|node| !node.inbox.is_empty());
         let campaigns = |view: NodeView| view.voted_for == Some(id) && !view.leads;
         if !self.faults_enabled
             || !hears_votes

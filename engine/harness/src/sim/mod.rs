@@ -12,6 +12,9 @@
 //! In some seeds members are added and removed, and spare nodes join. The healed nodes then include a majority of every
 //! membership that may still count, and in a joint configuration a majority of each half.
 //!
+//! Some seeds then run a further world, with several consensus groups, with bursts of batches, or with both. [`Coverage`]
+//! counts how often these reach the code that they are for.
+//!
 //! Any protocol is judged by what it delivers. One that implements [`CheckedProtocol`], which is a few getters for the
 //! checkers, is held to the properties of its paper too. A simulated node has a
 //! virtual clock (which drifts and leaps), a virtual disk (whose syncs are slow, out of order, or fail, and which a crash
@@ -40,6 +43,7 @@ mod checked_protocol;
 mod client;
 mod clock;
 mod contract;
+mod coverage;
 mod crash_on_commit;
 mod machine;
 mod members;
@@ -52,6 +56,7 @@ mod swarm;
 mod tap;
 mod trace;
 mod trial;
+mod variant;
 mod world;
 
 pub(crate) use checked_protocol::Carried;
@@ -65,6 +70,7 @@ pub use checks::Violation;
 #[doc(hidden)]
 pub use client::{ClientOptions, Operation};
 pub use client::{Command, SimClientOptions, SimOperation};
+pub use coverage::Coverage;
 pub(crate) use opaque::Opaque;
 pub(crate) use protocols::Simulator;
 pub(crate) use referee::Referee;

@@ -1,8 +1,12 @@
 //! A wrapper that lets the simulator check a protocol which shows nothing but its output.
 
+use std::collections::VecDeque;
+use std::vec::Drain;
+
+use quorumbench_protocols::log::Entry;
 use quorumbench_protocols::{
-    Config, DeliveryKind, Feature, Head, Input, LogSize, Malformed, Nanos, NodeId, Outbox, Payload, Protocol, Record,
-    SettingError, Settings, Slot,
+    Config, Deliver, DeliveryKind, Feature, Frame, Head, Input, LogSize, Malformed, Nanos, NodeId, Outbox, Payload,
+    Protocol, Record, SettingError, Settings, Slot,
 };
 
 use super::checked_protocol::{Abilities, CheckedProtocol, NodeView, Paper};
@@ -62,6 +66,37 @@ impl<P: Protocol> Protocol for Opaque<P> {
         self.protocol.connection(now, peer, up, out);
     }
 
+    fn step_frame(&mut self, now: Nanos, head: &Head, body: Payload, out: &mut Outbox) -> Result<(), Malformed> {
+        let stepped = self.protocol.step_frame(now, head, body, out);
+        self.observe(out);
+        stepped
+    }
+
+    fn step_batch(&mut self, now: Nanos, batch: Payload, out: &mut Outbox) -> Result<(), Malformed> {
+        let stepped = self.protocol.step_batch(now, batch, out);
+        self.observe(out);
+        stepped
+    }
+
+    fn step_frames(&mut self, now: Nanos, frames: &mut Drain<'_, Frame>, out: &mut Outbox) {
+        self.protocol.step_frames(now, frames, out);
+        self.observe(out);
+    }
+
+    fn step_batches(&mut self, now: Nanos, batches: &mut VecDeque<Payload>, out: &mut Outbox) {
+        self.protocol.step_batches(now, batches, out);
+        self.observe(out);
+    }
+
+    fn begin_flush(&mut self, now: Nanos, out: &mut Outbox) {
+        self.protocol.begin_flush(now, out);
+        self.observe(out);
+    }
+
+    fn end_flush(&mut self, out: &mut Outbox, machine: &mut impl Deliver) {
+        self.protocol.end_flush(out, &mut LastSlot { machine, delivered: &mut self.delivered });
+    }
+
     fn deadline(&self) -> Nanos {
         self.protocol.deadline()
     }
@@ -84,6 +119,26 @@ impl<P: Protocol> Protocol for Opaque<P> {
 
     fn kept(&self) -> LogSize {
         self.protocol.kept()
+    }
+}
+
+/// Records the last slot that a state machine gets.
+struct LastSlot<'a, M> {
+    machine: &'a mut M,
+    delivered: &'a mut Slot,
+}
+
+impl<M: Deliver> Deliver for LastSlot<'_, M> {
+    fn deliver(&mut self, slot: Slot, kind: DeliveryKind, body: &Payload) {
+        *self.delivered = slot;
+        self.machine.deliver(slot, kind, body);
+    }
+
+    fn deliver_all(&mut self, first: Slot, entries: &[Entry]) {
+        if let Some(after_first) = entries.len().checked_sub(1) {
+            *self.delivered = first + after_first as u64;
+        }
+        self.machine.deliver_all(first, entries);
     }
 }
 

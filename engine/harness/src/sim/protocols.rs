@@ -3,6 +3,7 @@
 use quorumbench_protocols::Settings;
 
 use super::checked_protocol::{Abilities, CheckedProtocol};
+use super::coverage::Coverage;
 use super::runner::{self, Print, SeedOutcome};
 use super::swarm::ScenarioOverrides;
 use crate::spec::{ProtocolName, Spec};
@@ -14,7 +15,7 @@ pub(crate) struct Simulator {
     run: RunSeed,
 }
 
-type RunSeed = fn(u64, &ScenarioOverrides, Option<&Settings>, Option<Print>) -> SeedOutcome;
+type RunSeed = fn(u64, &ScenarioOverrides, Option<&Settings>, Option<Print>) -> (SeedOutcome, Coverage);
 
 impl Simulator {
     pub(crate) const fn of<P: CheckedProtocol>() -> Self {
@@ -36,6 +37,16 @@ pub fn run(
     overrides: &ScenarioOverrides,
     print: Option<Print>,
 ) -> Option<SeedOutcome> {
+    run_with_coverage(protocol, seed, overrides, print).map(|(outcome, _)| outcome)
+}
+
+/// Runs one seed as [`run`] does, and also returns what it has reached.
+pub fn run_with_coverage(
+    protocol: ProtocolName,
+    seed: u64,
+    overrides: &ScenarioOverrides,
+    print: Option<Print>,
+) -> Option<(SeedOutcome, Coverage)> {
     let settings = if protocol.is_guest() {
         Spec::of_protocol(protocol, &[]).ok()?.points().swap_remove(0).settings
     } else {
@@ -44,14 +55,14 @@ pub fn run(
     run_with(protocol, &settings, seed, overrides, print)
 }
 
-/// Runs one seed as [`run`] does, with these values of the protocol's own keys.
+/// Runs one seed as [`run_with_coverage`] does, with these values of the protocol's own keys.
 pub(super) fn run_with(
     protocol: ProtocolName,
     settings: &Settings,
     seed: u64,
     overrides: &ScenarioOverrides,
     print: Option<Print>,
-) -> Option<SeedOutcome> {
+) -> Option<(SeedOutcome, Coverage)> {
     let simulator = protocol.card().simulator()?;
     Some((simulator.run)(seed, overrides, protocol.is_guest().then_some(settings), print))
 }

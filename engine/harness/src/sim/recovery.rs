@@ -12,6 +12,7 @@ use super::checks::{Violation, property};
 use super::client::SimClientOptions;
 use super::replica::Replica;
 use super::swarm::{Scenario, ScenarioOverrides, SimCluster};
+use super::variant::Variant;
 use super::world::World;
 use crate::spec::ReadsMode;
 
@@ -25,7 +26,7 @@ impl<P: CheckedProtocol> World<P> {
         {
             return None;
         }
-        let mut world = Self::of(scenario::<P>(&self.scenario), self.replicas[0].guest.as_ref(), None);
+        let mut world = Self::of(scenario::<P>(&self.scenario), Variant::PLAIN, self.replicas[0].guest.as_ref(), None);
         let all = PeerSet::first(world.replicas.len());
         let suffice = |nodes| match &self.referee {
             Some(referee) => referee.liars().is_empty() && referee.suffice(nodes),
@@ -70,16 +71,16 @@ impl<P: CheckedProtocol> World<P> {
 
     /// Waits until the cluster commits new slots, and every replica has those that were committed a moment ago.
     fn await_recovery(&mut self, fault: &str) -> Result<(), Violation> {
-        let leaders = self.checks.leaders();
+        let leaders = self.checks[0].leaders();
         for _ in 0..MAX_TIMEOUTS / SETTLING_TIMEOUTS {
-            let chosen = self.checks.chosen();
+            let chosen = self.checks[0].chosen();
             self.wait(SETTLING_TIMEOUTS)?;
-            let elections = self.checks.leaders() - leaders;
+            let elections = self.checks[0].leaders() - leaders;
             if elections > MAX_ELECTIONS && !P::LEADERLESS {
                 let detail = format!("over narrow links, {elections} leaders were elected after {fault}");
                 return Err(Violation::new(property::RECOVERY, detail));
             }
-            if (0..self.replicas.len()).all(|at| self.checks.delivered(at) > chosen) {
+            if (0..self.replicas.len()).all(|at| self.checks[0].delivered(at) > chosen) {
                 return Ok(());
             }
         }

@@ -1,12 +1,13 @@
-//! Simulated replica: the [`Node`] that is measured, with a virtual clock and disk. It can crash and restart.
+//! Simulated replica: the [`Node`] or the [`Groups`] that are measured, with a virtual clock and disk. It can crash and restart.
 
 use std::time::Duration;
 
 use quorumbench_node::relays::{RelayOptions, Relaying, Routes};
+use quorumbench_node::replica::machine::Null;
 use quorumbench_node::replica::node::{LeaderBatching, Node, SnapshotPolicy, StorageMode, TurnBudget};
 use quorumbench_node::virtual_time::disk::{Disk, Rotten};
 use quorumbench_protocols::{
-    CommitNotice, Config, Feature, Lsn, Malformed, Nanos, NodeId, Prng, Protocol, Settings, Slot,
+    CommitNotice, Config, Feature, Lsn, Malformed, Nanos, NodeId, Prng, Protocol, Record, Settings, Slot,
 };
 
 use super::checked_protocol::{CheckedProtocol, Membership, NodeView, Paper};
@@ -15,13 +16,25 @@ use super::contract::Contract;
 use super::machine::Watched;
 use super::swarm::Scenario;
 use super::tap::{Tap, TappedFrames};
+use super::variant::Variant;
+use crate::cluster::{self, Groups};
 
 pub(super) type Machinery<P> = Node<Tap<P>, Watched>;
 
+/// The nodes of a running replica, one for each consensus group.
+#[derive(Debug)]
+enum Nodes<P> {
+    One(Box<Machinery<P>>),
+    Several(Box<Groups<Tap<P>, Watched>>),
+}
+
+/// A replica. Its term, its log and its role are those in the first group, at which the faults aim.
 #[derive(Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "independent flags")]
 pub(super) struct Replica<P> {
+    /// The config of the first group.
     pub(super) config: Config,
+    variant: Variant,
     /// Settings of a protocol from elsewhere.
     pub(super) guest: Option<Settings>,
     /// The settings of a built-in protocol, which vary with the seed.
@@ -34,7 +47,7 @@ pub(super) struct Replica<P> {
     /// True if snapshots and deliveries take several turns, as they do with a large map.
     has_small_steps: bool,
     /// Absent while the replica is down.
-    pub(super) node: Option<Machinery<P>>,
+    nodes: Option<Nodes<P>>,
     pub(super) disk: Disk,
     forwards: bool,
     /// `None` without relays.
@@ -77,7 +90,7 @@ pub(super) enum Lost {
 pub(super) const MAX_WAITING: usize = 4096;
 
 impl<P: CheckedProtocol> Replica<P> {
-    pub(super) fn new(scenario: &Scenario, id: usize, guest: Option<&Settings>, root: &Prng) -> Self {
+    pub(super) fn new(scenario: &Scenario, variant: Variant, id: usize, guest: Option<&Settings>, root: &Prng) -> Self {
         let cluster = &scenario.cluster;
         let config = Config {
             window: cluster.window,
@@ -97,9 +110,10 @@ impl<P: CheckedProtocol> Replica<P> {
         let most = scenario.drift_ppm();
         let ppm = prng.below(2 * most + 1).cast_signed() - most.cast_signed();
         let clock = Clock::new(1 + prng.below(1 << 40), ppm);
-        let protocol = Tap::new(&config, prng.fork(0).next_u64());
+        let seed = prng.fork(0).next_u64();
         let mut replica = Self {
             config,
+            variant,
             guest: guest.cloned(),
             settings: Settings::default()
                 .with_commit_notice(CommitNotice::ALL[scenario.seed as usize % CommitNotice::ALL.len()])
@@ -108,7 +122,7 @@ impl<P: CheckedProtocol> Replica<P> {
             has_short_turns: root.fork(28).below(8) == 0,
             snapshots: SnapshotPolicy { slots: scenario.snapshot_slots, ..SnapshotPolicy::NEVER },
             has_small_steps: root.fork(25).below(3) == 0,
-            node: None,
+            nodes: None,
             disk: Disk::new(scenario.disk.clone(), root.fork(200 + id as u64)).with_mutant(scenario.mutant),
             forwards: scenario.forwards,
             routes: if P::LEADERLESS || guest.is_some() || P::FEATURES.contains(&Feature::OrderedLinks) {
@@ -130,7 +144,16 @@ impl<P: CheckedProtocol> Replica<P> {
             sweeps: 0,
             rotten: false,
         };
-        replica.run(protocol, Lsn::ZERO);
+        let node = |group| {
+            let (config, seed) = replica.of_group(group, seed);
+            replica.node(&config, Tap::new(&config, seed), &[])
+        };
+        let mut nodes: Vec<_> = (0..variant.groups).map(node).collect();
+        replica.nodes = Some(if variant.groups == 1 {
+            Nodes::One(Box::new(nodes.remove(0)))
+        } else {
+            Nodes::Several(Box::new(Groups::new(nodes).with_mutant(scenario.mutant)))
+        });
         replica
     }
 
@@ -139,19 +162,58 @@ impl<P: CheckedProtocol> Replica<P> {
     }
 
     pub(super) fn is_up(&self) -> bool {
-        self.node.is_some()
+        self.nodes.is_some()
+    }
+
+    /// Returns the replica as a benchmark drives it, if it is up.
+    pub(super) fn running(&mut self) -> Option<&mut dyn cluster::Replica> {
+        match self.nodes.as_mut()? {
+            Nodes::One(node) => Some(&mut **node),
+            Nodes::Several(groups) => Some(&mut **groups),
+        }
+    }
+
+    /// Returns the node of each group; none while the replica is down.
+    pub(super) fn nodes_mut(&mut self) -> &mut [Machinery<P>] {
+        match &mut self.nodes {
+            None => &mut [],
+            Some(Nodes::One(node)) => std::slice::from_mut(node),
+            Some(Nodes::Several(groups)) => groups.nodes_mut(),
+        }
+    }
+
+    /// Returns the node of each group; none while the replica is down.
+    pub(super) fn nodes(&self) -> &[Machinery<P>] {
+        match &self.nodes {
+            None => &[],
+            Some(Nodes::One(node)) => std::slice::from_ref(node),
+            Some(Nodes::Several(groups)) => groups.nodes(),
+        }
+    }
+
+    /// Returns the protocol of a group, if the replica is up.
+    pub(super) fn protocol(&self, group: usize) -> Option<&P> {
+        self.nodes().get(group).map(|node| &node.protocol().protocol)
+    }
+
+    /// Returns the local time of the next turn, if the replica is up.
+    pub(super) fn deadline(&self) -> Option<Nanos> {
+        match self.nodes.as_ref()? {
+            Nodes::One(node) => Some(node.deadline()),
+            Nodes::Several(groups) => Some(cluster::Replica::deadline(&**groups)),
+        }
     }
 
     /// Gives each batch a slot of its own. Call it before the first turn.
     pub(super) fn stop_batching(&mut self) {
         self.batching = None;
-        self.node.iter_mut().for_each(|node| node.batching = None);
+        self.nodes_mut().iter_mut().for_each(|node| node.batching = None);
     }
 
     /// Lets a leader send directly. Call it before the first turn.
     pub(super) fn stop_relaying(&mut self) {
         self.routes = None;
-        if let Some(node) = &mut self.node {
+        for node in self.nodes_mut() {
             node.relaying = None;
             node.protocol_mut().frames = None;
         }
@@ -159,7 +221,7 @@ impl<P: CheckedProtocol> Replica<P> {
 
     /// Stops the replica, which loses everything that it held in memory.
     pub(super) fn stop(&mut self) {
-        self.node = None;
+        self.nodes = None;
         self.incarnation += 1;
         (self.held_until, self.ready_planned, self.wake_at, self.turn_ns) = (Nanos::ZERO, false, Nanos::NEVER, 0);
         self.tail = (Slot::ZERO, None);
@@ -173,34 +235,59 @@ impl<P: CheckedProtocol> Replica<P> {
     pub(super) fn start(&mut self) -> Result<(), Lost> {
         let records = self.disk.read().map_err(|Rotten| Lost::Rotten)?;
         let seed = self.prng.fork(self.incarnation.into()).next_u64();
-        let last = records.last().map_or(Lsn::ZERO, |record| record.lsn);
-        let protocol = Tap::recover(&self.config, seed, records).map_err(Lost::Malformed)?;
-        self.run(protocol, last);
+        let nodes = self.recover(seed, records).map_err(Lost::Malformed)?;
+        self.nodes = Some(nodes);
         Ok(())
     }
 
-    /// Starts a node whose journal ends with the record `last`.
-    fn run(&mut self, mut protocol: Tap<P>, last: Lsn) {
+    fn recover(&self, seed: u64, records: &[Record]) -> Result<Nodes<P>, Malformed> {
+        let node = |group, records: &[Record]| {
+            let (config, seed) = self.of_group(group, seed);
+            Ok(self.node(&config, Tap::recover(&config, seed, records)?, records))
+        };
+        if self.variant.groups == 1 {
+            return Ok(Nodes::One(Box::new(node(0, records)?)));
+        }
+        let groups = Vec::from_iter(0..self.variant.groups);
+        let split = cluster::split(records.to_vec(), &groups, P::SNAPSHOT_RECORD)?;
+        let nodes = groups.iter().zip(&split.records).map(|(&group, records)| node(group, records));
+        let nodes = nodes.collect::<Result<_, Malformed>>()?;
+        Ok(Nodes::Several(Box::new(Groups::recovered(nodes, &split).with_mutant(self.config.mutant))))
+    }
+
+    /// Returns the config and the seed of a group. The groups' first leaders take turns, as in a benchmark.
+    fn of_group(&self, group: u16, seed: u64) -> (Config, u64) {
+        let voters = self.config.voters.len() as u32;
+        let first_leader = self.config.first_leader.map(|first| NodeId((first.0 + u32::from(group)) % voters));
+        let seed = if group == 0 { seed } else { Prng::new(seed).fork(group.into()).next_u64() };
+        (Config { group, first_leader, ..self.config.clone() }, seed)
+    }
+
+    /// Builds the node of a protocol that was made from these records.
+    fn node(&self, config: &Config, mut protocol: Tap<P>, records: &[Record]) -> Machinery<P> {
         if let Some(settings) = &self.guest {
-            let contract = protocol.contract.insert(Contract::new(&self.config, P::FEATURES, last));
+            let last = records.last().map_or(Lsn::ZERO, |record| record.lsn);
+            let contract = protocol.contract.insert(Contract::new(config, P::FEATURES, last));
             if let Err(error) = protocol.protocol.configure(settings) {
-                contract.on_refusal(&error, self.config.voters.len());
+                contract.on_refusal(&error, config.voters.len());
             }
         } else {
             protocol.protocol.configure(&self.settings).expect("built-in protocols refuse no setting");
         }
-        let mut node: Node<_, Watched> =
-            Node::with_storage(self.config.id, protocol, StorageMode::Deferred).with_snapshots(self.snapshots);
-        node.machine_mut().kv.mutant = self.config.mutant;
+        let storage = if self.variant.has_disk { StorageMode::Deferred } else { StorageMode::Immediate };
+        let mut node: Machinery<P> =
+            Node::with_storage(config.id, protocol, storage).in_group(config.group).with_snapshots(self.snapshots);
+        node.machine_mut().kv.mutant = config.mutant;
+        node.machine_mut().counter = self.variant.only_counts.then(Null::default);
         node.batching = self.batching.clone().map(Box::new);
         if let Some(routes) = self.routes.clone() {
-            let Config { id, group, election_timeout, mutant, .. } = self.config;
+            let Config { id, group, election_timeout, mutant, .. } = *config;
             let options = RelayOptions {
                 id,
                 group,
                 election_timeout_ns: election_timeout.0,
                 bypasses: true,
-                shares_links: false,
+                shares_links: self.variant.groups > 1,
                 mutant,
             };
             node.relaying = Some(Box::new(Relaying::new(options, routes)));
@@ -215,34 +302,35 @@ impl<P: CheckedProtocol> Replica<P> {
             node.max_commands_before_output = Some(1);
             node.step_pause_ns = self.config.heartbeat.0 / 8;
         }
-        self.node = Some(node.with_forwarding(self.forwards).with_mutant(self.config.mutant));
+        node.with_forwarding(self.forwards).with_mutant(config.mutant)
     }
 
     pub(super) fn view(&self) -> Option<NodeView> {
-        self.node.as_ref().map(|node| node.protocol().protocol.view())
+        self.protocol(0).map(P::view)
     }
 
     /// Returns whether the last turn removed slots from the end of the log, or replaced them.
     pub(super) fn truncated(&mut self) -> bool {
-        let Some(node) = &self.node else { return false };
-        let protocol = &node.protocol().protocol;
+        let Some(protocol) = self.protocol(0) else { return false };
         let NodeView { last, trimmed, .. } = protocol.view();
-        let (before, stamp) = std::mem::replace(&mut self.tail, (last, protocol.stamp(last)));
-        before > trimmed && protocol.stamp(before) != stamp
+        let (before, stamp) = self.tail;
+        let is_truncated = before > trimmed && protocol.stamp(before) != stamp;
+        self.tail = (last, protocol.stamp(last));
+        is_truncated
     }
 
     /// Lets sessions expire by this node's own clock, which differs from every other node's.
     pub(super) fn expire_sessions(&mut self, now: Nanos) {
         let sweeps = self.clock.local(now).0 / (4 * self.config.election_timeout.0);
-        if let Some(node) = self.node.as_mut().filter(|_| sweeps > self.sweeps) {
+        if self.is_up() && sweeps > self.sweeps {
             self.sweeps = sweeps;
-            node.forget_sessions();
+            self.nodes_mut().iter_mut().for_each(Node::forget_sessions);
         }
     }
 
     /// Returns the membership that it uses, if it is up and its protocol has one.
     pub(super) fn members(&self) -> Option<Membership> {
-        self.node.as_ref().and_then(|node| node.protocol().protocol.members())
+        self.protocol(0).and_then(P::members)
     }
 
     pub(super) fn leads(&self) -> bool {

@@ -5,6 +5,7 @@ use std::fmt::{self, Write as _};
 use quorumbench_node::virtual_time::fault::{Injected, SimFault};
 use quorumbench_protocols::quorum::Quorums;
 
+use super::coverage::Coverage;
 use super::runner::{Failure, SeedOutcome};
 use super::swarm::Scenario;
 use super::trace::LEGEND;
@@ -57,6 +58,25 @@ impl Totals {
         }
         text
     }
+}
+
+/// Formats the lines that follow those of [`Totals::text`].
+pub(super) fn coverage(coverage: &Coverage) -> String {
+    let groups = [
+        ("seeds", coverage.group_seeds),
+        ("restarts", coverage.split_logs),
+        ("from a truncated log", coverage.split_truncated_logs),
+    ];
+    let bursts = [
+        ("seeds", coverage.burst_seeds),
+        ("at clients", coverage.client_bursts),
+        ("at leaders", coverage.leader_bursts),
+        ("at followers", coverage.follower_bursts),
+        ("with relays", coverage.relayed_bursts),
+        ("with merged records", coverage.merged_bursts),
+        ("applied together", coverage.applied_bursts),
+    ];
+    format!("{:<15} {}\n{:<15} {}\n", "groups", counts(groups.into_iter()), "bursts", counts(bursts.into_iter()))
 }
 
 fn reads(reads: &PerMode) -> String {

@@ -10,9 +10,11 @@ use quorumbench_protocols::{Feature, Settings};
 
 use super::checked_protocol::CheckedProtocol;
 use super::checks::{Violation, property};
+use super::coverage::Coverage;
 use super::history;
 use super::referee::Referee;
 use super::swarm::{Scenario, ScenarioOverrides, SimCluster};
+use super::variant::Variant;
 use super::world::{Stats, World};
 use crate::check::History;
 
@@ -23,7 +25,7 @@ pub use self::SeedOutcome as Outcome;
 /// Callback that receives every event, as a line.
 pub type Print = Box<dyn FnMut(&str) + Send>;
 
-/// Outcome of a seed.
+/// Outcome of a seed: of its first world, unless the one with groups or bursts has failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SeedOutcome {
     /// Scenario that the seed drew.
@@ -49,18 +51,20 @@ pub struct Failure {
 
 /// Runs the world that `seed` draws.
 pub fn run<P: CheckedProtocol>(seed: u64, overrides: &ScenarioOverrides, print: Option<Print>) -> SeedOutcome {
-    run_refereed::<P>(seed, overrides, None, None, print)
+    run_refereed::<P>(seed, overrides, None, None, print).0
 }
 
 /// Runs a world as [`run`] does. A guest, which is a protocol from elsewhere, gets its settings, meets only the faults that
-/// its features allow, and is held to the rules of the contract. A family may add a referee.
+/// its features allow, and is held to the rules of the contract. A family may add a referee, which knows only the first
+/// world of a seed, and its recovery.
 pub(crate) fn run_refereed<P: CheckedProtocol>(
     seed: u64,
     overrides: &ScenarioOverrides,
     guest: Option<&Settings>,
     referee: Option<Box<dyn Referee>>,
     print: Option<Print>,
-) -> SeedOutcome {
+) -> (SeedOutcome, Coverage) {
+    let variant = if referee.is_none() { Variant::draw(seed) } else { None };
     let mut overrides = overrides.clone();
     if guest.is_some() && !P::FEATURES.contains(&Feature::Transfer) {
         overrides.without.push(SimFault::Transfer);
@@ -74,21 +78,38 @@ pub(crate) fn run_refereed<P: CheckedProtocol>(
             Some(SimCluster { replicas: 3, observers: 0, quorums: Quorums::majorities(3), ..scenario.cluster });
         scenario = Scenario::draw(seed, &overrides, &P::ABILITIES);
     }
-    let mut world = World::<P>::of(scenario.clone(), guest, print);
+    let mut world = World::<P>::of(scenario.clone(), Variant::PLAIN, guest, print);
     world.referee = referee;
     let violation = violation_in(&mut world, &World::run);
     let history = history::of(world.operations());
     let mut violation = violation.or_else(|| history::judge(&history).err());
-    let stats = world.stats();
+    let mut coverage = world.coverage();
+    let mut outcome = SeedOutcome { scenario, stats: world.stats(), history, failure: None };
     if violation.is_none()
         && let Some(second) = world.for_recovery()
     {
         world = second;
-        violation = violation_in(&mut world, &|world| world.run_recovery(scenario.strengths[SimFault::Crash] > 0));
+        let has_crashes = outcome.scenario.strengths[SimFault::Crash] > 0;
+        violation = violation_in(&mut world, &|world| world.run_recovery(has_crashes));
     }
-    let failure =
+    if violation.is_none()
+        && let Some(variant) = variant
+    {
+        let scenario = variant.scenario(seed, overrides, &P::ABILITIES);
+        world = World::of(scenario.clone(), variant, guest, world.trace.into_print());
+        violation = violation_in(&mut world, &World::run);
+        // Commands without results leave nothing to explain.
+        let history = if variant.only_counts { History::default() } else { history::of(world.operations()) };
+        violation = violation.or_else(|| history::judge(&history).err());
+        coverage += world.coverage();
+        if let Some(violation) = &mut violation {
+            violation.detail = format!("{}; in the seed's run with {variant}", violation.detail);
+            outcome = SeedOutcome { scenario, stats: world.stats(), history, failure: None };
+        }
+    }
+    outcome.failure =
         violation.map(|violation| Failure { violation, states: world.states(), last_events: world.last_events() });
-    SeedOutcome { scenario, stats, history, failure }
+    (outcome, coverage)
 }
 
 /// Runs a world, and returns the property that it violates.

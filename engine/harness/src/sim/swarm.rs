@@ -114,10 +114,10 @@ const READS_DRAWN: &[ReadsMode] =
 const MS: u64 = 1_000_000;
 
 impl SimCluster {
-    /// Returns the cluster of a point.
+    /// Returns the cluster of a point, or the replicas of one group if each has its own.
     pub(super) fn of(point: &Point) -> Self {
         Self {
-            replicas: point.cluster.replicas,
+            replicas: if point.is_sharded() { point.copies() } else { point.cluster.replicas },
             observers: point.cluster.observers,
             window: point.batch.window,
             commands: point.batch.commands,

@@ -17,7 +17,7 @@ pub(super) struct Line {
     /// Node at which it happened.
     pub(super) node: NodeId,
     pub(super) what: What,
-    /// State of the node after the event, if it is up and took a turn.
+    /// State of the node after the event, if it is up and took a turn: in the group of the frame, or else in the first.
     pub(super) view: Option<NodeView>,
 }
 
@@ -52,7 +52,8 @@ pub(super) enum What {
 /// Explanation of the lines, for reports.
 pub(super) const LEGEND: &str = "\
 legend: time in ms, node, what happened to it | role (F follower, P pre-candidate or prospective leader, C candidate, L leader,
-        O observer, ? looking for a leader), t term, v vote, c committed, l last slot, - trimmed up to; clients have the ids after the replicas'";
+        O observer, ? looking for a leader), t term, v vote, c committed, l last slot, - trimmed up to; clients have the ids after the replicas';
+        g is the group of a frame and of the state after it, unless that is group 0";
 
 /// Ring of the last events. A live trace also prints each event as it happens.
 pub(super) struct Trace {
@@ -87,6 +88,11 @@ impl Trace {
         }
     }
 
+    /// Ends the trace, and returns its receiver for the next world.
+    pub(super) fn into_print(self) -> Option<Print> {
+        self.live
+    }
+
     /// Returns the last events, oldest first.
     pub(super) fn last<P: CheckedProtocol>(&self) -> Vec<String> {
         self.ring[self.next..].iter().chain(&self.ring[..self.next]).map(text::<P>).collect()
@@ -97,9 +103,12 @@ fn text<P: CheckedProtocol>(line: &Line) -> String {
     let node = line.node;
     let at = line.at.0;
     let mut text = format!("{:>7}.{:06} {node} ", at / 1_000_000, at % 1_000_000);
-    let frame = |head: &Head| match head.reserved.checked_sub(1).map(NodeId) {
-        Some(relay) if relay != head.from => format!("< {} via {relay} {}", head.from, describe::<P>(head)),
-        _ => format!("< {} {}", head.from, describe::<P>(head)),
+    let frame = |head: &Head| {
+        let group = if head.group > 0 { format!("g{} ", head.group) } else { String::new() };
+        match head.reserved.checked_sub(1).map(NodeId) {
+            Some(relay) if relay != head.from => format!("< {} via {relay} {group}{}", head.from, describe::<P>(head)),
+            _ => format!("< {} {group}{}", head.from, describe::<P>(head)),
+        }
     };
     let what = match &line.what {
         What::Frame(head) => frame(head),

@@ -12,6 +12,8 @@ use crate::text::console::note;
 
 /// Duration of the simulation, in election timeouts.
 const LENGTH: u64 = 10;
+/// A seed without a variant, so that a protocol is not refused for groups that its points do not have.
+const SEED: u64 = 1;
 
 /// Says why a point cannot run with this build or on this machine.
 pub fn lacks(point: &Point) -> Option<String> {
@@ -39,7 +41,8 @@ pub fn try_out(points: &[Point]) -> Result<(), String> {
             any_node: Some(false),
             ..ScenarioOverrides::default()
         };
-        let failure = protocols::run_with(protocol, &point.settings, 1, &overrides, None).and_then(|ran| ran.failure);
+        let failure =
+            protocols::run_with(protocol, &point.settings, SEED, &overrides, None).and_then(|(ran, _)| ran.failure);
         let Some(Failure { violation, .. }) = failure else { continue };
         if violation.property == property::CONTRACT {
             return Err(format!("{protocol} cannot be measured: {}", violation.detail));
@@ -52,4 +55,15 @@ pub fn try_out(points: &[Point]) -> Result<(), String> {
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::sim::variant::Variant;
+
+    #[test]
+    fn the_trial_has_only_one_group() {
+        assert_eq!(Variant::draw(SEED), None);
+    }
 }

@@ -1,8 +1,10 @@
 //! Simulated world: one queue of events, one clock, and one seed.
 //!
 //! An event is an arriving frame, an expired deadline, a completed sync, a client's turn, or a fault. Each event causes at
-//! most one turn of one node, after which every property is checked. Nothing here depends on hash order, threads, a real
+//! most one turn of one replica, after which every property is checked. Nothing here depends on hash order, threads, a real
 //! clock or the machine's floating-point arithmetic, so a seed gives the same world on every machine.
+
+use std::borrow::Cow;
 
 use quorumbench_node::load::batch::BatchHead;
 use quorumbench_node::load::request::Request;
@@ -19,6 +21,7 @@ use super::checked_protocol::{CheckedProtocol, Paper};
 use super::checks::relays::RelayChecks;
 use super::checks::{Checks, Violation, property};
 use super::client::{Client, Command, SimOperation};
+use super::coverage::Coverage;
 use super::crash_on_commit::CrashOnCommit;
 use super::members::MembershipHistory;
 use super::referee::Referee;
@@ -27,22 +30,26 @@ use super::runner::Print;
 use super::swarm::Scenario;
 use super::tap::WITHOUT_ENVELOPE;
 use super::trace::{Line, Trace, What, state};
+use super::variant::Variant;
 use crate::spec::ReadsMode;
 
 /// A simulated cluster, with its clients and faults.
 #[derive(Debug)]
 pub struct World<P> {
     pub(super) scenario: Scenario,
+    variant: Variant,
     pub(super) now: Nanos,
     pub(super) queue: Queue<Event>,
     pub(super) network: Network,
     pub(super) replicas: Vec<Replica<P>>,
     pub(super) clients: Vec<Client>,
-    pub(super) checks: Checks,
-    relay_checks: RelayChecks,
+    /// The checks of each group. They get records with the numbers of the disk, not with those of the group.
+    pub(super) checks: Vec<Checks>,
+    relay_checks: Vec<RelayChecks>,
     pub(super) referee: Option<Box<dyn Referee>>,
     pub(super) trace: Trace,
     pub(super) stats: Stats,
+    coverage: Coverage,
     /// Random numbers for faults: their targets, times and durations.
     pub(super) prng: Prng,
     /// True during the first phase, in which faults occur.
@@ -106,23 +113,24 @@ pub(super) enum Event {
 impl<P: CheckedProtocol> World<P> {
     /// Creates a world in which nothing has happened yet. `print` receives every event.
     pub fn new(scenario: Scenario, print: Option<Print>) -> Self {
-        Self::of(scenario, None, print)
+        Self::of(scenario, Variant::PLAIN, None, print)
     }
 
     /// Creates a world as [`new`](Self::new) does. A protocol from elsewhere is a `guest` with these settings.
-    pub(super) fn of(scenario: Scenario, guest: Option<&Settings>, print: Option<Print>) -> Self {
+    pub(super) fn of(scenario: Scenario, variant: Variant, guest: Option<&Settings>, print: Option<Print>) -> Self {
         let root = Prng::new(scenario.seed).fork(7);
         let (count, clients) = (scenario.nodes(), scenario.clients.count);
-        let replica = |id: usize| Replica::new(&scenario, id, guest, &root);
+        let replica = |id: usize| Replica::new(&scenario, variant, id, guest, &root);
         let syncs_reads = P::PAPER == Paper::Zab || P::FEATURES.contains(&Feature::SyncedReads);
         let mode = scenario.clients.mode;
         let anywhere = scenario.follower_reads || mode == ReadsMode::Stale || mode == ReadsMode::Index && syncs_reads;
         let client = |at: usize| {
             let id = NodeId((count + at) as u32);
-            let client = Client::new(id, count, anywhere, scenario.clients.clone(), root.fork(300 + at as u64))
-                .giving_up(scenario.gives_up(), root.fork(400 + at as u64));
             let client =
-                if scenario.has_swaps() { client.swapping(root.fork(500 + at as u64).next_u64()) } else { client };
+                Client::new(id, count, anywhere, scenario.clients.clone(), variant, root.fork(300 + at as u64))
+                    .giving_up(scenario.gives_up(), root.fork(400 + at as u64));
+            let swaps = scenario.has_swaps() && !variant.only_counts;
+            let client = if swaps { client.swapping(root.fork(500 + at as u64).next_u64()) } else { client };
             // Without a leader every replica may propose, so clients start at different ones and make them compete.
             if P::LEADERLESS {
                 client.at_home_at(NodeId((at % (count - scenario.cluster.observers)) as u32))
@@ -132,19 +140,28 @@ impl<P: CheckedProtocol> World<P> {
                 client
             }
         };
+        // Without a disk no record leaves a node, and one turn can write, commit and trim a slot. Only deliveries show it.
+        let paper = if variant.has_disk { P::PAPER } else { Paper::Unknown };
+        let checks = |_| {
+            Checks::new(paper, count, clients, scenario.cluster.quorums.phase2())
+                .with_voters(PeerSet::first(scenario.cluster.voters()))
+                .with_features(P::FEATURES)
+                .with_variant(variant)
+        };
+        let relay_checks = |_| RelayChecks::new(count, scenario.cluster.election_timeout_ns, variant.groups > 1);
         let mut world = Self {
+            variant,
             now: Nanos::ZERO,
             queue: Queue::new(),
             network: Network::new(count + clients, scenario.links.clone(), root.fork(1)),
             replicas: (0..count).map(replica).collect(),
             clients: (0..clients).map(client).collect(),
-            checks: Checks::new(P::PAPER, count, clients, scenario.cluster.quorums.phase2())
-                .with_voters(PeerSet::first(scenario.cluster.voters()))
-                .with_features(P::FEATURES),
-            relay_checks: RelayChecks::new(count, scenario.cluster.election_timeout_ns),
+            checks: (0..variant.groups).map(checks).collect(),
+            relay_checks: (0..variant.groups).map(relay_checks).collect(),
             referee: None,
             trace: Trace::new(print),
             stats: Stats::default(),
+            coverage: Coverage::default(),
             prng: root.fork(2),
             faults_enabled: true,
             clogs: Vec::new(),
@@ -195,14 +212,25 @@ impl<P: CheckedProtocol> World<P> {
         injected[SimFault::ClientDuplicate] = self.clients.iter().map(|client| client.duplicates).sum();
         injected[SimFault::ClientGivesUp] = self.clients.iter().map(|client| client.given_up).sum();
         Stats {
-            leaders: self.checks.leaders() as u64,
+            leaders: self.checks.iter().map(Checks::leaders).sum::<usize>() as u64,
             commands: self.clients.iter().map(answered).sum(),
             reads,
-            slots: self.checks.chosen() as u64,
+            slots: self.chosen() as u64,
             changes: self.membership_history.changes,
             virtual_ns: self.now.0,
             injected,
             ..self.stats
+        }
+    }
+
+    /// Returns how often it has reached the code for groups and for bursts.
+    pub(super) fn coverage(&self) -> Coverage {
+        Coverage {
+            variant_events: if self.variant == Variant::PLAIN { 0 } else { self.stats.events },
+            group_seeds: u64::from(self.variant.groups > 1),
+            burst_seeds: u64::from(self.variant.has_bursts),
+            client_bursts: self.clients.iter().map(|client| client.bursts).sum(),
+            ..self.coverage
         }
     }
 
@@ -213,8 +241,10 @@ impl<P: CheckedProtocol> World<P> {
 
     /// Describes the state of each node, one line each.
     pub fn states(&self) -> Vec<String> {
-        let line = |(id, replica): (usize, &Replica<P>)| {
-            let state = match replica.view() {
+        let line = |(id, group): (usize, usize)| {
+            let replica = &self.replicas[id];
+            let name = if self.variant.groups > 1 { format!("n{id} g{group}") } else { format!("n{id}") };
+            let state = match replica.protocol(group).map(P::view) {
                 None if replica.rotten => "down permanently: its journal is damaged".into(),
                 None => "down".into(),
                 Some(view) => state::<P>(&view),
@@ -222,9 +252,9 @@ impl<P: CheckedProtocol> World<P> {
             let paused = if replica.is_up() && replica.held_until > self.now { ", paused" } else { "" };
             let relays =
                 replica.routes.as_ref().map(|routes| format!(", relays {}", routes.topology())).unwrap_or_default();
-            format!("n{id} {state}, delivered {}{paused}{relays}", self.checks.delivered(id))
+            format!("{name} {state}, delivered {}{paused}{relays}", self.checks[group].delivered(id))
         };
-        self.replicas.iter().enumerate().map(line).collect()
+        (0..self.replicas.len()).flat_map(|id| (0..self.checks.len()).map(move |group| (id, group))).map(line).collect()
     }
 
     /// Returns the last events, one line each.
@@ -234,7 +264,7 @@ impl<P: CheckedProtocol> World<P> {
 
     /// Adds the rule of the contract that a guest has probably broken to a violation.
     pub(super) fn explained(&self, violation: Violation) -> Violation {
-        let mut nodes = self.replicas.iter().filter_map(|replica| replica.node.as_ref());
+        let mut nodes = self.replicas.iter().flat_map(Replica::nodes);
         let rule = nodes.find_map(|node| node.protocol().contract.as_ref()?.explain(&violation));
         let rule = rule.or_else(|| self.lost_leader().filter(|_| violation.property == property::LIVENESS));
         Violation { detail: [violation.detail].into_iter().chain(rule).collect::<Vec<_>>().join("; "), ..violation }
@@ -243,7 +273,7 @@ impl<P: CheckedProtocol> World<P> {
     /// Names the leader of a guest that was not healed, and that a healed node still follows.
     fn lost_leader(&self) -> Option<String> {
         let guests = self.healthy.iter().map(|&at| &self.replicas[at]).filter(|replica| replica.guest.is_some());
-        let mut leaders = guests.filter_map(|replica| replica.node.as_ref()?.protocol().leader());
+        let mut leaders = guests.flat_map(Replica::nodes).filter_map(|node| node.protocol().leader());
         let leader = leaders.find(|leader| !self.healthy.contains(&(leader.0 as usize)))?;
         Some(format!(
             "they still follow {leader}; a protocol with a fixed leader needs `--without crash --without pause --without rot`"
@@ -284,17 +314,22 @@ impl<P: CheckedProtocol> World<P> {
         if at >= self.replicas.len() {
             self.note(to, What::Frame(head));
             let client = at - self.replicas.len();
-            self.clients[client].on_frame(self.now, frame, &mut self.checks)?;
+            let checked = self.clients[client].on_frame(self.now, frame, &mut self.checks);
+            self.in_group(head.group.into(), checked)?;
             self.after_client(client);
             return Ok(());
         }
         let replica = &mut self.replicas[at];
-        let Some(node) = &mut replica.node else {
+        let Some(running) = replica.running() else {
             self.note(to, What::Gone(head));
             return Ok(());
         };
-        if node.inbox.len() < MAX_WAITING {
-            node.inbox.push(frame);
+        if running.inbox().len() < MAX_WAITING {
+            running.inbox().push(frame);
+        }
+        if self.variant.has_bursts && !replica.ready_planned {
+            // Frames that were sent together arrive within the spread of the delay, unless a fault holds them up.
+            replica.held_until = replica.held_until.max(self.now + self.scenario.links.delay_spread_ns + 1);
         }
         self.turn(to, What::Frame(head))
     }
@@ -305,8 +340,8 @@ impl<P: CheckedProtocol> World<P> {
             return Ok(());
         }
         replica.wake_at = Nanos::NEVER;
-        let Some(node) = &replica.node else { return Ok(()) };
-        if replica.clock.local(self.now) < node.deadline() {
+        let Some(deadline) = replica.deadline() else { return Ok(()) };
+        if replica.clock.local(self.now) < deadline {
             self.plan_wake(id);
             return Ok(());
         }
@@ -324,10 +359,12 @@ impl<P: CheckedProtocol> World<P> {
 
     fn on_synced(&mut self, id: NodeId, incarnation: u32, last: Lsn) -> Result<(), Violation> {
         let replica = &mut self.replicas[id.0 as usize];
-        let Some(node) = replica.node.as_mut().filter(|_| replica.incarnation == incarnation) else { return Ok(()) };
-        let Some(lsn) = replica.disk.synced(last) else { return Ok(()) };
-        node.durable(lsn);
-        self.checks.on_durable(id.0 as usize, lsn)?;
+        if replica.incarnation != incarnation {
+            return Ok(());
+        }
+        let Some((lsn, running)) = replica.disk.synced(last).zip(replica.running()) else { return Ok(()) };
+        running.durable(lsn);
+        self.in_each_group(|world, group| world.checks[group].on_durable(id.0 as usize, lsn))?;
         self.turn(id, What::Durable(lsn))?;
         let replica = &mut self.replicas[id.0 as usize];
         let turns_still = replica.turning && !replica.disk.is_idle();
@@ -340,8 +377,10 @@ impl<P: CheckedProtocol> World<P> {
     /// Records the promises of a node if everything that it has written is durable, since others may know them then.
     fn on_promise(&mut self, id: NodeId) {
         let replica = &self.replicas[id.0 as usize];
-        if let Some(node) = replica.node.as_ref().filter(|_| replica.disk.is_idle()) {
-            self.checks.on_promise(id.0 as usize, &node.protocol().protocol);
+        if replica.disk.is_idle() {
+            for (checks, node) in self.checks.iter_mut().zip(replica.nodes()) {
+                checks.on_promise(id.0 as usize, &node.protocol().protocol);
+            }
         }
     }
 
@@ -390,31 +429,31 @@ impl<P: CheckedProtocol> World<P> {
         }
         let asked = self.ask_candidate(id);
         let replica = &mut self.replicas[id.0 as usize];
-        let Some(node) = &mut replica.node else { return Ok(()) };
-        let snapshots = node.stats().snapshots;
-        if node.relaying.is_some() {
-            self.relay_checks.before_turn(id, replica.clock.local(self.now), &node.inbox);
-            node.inbox.iter_mut().for_each(|frame| frame.head.reserved = WITHOUT_ENVELOPE);
+        let now = replica.clock.local(self.now);
+        let has_relays = replica.routes.is_some();
+        let Some(running) = replica.running() else { return Ok(()) };
+        let snapshots = running.stats().snapshots;
+        if has_relays {
+            self.relay_checks.iter_mut().for_each(|checks| checks.before_turn(id, now, running.inbox()));
+            running.inbox().iter_mut().for_each(|frame| frame.head.reserved = WITHOUT_ENVELOPE);
         }
-        node.turn(replica.clock.local(self.now));
-        if let Some(violation) = node.protocol_mut().breach() {
+        running.turn(now);
+        self.stats.injected[SimFault::Snapshots] += running.stats().snapshots - snapshots;
+        let mut outgoing = std::mem::take(&mut self.outgoing);
+        std::mem::swap(running.transmits(), &mut outgoing);
+        if let Some(violation) = replica.nodes_mut().iter_mut().find_map(|node| node.protocol_mut().breach()) {
             self.note(id, what);
             return Err(violation);
         }
-        self.stats.injected[SimFault::Snapshots] += node.stats().snapshots - snapshots;
         if replica.turn_ns > 0 {
             replica.held_until = self.now + replica.turn_ns;
         }
-        std::mem::swap(node.transmits(), &mut self.outgoing);
         if replica.truncated() && !replica.disk.is_idle() {
             self.on_overwrite(id);
         }
-        let unwrapped = self.check_relays(id).inspect_err(|_| self.note(id, what))?;
-        self.store(id)?;
-        let mut outgoing = std::mem::take(&mut self.outgoing);
-        let sent = unwrapped.as_ref().unwrap_or(&outgoing);
-        self.checks.on_transmits::<P>(id.0 as usize, sent)?;
-        self.referee.iter_mut().try_for_each(|referee| referee.on_transmits(id, sent))?;
+        self.in_each_group(|world, group| world.check_output(id, group, &outgoing))
+            .inspect_err(|_| self.note(id, what))?;
+        self.store(id);
         for transmit in outgoing.drain(..) {
             for to in transmit.to.iter() {
                 self.send(to, transmit.head, transmit.body.clone());
@@ -422,32 +461,68 @@ impl<P: CheckedProtocol> World<P> {
         }
         self.outgoing = outgoing;
         asked.into_iter().for_each(|fault| self.count_change(id, fault));
-        self.check(id, what)?;
+        let shown = if let What::Frame(head) = what { head.group.into() } else { 0 };
+        let view = self.replicas[id.0 as usize].protocol(shown).map(P::view);
+        self.trace.note::<P>(Line { at: self.now, node: id, what, view });
+        self.in_each_group(|world, group| world.check_state(id, group))?;
+        self.aim_faults(id);
         self.on_promise(id);
         self.plan_wake(id);
         Ok(())
     }
 
-    /// Checks the relay layer after a turn of `id`, if there is one. Returns the frames as the protocol sent them.
-    fn check_relays(&mut self, id: NodeId) -> Result<Option<Vec<Transmit>>, Violation> {
-        let node = self.replicas[id.0 as usize].node.as_mut().expect("a replica that took a turn is running");
-        let Some(frames) = node.protocol_mut().frames.as_mut().map(std::mem::take) else { return Ok(None) };
-        self.relay_checks.on_unwrapped(id, &frames.unwrapped)?;
-        if node.leads() {
-            self.relay_checks.on_wrapped(id, &frames.sent, &self.outgoing)?;
+    /// Runs a check for each group.
+    fn in_each_group(
+        &mut self,
+        mut check: impl FnMut(&mut Self, usize) -> Result<(), Violation>,
+    ) -> Result<(), Violation> {
+        (0..self.checks.len()).try_for_each(|group| {
+            let checked = check(self, group);
+            self.in_group(group, checked)
+        })
+    }
+
+    /// Names the group in a violation, if there are several.
+    fn in_group(&self, group: usize, checked: Result<(), Violation>) -> Result<(), Violation> {
+        match checked {
+            Err(violation) if self.variant.groups > 1 => {
+                Err(Violation { detail: format!("in group {group}, {}", violation.detail), ..violation })
+            }
+            checked => checked,
         }
-        Ok(Some(frames.sent))
+    }
+
+    /// Checks a group's part of the frames and records of a turn of `id`.
+    fn check_output(&mut self, id: NodeId, group: usize, outgoing: &[Transmit]) -> Result<(), Violation> {
+        let at = id.0 as usize;
+        let mut sent = of_group(self.variant, group, outgoing, |transmit| &transmit.head);
+        let node = &mut self.replicas[at].nodes_mut()[group];
+        if let Some(frames) = node.protocol_mut().frames.as_mut().map(std::mem::take) {
+            self.relay_checks[group].on_unwrapped(id, &frames.unwrapped)?;
+            if node.leads() {
+                self.relay_checks[group].on_wrapped(id, &frames.sent, &sent)?;
+            } else {
+                self.relay_checks[group].on_following(id);
+            }
+            sent = frames.sent.into();
+        }
+        let running = self.replicas[at].running().expect("a replica that took a turn is running");
+        let records = of_group(self.variant, group, running.records(), |record| &record.head);
+        if !records.is_empty() {
+            self.checks[group].on_records::<P>(at, &records)?;
+            self.referee.iter_mut().try_for_each(|referee| referee.on_records(id, &records))?;
+        }
+        self.checks[group].on_transmits::<P>(at, &sent)?;
+        self.referee.iter_mut().try_for_each(|referee| referee.on_transmits(id, &sent))
     }
 
     /// Writes the records of a turn of `id` to its disk, and removes those that it no longer needs.
-    fn store(&mut self, id: NodeId) -> Result<(), Violation> {
+    fn store(&mut self, id: NodeId) {
         let replica = &mut self.replicas[id.0 as usize];
-        let Some(node) = &mut replica.node else { return Ok(()) };
-        if !node.records().is_empty() {
-            self.checks.on_records::<P>(id.0 as usize, node.records())?;
-            self.referee.iter_mut().try_for_each(|referee| referee.on_records(id, node.records()))?;
-            replica.disk.append(node.records());
-        }
+        let Some(running) = replica.running() else { return };
+        let mut records = std::mem::take(running.records());
+        let release = running.take_release();
+        replica.disk.append(&mut records);
         if let Some(sync) = replica.disk.sync(self.now) {
             let event = if sync.fails && self.faults_enabled {
                 Event::SyncFailed(id, replica.incarnation)
@@ -456,31 +531,38 @@ impl<P: CheckedProtocol> World<P> {
             };
             self.queue.push(sync.ends, event);
         }
-        if let Some(begin) = node.take_release() {
+        if let Some(begin) = release {
             replica.disk.release(begin);
         }
-        Ok(())
     }
 
-    /// Checks what a turn of `id` has changed.
-    fn check(&mut self, id: NodeId, what: What) -> Result<(), Violation> {
+    /// Checks what a turn of `id` has changed in a group.
+    fn check_state(&mut self, id: NodeId, group: usize) -> Result<(), Violation> {
         let at = id.0 as usize;
-        let node = self.replicas[at].node.as_mut().expect("a replica that took a turn is running");
-        let malformed = node.protocol_mut().malformed.take();
+        let node = &mut self.replicas[at].nodes_mut()[group];
+        self.coverage += std::mem::take(&mut node.protocol_mut().coverage);
+        self.coverage.applied_bursts += u64::from(node.machine_mut().settle());
         let mut deliveries = std::mem::take(&mut node.protocol_mut().deliveries);
         let mut given = std::mem::take(&mut node.machine_mut().given);
-        let protocol = &node.protocol().protocol;
-        let view = protocol.view();
-        self.trace.note::<P>(Line { at: self.now, node: id, what, view: Some(view) });
-        let checked = self.checks.after_turn(at, protocol, &mut deliveries, &mut given);
-        let node = self.replicas[at].node.as_mut().expect("a replica that took a turn is running");
+        self.checks[group].after_turn(at, &node.protocol().protocol, &mut deliveries, &mut given)?;
         node.protocol_mut().deliveries = deliveries;
         node.machine_mut().given = given;
-        let replica = &mut self.replicas[at];
+        if let Some(counter) = &node.machine().counter {
+            self.checks[group].on_counted(at, node.delivered(), counter.applied())?;
+        }
+        match node.protocol_mut().malformed.take() {
+            None => Ok(()),
+            Some(malformed) => Err(Violation::new(property::WELL_FORMED, format!("{id} rejects a frame: {malformed}"))),
+        }
+    }
+
+    /// Injects the faults that wait for a step of an election, or for a commit, after a turn of `id`.
+    fn aim_faults(&mut self, id: NodeId) {
+        let replica = &mut self.replicas[id.0 as usize];
+        let Some(view) = replica.view() else { return };
         replica.turning |= view.term != std::mem::replace(&mut replica.term, view.term);
         let became_leader = view.leads && replica.led < view.term;
         replica.led = if became_leader { view.term } else { replica.led };
-        checked?;
         self.note_membership(id);
         if became_leader {
             self.on_elected(id);
@@ -488,10 +570,6 @@ impl<P: CheckedProtocol> World<P> {
         }
         if view.leads {
             self.on_leading(id, view.committed);
-        }
-        match malformed {
-            None => Ok(()),
-            Some(malformed) => Err(Violation::new(property::WELL_FORMED, format!("{id} rejects a frame: {malformed}"))),
         }
     }
 
@@ -508,8 +586,8 @@ impl<P: CheckedProtocol> World<P> {
     /// Plans a wake for a node's deadline, unless an earlier wake is planned, which will look at the deadline again.
     pub(super) fn plan_wake(&mut self, id: NodeId) {
         let replica = &mut self.replicas[id.0 as usize];
-        let Some(node) = &replica.node else { return };
-        let at = replica.clock.world(node.deadline()).max(self.now + 1).max(replica.held_until);
+        let Some(deadline) = replica.deadline() else { return };
+        let at = replica.clock.world(deadline).max(self.now + 1).max(replica.held_until);
         if at < replica.wake_at {
             replica.wake_at = at;
             self.queue.push(at, Event::Wake(id, replica.incarnation));
@@ -529,10 +607,19 @@ impl<P: CheckedProtocol> World<P> {
         }
         match replica.start() {
             Ok(()) => {
-                let records = replica.disk.read().unwrap_or_default();
-                let node = replica.node.as_ref().expect("the replica was started above");
-                self.checks.on_restart(at, &node.protocol().protocol, records)?;
-                self.relay_checks.on_restart(id);
+                if self.variant.groups > 1 {
+                    let first = replica.disk.read().unwrap_or_default().first();
+                    self.coverage.split_logs += 1;
+                    self.coverage.split_truncated_logs += u64::from(first.is_some_and(|first| first.lsn > Lsn(1)));
+                }
+                self.in_each_group(|world, group| {
+                    let replica = &world.replicas[at];
+                    let records =
+                        of_group(world.variant, group, replica.disk.read().unwrap_or_default(), |record| &record.head);
+                    let protocol = replica.protocol(group).expect("the replica was started above");
+                    world.relay_checks[group].on_restart(id);
+                    world.checks[group].on_restart(at, protocol, &records)
+                })?;
                 self.note(id, What::Restart);
                 self.tell_peers(id, true);
                 self.plan_wake(id);
@@ -547,6 +634,14 @@ impl<P: CheckedProtocol> World<P> {
         }
         Ok(())
     }
+}
+
+/// Returns the frames or records of a group.
+fn of_group<T: Clone>(variant: Variant, group: usize, all: &[T], head: fn(&T) -> &Head) -> Cow<'_, [T]> {
+    if variant.groups == 1 {
+        return all.into();
+    }
+    all.iter().filter(|each| usize::from(head(each).group) == group).cloned().collect()
 }
 
 /// Returns the head of a frame for the trace. The sequence of a batch is copied there from the body, so that the trace shows

@@ -107,7 +107,8 @@ impl Client {
 
     /// Follows the batch that was just sent with as many full ones as these `commands` fill, if that is cheaper than one by one.
     #[inline(always)]
-    fn send_burst(&mut self, now: Nanos, commands: usize) {
+    #[doc(hidden)]
+    pub fn send_burst(&mut self, now: Nanos, commands: usize) {
         let Self { lanes, shared, pool, .. } = self;
         let per_batch = shared.options.batch_commands;
         if per_batch > MAX_BURST_BATCH_COMMANDS || self.reserve > MAX_BURST_BATCH_BYTES || commands < 2 * per_batch {

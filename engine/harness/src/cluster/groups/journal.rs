@@ -11,6 +11,7 @@
 
 use std::collections::VecDeque;
 
+use quorumbench_protocols::mutant::{Mutant, Switch};
 use quorumbench_protocols::{Lsn, Malformed, Record};
 
 /// The log that all groups of one replica write.
@@ -30,6 +31,7 @@ pub(super) struct Journal {
     released: Lsn,
     /// True if `released` has changed since [`take_release`](Self::take_release).
     unsaid: bool,
+    pub(super) mutant: Switch,
 }
 
 /// Records that one group wrote in one turn.
@@ -53,9 +55,9 @@ struct Share {
 
 /// A log's records, split by group.
 #[derive(Debug)]
-pub(in crate::cluster) struct Split {
+pub(crate) struct Split {
     /// Records by group, in the group's numbers.
-    pub(in crate::cluster) records: Vec<Vec<Record>>,
+    pub(crate) records: Vec<Vec<Record>>,
     /// The first of these records by group, in the log's numbers; zero if the log was not cut.
     needs: Vec<Lsn>,
     /// The last record of the log.
@@ -66,11 +68,7 @@ pub(in crate::cluster) struct Split {
 ///
 /// # Errors
 /// [`Malformed`] if a record belongs to none of the groups, or if the log was cut and a group has no snapshot in it.
-pub(in crate::cluster) fn split(
-    records: Vec<Record>,
-    groups: &[u16],
-    snapshot: Option<u8>,
-) -> Result<Split, Malformed> {
+pub(crate) fn split(records: Vec<Record>, groups: &[u16], snapshot: Option<u8>) -> Result<Split, Malformed> {
     let cut = records.first().is_some_and(|first| first.lsn > Lsn(1));
     let last = records.last().map_or(Lsn::ZERO, |last| last.lsn);
     let mut split = Split { records: vec![Vec::new(); groups.len()], needs: vec![Lsn::ZERO; groups.len()], last };
@@ -104,7 +102,7 @@ impl Journal {
         let shares: Vec<_> = split.needs.iter().map(|&needs| Share { needs, ..Share::default() }).collect();
         let released = least(&shares).1;
         let (records, runs) = (Vec::new(), VecDeque::new());
-        Self { snapshot, records, last: split.last, runs, shares, released, unsaid: false }
+        Self { snapshot, records, last: split.last, runs, shares, released, unsaid: false, mutant: Switch::default() }
     }
 
     /// Appends the records that a group wrote in a turn.
@@ -129,7 +127,8 @@ impl Journal {
     /// Tells each group, in its own numbers, that the log is durable up to and including `lsn`.
     pub(super) fn durable(&mut self, lsn: Lsn, mut tell: impl FnMut(usize, Lsn)) {
         while let Some(&Run { group, count, last, own_last }) = self.runs.front() {
-            let missing = last.0.saturating_sub(lsn.0);
+            let synced = if self.mutant.is(Mutant::G1) { self.last } else { lsn };
+            let missing = last.0.saturating_sub(synced.0);
             if missing < count {
                 tell(group, own_last - missing);
             }
@@ -152,7 +151,7 @@ impl Journal {
         let at = share.snapshots.front().filter(|(snapshot, _)| *snapshot == own);
         let &(_, place) = at.expect("a journal is truncated only at a snapshot that it contains");
         let before = std::mem::replace(&mut share.needs, place);
-        let (laggard, needs) = least(&self.shares);
+        let (laggard, needs) = if self.mutant.is(Mutant::G2) { (group, place) } else { least(&self.shares) };
         if needs > self.released {
             (self.released, self.unsaid) = (needs, true);
         }

@@ -8,6 +8,7 @@ use quorumbench_node::load::batch::BatchHead;
 use quorumbench_node::measure::Window;
 use quorumbench_node::replica::machine::Machine;
 use quorumbench_node::replica::node::{Counts, Leading, MemoryLog, Node, NodeStats, TurnWork};
+use quorumbench_protocols::mutant::Switch;
 use quorumbench_protocols::{Frame, Lsn, Nanos, NodeId, Payload, Protocol, Record, Transmit};
 
 use super::footprint::Footprint;
@@ -18,11 +19,11 @@ use crate::check::witness::ReplicaTrace;
 mod journal;
 
 use journal::Journal;
-pub(super) use journal::{Split, split};
+pub(crate) use journal::{Split, split};
 
 /// Nodes of all consensus groups of one replica.
 #[derive(Debug)]
-pub(super) struct Groups<P, M> {
+pub(crate) struct Groups<P, M> {
     inbox: Vec<Frame>,
     transmits: Vec<Transmit>,
     /// The index of each group's node; `None` for a group that is on other replicas.
@@ -43,13 +44,13 @@ const DUE: Nanos = Nanos::ZERO;
 
 impl<P: Protocol, M: Machine> Groups<P, M> {
     /// Creates groups with empty logs from a node for each.
-    pub(super) fn new(nodes: Vec<Node<P, M>>) -> Self {
+    pub(crate) fn new(nodes: Vec<Node<P, M>>) -> Self {
         let journal = Journal::new(nodes.len(), P::SNAPSHOT_RECORD);
         Self::with_journal(nodes, journal)
     }
 
     /// Creates groups from nodes rebuilt from the records in `split`.
-    pub(super) fn recovered(nodes: Vec<Node<P, M>>, split: &Split) -> Self {
+    pub(crate) fn recovered(nodes: Vec<Node<P, M>>, split: &Split) -> Self {
         let journal = Journal::resume(split, P::SNAPSHOT_RECORD);
         Self::with_journal(nodes, journal)
     }
@@ -58,6 +59,20 @@ impl<P: Protocol, M: Machine> Groups<P, M> {
     pub(super) fn numbered(self, groups: &[u16]) -> Self {
         let last = groups.last().copied().unwrap_or_default();
         Self { indices: (0..=last).map(|group| groups.binary_search(&group).ok()).collect(), ..self }
+    }
+
+    /// Plants a bug in the shared log.
+    pub(crate) fn with_mutant(mut self, mutant: Switch) -> Self {
+        self.journal.mutant = mutant;
+        self
+    }
+
+    pub(crate) fn nodes_mut(&mut self) -> &mut [Node<P, M>] {
+        &mut self.nodes
+    }
+
+    pub(crate) fn nodes(&self) -> &[Node<P, M>] {
+        &self.nodes
     }
 
     fn with_journal(nodes: Vec<Node<P, M>>, journal: Journal) -> Self {

@@ -34,6 +34,8 @@ pub struct Ledger {
     /// Number of batches in `order` that each node has applied since its last start.
     nodes: Vec<usize>,
     model: Model,
+    /// Number of commands in each prefix of `order`, from the empty one on. Set if the state machine only counts them.
+    pub(super) counts: Option<Vec<u64>>,
     /// Number of chosen slots checked so far.
     chosen: usize,
     /// Last slot that any client knows of.
@@ -126,6 +128,7 @@ impl Ledger {
             slots: Vec::new(),
             nodes: vec![0; replicas],
             model: Model::default(),
+            counts: None,
             chosen: 0,
             acknowledged: 0,
             memberships: Vec::new(),
@@ -189,7 +192,13 @@ impl Ledger {
             let detail = format!("slot {slot} has batch {sequence} of client n{client}, who sent batch {before} first");
             return Err(Violation::new(property::CLIENT_ORDER, detail));
         }
-        let results = self.model.apply(slot, Commands::new(&head, body));
+        let results = match &mut self.counts {
+            Some(counts) => {
+                counts.push(counts[self.order.len()] + u64::from(head.commands));
+                Box::default()
+            }
+            None => self.model.apply(slot, Commands::new(&head, body)),
+        };
         self.batch(client, sequence).expect("the batch was looked up above").chosen = Some((slot, results));
         let settled = &mut self.clients[(client - self.first_client) as usize].settled;
         *settled = head.settled().max(*settled);
@@ -201,7 +210,11 @@ impl Ledger {
     /// Checks a snapshot up to `slot` that a node's state machine has restored.
     pub(super) fn on_restored(&mut self, node: usize, slot: Slot, snapshot: Given) -> Result<(), Violation> {
         self.nodes[node] = self.slots.partition_point(|&at| at as u64 <= slot.0);
-        if snapshot == Given::snapshot(&self.model.snapshot(slot.0 as usize)) {
+        let state = match self.count_at(slot) {
+            Some(count) => count.to_le_bytes().to_vec(),
+            None => self.model.snapshot(slot.0 as usize),
+        };
+        if snapshot == Given::snapshot(&state) {
             return Ok(());
         }
         let detail =
@@ -227,6 +240,19 @@ impl Ledger {
             (property::STATE_MACHINE_SAFETY, ", which is not the next chosen batch")
         };
         Err(Violation::new(property, format!("n{node} applies batch {sequence} of client n{client}{how}")))
+    }
+
+    /// Checks the number of commands that a node has counted up to `slot`.
+    pub(super) fn on_counted(&self, node: usize, slot: Slot, count: u64) -> Result<(), Violation> {
+        let Some(chosen) = self.count_at(slot).filter(|&chosen| chosen != count) else { return Ok(()) };
+        let property = if count > chosen { property::APPLIED_AT_MOST_ONCE } else { property::STATE_MACHINE_SAFETY };
+        let detail = format!("n{node} has applied {count} commands up to slot {slot}, but {chosen} were chosen");
+        Err(Violation::new(property, detail))
+    }
+
+    /// Returns the number of commands up to `slot`, if the state machine counts them.
+    fn count_at(&self, slot: Slot) -> Option<u64> {
+        Some(self.counts.as_ref()?[self.slots.partition_point(|&at| at as u64 <= slot.0)])
     }
 
     /// Returns whether these nodes are a majority of any membership so far; of a joint one, in both halves.

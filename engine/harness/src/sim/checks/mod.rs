@@ -57,6 +57,7 @@ use quorumbench_protocols::{
 };
 
 use super::checked_protocol::{CheckedProtocol, Membership, NodeView, Paper};
+use super::variant::Variant;
 
 pub mod acceptors;
 pub mod agreement;
@@ -140,6 +141,14 @@ impl Checks {
         self
     }
 
+    /// Adapts the checks to the disks and the state machine of a variant. Call it after [`with_features`](Self::with_features).
+    #[must_use]
+    pub(super) fn with_variant(mut self, variant: Variant) -> Self {
+        self.ledger.sees_journals &= variant.has_disk;
+        self.ledger.counts = variant.only_counts.then(|| vec![0]);
+        self
+    }
+
     /// Checks a node after its turn, with the slots that it delivered and the input that its state machine was given. Clears
     /// both vectors.
     pub fn after_turn<P: CheckedProtocol>(
@@ -195,6 +204,11 @@ impl Checks {
         }
         deliveries.clear();
         Ok(())
+    }
+
+    /// Checks the number of commands that a node has counted up to `slot`.
+    pub(super) fn on_counted(&self, node: usize, slot: Slot, count: u64) -> Result<(), Violation> {
+        self.ledger.on_counted(node, slot, count)
     }
 
     /// Checks records that a node writes.

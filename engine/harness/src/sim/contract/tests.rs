@@ -1,15 +1,20 @@
 //! Built-in protocols as guests: they pass as they are, and each planted breach is named by its rule.
 #![expect(clippy::disallowed_types, reason = "a guest is some protocol")]
 
+use std::collections::VecDeque;
+use std::vec::Drain;
+
 use quorumbench_protocols::multipaxos::MultiPaxos;
 use quorumbench_protocols::raft::Raft;
 use quorumbench_protocols::{
-    Config, DeliveryKind, Feature, Head, Input, Malformed, Nanos, NodeId, Outbox, Payload, Protocol, Record, Setting,
-    SettingError, Settings,
+    Config, DeliveryKind, Feature, Frame, Head, Input, Malformed, Nanos, NodeId, Outbox, Payload, Protocol, Record,
+    Setting, SettingError, Settings,
 };
 
+use crate::sim::checks::property;
 use crate::sim::runner::run_refereed;
-use crate::sim::{Opaque, ScenarioOverrides, SimFault};
+use crate::sim::variant::Variant;
+use crate::sim::{Coverage, Opaque, ScenarioOverrides, SimFault};
 use crate::spec::ReadsMode;
 
 /// Raft with the breach that the setting `breach` names.
@@ -43,6 +48,22 @@ impl Protocol for Breaker {
         }
         self.change_records(&mut out.records[before..]);
         Ok(())
+    }
+
+    fn step_frames(&mut self, now: Nanos, frames: &mut Drain<'_, Frame>, out: &mut Outbox) {
+        match &*self.breach {
+            "takes-requests" => frames.for_each(drop),
+            "takes-last-frame" => drop(frames.next_back()),
+            _ => {}
+        }
+        self.raft.step_frames(now, frames, out);
+    }
+
+    fn step_batches(&mut self, now: Nanos, batches: &mut VecDeque<Payload>, out: &mut Outbox) {
+        if self.breach == "takes-last-batch" {
+            batches.pop_back();
+        }
+        self.raft.step_batches(now, batches, out);
     }
 
     fn flush(&mut self, now: Nanos, out: &mut Outbox) {
@@ -119,16 +140,50 @@ fn each_broken_rule_is_named() {
         ("drops-reads", 7),
         ("spins", 8),
     ] {
-        let failure = run_refereed::<Opaque<Breaker>>(1, &overrides, Some(&breach(name)), None, None).failure;
+        let failure = run_refereed::<Opaque<Breaker>>(1, &overrides, Some(&breach(name)), None, None).0.failure;
         let detail = failure.map(|failure| failure.violation.detail).unwrap_or_default();
         assert!(detail.contains(&format!("(rule {rule} of the contract)")), "{name}: {detail}");
     }
 }
 
+/// Returns the seeds whose clients send bursts.
+fn burst_seeds() -> impl Iterator<Item = u64> {
+    (1..).filter(|&seed| Variant::draw(seed).is_some_and(|variant| variant.has_bursts))
+}
+
+#[test]
+fn a_burst_takes_only_its_own_frames_and_only_from_the_front() {
+    let overrides = ScenarioOverrides { length: Some(30), ..ScenarioOverrides::default() };
+    for name in ["takes-requests", "takes-last-frame", "takes-last-batch"] {
+        let run = |seed| run_refereed::<Opaque<Breaker>>(seed, &overrides, Some(&breach(name)), None, None).0.failure;
+        let violation = burst_seeds().take(20).find_map(run).expect("a seed finds it").violation;
+        assert_eq!(violation.property, property::CONTRACT, "{name}: {violation}");
+        assert!(violation.detail.contains("(rule 9 of the contract)"), "{name}: {violation}");
+    }
+}
+
+#[test]
+fn a_guest_runs_its_burst_methods() {
+    let overrides = ScenarioOverrides { length: Some(30), ..ScenarioOverrides::default() };
+    let mut coverage = Coverage::default();
+    for seed in burst_seeds().take(12) {
+        let (outcome, reached) = run_refereed::<Opaque<Raft>>(seed, &overrides, Some(&Settings::default()), None, None);
+        assert_eq!(outcome.failure, None, "seed {seed}");
+        coverage += reached;
+    }
+    let Coverage { leader_bursts, follower_bursts, merged_bursts, applied_bursts, .. } = coverage;
+    assert!(
+        [leader_bursts, follower_bursts, merged_bursts, applied_bursts].iter().all(|&count| count > 10),
+        "{coverage:?}"
+    );
+}
+
 #[test]
 fn settings_that_a_node_refuses_are_a_failure_and_no_panic() {
     let failure =
-        run_refereed::<Opaque<Breaker>>(1, &ScenarioOverrides::default(), Some(&breach("refuses")), None, None).failure;
+        run_refereed::<Opaque<Breaker>>(1, &ScenarioOverrides::default(), Some(&breach("refuses")), None, None)
+            .0
+            .failure;
     assert!(failure.expect("it fails").violation.detail.contains("`breach` is refused"));
 }
 
@@ -136,8 +191,8 @@ fn settings_that_a_node_refuses_are_a_failure_and_no_panic() {
 fn correct_protocols_pass_by_their_deliveries_alone() {
     let overrides = ScenarioOverrides { length: Some(30), ..ScenarioOverrides::default() };
     for seed in 1..=8 {
-        let raft = run_refereed::<Opaque<Breaker>>(seed, &overrides, Some(&breach("none")), None, None);
-        let paxos = run_refereed::<Opaque<MultiPaxos>>(seed, &overrides, Some(&Settings::default()), None, None);
+        let raft = run_refereed::<Opaque<Breaker>>(seed, &overrides, Some(&breach("none")), None, None).0;
+        let paxos = run_refereed::<Opaque<MultiPaxos>>(seed, &overrides, Some(&Settings::default()), None, None).0;
         assert!(raft.stats.slots > 0 && paxos.stats.slots > 0);
         assert_eq!((raft.failure, paxos.failure), (None, None), "seed {seed}");
     }

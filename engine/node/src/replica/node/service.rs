@@ -160,7 +160,7 @@ impl<M: Machine> Applier<'_, M> {
         let entries = &entries[..allowed.min(entries.len() as u64) as usize];
         let batches = entries.iter().take_while(|entry| entry.kind == DeliveryKind::Batch);
         let len = self.streak.add_alike(last, batches.map(|entry| &entry.body));
-        *applied += len as u64 * u64::from(head.commands);
+        *applied += len as u64 * if service.mutant.is(Mutant::B2) { 1 } else { u64::from(head.commands) };
         service.tracer.on_all_applied(service.delivered + 1, &entries[..len]);
         service.delivered += len as u64;
         len

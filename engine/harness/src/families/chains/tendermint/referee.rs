@@ -14,7 +14,8 @@ use quorumbench_protocols::{Head, NodeId, Payload, PeerSet, Prng, Record, Settin
 use super::cryptography::Keys;
 use crate::sim::runner::run_refereed;
 use crate::sim::{
-    CheckedProtocol, Opaque, Print, Referee, Scenario, ScenarioOverrides, SeedOutcome, SimCluster, Simulator, Violation,
+    CheckedProtocol, Coverage, Opaque, Print, Referee, Scenario, ScenarioOverrides, SeedOutcome, SimCluster, Simulator,
+    Violation,
 };
 
 type Validator = Opaque<Twins<Tendermint<Keys>>>;
@@ -48,7 +49,12 @@ struct Votes {
 type Ballot = (u32, VoteKind, Option<BlockId>);
 
 /// Draws a cluster that can have a liar, and in most seeds twins with less than a third of the weight.
-fn run(seed: u64, overrides: &ScenarioOverrides, _: Option<&Settings>, print: Option<Print>) -> SeedOutcome {
+fn run(
+    seed: u64,
+    overrides: &ScenarioOverrides,
+    _: Option<&Settings>,
+    print: Option<Print>,
+) -> (SeedOutcome, Coverage) {
     let mut prng = Prng::new(seed).fork(8);
     let drawn = Scenario::draw(seed, overrides, &Validator::ABILITIES).cluster;
     let replicas =
