@@ -91,6 +91,19 @@ pub trait Protocol: Sized {
     /// whether it is safe.
     fn connection(&mut self, _now: Nanos, _peer: NodeId, _up: bool, _out: &mut Outbox) {}
 
+    /// The peers with which this node exchanges heartbeats now.
+    ///
+    /// Consensus groups that share a connection also share its queue, in which one group's heartbeats wait behind the batches of
+    /// the others. So the driver exchanges the leaderships of all groups with each peer, and calls
+    /// [`on_heartbeat`](Self::on_heartbeat) while the two ends agree and any frames arrive.
+    fn leadership(&self) -> Leadership {
+        Leadership::None
+    }
+
+    /// Takes a sign of life of a peer in this node's [`leadership`](Self::leadership), between two turns. It may postpone a
+    /// timeout. It confirms no read and renews no lease, because the peer may have sent it long ago.
+    fn on_heartbeat(&mut self, _now: Nanos, _peer: NodeId) {}
+
     /// Steps an [`Input::Frame`] whose payload the protocol may keep.
     ///
     /// This method and the next three only save clones of payloads, which are atomic operations on memory that cores
@@ -191,6 +204,29 @@ pub trait Protocol: Sized {
     #[doc(hidden)]
     fn notes(&self) -> Vec<u8> {
         Vec::new()
+    }
+}
+
+/// The peers with which a node exchanges heartbeats.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Leadership {
+    /// The node neither leads nor follows, as during an election.
+    None,
+    /// The node sends heartbeats to these followers.
+    Leads(PeerSet),
+    /// The node responds to the heartbeats of this leader.
+    Follows(NodeId),
+}
+
+impl Leadership {
+    /// Returns the followers, or the leader.
+    pub fn peers(self) -> PeerSet {
+        match self {
+            Self::None => PeerSet::EMPTY,
+            Self::Leads(followers) => followers,
+            Self::Follows(leader) => PeerSet::EMPTY.with(leader),
+        }
     }
 }
 

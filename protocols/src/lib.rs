@@ -106,8 +106,8 @@ pub mod zab;
 
 pub use feature::Feature;
 pub use io::{
-    Change, Config, Deliver, Delivery, DeliveryKind, Input, Outbox, Protocol, ReadAnswer, ReadMode, ReadOutcome,
-    Record, Refusal, Snapshot, Transmit,
+    Change, Config, Deliver, Delivery, DeliveryKind, Input, Leadership, Outbox, Protocol, ReadAnswer, ReadMode,
+    ReadOutcome, Record, Refusal, Snapshot, Transmit,
 };
 pub use log::LogSize;
 pub use prng::Prng;

@@ -3,25 +3,68 @@
 //! A follower that hears no leader prepares after a timeout, drawn at random each time. If several nodes do so, one of
 //! them usually wins before the next one tries (PMMC, section 3.2: "backs off").
 //!
-//! Two rules keep a live leader in office. *A node makes no promise against a leader that it hears* (*Paxos Made Live*,
+//! Three rules keep a live leader in office. *A node prepares only if a quorum would promise*, which it asks first, as in Raft's
+//! pre-vote (Ongaro's thesis, section 9.6). So one that is cut off does not raise its ballot. *A node makes no promise against a leader that it hears* (*Paxos Made Live*,
 //! section 5.2: replicas "refuse to process Paxos messages" from others while the lease lasts). *The leader outbids* a
-//! node that was cut off and has promised itself a higher ballot in the meantime. That node can accept nothing more from
+//! node that has promised a higher ballot under which nobody came to lead. That node can accept nothing more from
 //! the leader, and answers everything with "preempted". Deposing the leader over and over for the sake of such a node is
 //! what the authors call master churn; their leader "periodically boosts its sequence number by running a full round of
 //! the Paxos algorithm". Here the leader does so when it hears of a higher ballot, and only if nobody leads under that
 //! one. A candidate keeps its ballot until it is preempted itself, so outbidding it once is enough.
 
 use super::leader::Leader;
-use super::message::{Prepare, Promise};
+use super::message::{PreVote, Prepare, Promise};
 use super::scout::Scout;
-use super::{MultiPaxos, State};
+use super::{Follower, MultiPaxos, State};
 use crate::io::Outbox;
 use crate::mutant::Mutant;
 use crate::paxos::Ballot;
-use crate::wire::{Nanos, NodeId};
+use crate::wire::{Head, Nanos, NodeId, Payload, Recipients};
 
 impl MultiPaxos {
-    /// Prepares a ballot above all those known here. The reason is an election timeout, a leader that hands over to this
+    /// Asks the acceptors whether they would promise, after an election timeout. Before the first ballot there is no leader to
+    /// disturb, so the node prepares at once.
+    pub(super) fn pre_campaign(&mut self, now: Nanos, out: &mut Outbox) {
+        if self.replica.seen.max(self.replica.promised) == Ballot::ZERO {
+            return self.campaign(now, false, out);
+        }
+        self.become_follower(now);
+        if !self.replica.peers.is_empty() {
+            self.send_pre_vote(Recipients::Peers(self.replica.peers), PreVote::Request, out);
+        }
+        self.count_pre_vote(now, self.replica.id, out);
+    }
+
+    /// Handles either message of a pre-vote. It promises nothing, so nothing is recorded.
+    pub(super) fn on_pre_vote(&mut self, now: Nanos, from: NodeId, pre_vote: PreVote, out: &mut Outbox) {
+        match pre_vote {
+            PreVote::Request => {
+                if !self.is_led(now) || self.leader_is(from) {
+                    self.send_pre_vote(Recipients::One(from), PreVote::Grant, out);
+                }
+            }
+            PreVote::Grant => {
+                if matches!(&self.state, State::Follower(follower) if !follower.pre_votes.is_empty()) {
+                    self.count_pre_vote(now, from, out);
+                }
+            }
+        }
+    }
+
+    fn send_pre_vote(&self, to: Recipients, pre_vote: PreVote, out: &mut Outbox) {
+        let head = Head { group: self.replica.group, from: self.replica.id, ..pre_vote.head() };
+        out.transmit(to, head, Payload::EMPTY);
+    }
+
+    fn count_pre_vote(&mut self, now: Nanos, from: NodeId, out: &mut Outbox) {
+        let State::Follower(follower) = &mut self.state else { return };
+        follower.pre_votes = follower.pre_votes.with(from);
+        if follower.pre_votes.len() >= self.replica.quorums.phase1() {
+            self.campaign(now, false, out);
+        }
+    }
+
+    /// Prepares a ballot above all those known here. The reason is a successful pre-vote, a leader that hands over to this
     /// node, or a higher ballot that this leader must outbid.
     pub(super) fn campaign(&mut self, now: Nanos, transfer: bool, out: &mut Outbox) {
         let replica = &mut self.replica;
@@ -41,8 +84,7 @@ impl MultiPaxos {
         if !scout.flush(&mut self.replica, out) {
             return;
         }
-        let State::Scout(scout) = std::mem::replace(&mut self.state, State::Follower(super::Follower::new(None, now)))
-        else {
+        let State::Scout(scout) = std::mem::replace(&mut self.state, State::Follower(Follower::new(None, now))) else {
             return;
         };
         let adopted = scout.adopted(&self.replica);
@@ -67,7 +109,7 @@ impl MultiPaxos {
             self.replica.promise_due = Some(from);
             self.replica.owes_reports = true;
             self.replica.timer.rearm(now);
-            self.state = State::Follower(super::Follower::new(None, now));
+            self.state = State::Follower(Follower::new(None, now));
         }
     }
 

@@ -37,6 +37,8 @@ pub(super) struct Leader {
     due: bool,
     /// Number of heartbeats. Answers name their round, and linearizable reads wait for them.
     round: u64,
+    /// The last round before this node was silent for an election timeout. Answers up to it predate a successor's election.
+    stale_round: u64,
     lease: Lease,
     recount: Recount,
     heartbeat_at: Nanos,
@@ -65,6 +67,8 @@ struct Peer {
     taught: Option<Sent>,
     /// The slot after the last decided one that the node was sent.
     taught_until: Slot,
+    /// The last slot whose accept the node was not sent, because it was too far behind.
+    skipped: Slot,
 }
 
 /// A slot that was sent before a round of heartbeats.
@@ -93,6 +97,7 @@ impl Leader {
             passed: Slot::ZERO,
             taught: None,
             taught_until: Slot::ZERO,
+            skipped: Slot::ZERO,
         };
         let mut leader = Self {
             ballot: replica.promised,
@@ -104,6 +109,7 @@ impl Leader {
             lossy: PeerSet::EMPTY,
             due: true,
             round: 0,
+            stale_round: 0,
             lease: Lease::new(replica.timer.lease(), replica.clock_drift),
             recount: Recount::new(),
             heartbeat_at: now.later(replica.heartbeat),
@@ -188,6 +194,10 @@ impl Leader {
         Ok(())
     }
 
+    pub(super) fn on_heartbeat(&mut self, now: Nanos, from: NodeId) {
+        self.peers[from.0 as usize].heard_at = now;
+    }
+
     /// Notes that an acceptor is still sending its values of phase 1. Its votes queue behind them.
     pub(super) fn on_late_report(&mut self, replica: &Replica, now: Nanos, from: NodeId, ballot: Ballot) {
         if ballot == self.ballot && !replica.mutant.is(Mutant::MPR) {
@@ -195,20 +205,26 @@ impl Leader {
         }
     }
 
-    /// Notes that a node asks for the decided slots from `first` on. Returns those to send; `None` if they are still on their way.
+    /// Notes that a node asks for the decided slots of a `gap`. Returns those to send; `None` if they are still on their way.
     ///
-    /// The leader sends some of the next answers in advance if one answer per round trip would hardly outpace the load.
-    pub(super) fn begin_teaching(&mut self, replica: &Replica, to: NodeId, first: Slot) -> Option<Range<Slot>> {
+    /// The leader sends some of the next answers in advance. Each answer that has arrived brings two more, as in TCP's slow
+    /// start, so a long gap takes few round trips, and no turn takes time in proportion to it.
+    pub(super) fn begin_teaching(&mut self, replica: &Replica, to: NodeId, gap: Range<Slot>) -> Option<Range<Slot>> {
+        let first = gap.start;
         let peer = &mut self.peers[to.0 as usize];
         if peer.taught.is_some_and(|sent| sent.slot == first && peer.round < sent.round) {
             return None;
         }
         let asked = replica.slots_taught() as u64;
-        // A node that asks again before it has a whole answer has lost a part of it.
-        let continues = peer.taught.is_some_and(|sent| first >= sent.slot + asked);
+        // A node that has lost a part of an answer asks for the same slot again.
+        let continues = peer.taught.is_some_and(|sent| first > sent.slot);
+        // The node's request may have crossed the first accepts that it is sent again.
+        let gap_end = if first <= peer.skipped { gap.end.min(peer.skipped + 1) } else { gap.end };
         let start = if continues { first.max(peer.taught_until) } else { first };
         let ahead = slots_sent(self.commanders.len(), MAX_WINDOWS_SENT) as u64;
-        let end = (first + asked.max(ahead)).min(replica.log.last() + 1).max(start);
+        let max = first + slots_sent(replica.window, MAX_WINDOWS_SENT) as u64;
+        let doubled = if continues { max.min(start + 2 * asked) } else { first + asked };
+        let end = doubled.max(first + ahead).min(gap_end).min(replica.log.last() + 1).max(start);
         peer.taught = Some(Sent { slot: first, round: self.round + 1 });
         peer.taught_until = end;
         Some(start..end)
@@ -233,6 +249,9 @@ impl Leader {
         if now < self.heartbeat_at {
             return true;
         }
+        if self.was_silent(replica, now) {
+            self.stale_round = self.round;
+        }
         self.heartbeat_at = now.later(replica.heartbeat);
         self.due = true;
         for id in replica.peers.iter() {
@@ -252,8 +271,13 @@ impl Leader {
     /// Returns whether a quorum has answered under this very ballot, and lately. Only then may the leader outbid others:
     /// where quorums of phase 1 are small, two leaders could otherwise outbid each other for ever.
     pub(super) fn is_heard(&self, replica: &Replica, now: Nanos) -> bool {
-        let answered = replica.peers.iter().filter(|id| self.peers[id.0 as usize].round > 0).count();
-        1 + answered >= replica.quorums.phase2() && self.hears_quorum(replica, now)
+        let answered = replica.peers.iter().filter(|id| self.peers[id.0 as usize].round > self.stale_round).count();
+        1 + answered >= replica.quorums.phase2() && self.hears_quorum(replica, now) && !self.was_silent(replica, now)
+    }
+
+    /// Returns whether the last heartbeat was sent an election timeout ago, as after a pause.
+    fn was_silent(&self, replica: &Replica, now: Nanos) -> bool {
+        now.later(replica.heartbeat).saturating_since(self.heartbeat_at) >= replica.timer.shortest()
     }
 
     pub(super) fn deadline(&self) -> Nanos {
@@ -332,6 +356,9 @@ impl Leader {
             self.send_undecided(replica, to, out);
         } else {
             (self.sent.0 + 1..=last.0).for_each(|slot| self.send(replica, Slot(slot), to, out));
+        }
+        for id in replica.learners.minus(to).iter() {
+            self.peers[id.0 as usize].skipped = last;
         }
         self.sent = last;
         self.told = replica.log.last().min(last - 1);

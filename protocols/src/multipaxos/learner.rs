@@ -3,7 +3,7 @@
 
 use std::vec::Drain;
 
-use super::message::{Chunk, LEARNED, Learned, Message};
+use super::message::{Chunk, LEARNED, Learned, Message, with_end_of_gap};
 use super::replica::Replica;
 use crate::burst::Burst;
 use crate::io::Outbox;
@@ -76,10 +76,18 @@ impl Replica {
     /// Asks the node `of` for missing decided slots, a few windows at a time.
     pub(super) fn ask(&mut self, of: NodeId, out: &mut Outbox) {
         let last = self.log.last();
-        if last < self.learner.heard && self.learner.asked <= last {
-            self.learner.asked = last + self.slots_taught() as u64;
-            self.send(Recipients::One(of), Message::Learn { from: last + 1 }, out);
+        if last >= self.learner.heard || self.learner.asked > last {
+            return;
         }
+        self.learner.asked = last + self.slots_taught() as u64;
+        let mut head = self.head(Message::Learn { from: last + 1 });
+        // Slots that this leader has proposed since the node came back need not be sent a second time.
+        let promised = self.promised.word();
+        if let Some((end, _)) = self.log.undecided().skip(1).find(|(_, entry)| entry.stamp == promised) {
+            self.learner.asked = self.learner.asked.min(end - 1);
+            head = with_end_of_gap(head, end);
+        }
+        out.transmit(Recipients::One(of), head, Payload::EMPTY);
     }
 
     /// Takes a decided slot if it is the next one; the others that were asked for follow it.

@@ -71,6 +71,16 @@ pub enum Message {
     },
 }
 
+/// The messages with which a node finds out whether it could be elected, before it raises its ballot.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum PreVote {
+    /// Asks whether the recipient would promise a new ballot.
+    Request,
+    /// Says that it would, because it hears no leader.
+    Grant,
+}
+
 /// Phase 1a: asks for a promise for all slots from `from` on, and for the values accepted in them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Prepare {
@@ -201,6 +211,8 @@ const RECEIVED: u8 = 11;
 const YIELD: u8 = 12;
 const READ_INDEX: u8 = 15;
 const READ_AT: u8 = 16;
+const PRE_VOTE: u8 = 17;
+const PRE_GRANT: u8 = 18;
 
 /// The kinds that an observer sends: it neither leads, promises nor teaches.
 pub(super) const OF_OBSERVERS: [u8; 5] = [ACCEPTED, PREEMPTED, LEARN, RECEIVED, READ_INDEX];
@@ -220,6 +232,40 @@ pub(super) const fn as_reminder(mut prepare: Head) -> Head {
 
 pub(super) const fn is_reminder(prepare: &Head) -> bool {
     prepare.words[REMINDER_WORD] == 1
+}
+
+/// The word of a request for decided slots that has the end of the sender's gap, or 0 if the gap has no end.
+const GAP_END_WORD: usize = 1;
+
+/// Marks a request for decided slots with the first later slot that the sender does not need.
+pub(super) const fn with_end_of_gap(mut learn: Head, end: Slot) -> Head {
+    learn.words[GAP_END_WORD] = end.0;
+    learn
+}
+
+pub(super) const fn end_of_gap(learn: &Head) -> Slot {
+    Slot(if learn.words[GAP_END_WORD] == 0 { u64::MAX } else { learn.words[GAP_END_WORD] })
+}
+
+impl PreVote {
+    /// Decodes a head, for traces. `None` if it is of another kind.
+    pub fn of_head(head: &Head) -> Option<Self> {
+        match head.kind {
+            PRE_VOTE => Some(Self::Request),
+            PRE_GRANT => Some(Self::Grant),
+            _ => None,
+        }
+    }
+
+    pub(super) fn read(frame: &Frame) -> Result<Option<Self>, Malformed> {
+        let Some(pre_vote) = Self::of_head(&frame.head) else { return Ok(None) };
+        let checked = within_reach(&frame.head.words).and_then(|()| frame.check(0, false));
+        checked.map(|()| Some(pre_vote)).map_err(|what| Malformed { kind: frame.head.kind, what })
+    }
+
+    pub(super) fn head(self) -> Head {
+        Head { kind: if self == Self::Request { PRE_VOTE } else { PRE_GRANT }, ..Head::default() }
+    }
 }
 
 impl Chunk {

@@ -32,22 +32,25 @@ mod scout;
 mod teacher;
 
 use std::collections::VecDeque;
+use std::ops::Range;
 use std::vec::Drain;
 
 use self::leader::Leader;
-use self::message::{ACCEPT, Accept, Decided, Message};
+use self::message::{ACCEPT, Accept, Decided, Message, PreVote};
 use self::replica::Replica;
 use self::scout::Scout;
 use crate::burst::Burst;
 use crate::feature::Feature;
 use crate::follower_reads::{FollowerReads, IndexRequest};
-use crate::io::{Config, Deliver, DeliveryKind, Input, Outbox, Protocol, Record, Refusal, Snapshot, flush_halves};
+use crate::io::{
+    Config, Deliver, DeliveryKind, Input, Leadership, Outbox, Protocol, Record, Refusal, Snapshot, flush_halves,
+};
 use crate::log::{LogSize, SlotLog};
 use crate::mutant::Mutant;
 use crate::paxos::{Accepted, Ballot};
 use crate::reads::Reads;
 use crate::settings::{SettingError, Settings};
-use crate::wire::{Frame, Head, Malformed, Nanos, NodeId, Payload, Recipients, Slot};
+use crate::wire::{Frame, Head, Malformed, Nanos, NodeId, Payload, PeerSet, Recipients, Slot};
 
 /// A node of a Multi-Paxos cluster.
 ///
@@ -80,11 +83,13 @@ struct Follower {
     round: u64,
     /// Set if the leader must get an answer, even without news.
     answer_due: bool,
+    /// The nodes that would promise this node's next ballot; empty unless it has asked them.
+    pre_votes: PeerSet,
 }
 
 impl Follower {
     fn new(leader: Option<NodeId>, now: Nanos) -> Self {
-        Self { leader, heard_at: now, round: 0, answer_due: false }
+        Self { leader, heard_at: now, round: 0, answer_due: false, pre_votes: PeerSet::EMPTY }
     }
 
     /// Returns whether the frame is this leader's accept of a batch, in the slot after the last one accepted.
@@ -215,6 +220,10 @@ impl MultiPaxos {
                 return Err(error);
             }
         }
+        if let Some(pre_vote) = PreVote::read(frame)? {
+            self.on_pre_vote(now, from, pre_vote, out);
+            return Ok(());
+        }
         match Message::read(frame)? {
             Message::Accept(accept) => self.on_accept(now, &accept, frame, out),
             Message::Accepted(votes) => {
@@ -234,7 +243,7 @@ impl MultiPaxos {
                 self.replica.seen = self.replica.seen.max(ballot);
                 self.on_preempted(now, ballot, led, out);
             }
-            Message::Learn { from: first } => self.on_learn(now, from, first, out),
+            Message::Learn { from: first } => self.on_learn(now, from, first..message::end_of_gap(&frame.head), out),
             // A leader ignores these: it knows all that is decided, and proposes the rest itself.
             Message::Learned(learned) => {
                 if self.role() != Role::Leader {
@@ -270,12 +279,13 @@ impl MultiPaxos {
     }
 
     /// Handles a request for decided slots, which a follower repeats with each heartbeat until they come.
-    fn on_learn(&mut self, now: Nanos, from: NodeId, first: Slot, out: &mut Outbox) {
+    fn on_learn(&mut self, now: Nanos, from: NodeId, gap: Range<Slot>, out: &mut Outbox) {
+        let first = gap.start;
         let slots = match &mut self.state {
             State::Leader(leader) if first > self.replica.log.trimmed() => {
-                leader.begin_teaching(&self.replica, from, first)
+                leader.begin_teaching(&self.replica, from, gap)
             }
-            _ => Some(first..first + self.replica.slots_taught() as u64),
+            _ => Some(first..gap.end.min(first + self.replica.slots_taught() as u64)),
         };
         if let Some(slots) = slots {
             self.replica.on_learn(now, from, first, slots, out);
@@ -367,7 +377,7 @@ impl MultiPaxos {
             State::Follower(_) if !self.replica.timer.is_armed() => self.replica.await_leader(now),
             // An observer gives up a silent leader too, so that its clients look elsewhere.
             State::Follower(_) if !self.replica.votes() => self.become_follower(now),
-            State::Follower(_) => self.campaign(now, false, out),
+            State::Follower(_) => self.pre_campaign(now, out),
         }
     }
 }
@@ -413,6 +423,24 @@ impl Protocol for MultiPaxos {
         if !up && self.replica.timer.elects_on_disconnect && self.leader() == Some(peer) {
             self.become_follower(now);
             self.replica.timer.hurry(now, self.replica.heartbeat);
+        }
+    }
+
+    fn leadership(&self) -> Leadership {
+        match &self.state {
+            State::Leader(_) => Leadership::Leads(self.replica.learners),
+            _ => self.leader().map_or(Leadership::None, Leadership::Follows),
+        }
+    }
+
+    fn on_heartbeat(&mut self, now: Nanos, peer: NodeId) {
+        match &mut self.state {
+            State::Leader(leader) => leader.on_heartbeat(now, peer),
+            State::Follower(follower) => {
+                follower.heard_at = now;
+                self.replica.timer.rearm(now);
+            }
+            State::Scout(_) => {}
         }
     }
 

@@ -35,7 +35,7 @@ use self::message::{Append, Chunk, Message, Probe};
 use self::replica::Replica;
 use crate::feature::Feature;
 use crate::follower_reads::{FollowerReads, IndexRequest};
-use crate::io::{Config, Deliver, Input, Outbox, Protocol, Record, Refusal, Snapshot, flush_halves};
+use crate::io::{Config, Deliver, Input, Leadership, Outbox, Protocol, Record, Refusal, Snapshot, flush_halves};
 use crate::log::{LogSize, SlotLog};
 use crate::mutant::Mutant;
 use crate::reads::Reads;
@@ -361,6 +361,24 @@ impl Protocol for Raft {
         if !up && self.replica.timer.elects_on_disconnect && self.leader() == Some(peer) {
             self.become_follower(now);
             self.replica.timer.hurry(now, self.replica.heartbeat);
+        }
+    }
+
+    fn leadership(&self) -> Leadership {
+        match &self.state {
+            State::Leader(_) => Leadership::Leads(self.replica.peers),
+            _ => self.leader().map_or(Leadership::None, Leadership::Follows),
+        }
+    }
+
+    fn on_heartbeat(&mut self, now: Nanos, peer: NodeId) {
+        match &mut self.state {
+            State::Leader(leader) => leader.progress[peer.0 as usize].heard_at = now,
+            State::Follower(follower) => {
+                follower.heard_at = now;
+                self.replica.timer.rearm(now);
+            }
+            State::Campaign(_) => {}
         }
     }
 

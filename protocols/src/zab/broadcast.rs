@@ -231,7 +231,7 @@ impl Leader {
             }
         }
         self.round += 1;
-        let mut due: PeerSet = replica.others.iter().filter(|id| self.channels[id.0 as usize].session != 0).collect();
+        let mut due = self.connected(replica);
         while let Some(first) = due.iter().next() {
             let ping = self.ping_of(replica, first);
             let to: PeerSet = due.iter().filter(|&id| self.ping_of(replica, id) == ping).collect();
@@ -354,6 +354,8 @@ impl Follower {
     /// Handles a ping. Channels keep order, so whatever it lists has arrived by now, or never will.
     pub(super) fn on_ping(&mut self, replica: &mut Replica, ping: &Ping) -> Result<(), &'static str> {
         if self.stage != Stage::Streaming {
+            // The stream has begun, so the DIFF or TRUNC before it was lost.
+            self.leaves |= ping.last > Slot::ZERO || ping.new_leader;
             return Ok(());
         }
         if replica.contradicts(ping.last, ping.zxid) {

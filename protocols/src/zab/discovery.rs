@@ -75,16 +75,12 @@ impl Leader {
         };
         channel.heard_at = now;
         match &channel.flow {
-            // The follower repeats ACKEPOCH while it waits for a snapshot, whose lost parts are resent anyway.
-            Flow::Lacking | Flow::Snap(_) => {}
             // A late repetition: the follower has been synchronized since.
             Flow::Stream if channel.synchronized => return,
-            // The follower asks with each heartbeat, and a round trip may take several. Each answer has the whole DIFF.
-            Flow::Stream if now < channel.accepted_at.later(replica.patience) => {}
-            _ => {
-                channel.flow = Flow::Accepted(ack.last);
-                channel.accepted_at = now;
-            }
+            // The follower repeats ACKEPOCH with each heartbeat, while the answer may wait in a long queue. Lost parts of a snapshot
+            // are resent anyway, and the next ping shows the follower that a DIFF was lost.
+            Flow::Lacking | Flow::Snap(_) | Flow::Stream => {}
+            Flow::Closed | Flow::Accepted(_) => channel.flow = Flow::Accepted(ack.last),
         }
         self.syncing = self.syncing.with(from);
         if !votes || self.phase > Phase::Discovery {

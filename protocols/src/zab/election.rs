@@ -149,7 +149,7 @@ impl Zab {
         let State::Looking(election) = &mut self.state else {
             if looks {
                 self.replica.notify = self.replica.notify.with(from);
-                self.on_lost_leader(now, from, notification.round);
+                self.on_looking(now, from, notification.round);
             }
             return;
         };
@@ -231,11 +231,14 @@ impl Zab {
         self.state = State::Following(Follower::new(&mut self.replica, vote.id, now));
     }
 
-    /// Looks for a new leader if the one that this node follows has begun to look itself. A message from before it led
-    /// has this node's own round, and is ignored.
-    fn on_lost_leader(&mut self, now: Nanos, from: NodeId, round: u64) {
-        if matches!(&self.state, State::Following(follower) if follower.leader == from) && round > self.replica.round {
-            self.look(now);
+    /// Handles a leader or follower of this node that has begun to look. A message from the election that joined the two has this
+    /// node's own round, and is ignored.
+    fn on_looking(&mut self, now: Nanos, from: NodeId, round: u64) {
+        match &mut self.state {
+            _ if round <= self.replica.round => {}
+            State::Following(follower) if follower.leader == from => self.look(now),
+            State::Leading(leader) => leader.on_lost_follower(&self.replica, now, from),
+            State::Following(_) | State::Looking(_) => {}
         }
     }
 }

@@ -63,8 +63,6 @@ pub(super) struct Channel {
     /// Number of the follower's connection; 0 for none.
     pub(super) session: u64,
     pub(super) heard_at: Nanos,
-    /// The time of the ACKEPOCH that began the synchronization.
-    pub(super) accepted_at: Nanos,
     /// LEADERINFO is due.
     pub(super) info_due: bool,
     pub(super) flow: Flow,
@@ -108,7 +106,6 @@ impl Channel {
         Self {
             session,
             heard_at: now,
-            accepted_at: Nanos::ZERO,
             info_due: false,
             flow: Flow::Closed,
             window: Window::of_follower(window, Slot::ZERO),
@@ -167,6 +164,11 @@ impl Leader {
         &mut self.channels[id.0 as usize]
     }
 
+    /// The followers and observers that have a connection.
+    pub(super) fn connected(&self, replica: &Replica) -> PeerSet {
+        replica.others.iter().filter(|id| self.channels[id.0 as usize].session != 0).collect()
+    }
+
     /// The channel to `from`, if it is open and both epoch and connection match.
     pub(super) fn open(&mut self, from: NodeId, epoch: u64, session: u64) -> Option<&mut Channel> {
         let ours = epoch == self.epoch;
@@ -190,6 +192,13 @@ impl Leader {
         if self.phase > Phase::Discovery && !self.hears_quorum(replica, now) {
             self.resigns = true;
         }
+    }
+
+    /// Closes the connection of a follower that looks for another leader. Its earlier acknowledgements may have just arrived, after
+    /// a pause of this node, and must not count as signs of life.
+    pub(super) fn on_lost_follower(&mut self, replica: &Replica, now: Nanos, id: NodeId) {
+        self.close(id);
+        self.resigns |= self.phase > Phase::Discovery && !self.hears_quorum(replica, now);
     }
 
     /// Returns whether a quorum of followers was heard recently. A leader without one goes back to phase 0 (DSN 2011,

@@ -42,7 +42,7 @@ use self::replica::Replica;
 pub use self::zxid::Zxid;
 use crate::feature::Feature;
 use crate::io::{
-    Config, Deliver, Input, Outbox, Protocol, ReadAnswer, ReadMode, ReadOutcome, Record, Refusal, Snapshot,
+    Config, Deliver, Input, Leadership, Outbox, Protocol, ReadAnswer, ReadMode, ReadOutcome, Record, Refusal, Snapshot,
     flush_halves,
 };
 use crate::log::{LogSize, SlotLog};
@@ -317,6 +317,22 @@ impl Protocol for Zab {
                 follower.leaves |= !up && follower.leader == peer && self.replica.elects_on_disconnect;
             }
             State::Leading(_) => {}
+        }
+    }
+
+    fn leadership(&self) -> Leadership {
+        match &self.state {
+            State::Looking(_) => Leadership::None,
+            State::Following(follower) => Leadership::Follows(follower.leader),
+            State::Leading(leader) => Leadership::Leads(leader.connected(&self.replica)),
+        }
+    }
+
+    fn on_heartbeat(&mut self, now: Nanos, peer: NodeId) {
+        match &mut self.state {
+            State::Looking(_) => {}
+            State::Following(follower) => follower.heard_at = now,
+            State::Leading(leader) => leader.channel(peer).heard_at = now,
         }
     }
 

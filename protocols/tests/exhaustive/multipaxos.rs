@@ -71,6 +71,7 @@ fn parted() -> Case {
         Prelude::LOSE,
         Prelude::Timeout(1),
         Prelude::Ask(1, 2),
+        Prelude::Ask(1, 2),
         Prelude::LOSE,
         Prelude::Submit(1),
         Prelude::Ask(1, 2),

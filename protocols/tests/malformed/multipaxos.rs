@@ -25,6 +25,15 @@ fn multipaxoses() -> Vec<fn() -> Victim<MultiPaxos>> {
     /// A campaign of n2 that no other node has promised yet.
     fn campaigning() -> Cluster<MultiPaxos> {
         let mut cluster = led();
+        cluster.heal();
+        cluster.now += 700_000_000;
+        cluster.timeout(2);
+        (0..2).for_each(|_| assert!(cluster.deliver(|_, _| true) > 0));
+        cluster
+    }
+    /// A pre-vote of n2 that no other node has granted yet.
+    fn asking() -> Cluster<MultiPaxos> {
+        let mut cluster = led();
         cluster.timeout(2);
         cluster
     }
@@ -40,6 +49,7 @@ fn multipaxoses() -> Vec<fn() -> Victim<MultiPaxos>> {
         || check(sending_a_snapshot(), 0, multipaxos::Role::Leader),
         || check(sending_a_snapshot(), 2, multipaxos::Role::Follower),
         || check(handing_over(led()), 0, multipaxos::Role::Leader),
+        || check(asking(), 2, multipaxos::Role::Follower),
         || check(campaigning(), 2, multipaxos::Role::Candidate),
     ]
 }

@@ -109,6 +109,9 @@ impl Scripted for Zab {
 
 impl Scripted for MultiPaxos {
     fn describe(frame: &Frame) -> String {
+        if let Some(pre_vote) = multipaxos::message::PreVote::of_head(&frame.head) {
+            return pre_vote.to_string();
+        }
         let read = multipaxos::message::Message::read(frame);
         read.map_or_else(|error| error.to_string(), |message| message.to_string())
     }

@@ -2,8 +2,14 @@
 
 use std::fmt;
 
-use super::Message;
+use super::{Message, PreVote};
 use crate::io::DeliveryKind;
+
+impl fmt::Display for PreVote {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(if *self == Self::Request { "PreVote" } else { "PreGrant" })
+    }
+}
 
 /// Writes the message in one line, for traces and scripts.
 impl fmt::Display for Message {

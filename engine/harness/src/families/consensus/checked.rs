@@ -133,6 +133,9 @@ impl CheckedProtocol for MultiPaxos {
     }
 
     fn describe(head: &Head) -> String {
+        if let Some(pre_vote) = multipaxos::message::PreVote::of_head(head) {
+            return pre_vote.to_string();
+        }
         text(multipaxos::message::Message::of_words(head).ok_or_else(|| format!("kind {}", head.kind)))
     }
 }
