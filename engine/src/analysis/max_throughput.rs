@@ -44,7 +44,9 @@ impl<'a> Curve<'a> {
             None => bracket,
         };
         let high = high.max(estimate.value * (1.0 + self.unanswered_writes())).max(top);
-        Some(Estimate { interval: Some([low.min(estimate.value), high]), ..estimate })
+        // A short simulated window may complete less than the rate that a longer probe has sustained.
+        let value = if self.lightest().is_virtual() { estimate.value.max(top) } else { estimate.value };
+        Some(Estimate { value, interval: Some([low.min(estimate.value), high]), ..estimate })
     }
 
     /// Returns the most by which a window underrates a disk, as a share. An overloaded disk writes all that waits at once, so its
@@ -164,10 +166,15 @@ impl<'a> Curve<'a> {
     /// Returns the rates that a curve lacks because its scouted top was off: one at its knee, and one that measures its max
     /// throughput. That must be too high to be sustained, and not so high that long queues slow the cluster down.
     pub(super) fn lacking_rates(&self) -> Vec<f64> {
-        let Some(saturated) = self.saturated() else { return Vec::new() };
         if self.limit() != Some(Shortfall::Cluster) {
             return Vec::new();
         }
+        // A rate that failed only in a longer probe shows no bottleneck.
+        let is_sustained = |step: &Step<'_>| step.results().all(|result| result.shortfall().is_none());
+        if self.lightest().is_virtual() && self.past_top().iter().all(is_sustained) {
+            return self.steps.last().map(|last| last.rate * ONE_STEP).into_iter().collect();
+        }
+        let Some(saturated) = self.saturated() else { return Vec::new() };
         if self.steps.iter().any(|step| step.results().count() > self.first_rounds()) {
             let lacks_successor = self.has_further_rounds(saturated) && is_often_sustained(saturated);
             return if lacks_successor { vec![saturated.rate * OVERLOAD] } else { Vec::new() };

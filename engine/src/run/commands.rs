@@ -212,7 +212,7 @@ fn evaluate(job: &mut Job<'_>, examined: Examined) -> Result<(PointResult, Measu
     result.warnings.extend(early_overload(point, outcome).filter(|_| !result.is_warned(OVERLOADED)));
     result.warnings.extend(warnings.iter().find_map(malformed_frames));
     result.warnings.extend(unchecked(point, &result).filter(|_| experiment.check));
-    result.warnings.extend(timeout_too_short(point, outcome));
+    result.warnings.extend(timeout_too_short(point, &measured));
     result.warnings.extend(lagging_replica(point, &measured));
     let own: Vec<String> = registry::families().flat_map(|family| (family.warnings)(point, &result)).collect();
     result.warnings.extend(own);

@@ -38,7 +38,6 @@ fn no_protocol_catches_up_much_slower_than_its_links_allow() {
     ] {
         Answered::of_protocols(config, set).has("/faults/0/catch_up_ns", 0.7e9 * seconds..2e9 * seconds);
     }
-    // Groups share a connection, so a follower of ZAB can time out behind the slots of another group, and begin again.
     Answered::of_protocols(config, &["groups=3", "nic=100Mbit", "payload=64KiB", "rate=50"])
         .has("/faults/0/catch_up_ns", 1e9..4e9);
 }

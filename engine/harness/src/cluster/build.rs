@@ -168,11 +168,12 @@ fn replica_of<P: Protocol + Send + 'static>(
     id: NodeId,
     mut nodes: Vec<Node<P, AnyMachine>>,
 ) -> Box<dyn Replica> {
-    if point.cluster.groups == 1 {
-        Box::new(nodes.remove(0))
-    } else {
-        Box::new(Groups::new(nodes).numbered(&point.groups_of(id)))
-    }
+    if point.cluster.groups == 1 { Box::new(nodes.remove(0)) } else { Box::new(placed(point, id, Groups::new(nodes))) }
+}
+
+/// Gives a replica's groups their numbers, and their shared heartbeats.
+fn placed<P: Protocol>(point: &Point, id: NodeId, groups: Groups<P, AnyMachine>) -> Groups<P, AnyMachine> {
+    groups.numbered(&point.groups_of(id)).with_heartbeats(&config(point, id, 0))
 }
 
 fn foreign_log(why: Malformed) -> io::Error {
@@ -195,7 +196,7 @@ fn recover_as<P: Protocol + Send + 'static>(point: &Point, id: NodeId, seed: u64
     let split = groups::split(records, &held, P::SNAPSHOT_RECORD)?;
     let nodes = held.iter().zip(&split.records).map(|(&group, records)| make(group, records));
     let nodes = nodes.collect::<Result<Vec<_>, Malformed>>()?;
-    Ok(Box::new(Groups::recovered(nodes, &split).numbered(&held)))
+    Ok(Box::new(placed(point, id, Groups::recovered(nodes, &split))))
 }
 
 /// Returns the seed of one group's node.

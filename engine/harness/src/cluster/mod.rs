@@ -522,7 +522,10 @@ fn conduct(
     wait(cluster, Phase::Draining, &mut |cluster| {
         let now = cluster.now();
         plan.turn(now, cluster)?;
-        if now > give_up_at + PATIENCE.as_nanos() as u64 {
+        if now
+            > (give_up_at + PATIENCE.as_nanos() as u64)
+                .max(window.until + 1 + setup::max_drain(point).as_nanos() as u64)
+        {
             return Err(DriveError::Stuck { waited: PATIENCE });
         }
         let again_at = plan.next_at(now).min(if now < give_up_at { give_up_at } else { Nanos::NEVER });

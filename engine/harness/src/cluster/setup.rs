@@ -117,6 +117,7 @@ pub(super) fn client(point: &Point, id: NodeId, seed: u64, record: RecordOptions
     let mut commands = CommandStream::new(mix, seed);
     commands.preload = point.preload();
     let mut client = Client::new(options, commands).with_timeout(load.timeout);
+    client.drain_for(max_drain(point));
     let index = id.0 as usize - point.cluster.replicas;
     if let Some(planner) = planner(point, index, seed) {
         client.plan_with(planner, point.full_batch().min(batch_commands));
@@ -219,7 +220,9 @@ fn planner(point: &Point, client: usize, seed: u64) -> Option<Planner> {
     let is_spaced = point.load.arrival.is_open()
         && !point.cluster.protocol.merges()
         && (point.has_links() || !point.has_auto_window);
-    if has_plain_keys && point.has_plain_operations() && !(is_mixed && is_spaced) {
+    // It draws once for a whole batch, so reads would exceed their share where `batch.bytes` holds fewer writes than reads.
+    let is_uneven = point.full_batch() < point.batch.commands;
+    if has_plain_keys && point.has_plain_operations() && !(is_mixed && (is_spaced || is_uneven)) {
         return None;
     }
     let mix = PlannedMix {
@@ -237,3 +240,8 @@ fn planner(point: &Point, client: usize, seed: u64) -> Option<Planner> {
 
 /// Fewest uniform keys of a group at which one more or less does not matter.
 const MIN_EVEN_KEYS: u64 = 100;
+
+/// Returns the longest time after the window for which a closed loop waits while responses still arrive.
+pub(super) fn max_drain(point: &Point) -> Duration {
+    Duration::from_secs(if point.is_virtual() { 600 } else { 10 })
+}

@@ -168,7 +168,6 @@ impl World {
         let notice = match self.control.begun() {
             None if self.clients().all(Client::ready) => Notice::Ready,
             Some(begun) if self.now < begun.window.until => return false,
-            Some(begun) if self.now >= begun.give_up_at => Notice::Finished,
             Some(_) if self.clients().all(|client| client.finished(self.now)) => Notice::Finished,
             _ => return false,
         };

@@ -2,15 +2,18 @@
 
 use quorumbench_protocols::NodeId;
 
-use crate::cluster::Outcome;
+use crate::cluster::{Measured, Outcome};
 use crate::spec::{Point, ShortTimeout};
 
 /// The code of a point whose election timeout expires although no replica has failed.
 pub(super) const TIMEOUT_TOO_SHORT: &str = "timeout_too_short";
 
 /// Warns if one slot or one election takes longer than the election timeout.
-pub fn timeout_too_short(point: &Point, outcome: &Outcome) -> Option<String> {
-    short_timeout(point, outcome).map(|short| format!("{TIMEOUT_TOO_SHORT}: {short}"))
+pub fn timeout_too_short(point: &Point, measured: &Measured) -> Option<String> {
+    let is_rerouted = measured.outcome.faults.is_empty() && measured.peer_traffic.reroutes > 0;
+    // A leader bypasses a relay after a third of the timeout.
+    let of_relays = || if is_rerouted { point.timeout_at_worst(3) } else { None };
+    short_timeout(point, &measured.outcome).or_else(of_relays).map(|short| format!("{TIMEOUT_TOO_SHORT}: {short}"))
 }
 
 pub(super) fn short_timeout(point: &Point, outcome: &Outcome) -> Option<ShortTimeout> {
@@ -21,7 +24,8 @@ pub(super) fn short_timeout(point: &Point, outcome: &Outcome) -> Option<ShortTim
     // The commands that have waited for a leader fill its batches.
     let of_slot = |commands| point.timeout_in_slot(commands);
     let in_slot = of_slot(1).or_else(|| of_slot(point.max_slot_commands()));
-    in_slot.or_else(|| point.timeout_in_sync(1.0)).or_else(|| point.timeout_in_election())
+    let certain = in_slot.or_else(|| point.timeout_in_sync(1.0)).or_else(|| point.timeout_in_election());
+    if outcome.faults.is_empty() { certain.or_else(|| point.timeout_at_worst(1)) } else { certain }
 }
 
 /// Returns whether a replica ever had to find a leader again, or a group had none at an end of the window.

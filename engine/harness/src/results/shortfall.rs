@@ -102,7 +102,10 @@ fn falls_behind(point: &PointResult) -> bool {
     let in_flight = point.completed_per_s * point.response_ns.mean / 1e9;
     let chance = 3.0 * (2.0 * in_flight * point.cost.commands_per_slot.max(1.0)).sqrt();
     let longest = point.completed_per_s * point.response_ns.p99 as f64 / 1e9;
-    answered == 0.0 || sent - answered > (0.01 * sent).max(chance).max(GROWN * longest)
+    // The number of random arrivals varies by its root, so a smaller backlog may be left of a load below the capacity.
+    let surplus =
+        if point.axes.get("arrival").is_some_and(|arrival| *arrival == "poisson") { sent.sqrt() } else { 0.0 };
+    answered == 0.0 || sent - answered > (0.01 * sent).max(chance).max(surplus).max(GROWN * longest)
 }
 
 /// Share of its greatest length that an ever-growing queue gains in the window; the rest is older.

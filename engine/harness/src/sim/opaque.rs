@@ -5,8 +5,8 @@ use std::vec::Drain;
 
 use quorumbench_protocols::log::Entry;
 use quorumbench_protocols::{
-    Config, Deliver, DeliveryKind, Feature, Frame, Head, Input, LogSize, Malformed, Nanos, NodeId, Outbox, Payload,
-    Protocol, Record, SettingError, Settings, Slot,
+    Config, Deliver, DeliveryKind, Feature, Frame, Head, Input, Leadership, LogSize, Malformed, Nanos, NodeId, Outbox,
+    Payload, Protocol, Record, SettingError, Settings, Slot,
 };
 
 use super::checked_protocol::{Abilities, CheckedProtocol, NodeView, Paper};
@@ -95,6 +95,14 @@ impl<P: Protocol> Protocol for Opaque<P> {
 
     fn end_flush(&mut self, out: &mut Outbox, machine: &mut impl Deliver) {
         self.protocol.end_flush(out, &mut LastSlot { machine, delivered: &mut self.delivered });
+    }
+
+    fn leadership(&self) -> Leadership {
+        self.protocol.leadership()
+    }
+
+    fn on_heartbeat(&mut self, now: Nanos, peer: NodeId) {
+        self.protocol.on_heartbeat(now, peer);
     }
 
     fn deadline(&self) -> Nanos {

@@ -152,7 +152,7 @@ impl<P: CheckedProtocol> Replica<P> {
         replica.nodes = Some(if variant.groups == 1 {
             Nodes::One(Box::new(nodes.remove(0)))
         } else {
-            Nodes::Several(Box::new(Groups::new(nodes).with_mutant(scenario.mutant)))
+            Nodes::Several(Box::new(Groups::new(nodes).with_heartbeats(&replica.config).with_mutant(scenario.mutant)))
         });
         replica
     }
@@ -248,11 +248,13 @@ impl<P: CheckedProtocol> Replica<P> {
         if self.variant.groups == 1 {
             return Ok(Nodes::One(Box::new(node(0, records)?)));
         }
-        let groups = Vec::from_iter(0..self.variant.groups);
+        let groups: Vec<_> = (0..self.variant.groups).collect();
         let split = cluster::split(records.to_vec(), &groups, P::SNAPSHOT_RECORD)?;
         let nodes = groups.iter().zip(&split.records).map(|(&group, records)| node(group, records));
         let nodes = nodes.collect::<Result<_, Malformed>>()?;
-        Ok(Nodes::Several(Box::new(Groups::recovered(nodes, &split).with_mutant(self.config.mutant))))
+        Ok(Nodes::Several(Box::new(
+            Groups::recovered(nodes, &split).with_heartbeats(&self.config).with_mutant(self.config.mutant),
+        )))
     }
 
     /// Returns the config and the seed of a group. The groups' first leaders take turns, as in a benchmark.

@@ -5,8 +5,8 @@ use std::vec::Drain;
 
 use quorumbench_protocols::log::Entry;
 use quorumbench_protocols::{
-    Config, Deliver, Delivery, DeliveryKind, Frame, Head, Input, LogSize, Malformed, Nanos, NodeId, Outbox, Payload,
-    Protocol, Record, Slot, Transmit,
+    Config, Deliver, Delivery, DeliveryKind, Frame, Head, Input, Leadership, LogSize, Malformed, Nanos, NodeId, Outbox,
+    Payload, Protocol, Record, Slot, Transmit,
 };
 
 use super::checks::{Violation, same};
@@ -202,6 +202,14 @@ impl<P: Protocol> Protocol for Tap<P> {
         let before = Lengths::of(out);
         self.protocol.connection(now, peer, up, out);
         self.observe(before, out);
+    }
+
+    fn leadership(&self) -> Leadership {
+        self.protocol.leadership()
+    }
+
+    fn on_heartbeat(&mut self, now: Nanos, peer: NodeId) {
+        self.protocol.on_heartbeat(now, peer);
     }
 
     fn deadline(&self) -> Nanos {

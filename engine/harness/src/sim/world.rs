@@ -4,8 +4,6 @@
 //! most one turn of one replica, after which every property is checked. Nothing here depends on hash order, threads, a real
 //! clock or the machine's floating-point arithmetic, so a seed gives the same world on every machine.
 
-use std::borrow::Cow;
-
 use quorumbench_node::load::batch::BatchHead;
 use quorumbench_node::load::request::Request;
 use quorumbench_node::relays::Envelope;
@@ -32,6 +30,10 @@ use super::tap::WITHOUT_ENVELOPE;
 use super::trace::{Line, Trace, What, state};
 use super::variant::Variant;
 use crate::spec::ReadsMode;
+
+mod groups;
+
+use groups::of_group;
 
 /// A simulated cluster, with its clients and faults.
 #[derive(Debug)]
@@ -148,7 +150,7 @@ impl<P: CheckedProtocol> World<P> {
                 .with_features(P::FEATURES)
                 .with_variant(variant)
         };
-        let relay_checks = |_| RelayChecks::new(count, scenario.cluster.election_timeout_ns, variant.groups > 1);
+        let relay_checks = |_| RelayChecks::new(count, scenario.cluster.election_timeout_ns);
         let mut world = Self {
             variant,
             now: Nanos::ZERO,
@@ -471,51 +473,6 @@ impl<P: CheckedProtocol> World<P> {
         Ok(())
     }
 
-    /// Runs a check for each group.
-    fn in_each_group(
-        &mut self,
-        mut check: impl FnMut(&mut Self, usize) -> Result<(), Violation>,
-    ) -> Result<(), Violation> {
-        (0..self.checks.len()).try_for_each(|group| {
-            let checked = check(self, group);
-            self.in_group(group, checked)
-        })
-    }
-
-    /// Names the group in a violation, if there are several.
-    fn in_group(&self, group: usize, checked: Result<(), Violation>) -> Result<(), Violation> {
-        match checked {
-            Err(violation) if self.variant.groups > 1 => {
-                Err(Violation { detail: format!("in group {group}, {}", violation.detail), ..violation })
-            }
-            checked => checked,
-        }
-    }
-
-    /// Checks a group's part of the frames and records of a turn of `id`.
-    fn check_output(&mut self, id: NodeId, group: usize, outgoing: &[Transmit]) -> Result<(), Violation> {
-        let at = id.0 as usize;
-        let mut sent = of_group(self.variant, group, outgoing, |transmit| &transmit.head);
-        let node = &mut self.replicas[at].nodes_mut()[group];
-        if let Some(frames) = node.protocol_mut().frames.as_mut().map(std::mem::take) {
-            self.relay_checks[group].on_unwrapped(id, &frames.unwrapped)?;
-            if node.leads() {
-                self.relay_checks[group].on_wrapped(id, &frames.sent, &sent)?;
-            } else {
-                self.relay_checks[group].on_following(id);
-            }
-            sent = frames.sent.into();
-        }
-        let running = self.replicas[at].running().expect("a replica that took a turn is running");
-        let records = of_group(self.variant, group, running.records(), |record| &record.head);
-        if !records.is_empty() {
-            self.checks[group].on_records::<P>(at, &records)?;
-            self.referee.iter_mut().try_for_each(|referee| referee.on_records(id, &records))?;
-        }
-        self.checks[group].on_transmits::<P>(at, &sent)?;
-        self.referee.iter_mut().try_for_each(|referee| referee.on_transmits(id, &sent))
-    }
-
     /// Writes the records of a turn of `id` to its disk, and removes those that it no longer needs.
     fn store(&mut self, id: NodeId) {
         let replica = &mut self.replicas[id.0 as usize];
@@ -533,26 +490,6 @@ impl<P: CheckedProtocol> World<P> {
         }
         if let Some(begin) = release {
             replica.disk.release(begin);
-        }
-    }
-
-    /// Checks what a turn of `id` has changed in a group.
-    fn check_state(&mut self, id: NodeId, group: usize) -> Result<(), Violation> {
-        let at = id.0 as usize;
-        let node = &mut self.replicas[at].nodes_mut()[group];
-        self.coverage += std::mem::take(&mut node.protocol_mut().coverage);
-        self.coverage.applied_bursts += u64::from(node.machine_mut().settle());
-        let mut deliveries = std::mem::take(&mut node.protocol_mut().deliveries);
-        let mut given = std::mem::take(&mut node.machine_mut().given);
-        self.checks[group].after_turn(at, &node.protocol().protocol, &mut deliveries, &mut given)?;
-        node.protocol_mut().deliveries = deliveries;
-        node.machine_mut().given = given;
-        if let Some(counter) = &node.machine().counter {
-            self.checks[group].on_counted(at, node.delivered(), counter.applied())?;
-        }
-        match node.protocol_mut().malformed.take() {
-            None => Ok(()),
-            Some(malformed) => Err(Violation::new(property::WELL_FORMED, format!("{id} rejects a frame: {malformed}"))),
         }
     }
 
@@ -634,14 +571,6 @@ impl<P: CheckedProtocol> World<P> {
         }
         Ok(())
     }
-}
-
-/// Returns the frames or records of a group.
-fn of_group<T: Clone>(variant: Variant, group: usize, all: &[T], head: fn(&T) -> &Head) -> Cow<'_, [T]> {
-    if variant.groups == 1 {
-        return all.into();
-    }
-    all.iter().filter(|each| usize::from(head(each).group) == group).cloned().collect()
 }
 
 /// Returns the head of a frame for the trace. The sequence of a batch is copied there from the body, so that the trace shows

@@ -11,6 +11,9 @@ use super::keys::{BLOCKING, COMMAND, ELECTION_TIMEOUT, SEND, SLOT};
 use super::point::{Arrival, Batch, Point};
 use crate::text::{bytes_text, time_text};
 
+/// TCP's shortest retransmission timeout, and its double for a packet that is lost twice.
+const MAX_RETRANSMISSION: Duration = Duration::from_millis(200 + 400);
+
 /// An election timeout that expires although no replica has failed.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ShortTimeout {
@@ -34,6 +37,10 @@ enum Cause {
     Votes,
     /// Heartbeats wait for a sync that blocks its replica.
     Sync,
+    /// A slot shares its NICs with the slots of other groups, and with clients.
+    SharedNics { bytes: usize },
+    /// A connection stalls until a lost packet is sent again.
+    Retransmission,
 }
 
 impl Point {
@@ -61,6 +68,21 @@ impl Point {
             () => (Cause::Batch { bytes }, sending),
         };
         self.short_timeout(cause, time, self.cluster.heartbeat + sending + turns)
+    }
+
+    /// Finds a cause of stalls that last `1 / parts` of the timeout only at worst. It explains a timeout, and predicts none.
+    pub(crate) fn timeout_at_worst(&self, parts: u32) -> Option<ShortTimeout> {
+        if !self.has_timed_elections() {
+            return None;
+        }
+        let stall = |cause, time| self.short_timeout(cause, time, parts * (self.cluster.heartbeat + time));
+        let bytes = self.slot_bytes(self.max_slot_commands());
+        // With several groups, each replica may send to every node, and receive from every node.
+        let nic = self.card().filter(|_| self.cluster.groups > 1);
+        let shared = nic.map(|nic| (self.nodes() as u32 - 1) * Duration::from_nanos(card_ns(bytes as u64, nic)));
+        let lossy = self.has_unsteady_links().then(|| MAX_RETRANSMISSION + self.longest_way());
+        let in_nics = shared.and_then(|time| stall(Cause::SharedNics { bytes }, time));
+        in_nics.or_else(|| stall(Cause::Retransmission, lossy?))
     }
 
     /// Finds that candidates time out before the votes of a quorum are durable.
@@ -145,6 +167,10 @@ impl ShortTimeout {
             Cause::Value { bytes } | Cause::Batch { bytes } => {
                 format!("heartbeats wait {time} behind the copies of one slot of {}", bytes_text(bytes as f64))
             }
+            Cause::SharedNics { bytes } => {
+                format!("a slot of {} can take {time} on NICs that groups and clients share", bytes_text(bytes as f64))
+            }
+            Cause::Retransmission => format!("lost packets can stall a connection for {time}"),
             Cause::Turn => format!("heartbeats wait {time} for the CPU time that [cost] gives one slot"),
             Cause::Votes => format!("an election waits {time} for two syncs"),
             Cause::Sync => format!("heartbeats wait {time} for a sync, because {BLOCKING} is set"),
@@ -156,8 +182,8 @@ impl ShortTimeout {
         let enough = Duration::from_millis((2 * self.silence).as_millis().next_multiple_of(10) as u64);
         let other = match self.cause {
             Cause::Value { .. } => ", or lower load.payload",
-            Cause::Batch { .. } => ", or lower batch.bytes",
-            Cause::Turn | Cause::Votes | Cause::Sync => "",
+            Cause::Batch { .. } | Cause::SharedNics { .. } => ", or lower batch.bytes",
+            Cause::Turn | Cause::Votes | Cause::Sync | Cause::Retransmission => "",
         };
         format!("to \"{}\"{other}", duration_text(enough))
     }

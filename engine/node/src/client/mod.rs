@@ -309,6 +309,7 @@ impl Client {
         if let Some(timeout_ns) = self.timeout_ns() {
             self.lanes.iter_mut().for_each(|lane| lane.expire(now, timeout_ns, &mut self.shared));
         }
+        let in_flight = self.shared.in_flight;
         let mut inbox = std::mem::take(&mut self.inbox);
         for frame in inbox.drain(..) {
             // Frames of an unknown group are ignored.
@@ -317,6 +318,9 @@ impl Client {
             }
         }
         self.inbox = inbox;
+        if self.shared.in_flight < in_flight {
+            self.shared.on_responses(now);
+        }
         self.lanes.iter_mut().for_each(Lane::forget_settled);
         match &self.shared.stage {
             Stage::Searching => self.search(now),
@@ -370,6 +374,12 @@ impl Client {
     /// Returns whether every consensus group has answered.
     pub fn ready(&self) -> bool {
         matches!(self.shared.stage, Stage::Searching) && self.lanes.iter().all(Lane::has_answered)
+    }
+
+    /// Lets a closed loop wait up to this long after its window, for as long as responses arrive.
+    #[doc(hidden)]
+    pub fn drain_for(&mut self, max: Duration) {
+        self.shared.max_drain_ns = max.as_nanos() as u64;
     }
 
     /// Starts the load. Commands intended inside `window` are recorded; those not answered by `give_up_at` are given up.

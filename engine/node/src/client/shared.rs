@@ -9,6 +9,11 @@ use super::{ClientOptions, Pace, SEARCH_PAUSE_NS};
 use crate::load::planner::Planner;
 use crate::measure::{Recorder, Window};
 
+/// The time for which a closed loop awaits the next response after its window: at least this long, and so many times the longest
+/// gap between responses so far.
+const MIN_DRAIN_NS: u64 = 2_000_000_000;
+const MAX_GAP_GROWTH: u64 = 3;
+
 /// The state that all consensus groups share.
 #[derive(Debug)]
 #[doc(hidden)]
@@ -36,6 +41,11 @@ pub struct Shared {
     pub setbacks: Vec<(Setback, Payload)>,
     /// The time after which a command is given up, if there is a limit.
     pub(super) timeout: Option<Duration>,
+    /// The longest time after the window for which a closed loop waits while responses still arrive.
+    pub(super) max_drain_ns: u64,
+    /// The time of a closed loop's last response, and the longest time without one.
+    responded_at: Option<Nanos>,
+    longest_gap_ns: u64,
     /// True if a batch fails that its leader turns away. Otherwise it is sent again.
     pub(super) sheds: bool,
     /// The source of all commands, in place of the lanes' streams.
@@ -75,6 +85,9 @@ impl Shared {
             probe_at: Nanos::NEVER,
             setbacks: Vec::new(),
             timeout: None,
+            max_drain_ns: 0,
+            responded_at: None,
+            longest_gap_ns: 0,
             sheds: false,
             planner: None,
             value_bytes: None,
@@ -87,6 +100,18 @@ impl Shared {
             Stage::Searching => SEARCH_PAUSE_NS,
             Stage::Loading { .. } => self.options.resend.as_nanos() as u64,
         }
+    }
+
+    /// Notes a turn with responses, after which a closed loop waits for its last round a little longer. That round may take longer
+    /// than any fixed limit, although no command has failed.
+    #[inline]
+    pub(super) fn on_responses(&mut self, now: Nanos) {
+        let Stage::Loading { pace: Pace::Closed { .. }, window, give_up_at, .. } = &mut self.stage else { return };
+        // Responses come in bursts, which can be a whole round apart.
+        let last = self.responded_at.replace(now).unwrap_or(window.from);
+        self.longest_gap_ns = self.longest_gap_ns.max(now.saturating_since(last));
+        let patience_ns = if now > window.until { MIN_DRAIN_NS } else { 0 }.max(MAX_GAP_GROWTH * self.longest_gap_ns);
+        *give_up_at = now.later(patience_ns).min(window.until.later(self.max_drain_ns)).max(*give_up_at);
     }
 
     /// Schedules a check for unanswered batches, at `at` or earlier.

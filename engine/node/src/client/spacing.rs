@@ -77,6 +77,7 @@ impl Resource {
     fn best_ns(&self, arrival_ns: f64) -> f64 {
         let idle = (1.0 - self.command_ns / arrival_ns).max(MIN_IDLE_SHARE);
         let distance_ns = (RESOURCE_HEADROOM * self.batch_ns + (3.0 * self.round_ns * self.batch_ns).sqrt()) / idle;
+        let distance_ns = distance_ns.min(MAX_DISTANCE_NS);
         // Each of many sessions would keep a long distance, and still find few commands to share a batch.
         let spaced_wait_ns = distance_ns / 2.0 * (distance_ns / arrival_ns).min(1.0);
         if 2.0 * self.unspaced_wait_ns(arrival_ns) < spaced_wait_ns { 0.0 } else { distance_ns }
@@ -119,6 +120,8 @@ const WINDOW_HEADROOM: f64 = 1.125;
 /// The same for a resource, since the sizes of batches vary.
 const RESOURCE_HEADROOM: f64 = 1.25;
 const MIN_IDLE_SHARE: f64 = 0.01;
+/// At a saturated resource, each of many sessions would otherwise wait seconds for a full batch, and the resource would idle.
+const MAX_DISTANCE_NS: f64 = 250e6;
 
 #[cfg(test)]
 mod tests {

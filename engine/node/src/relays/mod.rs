@@ -36,8 +36,15 @@ pub struct Relaying {
     outbound: Option<Outbound>,
     /// The epoch in which this node led last.
     epoch: u64,
+    /// The last node that has led, and the nodes that were heard since then.
+    predecessor: Option<NodeId>,
+    heard: PeerSet,
     /// The frames of each node that has led.
     inbound: BTreeMap<NodeId, Inbound>,
+    /// For each replica, those whose frames reach it in any consensus group; none with a single group.
+    hears: Vec<PeerSet>,
+    /// The result of [`receive`](Self::receive), while that runs.
+    alive: PeerSet,
     report_at: Nanos,
     reroutes: u64,
     /// Empty lists that keep their capacity between turns.
@@ -63,10 +70,14 @@ impl Relaying {
     pub fn new(options: RelayOptions, routes: Routes) -> Self {
         Self {
             options,
+            hears: vec![PeerSet::EMPTY; routes.replicas().len()],
             routes,
             outbound: None,
             epoch: 0,
+            predecessor: None,
+            heard: PeerSet::EMPTY,
             inbound: BTreeMap::new(),
+            alive: PeerSet::EMPTY,
             report_at: Nanos::NEVER,
             reroutes: 0,
             frames: Vec::new(),
@@ -76,7 +87,10 @@ impl Relaying {
 
     /// Forwards the envelopes in `inbox`, and replaces them by the frames that are next in order. Malformed ones stay, for the
     /// node to count.
-    pub fn receive(&mut self, now: Nanos, inbox: &mut Vec<Frame>, out: &mut Outbox) {
+    ///
+    /// Returns the peers with a sign of life that the protocol cannot see: a leader whose frame waits for an earlier one, which took
+    /// a slower route, and a follower that has reported.
+    pub fn receive(&mut self, now: Nanos, inbox: &mut Vec<Frame>, out: &mut Outbox) -> PeerSet {
         if let Some(outbound) = &mut self.outbound {
             outbound.begin_turn(now, inbox);
         }
@@ -85,23 +99,29 @@ impl Relaying {
             let is_ours = frame.head.group == self.options.group && self.routes.replicas().contains(frame.head.from);
             if !is_ours {
                 inbox.push(frame);
-            } else if let Some(report) = Report::read(&frame.head) {
+                continue;
+            }
+            self.heard = self.heard.with(frame.head.from);
+            if let Some(report) = Report::read(&frame.head) {
                 if let Some(outbound) = &mut self.outbound {
                     outbound.on_report(frame.head.from, report);
+                    self.alive = self.alive.with(frame.head.from);
                 }
             } else if self.on_envelope(now, &frame, inbox, out).is_none() {
                 inbox.push(frame);
             }
         }
         self.frames = arrived;
+        std::mem::take(&mut self.alive)
     }
 
     /// Wraps the protocol's frames if this node is the `leader`, and adds the reports that are due.
     pub fn send(&mut self, now: Nanos, leader: Option<NodeId>, out: &mut Outbox) {
         if leader == Some(self.options.id) {
             self.wrap(now, out);
-        } else {
-            self.outbound = None;
+        } else if self.outbound.take().is_some() || leader.is_some() {
+            self.predecessor = leader.or(Some(self.options.id));
+            self.heard = PeerSet::EMPTY;
         }
         if now >= self.report_at {
             self.report(now, leader, out);
@@ -110,11 +130,23 @@ impl Relaying {
 
     /// Takes the news that the connection to a node has opened (`up`) or closed.
     pub fn connection(&mut self, peer: NodeId, up: bool) {
+        if let Some(hears) = self.hears.get_mut(peer.0 as usize) {
+            *hears = PeerSet::EMPTY;
+        }
         if let Some(inbound) = self.inbound.get_mut(&peer) {
             inbound.is_closed = !up;
         }
         if !up && let Some(outbound) = &mut self.outbound {
             self.reroutes += outbound.on_close(peer);
+        }
+    }
+
+    /// Takes a sign of life that came through another consensus group, from a peer that `hears` these replicas.
+    pub fn on_heartbeat(&mut self, peer: NodeId, hears: PeerSet) {
+        let Some(known) = self.hears.get_mut(peer.0 as usize) else { return };
+        *known = hears;
+        if let Some(outbound) = &mut self.outbound {
+            outbound.on_heartbeat(peer);
         }
     }
 
@@ -149,7 +181,11 @@ impl Relaying {
         inbound.is_closed &= frame.head.from != envelope.origin;
         if inbound.epoch == envelope.epoch && !inbound.is_closed {
             inbound.heard_at = now;
+            let delivered = inbox.len();
             inbound.receive(number, content, envelope.may_skip.contains(id), inbox);
+            if inbox.len() == delivered {
+                self.alive = self.alive.with(envelope.origin);
+            }
         }
         Some(())
     }
@@ -157,9 +193,13 @@ impl Relaying {
     fn wrap(&mut self, now: Nanos, out: &mut Outbox) {
         let outbound = self.outbound.get_or_insert_with(|| {
             self.epoch = now.0.max(self.epoch + 1);
-            Outbound::new(self.options, self.epoch, now, self.routes.replicas().len())
+            let outbound = Outbound::new(self.options, self.epoch, now, self.routes.replicas().len());
+            // In a new cluster, a follower joins the routes with its first report, since it may not have started yet.
+            let Some(predecessor) = self.predecessor else { return outbound };
+            let suspected = PeerSet::EMPTY.with(predecessor).minus(self.heard);
+            outbound.with_routes(self.routes.replicas().without(self.options.id).minus(suspected), self.heard)
         });
-        self.reroutes += outbound.check(now, &self.routes);
+        self.reroutes += outbound.check(now, &self.routes, &self.hears);
         outbound.resend(&self.routes, out);
         let followers = self.routes.replicas().without(self.options.id);
         let is_wrapped = |transmit: &mut Transmit| {
@@ -179,7 +219,8 @@ impl Relaying {
             if leader == Some(origin) || now.saturating_since(inbound.heard_at) < election_timeout_ns {
                 out.transmit(Recipients::One(origin), inbound.report().head(id, group), Payload::EMPTY);
                 self.report_at = now.later(self.options.report_ns());
-            } else {
+            } else if leader.is_some() {
+                // Without another leader, the frames that these wait for may be in a long queue.
                 inbound.drop_early();
             }
         }

@@ -27,7 +27,7 @@ pub(super) struct Outbound {
     check_at: Nanos,
     /// The followers by id.
     followers: Vec<Follower>,
-    /// The followers in the routes. None is at first, or a dead predecessor could be the first relay.
+    /// The followers in the routes.
     routed: PeerSet,
     demoted: PeerSet,
     /// The number of batches that rotating relays have carried.
@@ -69,8 +69,8 @@ struct Follower {
     progress_at: Nanos,
     /// The times at which the frames after `received` were sent.
     in_flight: VecDeque<Nanos>,
-    /// The time from sending the last reported frame until its report.
-    lag_ns: u64,
+    /// The last time at which a node on its routes did not hear another.
+    link_silent_at: Nanos,
     /// The last batch or snapshot chunk that the leader sent for this follower alone.
     last_unshared: u64,
     demoted_until: Nanos,
@@ -100,6 +100,16 @@ impl Outbound {
         }
     }
 
+    /// Begins with these followers in the routes, because a new leader has a backlog, and could not send it to each of them. Those
+    /// that were not `heard` in its election may be dead, and so begin at the end.
+    pub(super) fn with_routes(mut self, routed: PeerSet, heard: PeerSet) -> Self {
+        // The others return like any follower that was bypassed.
+        for id in PeerSet::first(self.followers.len()).minus(routed).iter() {
+            self.followers[id.0 as usize].given_up_at = Some(Nanos::ZERO);
+        }
+        Self { routed, demoted: routed.minus(heard), ..self }
+    }
+
     /// Advances the clock, and takes each frame as a sign of life.
     pub(super) fn begin_turn(&mut self, now: Nanos, inbox: &[Frame]) {
         self.clock += now.saturating_since(self.last_turn).min(self.options.report_ns());
@@ -109,6 +119,10 @@ impl Outbound {
                 follower.heard_at = self.clock;
             }
         }
+    }
+
+    pub(super) fn on_heartbeat(&mut self, id: NodeId) {
+        self.followers[id.0 as usize].heard_at = self.clock;
     }
 
     /// Records a follower's progress, and takes it into the routes or promotes it, if that is due.
@@ -127,12 +141,16 @@ impl Outbound {
         }
         if self.demoted.contains(id) && self.clock >= follower.demoted_until && received >= follower.last_unshared {
             self.demoted = self.demoted.without(id);
-            // The others may keep their relays, but in another order.
-            for other in self.demoted.iter() {
-                let other = &mut self.followers[other.0 as usize];
-                if other.relays.contains(id) {
-                    other.last_on_other_route = other.sent;
-                }
+            self.reorder_behind(id);
+        }
+    }
+
+    /// Notes that a relay has changed its place. The demoted followers behind it may keep their relays, but in another order.
+    fn reorder_behind(&mut self, relay: NodeId) {
+        for id in self.demoted.iter() {
+            let follower = &mut self.followers[id.0 as usize];
+            if follower.relays.contains(relay) {
+                follower.last_on_other_route = follower.sent;
             }
         }
     }
@@ -143,7 +161,7 @@ impl Outbound {
     }
 
     /// Bypasses silent followers and broken links, if a check is due. Returns the number of reroutes.
-    pub(super) fn check(&mut self, now: Nanos, routes: &Routes) -> u64 {
+    pub(super) fn check(&mut self, now: Nanos, routes: &Routes, hears: &[PeerSet]) -> u64 {
         if now < self.check_at {
             return 0;
         }
@@ -153,16 +171,17 @@ impl Outbound {
             return 0;
         }
         let timeout_ns = self.options.election_timeout_ns / 3;
-        let silent = self.silent_for(timeout_ns);
+        let silent = self.silent_for(timeout_ns, routes);
         if !silent.is_empty() {
-            return self.bypass(silent);
+            return self.bypass_and_resend(silent);
         }
         self.credit_queues();
+        self.note_silent_links(hears);
         let Some(stuck) = self.stuck_for(timeout_ns, routes).iter().next() else { return 0 };
         // Reports come at different times, so others may show the same fault a little later.
-        let silent = self.silent_for(timeout_ns / 2);
+        let silent = self.silent_for(timeout_ns / 2, routes);
         if !silent.is_empty() {
-            return self.bypass(silent);
+            return self.bypass_and_resend(silent);
         }
         let suspects = self.suspects(stuck, self.stuck_for(timeout_ns / 2, routes), routes);
         // Only a new loss can show that the link is still broken, so each attempt waits twice as long.
@@ -172,8 +191,7 @@ impl Outbound {
             follower.bypassed_until = self.clock + timeouts * self.options.election_timeout_ns;
             follower.suspicions += 1;
         }
-        self.to_resend = self.to_resend | suspects;
-        self.bypass(suspects)
+        self.bypass_and_resend(suspects)
     }
 
     /// Numbers a frame, and sends it.
@@ -220,6 +238,15 @@ impl Outbound {
         let RelayOptions { id: origin, group, .. } = self.options;
         let bypassed = to.minus(self.routed);
         let routed = to.minus(bypassed);
+        // A follower may begin to catch up long after it has joined, and then must not hold up others.
+        if sealed.has_payload
+            && to.len() == 1
+            && let Some(id) = routed.minus(self.demoted).iter().next()
+            && self.has_longest_queue(id)
+        {
+            self.reorder_behind(id);
+            self.demoted = self.demoted.with(id);
+        }
         self.turn += usize::from(routes.rotates() && routed.len() > 1 && sealed.has_payload);
         let ranking = Ranking { turn: self.turn, demoted: self.demoted };
         if self.planned_for != (routed, ranking) {
@@ -252,6 +279,14 @@ impl Outbound {
         }
     }
 
+    /// Returns whether a relay has more frames in flight than all others, of which there is at least one. Where one of two
+    /// followers is behind, the other gets frames of its own too.
+    fn has_longest_queue(&self, id: NodeId) -> bool {
+        let others = self.routed.minus(self.demoted).without(id);
+        let longest = others.iter().map(|other| self.follower(other).in_flight.len()).max();
+        longest.is_some_and(|longest| self.follower(id).in_flight.len() > longest)
+    }
+
     /// Drops the envelopes that all followers in the routes have reported.
     fn trim_log(&mut self) {
         let oldest = self.routed.iter().filter_map(|id| self.follower(id).in_flight.front().copied()).min();
@@ -272,15 +307,32 @@ impl Outbound {
     }
 
     /// Returns the time that a follower's frames may spend behind those of other groups, whose progress this leader cannot see.
+    /// If every link of their routes has carried frames since they were sent, only a short cut can have lost them.
     fn shared_queue_ns(&self, id: NodeId) -> u64 {
-        if self.options.shares_links { self.follower(id).lag_ns.saturating_sub(self.options.report_ns()) } else { 0 }
+        let follower = self.follower(id);
+        let is_queued = follower.in_flight.front().is_some_and(|&sent_at| sent_at > follower.link_silent_at);
+        if is_queued { MAX_QUEUE_TIMEOUTS * self.options.election_timeout_ns } else { 0 }
     }
 
-    fn silent_for(&self, time_ns: u64) -> PeerSet {
-        self.routed
-            .iter()
-            .filter(|&id| self.clock >= self.follower(id).heard_at + time_ns + self.shared_queue_ns(id))
-            .collect()
+    /// Notes the followers whose routes have a link that is not known to carry frames. With a single group, none is known to.
+    fn note_silent_links(&mut self, hears: &[PeerSet]) {
+        for id in self.routed.iter() {
+            let relays = self.follower(id).relays;
+            let senders = relays.with(self.options.id);
+            let hears_all = |each: NodeId| senders.without(each).minus(hears[each.0 as usize]).is_empty();
+            if !relays.with(id).iter().all(hears_all) {
+                self.followers[id.0 as usize].link_silent_at = self.clock;
+            }
+        }
+    }
+
+    fn silent_for(&self, time_ns: u64, routes: &Routes) -> PeerSet {
+        // A follower that leads other groups may be sending a batch to each of its peers.
+        let batches = if self.options.shares_links { self.followers.len() as u64 - 1 } else { 0 };
+        let is_silent = |&id: &NodeId| {
+            self.clock >= self.follower(id).heard_at + time_ns + batches * routes.link(id, self.options.id).batch_ns
+        };
+        self.routed.iter().filter(is_silent).collect()
     }
 
     /// Returns the followers that lack frames, and have made no progress for this time beyond their route's round trip.
@@ -288,6 +340,9 @@ impl Outbound {
         let is_stuck = |&id: &NodeId| {
             let follower = self.follower(id);
             let round_trip_ns = follower.slowest.arrival_ns + routes.link(id, self.options.id).delay_ns;
+            // With rotating relays, the connections to all followers share the leader's NIC.
+            let copies = if routes.rotates() { self.followers.len() as u64 - 1 } else { 0 };
+            let round_trip_ns = round_trip_ns + copies * routes.link(self.options.id, id).batch_ns;
             follower.received < follower.sent
                 && self.clock >= follower.progress_at + time_ns + round_trip_ns + self.shared_queue_ns(id)
         };
@@ -305,6 +360,13 @@ impl Outbound {
         let on_route = follower.relays.iter().filter(|&id| stalled.contains(id));
         let first = on_route.min_by_key(|&id| self.follower(id).relays.len()).unwrap_or(stuck);
         [first, self.follower(first).slowest.from].into_iter().filter(|&id| self.routed.contains(id)).collect()
+    }
+
+    /// Bypasses followers that may still live, and sends them what they have not reported. One that was only paused then finds no
+    /// gap, after which its protocol would send everything again.
+    fn bypass_and_resend(&mut self, ids: PeerSet) -> u64 {
+        self.to_resend = self.to_resend | ids;
+        self.bypass(ids)
     }
 
     /// Takes followers out of the routes, and gives up the frames in flight to them or through them. Returns their number.
@@ -345,8 +407,7 @@ impl Follower {
     }
 
     fn on_progress(&mut self, received: u64, clock: Nanos) {
-        let sent_at = self.in_flight.drain(..(received - self.received) as usize).next_back();
-        self.lag_ns = clock.saturating_since(sent_at.unwrap_or(clock));
+        self.in_flight.drain(..(received - self.received) as usize);
         (self.received, self.progress_at) = (received, clock);
     }
 
@@ -373,3 +434,5 @@ const CHECKS_PER_REPORT: u64 = 3;
 /// The election timeouts for which a follower stays demoted, or bypassed for a broken link, and how often the latter double.
 const PROBATION_TIMEOUTS: u64 = 2;
 const MAX_DOUBLINGS: u32 = 6;
+/// The election timeouts for which frames may wait behind those of other consensus groups.
+const MAX_QUEUE_TIMEOUTS: u64 = 30;

@@ -135,12 +135,12 @@ impl Routes {
         {
             return each(relay, to.without(relay));
         }
+        // Connections get equal shares of a full NIC, so each group has as many relays as the smallest one, or that would fall behind.
+        let relays = (to.minus(demoted).len() / fan_out).max(1);
         for first in 0..fan_out.min(to.len()) {
             let mut members = self.nearest_first(sender, to, demoted).skip(first).step_by(fan_out);
             let group: PeerSet = members.clone().collect();
-            let relay = members
-                .nth(turn.checked_rem(group.minus(demoted).len()).unwrap_or(turn % group.len()))
-                .expect("the index is within the group");
+            let relay = members.nth(turn % relays).expect("the index is within the group");
             each(relay, group.without(relay));
         }
     }

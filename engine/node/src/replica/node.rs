@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use quorumbench_protocols::mutant::Switch;
 use quorumbench_protocols::{
-    Change, Frame, Input, Lsn, Nanos, NodeId, Outbox, Protocol, Record, Refusal, Slot, Transmit,
+    Change, Frame, Input, Leadership, Lsn, Nanos, NodeId, Outbox, Protocol, Record, Refusal, Slot, Transmit,
 };
 
 use super::reconfiguration::Reconfiguration;
@@ -226,11 +226,15 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         let is_blocked = self.blocking.is_some() && self.is_blocked(now);
         let protocol_now = self.protocol_time(now);
         if let Some(relaying) = &mut self.relaying {
-            relaying.receive(protocol_now, &mut self.inbox, &mut self.outbox);
+            let alive = relaying.receive(protocol_now, &mut self.inbox, &mut self.outbox);
+            alive.iter().for_each(|peer| self.on_heartbeat(now, peer));
         }
         self.step_inbox(protocol_now);
         if is_blocked && let Some(blocking) = &mut self.blocking {
             blocking.hold(&mut self.outbox);
+            if self.service.backlog.is_some() {
+                self.applier(now).1.work_off_backlog();
+            }
             return self.count_leader_change(led_by);
         }
         if let Some(lsn) = self.durable.take() {
@@ -314,10 +318,25 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         self.protocol.connection(self.protocol_time(now), peer, up, &mut self.outbox);
     }
 
+    /// Returns the peers with which this node exchanges heartbeats; none while it is held up by a long sync.
+    #[doc(hidden)]
+    pub fn leadership(&self, now: Nanos) -> Leadership {
+        let is_stalled = self.blocking.as_ref().is_some_and(|blocking| blocking.has_stopped_clock(now));
+        if is_stalled { Leadership::None } else { self.protocol.leadership() }
+    }
+
+    /// Tells the protocol of a sign of life that came beside its own frames, if the peer is its leader or one of its followers.
+    #[doc(hidden)]
+    pub fn on_heartbeat(&mut self, now: Nanos, peer: NodeId) {
+        if self.leadership(now).peers().contains(peer) {
+            self.protocol.on_heartbeat(self.protocol_time(now), peer);
+        }
+    }
+
     /// The latest time for the next turn if nothing arrives.
     pub fn deadline(&self) -> Nanos {
         if let Some(deadline) = self.blocking.as_ref().and_then(|blocking| blocking.deadline(self.durable)) {
-            return deadline;
+            return if self.service.backlog.is_some() { deadline.min(self.turn_start.0) } else { deadline };
         }
         let mut deadline = self.protocol.deadline();
         if let Some(relaying) = &self.relaying {

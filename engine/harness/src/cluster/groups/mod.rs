@@ -9,15 +9,18 @@ use quorumbench_node::measure::Window;
 use quorumbench_node::replica::machine::Machine;
 use quorumbench_node::replica::node::{Counts, Leading, MemoryLog, Node, NodeStats, TurnWork};
 use quorumbench_protocols::mutant::Switch;
-use quorumbench_protocols::{Frame, Lsn, Nanos, NodeId, Payload, Protocol, Record, Transmit};
+use quorumbench_protocols::{Config, Frame, Lsn, Nanos, NodeId, Payload, PeerSet, Protocol, Record, Transmit};
 
 use super::footprint::Footprint;
 use super::orders::{AppliedSlots, ReplicaStatus};
 use super::replica::Replica;
 use crate::check::witness::ReplicaTrace;
 
+mod heartbeats;
 mod journal;
 
+use heartbeats::Heartbeats;
+pub(super) use heartbeats::is_heartbeat;
 use journal::Journal;
 pub(crate) use journal::{Split, split};
 
@@ -33,6 +36,9 @@ pub(crate) struct Groups<P, M> {
     /// Time of each group's next turn; [`DUE`] if it has work.
     deadlines: Vec<Nanos>,
     journal: Journal,
+    /// The group of each node.
+    numbers: Vec<u16>,
+    heartbeats: Option<Heartbeats>,
     /// Number of frames for unknown groups.
     malformed: u64,
     /// Indices of the nodes whose samples need the end of the last turn.
@@ -58,7 +64,18 @@ impl<P: Protocol, M: Machine> Groups<P, M> {
     /// Sets the groups of the nodes, in ascending order. Otherwise they count from 0.
     pub(super) fn numbered(self, groups: &[u16]) -> Self {
         let last = groups.last().copied().unwrap_or_default();
-        Self { indices: (0..=last).map(|group| groups.binary_search(&group).ok()).collect(), ..self }
+        Self {
+            indices: (0..=last).map(|group| groups.binary_search(&group).ok()).collect(),
+            numbers: groups.to_vec(),
+            ..self
+        }
+    }
+
+    /// Lets the groups share their [heartbeats], with the timing of any group's `config`. Call it after
+    /// [`numbered`](Self::numbered).
+    pub(crate) fn with_heartbeats(self, config: &Config) -> Self {
+        let has_relays = self.nodes.iter().any(|node| node.relaying.is_some());
+        Self { heartbeats: Some(Heartbeats::new(config, self.indices.len(), has_relays)), ..self }
     }
 
     /// Plants a bug in the shared log.
@@ -82,6 +99,8 @@ impl<P: Protocol, M: Machine> Groups<P, M> {
             inbox: Vec::new(),
             transmits: Vec::new(),
             indices,
+            numbers: (0..nodes.len() as u16).collect(),
+            heartbeats: None,
             nodes,
             deadlines,
             journal,
@@ -90,8 +109,20 @@ impl<P: Protocol, M: Machine> Groups<P, M> {
         }
     }
 
-    fn hand_out(&mut self) {
+    fn hand_out(&mut self, now: Nanos) {
+        let mut heard = PeerSet::EMPTY;
         for frame in self.inbox.drain(..) {
+            if let Some(heartbeats) = &mut self.heartbeats {
+                if is_heartbeat(&frame.head) {
+                    heartbeats.receive(&frame);
+                }
+                if heartbeats.counts(now, frame.head.from) {
+                    heard = heard.with(frame.head.from);
+                }
+                if is_heartbeat(&frame.head) {
+                    continue;
+                }
+            }
             match self.indices.get(usize::from(frame.head.group)).copied().flatten() {
                 Some(index) => {
                     self.nodes[index].inbox.push(frame);
@@ -99,6 +130,19 @@ impl<P: Protocol, M: Machine> Groups<P, M> {
                 }
                 None => self.malformed += 1,
             }
+        }
+        heard.iter().for_each(|peer| self.on_heartbeat(now, peer));
+    }
+
+    /// Tells each group of a sign of life of a peer.
+    fn on_heartbeat(&mut self, now: Nanos, peer: NodeId) {
+        let Some(heartbeats) = &self.heartbeats else { return };
+        for index in heartbeats.shared_with(peer).filter_map(|group| self.indices[group]) {
+            self.nodes[index].on_heartbeat(now, peer);
+            self.deadlines[index] = self.deadlines[index].min(self.nodes[index].deadline());
+        }
+        for relaying in self.nodes.iter_mut().filter_map(|node| node.relaying.as_mut()) {
+            relaying.on_heartbeat(peer, heartbeats.heard_by(peer));
         }
     }
 
@@ -113,7 +157,7 @@ impl<P: Protocol + Send, M: Machine> Replica for Groups<P, M> {
     }
 
     fn turn(&mut self, now: Nanos) {
-        self.hand_out();
+        self.hand_out(now);
         let mut behind = None;
         for (group, node) in self.nodes.iter_mut().enumerate() {
             if self.deadlines[group] > now {
@@ -121,6 +165,9 @@ impl<P: Protocol + Send, M: Machine> Replica for Groups<P, M> {
             }
             node.turn(now);
             self.deadlines[group] = node.deadline();
+            if let Some(heartbeats) = &mut self.heartbeats {
+                heartbeats.update(self.numbers[group].into(), node.leadership(now));
+            }
             if node.awaits_end() {
                 self.sampled.push(group);
             }
@@ -129,6 +176,15 @@ impl<P: Protocol + Send, M: Machine> Replica for Groups<P, M> {
             let laggard = node.take_release().and_then(|before| self.journal.release(group, before));
             behind = behind.or(laggard);
         }
+        if let Some(heartbeats) = &mut self.heartbeats {
+            // A group that waits for a sync takes no turn.
+            if now >= heartbeats.deadline() {
+                for (node, &group) in self.nodes.iter().zip(&self.numbers) {
+                    heartbeats.update(group.into(), node.leadership(now));
+                }
+            }
+            heartbeats.send(now, &mut self.transmits);
+        }
         if let Some(group) = behind {
             self.nodes[group].want_snapshot();
             self.deadlines[group] = DUE;
@@ -136,7 +192,8 @@ impl<P: Protocol + Send, M: Machine> Replica for Groups<P, M> {
     }
 
     fn deadline(&self) -> Nanos {
-        self.deadlines.iter().copied().min().unwrap_or(Nanos::NEVER)
+        let heartbeat_at = self.heartbeats.as_ref().map_or(Nanos::NEVER, Heartbeats::deadline);
+        self.deadlines.iter().copied().fold(heartbeat_at, Nanos::min)
     }
 
     fn transmits(&mut self) -> &mut Vec<Transmit> {
@@ -199,6 +256,9 @@ impl<P: Protocol + Send, M: Machine> Replica for Groups<P, M> {
     fn connection(&mut self, now: Nanos, peer: NodeId, up: bool) {
         self.nodes.iter_mut().for_each(|node| node.connection(now, peer, up));
         self.deadlines.fill(DUE);
+        if let Some(heartbeats) = &mut self.heartbeats {
+            heartbeats.forget(peer);
+        }
     }
 
     fn memory_logs(&mut self) -> Vec<&mut Option<MemoryLog>> {

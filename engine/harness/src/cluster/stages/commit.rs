@@ -97,7 +97,7 @@ fn disk_delay_ns(point: &Point, group: u16, nodes: &[NodeReport], disks: &[Waits
     if point.get(&BLOCKING) {
         // A slot may also wait for the follower's sync before its own, and the acknowledgement for the leader's next.
         let at_leader = |draw| disks[leader?].quantile_ns((f64::from(draw) + 0.5) / f64::from(DRAWS));
-        longest_ns += longest_ns + (0..DRAWS).filter_map(at_leader).sum::<u64>() as f64 / f64::from(DRAWS);
+        longest_ns = 2.0 * longest_ns + (0..DRAWS).filter_map(at_leader).sum::<u64>() as f64 / f64::from(DRAWS);
     }
     let with_disks_ns = commit_ns.clamp(independent_ns.min(coinciding_ns), longest_ns);
     with_disks_ns - of_quorum(stored.iter().map(|&(trip_ns, _)| trip_ns).collect())

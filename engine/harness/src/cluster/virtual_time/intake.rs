@@ -13,6 +13,7 @@ use quorumbench_node::load::request::Request;
 use quorumbench_node::relays::is_of_relays;
 use quorumbench_protocols::{Frame, Head};
 
+use crate::cluster::groups::is_heartbeat;
 use crate::cluster::work::{Prices, Work};
 use crate::spec::Point;
 use crate::spec::keys::POLICY;
@@ -72,7 +73,10 @@ impl Intake {
         let cost = self.cost(&frame, request);
         let is_response =
             matches!(request, Some(Request::Applied { .. } | Request::Redirect { .. } | Request::Busy { .. }));
-        let is_of_peer = frame.head.kind < Head::FIRST_FOREIGN_KIND || is_response || is_of_relays(&frame.head);
+        let is_of_peer = frame.head.kind < Head::FIRST_FOREIGN_KIND
+            || is_response
+            || is_of_relays(&frame.head)
+            || is_heartbeat(&frame.head);
         let queue = if is_of_peer { &mut self.peers } else { &mut self.clients };
         if queue.has_room() {
             queue.take(cost, frame, inbox);

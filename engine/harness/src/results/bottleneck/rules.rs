@@ -43,7 +43,7 @@
 use quorumbench_protocols::Head;
 
 use super::{Bottleneck, Resource};
-use crate::cluster::{Measured, NodeRole, NodeUse};
+use crate::cluster::{Measured, NodeRole, NodeUse, Stages};
 use crate::host::disk::Disk;
 use crate::results::point::PointResult;
 use crate::results::shortfall::Shortfall;
@@ -124,6 +124,7 @@ impl<'a> Evidence<'a> {
                     .or_else(|| above(&client, MIN_BUSY))
                     .filter(|_| !self.is_window_full())
             })
+            .or_else(|| above(&other_card, MIN_SATURATED).filter(|_| self.has_slowed_commits()))
             .or_else(|| {
                 self.convoy(&[&disk, &replica, &peers, &card], &[&client, &requests, &other_card])
                     .map(|limit| self.or_shared_cores(limit))
@@ -163,7 +164,7 @@ impl<'a> Evidence<'a> {
 
     fn unknown(&self) -> Bottleneck {
         let stages = self.measured.stages.filter(|stages| stages.mean.other_ns < stages.mean.sum() / 10.0);
-        let longest = stages.into_iter().flat_map(|stages| stages.named()).max_by(|a, b| a.1.total_cmp(&b.1));
+        let longest = stages.into_iter().flat_map(Stages::named).max_by(|a, b| a.1.total_cmp(&b.1));
         let evidence = match longest {
             _ if self.point.load.timeout.is_some() && self.result.errors > 0 => {
                 "commands timed out after load.timeout".into()
@@ -205,6 +206,11 @@ impl<'a> Evidence<'a> {
     fn commit_ns(&self) -> Option<[f64; 2]> {
         let (mean_ns, min_ns) = self.nodes().filter_map(|(_, node)| node.unstored.commit_ns).max()?;
         Some([mean_ns as f64, min_ns as f64])
+    }
+
+    /// Returns whether commits take so much longer than at best that a queue, and not the window, holds them up.
+    fn has_slowed_commits(&self) -> bool {
+        self.commit_ns().is_some_and(|[mean_ns, min_ns]| mean_ns > MIN_SLOWDOWN * min_ns)
     }
 
     /// Returns the voter with the highest `utilisation` that the quorum of any group needs, with that utilisation.
@@ -257,6 +263,8 @@ fn commands_text(count: f64) -> String {
 
 /// The utilisation from which a link or a disk is saturated.
 const MIN_SATURATED: f64 = 0.85;
+/// The mean commit as a multiple of the shortest, from which it waits mostly in queues.
+const MIN_SLOWDOWN: f64 = 10.0;
 /// The utilisation of a card that always has a backlog.
 const MIN_BACKLOGGED: f64 = 0.97;
 /// The share of its time on bytes from which a disk gains more from speed than from larger writes.

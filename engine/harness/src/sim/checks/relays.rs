@@ -9,15 +9,10 @@ use super::violation::Violation;
 #[derive(Debug)]
 pub(in crate::sim) struct RelayChecks {
     election_timeout_ns: u64,
-    /// True with several groups. A leader then also waits for as long as the follower's last report took, since frames may
-    /// queue behind those of other groups. That is at most the time for which it had led.
-    shares_links: bool,
     /// The channels by leader, and then by follower.
     channels: Vec<Vec<Channel>>,
     /// The local time of each node's last turn.
     last_turns: Vec<Nanos>,
-    /// The local time of each node's last turn without leading.
-    followed_at: Vec<Nanos>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -28,15 +23,12 @@ struct Channel {
     passed: usize,
     /// The time for which the leader has run without hearing from the follower.
     silent_ns: u64,
-    /// The silence that shared links excuse, beyond an election timeout.
-    excused_ns: u64,
 }
 
 impl RelayChecks {
-    pub(in crate::sim) fn new(nodes: usize, election_timeout_ns: u64, shares_links: bool) -> Self {
+    pub(in crate::sim) fn new(nodes: usize, election_timeout_ns: u64) -> Self {
         let channels = vec![vec![Channel::default(); nodes]; nodes];
-        let zeros = vec![Nanos::ZERO; nodes];
-        Self { election_timeout_ns, shares_links, channels, last_turns: zeros.clone(), followed_at: zeros }
+        Self { election_timeout_ns, channels, last_turns: vec![Nanos::ZERO; nodes] }
     }
 
     /// Records whom a node hears in a turn.
@@ -47,15 +39,12 @@ impl RelayChecks {
         for (peer, channel) in (0..).map(NodeId).zip(&mut self.channels[id.0 as usize]) {
             let is_heard = inbox.iter().any(|frame| frame.head.from == peer);
             channel.silent_ns = if is_heard { 0 } else { channel.silent_ns + running_ns };
-            if is_heard && self.shares_links {
-                channel.excused_ns = now.saturating_since(self.followed_at[id.0 as usize]);
-            }
         }
     }
 
-    /// Records that a node does not lead after its turn.
+    /// Records that a node does not lead after its turn. Followers do not hear each other, so silence counts from an election.
     pub(in crate::sim) fn on_following(&mut self, id: NodeId) {
-        self.followed_at[id.0 as usize] = self.last_turns[id.0 as usize];
+        self.channels[id.0 as usize].iter_mut().for_each(|channel| channel.silent_ns = 0);
     }
 
     /// Checks that the frames which a protocol got out of envelopes continue a subsequence of those sent to it.
@@ -87,10 +76,7 @@ impl RelayChecks {
         for Transmit { to, head, body } in frames {
             to.iter().for_each(|to| channels[to.0 as usize].sent.push(Frame { head: *head, body: body.clone() }));
         }
-        let is_silent = |node: &NodeId| {
-            let Channel { silent_ns, excused_ns, .. } = channels[node.0 as usize];
-            silent_ns >= self.election_timeout_ns + excused_ns
-        };
+        let is_silent = |node: &NodeId| channels[node.0 as usize].silent_ns >= self.election_timeout_ns;
         for Transmit { to, head, .. } in wrapped {
             if let Some(Envelope { origin, onward, .. }) = Envelope::read(head)
                 && origin == id

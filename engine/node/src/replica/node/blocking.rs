@@ -1,7 +1,8 @@
 //! A replica whose loop waits for each sync of its log, as etcd's does (`raftNode.start` in `etcdserver/raft.go`).
 //!
 //! A turn's frames leave, and then its records are synced. Until they are durable, the protocol still takes frames, as the
-//! goroutine of etcd's Raft node does. But it is not flushed, no timer fires, and nothing is sent or applied.
+//! goroutine of etcd's Raft node does. But it is not flushed, no timer fires, and nothing is sent. The state
+//! machine goes on with the slots that it was given before, as etcd's does in a goroutine of its own.
 //!
 //! etcd counts time in ticks of that loop, and Go's ticker keeps one tick for a receiver that is busy. So the protocol's clock
 //! stops after one tick of a sync. A replica therefore never suspects its peers because of its own slow disk.
@@ -65,6 +66,10 @@ impl BlockingSyncs {
     /// Returns the time by which the protocol's clock is behind.
     pub(super) fn clock_lag_ns(&self, now: Nanos) -> u64 {
         self.lost_ns + self.sync.map_or(0, |sync| now.saturating_since(sync.clock_stops_at))
+    }
+
+    pub(super) fn has_stopped_clock(&self, now: Nanos) -> bool {
+        self.sync.is_some_and(|sync| now > sync.clock_stops_at)
     }
 
     /// Returns the time of the next turn; `None` unless the replica waits.

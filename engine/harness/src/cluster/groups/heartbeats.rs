@@ -1,0 +1,148 @@
+//! Coalesced heartbeats: one frame to each peer for all consensus groups, as in `CockroachDB`.
+//!
+//! Groups share a connection, so one group's heartbeats may wait behind the batches of the others for longer than an election
+//! timeout. Therefore each replica tells each peer in which groups it leads or follows that peer. Until the next such frame, any
+//! frame of that peer is a heartbeat in these groups. A queue then delays the news of a resignation, but causes no election.
+//!
+//! The frame also lists the replicas that its sender hears, so that a leader with relays can tell a queue from a broken link.
+
+use bytes::Bytes;
+use quorumbench_protocols::{Config, Frame, Head, Leadership, Nanos, NodeId, Payload, PeerSet, Recipients, Transmit};
+
+/// The coalesced heartbeats of one replica.
+#[derive(Debug)]
+pub(super) struct Heartbeats {
+    id: NodeId,
+    interval_ns: u64,
+    /// The silence after which a peer is no longer listed as heard.
+    silence_ns: u64,
+    send_at: Nanos,
+    /// This replica's leadership in each group, by the group's number.
+    own: Vec<Leadership>,
+    /// The peers that were ever in one of these. They keep getting frames, in case the one that ends a leadership is lost.
+    recipients: PeerSet,
+    /// Those of them that have not heard of a change yet.
+    outdated: PeerSet,
+    peers: Vec<Peer>,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Peer {
+    /// The body of its last frame: [`LEADS`], [`FOLLOWS`] or [`UNRELATED`] for each group.
+    roles: Bytes,
+    /// The replicas that it heard when it sent that frame.
+    hears: PeerSet,
+    /// The time from which its next frame counts as a heartbeat.
+    count_at: Nanos,
+}
+
+impl Heartbeats {
+    pub(super) fn new(config: &Config, groups: usize, has_relays: bool) -> Self {
+        // Any replica may relay for any other.
+        let outdated = if has_relays { (config.voters | config.observers).without(config.id) } else { PeerSet::EMPTY };
+        Self {
+            id: config.id,
+            interval_ns: config.heartbeat.0,
+            silence_ns: config.election_timeout.0 / 2,
+            send_at: Nanos::NEVER,
+            own: vec![Leadership::None; groups],
+            recipients: PeerSet::EMPTY,
+            outdated,
+            peers: vec![Peer::default(); PeerSet::CAPACITY],
+        }
+    }
+
+    /// Notes a group's leadership after its turn.
+    #[inline]
+    pub(super) fn update(&mut self, group: usize, leadership: Leadership) {
+        if self.own[group] != leadership {
+            self.outdated = self.outdated | self.own[group].peers() | leadership.peers();
+            self.own[group] = leadership;
+        }
+    }
+
+    /// Takes a coalesced heartbeat.
+    pub(super) fn receive(&mut self, frame: &Frame) {
+        if let Some(peer) = self.peers.get_mut(frame.head.from.0 as usize) {
+            // A copy, since a handle would keep the whole receive buffer.
+            peer.roles = frame.body.pieces().iter().flatten().copied().take(self.own.len()).collect();
+            peer.hears = PeerSet::from_bits(frame.head.words[0]);
+        }
+    }
+
+    /// Returns whether a frame of this node counts as a heartbeat now. One in each interval does.
+    #[inline]
+    pub(super) fn counts(&mut self, now: Nanos, from: NodeId) -> bool {
+        let Some(peer) = self.peers.get_mut(from.0 as usize).filter(|peer| now >= peer.count_at) else { return false };
+        peer.count_at = now.later(self.interval_ns / 2);
+        true
+    }
+
+    /// Returns the groups in which one of this replica and the peer leads, and the other follows it.
+    pub(super) fn shared_with(&self, peer: NodeId) -> impl Iterator<Item = usize> {
+        let roles = self.own.iter().zip(&self.peers[peer.0 as usize].roles).enumerate();
+        let agree = move |own, theirs| matches!((role(own, peer), theirs), (LEADS, FOLLOWS) | (FOLLOWS, LEADS));
+        roles.filter(move |&(_, (&own, &theirs))| agree(own, theirs)).map(|(group, _)| group)
+    }
+
+    /// Returns the replicas that a peer hears.
+    pub(super) fn heard_by(&self, peer: NodeId) -> PeerSet {
+        self.peers[peer.0 as usize].hears
+    }
+
+    /// Forgets what a peer has said, because it may have restarted.
+    pub(super) fn forget(&mut self, peer: NodeId) {
+        if let Some(peer) = self.peers.get_mut(peer.0 as usize) {
+            peer.roles.clear();
+            peer.hears = PeerSet::EMPTY;
+        }
+    }
+
+    /// Adds the frames that are due. They go before the turn's other frames, which may fill the queue.
+    #[inline]
+    pub(super) fn send(&mut self, now: Nanos, transmits: &mut Vec<Transmit>) {
+        if self.outdated.is_empty() && now < self.send_at {
+            return;
+        }
+        let mut due = std::mem::take(&mut self.outdated);
+        self.recipients = self.recipients | due;
+        if now >= self.send_at || self.send_at == Nanos::NEVER {
+            self.send_at = now.later(self.interval_ns);
+            due = self.recipients;
+        }
+        let is_heard = |id: &NodeId| now < self.peers[id.0 as usize].count_at.later(self.silence_ns);
+        let hears = self.recipients.iter().filter(is_heard).collect();
+        transmits.splice(..0, due.iter().map(|peer| self.frame_for(peer, hears)));
+    }
+
+    pub(super) fn deadline(&self) -> Nanos {
+        self.send_at
+    }
+
+    fn frame_for(&self, peer: NodeId, hears: PeerSet) -> Transmit {
+        let body = Payload::from(self.own.iter().map(|&own| role(own, peer)).collect::<Bytes>());
+        let words = [hears.bits(), 0, 0, 0, 0, 0];
+        let head = Head { kind: KIND, from: self.id, body_len: body.len() as u32, words, ..Head::default() };
+        Transmit { to: Recipients::One(peer), head, body }
+    }
+}
+
+/// Returns whether a frame is a coalesced heartbeat.
+#[inline]
+pub(crate) fn is_heartbeat(head: &Head) -> bool {
+    head.kind == KIND
+}
+
+/// Returns what a replica with this leadership is to a peer.
+fn role(leadership: Leadership, peer: NodeId) -> u8 {
+    match leadership {
+        Leadership::Leads(followers) if followers.contains(peer) => LEADS,
+        Leadership::Follows(leader) if leader == peer => FOLLOWS,
+        _ => UNRELATED,
+    }
+}
+
+const KIND: u8 = Head::FIRST_FOREIGN_KIND + 0x30;
+const UNRELATED: u8 = 0;
+const LEADS: u8 = 1;
+const FOLLOWS: u8 = 2;
