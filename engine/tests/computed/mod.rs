@@ -26,6 +26,7 @@ mod gate;
 mod gossip;
 mod inputs;
 mod lag;
+mod laws;
 mod libraries;
 mod oracle;
 mod outages;

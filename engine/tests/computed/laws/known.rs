@@ -1,0 +1,93 @@
+//! Small configs in which features meet, each with the figure that arithmetic gives.
+
+use crate::computed::answered::Answered;
+
+const SLOW_NIC: &str = "network = { nic = '100Mbit', delay = '500us' }\n";
+
+fn run(lines: &str) -> Answered {
+    Answered::of_protocols(&format!("{SLOW_NIC}{lines}"), &[])
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn the_batches_of_one_group_cause_no_election_in_another() {
+    let ran = run("cluster.groups = 8\nload = { arrival = 'closed', payload = '8KiB', clients = 3 }");
+    ran.has("/completed_per_s", 1350.0..1500.0);
+    assert_eq!(ran.elections(), 0);
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn groups_catch_up_once_although_their_differences_wait_behind_each_other() {
+    let ran = run("cluster.groups = 6\nload = { rate = 900, payload = '4KiB', clients = 3 }\nrun.duration = '10s'
+        faults = [{ at = '1s', kind = 'kill', target = 0, for = '5s' }]");
+    ran.has("/faults/0/catch_up_ns", 2e9..3e9);
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn a_paused_leader_with_relays_costs_one_election() {
+    let ran = run("cluster.replicas = 7\ncluster.relays = 'tree:2'\nload = { rate = 850, payload = '4KiB' }
+        faults = [{ at = '1s', kind = 'pause', for = '1s' }]");
+    ran.has("/faults/0/gap_ns", 250e6..650e6);
+    ran.has("/completed_per_s", 800.0..900.0);
+    assert_eq!(ran.elections(), 1);
+}
+
+#[test]
+fn a_woken_leader_learns_of_its_successor_at_once() {
+    let ran = run("load.rate = 100\nrun.duration = '3s'\nfaults = [{ at = '500ms', kind = 'pause', for = '1s' }]");
+    ran.has("/faults/0/catch_up_ns", 0.0..25e6);
+    assert_eq!(ran.elections(), 1);
+}
+
+#[test]
+fn a_follower_that_returns_from_isolation_stalls_no_leader() {
+    let fault = "faults = [{ at = '500ms', kind = 'isolate', target = 'follower', for = '1s' }]";
+    let set = ["delay=30ms", "arrival=constant", "rate=200", "duration=3s"];
+    let ran = Answered::of_protocols(fault, &set);
+    ran.has("/response_ns/max", 60e6..70e6);
+    assert_eq!(ran.elections(), 0);
+}
+
+#[test]
+#[ignore = "long"]
+fn rotating_groups_of_unequal_size_carry_what_a_tree_does() {
+    let ran = run("cluster.replicas = 6\ncluster.relays = ['rotating:2', 'tree:2']\nrun.duration = '20s'
+        load = { arrival = 'closed', payload = '1KiB' }");
+    ran.has("/completed_per_s", 5500.0..5900.0);
+    ran.has("/routing/reroutes", 0.0..1.0);
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn no_protocol_sends_a_missed_value_twice() {
+    let ran = run("load = { rate = 3000, payload = '1KiB' }
+        faults = [{ at = '1s', kind = 'kill', target = 'follower', for = '2s' }]");
+    ran.has("/faults/0/catch_up_bytes", 10e6..11.5e6);
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn a_long_gap_over_a_far_link_takes_few_round_trips() {
+    let fault = "faults = [{ at = '500ms', kind = 'kill', target = 'follower', for = '2s' }]";
+    let ran = Answered::of_protocols(fault, &["delay=30ms", "rate=20000", "commands=1", "duration=4s"]);
+    ran.has("/faults/0/catch_up_ns", 200e6..500e6);
+}
+
+#[test]
+fn a_closed_loop_waits_for_a_last_round_of_several_seconds() {
+    let ran = run("cluster.replicas = 5\nload = { arrival = 'closed', payload = '16KiB' }\nrun.duration = '1s'");
+    ran.has("/errors", 0.0..1.0);
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn reads_keep_their_share_where_a_batch_holds_fewer_writes_than_reads() {
+    let ran = run("cluster.machine = 'kv'\nreads.mode = 'index'
+        load = { arrival = 'closed', outstanding = 128, payload = '16KiB', reads = 0.2, keys = 'uniform:100' }");
+    let reads = ran.numbers("/operations/each/read/response_ns/count");
+    for (reads, all) in reads.into_iter().zip(ran.numbers("/commands")) {
+        assert!((0.16..0.24).contains(&(reads / all)), "{reads} of {all}");
+    }
+}

@@ -1,0 +1,135 @@
+//! The laws after a fault: the cluster recovers, and all protocols take about as long.
+
+use serde_json::Value as Json;
+
+use super::case::{Case, FAULT_AT_S, PROTOCOLS};
+use super::run::{Run, Stop, number, round_trip_s, warning};
+
+const MAX_UTILISATION: f64 = 0.7;
+
+/// Tries the case's fault on each protocol, at a share of the `peak` throughput.
+pub(super) fn after_fault(case: &Case, peak: f64) -> Result<(), Stop> {
+    let trial = Trial { case, peak, utilisation: case.utilisation };
+    // Leaders are not rebalanced, so a replica that has taken over a group may halve the cluster's max throughput.
+    if trial.recovers()? {
+        return Ok(());
+    }
+    Trial { utilisation: MAX_UTILISATION / 2.0, ..trial }.recovers().map(drop)
+}
+
+struct Trial<'a> {
+    case: &'a Case,
+    peak: f64,
+    utilisation: f64,
+}
+
+impl Trial<'_> {
+    /// Tries the laws. Returns false if the fault has left too little capacity for them to apply.
+    fn recovers(&self) -> Result<bool, Stop> {
+        let is_too_busy = |run: &Run| run.lines().iter().any(|line| self.utilisation_after(line) > MAX_UTILISATION);
+        let obeys = |run: &Run| self.require_recovery(run).and_then(|()| self.require_equal_times(run));
+        let mut run = self.run(4.0, 1)?;
+        if run.lines().iter().any(|line| warning(line, "no_majority").is_some()) {
+            return Ok(true);
+        }
+        // Most cases need neither the whole allowed time, nor a mean over several random timeouts.
+        for repetitions in [1, 4] {
+            if !is_too_busy(&run) && obeys(&run).is_err() {
+                let allowed_s = run.lines().iter().map(|line| self.allowed_s(&run, line)).fold(0.0, f64::max);
+                run = self.run(allowed_s + 2.0, repetitions)?;
+            }
+        }
+        if is_too_busy(&run) { self.require_no_collapse(&run).map(|()| false) } else { obeys(&run).map(|()| true) }
+    }
+
+    fn run(&self, after_s: f64, repetitions: u32) -> Result<Run, Stop> {
+        let rate = format!("{:.0}", self.utilisation * self.peak);
+        let config = self.case.config(&PROTOCOLS, Some(&rate)) + &self.case.faults();
+        Run::of(&config, 0.5, FAULT_AT_S + self.case.fault_s + after_s, repetitions)
+    }
+
+    /// Returns the share of max throughput that the load is at most, during a catch-up with the leaders where the fault has left them.
+    fn utilisation_after(&self, line: &Json) -> f64 {
+        let most = |when: &str| {
+            let groups_led = line["leaders"][when].as_array().into_iter().flatten().filter_map(Json::as_f64);
+            groups_led.fold(1.0, f64::max)
+        };
+        // A follower that is more than its window behind needs a copy of its own, which relays would otherwise save the leader.
+        let copies = if self.case.has("cluster.relays") && self.case.has("batch.window") { 2.0 } else { 1.0 };
+        copies * self.utilisation * (most("end") / most("start")).max(1.0)
+    }
+
+    /// Returns three times the time for an election, and for the spare capacity to make up for it and for the fault.
+    fn allowed_s(&self, run: &Run, line: &Json) -> f64 {
+        let point = run.point();
+        let election_s = 2.0 * point.cluster.election_timeout.as_secs_f64() + 4.0 * round_trip_s(&point);
+        let used = self.utilisation_after(line).min(MAX_UTILISATION);
+        3.0 * (election_s + (election_s + self.case.fault_s) * used / (1.0 - used))
+    }
+
+    fn require_no_collapse(&self, run: &Run) -> Result<(), Stop> {
+        run.lines().iter().try_for_each(|line| {
+            let possible = self.utilisation * self.peak / self.utilisation_after(line).max(1.0);
+            let completed = number(line, "/completed_per_s");
+            run.require("recovery", completed >= 0.7 * possible, || {
+                format!("{} completes {completed:.0} of a possible {possible:.0}/s", line["axes"]["protocol"])
+            })
+        })
+    }
+
+    fn require_recovery(&self, run: &Run) -> Result<(), Stop> {
+        for line in run.lines() {
+            let allowed_s = self.allowed_s(run, line);
+            let back_s = number(line, "/faults/0/throughput_back_ns") / 1e9 - self.case.fault_s;
+            let caught_up_s = if self.reports_catch_up() { number(line, "/faults/0/catch_up_ns") / 1e9 } else { 0.0 };
+            run.require("recovery", back_s.max(caught_up_s) <= allowed_s && line["errors"] == 0, || {
+                format!(
+                    "{} is back after {back_s:.2} s and caught up after {caught_up_s:.2} s of {allowed_s:.2} s, with {} errors",
+                    line["axes"]["protocol"], line["errors"]
+                )
+            })?;
+        }
+        Ok(())
+    }
+
+    /// Requires times within a factor of 1.5, apart from the differences that `docs/protocols.md` lists.
+    fn require_equal_times(&self, run: &Run) -> Result<(), Stop> {
+        let point = run.point();
+        let timeout_s = point.cluster.election_timeout.as_secs_f64();
+        // A heartbeat may just have been missed, and ZAB needs up to six round trips to find its leader and synchronize.
+        let steps_s = 2.0 * point.cluster.heartbeat.as_secs_f64() + 6.0 * round_trip_s(&point);
+        // Raft and Multi-Paxos draw their timeouts from one to two, where ZAB waits for one.
+        let has_election = self.case.target == "leader" || point.cluster.groups > 1;
+        let slack_s = if has_election { steps_s + timeout_s } else { steps_s };
+        let require = |name: &str, times_s: &[f64], slack_s: f64| {
+            let shortest_s = times_s.iter().copied().fold(f64::INFINITY, f64::min);
+            let is_equal = times_s.iter().all(|&time_s| time_s <= 1.5 * shortest_s + slack_s);
+            run.require("equal protocols", is_equal, || format!("{name} takes {times_s:.2?} s"))
+        };
+        let seconds = |place: &str| PROTOCOLS.map(|protocol| run.mean(protocol, place) / 1e9);
+        require("downtime", &seconds("/faults/0/gap_ns"), slack_s)?;
+        if !self.reports_catch_up() {
+            return Ok(());
+        }
+        let [raft, multipaxos, zab] = seconds("/faults/0/catch_up_ns");
+        // Only the spare capacity makes up for a later start.
+        let used = run.lines().iter().map(|line| self.utilisation_after(line)).fold(0.0, f64::max);
+        let slack_s = slack_s / (1.0 - used);
+        // A new leader sends to a paused replica's socket at once, but ZAB's must wait until that replica connects.
+        if self.case.fault == "pause" && has_election {
+            return require("catch-up", &[raft, multipaxos], slack_s);
+        }
+        // ZAB's follower applies nothing until it has all, where the others receive and apply at the same time.
+        let applies_slowly = self.case.has("cost.command") || self.case.has("cost.slot");
+        require(
+            "catch-up",
+            &[raft, multipaxos, if applies_slowly { (zab / 2.0).max(zab.min(raft)) } else { zab }],
+            slack_s,
+        )
+    }
+
+    /// Returns false if groups are on different replicas, whose positions then cannot be compared.
+    fn reports_catch_up(&self) -> bool {
+        !self.case.has("cluster.copies")
+    }
+}

@@ -1,0 +1,133 @@
+//! The laws without a fault: quiet, equal throughput, max throughput, and advice that works.
+
+use quorumbench::spec::Spec;
+use quorumbench_node::settings::units::{duration_ns, size_bytes};
+use serde_json::Value as Json;
+
+use super::case::{Case, PROTOCOLS, scaled};
+use super::run::{Run, Stop, number, warning};
+
+/// Tries a closed loop of each protocol. Returns the lowest throughput, which max throughput is at least.
+pub(super) fn closed_loop(case: &Case) -> Result<f64, Stop> {
+    let config = case.config(&PROTOCOLS, None);
+    let mut run = Run::of(&config, 1.0, 3.0, 1)?;
+    let round_s =
+        PROTOCOLS.map(|protocol| run.mean(protocol, "/response_ns/max") / 1e9).into_iter().fold(0.0, f64::max);
+    // A short window holds few rounds of the loop, and few lost packets.
+    if round_s < 2.0 {
+        run.require_quiet()?;
+    }
+    if round_s >= 2.0 || require_equal_throughput(&run).is_err() {
+        let round_s = if round_s.is_finite() && round_s > 0.0 { round_s.max(2.0) } else { 10.0 };
+        run = Run::of(&config, round_s, 4.0 * round_s, 1)?;
+        run.require_quiet()?;
+    }
+    if require_equal_throughput(&run).is_err() {
+        run = Run::of(&config, 5.0, 40.0, 2)?;
+        require_equal_throughput(&run)?;
+    }
+    // A window may hold a round of responses more than its share, which Little's law does not count.
+    let outstanding = number(&run.lines()[0], "/axes/outstanding");
+    let throughput = |protocol| {
+        run.mean(protocol, "/completed_per_s").min(1e9 * outstanding / run.mean(protocol, "/response_ns/mean"))
+    };
+    Ok(PROTOCOLS.map(throughput).into_iter().fold(f64::INFINITY, f64::min))
+}
+
+/// Tries open loops of one protocol, below and above the throughput of the closed loop.
+pub(super) fn open_loop(case: &Case, peak: f64) -> Result<(), Stop> {
+    let at = |share: f64| case.config(&[case.protocol], Some(&format!("{:.0}", share * peak)));
+    Run::of(&at(0.7), 1.0, 3.0, 1)?.require_quiet()?;
+    advice_works(case, 2.0 * peak, 3.0).or_else(|_| advice_works(case, 2.0 * peak, 15.0))?;
+    // A curve costs more than all other runs together.
+    if case.seed.is_multiple_of(25) { max_throughput(case) } else { Ok(()) }
+}
+
+fn require_equal_throughput(run: &Run) -> Result<(), Stop> {
+    let [raft, multipaxos, zab] = PROTOCOLS.map(|protocol| run.mean(protocol, "/completed_per_s"));
+    // ZAB sends its COMMITs as messages of their own, which matters where a CPU pays for each, or each may be lost.
+    let has_busy_cpu = run.lines().iter().any(|line| line["limit"]["resource"] == "cpu");
+    let is_unsteady = run.lines().iter().any(|line| number(line, "/axes/loss") + number(line, "/axes/reorder") > 0.0);
+    let messages = run.mean("zab", "/cost/messages_per_slot") / run.mean("raft", "/cost/messages_per_slot");
+    let commits = if has_busy_cpu || is_unsteady { messages.clamp(1.0, 1.5) } else { 1.0 };
+    // Multi-Paxos trims its log a round later, and so may reach a small limit on it that the others stay below.
+    let has_small_log = run.lines()[0]["axes"]["snapshot_bytes"] != "256MiB";
+    let snapshots = if has_small_log && run.lines()[0]["limit"]["resource"] == "disk" { 2.0 } else { 1.0 };
+    let (low, high) = (raft.min(multipaxos * snapshots).min(zab * commits), raft.max(multipaxos).max(zab));
+    run.require("equal protocols", low >= 0.85 * high, || {
+        format!("the throughputs are {raft:.0}, {multipaxos:.0} and {zab:.0}/s")
+    })
+}
+
+/// Requires a bottleneck of an overloaded point, and that its first advice raises the throughput or moves the bottleneck.
+fn advice_works(case: &Case, rate: f64, duration_s: f64) -> Result<(), Stop> {
+    let run_of = |case: &Case| Run::of(&case.config(&[case.protocol], Some(&format!("{rate:.0}"))), 1.0, duration_s, 1);
+    let run = run_of(case)?;
+    let line = &run.lines()[0];
+    if warning(line, "overloaded").is_none() {
+        return Ok(());
+    }
+    let limit = &line["limit"];
+    let followed = follow(case, line);
+    run.require("advice works", followed.is_some(), || format!("there is no advice to follow in {limit}"))?;
+    let Some(followed) = followed else { return Ok(()) };
+
+    let next = run_of(&followed)?;
+    let after = &next.lines()[0];
+    let has_moved = after["limit"]["name"] != limit["name"] && after["limit"]["resource"] != "unknown";
+    let gain = number(after, "/completed_per_s") / number(line, "/completed_per_s");
+    run.require("advice works", gain >= 1.1 || has_moved, || format!("{limit} gives {gain:.2} times the throughput"))
+}
+
+/// Doubles or halves the first key that the remedy names.
+fn follow(case: &Case, line: &Json) -> Option<Case> {
+    let mut words = line["limit"]["remedy"].as_str()?.split([' ', ',']);
+    let factor = match words.next()? {
+        "Raise" => 2.0,
+        "Lower" => 0.5,
+        _ => return None,
+    };
+    let name = words.next()?;
+    let key = Spec::keys().iter().find(|key| key.full_label() == name)?;
+    let value = [&line["chosen"], &line["axes"]].into_iter().find_map(|values| values.get(key.coordinate))?;
+    let value = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+    Some(case.with(name, &scaled(&value, factor)?))
+}
+
+fn max_throughput(case: &Case) -> Result<(), Stop> {
+    let config = case.config(&[case.protocol], Some("'auto'"));
+    let (short, long) = (Run::of(&config, 0.5, 2.0, 1)?, Run::of(&config, 0.5, 6.0, 1)?);
+    let max_of = |run: &Run| number(&run.document, "/curves/0/max_throughput");
+    for run in [&short, &long] {
+        let max = max_of(run);
+        let highest = number(&run.document, "/curves/0/highest_rate");
+        run.require("max throughput", max >= highest, || format!("{max:.0}/s is below {highest:.0}/s"))?;
+        let bound = arithmetic_bound(run);
+        run.require("max throughput", max <= 1.03 * bound, || format!("{max:.0}/s is above {bound:.0}/s"))?;
+    }
+    let (before, after) = (max_of(&short), max_of(&long));
+    let resources = [&short, &long].map(|run| &run.document["curves"][0]["bottleneck"]["resource"]);
+    // The rates of a curve are 12 % apart.
+    let is_same = (after / before).ln().abs() <= 1.13_f64.ln() && resources[0] == resources[1];
+    short.require("max throughput", is_same, || {
+        format!("three times the length turns {before:.0}/s into {after:.0}/s, with the bottlenecks {resources:?}")
+    })
+}
+
+/// Returns the commands per second at which the values of writes alone would fill a NIC, a disk or a CPU.
+fn arithmetic_bound(run: &Run) -> f64 {
+    let point = run.point();
+    let replicas = point.cluster.replicas as f64;
+    let axes = &run.lines()[0]["axes"];
+    let copies = axes["copies"].as_f64().filter(|&copies| copies > 0.0).unwrap_or(replicas);
+    // The share of all commands that one replica stores.
+    let stored = (1.0 - point.load.reads) * copies / replicas;
+    let is_star = point.cluster.groups == 1 && axes["relays"] == "off";
+    let sent = if is_star { ((replicas - point.cluster.observers as f64) / 2.0).floor() } else { 1.0 };
+    let bytes = stored * point.payloads().mean() as f64;
+    let nic = axes["card"].as_str().and_then(size_bytes).map(|nic| nic as f64 / (bytes * sent));
+    let disk = point.disk_of(0).bandwidth.map(|disk| disk as f64 / bytes);
+    let command_ns = axes["command"].as_str().and_then(|text| duration_ns(text).ok()).expect("a duration");
+    let cpu = 1e9 / (stored * command_ns as f64);
+    nic.into_iter().chain(disk).fold(cpu, f64::min)
+}
