@@ -25,7 +25,7 @@ impl MultiPaxos {
     /// Asks the acceptors whether they would promise, after an election timeout. Before the first ballot there is no leader to
     /// disturb, so the node prepares at once.
     pub(super) fn pre_campaign(&mut self, now: Nanos, out: &mut Outbox) {
-        if self.replica.seen.max(self.replica.promised) == Ballot::ZERO {
+        if self.replica.seen.max(self.replica.promised) == Ballot::ZERO || self.replica.mutant.is(Mutant::MPC) {
             return self.campaign(now, false, out);
         }
         self.become_follower(now);

@@ -62,7 +62,7 @@ fn a_crash_a_loss_and_a_new_leader_after_a_decision() {
 }
 
 /// Node 0 led and wrote a command that reached nobody. Node 1 leads now, with the promise of node 2, and both have
-/// decided another command. Each of the three may prepare next.
+/// decided another command. Node 0 has resigned, so it grants a pre-vote, and it or node 2 may prepare next.
 fn parted() -> Case {
     const PARTED: &[Prelude] = &[
         Prelude::Timeout(0),
@@ -75,6 +75,8 @@ fn parted() -> Case {
         Prelude::LOSE,
         Prelude::Submit(1),
         Prelude::Ask(1, 2),
+        Prelude::LOSE,
+        Prelude::Timeout(0),
         Prelude::LOSE,
     ];
     Case { begin: PARTED, ..Case::fresh(Bounds { timeouts: 1, ..Bounds::default() }) }
