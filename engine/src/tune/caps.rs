@@ -7,7 +7,7 @@ use quorumbench_harness::spec::{Key, Point, Spec};
 
 use super::Settings;
 
-/// What a search did about the two limits of a batch.
+/// The treatment of the two limits of a batch in a search.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum BatchLimits {
     /// The config has no value for `other`, so it grows with `tuned`.

@@ -194,6 +194,8 @@ pub struct Measured {
     pub(crate) notes: Vec<Vec<u8>>,
     /// The protocol's own counters, for each node.
     pub counts: Vec<quorumbench_node::replica::node::Counts>,
+    /// The elections that replicas won in the window, in all groups, since their last restart.
+    pub(crate) elections: u64,
     pub(crate) peer_traffic: peer_traffic::PeerTraffic,
     /// `None` unless the point's protocol is a system.
     pub(crate) system: Option<SystemReport>,
@@ -280,6 +282,7 @@ pub fn measure_partly(
     let counts = report.nodes.iter().map(|node| node.counts.clone()).collect();
     let peer_traffic =
         report.nodes.iter().map(|node| node.peer_traffic).reduce(peer_traffic::PeerTraffic::plus).unwrap_or_default();
+    let elections = report.nodes.iter().flat_map(|node| &node.leading).map(|leading| leading.elections).sum();
     let longest_wait = control.longest_wait().zip(control.window());
     let regions = RegionTimes::all(point, &report.nodes);
     let work =
@@ -322,6 +325,7 @@ pub fn measure_partly(
         longest_wait,
         notes,
         counts,
+        elections,
         peer_traffic,
         system: report.system,
         failure,

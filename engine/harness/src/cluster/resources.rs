@@ -70,7 +70,7 @@ pub(super) fn resources_of(point: &Point, client: usize) -> Vec<Resource> {
         // The NIC sends each batch and a notice of its commit to every follower, and a response to the client.
         let sent_ns = (1.0 + copies) * (head_ns + packet_ns) + copies * envelope_bytes * wire_ns + followed * head_ns;
         resources.push(resource(sharers, sent_ns, copies.max(1.0) * wire_ns, 0.0));
-        // It can receive more than that: the batches of other groups, and with relays the acknowledgements of all followers.
+        // The NIC can receive more than that: the batches of other groups, and with relays the acknowledgements of all followers.
         let received_ns = received * packet_ns + (acknowledgements + followed) * head_ns;
         resources.push(resource(sharers, received_ns, received * wire_ns, 0.0));
     }

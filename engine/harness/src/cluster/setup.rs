@@ -220,7 +220,7 @@ fn planner(point: &Point, client: usize, seed: u64) -> Option<Planner> {
     let is_spaced = point.load.arrival.is_open()
         && !point.cluster.protocol.merges()
         && (point.has_links() || !point.has_auto_window);
-    // It draws once for a whole batch, so reads would exceed their share where `batch.bytes` holds fewer writes than reads.
+    // A stream also draws once for a whole batch, so reads would exceed their share where `batch.bytes` holds fewer writes than reads.
     let is_uneven = point.full_batch() < point.batch.commands;
     if has_plain_keys && point.has_plain_operations() && !(is_mixed && (is_spaced || is_uneven)) {
         return None;

@@ -112,7 +112,7 @@ const RESULTS: &[Figure] = &[
         "replicas' bytes between regions, per command").only_with("network.round_trips"),
     less("reroutes", "/routing/reroutes", Number, "times that a leader took a follower out of its relay routes")
         .summed().only_with("cluster.relays"),
-    less("elections", "/elections/won", Number, "times that a replica became the leader of the first group")
+    less("elections", "/elections/won", Number, "times that a replica became the leader of a group")
         .rank(ON_REQUEST).summed(),
     more("commands-per-slot", "/cost/commands_per_slot", Number, "commands per log slot"),
     less("rounds-per-slot", "/cost/rounds_per_slot", Number, "Paxos phase 1 rounds per log slot").rank(1).unless_zero(),

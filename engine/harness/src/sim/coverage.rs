@@ -12,7 +12,7 @@ pub struct Coverage {
     pub group_seeds: u64,
     /// Restarts that split a shared log.
     pub split_logs: u64,
-    /// Those of them in which the log had been truncated.
+    /// The restarts in which the log had been truncated.
     pub split_truncated_logs: u64,
     /// Seeds whose clients send bursts.
     pub burst_seeds: u64,

@@ -480,7 +480,10 @@ impl<P: Protocol, M: Machine> Node<P, M> {
 
     #[inline(always)]
     fn count_leader_change(&mut self, led_by: Option<NodeId>) {
-        self.stats.leader_changes += u64::from(led_by != self.protocol.leader() && self.protocol.leader().is_some());
+        if led_by != self.protocol.leader() && self.protocol.leader().is_some() {
+            self.stats.leader_changes += 1;
+            self.timer.leading.elections += u64::from(self.leads() && self.timer.window.contains(&self.turn_start.0));
+        }
     }
 
     fn step(&mut self, now: Nanos, input: Input<'_>) {

@@ -8,14 +8,11 @@ use super::run::{failing_warning, warning};
 use crate::support::desk::Desk;
 use crate::support::set_arguments;
 
-/// Configs whose question is what happens to a cluster that cannot work.
-const PROVOKING: [&str; 0] = [];
-
 #[test]
 #[ignore = "long"]
 fn no_bundled_config_raises_a_failing_warning_that_it_does_not_provoke() {
     let mut alarms = Vec::new();
-    for config in CONFIGS.iter().filter(|config| !PROVOKING.contains(&config.name())) {
+    for config in CONFIGS {
         // Some configs need a library or a described system.
         let Ok(spec) = Spec::parse(config.text, config.name(), &[]) else { continue };
         let points = spec.points();

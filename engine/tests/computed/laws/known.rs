@@ -1,5 +1,6 @@
 //! Small configs in which features meet, each with the figure that arithmetic gives.
 
+use super::run::warning;
 use crate::computed::answered::Answered;
 
 const SLOW_NIC: &str = "network = { nic = '100Mbit', delay = '500us' }\n";
@@ -90,4 +91,13 @@ fn reads_keep_their_share_where_a_batch_holds_fewer_writes_than_reads() {
     for (reads, all) in reads.into_iter().zip(ran.numbers("/commands")) {
         assert!((0.16..0.24).contains(&(reads / all)), "{reads} of {all}");
     }
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn elections_count_in_every_group_and_a_busy_successor_is_named() {
+    let ran = run("cluster.groups = 3\nload = { rate = 1900, payload = '4KiB', clients = 3 }
+        faults = [{ at = '200ms', kind = 'kill', target = 1, for = '1s' }]");
+    ran.has("/elections/won", 1.0..2.0);
+    assert!(ran.lines().iter().all(|line| warning(line, "leaders_concentrated").is_some()));
 }

@@ -120,7 +120,8 @@ impl Trial<'_> {
             return require("catch-up", &[raft, multipaxos], slack_s);
         }
         // ZAB's follower applies nothing until it has all, where the others receive and apply at the same time.
-        let applies_slowly = self.case.has("cost.command") || self.case.has("cost.slot");
+        let applies_slowly =
+            ["cost.command", "cost.slot", "cluster.snapshot_slots"].iter().any(|key| self.case.has(key));
         require(
             "catch-up",
             &[raft, multipaxos, if applies_slowly { (zab / 2.0).max(zab.min(raft)) } else { zab }],

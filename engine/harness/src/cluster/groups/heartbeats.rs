@@ -21,7 +21,7 @@ pub(super) struct Heartbeats {
     own: Vec<Leadership>,
     /// The peers that were ever in one of these. They keep getting frames, in case the one that ends a leadership is lost.
     recipients: PeerSet,
-    /// Those of them that have not heard of a change yet.
+    /// The recipients that have not heard of a change yet.
     outdated: PeerSet,
     peers: Vec<Peer>,
 }

@@ -1,4 +1,4 @@
-//! The count of a point's elections.
+//! The count of a point's elections, and where they have left the leaders.
 
 use schemars::{JsonSchema, SchemaGenerator};
 use serde::Serialize;
@@ -6,6 +6,7 @@ use serde_json::json;
 
 use crate::cluster::{EventKind, Measured};
 use crate::registry::{Findings, LinePart};
+use crate::results::doubts::{Trouble, warning};
 use crate::spec::Point;
 
 pub(super) const PART: LinePart = LinePart {
@@ -14,10 +15,17 @@ pub(super) const PART: LinePart = LinePart {
     schema: SchemaGenerator::subschema_for::<Elections>,
 };
 
+pub(super) const TROUBLES: &[Trouble] = &[warning(
+    CONCENTRATED,
+    "a busy replica ended up leading more groups than any did at first, which lowers max throughput",
+    "lower the load",
+)
+.told("")];
+
 /// The elections in the window.
 #[derive(Serialize, JsonSchema)]
 struct Elections {
-    /// Times that a replica became the leader of the first group, even if it had led before.
+    /// Times that a replica became the leader of a group, even if it had led before.
     won: usize,
 }
 
@@ -27,5 +35,29 @@ fn findings(point: &Point, measured: &Measured) -> Option<Findings> {
     }
     let events = measured.outcome.events.iter();
     let won = events.filter(|event| event.at_ns >= 0 && event.kind == EventKind::Leader).count();
-    Some(Findings { value: json!(Elections { won }), ..Findings::default() })
+    // Events are those of the first group, but outlast a replica's crash.
+    let won = won.max(measured.elections as usize);
+    let warnings = Vec::from_iter(concentrated_leaders(measured));
+    Some(Findings { value: json!(Elections { won }), warnings, ..Findings::default() })
 }
+
+/// Warns if a busy replica has come to lead more groups than any did at first.
+fn concentrated_leaders(measured: &Measured) -> Option<String> {
+    let groups_led = &measured.outcome.groups_led;
+    let before = groups_led.iter().map(|led| led[0]).max().filter(|&most| most > 0)?;
+    let concentrated = groups_led.iter().zip(&measured.nodes.each).enumerate().filter(|(_, (led, _))| led[1] > before);
+    let used = concentrated.map(|(id, (led, node))| {
+        let [nic, cpu] = [node.card_sent, node.busy].map(Option::unwrap_or_default);
+        (id, led[1], if nic > cpu { "NIC" } else { "CPU" }, nic.max(cpu))
+    });
+    let (id, after, resource, share) = used.max_by(|a, b| a.3.total_cmp(&b.3)).filter(|used| used.3 >= MIN_BUSY)?;
+    Some(format!(
+        "{CONCENTRATED}: replica {id} ended up leading {after} groups, where none led more than {before} at first, and its \
+         {resource} was {:.0} % busy; leaders are not rebalanced, so lower the load",
+        100.0 * share
+    ))
+}
+
+const CONCENTRATED: &str = "leaders_concentrated";
+/// The utilisation over the whole window from which a replica may be overloaded at its end.
+const MIN_BUSY: f64 = 0.8;

@@ -31,6 +31,7 @@ pub(super) static FAMILY: Family = Family {
 /// Further configs, which are listed under subjects of their own.
 pub(super) static FAULTS: Family = Family {
     part: Some(elections::PART),
+    troubles: elections::TROUBLES,
     subject: "failover, partitions",
     configs: configs! {
         "failover" "failover-long" "slow-follower" "split-brain" "minority" "client-timeout" "overload" "lost-majority"

@@ -228,6 +228,8 @@ impl Lane {
     fn sending_ns(&self, shared: &Shared) -> u64 {
         shared.bandwidth.map_or(0, |bandwidth| {
             let bytes: usize = self.flights.unanswered().map(|(_, flight)| Head::BYTES + flight.body.len()).sum();
+            // The sessions with other groups have about as much in flight.
+            let bytes = bytes * usize::from(shared.options.groups);
             (bytes as f64 * 1e9 / bandwidth as f64) as u64
         })
     }

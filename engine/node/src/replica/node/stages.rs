@@ -21,6 +21,8 @@ pub struct Leading {
     pub min_commit_ns: Option<u64>,
     /// A sample of its waits for the disk, as a follower too.
     pub sync_waits: Vec<SyncWait>,
+    /// The times that it became the leader in the measured window.
+    pub elections: u64,
 }
 
 /// The moments of a batch, on the leader's clock.

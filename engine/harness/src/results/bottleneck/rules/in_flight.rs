@@ -183,7 +183,10 @@ impl Evidence<'_> {
     /// more commands would share each sync, but they are the reason that a limit in flight is reached.
     fn slow_syncs(&self, time_ns: f64) -> Option<(String, &'static str)> {
         let Self { point, .. } = self;
-        let disk_ns = self.measured.stages?.commit?.disk_ns;
+        // Under overload, stages are means over commands that never reached a commit too. One that did has waited for a sync.
+        let sync_ns =
+            if point.is_virtual() && point.disks.is_empty() { point.cost.sync.as_nanos() as f64 } else { 0.0 };
+        let disk_ns = self.measured.stages?.commit?.disk_ns.max(sync_ns.min(time_ns));
         let share = disk_ns / time_ns;
         // A record waits for at most two syncs, so here most of its wait is for bytes.
         let is_writing = point.cost.disk_bandwidth.is_some() && disk_ns > 4.0 * point.cost.sync.as_nanos() as f64;
