@@ -193,9 +193,8 @@ fn recover_as<P: Protocol + Send + 'static>(point: &Point, id: NodeId, seed: u64
         return Ok(Box::new(make(0, &records)?));
     }
     let held = point.groups_of(id);
-    let split = groups::split(records, &held, P::SNAPSHOT_RECORD)?;
-    let nodes = held.iter().zip(&split.records).map(|(&group, records)| make(group, records));
-    let nodes = nodes.collect::<Result<Vec<_>, Malformed>>()?;
+    let mut split = groups::split(records, &held, P::SNAPSHOT_RECORD)?;
+    let nodes = split.recover(&held, make)?;
     Ok(Box::new(placed(point, id, Groups::recovered(nodes, &split))))
 }
 

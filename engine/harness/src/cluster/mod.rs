@@ -76,7 +76,7 @@ pub use event::{Event, EventKind, VotersUp};
 pub use faults::OBSERVED;
 use faults::{FaultPlan, Pacer, Progress};
 pub use faults::{FaultReport, Side, SplitReport};
-pub(crate) use groups::{Groups, split};
+pub(crate) use groups::{Groups, is_heartbeat, split};
 pub use layout::CpuLayout;
 pub use node_report::{Memory, Usage};
 pub use outcome::Outcome;

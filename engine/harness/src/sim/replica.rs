@@ -249,9 +249,8 @@ impl<P: CheckedProtocol> Replica<P> {
             return Ok(Nodes::One(Box::new(node(0, records)?)));
         }
         let groups: Vec<_> = (0..self.variant.groups).collect();
-        let split = cluster::split(records.to_vec(), &groups, P::SNAPSHOT_RECORD)?;
-        let nodes = groups.iter().zip(&split.records).map(|(&group, records)| node(group, records));
-        let nodes = nodes.collect::<Result<_, Malformed>>()?;
+        let mut split = cluster::split(records.to_vec(), &groups, P::SNAPSHOT_RECORD)?;
+        let nodes = split.recover(&groups, node)?;
         Ok(Nodes::Several(Box::new(
             Groups::recovered(nodes, &split).with_heartbeats(&self.config).with_mutant(self.config.mutant),
         )))

@@ -14,6 +14,7 @@ use super::coverage::Coverage;
 use super::history;
 use super::referee::Referee;
 use super::swarm::{Scenario, ScenarioOverrides, SimCluster};
+pub use super::trace::Print;
 use super::variant::Variant;
 use super::world::{Stats, World};
 use crate::check::History;
@@ -21,9 +22,6 @@ use crate::check::History;
 // Former name.
 #[doc(hidden)]
 pub use self::SeedOutcome as Outcome;
-
-/// Callback that receives every event, as a line.
-pub type Print = Box<dyn FnMut(&str) + Send>;
 
 /// Outcome of a seed: of its first world, unless the one with groups or bursts has failed.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -8,7 +8,10 @@ use quorumbench_node::virtual_time::fault::SimFault;
 use quorumbench_protocols::{Head, Lsn, Nanos, NodeId};
 
 use super::checked_protocol::{CheckedProtocol, NodeView, Paper};
-use super::runner::Print;
+use crate::cluster::is_heartbeat;
+
+/// Callback that receives every event, as a line.
+pub type Print = Box<dyn FnMut(&str) + Send>;
 
 /// An event in the trace.
 #[derive(Clone, Copy, Debug)]
@@ -147,6 +150,7 @@ fn describe<P: CheckedProtocol>(head: &Head) -> String {
         Some(Request::Submit) => format!("Submit {}", head.words[0]),
         Some(Request::Read { mode, .. }) => format!("Read {mode:?} {}", head.words[1]),
         Some(request) => format!("{request:?}"),
+        None if is_heartbeat(head) => "Heartbeats".into(),
         None => Report::read(head).map_or_else(|| P::describe(head), |report| format!("RelayReport {}", report.number)),
     }
 }

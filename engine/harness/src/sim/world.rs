@@ -24,10 +24,9 @@ use super::crash_on_commit::CrashOnCommit;
 use super::members::MembershipHistory;
 use super::referee::Referee;
 use super::replica::{Lost, MAX_WAITING, Replica};
-use super::runner::Print;
 use super::swarm::Scenario;
 use super::tap::WITHOUT_ENVELOPE;
-use super::trace::{Line, Trace, What, state};
+use super::trace::{Line, Print, Trace, What, state};
 use super::variant::Variant;
 use crate::spec::ReadsMode;
 

@@ -60,6 +60,8 @@ pub(crate) struct Split {
     pub(crate) records: Vec<Vec<Record>>,
     /// The first of these records by group, in the log's numbers; zero if the log was not cut.
     needs: Vec<Lsn>,
+    /// Each group's later snapshots in a log that was cut: the group's records before each, and their place in the log.
+    later_snapshots: Vec<VecDeque<(usize, Lsn)>>,
     /// The last record of the log.
     last: Lsn,
 }
@@ -71,7 +73,12 @@ pub(crate) struct Split {
 pub(crate) fn split(records: Vec<Record>, groups: &[u16], snapshot: Option<u8>) -> Result<Split, Malformed> {
     let cut = records.first().is_some_and(|first| first.lsn > Lsn(1));
     let last = records.last().map_or(Lsn::ZERO, |last| last.lsn);
-    let mut split = Split { records: vec![Vec::new(); groups.len()], needs: vec![Lsn::ZERO; groups.len()], last };
+    let mut split = Split {
+        records: vec![Vec::new(); groups.len()],
+        needs: vec![Lsn::ZERO; groups.len()],
+        later_snapshots: vec![VecDeque::new(); groups.len()],
+        last,
+    };
     for record in records {
         let foreign = Malformed { kind: record.head.kind, what: "the record belongs to no group of this replica" };
         let group = groups.binary_search(&record.head.group).or(Err(foreign))?;
@@ -81,6 +88,8 @@ pub(crate) fn split(records: Vec<Record>, groups: &[u16], snapshot: Option<u8>) 
                 continue;
             }
             split.needs[group] = record.lsn;
+        } else if cut && Some(record.head.kind) == snapshot {
+            split.later_snapshots[group].push_back((own.len(), record.lsn));
         }
         own.push(Record { lsn: Lsn(own.len() as u64 + 1), ..record });
     }
@@ -91,10 +100,50 @@ pub(crate) fn split(records: Vec<Record>, groups: &[u16], snapshot: Option<u8>) 
     Ok(split)
 }
 
+impl Split {
+    /// Rebuilds each of these groups from its records.
+    ///
+    /// A log that was cut for another group may begin with a snapshot that this one never relied on, because a crash tore the
+    /// slots that are recorded again behind it. The group has then released a later snapshot, and begins with that.
+    pub(crate) fn recover<N>(
+        &mut self,
+        groups: &[u16],
+        make: impl Fn(u16, &[Record]) -> Result<N, Malformed>,
+    ) -> Result<Vec<N>, Malformed> {
+        let mut nodes = Vec::new();
+        for (index, &group) in groups.iter().enumerate() {
+            let mut node = make(group, &self.records[index]);
+            while node.is_err() && self.skip_snapshot(index) {
+                node = make(group, &self.records[index]);
+            }
+            nodes.push(node?);
+        }
+        Ok(nodes)
+    }
+
+    /// Drops a group's records before its next snapshot. Returns false if it has none.
+    fn skip_snapshot(&mut self, group: usize) -> bool {
+        let Some((dropped, place)) = self.later_snapshots[group].pop_front() else { return false };
+        self.later_snapshots[group].iter_mut().for_each(|(before, _)| *before -= dropped);
+        self.records[group].drain(..dropped);
+        self.records[group].iter_mut().zip(1..).for_each(|(record, lsn)| record.lsn = Lsn(lsn));
+        self.needs[group] = place;
+        true
+    }
+}
+
 impl Journal {
     /// Creates an empty log.
     pub(super) fn new(groups: usize, snapshot: Option<u8>) -> Self {
-        Self::resume(&Split { records: Vec::new(), needs: vec![Lsn::ZERO; groups], last: Lsn::ZERO }, snapshot)
+        Self::resume(
+            &Split {
+                records: Vec::new(),
+                needs: vec![Lsn::ZERO; groups],
+                later_snapshots: Vec::new(),
+                last: Lsn::ZERO,
+            },
+            snapshot,
+        )
     }
 
     /// Continues a log after the records in `split`.
@@ -224,6 +273,17 @@ mod tests {
         assert_eq!((journal.take_release(), journal.take_release()), (Some(Lsn(5)), None));
         assert_eq!(journal.release(0, Lsn(5)), None);
         assert_eq!(journal.take_release(), Some(Lsn(6)));
+    }
+
+    #[test]
+    fn a_group_begins_with_a_later_snapshot_if_its_first_one_is_incomplete() {
+        let row = written(0, 5, &[SNAPSHOT, SLOT, SNAPSHOT, SLOT, SNAPSHOT]);
+        let mut cut = split(row, &[0], Some(SNAPSHOT)).expect("a cut");
+        let gap = Malformed { kind: SLOT, what: "a gap" };
+        let first_records =
+            cut.recover(&[0], |_, records| if records.len() == 3 { Ok(records[0].lsn) } else { Err(gap) });
+        assert_eq!((first_records, cut.needs[0]), (Ok(vec![Lsn(1)]), Lsn(7)));
+        assert_eq!(cut.recover(&[0], |_, _| Err::<(), _>(gap)), Err(gap));
     }
 
     #[test]

@@ -20,7 +20,7 @@ mod heartbeats;
 mod journal;
 
 use heartbeats::Heartbeats;
-pub(super) use heartbeats::is_heartbeat;
+pub(crate) use heartbeats::is_heartbeat;
 use journal::Journal;
 pub(crate) use journal::{Split, split};
 
