@@ -463,7 +463,10 @@ mod tests {
 
     /// Returns the guard of a user's cluster that tells no limit, and its decision on a point of five minutes.
     fn admitted(system: &str, set: &[&str]) -> (Guard, io::Result<()>) {
-        let own = [format!("protocol={system}"), format!("{system}.endpoints=admitting:1")];
+        // A cluster's residue counts for the whole process, so each call has a cluster of its own.
+        static PORT: AtomicU64 = AtomicU64::new(1);
+        let port = PORT.fetch_add(1, Ordering::Relaxed);
+        let own = [format!("protocol={system}"), format!("{system}.endpoints=admitting:{port}")];
         let guard = guard_of(&[&[own[0].as_str(), own[1].as_str()], set].concat());
         guard.note(0, &MemberStatus::default(), &MemberStatus::default(), 0);
         let spec = Spec::parse("name = 'x'\nrun.duration = '5m'", "x.toml", &[]).expect("a config");
