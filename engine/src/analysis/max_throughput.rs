@@ -45,7 +45,8 @@ impl<'a> Curve<'a> {
         };
         let high = high.max(estimate.value * (1.0 + self.unanswered_writes())).max(top);
         // A short simulated window may complete less than the rate that a longer probe has sustained.
-        let value = if self.lightest().is_virtual() { estimate.value.max(top) } else { estimate.value };
+        let value =
+            if self.lightest().is_virtual() { estimate.value.max(SUSTAINED_SHARE * top) } else { estimate.value };
         Some(Estimate { value, interval: Some([low.min(estimate.value), high]), ..estimate })
     }
 
@@ -248,6 +249,8 @@ const FITTING_KNEES: RangeInclusive<f64> = 0.74..=0.96;
 /// The factor by which the throughput under overload may lie outside of the rates that were and were not sustained.
 const SIMULATED_TOLERANCE: f64 = 1.03;
 const MEASURED_TOLERANCE: f64 = 1.4;
+/// The share of a sustained rate that the cluster has completed at least.
+const SUSTAINED_SHARE: f64 = 0.99;
 /// The ratio of two neighbouring rates of the ladder.
 const ONE_STEP: f64 = 1.12;
 

@@ -76,6 +76,8 @@ fn parted() -> Case {
         Prelude::Submit(1),
         Prelude::Ask(1, 2),
         Prelude::LOSE,
+        // Node 0 misses its quorum at its second heartbeat.
+        Prelude::Timeout(0),
         Prelude::Timeout(0),
         Prelude::LOSE,
     ];

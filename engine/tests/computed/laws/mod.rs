@@ -34,13 +34,16 @@ fn drawn_configs_obey_the_laws() {
 }
 
 #[test]
-#[ignore = "long unless optimised"]
+#[ignore = "long"]
 fn the_draws_reach_listed_keys_and_those_that_only_the_table_names() {
-    let drawn: Vec<String> = (0..300).flat_map(|seed| Case::draw(seed).settings).map(|(key, _)| key).collect();
-    let listed = ["cluster.groups", "cluster.relays", "batch.formed_by", "reads.mode", "cost.sync", "network.loss"];
-    for key in listed.into_iter().chain(["storage.blocking", "cluster.entry", "network.jitter", "batch.linger"]) {
-        assert!(drawn.iter().any(|each| each == key), "{key}");
-    }
+    let mut missing =
+        vec!["cluster.groups", "cluster.relays", "batch.formed_by", "reads.mode", "cost.sync", "network.loss"];
+    missing.extend(["storage.blocking", "cluster.entry", "network.jitter", "batch.linger"]);
+    let is_reached = (0..300).map(Case::draw).any(|case| {
+        missing.retain(|key| !case.has(key));
+        missing.is_empty()
+    });
+    assert!(is_reached, "{missing:?}");
 }
 
 fn seeds() -> Range<u64> {
