@@ -128,7 +128,7 @@ impl Space {
             let why = "has no effect here, because a batch is full with one command: leave it out of `tune`";
             return Err(format!("{LINGER} {why}").into());
         }
-        // Of equal candidates, a search for the lowest value of a key needs the lowest, and not the default.
+        // Dropping equal candidates keeps the default. A search for a key's lowest value needs the lowest, so it drops none.
         if rules.knows_batch_limits && lowered.is_none() {
             let mut candidates = std::mem::take(&mut space.candidates);
             let point_of = |settings: &Settings| Some(space.with(settings.overrides()).ok()?.points().swap_remove(0));

@@ -4,7 +4,8 @@
 //! them usually wins before the next one tries (PMMC, section 3.2: "backs off").
 //!
 //! Three rules keep a live leader in office. *A node prepares only if a quorum would promise*, which it asks first, as in Raft's
-//! pre-vote (Ongaro's thesis, section 9.6). So one that is cut off does not raise its ballot. *A node makes no promise against a leader that it hears* (*Paxos Made Live*,
+//! pre-vote (Ongaro's thesis, section 9.6). So one that is cut off does not raise its ballot.
+//! *A node makes no promise against a leader that it hears* (*Paxos Made Live*,
 //! section 5.2: replicas "refuse to process Paxos messages" from others while the lease lasts). *The leader outbids* a
 //! node that has promised a higher ballot under which nobody came to lead. That node can accept nothing more from
 //! the leader, and answers everything with "preempted". Deposing the leader over and over for the sake of such a node is
