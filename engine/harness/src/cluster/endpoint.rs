@@ -22,7 +22,7 @@ use serde::{Deserialize, Serialize};
 use super::setup::NodeSetup;
 use crate::packets::Network;
 use crate::process::ports::{ReservedPort, bind, reserve};
-use crate::spec::{Arrival, Batch, Emulation, MachineName, Mover, Point, TransportName};
+use crate::spec::{Batch, Emulation, MachineName, Mover, Point, TransportName};
 
 /// Everything a node needs to join a transport. It is made before the node's thread starts, so that every address is known
 /// and every port is bound before the first node dials.
@@ -173,14 +173,6 @@ const IP_AND_UDP: usize = 20 + 8;
 const MAX_LINK_BYTES: usize = 1 << 30;
 const MAX_LINK_FRAMES: usize = 1 << 18;
 
-/// Returns how many commands all clients together may have in flight.
-fn commands_in_flight(point: &Point) -> usize {
-    match point.load.arrival {
-        Arrival::Closed { outstanding } => outstanding,
-        Arrival::Poisson { .. } | Arrival::Constant { .. } => point.load.in_flight_limit,
-    }
-}
-
 /// Returns the usual limit of a body, and for a chain one more batch of each replica.
 fn longest_block(point: &Point, usual: usize) -> usize {
     usual + usize::from(point.cluster.protocol.is_chain()) * point.cluster.replicas * point.batch.bytes
@@ -214,7 +206,7 @@ fn bytes_on_the_way(point: &Point) -> usize {
     let in_slot = command + if point.batches_at_leader() { Batch::HEADER_BYTES + bundle::LENGTH_BYTES } else { 0 };
     let batch = point.batch.bytes.min(Batch::HEADER_BYTES + point.batch.commands * in_slot);
     let slots = slots_on_the_way(point);
-    (slots.saturating_mul(frame + batch)).max(commands_in_flight(point).saturating_mul(frame + command))
+    (slots.saturating_mul(frame + batch)).max(point.max_in_flight().saturating_mul(frame + command))
 }
 
 /// Returns the most slots that one node may have queued for another, over all consensus groups.
@@ -234,9 +226,9 @@ fn spare_frames(point: &Point, most: usize) -> usize {
 fn frames_on_the_way(point: &Point) -> usize {
     let slots = slots_on_the_way(point);
     if !point.load.arrival.is_open() {
-        slots.max(commands_in_flight(point))
+        slots.max(point.max_in_flight())
     } else if point.batches_at_leader() {
-        slots.max(commands_in_flight(point).div_ceil(point.load.clients))
+        slots.max(point.max_in_flight().div_ceil(point.load.clients))
     } else {
         slots
     }

@@ -48,16 +48,26 @@ impl Point {
         if !self.has_plain_batches() {
             return Vec::new();
         }
-        let (by, in_flight) = match self.load.arrival {
-            Arrival::Closed { outstanding } => (&OUTSTANDING, outstanding),
-            _ => (&IN_FLIGHT_LIMIT, self.load.in_flight_limit),
-        };
-        let senders = if self.batches_at_leader() { 1 } else { self.load.clients };
-        let mut caps = vec![Cap { key: &WINDOW, from: in_flight as u64, by }];
+        let by = if self.load.arrival.is_open() { &IN_FLIGHT_LIMIT } else { &OUTSTANDING };
+        let mut caps = vec![Cap { key: &WINDOW, from: self.max_in_flight() as u64, by }];
         // A batch that cannot fill up lingers, and so differs from one that just does.
         let never_full = u64::from(!self.batch.linger.is_zero());
-        caps.push(Cap { key: &COMMANDS, from: in_flight.div_ceil(senders) as u64 + never_full, by });
+        caps.push(Cap { key: &COMMANDS, from: self.max_in_flight_per_sender() as u64 + never_full, by });
         caps
+    }
+
+    /// Returns the most commands that all clients together may have in flight.
+    pub(crate) fn max_in_flight(&self) -> usize {
+        match self.load.arrival {
+            Arrival::Closed { outstanding } => outstanding,
+            Arrival::Poisson { .. } | Arrival::Constant { .. } => self.load.in_flight_limit,
+        }
+    }
+
+    /// Returns the most commands in flight at one node that forms batches: a client, or the leader.
+    pub(super) fn max_in_flight_per_sender(&self) -> usize {
+        let senders = if self.batches_at_leader() { 1 } else { self.load.clients };
+        self.max_in_flight().div_ceil(senders)
     }
 
     /// Returns the other limit of a batch with the value that lets commands of the mean size reach `key`; `None` if they do.

@@ -8,7 +8,7 @@ use quorumbench_node::virtual_time::cards::card_ns;
 use quorumbench_protocols::Head;
 
 use super::keys::{BLOCKING, COMMAND, ELECTION_TIMEOUT, SEND, SLOT};
-use super::point::{Arrival, Batch, Point};
+use super::point::{Batch, Point};
 use crate::text::{bytes_text, time_text};
 
 /// TCP's shortest retransmission timeout, and its double for a packet that is lost twice.
@@ -46,12 +46,7 @@ enum Cause {
 impl Point {
     /// Returns the most commands that the load can put into one slot.
     pub(crate) fn max_slot_commands(&self) -> usize {
-        let in_flight = match self.load.arrival {
-            Arrival::Closed { outstanding } => outstanding,
-            _ => self.load.in_flight_limit,
-        };
-        let senders = if self.batches_at_leader() { 1 } else { self.load.clients };
-        in_flight.div_ceil(senders).clamp(1, self.batch.commands)
+        self.max_in_flight_per_sender().clamp(1, self.batch.commands)
     }
 
     /// Finds that followers time out while the leader replicates a slot of so many commands.
