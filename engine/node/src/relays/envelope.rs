@@ -27,6 +27,8 @@ pub struct Report {
     pub(super) epoch: u64,
     /// The sequence number of the last frame that its protocol got.
     pub number: u32,
+    /// True if it follows another leader by now.
+    pub(super) has_left: bool,
 }
 
 impl Envelope {
@@ -101,11 +103,13 @@ impl Envelope {
 impl Report {
     /// Decodes a header; `None` if it is of another kind.
     pub fn read(head: &Head) -> Option<Self> {
-        (head.kind == REPORT).then_some(Self { epoch: head.words[0], number: head.words[1] as u32 })
+        let [epoch, number, has_left, ..] = head.words;
+        (head.kind == REPORT).then_some(Self { epoch, number: number as u32, has_left: has_left != 0 })
     }
 
     pub(super) fn head(self, from: NodeId, group: u16) -> Head {
-        Head { kind: REPORT, from, group, words: [self.epoch, self.number.into(), 0, 0, 0, 0], ..Head::default() }
+        let words = [self.epoch, self.number.into(), self.has_left.into(), 0, 0, 0];
+        Head { kind: REPORT, from, group, words, ..Head::default() }
     }
 }
 

@@ -105,7 +105,10 @@ impl Relaying {
             if let Some(report) = Report::read(&frame.head) {
                 if let Some(outbound) = &mut self.outbound {
                     outbound.on_report(frame.head.from, report);
-                    self.alive = self.alive.with(frame.head.from);
+                    // Reports answer a deposed leader's pings, and would keep it from resigning for ever.
+                    if !report.has_left {
+                        self.alive = self.alive.with(frame.head.from);
+                    }
                 }
             } else if self.on_envelope(now, &frame, inbox, out).is_none() {
                 inbox.push(frame);
@@ -217,7 +220,8 @@ impl Relaying {
         self.report_at = Nanos::NEVER;
         for (&origin, inbound) in &mut self.inbound {
             if leader == Some(origin) || now.saturating_since(inbound.heard_at) < election_timeout_ns {
-                out.transmit(Recipients::One(origin), inbound.report().head(id, group), Payload::EMPTY);
+                let report = inbound.report(leader.is_some_and(|leader| leader != origin));
+                out.transmit(Recipients::One(origin), report.head(id, group), Payload::EMPTY);
                 self.report_at = now.later(self.options.report_ns());
             } else if leader.is_some() {
                 // Without another leader, the frames that these wait for may be in a long queue.
