@@ -470,9 +470,10 @@ impl<P: CheckedProtocol> World<P> {
     fn choose_healthy(&mut self) -> (Vec<usize>, Vec<usize>) {
         let mut order: Vec<usize> = (0..self.replicas.len()).filter(|&at| !self.replicas[at].rotten).collect();
         self.prng.shuffle(&mut order);
-        let first = |many: usize| order[..many].iter().map(|&at| NodeId(at as u32)).collect();
-        let suffice = |many: &usize| self.suffice(first(*many));
-        let least = (1..=order.len()).find(suffice).expect("the undamaged nodes form every majority");
+        let first = |many: usize| order[..many].iter().map(|&at| NodeId(at as u32)).collect::<PeerSet>();
+        assert!(self.suffice(first(order.len())), "the undamaged nodes form every majority");
+        let stranded = self.stranded_learners();
+        let least = (1..order.len()).find(|&many| self.suffice(first(many).minus(stranded))).unwrap_or(order.len());
         let many = least + self.prng.below((order.len() - least) as u64 + 1) as usize;
         let rest = order.split_off(many);
         order.sort_unstable();

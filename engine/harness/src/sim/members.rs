@@ -54,6 +54,12 @@ impl MembershipHistory {
         self.electorates().all(|voters| has_majority(voters, nodes))
     }
 
+    /// Returns whether `id` is made a voter by a change that is not chosen, and was written before this term.
+    fn is_promoted_before(&self, id: NodeId, term: u64) -> bool {
+        let votes = |members: &Membership| members.electorates().any(|voters| voters.contains(id));
+        !votes(&self.chosen) && self.open.iter().any(|(members, written_in)| *written_in < term && votes(members))
+    }
+
     /// Returns the minimum number of voters, whichever membership turns out to count.
     pub(super) fn fewest_voters(&self) -> usize {
         self.electorates().map(PeerSet::len).min().unwrap_or(0)
@@ -77,6 +83,16 @@ impl<P: CheckedProtocol> World<P> {
             self.membership_history.note(members, stamp);
         }
         self.membership_history.settle(|slot| self.checks[0].stamp(slot));
+    }
+
+    /// Returns the learners whose logs may end in a later term than a promotion that they have missed. Such a node refuses its vote
+    /// to those that count on it (paper, section 5.4.1), and may not campaign itself, so Raft needs a majority without it.
+    pub(super) fn stranded_learners(&self) -> PeerSet {
+        let is_stranded = |replica: &&Replica<P>| {
+            let last_term = replica.protocol(0).and_then(|protocol| protocol.stamp(protocol.view().last));
+            self.membership_history.is_promoted_before(replica.id(), last_term.unwrap_or(u64::MAX))
+        };
+        self.replicas.iter().filter(is_stranded).map(Replica::id).collect()
     }
 
     /// Returns the nodes whose disks are readable.
@@ -179,6 +195,18 @@ mod tests {
     fn members(slot: u64, voters: u64, outgoing: u64) -> Membership {
         let [voters, outgoing] = [voters, outgoing].map(PeerSet::from_bits);
         Membership { slot: Slot(slot), voters, outgoing, learners: PeerSet::EMPTY }
+    }
+
+    #[test]
+    fn a_promotion_is_overtaken_only_by_a_later_term_and_until_it_is_chosen() {
+        let mut history = MembershipHistory::new(PeerSet::first(3));
+        history.note(members(5, 0b1111, 0), 2);
+        assert_eq!(
+            [(3, 2), (3, 3), (0, 3)].map(|(id, term)| history.is_promoted_before(NodeId(id), term)),
+            [false, true, false]
+        );
+        history.settle(|_| Some(2));
+        assert!(!history.is_promoted_before(NodeId(3), 3));
     }
 
     #[test]

@@ -10,7 +10,7 @@ use quorumbench_protocols::raft::membership::RaftMembers;
 use quorumbench_protocols::raft::message::Message;
 use quorumbench_protocols::raft::{Raft, Role};
 use quorumbench_protocols::zab::{Standing, Zab, message as zab};
-use quorumbench_protocols::{DeliveryKind, Frame, Head, Payload, Protocol, Record, Slot};
+use quorumbench_protocols::{DeliveryKind, Frame, Head, Payload, PeerSet, Protocol, Record, Slot};
 
 use crate::sim::{Abilities, Carried, CheckedProtocol, Membership, NodeView, Paper, Promised, Vote};
 
@@ -61,7 +61,10 @@ impl CheckedProtocol for Raft {
     }
 
     fn describe(head: &Head) -> String {
-        text(Message::read(&bare(head)))
+        // Frames that carry a membership are malformed without one.
+        let members = Payload::from(RaftMembers::of(PeerSet::first(1)).bytes());
+        let whole = Frame { head: Head { body_len: members.len() as u32, ..*head }, body: members };
+        text(Message::read(&bare(head)).or_else(|_| Message::read(&whole)))
     }
 }
 
