@@ -4,7 +4,10 @@
 //! timeout. Therefore each replica tells each peer in which groups it leads or follows that peer. Until the next such frame, any
 //! frame of that peer is a heartbeat in these groups. A queue then delays the news of a resignation, but causes no election.
 //!
-//! The frame also lists the replicas that its sender hears, so that a leader with relays can tell a queue from a broken link.
+//! The response to a new leadership waits in the same queue. So each frame echoes the version of the last one that its sender
+//! got, and a peer is taken to agree until it has seen the change.
+//!
+//! The frame also lists the replicas that its sender hears, which tells a queue from a broken link.
 
 use bytes::Bytes;
 use quorumbench_protocols::{Config, Frame, Head, Leadership, Nanos, NodeId, Payload, PeerSet, Recipients, Transmit};
@@ -19,10 +22,14 @@ pub(super) struct Heartbeats {
     send_at: Nanos,
     /// This replica's leadership in each group, by the group's number.
     own: Vec<Leadership>,
-    /// The peers that were ever in one of these. They keep getting frames, in case the one that ends a leadership is lost.
+    /// The peers that were ever in one of these, or have sent a frame. They keep getting frames, in case the one that ends a
+    /// leadership is lost.
     recipients: PeerSet,
     /// The recipients that have not heard of a change yet.
     outdated: PeerSet,
+    /// The number of changes of leadership, and its value after each group's last change.
+    version: u64,
+    changed_in: Vec<u64>,
     peers: Vec<Peer>,
 }
 
@@ -32,6 +39,9 @@ struct Peer {
     roles: Bytes,
     /// The replicas that it heard when it sent that frame.
     hears: PeerSet,
+    /// The version of that frame, and the last version of this replica's frames that the peer had received.
+    version: u64,
+    echoed_version: u64,
     /// The time from which its next frame counts as a heartbeat.
     count_at: Nanos,
 }
@@ -46,6 +56,8 @@ impl Heartbeats {
             silence_ns: config.election_timeout.0 / 2,
             send_at: Nanos::NEVER,
             own: vec![Leadership::None; groups],
+            version: 0,
+            changed_in: vec![0; groups],
             recipients: PeerSet::EMPTY,
             outdated,
             peers: vec![Peer::default(); PeerSet::CAPACITY],
@@ -58,6 +70,8 @@ impl Heartbeats {
         if self.own[group] != leadership {
             self.outdated = self.outdated | self.own[group].peers() | leadership.peers();
             self.own[group] = leadership;
+            self.version += 1;
+            self.changed_in[group] = self.version;
         }
     }
 
@@ -66,7 +80,10 @@ impl Heartbeats {
         if let Some(peer) = self.peers.get_mut(frame.head.from.0 as usize) {
             // A copy, since a handle would keep the whole receive buffer.
             peer.roles = frame.body.pieces().iter().flatten().copied().take(self.own.len()).collect();
-            peer.hears = PeerSet::from_bits(frame.head.words[0]);
+            let [hears, version, echoed_version, ..] = frame.head.words;
+            (peer.hears, peer.version, peer.echoed_version) = (PeerSet::from_bits(hears), version, echoed_version);
+            // After a restart of this replica, the peer may still rely on what it was told before.
+            self.outdated = self.outdated | PeerSet::EMPTY.with(frame.head.from).minus(self.recipients);
         }
     }
 
@@ -80,9 +97,12 @@ impl Heartbeats {
 
     /// Returns the groups in which one of this replica and the peer leads, and the other follows it.
     pub(super) fn shared_with(&self, peer: NodeId) -> impl Iterator<Item = usize> {
-        let roles = self.own.iter().zip(&self.peers[peer.0 as usize].roles).enumerate();
-        let agree = move |own, theirs| matches!((role(own, peer), theirs), (LEADS, FOLLOWS) | (FOLLOWS, LEADS));
-        roles.filter(move |&(_, (&own, &theirs))| agree(own, theirs)).map(|(group, _)| group)
+        let Peer { roles, hears, echoed_version, .. } = &self.peers[peer.0 as usize];
+        (0..roles.len()).filter(move |&group| match (role(self.own[group], peer), roles[group]) {
+            (LEADS, FOLLOWS) | (FOLLOWS, LEADS) => true,
+            (UNRELATED, _) => false,
+            _ => *echoed_version < self.changed_in[group] && hears.contains(self.id),
+        })
     }
 
     /// Returns the replicas that a peer hears.
@@ -93,8 +113,7 @@ impl Heartbeats {
     /// Forgets what a peer has said, because it may have restarted.
     pub(super) fn forget(&mut self, peer: NodeId) {
         if let Some(peer) = self.peers.get_mut(peer.0 as usize) {
-            peer.roles.clear();
-            peer.hears = PeerSet::EMPTY;
+            *peer = Peer { count_at: peer.count_at, ..Peer::default() };
         }
     }
 
@@ -121,7 +140,7 @@ impl Heartbeats {
 
     fn frame_for(&self, peer: NodeId, hears: PeerSet) -> Transmit {
         let body = Payload::from(self.own.iter().map(|&own| role(own, peer)).collect::<Bytes>());
-        let words = [hears.bits(), 0, 0, 0, 0, 0];
+        let words = [hears.bits(), self.version, self.peers[peer.0 as usize].version, 0, 0, 0];
         let head = Head { kind: KIND, from: self.id, body_len: body.len() as u32, words, ..Head::default() };
         Transmit { to: Recipients::One(peer), head, body }
     }
@@ -146,3 +165,50 @@ const KIND: u8 = Head::FIRST_FOREIGN_KIND + 0x30;
 const UNRELATED: u8 = 0;
 const LEADS: u8 = 1;
 const FOLLOWS: u8 = 2;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn replica(id: u32) -> Heartbeats {
+        Heartbeats::new(&Config::new(NodeId(id), 3), 2, false)
+    }
+
+    /// Delivers the frames that are due, and returns the groups in which the sender's frames then are heartbeats.
+    fn deliver(now: Nanos, from: &mut Heartbeats, to: &mut Heartbeats) -> Vec<usize> {
+        let mut transmits = Vec::new();
+        from.send(now, &mut transmits);
+        for Transmit { head, body, .. } in transmits {
+            to.receive(&Frame { head, body });
+            to.counts(now, from.id);
+        }
+        to.shared_with(from.id).collect()
+    }
+
+    /// Returns a leader of group 0 and its follower, which have heard each other.
+    fn pair(now: Nanos) -> (Heartbeats, Heartbeats) {
+        let (mut leader, mut follower) = (replica(0), replica(1));
+        follower.update(0, Leadership::Follows(leader.id));
+        leader.update(0, Leadership::Leads(PeerSet::EMPTY.with(follower.id)));
+        deliver(now, &mut follower, &mut leader);
+        assert_eq!(deliver(now, &mut leader, &mut follower), [0]);
+        (leader, follower)
+    }
+
+    #[test]
+    fn a_peer_is_taken_to_agree_until_it_has_seen_a_change() {
+        let (mut leader, mut follower) = pair(Nanos(1));
+        follower.update(1, Leadership::Follows(leader.id));
+        assert_eq!(deliver(leader.deadline(), &mut leader, &mut follower), [0, 1]);
+        deliver(leader.deadline(), &mut follower, &mut leader);
+        assert_eq!(deliver(leader.deadline(), &mut leader, &mut follower), [0]);
+    }
+
+    #[test]
+    fn a_restarted_leader_withdraws_its_leadership() {
+        let (_, mut follower) = pair(Nanos(1));
+        let (mut restarted, now) = (replica(0), follower.deadline());
+        deliver(now, &mut follower, &mut restarted);
+        assert!(deliver(now, &mut restarted, &mut follower).is_empty());
+    }
+}
