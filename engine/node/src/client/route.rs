@@ -35,6 +35,8 @@ struct Entry {
     replica: NodeId,
     /// The time of the first batch since the replica was last heard.
     silent_since: Option<Nanos>,
+    /// The same for probes, which it echoes at once.
+    probed_since: Option<Nanos>,
 }
 
 impl Route {
@@ -70,7 +72,21 @@ impl Route {
     }
 
     pub(super) fn enter_at(&mut self, replica: NodeId) {
-        self.entry = Some(Entry { replica, silent_since: None });
+        self.entry = Some(Entry { replica, silent_since: None, probed_since: None });
+    }
+
+    /// Returns whether this replica is the entry, and is presumed to forward its batches.
+    pub(super) fn forwards(&self, replica: NodeId) -> bool {
+        self.entry.is_some_and(|entry| entry.replica == replica) && replica != self.target
+    }
+
+    /// Notes that the entry is probed. One that has echoed no probe for `patience_ns` is left.
+    pub(super) fn probe_entry(&mut self, now: Nanos, patience_ns: u64) {
+        let Some(entry) = &mut self.entry else { return };
+        if now >= *entry.probed_since.get_or_insert(now) + patience_ns {
+            let replica = entry.replica;
+            self.enter_at(self.next_replica(replica));
+        }
     }
 
     pub(super) fn go_home(&mut self) {
@@ -107,7 +123,7 @@ impl Route {
     #[inline]
     pub(super) fn on_answer(&mut self, from: NodeId) {
         if let Some(entry) = self.entry.as_mut().filter(|entry| entry.replica == from) {
-            entry.silent_since = None;
+            (entry.silent_since, entry.probed_since) = (None, None);
         }
     }
 
@@ -150,7 +166,7 @@ impl Route {
 
     #[inline]
     pub(super) fn leave_silent_entry(&mut self, now: Nanos, patience_ns: u64) {
-        if let Some(Entry { replica, silent_since: Some(since) }) = self.entry
+        if let Some(Entry { replica, silent_since: Some(since), .. }) = self.entry
             && now >= since + patience_ns
         {
             self.enter_at(self.next_replica(replica));

@@ -2,6 +2,9 @@
 //!
 //! The client asks all replicas. A leader answers with a claim, unless it is working on the batch. Any other replica keeps the
 //! question until it leads, so the client learns of a new leader one way after its election.
+//!
+//! A question would overtake the batches that a follower forwards. So that follower forwards the question too, and the claim takes
+//! the way of the responses.
 
 use quorumbench_protocols::{Head, Nanos, NodeId, Slot};
 
@@ -17,6 +20,8 @@ pub struct LeaderProbe {
     pub(crate) sent: Nanos,
     /// A slot that the replica must have delivered; in a claim, the last that it has.
     pub(crate) least: Slot,
+    /// True if it is meant to go through the follower that forwards the client's batches.
+    pub(crate) is_forwarded: bool,
 }
 
 impl LeaderProbe {
@@ -26,12 +31,14 @@ impl LeaderProbe {
     pub const CLAIM: u8 = Self::QUESTION + 1;
 
     pub fn head(self, kind: u8, from: NodeId, group: u16) -> Head {
-        Head { kind, from, group, words: [self.sequence, self.sent.0, self.least.0, 0, 0, 0], ..Head::default() }
+        let words = [self.sequence, self.sent.0, self.least.0, self.is_forwarded.into(), 0, 0];
+        Head { kind, from, group, words, ..Head::default() }
     }
 
     /// Decodes a head; `None` if it is of another kind.
     pub fn read(kind: u8, head: &Head) -> Option<Self> {
-        let [sequence, sent, least, ..] = head.words;
-        (head.kind == kind).then_some(Self { sequence, sent: Nanos(sent), least: Slot(least) })
+        let [sequence, sent, least, is_forwarded, ..] = head.words;
+        let probe = Self { sequence, sent: Nanos(sent), least: Slot(least), is_forwarded: is_forwarded != 0 };
+        (head.kind == kind).then_some(probe)
     }
 }

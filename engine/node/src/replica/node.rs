@@ -297,13 +297,13 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         self.time_stages(now);
         self.redirect_waiting();
         self.answer();
+        if !self.probes.is_empty() && self.leads() {
+            self.claim();
+        }
         if let Some(forwarding) = &mut self.forwarding {
             forwarding.route_answers(self.protocol.leader() == Some(self.id), &mut self.outbox.transmits);
         }
         self.answer_reads();
-        if !self.probes.is_empty() && self.leads() {
-            self.claim();
-        }
         self.stats.rounds = self.protocol.rounds();
         self.count_leader_change(led_by);
     }

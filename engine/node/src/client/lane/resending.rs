@@ -16,9 +16,6 @@ use crate::measure::Ending;
 const PINGS_PER_RESEND: u64 = 10;
 /// The longest wait for an answer, as a multiple of that time. An outage would otherwise lengthen the next one.
 const MAX_BACKOFF: u64 = 16;
-/// The size from which a refused batch waits for a leader's answer to a probe. Copies of such batches after each short pause
-/// would fill the links that the election needs.
-const MIN_LARGE_BATCH_BYTES: usize = 8 << 10;
 
 impl Lane {
     /// Handles a replica that does not lead, or that leads and lacks this batch. Resends the batch at once if the leader is
@@ -89,11 +86,10 @@ impl Lane {
     }
 
     fn postpone(&mut self, now: Nanos, sequence: u64, shared: &mut Shared) {
-        let is_probing = self.is_leaderless && self.route.home.is_none();
+        // A new leader answers the probes at once. Copies after each short pause would fill the links that its election needs.
+        let is_probing = self.is_leaderless && self.route.home.is_none() && shared.usual_wait_ns.is_some();
         if let Some(flight) = self.flights.get_mut(sequence) {
-            let awaits_leader = is_probing
-                && flight.body.len() >= MIN_LARGE_BATCH_BYTES
-                && flight.needs_leader(shared.options.anywhere);
+            let awaits_leader = is_probing && flight.needs_leader(shared.options.anywhere);
             flight.redirects = 0;
             flight.refused = true;
             flight.retry_at = now + if awaits_leader { shared.patience_ns() } else { SEARCH_PAUSE_NS };
@@ -102,17 +98,20 @@ impl Lane {
         }
     }
 
-    /// Handles a replica that has acted as the leader. A new one gets all batches that wait at other replicas.
+    /// Handles a replica that has acted as the leader. It gets the batches that were refused, and a new one also those that wait at
+    /// other replicas.
     #[inline]
     pub(super) fn on_leader(&mut self, now: Nanos, leader: NodeId, shared: &mut Shared) {
         if self.route.home.is_some() {
             return self.on_proposer(now, leader);
         }
         self.route.trust(now, leader);
-        self.is_leaderless = false;
-        if self.leader.replace(leader).is_some_and(|before| before != leader) {
+        let was_leaderless = std::mem::take(&mut self.is_leaderless);
+        let is_new = self.leader.replace(leader).is_some_and(|before| before != leader);
+        if is_new || was_leaderless {
             let anywhere = shared.options.anywhere;
-            self.resend_all(now, |flight| flight.to != leader && flight.needs_leader(anywhere), shared);
+            let waits = |flight: &Flight| flight.refused || is_new && flight.to != leader;
+            self.resend_all(now, |flight| waits(flight) && flight.needs_leader(anywhere), shared);
         }
     }
 
@@ -135,16 +134,26 @@ impl Lane {
             return self.on_proposer(now, from);
         }
         let is_waiting = self.flights.get_mut(probe.sequence).is_some_and(|flight| !flight.answered && !flight.reads);
-        if self.leader != Some(from) || is_waiting && probe.sent > self.resent_at {
-            // A leader that is not new lacks the batch, so the entry has not passed it on.
-            if let Some(usual_wait_ns) = shared.usual_wait_ns.filter(|_| self.leader == Some(from)) {
-                self.route.leave_silent_entry(now, usual_wait_ns);
+        let mut is_lost = is_waiting && probe.sent > self.resent_at;
+        if !probe.is_forwarded && (is_lost || self.leader != Some(from)) {
+            if self.leader.replace(from) != Some(from) {
+                shared.probe_by(now);
             }
-            self.leader = Some(from);
-            self.on_leader(now, from, shared);
+            self.route.trust(now, from);
+            self.is_leaderless = false;
+            // This probe may have overtaken the batches that the entry forwards.
+            is_lost = self.forwarder().is_none();
+        }
+        if is_lost {
             let anywhere = shared.options.anywhere;
             self.resend_all(now, |flight| flight.needs_leader(anywhere), shared);
         }
+    }
+
+    /// Returns the entry, if it is to forward the oldest batch for the log.
+    fn forwarder(&self) -> Option<NodeId> {
+        let (_, oldest) = self.flights.unanswered().find(|(_, flight)| !flight.reads)?;
+        (!oldest.refused && !self.is_leaderless && self.route.forwards(oldest.to)).then_some(oldest.to)
     }
 
     /// Leaves a replica whose connection has closed, and resends the batches that were lost with it.
@@ -154,6 +163,7 @@ impl Lane {
     }
 
     pub(super) fn on_echo(&mut self, now: Nanos, from: NodeId, shared: &mut Shared) {
+        self.route.on_answer(from);
         if self.liveness.on_echo(from) {
             self.set_open(now, from, true, shared);
         }
@@ -205,9 +215,15 @@ impl Lane {
             }
             (self.route.open(), sequence, Slot::ZERO)
         };
-        let head =
-            LeaderProbe { sequence, sent: now, least }.head(LeaderProbe::QUESTION, shared.options.id, self.group);
-        shared.transmits.extend(to.iter().map(|to| Transmit { to: Recipients::One(to), head, body: Payload::EMPTY }));
+        if self.forwarder().is_some() {
+            self.route.probe_entry(now, usual_wait_ns + self.sending_ns(shared));
+        }
+        let forwarder = self.forwarder();
+        for to in to.iter() {
+            let probe = LeaderProbe { sequence, sent: now, least, is_forwarded: Some(to) == forwarder };
+            let head = probe.head(LeaderProbe::QUESTION, shared.options.id, self.group);
+            shared.transmits.push(Transmit { to: Recipients::One(to), head, body: Payload::EMPTY });
+        }
     }
 
     /// Pings all replicas while a batch that needs no leader is overdue, and leaves those that stay silent.
@@ -380,7 +396,7 @@ impl Lane {
     /// one are still in a queue, and get more time.
     ///
     /// A leader gets only the oldest open batch again, as in TCP (RFC 6298, section 5.4). A leader that lacks them
-    /// says so when it is probed, and copies would only add to the load of a slow one.
+    /// says so when it is probed, and copies would only add to the load of a slow one. An entry gets none again while it echoes.
     fn take_timed_out(&mut self, now: Nanos, pause: u64, shared: &Shared) -> Vec<u64> {
         let is_probed = self.probes_known_leader(shared);
         let oldest = self.flights.unanswered().find(|(_, flight)| !flight.reads).map(|(sequence, _)| sequence);
@@ -393,8 +409,9 @@ impl Lane {
             let progress = if flight.reads { self.read_progress[flight.to.0 as usize] } else { self.progress };
             let in_line = progress.filter(|&(last, _)| sequence > last && !flight.refused);
             let is_at_leader = is_probed && Some(flight.to) == self.leader && !flight.reads && !flight.refused;
-            let waits_from =
-                if is_at_leader && Some(sequence) != oldest { Some(now) } else { in_line.map(|(_, at)| at) };
+            let is_at_entry = is_probed && !flight.reads && !flight.refused && self.route.forwards(flight.to);
+            let is_watched = is_at_entry || is_at_leader && Some(sequence) != oldest;
+            let waits_from = if is_watched { Some(now) } else { in_line.map(|(_, at)| at) };
             match waits_from.map(|from| from + pause) {
                 Some(later) if later > now => {
                     flight.retry_at = later;

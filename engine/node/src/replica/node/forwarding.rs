@@ -5,8 +5,9 @@
 
 use std::collections::BTreeMap;
 
-use quorumbench_protocols::{Frame, Head, NodeId, Outbox, Recipients, Transmit};
+use quorumbench_protocols::{Frame, Head, NodeId, Outbox, Payload, Recipients, Transmit};
 
+use crate::load::probe::{LeaderProbe, PING};
 use crate::load::request::Request;
 
 /// Both ends of forwarding on one node.
@@ -25,14 +26,19 @@ impl Forwarding {
     /// Passes a frame on, or returns it for this node to handle, as if its client had sent it here.
     pub(super) fn receive(&mut self, frame: Frame, leader: Option<NodeId>, out: &mut Outbox) -> Option<Frame> {
         let from = frame.head.from;
-        let (to, client) = match (Request::read(&frame.head), client_of(&frame.head)) {
-            (Some(Request::Submit), Some(client)) => {
+        let (to, client) = match (is_for_leader(&frame.head), client_of(&frame.head)) {
+            (true, Some(client)) => {
                 self.routes.insert(client, from);
                 return Some(Frame { head: Head { from: client, ..frame.head }, ..frame });
             }
-            (Some(Request::Submit), None) => {
+            (true, None) => {
                 self.routes.remove(&from);
                 let Some(leader) = leader.filter(|&leader| leader != self.id) else { return Some(frame) };
+                // The leader may be slow to answer, and the echo keeps the client from leaving this node for that.
+                if frame.head.kind == LeaderProbe::QUESTION {
+                    let echo = Head { kind: PING, from: self.id, group: frame.head.group, ..Head::default() };
+                    out.transmit(Recipients::One(from), echo, Payload::EMPTY);
+                }
                 (leader, Some(from))
             }
             (_, Some(client)) if is_answer(&frame.head) => (client, None),
@@ -58,8 +64,17 @@ impl Forwarding {
     }
 }
 
+fn is_for_leader(head: &Head) -> bool {
+    matches!(Request::read(head), Some(Request::Submit)) || is_forwarded_probe(LeaderProbe::QUESTION, head)
+}
+
 fn is_answer(head: &Head) -> bool {
     matches!(Request::read(head), Some(Request::Applied { .. } | Request::Redirect { .. } | Request::Busy { .. }))
+        || is_forwarded_probe(LeaderProbe::CLAIM, head)
+}
+
+fn is_forwarded_probe(kind: u8, head: &Head) -> bool {
+    LeaderProbe::read(kind, head).is_some_and(|probe| probe.is_forwarded)
 }
 
 fn client_of(head: &Head) -> Option<NodeId> {
