@@ -117,6 +117,11 @@ impl ElectionTimer {
         }
     }
 
+    /// Expires at once. The only voter of a group does that after a restart, since no other node can lead.
+    pub(crate) fn expire(&mut self, now: Nanos) {
+        self.at = now.later(1);
+    }
+
     /// The time at which the timer expires.
     pub(crate) fn at(&self) -> Nanos {
         self.at

@@ -86,7 +86,11 @@ impl Replica {
     /// Starts waiting for a leader at `now`. Before the first ballot, a preferred first leader prepares after one
     /// heartbeat.
     pub(super) fn await_leader(&mut self, now: Nanos) {
-        self.timer.await_leader(now, self.seen == Ballot::ZERO && self.promised == Ballot::ZERO);
+        let nobody_has_led = self.seen == Ballot::ZERO && self.promised == Ballot::ZERO;
+        if !nobody_has_led && self.voters == PeerSet::EMPTY.with(self.id) {
+            return self.timer.expire(now);
+        }
+        self.timer.await_leader(now, nobody_has_led);
     }
 
     /// Limit on the slots accepted beyond the decided ones: enough for any leader's window, but a bound on memory

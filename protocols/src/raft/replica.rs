@@ -101,6 +101,9 @@ impl Replica {
     /// Starts waiting for a leader at `now`. Before the first term, a preferred first leader asks for pre-votes once a
     /// heartbeat, and the others wait some timeouts. A pre-vote promises nothing, so frequent ones disturb nobody then.
     pub(super) fn await_leader(&mut self, now: Nanos) {
+        if self.term > 0 && self.members.voters | self.members.outgoing == PeerSet::EMPTY.with(self.id) {
+            return self.timer.expire(now);
+        }
         self.timer.await_leader(now, self.term == 0);
     }
 

@@ -260,12 +260,20 @@ impl Replica {
         self.turned(vote) > self.turned(own)
     }
 
-    /// Rotates a vote's id so that the first leader has the highest. Any order of ids will do if all nodes share it:
-    /// `ZooKeeper`'s ids are the operator's choice.
+    /// Replaces a vote's id by its rank, which is highest for the first leader. Any order of ids will do if all nodes share it:
+    /// `ZooKeeper`'s ids are the operator's choice. Groups with the same first leader have different successors, or one replica
+    /// would inherit them all.
     fn turned(&self, vote: Vote) -> Vote {
         let Some(first) = self.first_leader else { return vote };
         let most = PeerSet::CAPACITY as u32;
-        Vote { id: NodeId((vote.id.0 + most - 1 - first.0) % most), ..vote }
+        let distance = |id: NodeId| (first.0 + most - id.0) % most;
+        if vote.id == first {
+            return Vote { id: NodeId(most - 1), ..vote };
+        }
+        let successors = self.voters.without(first);
+        let place = successors.iter().filter(|&id| distance(id) < distance(vote.id)).count();
+        let place = (place + usize::from(self.group) / self.voters.len()) % successors.len().max(1);
+        Vote { id: NodeId(most - 2 - place as u32), ..vote }
     }
 
     /// A vote for this node itself.
