@@ -130,7 +130,12 @@ impl World {
         let streams = (is_unsteady || point.card().is_some()).then(|| {
             let round_trips =
                 (0..nodes * nodes).map(|link| point.round_trip(link / nodes, link % nodes, 1).as_nanos() as u64);
-            let streams = Streams::new(nodes, links.iter().cloned().zip(round_trips), point.network.mtu);
+            let mut streams = Streams::new(nodes, links.iter().cloned().zip(round_trips), point.network.mtu);
+            for (from, to) in (0..nodes * nodes).map(|link| (link / nodes, link % nodes)) {
+                if let Some(rate) = point.way(from, to).bandwidth.into_iter().chain(point.card()).min() {
+                    streams.set_path_rate(from, to, rate);
+                }
+            }
             match point.card() {
                 Some(card) => streams.with_cards(card, !is_unsteady),
                 None => streams,

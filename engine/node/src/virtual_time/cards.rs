@@ -66,7 +66,9 @@ impl Port {
         if !is_sparse {
             self.turn_bytes = if stays { self.turn_bytes + bytes } else { 0 };
         }
-        match (has_more, stays) {
+        // A peer that has just had its turn is not sparse, or several of them could starve a backlog (RFC 8290, section 4.2).
+        let waits = has_more || is_sparse && bytes > MAX_SPARSE_BYTES && !self.backlogged.is_empty();
+        match (waits, stays) {
             (false, _) => self.is_listed[peer] = false,
             (true, true) => self.backlogged.push_front(peer),
             (true, false) => self.backlogged.push_back(peer),
@@ -100,4 +102,6 @@ pub const PACKET_BYTES: u64 = 1448;
 pub const OVERHEAD_BYTES: u64 = 90;
 /// The bytes after which a connection's turn ends.
 const TURN_BYTES: u64 = 10 * PACKET_BYTES;
+/// The bytes that do not count as a turn. A turn here is ten times `fq_codel`'s, too long a wait for an acknowledgement.
+const MAX_SPARSE_BYTES: u64 = PACKET_BYTES / 4;
 const MAX_INTERRUPTS_PER_S: u64 = 50_000;

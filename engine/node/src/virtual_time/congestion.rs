@@ -2,7 +2,7 @@
 
 use quorumbench_protocols::Nanos;
 
-/// A congestion window in packets. It has no limit before the first loss, like that of a connection which is warm.
+/// A congestion window in packets. It begins as that of a connection which is warm.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Cubic {
     window: f64,
@@ -23,10 +23,16 @@ const C: f64 = 0.4;
 /// RFC 6928.
 const INITIAL_WINDOW: f64 = 10.0;
 const MIN_WINDOW: f64 = 2.0;
+/// The growth of the round trip that ends slow start at the latest (RFC 9406, section 4.3).
+const MAX_QUEUE_NS: u64 = 16_000_000;
 
 impl Cubic {
-    pub(super) const UNLIMITED: Self =
-        Self { window: f64::INFINITY, threshold: f64::INFINITY, last_max: 0.0, epoch: None, reno: 0.0 };
+    /// Returns the window at the end of a slow start without loss, over a path that carries so many packets in a second. HyStart
+    /// (RFC 9406, section 4.2) ends it in the round in which a queue has grown. A path without a rate sets no limit.
+    pub(super) fn warm(packets_per_s: f64, round_trip_ns: u64) -> Self {
+        let window = (2.0 * packets_per_s * (round_trip_ns + MAX_QUEUE_NS) as f64 / 1e9).max(INITIAL_WINDOW);
+        Self { window, threshold: window, last_max: 0.0, epoch: None, reno: 0.0 }
+    }
 
     /// Shrinks the window after a loss. Slow start would have grown it to twice the most packets that were in flight.
     pub(super) fn on_loss(&mut self, most_in_flight: usize) {

@@ -93,7 +93,7 @@ impl Sender {
             lost: VecDeque::new(),
             acknowledged: 0,
             most_in_flight: 0,
-            congestion: Cubic::UNLIMITED,
+            congestion: Cubic::warm(f64::INFINITY, round_trip_ns),
             limited_at: None,
             recovery: None,
             is_forced: false,
@@ -104,6 +104,11 @@ impl Sender {
             has_probed: false,
             backoffs: 0,
         }
+    }
+
+    /// Fits the first window to a path that carries so many packets in a second.
+    pub(super) fn warm_up(&mut self, packets_per_s: f64) {
+        self.congestion = Cubic::warm(packets_per_s, self.round_trip_ns);
     }
 
     /// Returns the next packet, of at most `max_bytes`, if the window has room. Lost segments come first.

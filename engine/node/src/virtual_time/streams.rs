@@ -97,6 +97,11 @@ impl<T> Streams<T> {
         Self { card, is_steady, ports: vec![[Port::new(self.nodes), Port::new(self.nodes)]; self.nodes], ..self }
     }
 
+    /// Sets the bytes per second of the slowest part of a stream's path, which limits its first window.
+    pub fn set_path_rate(&mut self, from: usize, to: usize, bytes_per_s: usize) {
+        self.all[from * self.nodes + to].sender.warm_up(bytes_per_s as f64 / self.segment_bytes as f64);
+    }
+
     /// Writes an item of `bytes` at the time `departs`. Items of one time share their packets.
     pub fn send(&mut self, departs: Nanos, from: usize, to: usize, bytes: usize, item: T) {
         let index = from * self.nodes + to;
@@ -355,6 +360,19 @@ mod tests {
     fn a_backlog_holds_up_another_connection_for_one_burst() {
         assert_eq!(through_cards(true, &[(0, 1, 100), (0, 2, 1)], None), [101_000, 11_000]);
         assert_eq!(through_cards(true, &[(1, 0, 100), (2, 0, 1)], None), [101_000, 11_000]);
+    }
+
+    #[test]
+    fn connections_that_are_idle_in_turn_starve_no_backlog() {
+        let links = (0..16).map(|seed| (LinkState::new(&LinkModel::late(Duration::ZERO), seed), 0));
+        let mut streams = Streams::new(4, links, 1500).with_cards(1_538_000, true);
+        streams.send(Nanos(0), 0, 1, 1448 * 30, true);
+        (0..100).for_each(|turn| streams.send(Nanos(5 * MS * turn + 1), 0, 2 + turn as usize % 2, 1448 * 5, false));
+        let mut arrived_at = Nanos::NEVER;
+        while let Some(now) = streams.next_at() {
+            streams.step(|is_backlog| arrived_at = if is_backlog { now } else { arrived_at });
+        }
+        assert!(arrived_at <= Nanos(90 * MS), "a third of the NIC takes 90 ms, not {arrived_at}");
     }
 
     #[test]
