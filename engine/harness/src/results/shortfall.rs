@@ -103,8 +103,11 @@ fn falls_behind(point: &PointResult) -> bool {
     let chance = 3.0 * (2.0 * in_flight * point.cost.commands_per_slot.max(1.0)).sqrt();
     let longest = point.completed_per_s * point.response_ns.p99 as f64 / 1e9;
     // The number of random arrivals varies by its root, so a smaller backlog may be left of a load below the capacity.
-    let surplus =
-        if point.axes.get("arrival").is_some_and(|arrival| *arrival == "poisson") { sent.sqrt() } else { 0.0 };
+    let is_random = point.axes.get("arrival").is_some_and(|arrival| *arrival == "poisson");
+    // A queue that grows evenly is half its final length at the median. Otherwise a late burst may have left it.
+    let is_even = point.completed_per_s * point.response_ns.p50 as f64 / 1e9 >= (sent - answered) / 3.0;
+    let deviations = if is_even { 1.0 } else { 3.0 };
+    let surplus = if is_random { deviations * sent.sqrt() } else { 0.0 };
     answered == 0.0 || sent - answered > (0.01 * sent).max(chance).max(surplus).max(GROWN * longest)
 }
 
