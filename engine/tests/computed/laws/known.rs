@@ -101,3 +101,44 @@ fn elections_count_in_every_group_and_a_busy_successor_is_named() {
     ran.has("/elections/won", 1.0..2.0);
     assert!(ran.lines().iter().all(|line| warning(line, "leaders_concentrated").is_some()));
 }
+
+#[test]
+#[ignore = "long unless optimised"]
+fn nothing_is_resent_while_responses_wait_for_a_follower_that_forwards() {
+    let ran = run("cluster.replicas = 9\ncluster.entry = 'forward'\ncluster.relays = 'tree:3'\nrun.duration = '10s'
+        load = { arrival = 'closed', payload = '16KiB', clients = 3 }");
+    ran.has("/resent", 0.0..1.0);
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn refused_batches_leave_the_nics_to_the_election() {
+    let lines = "cluster.groups = 5\nbatch.formed_by = 'leader'\nload = { rate = 465, payload = '4KiB', clients = 8 }
+        faults = [{ at = '1s', kind = 'kill', for = '2s' }]";
+    let ran = Answered::of_protocols(lines, &["nic=25Mbit", "delay=500us", "election_timeout=200ms"]);
+    ran.has("/faults/0/gap_ns", 200e6..900e6);
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn a_lost_packet_does_not_wait_behind_a_whole_catch_up() {
+    let lines = "cluster.replicas = 5\ncluster.groups = 5\nload = { rate = 500, payload = '8KiB' }\nrun.duration = '8s'
+        faults = [{ at = '1s', kind = 'power-off', target = 'follower', for = '2s' }]";
+    let ran = Answered::of_protocols(lines, &["delay=500us", "bandwidth=4MB", "loss=0.001", "repetitions=4"]);
+    ran.has("/faults/0/catch_up_ns", 0.4e9..2e9);
+}
+
+#[test]
+fn zab_spreads_the_groups_of_a_dead_leader() {
+    let lines = "cluster.replicas = 4\ncluster.groups = 12\nload.rate = 20\nrun.duration = '2s'
+        faults = [{ at = '500ms', kind = 'kill', target = 1 }]";
+    let ran = Answered::of_protocols(lines, &["protocol=zab"]);
+    assert_eq!(ran.lines()[0]["leaders"]["end"], serde_json::json!([4, 0, 4, 4]));
+}
+
+#[test]
+fn the_only_voter_leads_again_as_soon_as_it_has_restarted() {
+    let fault = "faults = [{ at = '500ms', kind = 'kill', for = '100ms' }]";
+    let ran = Answered::of_protocols(fault, &["replicas=1", "election_timeout=1s", "rate=200", "duration=3s"]);
+    ran.has("/faults/0/gap_ns", 100e6..400e6);
+}

@@ -77,7 +77,7 @@ fn try_seeds(seeds: &Range<u64>) -> Vec<(u64, Stop)> {
 fn try_laws(case: &Case) -> Result<(), Stop> {
     let peak = throughput::closed_loop(case)?;
     recovery::after_fault(case, peak)?;
-    throughput::open_loop(case, peak)
+    throughput::open_loop(case, peak.per_s)
 }
 
 /// Removes each setting without which the same law is still broken.

@@ -4,33 +4,32 @@ use serde_json::Value as Json;
 
 use super::case::{Case, FAULT_AT_S, PROTOCOLS};
 use super::run::{Run, Stop, number, round_trip_s, warning};
+use super::throughput::Peak;
 
 const MAX_UTILISATION: f64 = 0.7;
 
 /// Tries the case's fault on each protocol, at a share of the `peak` throughput.
-pub(super) fn after_fault(case: &Case, peak: f64) -> Result<(), Stop> {
+pub(super) fn after_fault(case: &Case, peak: Peak) -> Result<(), Stop> {
     let trial = Trial { case, peak, utilisation: case.utilisation };
     // Leaders are not rebalanced, so a replica that has taken over a group may halve the cluster's max throughput.
-    if trial.recovers()? {
-        return Ok(());
-    }
-    Trial { utilisation: MAX_UTILISATION / 2.0, ..trial }.recovers().map(drop)
+    let Some(excess) = trial.recovers()? else { return Ok(()) };
+    Trial { utilisation: 0.9 * trial.utilisation / excess, ..trial }.recovers().map(drop)
 }
 
 struct Trial<'a> {
     case: &'a Case,
-    peak: f64,
+    peak: Peak,
     utilisation: f64,
 }
 
 impl Trial<'_> {
-    /// Tries the laws. Returns false if the fault has left too little capacity for them to apply.
-    fn recovers(&self) -> Result<bool, Stop> {
-        let is_too_busy = |run: &Run| run.lines().iter().any(|line| self.utilisation_after(line) > MAX_UTILISATION);
+    /// Tries the laws. If the fault has left too little capacity for them to apply, returns by what factor the load is too high.
+    fn recovers(&self) -> Result<Option<f64>, Stop> {
+        let is_too_busy = |run: &Run| self.highest_utilisation(run) > MAX_UTILISATION;
         let obeys = |run: &Run| self.require_recovery(run).and_then(|()| self.require_equal_times(run));
         let mut run = self.run(4.0, 1)?;
-        if run.lines().iter().any(|line| warning(line, "no_majority").is_some()) {
-            return Ok(true);
+        if run.lines().iter().any(has_lost_majority) {
+            return Ok(None);
         }
         // Most cases need neither the whole allowed time, nor a mean over several random timeouts.
         for repetitions in [1, 4] {
@@ -39,13 +38,21 @@ impl Trial<'_> {
                 run = self.run(allowed_s + 2.0, repetitions)?;
             }
         }
-        if is_too_busy(&run) { self.require_no_collapse(&run).map(|()| false) } else { obeys(&run).map(|()| true) }
+        if is_too_busy(&run) {
+            self.require_no_collapse(&run)?;
+            return Ok(Some(self.highest_utilisation(&run) / MAX_UTILISATION));
+        }
+        obeys(&run).map(|()| None)
     }
 
     fn run(&self, after_s: f64, repetitions: u32) -> Result<Run, Stop> {
-        let rate = format!("{:.0}", self.utilisation * self.peak);
+        let rate = format!("{:.0}", self.utilisation * self.peak.per_s);
         let config = self.case.config(&PROTOCOLS, Some(&rate)) + &self.case.faults();
         Run::of(&config, 0.5, FAULT_AT_S + self.case.fault_s + after_s, repetitions)
+    }
+
+    fn highest_utilisation(&self, run: &Run) -> f64 {
+        run.lines().iter().map(|line| self.utilisation_after(line)).fold(0.0, f64::max)
     }
 
     /// Returns the share of max throughput that the load is at most, during a catch-up with the leaders where the fault has left them.
@@ -56,7 +63,12 @@ impl Trial<'_> {
         };
         // A follower that is more than its window behind needs a copy of its own, which relays would otherwise save the leader.
         let copies = if self.case.has("cluster.relays") && self.case.has("batch.window") { 2.0 } else { 1.0 };
-        copies * self.utilisation * (most("end") / most("start")).max(1.0)
+        if most("end") <= most("start") {
+            return copies * self.utilisation;
+        }
+        // Clients fit their batches to the first leaders, so a busier one pays for the headers of batches that are too small.
+        let headers = (number(line, "/cost/wire_bytes_per_command") / self.peak.wire_bytes_per_command).clamp(1.0, 1.5);
+        copies * self.utilisation * headers * most("end") / most("start")
     }
 
     /// Returns three times the time for an election, and for the spare capacity to make up for it and for the fault.
@@ -69,7 +81,7 @@ impl Trial<'_> {
 
     fn require_no_collapse(&self, run: &Run) -> Result<(), Stop> {
         run.lines().iter().try_for_each(|line| {
-            let possible = self.utilisation * self.peak / self.utilisation_after(line).max(1.0);
+            let possible = self.utilisation * self.peak.per_s / self.utilisation_after(line).max(1.0);
             let completed = number(line, "/completed_per_s");
             run.require("recovery", completed >= 0.7 * possible, || {
                 format!("{} completes {completed:.0} of a possible {possible:.0}/s", line["axes"]["protocol"])
@@ -80,7 +92,10 @@ impl Trial<'_> {
     fn require_recovery(&self, run: &Run) -> Result<(), Stop> {
         for line in run.lines() {
             let allowed_s = self.allowed_s(run, line);
-            let back_s = number(line, "/faults/0/throughput_back_ns") / 1e9 - self.case.fault_s;
+            // Frequent snapshots stall a cluster with or without a fault, so there only the longest wait is the fault's.
+            let place = if self.takes_snapshots() { "/response_ns/max" } else { "/faults/0/throughput_back_ns" };
+            let back_ns = number(line, place);
+            let back_s = back_ns / 1e9 - self.case.fault_s;
             let caught_up_s = if self.reports_catch_up() { number(line, "/faults/0/catch_up_ns") / 1e9 } else { 0.0 };
             run.require("recovery", back_s.max(caught_up_s) <= allowed_s && line["errors"] == 0, || {
                 format!(
@@ -112,16 +127,17 @@ impl Trial<'_> {
             return Ok(());
         }
         let [raft, multipaxos, zab] = seconds("/faults/0/catch_up_ns");
+        // Chance decides whether a snapshot falls into the catch-up.
+        let stall_s = seconds("/faults/0/gap_ns").into_iter().fold(f64::INFINITY, f64::min);
+        let slack_s = if self.takes_snapshots() { slack_s + stall_s } else { slack_s };
         // Only the spare capacity makes up for a later start.
-        let used = run.lines().iter().map(|line| self.utilisation_after(line)).fold(0.0, f64::max);
-        let slack_s = slack_s / (1.0 - used);
+        let slack_s = slack_s / (1.0 - self.highest_utilisation(run));
         // A new leader sends to a paused replica's socket at once, but ZAB's must wait until that replica connects.
         if self.case.fault == "pause" && has_election {
             return require("catch-up", &[raft, multipaxos], slack_s);
         }
         // ZAB's follower applies nothing until it has all, where the others receive and apply at the same time.
-        let applies_slowly =
-            ["cost.command", "cost.slot", "cluster.snapshot_slots"].iter().any(|key| self.case.has(key));
+        let applies_slowly = self.takes_snapshots() || self.case.has("cost.command") || self.case.has("cost.slot");
         require(
             "catch-up",
             &[raft, multipaxos, if applies_slowly { (zab / 2.0).max(zab.min(raft)) } else { zab }],
@@ -129,8 +145,18 @@ impl Trial<'_> {
         )
     }
 
+    /// Returns whether snapshots are so frequent that a run has several.
+    fn takes_snapshots(&self) -> bool {
+        self.case.has("cluster.snapshot_slots") || self.case.has("cluster.snapshot_bytes")
+    }
+
     /// Returns false if groups are on different replicas, whose positions then cannot be compared.
     fn reports_catch_up(&self) -> bool {
         !self.case.has("cluster.copies")
     }
+}
+
+fn has_lost_majority(line: &Json) -> bool {
+    let [up, of] = ["up", "of"].map(|name| line["faults"][0]["voters"][name].as_u64());
+    up.zip(of).is_some_and(|(up, of)| 2 * up <= of) || warning(line, "no_majority").is_some()
 }

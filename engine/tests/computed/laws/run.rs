@@ -60,8 +60,12 @@ impl Run {
 
     /// Returns the mean of a number over one protocol's repetitions.
     pub(super) fn mean(&self, protocol: &str, place: &str) -> f64 {
+        self.mean_of(protocol, |line| number(line, place))
+    }
+
+    pub(super) fn mean_of(&self, protocol: &str, of_line: impl Fn(&Json) -> f64) -> f64 {
         let lines = self.lines().iter().filter(|line| line["axes"]["protocol"] == protocol);
-        let numbers: Vec<f64> = lines.map(|line| number(line, place)).collect();
+        let numbers: Vec<f64> = lines.map(of_line).collect();
         numbers.iter().sum::<f64>() / numbers.len() as f64
     }
 

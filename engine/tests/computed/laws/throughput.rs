@@ -7,8 +7,16 @@ use serde_json::Value as Json;
 use super::case::{Case, PROTOCOLS, scaled};
 use super::run::{Run, Stop, number, warning};
 
-/// Tries a closed loop of each protocol. Returns the lowest throughput, which max throughput is at least.
-pub(super) fn closed_loop(case: &Case) -> Result<f64, Stop> {
+/// The result of the closed loops.
+#[derive(Clone, Copy)]
+pub(super) struct Peak {
+    /// The lowest throughput, which max throughput is at least.
+    pub(super) per_s: f64,
+    pub(super) wire_bytes_per_command: f64,
+}
+
+/// Tries a closed loop of each protocol.
+pub(super) fn closed_loop(case: &Case) -> Result<Peak, Stop> {
     let config = case.config(&PROTOCOLS, None);
     let mut run = Run::of(&config, 1.0, 3.0, 1)?;
     let round_s =
@@ -31,7 +39,10 @@ pub(super) fn closed_loop(case: &Case) -> Result<f64, Stop> {
     let throughput = |protocol| {
         run.mean(protocol, "/completed_per_s").min(1e9 * outstanding / run.mean(protocol, "/response_ns/mean"))
     };
-    Ok(PROTOCOLS.map(throughput).into_iter().fold(f64::INFINITY, f64::min))
+    Ok(Peak {
+        per_s: PROTOCOLS.map(throughput).into_iter().fold(f64::INFINITY, f64::min),
+        wire_bytes_per_command: run.mean("raft", "/cost/wire_bytes_per_command"),
+    })
 }
 
 /// Tries open loops of one protocol, below and above the throughput of the closed loop.
@@ -40,11 +51,15 @@ pub(super) fn open_loop(case: &Case, peak: f64) -> Result<(), Stop> {
     Run::of(&at(0.7), 1.0, 3.0, 1)?.require_quiet()?;
     advice_works(case, 2.0 * peak, 3.0).or_else(|_| advice_works(case, 2.0 * peak, 15.0))?;
     // A curve costs more than all other runs together.
-    if case.seed.is_multiple_of(25) { max_throughput(case) } else { Ok(()) }
+    if !case.seed.is_multiple_of(25) {
+        return Ok(());
+    }
+    // A short window holds few of the rare large values.
+    max_throughput(case, 2.0).or_else(|_| max_throughput(case, 20.0))
 }
 
 fn require_equal_throughput(run: &Run) -> Result<(), Stop> {
-    let [raft, multipaxos, zab] = PROTOCOLS.map(|protocol| run.mean(protocol, "/completed_per_s"));
+    let [raft, multipaxos, zab] = PROTOCOLS.map(|protocol| run.mean_of(protocol, requests_per_s));
     // ZAB sends its COMMITs as messages of their own, which matters where a CPU pays for each, or each may be lost.
     let has_busy_cpu = run.lines().iter().any(|line| line["limit"]["resource"] == "cpu");
     let is_unsteady = run.lines().iter().any(|line| number(line, "/axes/loss") + number(line, "/axes/reorder") > 0.0);
@@ -57,6 +72,13 @@ fn require_equal_throughput(run: &Run) -> Result<(), Stop> {
     run.require("equal protocols", low >= 0.85 * high, || {
         format!("the throughputs are {raft:.0}, {multipaxos:.0} and {zab:.0}/s")
     })
+}
+
+/// Returns the throughput with each swap of a read-modify-write, since chance decides how often one at a hot key is repeated.
+fn requests_per_s(line: &Json) -> f64 {
+    let [share, conflicts] =
+        [&line["axes"]["rmw"], &line["operations"]["conflicts"]].map(|it| it.as_f64().unwrap_or(0.0));
+    number(line, "/completed_per_s") * (1.0 + share / (1.0 - conflicts))
 }
 
 /// Requires a bottleneck of an overloaded point, and that its first advice raises the throughput or moves the bottleneck.
@@ -94,9 +116,9 @@ fn follow(case: &Case, line: &Json) -> Option<Case> {
     Some(case.with(name, &scaled(&value, factor)?))
 }
 
-fn max_throughput(case: &Case) -> Result<(), Stop> {
+fn max_throughput(case: &Case, duration_s: f64) -> Result<(), Stop> {
     let config = case.config(&[case.protocol], Some("'auto'"));
-    let (short, long) = (Run::of(&config, 0.5, 2.0, 1)?, Run::of(&config, 0.5, 6.0, 1)?);
+    let (short, long) = (Run::of(&config, 0.5, duration_s, 1)?, Run::of(&config, 0.5, 3.0 * duration_s, 1)?);
     let max_of = |run: &Run| number(&run.document, "/curves/0/max_throughput");
     for run in [&short, &long] {
         let max = max_of(run);
