@@ -27,8 +27,8 @@ const MIN_WINDOW: f64 = 2.0;
 const MAX_QUEUE_NS: u64 = 16_000_000;
 
 impl Cubic {
-    /// Returns the window at the end of a slow start without loss, over a path that carries so many packets in a second. HyStart
-    /// (RFC 9406, section 4.2) ends it in the round in which a queue has grown. A path without a rate sets no limit.
+    /// Returns the window at the end of a slow start without loss, over a path that carries so many packets in a second. It
+    /// ends in the round in which a queue has grown (RFC 9406, section 4.2). A path without a rate sets no limit.
     pub(super) fn warm(packets_per_s: f64, round_trip_ns: u64) -> Self {
         let window = (2.0 * packets_per_s * (round_trip_ns + MAX_QUEUE_NS) as f64 / 1e9).max(INITIAL_WINDOW);
         Self { window, threshold: window, last_max: 0.0, epoch: None, reno: 0.0 }
