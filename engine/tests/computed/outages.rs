@@ -230,7 +230,8 @@ fn faults_at_one_instant_count_each_command_once() {
         through("{ at = '1s', kind = 'kill', target = 0 }, { at = '1s', kind = 'kill', target = 1 }", &["replicas=5"]);
     let point = &ran.points[0];
     let resent: u64 = point.faults.iter().map(|fault| fault.resent).sum();
-    assert!(resent > 0 && resent <= point.resent, "{} {:?}", point.resent, point.faults);
+    let due_in_outage = 200.0 * gap_ms(point) as f64 / 1e3;
+    assert!((0.7..1.3).contains(&(resent as f64 / due_in_outage)), "{:?}", point.faults);
 }
 
 const SHARDS: [&str; 2] = ["machine=bank", "groups=2"];
