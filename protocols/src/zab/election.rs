@@ -272,7 +272,7 @@ impl Replica {
         }
         let successors = self.voters.without(first);
         let place = successors.iter().filter(|&id| distance(id) < distance(vote.id)).count();
-        let place = (place + usize::from(self.group) / self.voters.len()) % successors.len().max(1);
+        let place = (place + usize::from(self.group)) % successors.len().max(1);
         Vote { id: NodeId(most - 2 - place as u32), ..vote }
     }
 
