@@ -132,8 +132,19 @@ fn a_lost_packet_does_not_wait_behind_a_whole_catch_up() {
 fn zab_spreads_the_groups_of_a_dead_leader() {
     let lines = "cluster.replicas = 4\ncluster.groups = 12\nload.rate = 20\nrun.duration = '2s'
         faults = [{ at = '500ms', kind = 'kill', target = 1 }]";
-    let ran = Answered::of_protocols(lines, &["protocol=zab"]);
-    assert_eq!(ran.lines()[0]["leaders"]["end"], serde_json::json!([4, 0, 4, 4]));
+    for set in [&["protocol=zab"][..], &["protocol=zab", "leader=1"]] {
+        let ran = Answered::of_protocols(lines, set);
+        assert_eq!(ran.lines()[0]["leaders"]["end"], serde_json::json!([4, 0, 4, 4]), "{set:?}");
+    }
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn reads_leave_a_paused_leader_although_writes_are_forwarded() {
+    let ran = run("cluster.groups = 3\ncluster.entry = 'forward'\ncluster.machine = 'kv'\nreads.mode = 'index'
+        load = { rate = 1000, clients = 6, reads = 0.5, keys = 'uniform:200' }
+        faults = [{ at = '1s', kind = 'pause', target = 1, for = '1s' }]");
+    ran.has("/response_ns/max", 250e6..750e6);
 }
 
 #[test]

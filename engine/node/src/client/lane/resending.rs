@@ -134,19 +134,34 @@ impl Lane {
             return self.on_proposer(now, from);
         }
         let is_waiting = self.flights.get_mut(probe.sequence).is_some_and(|flight| !flight.answered && !flight.reads);
-        let mut is_lost = is_waiting && probe.sent > self.resent_at;
-        if !probe.is_forwarded && (is_lost || self.leader != Some(from)) {
-            if self.leader.replace(from) != Some(from) {
-                shared.probe_by(now);
+        let is_lost = is_waiting && probe.sent > self.resent_at;
+        let anywhere = shared.options.anywhere;
+        if probe.is_forwarded {
+            if is_lost {
+                self.resend_all(now, |flight| flight.needs_leader(anywhere), shared);
             }
-            self.route.trust(now, from);
-            self.is_leaderless = false;
-            // This probe may have overtaken the batches that the entry forwards.
-            is_lost = self.forwarder().is_none();
+            return;
         }
-        if is_lost {
-            let anywhere = shared.options.anywhere;
-            self.resend_all(now, |flight| flight.needs_leader(anywhere), shared);
+        // Forwarded writes may have found the new leader, while reads still wait at the old one.
+        let is_stray_read = |flight: &mut Flight| !flight.answered && flight.reads && flight.to != from;
+        let has_stray_read =
+            probe.sent > self.resent_at && self.flights.get_mut(probe.sequence).is_some_and(is_stray_read);
+        let is_new = self.leader.replace(from) != Some(from) || has_stray_read;
+        let was_leaderless = std::mem::take(&mut self.is_leaderless);
+        if !(is_lost || is_new || was_leaderless) {
+            return;
+        }
+        self.route.trust(now, from);
+        // This probe may have overtaken the batches that the entry forwards. Only one that follows them can tell.
+        let forwarder = self.forwarder();
+        if is_new && forwarder.is_some() {
+            shared.probe_by(now + 1);
+        }
+        let is_lost = is_lost && forwarder.is_none();
+        if is_lost || is_new || was_leaderless {
+            let is_elsewhere = |flight: &Flight| is_new && (flight.reads || Some(flight.to) != forwarder);
+            let waits = |flight: &Flight| is_lost || flight.refused || is_elsewhere(flight);
+            self.resend_all(now, |flight| waits(flight) && flight.needs_leader(anywhere), shared);
         }
     }
 
@@ -209,7 +224,8 @@ impl Lane {
             else {
                 return;
             };
-            let silent_since = self.progress.map_or(flight.sent, |(_, answered_at)| answered_at.max(flight.sent));
+            let progress = if flight.reads { self.read_progress[flight.to.0 as usize] } else { self.progress };
+            let silent_since = progress.map_or(flight.sent, |(_, answered_at)| answered_at.max(flight.sent));
             if !self.is_leaderless && now < silent_since + usual_wait_ns {
                 return;
             }
