@@ -20,10 +20,10 @@
 //! 6. A replica's CPU, if it is 90 % busy.
 //! 7. The cores, if nodes outnumber them and they are 75 % busy with any program, or if the leader or a client runs or
 //!    waits for one 90 % of the time; or if the two wait half of the time, while other programs take 30 %.
-//! 8. The HTTP connections of a described system, if half of the requests wait for one; or the congestion window, if a lossy link carries half of what that allows
-//!    and no card is 97 % busy; or a link between replicas or
-//!    the leader's card, if all frames take 85 % of it; or the disk, if bytes take 60 % of
-//!    its time; or a connection's window, if 60 % of it is in flight and commands queue.
+//! 8. The HTTP connections of a described system, if half of the requests wait for one; or the congestion window, if a
+//!    lossy link carries half of what that allows, and no other NIC is 97 % busy; or a link between replicas or the leader's
+//!    card, if all frames take 85 % of it; or the disk, if bytes take 60 % of its time; or a connection's window, if 60 % of
+//!    it is in flight and commands queue.
 //! 9. A client's link, another card or a client's CPU, if the window has room, and the link or card is offered 85 % of
 //!    its bandwidth, or the client is 90 % busy. One that is offered 97 % comes first.
 //!
