@@ -113,19 +113,19 @@ fn the_simulator_checks_observers_forwarding_and_follower_reads_together() {
 #[test]
 #[ignore = "long unless optimised"]
 fn the_bundled_configs_answer_their_questions() {
-    for (config, more, first, ranking) in [
+    for (config, more, first, values) in [
         (
             "forwarding",
             "emulation=none",
+            "Best: entry=leader ",
             "p50: leader 4.52 ms, redirect 8.54 ms, forward 5.03 ms",
-            "What matters: entry: lowest p50: leader; forward is 11 % higher; redirect is 1.9x higher",
         ),
-        ("follower-reads", "outstanding=16", "Throughput: ", "What matters: followers: highest throughput: "),
+        ("follower-reads", "outstanding=16", "Best: followers=", "Throughput: "),
     ] {
         let set = ["transport=sim", "protocol=raft", "warmup=10ms", "duration=30ms", more];
         let story = Story::of(config, &set);
         story.opens_with(first);
-        story.says(ranking);
+        story.says(values);
     }
 }
 

@@ -62,10 +62,7 @@ fn each_role_has_its_own_count() {
         "--set",
         "replicas=[1,3,5]",
     ]);
-    assert!(
-        said.out.contains("What matters: replicas: from 1 to 5, instructions is ") && !said.err.contains("=="),
-        "{said:?}"
-    );
+    assert!(said.out.contains("What matters: replicas: instructions is ") && !said.err.contains("=="), "{said:?}");
     let mut points = whole(&said.out)["points"].as_array().expect("points").clone();
     points.sort_by_key(|point| point["axes"]["replicas"].as_u64());
     let of = |role: &str| [0, 1, 2].map(|at| points[at]["instructions"][role].as_f64().unwrap_or_default());

@@ -84,8 +84,8 @@ fn the_bundled_config_answers_for_both_styles_together_and_for_each_alone() {
     for part in [
         "Problems: Share of nodes that never got the update: ",
         " at style=rumor, anti_entropy_every=0.",
-        "Newcomers-told: 100 % (anti-entropy), 0 % (rumor anti_entropy_every=0), 100 % (rumor anti_entropy_every=3), \
-         100 % (rumor anti_entropy_every=10)",
+        "Newcomers-told: anti-entropy: 100 %; rumor anti_entropy_every=0: 0 %; rumor anti_entropy_every=3: 100 %; \
+         rumor anti_entropy_every=10: 100 %",
     ] {
         assert!(answer.contains(part), "{answer}");
     }

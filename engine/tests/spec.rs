@@ -434,7 +434,7 @@ fn bundled_configs_are_valid_and_ask_a_question() {
         ("system-failover", 1, 93_000),
         ("system-gate", 1, 25_000),
         ("systems", 12, 309_600),
-        ("transports", 80, 280_000),
+        ("transports", 12, 55_000),
         ("tune-raft", 24, 156_000),
         ("uneven-links", 8, 110_000),
         ("virtual-disk", 12, 72_000),

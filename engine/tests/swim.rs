@@ -238,10 +238,9 @@ fn over_real_transports_no_frame_is_malformed() {
 #[test]
 #[ignore = "long unless optimised"]
 fn bundled_configs_answer_and_their_results_are_reported_exported_compared_and_resumed() {
-    for (config, set, answer) in [
-        ("swim", "nodes=[8,12]", "What matters: nodes: from 8 to 12, first-detection "),
-        ("swim-false-alarms", "nodes=6", "What matters: lifeguard: lowest false-deaths: "),
-    ] {
+    for (config, set, answer) in
+        [("swim", "nodes=[8,12]", "What matters: nodes: "), ("swim-false-alarms", "nodes=6", "Best: ")]
+    {
         let desk = Desk::new("");
         let said = desk.run(&["run", config, "--quiet", "--set", set, "--set", "swim.trials=2"]);
         assert!(said.code == Some(0) && said.out.contains("Failure detection"), "{said:?}");

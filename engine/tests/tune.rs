@@ -406,7 +406,7 @@ fn the_output_has_settings_to_paste() {
     let said = tune(&desk, &["--set", "batch.commands=[2,8]", "--set", "batch.window=1"]);
     assert_eq!((said.code, said.err.as_str()), (Some(0), ""), "{said:?}");
     for part in [
-        "(default)",
+        "(current)",
         "Pareto front",
         "\nRecommended     --set batch.commands=8 --set batch.window=",
         "Results: results/",

@@ -4,19 +4,24 @@ use quorumbench_harness::cluster::Stages;
 use quorumbench_harness::results::{Bottleneck, Resource};
 use quorumbench_harness::sorting::SharedSort;
 use serde::Deserialize;
+use serde_json::Value as Json;
 
 use super::curves::Curve;
 use super::lists::grouped;
 use super::points::Point;
 
 impl Point {
-    /// Returns the commonest bottleneck, if at least half of the repetitions have any.
+    /// Returns the commonest bottleneck, if at least half of the repetitions have any. Its evidence is that of the repetition with the
+    /// median throughput.
     pub(super) fn bottleneck(&self) -> Option<Bottleneck> {
-        let all: Vec<Bottleneck> = self.lines.iter().filter_map(Bottleneck::in_line).collect();
+        let throughput = |line: &Json| line["completed_per_s"].as_f64().unwrap_or_default();
+        let mut lines: Vec<&Json> = self.lines.iter().collect();
+        lines.shared_sort_by(|a, b| throughput(a).total_cmp(&throughput(b)));
+        let all: Vec<Bottleneck> = lines.into_iter().filter_map(Bottleneck::in_line).collect();
         let is_usual = 2 * all.len() >= self.lines.len();
         let kinds = grouped(all, |bottleneck| bottleneck.name.clone()).into_iter().map(|(_, alike)| alike);
         let commonest = kinds.max_by_key(|alike| (alike.len(), alike[0].resource != Resource::Unknown))?;
-        commonest.into_iter().next().filter(|_| is_usual)
+        is_usual.then(|| commonest[commonest.len() / 2].clone())
     }
 
     /// Returns the stages of the repetition with the median mean. Medians of each stage would not add up.

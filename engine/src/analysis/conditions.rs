@@ -11,6 +11,7 @@ use serde_json::Value as Json;
 use super::lists::distinct;
 use super::places::{Place, Settings, axis_text};
 use super::points::setting_text;
+use super::roles::is_condition;
 
 #[derive(Debug, Default, Serialize)]
 pub(crate) struct Conditions {
@@ -115,7 +116,22 @@ fn fault_kinds(spec: &Json) -> Vec<String> {
     texts
 }
 
+/// Returns the settings that some points have and others lack, as far as they are not defaults.
+pub(super) fn partial_settings(points: &[&Coordinates]) -> Place {
+    let mut settings = unvaried_settings(points);
+    let is_main = |axis: &str| MAIN.contains(&axis) || LOADS.contains(&axis);
+    settings.0.retain(|(axis, _)| !is_main(axis) && points.iter().any(|at| !at.contains_key(axis)));
+    settings
+}
+
+/// Returns the settings of all points. A condition that some points did not meet is none of them.
 fn shared_settings(points: &[&Coordinates]) -> Place {
+    let (mut settings, partial) = (unvaried_settings(points), partial_settings(points));
+    settings.0.retain(|setting| !(partial.0.contains(setting) && is_condition(&setting.0)));
+    settings
+}
+
+fn unvaried_settings(points: &[&Coordinates]) -> Place {
     let shared = |key: &&Key| {
         let mut values = points.iter().filter_map(|at| at.get(key.coordinate));
         let value = values.next()?;

@@ -100,6 +100,11 @@ impl<'a> Curve<'a> {
         self.steps.iter().rfind(|step| step.holds())
     }
 
+    /// Returns the step with this rate, if it held.
+    pub(super) fn sustained(&self, rate: f64) -> Option<&Step<'a>> {
+        self.steps.iter().find(|step| step.rate.total_cmp(&rate).is_eq() && step.holds())
+    }
+
     pub(super) fn is_scouted(&self) -> bool {
         self.lightest().is_scouted
     }

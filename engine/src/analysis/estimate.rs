@@ -12,7 +12,7 @@ use super::ratios::{LogSample, precision_of};
 
 /// A figure over the repetitions of a point.
 #[derive(Clone, Debug)]
-pub(super) struct Estimate {
+pub(crate) struct Estimate {
     /// Infinite if most repetitions never came to a result.
     pub(super) value: f64,
     /// The range of a few repetitions, or the 95 % interval of the value of many, or that of a mean over trials. `None` for a
@@ -28,7 +28,7 @@ pub(super) struct Estimate {
 
 impl Estimate {
     /// Combines the values of repetitions; `None` without any.
-    pub(super) fn of(figure: Figure, values: Vec<f64>) -> Option<Self> {
+    pub(crate) fn of(figure: Figure, values: Vec<f64>) -> Option<Self> {
         let worst = values.iter().copied().reduce(|a, b| figure.worse(a, b))?;
         let range = (values.len() > 1).then(|| bounds(values.iter().copied()));
         let (value, interval) = match figure.combine {
@@ -68,6 +68,16 @@ impl Estimate {
     /// Returns the share to within which the value is known; `None` if more rounds would not narrow its interval.
     pub(super) fn precision(&self, figure: Figure) -> Option<f64> {
         if figure.combine == Combine::Median { precision_of(LogSample::of(&self.values)?.interval()) } else { None }
+    }
+
+    /// Returns the share of the cases that this share leaves out.
+    pub(super) fn complement(&self) -> Self {
+        Self {
+            value: 1.0 - self.value,
+            interval: self.interval.map(|[low, high]| [1.0 - high, 1.0 - low]),
+            values: self.values.iter().map(|value| 1.0 - value).collect(),
+            ..self.clone()
+        }
     }
 
     /// Returns the interval, or else the value twice.

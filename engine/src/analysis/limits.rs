@@ -67,6 +67,18 @@ impl Limit {
         low < high || self.inclusive && low <= high
     }
 
+    /// Returns the factor by which a value misses the limit. A share such as 99 % misses 99.9 % by a factor of ten.
+    pub(super) fn distance(&self, value: f64) -> f64 {
+        // Beside a limit of zero, a larger value is still further away.
+        const NEAR_ZERO: f64 = 1e-9;
+        let [actual, allowed] = match (self.figure.more_is_better, self.figure.is_share()) {
+            (true, true) => [1.0 - value, 1.0 - self.value],
+            (true, false) => [self.value, value],
+            (false, _) => [value, self.value],
+        };
+        (actual + NEAR_ZERO) / (allowed + NEAR_ZERO)
+    }
+
     /// Returns words such as `p99 < 10.0 ms`.
     pub(super) fn text(&self) -> String {
         let sign = match (self.figure.more_is_better, self.inclusive) {

@@ -1,6 +1,7 @@
 //! The labelled lines of an answer, as a terminal, Markdown and `--json` show them. The report draws the same lines.
 
 use std::fmt::Write as _;
+use std::ops::Range;
 
 use quorumbench_harness::text::terminal::{fill, visible};
 use serde::Serialize;
@@ -15,6 +16,10 @@ pub(crate) struct Line {
     pub(crate) entries: Vec<Entry>,
     /// A head and rows with the same content as the entries that are a [`Role::Row`]; may be empty.
     pub(super) table: Vec<Vec<String>>,
+    /// The number of its first columns that name the rows.
+    pub(super) key_columns: usize,
+    /// True if a terminal shows those entries in place of the table.
+    pub(super) is_inline: bool,
     /// True if the whole line is a [`Role::Detail`].
     pub(super) is_detail: bool,
 }
@@ -79,18 +84,25 @@ impl Entry {
 
 impl Line {
     pub(crate) fn new(label: &str, entries: impl IntoIterator<Item = Entry>) -> Self {
-        Self { label: visible(label), entries: entries.into_iter().collect(), table: Vec::new(), is_detail: false }
+        Self {
+            label: visible(label),
+            entries: entries.into_iter().collect(),
+            table: Vec::new(),
+            key_columns: 1,
+            is_inline: false,
+            is_detail: false,
+        }
     }
 
     /// Returns the lines of text after the label, for a column of this width.
     fn shortened(&self, width: usize) -> Vec<String> {
-        let table = aligned(&self.table[..self.table.len().min(MAX_ROWS + 1)]);
-        let has_table = !table.is_empty() && table.iter().all(|row| row.chars().count() <= width);
+        let table = self.fitted_table(width).filter(|_| !self.is_inline).unwrap_or_default();
+        let has_table = !table.is_empty();
         let is_shown = |entry: &&Entry| entry.role != Role::Detail && !(has_table && entry.role == Role::Row);
         let shown: Vec<&Entry> = self.entries.iter().filter(is_shown).collect();
-        let mut left_out = if has_table { self.table.len() - table.len() } else { 0 };
+        let mut left_out = if has_table { self.table.len().saturating_sub(MAX_ROWS + 1) } else { 0 };
         let key_width = shown.iter().map(|entry| entry.key.chars().count()).filter(|&key| key <= width / 4).max();
-        let mut rows = Vec::new();
+        let mut rows = if has_table { table } else { Vec::new() };
         let mut rows_of_table = 0;
         for (key, mut entries) in grouped(shown, |entry| entry.key.clone()) {
             let (count, mut items) = (entries.len(), 0);
@@ -107,13 +119,31 @@ impl Line {
             };
             rows.extend(beside(&key, indent, entries.iter().flat_map(|entry| entry.wrapped(width - indent)).collect()));
         }
-        if has_table {
-            rows.extend(table);
-        }
         if left_out > 0 {
             rows.push(format!("({left_out} more in the report)"));
         }
         rows
+    }
+
+    /// Returns the first rows of the table. Columns that do not fit follow below the others; `None` if not even one fits.
+    fn fitted_table(&self, width: usize) -> Option<Vec<String>> {
+        let rows = &self.table[..self.table.len().min(MAX_ROWS + 1)];
+        let block = |columns: Range<usize>| {
+            let row = |cells: &Vec<String>| [&cells[..self.key_columns], &cells[columns.clone()]].concat();
+            let lines = aligned(&rows.iter().map(row).collect::<Vec<_>>());
+            lines.iter().all(|line| line.chars().count() <= width).then_some(lines)
+        };
+        let (mut lines, mut first, columns) = (Vec::new(), self.key_columns, rows.first()?.len());
+        for _ in 0..MAX_BLOCKS {
+            let fitting = (first + 1..=columns).map_while(|end| Some((end, block(first..end)?)));
+            let (end, more) = fitting.last()?;
+            lines.extend(more);
+            if end == columns {
+                return Some(lines);
+            }
+            first = end;
+        }
+        None
     }
 }
 
@@ -141,17 +171,21 @@ pub(super) fn as_markdown(lines: &[Line]) -> String {
     let mut text = String::new();
     for line in lines {
         let _ = writeln!(text, "**{}**\n", escaped(&line.label));
+        text += &markdown_table(&line.table);
         let entries = line.entries.iter().filter(|entry| line.table.is_empty() || entry.role != Role::Row);
         let list = listed(entries, |entry| format!("- {}\n", escaped(&entry.with_key())), "");
         if !list.is_empty() {
             let _ = writeln!(text, "{list}");
         }
-        if let Some((head, rows)) = line.table.split_first() {
-            let row = |cells: &Vec<String>| format!("| {} |\n", listed(cells, |cell| escaped(cell), " | "));
-            let _ = writeln!(text, "{}{}|\n{}", row(head), "|--:".repeat(head.len()), listed(rows, row, ""));
-        }
     }
     text
+}
+
+/// Formats a head and its rows, with an empty line after them.
+pub(super) fn markdown_table(table: &[Vec<String>]) -> String {
+    let Some((head, rows)) = table.split_first() else { return String::new() };
+    let row = |cells: &Vec<String>| format!("| {} |\n", listed(cells, |cell| escaped(cell), " | "));
+    format!("{}{}|\n{}\n", row(head), "|--:".repeat(head.len()), listed(rows, row, ""))
 }
 
 /// Indents rows, and puts `head` before the first; or above it, if it is too long.
@@ -175,6 +209,8 @@ fn aligned(table: &[Vec<String>]) -> Vec<String> {
 /// Most items of one list in a terminal.
 const MAX_ITEMS: usize = 5;
 const MAX_ROWS: usize = 9;
+/// Most parts into which a wide table is divided.
+const MAX_BLOCKS: usize = 4;
 const UNITS: [&str; 8] = ["%", "ns", "us", "ms", "s", "B", "kB", "MB"];
 const LABEL_WIDTH: usize = 16;
 const GAP: usize = 2;

@@ -22,6 +22,8 @@ use super::ratios::LogSample;
 /// The figure of a whole curve. No line has it.
 pub(super) const MAX_THROUGHPUT: Figure =
     more("max-throughput", "/max_throughput", Scale::PerSecond, "highest sustained throughput");
+/// The same for the highest rate that meets an SLO.
+pub(super) const SLO_RATE: Figure = more("slo-rate", "/slo_rate", Scale::PerSecond, "rate that meets the SLO");
 
 impl<'a> Curve<'a> {
     /// Returns the max throughput; `None` if no rate was sustained. It has no interval if it is only a lower bound.
@@ -31,7 +33,8 @@ impl<'a> Curve<'a> {
             return Some(Estimate::without_values(top, None));
         }
         let bracket = [top, self.past_top()[0].rate];
-        let Some(estimate) = self.overloaded_throughput() else {
+        // Windows that complete far less than a sustained rate have met a stall, and say nothing about the maximum.
+        let Some(estimate) = self.overloaded_throughput().filter(|it| it.value * MEASURED_TOLERANCE >= top) else {
             return Some(Estimate::without_values(top, Some(bracket)));
         };
         let [low, high] = match LogSample::of(&estimate.values) {
@@ -44,9 +47,8 @@ impl<'a> Curve<'a> {
             None => bracket,
         };
         let high = high.max(estimate.value * (1.0 + self.unanswered_writes())).max(top);
-        // A short simulated window may complete less than the rate that a longer probe has sustained.
-        let value =
-            if self.lightest().is_virtual() { estimate.value.max(SUSTAINED_SHARE * top) } else { estimate.value };
+        // A short window may complete less than a rate that other windows have sustained.
+        let value = estimate.value.max(top);
         Some(Estimate { value, interval: Some([low.min(estimate.value), high]), ..estimate })
     }
 
@@ -249,8 +251,6 @@ const FITTING_KNEES: RangeInclusive<f64> = 0.74..=0.96;
 /// The factor by which the throughput under overload may lie outside of the rates that were and were not sustained.
 const SIMULATED_TOLERANCE: f64 = 1.03;
 const MEASURED_TOLERANCE: f64 = 1.4;
-/// The share of a sustained rate that the cluster has completed at least.
-const SUSTAINED_SHARE: f64 = 0.99;
 /// The ratio of two neighbouring rates of the ladder.
 const ONE_STEP: f64 = 1.12;
 

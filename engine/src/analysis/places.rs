@@ -81,8 +81,19 @@ impl Scope {
         scope
     }
 
+    /// Describes one `of` several places by all its axes.
+    pub(super) fn single(at: &Coordinates, of: usize, axes: &[&Varied]) -> Self {
+        let rule = Place::of(at, axes).0.into_iter().map(|(axis, value)| (axis, vec![value])).collect();
+        Self { count: 1, of, at: vec![Settings(rule)], except: None }
+    }
+
     pub(super) const fn is_all(&self) -> bool {
         self.count == self.of
+    }
+
+    /// Returns true if a few words name these places.
+    pub(super) fn is_named(&self) -> bool {
+        self.is_all() || self.except.is_some() || (1..=MAX_NAMED).contains(&self.at.len())
     }
 
     /// Returns words such as ` at rate=100` or ` in 3 of 8 settings`, or none for all places.
@@ -134,6 +145,30 @@ fn rule(some: &[&Coordinates], all: &[&Coordinates], axes: &[&Varied]) -> Option
     (is_exact(&terms) && !terms.is_empty()).then_some(Settings(terms))
 }
 
+/// Names equally good places, such as `commands=16 or 128 with linger=0s`. If no few values select them, only the first is named.
+pub(super) fn alternatives(places: &[&Place]) -> String {
+    let first = places[0];
+    let values_of = |(axis, _): &(String, String)| {
+        let values = places.iter().flat_map(|place| &place.0).filter(|(own, _)| own == axis);
+        (axis.clone(), distinct(values.map(|(_, value)| value)))
+    };
+    let rule: Rule = Settings(first.0.iter().map(values_of).collect());
+    let counts = || rule.0.iter().map(|(_, values)| values.len());
+    let has_same_axes = places.iter().all(|place| place.0.len() == first.0.len());
+    if has_same_axes && counts().product::<usize>() == places.len() && counts().all(|count| count <= 2 * MAX_VALUES) {
+        let terms: Vec<String> = rule.0.iter().map(|(axis, values)| coordinate(axis, values)).collect();
+        match terms.split_first() {
+            // Commas would separate both the values and the axes.
+            Some((first, others @ [_, ..])) if places.len() > 1 => format!("{first} with {}", joined(others, "and")),
+            _ => terms.join(", "),
+        }
+    } else if let [_, second] = places {
+        format!("{first} (or {second})")
+    } else {
+        format!("{first} (or one of {} other settings)", places.len() - 1)
+    }
+}
+
 /// Returns words such as `loss=0.01 or 0.05`.
 pub(super) fn coordinate(axis: &str, values: &[impl AsRef<str>]) -> String {
     let values = joined(&values.iter().map(|value| setting_text(axis, value.as_ref())).collect::<Vec<_>>(), "or");
@@ -167,3 +202,5 @@ pub(super) fn stored_axes(point: &Point, axes: &[&Varied]) -> Map<String, Json> 
 /// Most values of one axis in a rule.
 const MAX_VALUES: usize = 4;
 const MAX_RULES: usize = 8;
+/// Most rules that a sentence lists.
+pub(super) const MAX_NAMED: usize = 3;

@@ -284,7 +284,7 @@ pub(super) fn setting_text(axis: &str, value: &str) -> String {
 }
 
 /// Parses a number, a time or a size; `None` for any other text.
-pub(super) fn amount(text: &str) -> Option<f64> {
+pub(crate) fn amount(text: &str) -> Option<f64> {
     let number = text.parse::<f64>().ok().filter(|number| number.is_finite());
     number.or_else(|| duration_ns(text).ok().or_else(|| size_bytes(text)).map(|amount| amount as f64))
 }

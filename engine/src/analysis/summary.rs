@@ -8,7 +8,7 @@ use super::answer::Curves;
 use super::points::{BadLine, Group, Point, groups};
 use super::subjects;
 
-mod curves;
+pub(super) mod curves;
 pub(super) mod doubts;
 mod plot;
 mod tables;

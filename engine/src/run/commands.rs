@@ -9,11 +9,12 @@ use quorumbench_harness::host;
 use quorumbench_harness::host::instructions::Instructions;
 use quorumbench_harness::registry::{self, Findings};
 use quorumbench_harness::results::doubts::named;
+use quorumbench_harness::results::scouted::ScoutedCurve;
 use quorumbench_harness::results::warnings::{
     LIVELOCK, NOT_LINEARIZABLE, OVERLOADED, PARTIAL, UNCHECKED, VIOLATED, Warning, early_overload, warnings,
 };
 use quorumbench_harness::results::{
-    Bottleneck, ByOperation, ByRegion, FamilyParts, OwnCount, PointLine, PointResult, Resource, code_of,
+    Bottleneck, ByOperation, ByRegion, FamilyParts, OwnCount, PointLine, PointResult, Resource, code_of, hot_key,
     lagging_replica, timeout_too_short,
 };
 use quorumbench_harness::runner::Runner;
@@ -21,7 +22,7 @@ use quorumbench_harness::runner::finished::{Finished, RunError};
 use quorumbench_harness::runner::job::{Experiment, Job, PointRun};
 use quorumbench_harness::runner::references::References;
 use quorumbench_harness::spec::liar::LiarName;
-use quorumbench_harness::spec::{Placement, Point};
+use quorumbench_harness::spec::{Placement, Point, curve_id};
 use quorumbench_node::measure::live::Live;
 use quorumbench_protocols::ReadMode;
 use serde_json::Value as Json;
@@ -50,16 +51,31 @@ pub(super) struct Examined {
     round_trip: [f64; 2],
 }
 
+impl Examined {
+    /// Returns true if the point was overloaded, and neither failed nor violated a property.
+    fn has_only_fallen_behind(&self, point: &Point) -> bool {
+        let warnings = warnings(point, &self.measured.outcome, None, self.round_trip);
+        let is_overloaded = warnings.iter().any(|warning| code_of(&warning.to_string()) == OVERLOADED);
+        is_overloaded && self.measured.failure.is_none() && self.found.violation.is_none()
+    }
+}
+
 impl Runner for Commands {
     fn run(&self, mut job: Job<'_>) -> Result<(), RunError> {
         count(&mut job)?;
         // The disk is probed while no cluster uses it.
         job.references.disk_under(job.point)?;
         let Job { experiment, point, point_run, label, interrupted, .. } = job;
-        let live = job.observer.live();
-        let progress = &mut |phase| job.observer.phase(phase);
-        let examined = measure(experiment, point, (point_run, label), live, interrupted, progress)?;
-        store(job, examined)
+        let mut retries = if is_far_below_the_top(&job) { MAX_STALL_RETRIES } else { 0 };
+        loop {
+            let live = job.observer.live();
+            let progress = &mut |phase| job.observer.phase(phase);
+            let examined = measure(experiment, point, (point_run, label), live, interrupted, progress)?;
+            if retries == 0 || !examined.has_only_fallen_behind(point) {
+                return store(job, examined);
+            }
+            retries -= 1;
+        }
     }
 
     fn restore(
@@ -80,6 +96,18 @@ impl Runner for Commands {
         Ok(())
     }
 }
+
+/// Returns true for a measured rate of a curve that only a stall of the machine can overload: at most half of one that a probe has
+/// sustained.
+fn is_far_below_the_top(Job { point, dir, .. }: &Job<'_>) -> bool {
+    let curves = ScoutedCurve::all_in(dir.manifest()).unwrap_or_default();
+    let top = curves.iter().find(|curve| curve_id(&curve.axes) == point.curve_id()).and_then(|curve| curve.top);
+    let is_light = point.load.arrival.rate().zip(top).is_some_and(|(rate, top)| 2.0 * rate <= top);
+    is_light && !point.is_virtual() && point.faults().is_empty()
+}
+
+/// Most times that such a window is measured again.
+const MAX_STALL_RETRIES: usize = 2;
 
 /// Derives the figures of a measured point, compares them with those of its floors, and stores them.
 pub(super) fn store(mut job: Job<'_>, mut examined: Examined) -> Result<(), RunError> {
@@ -213,6 +241,7 @@ fn evaluate(job: &mut Job<'_>, examined: Examined) -> Result<(PointResult, Measu
     result.warnings.extend(warnings.iter().find_map(malformed_frames));
     result.warnings.extend(unchecked(point, &result).filter(|_| experiment.check));
     result.warnings.extend(timeout_too_short(point, &measured));
+    result.warnings.extend(hot_key(point, &measured));
     result.warnings.extend(lagging_replica(point, &measured));
     let own: Vec<String> = registry::families().flat_map(|family| (family.warnings)(point, &result)).collect();
     result.warnings.extend(own);

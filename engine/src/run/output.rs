@@ -47,6 +47,8 @@ pub(super) fn show(
     store_findings(&answer, &run);
     let printed = if as_json {
         print(&json_text(finished, &lines, &answer))
+    } else if answer.is_too_busy() {
+        0
     } else {
         print_coloured(&tables_text(&run, &answer.figures, &finished.doubts, terminal::width())?)
     };
@@ -176,7 +178,7 @@ fn conclude(finished: &Finished, excused: usize) -> u8 {
         } else {
             "no command completed inside the window"
         };
-        say(&format!("invalid: in {void} of {} points {why}", finished.planned));
+        say(&format!("invalid: in {} of {} points {why}", void - excused, finished.planned));
         return exit::INVALID;
     }
     0

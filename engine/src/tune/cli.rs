@@ -24,10 +24,11 @@ use super::journal::{Journal, JournalError, read_steps};
 use super::measured::{Measured, Progress, TrialError};
 use super::objective::Aim;
 use super::page::Searched;
+use super::remarks::Remarks;
 use super::search::search_for;
 use super::sizes::{self, SizeOutcome};
 use super::space::{Space, SpaceRules};
-use super::{Goal, Plan, Slo, TuneConclusion, TuneOutcome, bottleneck, findings, text};
+use super::{Goal, Plan, Slo, TuneConclusion, TuneOutcome, findings, text};
 use crate::analysis::compare::cli::percent;
 use crate::analysis::lines::as_texts;
 use crate::analysis::report::Report;
@@ -142,6 +143,9 @@ struct Request {
     /// Absent in searches of older versions, which tried candidates that the second limit of a batch made equal.
     #[serde(default)]
     knows_batch_limits: bool,
+    /// Absent in searches of older versions, which took the first value of a list for the default.
+    #[serde(default)]
+    sorts_lists: bool,
     /// The descriptions of `--system`, by the names of their systems.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     systems: BTreeMap<String, DescriptionFile>,
@@ -154,6 +158,7 @@ impl Request {
             has_auto_window: self.has_auto_window,
             knows_trade_offs: self.knows_trade_offs,
             knows_batch_limits: self.knows_batch_limits,
+            sorts_lists: self.sorts_lists,
         };
         let aim = self.lowered.as_deref().map_or(Ok(Aim::Goal(self.goal)), Aim::parse).map_err(CommandError::usage)?;
         let mut space =
@@ -302,14 +307,15 @@ impl TuneArgs {
         let (space, plan) = request.prepare()?;
         let _lock = folder.lock()?;
         folder.write("running")?;
-        let (outcome, limit) = match self.search(&space, &plan, &request.config, &folder.path, interrupted) {
+        let (outcome, remarks) = match self.search(&space, &plan, &request.config, &folder.path, interrupted) {
             Ok(found) => found,
             Err(error) => return Ok(Some(error)),
         };
         folder.document["outcome"] = json!(outcome);
         folder.document["recommendation"] = json!(outcome.recommended().map(|each| each.settings.to_string()));
-        folder.document["limit"] = json!(limit);
-        folder.document["answer"] = json!(as_texts(&findings::lines(&outcome, limit.as_deref(), &space, &plan)));
+        folder.document["limit"] = json!(remarks.limit);
+        folder.document["problems"] = json!(remarks.problems);
+        folder.document["answer"] = json!(as_texts(&findings::lines(&outcome, &remarks, &space, &plan)));
         folder.write("complete")?;
         if let Err(failure) = page(&folder.path).and_then(|report| store(&report, &report_in(&folder.path))) {
             note(&format!("note: there is no report: {}", failure.message));
@@ -360,12 +366,13 @@ impl TuneArgs {
             counts_last: true,
             knows_trade_offs: true,
             knows_batch_limits: true,
+            sorts_lists: true,
             systems: self.systems.files().into_iter().insert_all(),
         };
         Ok((request, None))
     }
 
-    /// Returns the outcome of the search, and words on what limits it.
+    /// Returns the outcome of the search, and what the runs of its choice add to that.
     fn search(
         &self,
         space: &Space,
@@ -373,7 +380,7 @@ impl TuneArgs {
         config: &Path,
         dir: &Path,
         interrupted: &AtomicBool,
-    ) -> Result<(TuneOutcome, Option<String>), Stop> {
+    ) -> Result<(TuneOutcome, Remarks), Stop> {
         let (slo, progress) = (&plan.slo, Progress::new(self.quiet));
         let path = dir.join(STEPS);
         let bench = Measured {
@@ -396,8 +403,8 @@ impl TuneArgs {
             note(&format!("{done} runs are already finished"));
         }
         let outcome = search_for(space.objective, plan, &mut journal)?;
-        let limit = bottleneck::sentence(&outcome, journal.steps(), dir);
-        Ok((outcome, limit))
+        let remarks = Remarks::of(&outcome, journal.steps(), dir);
+        Ok((outcome, remarks))
     }
 
     /// Prints the outcome of a search. Returns the exit code.
@@ -407,7 +414,7 @@ impl TuneArgs {
         let (text, outcomes) = if sizes.is_empty() {
             let (space, plan) = request.prepare()?;
             let outcome = folder.read(&document["outcome"])?;
-            (text::outcome(&outcome, document["limit"].as_str(), &space, &plan, path), vec![outcome])
+            (text::outcome(&outcome, &Remarks::stored(document), &space, &plan, path), vec![outcome])
         } else {
             (sizes::text(&sizes, path), sizes.into_iter().map(|size| size.outcome).collect())
         };
@@ -572,7 +579,7 @@ fn page(dir: &Path) -> Result<Report, CommandError> {
     let steps =
         &read_steps(&path).map_err(|error| CommandError::failed(format!("cannot read {}: {error}", path.display())))?;
     let outcome = TuneOutcome::deserialize(&document["outcome"]).ok();
-    Ok(Searched { space, plan, steps, outcome: outcome.as_ref(), limit: document["limit"].as_str() }.report())
+    Ok(Searched { space, plan, steps, outcome: outcome.as_ref(), remarks: &Remarks::stored(&document) }.report())
 }
 
 /// Name of a search's journal.

@@ -1,16 +1,19 @@
 //! Confirmation: finalists run in turn with the default, and are compared with it.
 
+use quorumbench_harness::figures::Figure;
 use quorumbench_harness::sorting::SharedSort;
 use quorumbench_protocols::Prng;
 use serde::{Deserialize, Deserializer, Serialize};
 
 use super::objective::Objective;
 use super::rates::{Ceiling, rounded};
-use super::search::Search;
+use super::search::{FINALISTS, Search};
 use super::slo::SloVerdict;
 use super::{Bench, Goal, Observation, Plan, SearchPhase, Settings, TrialLoad};
 use crate::analysis::compare::statistics::median;
-use crate::analysis::compare::{self, Design, Judged, Metric, judge};
+use crate::analysis::compare::{self, Design, Metric, judge};
+use crate::analysis::estimate::Estimate;
+use crate::analysis::evidence::{Chance, Circumstances, Difference, Evidence};
 
 /// A finalist with the results of its confirming runs.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -49,7 +52,7 @@ pub struct LoadLevel {
     pub delay: f64,
 }
 
-/// Comparison with the default: see [`compare`](crate::analysis::compare).
+/// Comparison with the default, by the rule of a run's answer.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Versus {
     /// Ratio of the contender's median to the default's; null if the default's is zero.
@@ -228,15 +231,18 @@ fn against_the_default<B: Bench>(search: &mut Search<'_, B>, contenders: &mut [C
     // If a rate is too high for the default, so is every higher one.
     let mut is_beyond = false;
     for ((index, level), judged) in challengers.iter().zip(judged) {
-        let mut versus = Versus::from(judged);
-        if let (true, false, Some(rate)) = (versus.better && search.objective.is_rate(), is_beyond, level.rate) {
+        let mut versus = Versus::of(difference(plan, search.objective, [&base, level]), judged.p, search.objective);
+        // The rank test decides on further runs, because the journal of an older search has just those.
+        let is_faster = search.objective.is_rate() && judged.verdict == compare::ComparisonVerdict::Better;
+        if let (true, false, Some(rate)) = (is_faster, is_beyond, level.rate) {
             let tried = try_default(search, &contenders[default].settings, rate)?;
             is_beyond = tried.held <= plan.repetitions / LUCKY;
             contenders[default].levels.push(tried);
-            if !is_beyond {
-                versus.better = false;
-                versus.verdict = "inconclusive: the default sustains that rate too".into();
-            }
+        }
+        if versus.better && search.objective.is_rate() && !is_beyond {
+            versus.better = false;
+            versus.verdict =
+                if is_faster { "inconclusive: the current setting sustains that rate too" } else { NOISY }.into();
         }
         contenders[*index].versus_default = Some(versus);
     }
@@ -260,15 +266,29 @@ fn try_default<B: Bench>(search: &mut Search<'_, B>, settings: &Settings, rate: 
     Ok(level(search.objective, load, &runs))
 }
 
-impl From<Judged> for Versus {
-    fn from(judged: Judged) -> Self {
+/// Compares the runs of the second level with those of the first, by the rule of a run's answer.
+pub(super) fn difference(plan: &Plan, objective: Objective, levels: [&LoadLevel; 2]) -> Difference {
+    // Only the way in which values are combined matters, and every goal takes their median.
+    let figure = Figure::known("p50");
+    let estimates = levels.map(|level| Estimate::of(figure, level.values.clone()).expect("a level has a run"));
+    let min_difference = plan.least_gain(objective);
+    let circumstances = Circumstances { chance: Chance::Independent, comparisons: FINALISTS, min_difference };
+    Difference::between(figure, estimates.each_ref(), circumstances)
+}
+
+impl Versus {
+    fn of(difference: Difference, p: f64, objective: Objective) -> Self {
         let finite = |value: f64| Some(value).filter(|value| value.is_finite());
-        Self {
-            ratio: finite(judged.ratio),
-            interval: judged.interval.map(finite),
-            p: judged.p,
-            better: judged.verdict == compare::ComparisonVerdict::Better,
-            verdict: judged.verdict.to_string(),
-        }
+        let better = difference.evidence == Evidence::Differs && (difference.ratio > 1.0) == objective.is_rate();
+        let verdict = match difference.evidence {
+            Evidence::Differs if better => "better",
+            Evidence::Differs => "worse",
+            Evidence::Same(_) => "the same",
+            Evidence::Noisy | Evidence::Bounded => NOISY,
+        };
+        let interval = difference.interval.map_or([None; 2], |ends| ends.map(finite));
+        Self { ratio: finite(difference.ratio), interval, p, better, verdict: verdict.into() }
     }
 }
+
+const NOISY: &str = "too noisy to tell";

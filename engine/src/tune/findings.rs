@@ -4,23 +4,24 @@ use quorumbench_harness::spec::Point;
 use quorumbench_harness::text::thousands;
 
 use super::caps::BatchLimits;
+use super::confirm::difference;
+use super::remarks::Remarks;
 use super::space::Space;
 use super::text::value_text;
 use super::{Contender, Goal, Plan, TuneConclusion, TuneOutcome};
 use crate::analysis::answer::capitalized;
+use crate::analysis::evidence::Evidence;
 use crate::analysis::lines::{Entry, Line, Role};
 
 /// Most settings that Basis names.
 const MAX_SETTINGS: usize = 8;
 
-/// Returns the lines of an outcome. `bottleneck` describes that of the best settings.
-pub(super) fn lines(outcome: &TuneOutcome, bottleneck: Option<&str>, space: &Space, plan: &Plan) -> Vec<Line> {
+/// Returns the lines of an outcome.
+pub(super) fn lines(outcome: &TuneOutcome, remarks: &Remarks, space: &Space, plan: &Plan) -> Vec<Line> {
     let confirmed = outcome.contenders.iter().filter_map(|each| Some((space.objective.worth(each.value()?), each)));
     let best = match outcome.finding {
-        TuneConclusion::Found { .. } => outcome.recommended(),
-        TuneConclusion::NoBetter => outcome.contenders.iter().find(|each| each.is_default),
-        TuneConclusion::NotFound { .. } => None,
         TuneConclusion::GeneratorLimited { .. } => confirmed.max_by(|a, b| a.0.total_cmp(&b.0)).map(|(_, each)| each),
+        _ => outcome.chosen(),
     };
     let conditions = space.conditions().text(MAX_SETTINGS);
     let basis = format!("{conditions}; {} runs of each finalist", plan.repetitions);
@@ -30,13 +31,16 @@ pub(super) fn lines(outcome: &TuneOutcome, bottleneck: Option<&str>, space: &Spa
     };
     let mut lines = vec![
         Line::new("Recommended", recommendation(outcome, space, plan)),
-        Line::new("Problems", problem(outcome, space, plan).into_iter().chain(capped).map(Entry::main)),
+        Line::new(
+            "Problems",
+            problem(outcome, space, plan).iter().chain(&remarks.problems).chain(&capped).map(Entry::main),
+        ),
         Line::new("SLO", slo(outcome, plan).map(Entry::main)),
         Line::new(
             &capitalized(space.figures()[0].label()),
             best.map(|best| achieved(best, space, plan)).unwrap_or_default(),
         ),
-        Line::new("Bottleneck", bottleneck.map(Entry::main)),
+        Line::new("Bottleneck", remarks.limit.iter().map(Entry::main)),
         Line::new("Basis", [&basis].into_iter().chain(&raised).chain(&outcome.notes).map(Entry::main)),
     ];
     lines.retain(|line| !line.entries.is_empty());
@@ -52,29 +56,39 @@ pub(super) fn conclusion(outcome: &TuneOutcome, space: &Space, plan: &Plan) -> V
 }
 
 fn recommendation(outcome: &TuneOutcome, space: &Space, plan: &Plan) -> Vec<Entry> {
-    match &outcome.finding {
-        TuneConclusion::Found { settings } => vec![Entry::new(Role::Command, settings.to_string())],
-        TuneConclusion::NoBetter if space.axes.is_empty() => Vec::new(),
+    let first = match &outcome.finding {
+        TuneConclusion::Found { settings } => Entry::new(Role::Command, settings.to_string()),
+        TuneConclusion::NoBetter if space.axes.is_empty() => return Vec::new(),
         TuneConclusion::NoBetter => {
-            let mut entries =
-                vec![Entry::main(format!("keep {}: no candidate beat these defaults", plan.default.text()))];
-            if outcome.contenders.iter().any(|each| may_be_better(each, space, plan)) {
-                let more = 2 * plan.repetitions;
-                entries.push(Entry::main(format!("more runs may show a difference: --set run.repetitions={more}")));
-            }
-            entries
+            Entry::main(format!("keep {}: no candidate is shown to be better", plan.default.text()))
         }
-        TuneConclusion::NotFound { .. } | TuneConclusion::GeneratorLimited { .. } => vec![Entry::main("nothing")],
-    }
+        TuneConclusion::NotFound { .. } | TuneConclusion::GeneratorLimited { .. } => Entry::main("nothing"),
+    };
+    let ties = outcome.chosen().map(|chosen| ties(chosen, outcome, space, plan)).unwrap_or_default();
+    [first].into_iter().chain(ties.iter().map(Entry::main)).collect()
 }
 
-/// Returns true if the interval of a finalist's ratio to the default reaches a gain that would count.
-fn may_be_better(contender: &Contender, space: &Space, plan: &Plan) -> bool {
-    let gain = plan.least_gain(space.objective);
-    contender.versus_default.as_ref().is_some_and(|versus| match versus.interval {
-        [_, high] if space.objective.is_rate() => high.is_none_or(|high| high > 1.0 + gain),
-        [low, _] => low.is_none_or(|low| low < 1.0 - gain),
-    })
+/// Names the finalists that are as good as the chosen one, and those that may be.
+fn ties(chosen: &Contender, outcome: &TuneOutcome, space: &Space, plan: &Plan) -> Vec<String> {
+    let (mut tied, mut undecided) = (Vec::new(), Vec::new());
+    for other in outcome.contenders.iter().filter(|other| other.settings != chosen.settings) {
+        let Some(levels) = chosen.level().zip(other.level()) else { continue };
+        let difference = difference(plan, space.objective, levels.into());
+        match difference.evidence {
+            Evidence::Same(_) => tied.push(other.settings.text()),
+            Evidence::Noisy => undecided.push(format!("{} ({:.2}x)", other.settings.text(), difference.ratio)),
+            Evidence::Differs | Evidence::Bounded => {}
+        }
+    }
+    let mut texts = Vec::new();
+    if !tied.is_empty() {
+        texts.push(format!("it ties with {}", tied.join(", and with ")));
+    }
+    if !undecided.is_empty() {
+        let (names, more) = (undecided.join(", or from "), 4 * plan.repetitions);
+        texts.push(format!("too noisy to tell it from {names}; try --set run.repetitions={more}"));
+    }
+    texts
 }
 
 fn problem(outcome: &TuneOutcome, space: &Space, plan: &Plan) -> Option<String> {
@@ -130,9 +144,9 @@ fn achieved(contender: &Contender, space: &Space, plan: &Plan) -> Vec<Entry> {
     let default = plan.default.text();
     let beside = match contender.versus_default.as_ref().map(|versus| (versus.ratio, versus.interval)) {
         Some((Some(ratio), [Some(low), Some(high)])) => {
-            format!(", {ratio:.2}x ({low:.2} to {high:.2}) that of the default, {default}")
+            format!(", {ratio:.2}x ({low:.2} to {high:.2}) that of the current {default}")
         }
-        Some((Some(ratio), _)) => format!(", {ratio:.2}x that of the default, {default}"),
+        Some((Some(ratio), _)) => format!(", {ratio:.2}x that of the current {default}"),
         _ => String::new(),
     };
     // Confirming runs may have missed the SLO at rates that the search had passed.
@@ -166,6 +180,7 @@ mod tests {
                         has_auto_window: true,
                         knows_trade_offs: true,
                         knows_batch_limits: true,
+                        sorts_lists: true,
                     },
                 )
                 .expect("a space"),

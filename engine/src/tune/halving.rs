@@ -96,7 +96,7 @@ pub(super) fn by_value<B: Bench>(search: &mut Search<'_, B>) -> Result<Vec<Setti
             break;
         }
     }
-    if !finalists.contains(&plan.default) {
+    if plan.has_default() && !finalists.contains(&plan.default) {
         finalists.push(plan.default.clone());
     }
     Ok(finalists)

@@ -6,7 +6,7 @@
 //! and Talwalkar, *Non-stochastic best arm identification and hyperparameter optimization*, 2016) gives each a short run,
 //! keeps the better half, and doubles the runs' length until three are left. These are measured more precisely, and then
 //! confirmed in runs that are interleaved with those of the default. A recommendation has to be better than the default by
-//! the statistics of [`compare`](crate::analysis::compare).
+//! the rule of a run's answer. A plan whose default is no candidate gets the best finalist.
 //!
 //! The search measures through a [`Bench`], and is deterministic given the bench's answers. An interrupted search resumes by
 //! asking the same questions again, which a [`Journal`] answers.
@@ -44,7 +44,6 @@
 //! # Ok::<(), quorumbench::tune::SloError>(())
 //! ```
 
-mod bottleneck;
 mod caps;
 pub mod cli;
 mod confirm;
@@ -57,6 +56,7 @@ mod objective;
 mod outcome;
 mod page;
 mod rates;
+mod remarks;
 mod search;
 mod sizes;
 mod slo;

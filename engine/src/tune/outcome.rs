@@ -97,6 +97,14 @@ impl TuneOutcome {
             _ => None,
         }
     }
+
+    /// Returns the recommended contender, or the default if that is to be kept.
+    pub(super) fn chosen(&self) -> Option<&Contender> {
+        match self.finding {
+            TuneConclusion::NoBetter => self.contenders.iter().find(|each| each.is_default),
+            _ => self.recommended(),
+        }
+    }
 }
 
 fn finding(plan: &Plan, objective: Objective, contenders: &[Contender], whole: &[Whole]) -> TuneConclusion {
@@ -105,7 +113,7 @@ fn finding(plan: &Plan, objective: Objective, contenders: &[Contender], whole: &
     let default_fails = contenders.iter().any(|each| each.is_default && generators_reason(each).is_none());
     let is_better = |each: &&Contender| match &each.versus_default {
         Some(versus) => versus.better,
-        None => !default_holds && default_fails,
+        None => !default_holds && (default_fails || contenders.iter().all(|each| !each.is_default)),
     };
     let confirmed = contenders.iter().filter(|each| !each.is_default && each.confirmed.is_some());
     let worth = |each: &Contender| objective.worth(each.value().unwrap_or_default());
@@ -140,6 +148,7 @@ fn finding(plan: &Plan, objective: Objective, contenders: &[Contender], whole: &
 fn is_plainer(settings: &Settings, others: &Settings, default: &Settings) -> bool {
     let (own, usual): (Vec<String>, Vec<String>) = (settings.overrides().collect(), default.overrides().collect());
     settings != others
+        && usual.len() == own.len()
         && own.iter().zip(others.overrides()).zip(&usual).all(|((own, other), usual)| *own == other || own == usual)
 }
 
@@ -227,7 +236,7 @@ fn notes(finding: &TuneConclusion, contenders: &[Contender]) -> Vec<String> {
     let mut notes = Vec::new();
     let TuneConclusion::Found { settings } = finding else { return notes };
     for each in contenders.iter().filter(|each| each.settings == *settings || each.is_default) {
-        let who = if each.is_default { "the default" } else { "the recommendation" };
+        let who = if each.is_default { "the current setting" } else { "the recommendation" };
         if each.ceiling.as_ref().is_some_and(super::Ceiling::is_generators) {
             notes.push(format!("the load generator was the bottleneck at higher rates: {who} may sustain more"));
         }

@@ -5,11 +5,13 @@ use quorumbench_harness::text::thousands;
 
 use super::journal::Step;
 use super::objective::Aim;
+use super::remarks::Remarks;
 use super::slo::SloVerdict;
 use super::space::Space;
-use super::text::{value_text, versus_cells};
+use super::text::{VERSUS_TITLE, held_title, value_text, versus_cells};
 use super::{Contender, Plan, SearchPhase, Settings, TrialLoad, TuneOutcome, findings};
 use crate::analysis::compare::statistics::median;
+use crate::analysis::limits::Limit;
 use crate::analysis::lines::{Entry, Line};
 use crate::analysis::lists::grouped;
 use crate::analysis::report::document::{
@@ -24,15 +26,14 @@ pub(super) struct Searched<'a> {
     pub(super) steps: &'a [Step],
     /// `None` for a search that has not finished.
     pub(super) outcome: Option<&'a TuneOutcome>,
-    /// Words on what limits the best settings.
-    pub(super) limit: Option<&'a str>,
+    pub(super) remarks: &'a Remarks,
 }
 
 impl Searched<'_> {
     pub(super) fn report(&self) -> Report {
         let Self { space, plan, steps, .. } = *self;
         let lines = match self.outcome {
-            Some(outcome) => findings::lines(outcome, self.limit, space, plan),
+            Some(outcome) => findings::lines(outcome, self.remarks, space, plan),
             None => vec![Line::new(
                 "Problems",
                 [Entry::main("The search has not finished: `tune --resume` goes on with it.")],
@@ -48,13 +49,16 @@ impl Searched<'_> {
         let mut report = Report::new(title, subject, Vec::new(), Vec::new());
         report.set_findings(lines, &space.conditions());
         let text = if matches!(space.objective.aim, Aim::Key(_)) {
-            "Candidates run from the lowest value on, until three meet the SLO. These run in turn with the default."
+            "Candidates run from the lowest value on, until three meet the SLO. These run in turn."
         } else {
-            "Short runs rank all candidates, the better half runs longer, and the finalists run in turn with the default."
+            "Short runs rank all candidates, the better half runs longer, and the finalists run in turn."
         };
         report.add_table(Section::new("finalists", "Finalists", &[text]), self.finalists());
-        let text = "Each dot is the median of the longest runs of a candidate under one load.";
+        let text = "Each dot is the median of the longest runs of a candidate under one load. Only finalists have all their loads.";
         report.add_charts(Section::new(SEARCH, "What was tried", &[text]), vec![self.charts()]);
+        if let Some(limit) = self.drawn_limit() {
+            report.add_slo(format!("{SEARCH}-1-1"), &limit);
+        }
         report.add_table(Section::new("candidates", "All candidates", &[]), self.candidates());
         report
     }
@@ -68,7 +72,7 @@ impl Searched<'_> {
             () if self.outcome.and_then(TuneOutcome::recommended).is_some_and(|best| best.settings == *settings) => {
                 format!("{} (recommended)", settings.text())
             }
-            () if *settings == self.plan.default => format!("{} (default)", settings.text()).trim_start().into(),
+            () if *settings == self.plan.default => format!("{} (current)", settings.text()).trim_start().into(),
             () => settings.text(),
         }
     }
@@ -89,7 +93,7 @@ impl Searched<'_> {
             TableRow { names: vec![self.name(&each.settings)], cells, doubts: Vec::new() }
         };
         let figures = [goal, delay].map(|figure| Column { title: figure.title(), unit: ReportUnit::of(figure) });
-        let columns = figures.into_iter().chain(["SLO met", "to the default", "verdict"].map(words)).collect();
+        let columns = figures.into_iter().chain([held_title(self.plan), VERSUS_TITLE, "verdict"].map(words)).collect();
         let rows = self.contenders().iter().map(row).collect();
         Table { title: "Confirming runs".into(), note: String::new(), names: vec!["settings".into()], columns, rows }
     }
@@ -145,7 +149,13 @@ impl Searched<'_> {
         let mut series = Vec::new();
         for (settings, steps) in self.tried().into_iter().rev() {
             let key = finalists.iter().position(|each| each.settings == *settings).unwrap_or(finalists.len());
-            series.push(ChartSeries { key, dense: false, dots: self.dots(&steps) });
+            let mut dots = self.dots(&steps);
+            if key == finalists.len() {
+                // The lines of dozens of candidates would hide those of the finalists.
+                let best = dots.iter().rposition(|dot| dot.doubts.is_empty()).unwrap_or_default();
+                dots = dots.into_iter().skip(best).take(1).collect();
+            }
+            series.push(ChartSeries { key, dense: false, dots });
         }
         series.retain(|series| !series.dots.is_empty());
         if series.iter().any(|series| series.key == finalists.len()) {
@@ -154,10 +164,16 @@ impl Searched<'_> {
         let [goal, delay] = self.space.figures();
         let dots = || series.iter().flat_map(|series| &series.dots);
         let x = Axis::around(&goal.title(), ReportUnit::of(goal), dots().map(|dot| dot.x));
-        let y = Axis::around(&delay.title(), ReportUnit::of(delay), dots().map(|dot| dot.y));
+        let heights = dots().map(|dot| dot.y).chain(self.drawn_limit().map(|limit| limit.value));
+        let y = Axis::around(&delay.title(), ReportUnit::of(delay), heights);
         let title = format!("{} over {}", delay.title(), goal.title());
         let chart = (!series.is_empty()).then(|| (Chart { title, x, y, series, marks: Vec::new() }, Vec::new()));
         Charts { title: String::new(), coordinates: Vec::new(), priority: 0, legend, drawn: Vec::from_iter(chart) }
+    }
+
+    /// Returns the condition of the SLO on the metric of the vertical axis.
+    fn drawn_limit(&self) -> Option<Limit> {
+        self.plan.slo.limits().into_iter().find(|limit| limit.figure == self.space.figures()[1])
     }
 
     /// Returns a dot for each load of a candidate, from the lightest to the heaviest.

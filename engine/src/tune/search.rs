@@ -21,7 +21,7 @@ pub struct Plan {
     pub tolerance: f64,
     /// Settings of the config without tuning.
     pub default: Settings,
-    /// Settings to try, the default among them.
+    /// Settings to try. If the default is not among them, the best one is recommended.
     pub candidates: Vec<Settings>,
     /// Full length of a run: seconds, or for gossip epidemics.
     pub full: f64,
@@ -32,6 +32,10 @@ pub struct Plan {
 }
 
 impl Plan {
+    pub(super) fn has_default(&self) -> bool {
+        self.candidates.contains(&self.default)
+    }
+
     /// Returns the gain that is too small to matter. The values of a key are exact.
     pub(super) const fn least_gain(&self, objective: Objective) -> f64 {
         if matches!(objective.aim, Aim::Key(_)) { 0.0 } else { self.tolerance }

@@ -9,7 +9,7 @@ use quorumbench_harness::text::thousands;
 
 use super::space::Space;
 use super::text::value_text;
-use super::{Contender, Plan, TuneConclusion, TuneOutcome, findings};
+use super::{Contender, Plan, TuneOutcome, findings};
 use crate::analysis::lines::{Entry, Line, for_terminal};
 
 /// The finished search for one size.
@@ -37,7 +37,11 @@ pub(super) fn listed(spec: &Spec, goal: Option<&str>) -> Vec<u64> {
 pub(super) fn text(sizes: &[SizeOutcome], dir: &Path) -> String {
     let SizeOutcome { space, plan, .. } = &sizes[0];
     let column = |head: &str, cell: &dyn Fn(&Contender) -> Option<String>| {
-        Column::figures(head, 0, sizes.iter().map(|size| size.chosen().and_then(cell).unwrap_or_else(|| "none".into())))
+        Column::figures(
+            head,
+            0,
+            sizes.iter().map(|size| size.outcome.chosen().and_then(cell).unwrap_or_else(|| "none".into())),
+        )
     };
     let mut columns = vec![Column::figures(NODES.name, 0, sizes.iter().map(|size| thousands(size.nodes as f64)))];
     for (key, _) in &space.axes {
@@ -66,13 +70,4 @@ pub(super) fn lines(sizes: &[SizeOutcome]) -> Vec<Line> {
         Line::new(&format!("{} nodes", thousands(*nodes as f64)), entries)
     };
     sizes.iter().map(line).collect()
-}
-
-impl SizeOutcome {
-    fn chosen(&self) -> Option<&Contender> {
-        match self.outcome.finding {
-            TuneConclusion::NoBetter => self.outcome.contenders.iter().find(|each| each.is_default),
-            _ => self.outcome.recommended(),
-        }
-    }
 }

@@ -4,6 +4,7 @@ use std::error::Error;
 use std::time::Duration;
 
 use quorumbench_harness::figures::{Figure, RESULT_KINDS, ResultKind, Scale, TradeOff, less};
+use quorumbench_harness::sorting::SharedSort;
 use quorumbench_harness::spec::keys::{CLIENTS, COMMANDS, RATE, WINDOW};
 use quorumbench_harness::spec::{
     Arrival, FaultName, Key, Kind, Point, Spec, SpecError, Value, duration_text, protocols_with_trials,
@@ -14,6 +15,7 @@ use super::grid::{fine_grid, grid};
 use super::objective::{Aim, Objective};
 use super::slo::Slo;
 use super::{Goal, Plan, SearchPhase, Settings, TrialLoad, TuneTrial};
+use crate::analysis::amount;
 use crate::analysis::conditions::Conditions;
 use crate::analysis::limits::check_needs;
 
@@ -29,18 +31,24 @@ pub(super) struct Space {
     pub(super) axes: Vec<(&'static Key, Vec<Value>)>,
     /// Number of combinations in the whole grid, before it is thinned out.
     pub(super) combinations: usize,
+    /// The config's own value of each key, or else the first that it lists.
     default: Settings,
+    /// False if a list lacks its key's default, so that no candidate is what the user runs today.
+    has_default: bool,
     pub(super) candidates: Vec<Settings>,
     pub(super) batch_limits: Option<BatchLimits>,
 }
 
 /// The rules that searches of older versions lacked, and must lack again when they resume.
 #[derive(Clone, Copy, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a field of a stored file")]
 pub(super) struct SpaceRules {
     /// False for a default window of 32.
     pub(super) has_auto_window: bool,
     pub(super) knows_trade_offs: bool,
     pub(super) knows_batch_limits: bool,
+    /// False if lists keep their order, and the first value stands in for a default that is not listed.
+    pub(super) sorts_lists: bool,
 }
 
 /// Most combinations to try. In a larger grid, the longest axes are thinned out.
@@ -87,10 +95,19 @@ impl Space {
         let usual_window = Value::Count(if rules.has_auto_window { 0 } else { 32 });
         let mut axes = Vec::new();
         let mut default = Settings::default();
+        let mut has_default = true;
         for key in tuned {
             let own =
                 if key.coordinate == WINDOW.coordinate { Some(usual_window.clone()) } else { key.default_value() };
             let (usual, mut values) = axis(key, own, &spec, is_lowered(key))?;
+            if rules.sorts_lists && spec.is_list(key) {
+                // Each run's seed depends on its place in the search.
+                values.shared_sort_by_cached_key(|value| {
+                    (amount(&value.to_string()).map(f64::to_bits), value.to_string())
+                });
+                has_default &= usual.is_some() || values.len() == 1;
+            }
+            let usual = usual.unwrap_or_else(|| values[0].clone());
             if is_fine && traded.contains(&key.coordinate) && !spec.is_list(key) {
                 values = fine_grid(&usual).unwrap_or(values);
             }
@@ -115,6 +132,7 @@ impl Space {
             axes,
             combinations,
             default,
+            has_default,
             candidates: Vec::new(),
             batch_limits: None,
         };
@@ -163,7 +181,7 @@ impl Space {
             goal,
             slo,
             tolerance,
-            default: self.default.clone(),
+            default: if self.has_default { self.default.clone() } else { Settings::default() },
             candidates: self.candidates.clone(),
             full: match goal {
                 Goal::MaxThroughput => run.duration.as_secs_f64(),
@@ -385,9 +403,14 @@ fn own_rate(spec: &Spec, aim: Aim) -> Result<Option<f64>, String> {
     })
 }
 
-/// Returns the default of a key, and the values to try: those that the config lists, or a grid around its single value.
+/// Returns the default of a key if it is tried, and the values to try: those that the config lists, or a grid around its single value.
 /// `own` is its default without a config. A key that `is_lowered` gets every whole number.
-fn axis(key: &'static Key, own: Option<Value>, spec: &Spec, is_lowered: bool) -> Result<(Value, Vec<Value>), String> {
+fn axis(
+    key: &'static Key,
+    own: Option<Value>,
+    spec: &Spec,
+    is_lowered: bool,
+) -> Result<(Option<Value>, Vec<Value>), String> {
     let listed = spec.values(key);
     if let ([only], false) = (listed, spec.is_list(key)) {
         let usual = own.filter(|_| key.default_value().as_ref() == Some(only)).unwrap_or_else(|| only.clone());
@@ -399,11 +422,10 @@ fn axis(key: &'static Key, own: Option<Value>, spec: &Spec, is_lowered: bool) ->
             Kind::Quorum { .. } => quorum_sizes(&usual, spec.points()[0].voters() as u64),
             _ => grid(key, &usual).map_err(|why| format!("{key} {why}"))?,
         };
-        return Ok((usual, grid));
+        return Ok((Some(usual), grid));
     }
     // Without its list, the key would have its own default.
-    let usual = own.filter(|value| listed.contains(value));
-    Ok((usual.unwrap_or_else(|| listed[0].clone()), listed.to_vec()))
+    Ok((own.filter(|value| listed.contains(value)), listed.to_vec()))
 }
 
 /// Returns all sizes of a quorum, with `usual` in the place of its number.
@@ -439,7 +461,7 @@ mod tests {
             "x.toml",
             &set,
             Aim::Goal(goal),
-            SpaceRules { has_auto_window: true, knows_trade_offs: true, knows_batch_limits: true },
+            SpaceRules { has_auto_window: true, knows_trade_offs: true, knows_batch_limits: true, sorts_lists: true },
         )
         .map_err(|error| error.to_string())
     }

@@ -7,6 +7,7 @@ use quorumbench_harness::figures::{Figure, Scale};
 use quorumbench_harness::text::terminal::{self, Column, width, wrap};
 use quorumbench_harness::text::{digits, thousands};
 
+use super::remarks::Remarks;
 use super::space::Space;
 use super::{Contender, Goal, LoadLevel, Plan, Tradeoff, TuneOutcome, findings};
 use crate::analysis::lines::for_terminal;
@@ -23,7 +24,9 @@ pub(super) fn plan(space: &Space, plan: &Plan) -> String {
     if space.axes.is_empty() {
         return text + &format!("the max throughput of the config as it is, confirmed by {} runs\n", plan.repetitions);
     }
-    let _ = writeln!(text, "  {:20} {}", "the default", plan.default.text());
+    if plan.has_default() {
+        let _ = writeln!(text, "  {:20} {}", "current", plan.default.text());
+    }
     if let Some(limits) = space.batch_limits {
         let _ = writeln!(text, "{}", wrap(&limits.text(), width(), ""));
     }
@@ -35,25 +38,26 @@ pub(super) fn plan(space: &Space, plan: &Plan) -> String {
     };
     let _ = writeln!(
         text,
-        "{tried} candidates{thinned} screened by {length}; at most 3 and the default confirmed by {} runs each",
+        "{tried} candidates{thinned} screened by {length}; at most 3{} confirmed by {} runs each",
+        if plan.has_default() { " and the current one" } else { "" },
         plan.repetitions
     );
     text
 }
 
 /// Describes the outcome of a search.
-pub(super) fn outcome(outcome: &TuneOutcome, limit: Option<&str>, space: &Space, plan: &Plan, dir: &Path) -> String {
+pub(super) fn outcome(outcome: &TuneOutcome, remarks: &Remarks, space: &Space, plan: &Plan, dir: &Path) -> String {
     let figures = &space.figures();
     let mut text =
-        format!("\nThe finalists, in turn, {} runs each:\n{}\n", plan.repetitions, contenders(outcome, figures));
+        format!("\nThe finalists, in turn, {} runs each:\n{}\n", plan.repetitions, contenders(outcome, figures, plan));
     if !outcome.front.is_empty() && !space.axes.is_empty() {
         let [goal, delay] = figures.map(|figure| figure.name);
         let heading =
             wrap(&format!("The Pareto front: no other run was better in both {goal} and {delay}:"), width(), "");
-        let _ = writeln!(text, "\n{heading}\n{}", front(outcome, figures));
+        let _ = writeln!(text, "\n{heading}\n{}", front(outcome, figures, plan));
     }
     text.push('\n');
-    text += &for_terminal(&findings::lines(outcome, limit, space, plan), width());
+    text += &for_terminal(&findings::lines(outcome, remarks, space, plan), width());
     text.push('\n');
     let _ = writeln!(text, "Results: {}", dir.display());
     if report_in(dir).exists() {
@@ -71,6 +75,13 @@ pub(super) fn value_text(figure: Figure, value: f64) -> String {
         _ => figure.short_text(value),
     }
 }
+
+/// Returns the title of the runs that held. Without an SLO, those carried the load and had no failing warning.
+pub(super) fn held_title(plan: &Plan) -> &'static str {
+    if plan.slo.under().is_empty() { "valid runs" } else { "SLO met" }
+}
+
+pub(super) const VERSUS_TITLE: &str = "to the current";
 
 /// Draws rows under these heads, each with its rank. The settings come before the table if they leave it no room.
 fn table(heads: &[(&str, u8)], mut rows: Vec<Vec<String>>) -> String {
@@ -91,11 +102,11 @@ fn table(heads: &[(&str, u8)], mut rows: Vec<Vec<String>>) -> String {
     legend + &terminal::table(columns(&rows), width())
 }
 
-fn contenders(outcome: &TuneOutcome, figures: &[Figure; 2]) -> String {
+fn contenders(outcome: &TuneOutcome, figures: &[Figure; 2], plan: &Plan) -> String {
     let [value, delay] = &figures.map(Figure::title);
     let mut rows = Vec::new();
     for each in &outcome.contenders {
-        let who = if each.is_default { " (default)" } else { "" };
+        let who = if each.is_default { " (current)" } else { "" };
         let name = format!("{}{who}", each.settings.text()).trim_start().to_owned();
         if each.levels.is_empty() {
             rows.push([name.as_str(), "", "", "", "", "", "meets it at no rate"].map(str::to_owned).to_vec());
@@ -111,8 +122,8 @@ fn contenders(outcome: &TuneOutcome, figures: &[Figure; 2]) -> String {
             ("offered", 1),
             (value, 0),
             (delay, 0),
-            ("SLO met", 0),
-            ("to the default", 0),
+            (held_title(plan), 0),
+            (VERSUS_TITLE, 0),
             ("verdict", 0),
         ],
         rows,
@@ -136,13 +147,14 @@ pub(super) fn versus_cells(contender: &Contender, level: usize) -> [String; 2] {
         (Some(confirmed), Some(versus)) if confirmed == level => {
             let end = |end: Option<f64>| end.map_or("\u{221e}".into(), |end| format!("{end:.3}"));
             let [low, high] = versus.interval.map(end);
-            [format!("{} ({low} to {high})", end(versus.ratio)), versus.verdict.clone()]
+            let interval = if versus.interval[0].is_some() { format!(" ({low} to {high})") } else { String::new() };
+            [end(versus.ratio) + &interval, versus.verdict.clone()]
         }
         _ => Default::default(),
     }
 }
 
-fn front(outcome: &TuneOutcome, figures: &[Figure; 2]) -> String {
+fn front(outcome: &TuneOutcome, figures: &[Figure; 2], plan: &Plan) -> String {
     let [value, delay] = &figures.map(Figure::title);
     let row = |Tradeoff { settings, value, delay, runs, held }: &Tradeoff| {
         vec![
@@ -152,5 +164,5 @@ fn front(outcome: &TuneOutcome, figures: &[Figure; 2]) -> String {
             format!("{held} of {runs}"),
         ]
     };
-    table(&[("settings", 0), (value, 0), (delay, 0), ("SLO met", 0)], outcome.front.iter().map(row).collect())
+    table(&[("settings", 0), (value, 0), (delay, 0), (held_title(plan), 0)], outcome.front.iter().map(row).collect())
 }

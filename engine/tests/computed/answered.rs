@@ -6,7 +6,7 @@ use std::ops::Range;
 use quorumbench::bundled::CONFIGS;
 use serde_json::Value as Json;
 
-use crate::support::desk::Desk;
+use crate::support::desk::{Desk, whole};
 use crate::support::reported::{answer_of, inside, lines};
 use crate::support::{edit_points, set_arguments};
 
@@ -66,6 +66,35 @@ impl Answered {
 
     pub(super) fn cells(&self) -> &[Json] {
         self.document["cells"].as_array().expect("cells")
+    }
+
+    /// Returns the first finding on the best settings.
+    pub(super) fn best(&self) -> &Json {
+        &self.document["findings"]["best"][0]
+    }
+
+    /// Returns the largest effect of an axis.
+    #[track_caller]
+    pub(super) fn largest(&self, axis: &str) -> &Json {
+        let axes = self.document["findings"]["what_matters"].as_array().expect("axes");
+        &axes.iter().find(|it| it["axes"][0] == axis).unwrap_or_else(|| panic!("{:#?}", self.answer))["largest"]
+    }
+
+    /// Checks the best and the worst value of an axis, and the worst over the best.
+    #[track_caller]
+    pub(super) fn spans(&self, axis: &str, [best, worst]: [&str; 2], ratio: Range<f64>) {
+        let span = self.largest(axis);
+        assert!(span["best"]["name"] == best && span["worst"]["name"] == worst, "{span}");
+        assert!(span["verdict"] == "higher" || span["verdict"] == "lower", "{span}");
+        assert!(span["ratio"].as_f64().is_some_and(|it| ratio.contains(&it)), "{span}");
+    }
+
+    /// Returns the findings after an edit of each line.
+    pub(super) fn findings_after(&self, edit: impl Fn(usize, &mut Json)) -> Json {
+        let run = self.desk.only_run("results");
+        edit_points(&run, edit);
+        let said = self.desk.run(&["run", "--resume", run.to_str().expect("UTF-8"), "--json"]);
+        whole(&said.out)["findings"].take()
     }
 
     /// Returns the values of a figure's cells, in their order.

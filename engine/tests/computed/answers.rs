@@ -27,7 +27,7 @@ fn stale_reads_do_not_hide_that_writes_have_stopped() {
 #[test]
 fn other_groups_do_not_hide_the_outage_of_one() {
     let ran = Answered::of_cluster(LEADER_DIES, &[OPEN, "groups=3"]);
-    ran.begins("Problems: Downtime of ");
+    ran.begins("Downtime: ");
     ran.says(" ms for commands of group 0 after ");
     // The wait begins with the group's next command.
     let leader_ns = ran.document["points"][0]["faults"][0]["leader_ns"].as_f64().expect("a leader");
@@ -105,7 +105,7 @@ fn a_window_that_is_left_to_the_program_is_named_on_its_axis() {
     let mut points = ran.document["points"].as_array().expect("points").iter();
     let chosen = points.find_map(|point| point["chosen"]["window"].as_f64()).expect("a choice");
     assert!(ran.cells().iter().all(|cell| cell["axes"]["window"].is_u64()), "{:?}", ran.cells());
-    ran.says(&format!(" (window=4), 222 us ({})", quorumbench::summary::thousands(chosen)));
+    ran.says(&format!("window=4: 222 us; window={}: 222 us", quorumbench::summary::thousands(chosen)));
 }
 
 #[test]
@@ -205,8 +205,10 @@ fn conditions_are_held_fixed_and_named() {
             "repetitions=4",
         ],
     );
-    ran.begins("p50: 100 us (replicas=1), 10.1 ms (3); at delay=5ms");
-    ran.says("What matters: replicas: from 1 to 3, p50 is 101x higher at delay=5ms");
+    ran.begins("p50: replicas=1: 100 us; replicas=3: 10.1 ms");
+    ran.spans("replicas", ["1", "3"], 100.0..102.0);
+    let five = json!({"delay": "5ms"});
+    assert_eq!([&ran.document["findings"]["metrics"][0]["fixed"], &ran.largest("replicas")["at"]], [&five; 2]);
     let axes: Vec<&Json> = ran.cells().iter().map(|cell| &cell["axes"]).collect();
     assert_eq!(axes, [&json!({"replicas": 1, "delay": "5ms"}), &json!({"replicas": 3, "delay": "5ms"})]);
 }
@@ -241,7 +243,7 @@ fn the_answer_names_the_longest_stall_of_all_repetitions() {
             json!([{"cause": "log", "longest_ns": ms * 1_000_000, "replica": 1, "at_ns": 0, "commands": 0, "count": 1}]);
     });
     assert!(
-        answer.starts_with(
+        answer.contains(
             "Problems: Writing the log held up replica 1 for 40 ms; it began at 0.10 s, in the worst of 3 repetitions."
         ),
         "{answer}"
@@ -314,7 +316,7 @@ fn the_terminal_ends_with_the_answer_and_the_report() {
     let paragraphs: Vec<&str> = said.out.split("\n\n").collect();
     let [.., shown, paths] = paragraphs[..] else { panic!("{}", said.out) };
     assert!(paths.starts_with("Results: ") && paths.contains("Report: "), "{}", said.out);
-    for label in ["Problems", "What matters", "Basis"] {
+    for label in ["Best", "What matters", "Basis"] {
         let first = answer.iter().find_map(|text| text.strip_prefix(label)?.strip_prefix(": ")).expect("such a line");
         let first = if label == "What matters" { first.replacen(": ", " ", 1) } else { first.to_owned() };
         assert!(words(shown.into()).contains(&format!("{label} {first}")), "{first}: {shown}");
@@ -433,8 +435,9 @@ fn every_bundled_config_asks_for_figures_by_axes_that_it_varies() {
 #[ignore = "long"]
 fn atomic_commit_draws_the_transfers_that_its_answer_is_about() {
     let ran = Answered::bundled("atomic-commit", &["duration=200ms"]);
-    ran.says("lowest p50: implicit; 3pc is 4");
-    ran.says(" % higher at cross=1; ");
+    assert_eq!(ran.best()["at"], json!({"scheme": "implicit"}));
+    ran.spans("scheme", ["implicit", "2pc work=before"], 2.9..3.1);
+    assert_eq!(ran.largest("scheme")["at"], json!({"cross": "1"}));
 }
 
 #[test]
@@ -458,7 +461,7 @@ fn the_documented_audits_fail_without_atomicity_and_only_there() {
 #[test]
 fn every_fan_out_that_misses_nodes_is_marked() {
     let ran = Answered::bundled("gossip-fanout", &["nodes=[100,5000]", "trials=10"]);
-    ran.begins("Problems: Share of nodes that never got the update: 98.");
+    ran.says("Problems: Share of nodes that never got the update: 98.");
     assert_eq!((ran.values("residue").len(), ran.values("bytes-per-second").len()), (8, 8));
     assert!(ran.cells().iter().all(|cell| cell["figure"] == "residue" || cell["doubts"] == json!(["missed nodes"])));
     let reach = |fanout: u64| {
@@ -473,10 +476,7 @@ fn every_fan_out_that_misses_nodes_is_marked() {
 #[ignore = "long"]
 fn a_short_window_is_the_cheapest_digest_and_peeling_back_ties_under_many_updates() {
     let ran = Answered::bundled("gossip-digests", &[]);
-    // With many updates, peeling back ties with the best window.
-    ran.says(
-        "lowest bytes-per-update: recent recent_window=5; peel-back is 1.42x to 2.9x higher at update_rate=0.1 or 1;",
-    );
+    assert_eq!(ran.best()["at"], json!({"digest": "recent", "recent_window": "5"}));
     let [.., recent, _, peel_back] = ran.values("bytes-per-update")[..] else { panic!("{:?}", ran.cells()) };
     assert!((0.9..1.0).contains(&(peel_back / recent)), "{peel_back} {recent}");
 }
@@ -486,23 +486,11 @@ fn axes_are_ranked_by_their_effect_and_equal_protocols_are_a_result() {
     let set = ["protocol=raft,zab", "replicas=3,5", "nic=100Mbit", "payload=4KiB", "arrival=closed", "outstanding=16"];
     let set = [&set[..], &["commands=1", "duration=300ms"]].concat();
     let ran = Answered::of_cluster("question = { metrics = ['throughput'], by = ['protocol'] }", &set);
-    let matters: Vec<&String> = ran.answer.iter().filter(|text| text.starts_with("What matters")).collect();
+    assert_eq!(ran.document["findings"]["what_matters"][0]["axes"], json!(["replicas"]));
     // The leader sends each value to twice as many followers.
-    assert_eq!(matters[0], "What matters: replicas: from 3 to 5, throughput is 2.0x lower");
-    assert!(matters[1].starts_with("What matters: protocol: no effect on throughput"), "{matters:#?}");
+    ran.spans("replicas", ["3", "5"], 0.48..0.52);
+    assert_eq!(ran.largest("protocol")["verdict"], "same");
     ran.says("Bottleneck: the leader's NIC");
-}
-
-#[test]
-fn a_trade_off_has_both_sides_in_the_terminal() {
-    let config = "name = 'x'\ncluster = { protocol = 'gossip', transport = 'population', nodes = 200 }
-        gossip = { fanout = [2, 6], interest = 'blind', k = 1, trials = 20 }\nquestion.metrics = ['rounds', 'traffic']";
-    let said = Desk::new(config).run(&["run", "x.toml", "--quiet"]).out;
-    let (_, matters) = said.split_once("What matters").expect("effects");
-    assert!(
-        matters.contains("from 2 to 6, rounds is ") && matters.contains("trade-off: from 2 to 6, traffic is "),
-        "{said}"
-    );
 }
 
 #[test]

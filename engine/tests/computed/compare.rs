@@ -305,7 +305,7 @@ fn small_changes_between_runs_apart_on_a_virtual_machine_are_doubtful() {
         let output = compare(&base, &new, &["--metric", "p99"]);
         assert_eq!(output.status.code(), Some(code), "{}", said(&output));
         assert_eq!(said(&output).contains("measured separately on a virtual machine"), code == 0, "{}", said(&output));
-        assert_eq!(said(&output).contains("gone undetected: p99 58 %"), is_virtual, "{}", said(&output));
+        assert_eq!(said(&output).contains("gone undetected: p99 58 %"), code == 0, "{}", said(&output));
     }
 }
 

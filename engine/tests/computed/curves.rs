@@ -91,13 +91,8 @@ fn each_curve_has_its_own_top_its_own_letter_and_one_row() {
     let has_row =
         |top: &str| said.out.lines().filter(|line| line.starts_with(" raft ") && line.contains(top)).count() == 1;
     assert!(said.code == Some(0) && has_row(" 15,100/s ±") && has_row(" 60,800/s ±"), "{}", said.out);
-    for part in [
-        " a ",
-        " b\n",
-        "a: window=1   b: window=4",
-        "15,100/s ±3 % (window=1), 60,800/s ±2 % (4)",
-        "from 1 to 4, max throughput is 4.0x higher",
-    ] {
+    for part in [" a ", " b\n", "a: window=1   b: window=4", "window=4 has the highest max throughput: 60,800/s ±2 %"]
+    {
         assert!(said.out.contains(part), "no {part:?} in {}", said.out);
     }
     let answer = said.out.rsplit("\n\n").nth(1).expect("the paragraph before the paths").lines().count();

@@ -1,5 +1,7 @@
 //! The statements of an answer without which a reader would decide wrongly.
 
+use serde_json::json;
+
 use super::answered::{Answered, FOLLOWERS_DIE, LEADER_DIES};
 use crate::support::desk::{Desk, whole};
 
@@ -38,7 +40,8 @@ fn of_the_quorums_without_stale_reads_the_fastest_is_named() {
     let said = desk.run(&["run", "x.toml", "--quiet", "--json"]);
     assert_eq!(said.code, Some(4), "{}", said.err);
     // Most commands are reads, so these should be the cheap ones.
-    assert!(said.out.contains("of the points that meet it, write=3, read=1 has the lowest mean: "), "{}", said.out);
+    let best = &whole(&said.out)["findings"]["best"][0];
+    assert!(best["metric"] == "mean" && best["at"] == json!({"write": "3", "read": "1"}), "{best}");
 }
 
 #[test]
@@ -50,16 +53,15 @@ fn a_cliff_counts_however_much_its_repetitions_vary() {
         network = { delay = '1ms', loss = [0, 0.01, 0.05] }
         run = { warmup = '100ms', duration = '1s', repetitions = 4 }
         question.metrics = ['p99']";
-    Answered::of(CONFIG, &[]).says("from 0 to 0.05, p99 is ");
+    Answered::of(CONFIG, &[]).spans("loss", ["0", "0.05"], 10.0..f64::MAX);
 }
 
 #[test]
 #[ignore = "long unless optimised"]
 fn one_election_decides_only_differences_beyond_the_range_of_its_timeout() {
     let ran = Answered::of_cluster(LEADER_DIES, &["rate=200,1000", "election_timeout=150ms,600ms", "metrics=downtime"]);
-    ran.says("election_timeout: from 150ms to 600ms, downtime is ");
-    ran.never_says("rate: from 200 to 1,000, downtime");
-    ran.says("rate: too noisy to tell");
+    ran.spans("election_timeout", ["150ms", "600ms"], 2.0..8.0);
+    assert_eq!(ran.largest("rate")["verdict"], "too_noisy");
 }
 
 #[test]
@@ -87,7 +89,8 @@ fn a_store_that_is_down_on_the_small_side_does_not_have_the_lowest_downtime() {
     let split = "faults = [{ at = '500ms', kind = 'split', target = 0, replicas = 2, for = '1s' }]";
     let set = ["protocol=nwr,crdt-store", "replicas=5", "machine=kv", "rate=500", "clients=5", "load.timeout=300ms"];
     let ran = Answered::of_cluster(split, &set);
-    ran.says("ruled out: nwr (down on the small side)");
+    assert_eq!(ran.best()["at"], json!({"protocol": "crdt-store"}));
+    assert_eq!(ran.largest("protocol")["failing"], json!([{"names": ["nwr"], "doubt": "down on the small side"}]));
     ran.says("* (large side), crdt-store ");
 }
 
@@ -122,5 +125,5 @@ fn a_store_that_merges_is_not_equal_to_consensus() {
 #[test]
 fn a_nic_is_named_in_bits_per_second() {
     let ran = Answered::of_cluster("", &["rate=100", "duration=200ms", "payload=4KiB", "nic=100Mbit,1250MB"]);
-    ran.says("nic: from 100Mbit to 10Gbit, ");
+    ran.says("with 100Mbit than with 10Gbit");
 }

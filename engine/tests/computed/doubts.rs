@@ -5,7 +5,7 @@ use std::path::Path;
 
 use serde_json::Value as Json;
 
-use crate::support::desk::Desk;
+use crate::support::desk::{Desk, whole};
 use crate::support::edit_points;
 use crate::support::reported::inside;
 
@@ -20,7 +20,8 @@ const CONFIG: &str = "name = 'two'
 /// The reactions to a warning of one protocol.
 #[derive(Debug, PartialEq)]
 struct Reactions {
-    winner: &'static str,
+    /// The protocols that may be the best.
+    leaders: Vec<String>,
     keeps_slo: bool,
     /// Those of the report, `compare` and `history`.
     marks: [bool; 3],
@@ -49,15 +50,19 @@ fn hold_against_rows(is_tried: fn(&str) -> bool) {
     for row in rows {
         let (code, effect) = (row[0].trim_matches(['|', ' ', '`']), row[2].split(',').next().expect("an effect"));
         for protocol in ["raft", "paxos"].into_iter().filter(|_| is_tried(code)) {
-            let winner = match (effect, protocol) {
-                // Basic Paxos is slower, and does not win because Raft is out.
-                ("disturbing", _) | ("doubtful" | "failing", "raft") => "no recommendation by p50",
-                _ => "p50: raft",
+            let leaders: &[&str] = match (effect, protocol) {
+                ("doubtful" | "failing", "raft") => &["paxos"],
+                // A violation that the settings allow leaves the figures as they are.
+                (_, "raft") if code == "not_linearizable" => &["paxos"],
+                // Basic Paxos takes less than twice as long, which a disturbance may explain.
+                ("disturbing", "paxos") => &["raft", "paxos"],
+                _ => &["raft"],
             };
+            let leaders = leaders.iter().map(ToString::to_string).collect();
             let is_marked = effect != "note";
             // `compare` weighs a busy machine by the stored share of other programs.
             let marks = [is_marked, is_marked && code != "busy_machine", is_marked];
-            let expected = Reactions { winner, keeps_slo: effect != "failing", marks };
+            let expected = Reactions { leaders, keeps_slo: effect != "failing", marks };
             assert_eq!(reactions(&desk, &clean, code, protocol), expected, "{code} of {protocol}");
         }
         assert!(!is_tried(code) || desk.run(&["list", code]).out.contains("\n  remedy   "), "{code}");
@@ -77,16 +82,12 @@ fn reactions(desk: &Desk, clean: &Path, code: &str, protocol: &str) -> Reactions
     });
     let [clean, run] = [clean, &planted].map(|path| path.to_str().expect("UTF-8"));
     let resumed = desk.run(&["run", "--resume", run, "--slo", "p50<1s"]);
+    let best = whole(&desk.run(&["run", "--resume", run, "--json"]).out)["findings"]["best"][0].take();
+    let leaders = [&best["at"]].into_iter().chain(best["undecided"].as_array().expect("a list"));
     assert_eq!(desk.run(&["report", run]).code, Some(0));
     let page = inside(&fs::read_to_string(planted.join("report.html")).expect("a report"));
-    let texts = [resumed.out.clone(), page["answer"].to_string()];
-    let matters = texts.each_ref().map(|text| text.split_once("What matters").expect("effects").1);
-    let says = |winner: &&str| matters.iter().all(|text| text.contains(winner));
     Reactions {
-        winner: ["no recommendation by p50", "p50: raft", "p50: paxos"]
-            .into_iter()
-            .find(says)
-            .unwrap_or_else(|| panic!("{resumed:?}")),
+        leaders: leaders.map(|at| at["protocol"].as_str().expect("a name").to_owned()).collect(),
         keeps_slo: resumed.code == Some(0),
         marks: [
             page["badges"].to_string().contains("runs doubtful"),

@@ -3,6 +3,7 @@
 mod answered;
 mod answers;
 mod batching;
+mod best;
 mod blocking;
 mod bottlenecks;
 mod bursts;

@@ -8,7 +8,7 @@ use serde_json::{Value as Json, json};
 
 use super::drawn::{self, pick};
 
-mod effects;
+mod best;
 
 use crate::support::desk::Desk;
 use crate::support::reported::lines;
@@ -30,7 +30,7 @@ fn random_configs_with_trials_are_answered_truly() {
         assert_eq!(oracle.check(), Ok(()), "{config}\n{}", oracle.answer.join("\n"));
         seen.extend(oracle.seen);
     }
-    assert!(seen.contains(&"winner") && seen.contains(&"difference"), "{seen:?}");
+    assert!(seen.contains(&"winner"), "{seen:?}");
 }
 
 #[test]
@@ -87,20 +87,18 @@ fn planted_lies_are_found() {
         &format!("{CONFIG}load.rate = 150\nfaults = [{{ at = '500ms', kind = 'kill', target = [1, 2] }}]"),
         Some(500),
     );
-    let slow = Oracle::of(&format!("{CONFIG}load.rate = 600\nbatch = {{ commands = 1, window = 1 }}"), Some(5000));
-    let effect = "/what_matters/0/effects/0";
+    let slow = Oracle::of(&format!("{CONFIG}load.rate = 800\nbatch = {{ commands = 1, window = 1 }}"), Some(5000));
     let problem = |truth: &Oracle, kind: &str| {
         let mut problems = truth.findings["problems"].as_array().expect("problems").iter();
         format!("/problems/{}", problems.position(|problem| problem["kind"] == kind).expect("such a problem"))
     };
     let lies = [
-        (&calm, format!("{effect}/best/0/name"), json!("paxos")),
-        (&calm, format!("{effect}/best/0/tied"), json!(["paxos"])),
-        (&calm, format!("{effect}/comparisons/0/ratios"), json!([3.0, 3.0])),
-        (&calm, format!("{effect}/comparisons/0/verdict"), json!("lower")),
-        (&calm, format!("{effect}/comparisons/0/verdict"), json!("same")),
-        (&calm, format!("{effect}/comparisons"), json!([])),
-        (&calm, "/what_matters".into(), json!([])),
+        (&calm, "/best/0/at/protocol".to_owned(), json!("paxos")),
+        (&calm, "/best/0/tied".into(), json!([{"protocol": "paxos"}])),
+        (&calm, "/best/0/at".into(), json!({"protocol": "raft", "rate": "150"})),
+        (&calm, "/best/0/obstacle".into(), json!({"kind": "overload"})),
+        (&calm, "/best".into(), json!([])),
+        (&slow, "/best/0/obstacle".into(), Json::Null),
         (&calm, "/metrics/0/rows/0/values/0/value".into(), json!(2.52e6)),
         (&calm, "/problems".into(), json!([{"kind": "overload", "size": 0.33}])),
         (&calm, "/problems".into(), json!([{"kind": "overload", "size": 0.0}])),
@@ -204,7 +202,7 @@ impl Oracle {
         self.cells.iter().try_for_each(|cell| self.is_stored(cell))?;
         list(&self.findings["problems"]).iter().try_for_each(|problem| self.has_stored_size(problem))?;
         self.slo_is_true()?;
-        let seen = effects::check(&self.findings, &self.points)?;
+        let seen = best::check(&self.findings, &self.points, self.limit_ns)?;
         self.seen.extend(seen);
         Ok(())
     }

@@ -338,9 +338,7 @@ fn each_of_several_runs_has_its_answer_before_any_has_the_rest() {
     let (one, other) = (sweep(), sweep());
     let alone = report(&[&one.finished.dir]);
     let first = alone.document().answer[0].clone();
-    assert!(first.starts_with("p50: rate=100: "), "{first}");
-    let tie = "What matters: protocol: no effect on p50 (within 1 %)";
-    assert!(alone.document().answer.iter().any(|text| text == tie), "{:?}", alone.document().answer);
+    assert!(first.starts_with("Best: "), "{first}");
     let both = report(&[&one.finished.dir, &other.finished.dir]);
     for (ran, answer) in [&one, &other].into_iter().zip(&both.document().answer) {
         let folder = ran.finished.dir.file_name().expect("a name").to_string_lossy();

@@ -41,9 +41,9 @@ fn a_missed_slo_leads_the_report_and_is_a_line_in_the_charts_of_its_metric() {
     let answer = &report.document().answer;
     assert_eq!(answer[0], "SLO: p99<10ms is missed at 1 of 2 points, and met at sync=1ms");
     assert!(answer[1].starts_with("SLO: p99 is ") && answer[1].contains("sync=8ms"), "{answer:?}");
-    assert_eq!(charts_with(&report, "SLO: p99 < 10.0 ms"), ["answer-2", "sweep-1-2"]);
+    assert_eq!(charts_with(&report, "SLO: p99 < 10.0 ms"), ["answer-1", "sweep-1-2"]);
     let charts: BTreeMap<_, _> = report.charts().into_iter().collect();
-    assert!(["answer-2", "sweep-1-2"].iter().all(|name| charts[*name].contains("stroke=\"#b3261e\"")));
+    assert!(["answer-1", "sweep-1-2"].iter().all(|name| charts[*name].contains("stroke=\"#b3261e\"")));
 }
 
 #[test]
@@ -55,7 +55,7 @@ fn beside_an_slo_the_line_on_a_bar_reaches_to_the_worst_repetition() {
     let points = document["points"].as_array().expect("points");
     let worst = points.iter().filter_map(|point| point["response_ns"]["p99"].as_f64()).fold(0.0, f64::max);
     let report = report_of(&desk);
-    let bar = &report.document().sections[0].bars[1].groups[0].bars[0];
+    let bar = &report.document().sections[0].bars[0].groups[0].bars[0];
     assert_eq!(bar.range.map(|[_, high]| high), Some(worst));
 }
 

@@ -314,7 +314,7 @@ fn atomic_commit_answers_with_the_times_and_records_of_the_table() {
     {
         assert!(story.said.contains(&format!("{value} ms")), "{scheme}: {}", story.said);
     }
-    story.says("What matters: scheme+work: lowest p50");
+    story.opens_with("Best: scheme=implicit ");
     assert!(story.said.contains("theory"), "{}", story.said);
 }
 
@@ -329,7 +329,7 @@ fn hot_accounts_answers_with_the_throughput_that_conflicts_leave() {
         assert!((measured / expected - 1.0).abs() < 0.02, "{measured} for {expected}");
     }
     assert!(per_s("2pc", "80") < per_s("2pc", "80000") / 2.0);
-    ran.says("What matters: scheme: highest throughput: implicit; ");
+    assert_eq!(ran.best()["at"]["scheme"], "implicit");
     let axes = ran.document["findings"]["what_matters"].as_array().expect("axes");
     let scheme = axes.iter().find(|axis| axis["axes"][0] == "scheme").expect("an effect of the scheme");
     let comparisons = scheme["effects"][0]["comparisons"].as_array().expect("comparisons");
@@ -347,8 +347,7 @@ fn coordinator_dies_answers_with_the_stored_doubts_and_waits() {
     assert!((1.0..1.3).contains(&doubt_s), "a little more than `recheck`: {doubt_s}");
     assert!(story.said.contains(&format!(" {doubt_s:.2} s")), "{}", story.said);
     let [two_phase, three_phase, implicit] = ["2pc", "3pc", "implicit"].map(|scheme| of(scheme).counts.blocked);
-    let waits = format!("Blocked 2pc {two_phase}*, 3pc {three_phase}*, implicit {implicit}*; ");
+    let waits = format!("blocked {two_phase}* {three_phase}* {implicit}* ");
     assert!(two_phase > 0 && implicit > 0 && story.said.contains(&waits), "{}", story.said);
-    let [two_phase, implicit] = [two_phase, implicit].map(|blocked| blocked as f64 / three_phase as f64);
-    story.says(&format!("lowest blocked: 3pc; implicit is {implicit:.1}x higher; 2pc is {two_phase:.1}x higher"));
+    story.opens_with("Best: scheme=3pc ");
 }

@@ -14,55 +14,54 @@ fn rivals(set: &[&str]) -> Answered {
 #[test]
 #[ignore = "long unless optimised"]
 fn a_winner_has_its_lead_and_one_seed_says_that_it_is_one() {
-    let once = rivals(&[]);
-    once.begins("p50: raft 2.12 ms, ");
-    once.says("lowest p50: raft; paxos is 1.9x higher");
-    once.says("1 seed, so ratios have no interval");
-    let repeated = rivals(&["repetitions=4"]);
-    repeated.says("lowest p50: raft; paxos is 1.9x higher");
-    repeated.never_says("no interval");
+    for (ran, is_single) in [(rivals(&[]), true), (rivals(&["repetitions=4"]), false)] {
+        assert_eq!(
+            [&ran.best()["at"], &ran.best()["next"]["at"]],
+            [&json!({"protocol": "raft"}), &json!({"protocol": "paxos"})]
+        );
+        ran.spans("protocol", ["raft", "paxos"], 1.9..2.0);
+        let span = ran.largest("protocol");
+        assert!(span["is_of_one_repetition"] == is_single && span["interval"].is_null() == is_single, "{span}");
+    }
 }
 
 #[test]
 fn a_tie_needs_evidence() {
     let ran = rivals(&["protocol=raft,zab", "repetitions=4"]);
-    ran.begins("p50: raft 2.12 ms, zab 2.12 ms");
-    ran.says("What matters: protocol: no effect on p50 (within 1 %)");
-    let answer = ran.after_edit(|_, line| {
+    let zab = json!([{"protocol": "zab"}]);
+    assert!(ran.best()["tied"] == zab && ran.best()["within"].as_f64() < Some(0.01), "{}", ran.best());
+    let findings = ran.findings_after(|_, line| {
         let is_raft = line["axes"]["protocol"] == "raft";
         let ms =
             if is_raft { [3, 4, 6, 7] } else { [2, 5, 7, 9] }[line["repetition"].as_u64().expect("a number") as usize];
         line["response_ns"]["p50"] = (ms * 1_000_000).into();
     });
-    assert!(answer.starts_with("p50: raft 5.00 ms, zab 6.00 ms"), "{answer}");
-    assert!(answer.contains("too noisy to tell: p50 of zab is between "), "{answer}");
-    assert!(answer.contains(" higher than that of raft; try --set repetitions=auto"), "{answer}");
+    assert_eq!([&findings["best"][0]["tied"], &findings["best"][0]["undecided"]], [&json!([]), &zab]);
 }
 
 #[test]
-fn settings_that_do_harm_neither_win_nor_tie_and_a_worse_one_does_not_win_in_their_place() {
+fn settings_that_violate_a_property_neither_win_nor_tie_and_are_named_first() {
     let twins = ["protocol=raft,multipaxos,tendermint", "liar=twins", "replicas=5", "clients=5", "signatures=none"];
     let ran = Answered::of_cluster(
         "question.figures = ['p50']",
         &[&twins[..], &["delay=10ms", "rate=50", "duration=1s"]].concat(),
     );
-    ran.says("no recommendation by p50: raft has the lowest, but is ruled out (violated agreement); of the rest, tendermint is 13x");
-    assert_eq!(ran.document["findings"]["what_matters"][0]["effects"][0]["best"], json!([]));
+    ran.begins("Problems: Slots in which honest replicas disagree");
+    assert_eq!(ran.best()["at"], json!({"protocol": "tendermint"}));
+    assert_eq!(ran.best()["ruled_out"], json!([{"names": ["multipaxos", "raft"], "doubt": "violated agreement"}]));
 }
 
 #[test]
 #[ignore = "long unless optimised"]
-fn a_quantity_has_a_growth_and_no_winner() {
+fn a_condition_has_an_effect_and_never_wins() {
     let delays = Answered::of_cluster("", &["delay=1ms,2ms,5ms", "rate=100", "duration=500ms", "repetitions=4"]);
-    delays.says("What matters: delay: from 1ms to 5ms, p50 is 4.8x higher");
-    delays.says("each step of 1 ms raises p50 by 2.00 ms");
-    let batches =
-        ["commands=1,4,16,64", "window=1", "arrival=closed", "outstanding=16", "delay=1ms", "client_delay=0us"];
-    let free = ["cost.turn=0us", "cost.frame=0us", "cost.kib=0us", "duration=200ms"];
-    Answered::of_cluster("", &[&batches[..], &free].concat()).says("from 16 on, throughput stays the same");
+    delays.spans("delay", ["1ms", "5ms"], 4.7..4.9);
     let nodes = Answered::bundled("gossip-scale", &["nodes=[100,1000,10_000]", "trials=30"]);
-    nodes.says("each tenfold increase of nodes raises rounds by 5.");
-    [delays, nodes].iter().for_each(|ran| ran.never_says("lowest"));
+    nodes.spans("nodes", ["100", "10,000"], 1.7..2.1);
+    for (ran, metric) in [(delays, "p50: "), (nodes, "Rounds: ")] {
+        assert!(ran.best().is_null(), "{}", ran.best());
+        ran.begins(metric);
+    }
 }
 
 #[test]
@@ -81,12 +80,17 @@ fn a_terminal_has_every_problem_and_the_labels_in_their_order() {
     let answer = said.out.rsplit("\n\n").nth(1).expect("the paragraph before the paths");
     let labels: Vec<&str> =
         answer.lines().map(|line| line[..line.len().min(16)].trim()).filter(|it| !it.is_empty()).collect();
-    assert_eq!(labels, ["Problems", "Downtime", "What matters", "Basis"], "{answer}");
+    assert_eq!(
+        labels,
+        ["Best", "What matters", "Problems", "Downtime", "p50", "p99", "Bottleneck", "Basis"],
+        "{answer}"
+    );
     let words = answer.split_whitespace().collect::<Vec<_>>().join(" ");
     let stored: Json = serde_json::from_str(&desk.stored("findings.json")).expect("findings");
     let problems = stored["findings"]["problems"].as_array().expect("problems");
-    assert!(problems.len() > 3 && words.starts_with("Problems No majority"), "{answer}");
-    for problem in problems {
+    assert!(problems.len() > 3 && words.contains("Problems No majority"), "{answer}");
+    // The table has the downtime of each setting.
+    for problem in problems.iter().filter(|problem| problem["kind"] != "outage") {
         assert!(words.contains(&problem["description"].as_str().expect("a text")[1..]), "{problem}: {answer}");
     }
 }
@@ -142,19 +146,13 @@ fn a_replica_that_stays_behind_is_named() {
 #[test]
 fn a_disturbance_takes_a_winner_away_only_if_it_is_unequal() {
     let busy = json!(["busy_machine: other programs took 80 % of the cores"]);
-    let answer = rivals(&["repetitions=4"]).after_edit(|_, line| line["warnings"] = busy.clone());
-    assert!(answer.starts_with("Problems: The machine was disturbed: other programs took 80 %"), "{answer}");
-    assert!(answer.contains("lowest p50: raft; paxos is 1.9x higher"), "{answer}");
-    for (disturbed, has_winner) in [(2, true), (3, false)] {
-        let answer = rivals(&["repetitions=4"]).after_edit(|_, line| {
-            if line["axes"]["protocol"] == "paxos" && line["repetition"].as_u64() < Some(disturbed) {
+    for (disturbed, is_decided) in [([4, 4], true), ([0, 2], true), ([0, 3], false)] {
+        let findings = rivals(&["repetitions=4"]).findings_after(|_, line| {
+            if line["repetition"].as_u64() < Some(disturbed[usize::from(line["axes"]["protocol"] == "paxos")]) {
                 line["warnings"] = busy.clone();
             }
         });
-        assert_eq!(
-            answer.contains("no recommendation by p50: the value of paxos is in doubt (disturbed)"),
-            !has_winner,
-            "{answer}"
-        );
+        assert_eq!(findings["problems"][0]["kind"], "busy_machine");
+        assert_eq!(findings["best"][0]["undecided"] == json!([]), is_decided, "{disturbed:?}");
     }
 }

@@ -21,6 +21,8 @@ pub const PROGRAM: &str = env!("CARGO_BIN_EXE_quorumbench");
 /// Returns a command that starts the program, with its output captured.
 pub fn program() -> Command {
     let mut command = Command::new(PROGRAM);
+    // Tests run beside each other, so their machine is always busy.
+    command.env("QUORUMBENCH_IGNORE_BUSY", "1");
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
     command
 }

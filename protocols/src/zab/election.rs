@@ -129,7 +129,14 @@ impl Election {
     fn agrees(&self, replica: &Replica) -> bool {
         let Some(vote) = replica.vote.filter(|_| replica.votes()) else { return false };
         let like = |word: &Word| word.round == replica.round && word.vote.id == vote.id;
-        quorum::is_majority(self.said(replica.voters.without(replica.id), like).with(replica.id), replica.voters)
+        let mut agreeing = self.said(replica.voters.without(replica.id), like);
+        if vote.id == replica.id {
+            // A voter may still follow this node from before its restart. One that has just elected it has connected.
+            let callers: PeerSet = self.callers.iter().map(|caller| caller.id).collect();
+            let followers = self.said(agreeing, |word| word.standing != Standing::Looking);
+            agreeing = agreeing.minus(followers.minus(callers));
+        }
+        quorum::is_majority(agreeing.with(replica.id), replica.voters)
     }
 }
 

@@ -32,7 +32,7 @@ pub use lag::lagging_replica;
 pub use latest::{RESULTS, latest_runs};
 pub use line::{FamilyParts, HostsLine, PointLine, Steps};
 pub use machines::Machines;
-pub use operations::ByOperation;
+pub use operations::{ByOperation, hot_key};
 pub use percentiles::Percentiles;
 pub(crate) use percentiles::number_or_nan;
 pub(crate) use point::axis_text;

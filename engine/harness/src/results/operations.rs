@@ -3,12 +3,17 @@
 use std::collections::BTreeMap;
 
 use quorumbench_node::measure::{KindTimes, OperationRecording, OutcomeCounts, Recording};
+use quorumbench_node::settings::{OnConflict, OperationKind};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Percentiles, encode_histogram};
+use crate::cluster::Measured;
 use crate::sorting::InsertAll;
 use crate::spec::Point;
+
+/// The code of a point whose read-modify-writes starve each other.
+pub(super) const HOT_KEY: &str = "hot_key";
 
 /// The operations on a key-value store.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
@@ -68,4 +73,19 @@ impl ByOperation {
             groups,
         }
     }
+}
+
+/// Warns if read-modify-writes timed out without a fault, while most swaps conflicted. Of all swaps on one version of a key, only one
+/// succeeds, whatever the protocol.
+pub fn hot_key(point: &Point, measured: &Measured) -> Option<String> {
+    let OutcomeCounts { swaps, conflicts, .. } = measured.operations.as_ref()?.outcomes;
+    let is_retried = point.shares().of(OperationKind::Rmw) > 0.0 && point.on_conflict() == OnConflict::Retry;
+    let is_starved = measured.outcome.faults.is_empty() && measured.outcome.recording.tally.unanswered > 0;
+    (is_retried && is_starved && 2 * conflicts > swaps).then(|| {
+        format!(
+            "{HOT_KEY}: {} % of all swaps conflicted, and some read-modify-writes retried until they timed out; set load.on_conflict \
+             to \"fail\", or spread load.keys",
+            100 * conflicts / swaps
+        )
+    })
 }

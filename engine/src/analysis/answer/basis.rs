@@ -1,22 +1,26 @@
 //! The basis of an answer: its conditions, its precision and its caveats, and the choices in which its candidates are not equal.
 
-use quorumbench_harness::figures::ResultKind;
+use std::env;
+
+use quorumbench_harness::figures::{Figure, ResultKind};
 use quorumbench_harness::results::doubts::{Telling, troubles};
 use quorumbench_harness::results::warnings::BUSY_MACHINE;
 use quorumbench_harness::results::{Coordinates, Resource, StoredRun, WORLD, warning_of};
+use quorumbench_harness::spec::value::AUTO;
 use quorumbench_harness::spec::{MAX_ROUNDS, ProtocolName};
 use serde_json::Value as Json;
 
-use super::IGNORED;
 use super::cells::Row;
 use super::comparisons::Compared;
 use super::findings::{Basis, Caveat, Inequality, Metric};
-use crate::analysis::conditions::Conditions;
+use super::{IGNORED, assumptions};
+use crate::analysis::conditions::{Conditions, partial_settings};
 use crate::analysis::curves::Curve;
 use crate::analysis::defaults::{FOLLOWER_READS, FORMED_BY, ON_DISCONNECT, RELAYS, implied_choice};
 use crate::analysis::lists::{distinct, grouped};
-use crate::analysis::places::Scope;
+use crate::analysis::places::{Scope, Settings};
 use crate::analysis::points::{Group, Point, contenders};
+use crate::analysis::roles::is_condition;
 use crate::analysis::subjects;
 
 pub(super) fn of(run: &StoredRun, groups: &[Group], compared: &Compared<'_>) -> Basis {
@@ -46,7 +50,11 @@ pub(super) fn of(run: &StoredRun, groups: &[Group], compared: &Compared<'_>) -> 
                 .into_iter()
                 .flatten(),
         );
+        caveats.extend(assumptions::unlimited(group));
         caveats.extend(simulated_bottlenecks(group));
+        if group.results().any(|result| result.checked && !result.is_virtual()) {
+            caveats.push(Caveat::Checked);
+        }
     }
     let last = troubles().filter(|trouble| trouble.telling == Telling::Last);
     let warnings = last.filter_map(|trouble| lines().find_map(|line| warning_of(line, trouble.code)));
@@ -58,7 +66,6 @@ pub(super) fn of(run: &StoredRun, groups: &[Group], compared: &Compared<'_>) -> 
         trials: trials().min(),
         most_trials: trials().max().filter(|&most| Some(most) != trials().min()),
         has_auto_repetitions,
-        has_ratio_of_one_seed: compared.has_ratio_of_one_seed(),
         precisions,
         ran_out_of_budget: is_short && repetitions().max() < Some(MAX_ROUNDS) && run.manifest["error"].is_null(),
         ignored_settings: ignored.map(str::to_owned).collect(),
@@ -69,7 +76,7 @@ pub(super) fn of(run: &StoredRun, groups: &[Group], compared: &Compared<'_>) -> 
 /// Returns the settings that the program chose differently for candidates which the question compares, and the differences of
 /// libraries.
 pub(super) fn inequalities(run: &StoredRun, groups: &[Group], compared: &Compared<'_>) -> Vec<Inequality> {
-    let asked = || compared.studies.iter().map(|study| &study.0[0][0]).filter(|cells| cells.quantity().is_none());
+    let asked = || compared.studies.iter().map(|study| &study.asked()[0]).filter(|cells| cells.quantity().is_none());
     let mut found = Vec::new();
     for group in groups.iter().filter(|group| group.results().next().is_some()) {
         let points = contenders(&group.points, |point| point);
@@ -93,12 +100,42 @@ pub(super) fn inequalities(run: &StoredRun, groups: &[Group], compared: &Compare
             let values = grouped(chosen, |(value, _)| value.clone()).into_iter().map(with_scope).collect();
             found.push(Inequality::Setting { name: name.into(), values });
         }
+        found.extend(ignored_conditions(group, &points));
     }
     for (name, about) in run.manifest["protocols"].as_object().into_iter().flatten() {
         let differences = about["differences"].as_str().map(str::to_owned);
         found.extend(differences.map(|differences| Inequality::Library { name: name.clone(), differences }));
     }
     found
+}
+
+/// Returns the delays, losses and other conditions that the config sets, and that only some of these points met.
+fn ignored_conditions(group: &Group, points: &[&Point]) -> Vec<Inequality> {
+    let all: Vec<&Coordinates> = points.iter().map(|point| &point.at).collect();
+    let mut partial = partial_settings(&all).0;
+    partial.retain(|(axis, _)| is_condition(axis));
+    let lacking = |(axis, _): &(String, String)| -> Vec<&Coordinates> {
+        all.iter().copied().filter(|at| !at.contains_key(axis)).collect()
+    };
+    let inequality = |(some, settings): (Vec<&Coordinates>, Vec<(String, String)>)| Inequality::Ignored {
+        settings: Settings(settings),
+        scope: Scope::of(&some, &all, &group.axes_but(&[WORLD])),
+    };
+    grouped(partial, lacking).into_iter().map(inequality).collect()
+}
+
+/// Returns the mean share of the cores that other programs took, if it leaves no figure of this run to believe. Faults, counts and long
+/// delays do not depend on it, and a running cluster on this machine is such a program itself.
+pub(super) fn too_busy(groups: &[Group], compared: &Compared<'_>) -> Option<f64> {
+    let figure = compared.studies.first()?.asked()[0].figure;
+    let group = groups.iter().find(|group| group.results().next().is_some())?;
+    let has_endpoints =
+        |point: &Point| point.at.iter().any(|(axis, value)| axis.ends_with("endpoints") && value != AUTO);
+    let is_cpu_bound = |point: &Point| point.is_closed() || point.value(Figure::known("p50")) < Some(MAX_CPU_BOUND_NS);
+    let is_sensitive = !figure.is_of_faults() && !figure.is_counted() && group.points.iter().any(is_cpu_bound);
+    let is_exempt = group.points.iter().any(|point| point.is_virtual() || has_endpoints(point));
+    let share = mean_interference(group);
+    (is_sensitive && !is_exempt && share >= MAX_INTERFERENCE && env::var_os(IGNORE_BUSY).is_none()).then_some(share)
 }
 
 /// Returns the value that the program or the protocol chose for a setting.
@@ -127,7 +164,7 @@ fn own_settings(point: &Point) -> Option<&serde_json::Map<String, Json>> {
 
 fn without_nics(group: &Group) -> Option<Caveat> {
     let grows = |name: &&str| group.axis(name).is_some_and(|axis| axis.values.len() > 1);
-    let axis = ["replicas", "fanout"].into_iter().find(grows)?;
+    let axis = ["replicas", "fanout", "relays"].into_iter().find(grows)?;
     let has_nic = |point: &Point| point.lines[0]["hosts"].is_object() || !["", "off"].contains(&point.axis("card"));
     let point = group.points.first().filter(|_| !group.points.iter().any(has_nic))?;
     Some(Caveat::NoNic { axis, is_simulated: point.axis("transport") == "sim" })
@@ -143,12 +180,16 @@ fn short_windows(group: &Group) -> Option<Caveat> {
 
 /// Finds interference that single windows are too short to show.
 fn interference(group: &Group) -> Option<Caveat> {
-    let taken = group.results().filter_map(|result| result.interference);
-    let shares: Vec<f64> = taken.map(|taken| taken.others_share + taken.stolen_share).collect();
-    let share = shares.iter().sum::<f64>() / shares.len() as f64;
+    let share = mean_interference(group);
     let is_problem = group.points.iter().any(|point| point.share_warned(BUSY_MACHINE) >= 0.5);
     (group.points.iter().any(Point::has_many_windows) && share >= MIN_INTERFERENCE && !is_problem)
         .then_some(Caveat::Interference { share })
+}
+
+fn mean_interference(group: &Group) -> f64 {
+    let taken = group.results().filter_map(|result| result.interference);
+    let shares: Vec<f64> = taken.map(|taken| taken.others_share + taken.stolen_share).collect();
+    shares.iter().sum::<f64>() / shares.len() as f64
 }
 
 fn slow_baseline(group: &Group) -> Option<Caveat> {
@@ -171,3 +212,9 @@ const CONSISTENCY: &str = "consistency";
 const MIN_LONG_WINDOW_NS: f64 = 1e9;
 /// The mean share from which interference counts. The kernel's ticks alone make up some percent in short windows.
 const MIN_INTERFERENCE: f64 = 0.15;
+/// The mean share from which a run has no figures.
+const MAX_INTERFERENCE: f64 = 0.3;
+/// The median latency up to which waiting for a core can dominate it.
+const MAX_CPU_BOUND_NS: f64 = 10e6;
+/// The variable with which a run has its figures however busy the machine was.
+pub(super) const IGNORE_BUSY: &str = "QUORUMBENCH_IGNORE_BUSY";

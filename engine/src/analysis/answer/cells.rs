@@ -2,22 +2,26 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorumbench_harness::figures::{Figure, ResultKind};
+use quorumbench_harness::figures::{Combine, Figure, ResultKind};
 use quorumbench_harness::registry;
 use quorumbench_harness::results::doubts::{Doubt, LOWER_BOUNDS, Trouble, TroubleSeverity};
 use quorumbench_harness::results::{Coordinates, WORLD};
 use quorumbench_harness::sorting::{InsertAll, SharedSort};
 use quorumbench_harness::spec::{MAX_FIGURES, Question};
 use quorumbench_harness::text::joined;
+use serde_json::Value as Json;
 
-use super::findings::{Extent, Value};
+use super::findings::{Extent, Obstacle, Value};
+use super::obstacles;
 use super::problems::{self, extent_of_downtime};
 use super::wording::capitalized;
 use crate::analysis::estimate::Estimate;
+use crate::analysis::limits::Limits;
 use crate::analysis::lists::{distinct, grouped};
 use crate::analysis::max_throughput::MAX_THROUGHPUT;
 use crate::analysis::places::{axis_text, coordinate};
 use crate::analysis::points::{Group, LED_BY, LOAD, Point, Varied, contenders, setting_text};
+use crate::analysis::roles::is_condition;
 
 /// The cells of one figure.
 pub(in crate::analysis) struct Cells<'a> {
@@ -25,6 +29,8 @@ pub(in crate::analysis) struct Cells<'a> {
     pub(super) layout: Layout<'a>,
     /// Rows under all conditions. Only those with the fixed ones are shown.
     pub(super) rows: Vec<Row<'a>>,
+    /// The last row of each point, and its place in that row.
+    places: BTreeMap<&'a Coordinates, (usize, usize)>,
     /// The number of comparisons in the whole answer.
     pub(super) comparisons: usize,
 }
@@ -51,6 +57,7 @@ pub(in crate::analysis) struct Cell<'a> {
     /// True if the value is a lower bound, whatever the doubts say.
     pub(super) is_bound: bool,
     pub(super) extent: Option<Extent>,
+    pub(super) obstacle: Option<Obstacle>,
 }
 
 impl<'a> Cells<'a> {
@@ -63,7 +70,24 @@ impl<'a> Cells<'a> {
         let known: BTreeMap<&Coordinates, &Cell<'a>> = self.all().map(|cell| (&cell.point.at, cell)).insert_all();
         let cell_of =
             |point: &'a Point| known.get(&point.at).map_or_else(|| Cell::of(point, self.figure), |&it| it.clone());
-        self.layout.along(axes).cells_of(self.figure, &cell_of)
+        Self { comparisons: self.comparisons, ..self.layout.along(axes).cells_of(self.figure, &cell_of) }
+    }
+
+    /// Returns the cell of a point, if that has a value.
+    pub(super) fn of_point(&self, point: &Point) -> Option<&Cell<'a>> {
+        let &(row, column) = self.places.get(&point.at)?;
+        Some(&self.rows[row].cells[column]).filter(|cell| cell.estimate.is_some())
+    }
+
+    /// Shows the rows that have this point's values on the axes that the question leaves out.
+    pub(super) fn show(&mut self, at: &Coordinates) {
+        let Some(&(row, _)) = self.places.get(at) else { return };
+        let fixed = |row: &Row<'_>| -> Vec<Option<String>> {
+            self.layout.fixed.iter().map(|axis| row.conditions.get(&axis.name).cloned()).collect()
+        };
+        let shown = fixed(&self.rows[row]);
+        let are_shown: Vec<bool> = self.rows.iter().map(|row| fixed(row) == shown).collect();
+        self.rows.iter_mut().zip(are_shown).for_each(|(row, is_shown)| row.is_shown = is_shown);
     }
 
     fn all(&self) -> impl Iterator<Item = &Cell<'a>> {
@@ -73,6 +97,10 @@ impl<'a> Cells<'a> {
     /// Returns true for the single rates of curves, which the run chose and the config did not ask for.
     pub(super) fn is_scouted(&self) -> bool {
         self.shown().flat_map(|row| &row.cells).any(|cell| cell.point.is_scouted)
+    }
+
+    pub(super) fn has_noisy_windows(&self) -> bool {
+        self.all().any(|cell| cell.point.has_noisy_windows())
     }
 
     /// Returns true for times without service that are only the gaps between arrivals.
@@ -119,14 +147,22 @@ impl<'a> Cells<'a> {
 }
 
 impl<'a> Row<'a> {
+    pub(super) fn of(cells: Vec<Cell<'a>>) -> Self {
+        Self { conditions: Coordinates::new(), name: String::new(), fixed: String::new(), is_shown: false, cells }
+    }
+
     /// Returns the first cell that has a value and is no floor.
     pub(super) fn first_rival(&self) -> Option<&Cell<'a>> {
         self.rivals().first().copied()
     }
 
-    /// Returns the cells that have a value and are no floors.
+    /// Returns the cells that have a value and are no floors. Beside two real transports, `mem` is a floor too.
     pub(super) fn rivals(&self) -> Vec<&Cell<'a>> {
-        contenders(self.cells.iter().filter(|cell| cell.estimate.is_some()), |cell| cell.point)
+        let mut rivals = contenders(self.cells.iter().filter(|cell| cell.estimate.is_some()), |cell| cell.point);
+        if distinct(rivals.iter().map(|cell| cell.point.axis(TRANSPORT))).len() > 2 {
+            rivals.retain(|cell| cell.point.axis(TRANSPORT) != MEMORY);
+        }
+        rivals
     }
 }
 
@@ -134,7 +170,30 @@ impl<'a> Cell<'a> {
     pub(super) fn of(point: &'a Point, figure: Figure) -> Self {
         let (estimate, doubts) = (point.estimate(figure), point.doubts(figure));
         let extent = if figure.name == DOWNTIME { extent_of_downtime(point) } else { None };
-        Self { name: String::new(), point, estimate, doubts, is_bound: false, extent }
+        Self { name: String::new(), point, estimate, doubts, is_bound: false, extent, obstacle: None }
+    }
+
+    /// Returns the estimate by which the cell is compared, which must have one. A gap between responses is a downtime of zero.
+    pub(super) fn compared(&self) -> Estimate {
+        let estimate = self.estimate.clone().expect("only cells with a value are compared");
+        if self.extent == Some(Extent::NoOutage) {
+            return Estimate { value: 0.0, interval: None, values: vec![0.0; estimate.values.len()], ..estimate };
+        }
+        estimate
+    }
+
+    /// Returns the value by which the cell is ranked.
+    pub(super) fn size(&self) -> f64 {
+        if self.extent == Some(Extent::NoOutage) { 0.0 } else { self.value() }
+    }
+
+    /// Returns true if the trials had no case among their nodes, but would expect fewer than three at the `other` share.
+    pub(super) fn is_zero_by_chance(&self, figure: Figure, other: &Estimate) -> bool {
+        let cases =
+            |line: &Json| Some(line[ResultKind::of(line).key]["trials"].as_f64()? * line["axes"]["nodes"].as_f64()?);
+        let cases: Option<f64> = self.point.lines.iter().map(cases).sum();
+        let is_only_zero = figure.is_share() && figure.is_mean() && self.value() == 0.0 && other.value > 0.0;
+        is_only_zero && cases.is_some_and(|cases| cases * other.ends()[0] < 3.0)
     }
 
     /// Returns the value, or else not a number.
@@ -149,6 +208,7 @@ impl<'a> Cell<'a> {
             value: self.value(),
             is_lower_bound: !self.is_exact(),
             interval: self.estimate.as_ref().and_then(|estimate| estimate.interval),
+            is_bracket: self.is_exact() && !self.has_values(),
             doubts: self.marks(),
             extent: self.extent,
             ..Value::default()
@@ -188,7 +248,7 @@ impl<'a> Cell<'a> {
 /// The roles of the axes in a part of a run.
 #[derive(Clone)]
 pub(super) struct Layout<'a> {
-    family: &'static ResultKind,
+    pub(super) family: &'static ResultKind,
     /// Words that tell this part of the run from the others, such as `in a closed loop`.
     pub(super) part: String,
     points: Vec<&'a Point>,
@@ -197,13 +257,15 @@ pub(super) struct Layout<'a> {
     pub(super) compared: Vec<&'a Varied>,
     /// Conditions of which each setting is shown.
     pub(super) across: Vec<&'a Varied>,
-    /// Conditions of which the last setting that has a figure is shown, however that came out.
+    /// Conditions of which one setting is shown: that of the best point, or else the last that has a figure.
     pub(super) fixed: Vec<&'a Varied>,
     /// The other axes that have an effect of their own. Those that the question combines stand together.
     pub(super) others: Vec<Vec<&'a Varied>>,
 }
 
 const DOWNTIME: &str = "no-service";
+const TRANSPORT: &str = "transport";
+const MEMORY: &str = "mem";
 /// Troubles that the usual metrics do not show, each with the metric that does.
 const MEASURES: [(&str, &str); 3] =
     [("shed", "availability"), ("dead_client", "longest-doubt"), ("dead_client", "blocked")];
@@ -263,6 +325,17 @@ impl<'a> Layout<'a> {
         without(&self.axes, &self.compared)
     }
 
+    /// Returns the axes that users choose. The transport is one only among real networks.
+    pub(super) fn settings(&self) -> Vec<&'a Varied> {
+        let rivals = contenders(self.points.iter().copied(), |point| point);
+        let measured = rivals.iter().filter(|point| !point.is_virtual() && point.axis(TRANSPORT) != MEMORY);
+        let has_networks = distinct(measured.map(|point| point.axis(TRANSPORT))).len() > 1;
+        let has_one_world = rivals.iter().all(|point| point.is_virtual() == rivals[0].is_virtual());
+        let is_chosen =
+            |axis: &&Varied| !is_condition(&axis.name) && (has_networks && has_one_world || axis.name != TRANSPORT);
+        self.axes.iter().copied().filter(|axis| is_chosen(axis) && axis.varies(&rivals)).collect()
+    }
+
     /// Returns the points without those floors whose axis is not shown.
     fn points(&self) -> Vec<&'a Point> {
         let is_shown = |name: &str| self.compared.iter().chain(&self.across).any(|axis| axis.name == name);
@@ -271,8 +344,9 @@ impl<'a> Layout<'a> {
         if kept.is_empty() { self.points.clone() } else { kept }
     }
 
-    /// Returns the figures of the question that some point has, or else the family's main ones that are not all zero.
-    pub(super) fn figures(&self, question: &Question) -> Vec<Figure> {
+    /// Returns the figures of the question that some point has, or else those of the SLO and the family's main ones that are not all
+    /// zero.
+    pub(super) fn figures(&self, question: &Question, limits: Option<&Limits>) -> Vec<Figure> {
         let points = self.points();
         let has = |figure: &Figure| points.iter().any(|point| point.estimate(*figure).is_some());
         let mut asked = Vec::new();
@@ -297,7 +371,11 @@ impl<'a> Layout<'a> {
         let is_troubled = |(code, _): &(&str, &str)| points.iter().any(|point| problems::has(point, code));
         let of_troubles = MEASURES.into_iter().filter(is_troubled).map(|(_, name)| Figure::known(name));
         let mut figures: Vec<Figure> = Vec::new();
-        for figure in of_troubles
+        // A count of violations that an SLO limits is nothing to rank by.
+        let limited = limits.into_iter().flat_map(Limits::figures).filter(|figure| figure.combine != Combine::Sum);
+        for figure in limited
+            .filter(|&figure| self.family.has(figure) && !figure.is_share())
+            .chain(of_troubles)
             .chain(of_faults)
             .chain(own)
             .chain(others)
@@ -326,8 +404,9 @@ impl<'a> Layout<'a> {
         }
     }
 
-    pub(super) fn cells(&self, figure: Figure) -> Cells<'a> {
-        self.cells_of(figure, &|point| Cell::of(point, figure))
+    pub(super) fn cells(&self, figure: Figure, limits: Option<&Limits>) -> Cells<'a> {
+        let cell_of = |point| Cell { obstacle: obstacles::of(point, figure, limits), ..Cell::of(point, figure) };
+        self.cells_of(figure, &cell_of)
     }
 
     pub(super) fn cells_of(&self, figure: Figure, cell_of: &dyn Fn(&'a Point) -> Cell<'a>) -> Cells<'a> {
@@ -359,7 +438,12 @@ impl<'a> Layout<'a> {
         let shown = settings.iter().rfind(is_measured).or(settings.last());
         let shown = shown.map_or(&[][..], |setting| &setting[..self.fixed.len()]);
         let rows = settings.iter().map(|setting| self.row(cell_of, &points_of(setting), setting.starts_with(shown)));
-        Cells { figure, layout: self.clone(), rows: rows.collect(), comparisons: 1 }
+        let rows: Vec<Row<'a>> = rows.collect();
+        let mut places = BTreeMap::new();
+        for (index, row) in rows.iter().enumerate() {
+            places.extend(row.cells.iter().enumerate().map(|(column, cell)| (&cell.point.at, (index, column))));
+        }
+        Cells { figure, layout: self.clone(), rows, places, comparisons: 1 }
     }
 
     fn row(&self, cell_of: &dyn Fn(&'a Point) -> Cell<'a>, points: &[&'a Point], is_shown: bool) -> Row<'a> {
@@ -404,7 +488,11 @@ impl<'a> Layout<'a> {
         };
         let mut words: Vec<String> = self.compared.iter().enumerate().filter_map(word).collect();
         words.extend(self.compared.first().filter(|_| words.is_empty()).map(|axis| format!("no {}", axis.name)));
-        if self.compared.iter().any(|axis| Some(axis.name.as_str()) == point.floor_axis()) {
+        let is_floor_on = |axis: &&Varied| {
+            let is_memory = axis.name == TRANSPORT && axis.values.len() > 2 && point.axis(TRANSPORT) == MEMORY;
+            is_memory || Some(axis.name.as_str()) == point.floor_axis()
+        };
+        if self.compared.iter().any(is_floor_on) {
             words.push("(baseline)".to_owned());
         }
         words.join(" ")

@@ -9,9 +9,9 @@ use serde_json::{Value as Json, json};
 
 use super::cells::{Cell, Cells, Row};
 use super::curves::Curves;
-use super::difference::Difference;
 use super::ranking::Ranking;
-use super::trends::Trend;
+use crate::analysis::evidence::Difference;
+use crate::analysis::limits::Limits;
 use crate::analysis::places::stored_axes;
 use crate::analysis::points::Group;
 
@@ -19,51 +19,73 @@ use crate::analysis::points::Group;
 pub(super) struct Compared<'a> {
     /// The curves of each group.
     pub(super) curves: Vec<Curves<'a>>,
-    /// The study of the max throughput, if there are curves, and then those of single points.
+    /// The studies, first the one that answers the question.
     pub(super) studies: Vec<Study<'a>>,
     /// Cells that are shown, and not compared.
     pub(super) uncompared: Vec<Cells<'a>>,
 }
 
-/// The cells of points that compare with each other: for each axis, those of each metric. The axis of the question comes first.
-pub(super) struct Study<'a>(pub(super) Vec<Vec<Cells<'a>>>);
+/// The cells of points that compare with each other.
+pub(super) struct Study<'a> {
+    /// For each axis, the cells of each metric. The axis of the question comes first.
+    pub(super) axes: Vec<Vec<Cells<'a>>>,
+    /// The index of the metric by which settings are ranked.
+    pub(super) deciding: usize,
+    /// False if nobody asked for these metrics, so that they are only details.
+    pub(super) is_main: bool,
+}
 
 impl<'a> Compared<'a> {
-    pub(super) fn of(groups: &'a [Group], question: &Question, parts: Vec<Vec<Cells<'a>>>) -> Self {
+    pub(super) fn of(
+        groups: &'a [Group],
+        question: &Question,
+        limits: Option<&Limits>,
+        parts: Vec<Vec<Cells<'a>>>,
+    ) -> Self {
         let curves: Vec<Curves<'a>> = groups.iter().map(|group| Curves::of(group, question)).collect();
-        let (mut asked, mut uncompared) = (Vec::new(), Vec::new());
-        for [max_throughput, latency] in curves.iter().zip(groups).flat_map(|(curves, group)| curves.cells(group)) {
-            if !latency.is_scouted() {
-                asked.push(vec![max_throughput]);
-            } else if latency.rows[0].cells[0].point.is_virtual() {
-                asked.push(vec![max_throughput, latency]);
-            } else {
-                // A measured curve spends its rounds on the max throughput, and has too few at low load for a verdict.
-                asked.push(vec![max_throughput]);
-                uncompared.push(latency);
+        let (mut studies, mut uncompared) = (Vec::new(), Vec::new());
+        let names_metrics = !question.figures.is_empty();
+        let asks_for_throughput = question.figures.first().is_none_or(|figure| figure.name == "throughput");
+        for (curves, group) in curves.iter().zip(groups) {
+            for cells in curves.cells(group, question, limits) {
+                let is_scouted = cells.max_throughput.is_scouted();
+                let capacity = cells.within_slo.into_iter().chain([cells.max_throughput]).collect();
+                // A config that lists its rates and its metrics asks about those.
+                studies.push(Study::of(capacity, 0, is_scouted || asks_for_throughput));
+                let Some(first) = cells.at_equal_load.first() else { continue };
+                if first.has_noisy_windows() {
+                    // Such a curve spends its rounds on the max throughput, and has too few at other rates for a verdict.
+                    uncompared.extend(cells.at_equal_load);
+                } else {
+                    studies.push(Study::of(cells.at_equal_load, 0, names_metrics || limits.is_some()));
+                }
             }
         }
-        asked.extend(parts.into_iter().filter(|part| !part[0].is_scouted()));
-        let mut compared = Self { curves, studies: asked.into_iter().map(Study::of).collect(), uncompared };
+        for part in parts.into_iter().filter(|part| !part[0].is_scouted()) {
+            let deciding = deciding(&part, question, limits);
+            studies.push(Study::of(part, deciding, true));
+        }
+        let (main, details): (Vec<_>, Vec<_>) = studies.into_iter().partition(|study| study.is_main);
+        let mut compared = Self { curves, studies: main.into_iter().chain(details).collect(), uncompared };
         let count = compared.all().map(Cells::count_comparisons).sum();
-        let all = compared.studies.iter_mut().flat_map(|study| &mut study.0).flatten();
+        let all = compared.studies.iter_mut().flat_map(|study| &mut study.axes).flatten();
         all.for_each(|cells| cells.comparisons = count);
         compared
     }
 
     fn all(&self) -> impl Iterator<Item = &Cells<'a>> {
-        self.studies.iter().flat_map(|study| &study.0).flatten()
+        self.studies.iter().flat_map(|study| &study.axes).flatten()
     }
 
     /// Returns each row's figure and precision, if further rounds would improve that, and the cells that get those rounds.
     pub(super) fn precisions(&self) -> Vec<(Figure, Vec<&Cell<'a>>, f64)> {
         let mut precisions = Vec::new();
         for study in &self.studies {
-            for (index, asked) in study.0[0].iter().enumerate() {
+            for (index, asked) in study.asked().iter().enumerate() {
                 // The candidates of the question get all rounds together, also those for a ratio along another axis.
                 let rows = asked.rows.iter().flat_map(|row| row.cells.iter().map(move |cell| (&cell.point.at, row)));
                 let row_of: BTreeMap<_, _> = rows.insert_all();
-                for cells in study.0.iter().map(|metrics| &metrics[index]) {
+                for cells in study.axes.iter().map(|metrics| &metrics[index]) {
                     for row in cells.stated() {
                         let Some((compared, precision)) = precision(cells, row) else { continue };
                         let rows: Vec<&Row<'a>> = if std::ptr::eq(cells, asked) {
@@ -83,29 +105,25 @@ impl<'a> Compared<'a> {
         precisions
     }
 
-    pub(super) fn has_ratio_of_one_seed(&self) -> bool {
-        let mut all =
-            self.all().flat_map(|cells| cells.stated().into_iter().flat_map(move |row| comparisons(cells, row)));
-        all.any(|(_, difference)| difference.is_of_one_seed())
-    }
-
-    /// Returns the comparisons along the axis of the question, as `--json` has them. Those that recommend nothing are left out.
+    /// Returns the comparisons along the axis of the question, as `--json` has them.
     pub(super) fn documents(&self) -> Vec<Json> {
         let mut documents = Vec::new();
-        for cells in self.studies.iter().flat_map(|study| &study.0[0]) {
-            let is_void = |row| Ranking::of(cells, row).is_some_and(|ranking| ranking.obstacle.is_some());
-            for row in cells.stated().into_iter().filter(|&row| cells.quantity().is_some() || !is_void(row)) {
-                documents.extend(comparisons(cells, row).into_iter().map(|([base, other], difference)| {
-                    json!({
+        for cells in self.studies.iter().flat_map(Study::asked) {
+            for row in cells.stated() {
+                for ([base, other], difference) in compared_pairs(cells, &Ranking::of_valid(cells, row)) {
+                    let is_inverted = cells.quantity().is_none() && cells.figure.more_is_better;
+                    let ([base, other], difference) =
+                        if is_inverted { ([other, base], difference.inverted()) } else { ([base, other], difference) };
+                    documents.push(json!({
                         "figure": cells.figure.name,
                         "axes": stored_axes(other.point, &cells.layout.axes),
                         "over": stored_axes(base.point, &cells.layout.axes),
                         "ratio": Some(difference.ratio).filter(|ratio| ratio.is_normal()),
                         "interval": difference.interval,
                         "verdict": difference.evidence.name(),
-                        "one_seed": difference.is_of_one_seed(),
-                    })
-                }));
+                        "one_seed": difference.is_of_one_repetition && base.point.is_virtual() && other.point.is_virtual(),
+                    }));
+                }
             }
         }
         documents
@@ -113,10 +131,42 @@ impl<'a> Compared<'a> {
 }
 
 impl<'a> Study<'a> {
-    fn of(asked: Vec<Cells<'a>>) -> Self {
+    fn of(asked: Vec<Cells<'a>>, deciding: usize, is_main: bool) -> Self {
         let along = |axes: &Vec<_>| asked.iter().map(|cells| cells.along(axes)).collect();
         let others: Vec<Vec<Cells<'a>>> = asked[0].layout.others.iter().map(along).collect();
-        Self(std::iter::once(asked).chain(others).collect())
+        Self { axes: std::iter::once(asked).chain(others).collect(), deciding, is_main }
+    }
+
+    /// Returns the cells of each metric along the axis of the question.
+    pub(super) fn asked(&self) -> &[Cells<'a>] {
+        &self.axes[0]
+    }
+}
+
+/// Returns the index of the metric by which settings are ranked. An SLO has settled the metrics that it limits, so that is the first
+/// other one of a question or a trade-off.
+pub(super) fn deciding(metrics: &[Cells<'_>], question: &Question, limits: Option<&Limits>) -> usize {
+    let has_order = !question.figures.is_empty() || metrics[0].layout.family.trade_off().is_some();
+    let is_open = |cells: &Cells<'_>| {
+        let is_limited = has_order && limits.into_iter().flat_map(Limits::figures).any(|it| it == cells.figure);
+        !is_limited && !cells.is_chance()
+    };
+    metrics.iter().position(is_open).unwrap_or_default()
+}
+
+/// Returns the comparisons of a row, each the second cell over the first: every candidate over the best, or of amounts the best and
+/// the worst, with the larger amount second.
+pub(super) fn compared_pairs<'a>(cells: &Cells<'_>, ranking: &Ranking<'a>) -> Vec<([&'a Cell<'a>; 2], Difference)> {
+    if cells.quantity().is_none() {
+        return ranking.others().map(|(other, difference)| ([ranking.ranked[0], other], difference)).collect();
+    }
+    let Some((worst, difference)) = ranking.worst() else { return Vec::new() };
+    let best = ranking.ranked[0];
+    let axis = cells.layout.compared[0];
+    if axis.rank(best.point) < axis.rank(worst.point) {
+        vec![([best, worst], difference)]
+    } else {
+        vec![([worst, best], difference.inverted())]
     }
 }
 
@@ -126,23 +176,7 @@ fn precision<'a>(cells: &Cells<'_>, row: &'a Row<'a>) -> Option<(Vec<&'a Cell<'a
         let cell = row.first_rival()?;
         return Some((vec![cell], cell.estimate.as_ref()?.precision(cells.figure)?));
     }
-    let known = comparisons(cells, row).into_iter().filter_map(|(pair, it)| Some((pair.to_vec(), it.precision()?)));
+    let pairs = compared_pairs(cells, &Ranking::of_valid(cells, row));
+    let known = pairs.into_iter().filter_map(|(pair, difference)| Some((pair.to_vec(), difference.precision?)));
     known.max_by(|a, b| a.1.total_cmp(&b.1))
-}
-
-/// Returns the comparisons of a row, each the second cell over the first: the ends of a trend, or the best and each other candidate
-/// with the larger value second.
-fn comparisons<'a>(cells: &Cells<'_>, row: &'a Row<'a>) -> Vec<([&'a Cell<'a>; 2], Difference)> {
-    if cells.quantity().is_some() {
-        return Vec::from_iter(Trend::of(cells, row).map(|trend| (trend.ends, trend.difference)));
-    }
-    let Some(Ranking { sound, differences, .. }) = Ranking::of(cells, row) else { return Vec::new() };
-    let ordered = |(&other, difference): (&&'a Cell<'a>, Difference)| {
-        if cells.figure.more_is_better {
-            ([other, sound[0]], difference.inverted())
-        } else {
-            ([sound[0], other], difference)
-        }
-    };
-    sound.iter().skip(1).zip(differences).map(ordered).collect()
 }

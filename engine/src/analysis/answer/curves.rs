@@ -4,18 +4,24 @@ use std::collections::BTreeMap;
 
 use quorumbench_harness::figures::Figure;
 use quorumbench_harness::results::doubts::TroubleSeverity;
+use quorumbench_harness::results::warnings::OVERLOADED;
 use quorumbench_harness::results::{Coordinates, WORLD};
 use quorumbench_harness::sorting::InsertAll;
 use quorumbench_harness::spec::Question;
+use quorumbench_harness::text::thousands;
 use serde_json::{Value as Json, json};
 
 use super::cells::{Cell, Cells, Layout};
-use super::findings::Knee;
+use super::findings::{Knee, Obstacle, ObstacleKind};
+use super::obstacles;
+use super::slo::closest_step;
 use crate::analysis::curves::{Curve, Step};
+use crate::analysis::estimate::Estimate;
+use crate::analysis::limits::Limits;
 use crate::analysis::lists::grouped;
-use crate::analysis::max_throughput::MAX_THROUGHPUT;
+use crate::analysis::max_throughput::{MAX_THROUGHPUT, SLO_RATE};
 use crate::analysis::places::stored_axes;
-use crate::analysis::points::{Group, LED_BY, Point, RATE, Varied};
+use crate::analysis::points::{Group, LED_BY, Point, RATE, Varied, contenders};
 
 /// The curves that an answer tells of.
 #[derive(Debug)]
@@ -25,6 +31,15 @@ pub(in crate::analysis) struct Curves<'a> {
     pub(in crate::analysis) axes: Vec<&'a Varied>,
     /// Those of the axes whose values are rivals.
     pub(in crate::analysis) compared: Vec<&'a Varied>,
+}
+
+/// The cells of curves that compare with each other.
+pub(super) struct CurveCells<'a> {
+    /// The highest rate at which each curve meets the SLO, if there is one.
+    pub(super) within_slo: Option<Cells<'a>>,
+    pub(super) max_throughput: Cells<'a>,
+    /// The metrics of the question at one rate, if the run has chosen the rates of several curves.
+    pub(super) at_equal_load: Vec<Cells<'a>>,
 }
 
 impl<'a> Curves<'a> {
@@ -56,9 +71,18 @@ impl<'a> Curves<'a> {
         })
     }
 
-    /// Returns the max throughput of all curves as cells, and their median latency at the lightest load. Measured and simulated curves
-    /// do not compare, and have their own.
-    pub(super) fn cells(&self, group: &'a Group) -> Vec<[Cells<'a>; 2]> {
+    /// Returns the highest rate that all curves of a world have sustained, if possible well below their knees.
+    pub(in crate::analysis) fn equal_load(curves: &[&Curve<'_>]) -> Option<f64> {
+        let rivals = contenders(curves.iter().filter(|curve| curve.top().is_some()), |curve| curve.lightest());
+        let lowest_top = rivals.iter().map(|curve| curve.highest_rate()).reduce(f64::min)?;
+        let rates = rivals[0].steps.iter().map(|step| step.rate);
+        let common: Vec<f64> =
+            rates.filter(|&rate| rivals.iter().all(|curve| curve.sustained(rate).is_some())).collect();
+        common.iter().rfind(|&&rate| rate <= MAX_EQUAL_LOAD * lowest_top).or(common.first()).copied()
+    }
+
+    /// Returns the cells of all curves. Measured and simulated curves do not compare, and have their own.
+    pub(super) fn cells(&self, group: &'a Group, question: &Question, limits: Option<&Limits>) -> Vec<CurveCells<'a>> {
         let worlds = grouped(&self.all, |curve| curve.lightest().is_virtual());
         let of_world = |(is_virtual, curves): &(bool, Vec<&Curve<'a>>)| {
             let world = match is_virtual {
@@ -72,13 +96,19 @@ impl<'a> Curves<'a> {
                 curve.saturated().or(curve.past_top().first()).map_or(curve.lightest(), Step::point)
             };
             let by_point: BTreeMap<_, _> = curves.iter().map(|curve| (&point(curve).at, *curve)).insert_all();
-            let max_throughput = layout(curves.iter().map(point).collect(), world.into())
-                .cells_of(MAX_THROUGHPUT, &|point| max_throughput_cell(by_point[&point.at], point));
-            let lightest = curves.iter().map(|curve| curve.lightest()).collect();
-            [
-                max_throughput,
-                layout(lightest, format!("at low load {world}").trim_end().into()).cells(Figure::known("p50")),
-            ]
+            let of_curves = layout(curves.iter().map(point).collect(), world.into());
+            let max_cell = |point: &'a Point| max_throughput_cell(by_point[&point.at], point, limits);
+            let within_slo = limits.map(|limits| {
+                of_curves.cells_of(SLO_RATE, &|point| slo_rate_cell(by_point[&point.at], max_cell(point), limits))
+            });
+            let mut at_equal_load = Vec::new();
+            if let Some(rate) = Self::equal_load(curves).filter(|_| curves.len() > 1 && curves[0].is_scouted()) {
+                let points = curves.iter().filter_map(|curve| curve.sustained(rate)).map(Step::point).collect();
+                let layout = layout(points, format!("at {}/s {world}", thousands(rate)).trim_end().into());
+                let figures = layout.figures(question, limits).into_iter().filter(|it| it.name != "throughput");
+                at_equal_load = figures.map(|figure| layout.cells(figure, limits)).collect();
+            }
+            CurveCells { within_slo, max_throughput: of_curves.cells_of(MAX_THROUGHPUT, &max_cell), at_equal_load }
         };
         worlds.iter().map(of_world).collect()
     }
@@ -90,6 +120,7 @@ impl<'a> Curves<'a> {
         Some(Knee {
             rate: top.rate,
             p99_ns: top.point().value(p99)?,
+            p99_interval: top.point().estimate(p99)?.interval,
             p99_doubles_from: only.doubles_from(p99).map(|step| step.rate),
         })
     }
@@ -114,9 +145,17 @@ impl<'a> Curves<'a> {
     }
 }
 
-fn max_throughput_cell<'a>(curve: &Curve<'_>, point: &'a Point) -> Cell<'a> {
+fn max_throughput_cell<'a>(curve: &Curve<'_>, point: &'a Point, limits: Option<&Limits>) -> Cell<'a> {
     let mut doubts = point.doubts(Figure::known("throughput"));
     doubts.retain(|doubt| doubt.trouble.severity == TroubleSeverity::Disturbing && !doubt.trouble.is_of_overload);
+    // Gossip sustains a higher rate if it misses more nodes.
+    let (top, p50) = (curve.top().map(Step::point), Figure::known("p50"));
+    let failure = top
+        .and_then(|top| obstacles::of(top, p50, None))
+        .filter(|it| it.kind == ObstacleKind::Failure && !curve.is_judged_without_faults);
+    if let (Some(top), Some(failure)) = (top, failure) {
+        doubts.extend(top.doubts(p50).into_iter().filter(|doubt| doubt.trouble.mark == failure.doubt));
+    }
     Cell {
         name: String::new(),
         point,
@@ -124,5 +163,26 @@ fn max_throughput_cell<'a>(curve: &Curve<'_>, point: &'a Point) -> Cell<'a> {
         doubts,
         is_bound: curve.why_at_least().is_some(),
         extent: None,
+        obstacle: curve.steps.iter().find_map(|step| obstacles::violation(step.point(), limits)).or(failure),
     }
 }
+
+/// Returns the highest measured rate that meets the SLO. The true one lies between that and the next.
+fn slo_rate_cell<'a>(curve: &Curve<'_>, max: Cell<'a>, limits: &Limits) -> Cell<'a> {
+    let Some(rate) = limits.highest_within(curve).map(|step| step.rate) else {
+        let miss = obstacles::missed_slo(closest_step(limits, curve).point(), limits);
+        let obstacle = max.obstacle.or(miss).or(Some(Obstacle::new(ObstacleKind::Overload, OVERLOADED)));
+        return Cell { estimate: Some(Estimate::without_values(0.0, None)), is_bound: false, obstacle, ..max };
+    };
+    let is_bound = rate >= curve.highest_rate() && max.is_bound;
+    let next = curve.steps.iter().map(|step| step.rate).find(|&next| next > rate && !is_bound);
+    Cell {
+        estimate: Some(Estimate::without_values(rate, next.map(|next| [rate, next]))),
+        is_bound,
+        obstacle: None,
+        ..max
+    }
+}
+
+/// The largest share of the lowest max throughput at which curves are compared. Nearer to it, one curve's queue decides.
+const MAX_EQUAL_LOAD: f64 = 0.75;

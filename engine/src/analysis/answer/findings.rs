@@ -7,15 +7,18 @@ use quorumbench_harness::results::Bottleneck;
 use serde::{Serialize, Serializer};
 
 use crate::analysis::conditions::Conditions;
+use crate::analysis::evidence::{Difference, Evidence};
 use crate::analysis::limits::Cause;
+use crate::analysis::lists::{distinct, grouped};
 use crate::analysis::places::{Place, Scope};
-
-/// Smallest change that counts as a gain.
-pub(super) const MIN_GAIN: f64 = 0.05;
 
 #[derive(Debug, Default, Serialize)]
 pub(crate) struct Findings {
     pub(super) unfinished: Option<Unfinished>,
+    /// The share of the cores that other programs took, if that leaves no figure to believe.
+    pub(super) too_busy: Option<f64>,
+    /// The best settings, once for each condition under which they differ. Empty if the points differ only in conditions.
+    pub(super) best: Vec<Best>,
     /// The worst case of each kind of problem, the gravest kind first.
     pub(super) problems: Vec<Problem>,
     /// True if there were faults, and no client noticed any.
@@ -32,6 +35,20 @@ pub(crate) struct Findings {
     pub(super) bottlenecks: Vec<Saturation>,
     pub(super) not_equal: Vec<Inequality>,
     pub(super) basis: Basis,
+}
+
+impl Findings {
+    /// Removes all that a busy machine has distorted. An SLO that was met nevertheless is met, and a violation is one.
+    pub(super) fn withhold_figures(&mut self) {
+        self.problems.retain(|problem| problem.is_grave);
+        self.best.clear();
+        self.metrics.clear();
+        self.knee = None;
+        self.what_matters.clear();
+        self.bottlenecks.clear();
+        self.basis.precisions.clear();
+        self.basis.caveats.clear();
+    }
 }
 
 /// A metric, which is stored as its name.
@@ -52,9 +69,14 @@ pub(super) struct Unfinished {
 }
 
 #[derive(Debug, Serialize)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a field of `--json`")]
 pub(super) struct Problem {
     /// The code of a warning, the name of a violation's metric, or a kind such as `outage`.
     pub(super) kind: &'static str,
+    /// True for a violation, an invalid run, or a quorum that every point lost, which stands above everything else.
+    pub(super) is_grave: bool,
+    /// True if only baselines have it.
+    pub(super) is_of_baselines: bool,
     /// The worst case, as its check or its warning describes it.
     pub(super) description: String,
     /// The measure by which it is the worst, such as nanoseconds of downtime; `None` if cases have no order.
@@ -73,15 +95,11 @@ pub(super) struct Problem {
 pub(super) struct Slo {
     /// The conditions as they were written.
     pub(super) conditions: String,
-    /// For each condition, the worst point that exceeds it, and the worst that misses it only because of a warning. Each curve that
-    /// meets the conditions at no rate is a miss too. The SLO is met if there is none.
+    /// For each condition, a point that exceeds it, and one that misses it only because of a warning: the nearest if all points miss
+    /// it, and otherwise the worst. Each curve that meets the conditions at no rate is a miss too. The SLO is met if there is none.
     pub(super) misses: Vec<Miss>,
     /// The points that meet it, if only some do.
     pub(super) met_at: Option<Scope>,
-    /// The best of those by the first metric of the question on which the SLO has no condition.
-    pub(super) best: Option<Measurement>,
-    /// The number of others that come within 5 % of it in some repetition.
-    pub(super) near_best: usize,
     /// For each condition, the points that meet the SLO but might not in another repetition.
     pub(super) narrow: Vec<NarrowMargin>,
     pub(super) curves: Vec<SloRate>,
@@ -185,8 +203,111 @@ pub(super) struct Knee {
     /// The highest rate that was sustained, and the p99 there.
     pub(super) rate: f64,
     pub(super) p99_ns: f64,
+    pub(super) p99_interval: Option<[f64; 2]>,
     /// The rate from which p99 is twice that at the lightest load, or more.
     pub(super) p99_doubles_from: Option<f64>,
+}
+
+/// The best settings under some conditions.
+#[derive(Debug, Serialize)]
+pub(super) struct Best {
+    /// The metric by which the settings are ranked.
+    pub(super) metric: Metric,
+    pub(super) part: String,
+    /// The axes that are conditions, and the values of those under which this holds.
+    pub(super) conditions: Vec<String>,
+    pub(super) scope: Scope,
+    /// The best settings, or else the nearest.
+    pub(super) at: Place,
+    /// Set if no point is eligible: the reason why even the nearest is not.
+    pub(super) obstacle: Option<Obstacle>,
+    /// The settings that equal the best throughout the scope, and the share within which they do.
+    pub(super) tied: Vec<Place>,
+    pub(super) within: f64,
+    pub(super) tie_break: Option<TieBreak>,
+    /// The settings that cannot be told from the best, because of noise or of lower bounds.
+    pub(super) undecided: Vec<Place>,
+    pub(super) has_lower_bounds: bool,
+    pub(super) is_only_eligible: bool,
+    /// The value of each metric, and the best of the other settings. Only a scope of one condition has them.
+    pub(super) values: Vec<(Metric, Value)>,
+    pub(super) next: Option<Rival>,
+    /// Candidates that have a better value, and are not eligible.
+    pub(super) ruled_out: Vec<RuledOut>,
+    pub(super) sacrifices: Vec<Sacrifice>,
+}
+
+/// A value among the best settings that gives up a guarantee.
+#[derive(Debug, Serialize)]
+pub(super) struct Sacrifice {
+    pub(super) axis: String,
+    pub(super) value: String,
+    pub(super) consequence: &'static str,
+}
+
+/// The best of the settings that tie, by a further metric of the question.
+#[derive(Debug, Serialize)]
+pub(super) struct TieBreak {
+    pub(super) metric: Metric,
+    pub(super) best: Vec<Place>,
+}
+
+/// Other settings, with their value over the best.
+#[derive(Debug, Serialize)]
+pub(super) struct Rival {
+    pub(super) at: Place,
+    pub(super) value: Value,
+    pub(super) ratio: Option<f64>,
+    pub(super) verdict: Verdict,
+}
+
+/// The reason for which a point cannot be the best.
+#[derive(Clone, Copy, Debug, Serialize)]
+pub(super) struct Obstacle {
+    pub(super) kind: ObstacleKind,
+    /// A few words for it.
+    pub(super) doubt: &'static str,
+    /// A measure by which the nearest of its kind is chosen: the share of the load that was not completed, the factor by which the
+    /// SLO is missed, or the number of violations.
+    pub(super) distance: f64,
+    /// The metric that misses the SLO, and its value.
+    pub(super) missed: Option<(Metric, f64)>,
+    /// True if it is no obstacle where every candidate has about as much of it, such as the errors of a client that a fault kills.
+    #[serde(skip)]
+    pub(super) is_void_if_shared: bool,
+}
+
+impl Obstacle {
+    pub(super) const fn new(kind: ObstacleKind, doubt: &'static str) -> Self {
+        Self { kind, doubt, distance: 0.0, missed: None, is_void_if_shared: false }
+    }
+}
+
+/// The kinds of obstacle, the slightest first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum ObstacleKind {
+    MissesSlo,
+    /// The value may be better than the settings are.
+    Doubt,
+    /// Commands failed, nodes were missed, or the cluster did not recover.
+    Failure,
+    Overload,
+    Violation,
+}
+
+/// Values of an axis that have the same obstacle.
+#[derive(Debug, Serialize)]
+pub(super) struct RuledOut {
+    pub(super) names: Vec<String>,
+    pub(super) doubt: &'static str,
+}
+
+impl RuledOut {
+    pub(super) fn by_doubt(cases: Vec<(&'static str, &str)>) -> Vec<Self> {
+        let alike = grouped(cases, |&(doubt, _)| doubt).into_iter();
+        alike.map(|(doubt, alike)| Self { names: distinct(alike.iter().map(|(_, name)| name)), doubt }).collect()
+    }
 }
 
 /// The effects of an axis, or of axes that the question combines.
@@ -195,8 +316,30 @@ pub(super) struct Axis {
     pub(super) axes: Vec<String>,
     /// True if the question compares it.
     pub(super) is_asked: bool,
+    /// Its effect on the metric that ranks the settings.
+    pub(super) largest: Option<Span>,
     /// An effect for each metric, the main one first.
     pub(super) effects: Vec<Effect>,
+}
+
+/// The worst value of an axis over its best, in one setting of all other axes.
+#[derive(Debug, Serialize)]
+pub(super) struct Span {
+    pub(super) metric: Metric,
+    pub(super) part: String,
+    pub(super) at: Place,
+    /// The values that fail. That is a larger effect than any ratio.
+    pub(super) failing: Vec<RuledOut>,
+    pub(super) best: Value,
+    /// `None` if all other values fail.
+    pub(super) worst: Option<Value>,
+    pub(super) verdict: Option<Verdict>,
+    /// `None` if a value is zero, or a lower bound.
+    pub(super) ratio: Option<f64>,
+    pub(super) interval: Option<[f64; 2]>,
+    /// For the verdict `same`, the share within which the values are.
+    pub(super) within: f64,
+    pub(super) is_of_one_repetition: bool,
 }
 
 /// The effect of an axis on one metric. Its scopes are settings of all other axes.
@@ -204,31 +347,14 @@ pub(super) struct Axis {
 pub(super) struct Effect {
     pub(super) metric: Metric,
     pub(super) part: String,
-    /// True if what improves the main metric makes this one worse.
-    pub(super) is_trade_off: bool,
     /// For named candidates, the best. There are several entries if that depends on other axes.
-    pub(super) best: Vec<Best>,
-    /// Each candidate over the best; for an amount, a larger one over the smallest.
+    pub(super) best: Vec<Leader>,
+    /// Each candidate over the best; of amounts, the best and the worst, the larger over the smaller.
     pub(super) comparisons: Vec<Comparison>,
-    pub(super) shape: Option<Shape>,
-    /// For an amount, the share within which all its values are the same, and the settings in which they are.
-    pub(super) same_within: Option<(f64, Scope)>,
-    /// Candidates that do not compete, and amounts that are left out.
-    pub(super) ruled_out: Vec<Doubted>,
-    /// Amounts that are compared although only one of them has a warning.
-    pub(super) doubted: Vec<Doubted>,
-    pub(super) no_recommendation: Vec<NoRecommendation>,
-    pub(super) baselines: Vec<Baseline>,
-}
-
-impl Effect {
-    pub(super) fn differs(&self) -> bool {
-        self.comparisons.iter().any(|comparison| comparison.verdict.differs())
-    }
 }
 
 #[derive(Debug, Serialize)]
-pub(super) struct Best {
+pub(super) struct Leader {
     pub(super) name: String,
     /// The candidates that equal it throughout the scope, and the share within which they do.
     pub(super) tied: Vec<String>,
@@ -243,7 +369,7 @@ pub(super) struct Comparison {
     pub(super) over: String,
     pub(super) verdict: Verdict,
     pub(super) scope: Scope,
-    /// The lowest and the highest ratio; `None` where values say more, as for shares, counts and lower bounds.
+    /// The lowest and the highest ratio; `None` if a value is zero, or a lower bound.
     pub(super) ratios: Option<[f64; 2]>,
     /// The range that includes the intervals of all these ratios; `None` if one has none.
     pub(super) interval: Option<[f64; 2]>,
@@ -266,81 +392,19 @@ pub(super) enum Verdict {
 }
 
 impl Verdict {
+    pub(super) fn of(difference: Difference) -> Self {
+        match difference.evidence {
+            Evidence::Differs if difference.ratio > 1.0 => Self::Higher,
+            Evidence::Differs => Self::Lower,
+            Evidence::Same(_) => Self::Same,
+            Evidence::Noisy => Self::TooNoisy,
+            Evidence::Bounded => Self::Unknown,
+        }
+    }
+
     pub(super) const fn differs(self) -> bool {
         matches!(self, Self::Higher | Self::Lower)
     }
-}
-
-/// The course of a metric between the ends of an amount.
-#[derive(Debug, Serialize)]
-pub(super) struct Shape {
-    #[serde(flatten)]
-    pub(super) law: Law,
-    pub(super) scope: Scope,
-}
-
-#[derive(Debug, PartialEq, Serialize)]
-#[serde(tag = "law", rename_all = "snake_case")]
-pub(super) enum Law {
-    /// This value inside the range is the best.
-    Optimum { at: String },
-    /// Beyond this value, more gains less than a share; zero if the metric stays the same.
-    Plateau { from: String, gain: f64 },
-    /// Each step adds the same.
-    Linear { step: String, adds: f64 },
-    /// Each factor adds the same.
-    Logarithmic { factor: f64, adds: f64 },
-    /// Each factor multiplies by the same.
-    Power { factor: f64, times: f64 },
-}
-
-#[derive(Debug, Serialize)]
-pub(super) struct Doubted {
-    pub(super) names: Vec<String>,
-    pub(super) doubt: &'static str,
-    pub(super) scope: Scope,
-}
-
-#[derive(Debug, Serialize)]
-pub(super) struct NoRecommendation {
-    #[serde(flatten)]
-    pub(super) obstacle: Obstacle,
-    pub(super) scope: Scope,
-    /// If the best candidate is ruled out, the best of the others over it.
-    pub(super) next: Vec<Comparison>,
-}
-
-/// A reason for which no candidate is recommended.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[serde(tag = "obstacle", rename_all = "snake_case")]
-pub(super) enum Obstacle {
-    AllRuledOut {
-        doubts: Vec<String>,
-        /// The candidates that had their doubt in fewer than half of the repetitions.
-        seldom: Vec<String>,
-    },
-    /// The candidates that compete are worse than this one, which does not.
-    BestRuledOut {
-        name: String,
-        doubt: &'static str,
-    },
-    /// A warning makes the best value wrong, or hit this candidate more than the others.
-    Doubted {
-        name: String,
-        doubt: &'static str,
-    },
-    NoFiniteValue,
-    MeasuredAndSimulated,
-    MissingRepetitions,
-}
-
-/// The best candidate over a baseline.
-#[derive(Debug, Serialize)]
-pub(super) struct Baseline {
-    pub(super) name: String,
-    /// `None` if that is not the same one in all settings.
-    pub(super) candidate: Option<String>,
-    pub(super) ratios: [f64; 2],
 }
 
 /// What limits the throughput of some points or curves.
@@ -359,8 +423,19 @@ pub(super) enum Saturation {
 #[derive(Debug, Serialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
 pub(super) enum Inequality {
-    Setting { name: String, values: Vec<(String, Scope)> },
-    Library { name: String, differences: String },
+    Setting {
+        name: String,
+        values: Vec<(String, Scope)>,
+    },
+    /// Settings of the config that have no effect at the points of the scope.
+    Ignored {
+        settings: Place,
+        scope: Scope,
+    },
+    Library {
+        name: String,
+        differences: String,
+    },
 }
 
 #[derive(Debug, Default, Serialize)]
@@ -377,8 +452,6 @@ pub(super) struct Basis {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) most_trials: Option<u64>,
     pub(super) has_auto_repetitions: bool,
-    /// True if some ratio comes from a single simulated repetition, and so has no interval.
-    pub(super) has_ratio_of_one_seed: bool,
     /// With `repetitions = "auto"`, the share to within which the ratios of each metric are known.
     pub(super) precisions: Vec<(Metric, f64)>,
     /// True if the budget ended before those reached `run.precision`.
@@ -400,6 +473,14 @@ pub(super) enum Caveat {
     MaxThroughputWithoutFaults,
     /// The nodes of a curve shared cores.
     SharedCores,
+    /// The config sets no limit on a resource of the simulation, which a real one may be too slow for.
+    Unlimited {
+        resource: UnlimitedResource,
+        /// Bytes or commands per second, at the point that needs the most.
+        demand: f64,
+    },
+    /// `--check` recorded every command of a measured run, which lowers its throughput.
+    Checked,
     SimulatedNic,
     SimulatedCpu,
     ShortWindows {
@@ -417,4 +498,12 @@ pub(super) enum Caveat {
     Warning {
         text: String,
     },
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum UnlimitedResource {
+    Disk,
+    Nic,
+    Cpu,
 }

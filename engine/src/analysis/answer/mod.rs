@@ -14,28 +14,32 @@ use super::lines::Line;
 use super::lists::grouped;
 use super::places::stored_axes;
 use super::points::{BadLine, Group, LED_BY, Point, groups};
+use super::roles::is_condition;
 
+mod assumptions;
 mod basis;
+mod best;
 mod bottlenecks;
 mod cells;
 mod comparisons;
 mod curves;
-mod difference;
 mod effects;
 mod findings;
+mod obstacles;
 mod problems;
 mod ranking;
 mod slo;
-mod trends;
 mod values;
 mod wording;
 
+use best::Contest;
 pub(super) use cells::Cells;
 use cells::{Cell, Layout};
-use comparisons::Compared;
+use comparisons::{Compared, deciding};
 pub(super) use curves::Curves;
 use findings::{Findings, Metric};
 pub(crate) use wording::capitalized;
+pub(super) use wording::spread;
 
 /// The key of a manifest for the settings that overrides have left without effect.
 pub(crate) const IGNORED: &str = "ignored_settings";
@@ -61,36 +65,49 @@ impl Answer {
     pub(crate) fn of(run: &StoredRun, limits: Option<&Limits>) -> Result<Self, BadLine> {
         let groups = groups(std::slice::from_ref(run))?;
         let question = question_of(run);
-        let parts = parts(&groups, &question);
+        let parts = parts(&groups, &question, limits);
         let cells = parts.iter().flatten().flat_map(documents).collect();
         let mut figures: Vec<Figure> = parts.iter().flatten().map(|cells| cells.figure).collect();
         let absent = question.figures.iter().filter(|figure| !figures.contains(figure) && !parts.is_empty());
         let not_measured = absent.copied().map(Metric).collect();
         figures.extend(limits.into_iter().flat_map(Limits::figures));
 
-        let compared = Compared::of(&groups, &question, parts);
+        let compared = Compared::of(&groups, &question, limits, parts);
         let with_curves = || groups.iter().zip(&compared.curves);
-        let slo = limits.map(|limits| slo::judge(limits, &groups, &question));
+        let slo = limits.map(|limits| slo::judge(limits, &groups));
         let slo_document = limits.zip(slo.as_ref()).map(|(limits, slo)| slo::document(limits, slo, &groups));
-        let findings = Findings {
+        let (mut best, mut what_matters) = (Vec::new(), Vec::new());
+        for study in &compared.studies {
+            let contest = Contest::of(study.asked(), study.deciding).filter(|_| study.is_main);
+            best.extend(contest.iter().flat_map(Contest::findings));
+            what_matters.extend(effects::of(study, &contest.as_ref().map(Contest::winners).unwrap_or_default()));
+        }
+        let mut comparisons = compared.documents();
+        let mut findings = Findings {
             unfinished: problems::unfinished(run),
+            too_busy: basis::too_busy(&groups, &compared),
+            best,
             problems: with_curves().flat_map(|(group, curves)| problems::of(group, &curves.all)).collect(),
             faults_were_harmless: groups.iter().any(problems::has_harmless_faults),
             not_measured,
             slo,
             metrics: values::of(&groups, &compared, &question),
             knee: compared.curves.iter().find_map(Curves::knee),
-            what_matters: compared.studies.iter().flat_map(effects::of).collect(),
+            what_matters,
             bottlenecks: with_curves().flat_map(|(group, curves)| bottlenecks::of(group, curves)).collect(),
             not_equal: basis::inequalities(run, &groups, &compared),
             basis: basis::of(run, &groups, &compared),
         };
+        if findings.too_busy.is_some() {
+            findings.withhold_figures();
+            comparisons.clear();
+        }
         Ok(Self {
             findings,
             figures,
             cells,
             curves: compared.curves.iter().flat_map(Curves::documents).collect(),
-            comparisons: compared.documents(),
+            comparisons,
             slo: slo_document,
             excused: with_curves().map(|(group, curves)| excused(group, curves)).sum(),
         })
@@ -100,13 +117,13 @@ impl Answer {
         wording::lines(&self.findings)
     }
 
-    /// Returns the lines for a page, which leads with an SLO that was missed.
-    pub(super) fn lines_of_page(&self) -> Vec<Line> {
-        let mut lines = self.lines();
-        if let Some(place) = lines.iter().position(|line| line.label == wording::SLO && self.misses_slo()) {
-            lines[..=place].rotate_right(1);
-        }
-        lines
+    /// Returns the lines about problems, without the downtime that faults were meant to cause.
+    pub(crate) fn problems(&self) -> Vec<String> {
+        wording::problem_texts(&self.findings)
+    }
+
+    pub(crate) const fn is_too_busy(&self) -> bool {
+        self.findings.too_busy.is_some()
     }
 
     pub(crate) fn misses_slo(&self) -> bool {
@@ -132,7 +149,8 @@ pub(crate) struct RowPrecision {
 pub(crate) fn precisions(run: &StoredRun) -> Result<Vec<RowPrecision>, BadLine> {
     let groups = groups(std::slice::from_ref(run))?;
     let question = question_of(run);
-    let compared = Compared::of(&groups, &question, parts(&groups, &question));
+    let limits = Limits::of_run(run);
+    let compared = Compared::of(&groups, &question, limits.as_ref(), parts(&groups, &question, limits.as_ref()));
     let with_lines = |(_, cells, precision): (Figure, Vec<&Cell<'_>>, f64)| RowPrecision {
         precision,
         lines: cells.iter().filter(|cell| cell.has_values()).map(|cell| cell.point.lines[0].clone()).collect(),
@@ -164,7 +182,7 @@ fn excused(group: &Group, curves: &Curves<'_>) -> usize {
 
 /// Returns the cells of each figure, for each part of a run whose points compare. Those of commands do not between open and
 /// closed loops, nor between measured and computed results.
-pub(super) fn parts<'a>(groups: &'a [Group], question: &Question) -> Vec<Vec<Cells<'a>>> {
+pub(super) fn parts<'a>(groups: &'a [Group], question: &Question, limits: Option<&Limits>) -> Vec<Vec<Cells<'a>>> {
     let mut parts = Vec::new();
     for group in groups {
         let kind = |point: &&Point| (group.family.key == COMMANDS.key).then(|| (point.is_virtual(), point.is_closed()));
@@ -177,11 +195,26 @@ pub(super) fn parts<'a>(groups: &'a [Group], question: &Question) -> Vec<Vec<Cel
             let name: Vec<&str> =
                 worlds_differ.then_some(world).into_iter().chain(loops_differ.then_some(kind)).collect();
             let layout = Layout::of(group, points, question, name.join(" "));
-            parts.push(layout.figures(question).into_iter().map(|figure| layout.cells(figure)).collect::<Vec<_>>());
+            let figures = layout.figures(question, limits);
+            let mut metrics: Vec<Cells<'a>> = figures.into_iter().map(|figure| layout.cells(figure, limits)).collect();
+            if !metrics.is_empty() {
+                show_the_best(&mut metrics, question, limits);
+                parts.push(metrics);
+            }
         }
     }
-    parts.retain(|part| !part.is_empty());
     parts
+}
+
+/// Makes the tables show the best point, also where the question leaves out some of its settings.
+fn show_the_best(metrics: &mut [Cells<'_>], question: &Question, limits: Option<&Limits>) {
+    if metrics[0].is_scouted() || metrics[0].layout.fixed.iter().all(|axis| is_condition(&axis.name)) {
+        return;
+    }
+    let contest = Contest::of(metrics, deciding(metrics, question, limits));
+    if let Some(at) = contest.and_then(|contest| Some(contest.winners().last()?.at.clone())) {
+        metrics.iter_mut().for_each(|cells| cells.show(&at));
+    }
 }
 
 /// Returns the cells that a report draws as bars. A scouted curve has its max throughput in place of its single rates.
@@ -191,7 +224,7 @@ pub(super) fn charted<'a>(groups: &'a [Group], question: &Question, mut parts: V
     for group in groups {
         let curves = Curves::of(group, question);
         if curves.all.iter().any(Curve::is_scouted) {
-            charted.extend(curves.cells(group).into_iter().map(|[max_throughput, _]| max_throughput));
+            charted.extend(curves.cells(group, question, None).into_iter().map(|cells| cells.max_throughput));
         }
     }
     charted.extend(parts.into_iter().flatten());

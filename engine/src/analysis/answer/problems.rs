@@ -16,6 +16,7 @@ use crate::analysis::points::{Group, Point};
 /// Returns the worst case of each kind of trouble in a group. Overload past the top of one of the `curves` is no problem.
 pub(super) fn of(group: &Group, curves: &[Curve<'_>]) -> Vec<Problem> {
     let axes = group.axes_but(&[WORLD]);
+    let has_rivals = group.points.iter().any(|point| point.floor_axis().is_none());
     let problem = |trouble: &Trouble| {
         let Telling::First(head) = trouble.telling else { return None };
         let expected: BTreeSet<_> = curves.iter().flat_map(|curve| expected_on(trouble, curve)).collect();
@@ -27,6 +28,9 @@ pub(super) fn of(group: &Group, curves: &[Curve<'_>]) -> Vec<Problem> {
         let checked: BTreeSet<_> = checked.chain(some.iter().copied()).collect();
         Some(Problem {
             kind: trouble.code,
+            is_grave: trouble.is_violation
+                || GRAVE_EVERYWHERE.contains(&trouble.code) && cases.len() == group.points.len(),
+            is_of_baselines: has_rivals && cases.iter().all(|(point, _)| point.floor_axis().is_some()),
             description: format!("{head}{}", worst.text),
             size: worst.size,
             worst_at: Place::of(&point.at, &axes),
@@ -63,7 +67,12 @@ pub(super) fn has_outage(point: &Point) -> bool {
 
 /// Returns true if a point has the trouble with this code.
 pub(super) fn has(point: &Point, code: &str) -> bool {
-    named(code).is_some_and(|trouble| in_point(trouble, point).is_some())
+    count(point, code) > 0
+}
+
+/// Returns the number of a point's repetitions that have the trouble with this code.
+pub(super) fn count(point: &Point, code: &str) -> usize {
+    named(code).and_then(|trouble| in_point(trouble, point)).map_or(0, |(_, count)| count)
 }
 
 /// Returns what a point's downtime covers, if that is not an outage of the whole service.
@@ -83,6 +92,8 @@ pub(super) fn extent_of_downtime(point: &Point) -> Option<Extent> {
     }
 }
 
+/// Troubles that leave nothing to choose if every point has them.
+const GRAVE_EVERYWHERE: [&str; 2] = ["void", "no_quorum"];
 /// The code of an outage on the small side of a network partition.
 const CUT_OFF: &str = "cut_off";
 

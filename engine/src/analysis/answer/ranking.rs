@@ -1,66 +1,72 @@
-//! The ranking of the candidates in one row.
+//! The ranking of the cells in one row, and the difference between two cells.
 
-use quorumbench_harness::figures::{Figure, Unit};
+use quorumbench_harness::figures::Figure;
 use quorumbench_harness::results::doubts::{Trouble, TroubleSeverity};
 use quorumbench_harness::sorting::SharedSort;
 
 use super::cells::{Cell, Cells, Row};
-use super::difference::{Difference, Evidence};
-use super::findings::{Extent, Obstacle};
-use crate::analysis::lists::distinct;
-use crate::analysis::max_throughput::MAX_THROUGHPUT;
+use super::findings::{Extent, Obstacle, ObstacleKind};
+use crate::analysis::compare::statistics::ratio;
+use crate::analysis::evidence::{Chance, Circumstances, Difference, Evidence, MIN_DIFFERENCE, range_of_ratios};
+use crate::analysis::points::amount;
 
 pub(super) struct Ranking<'a> {
     pub(super) row: &'a Row<'a>,
     /// The cells that compete, the best first.
-    pub(super) sound: Vec<&'a Cell<'a>>,
+    pub(super) ranked: Vec<&'a Cell<'a>>,
     /// For each of these but the first, its value over the best.
     pub(super) differences: Vec<Difference>,
-    /// The cells that do not compete, the best first, each with the reason.
-    pub(super) ruled_out: Vec<(&'a Cell<'a>, &'static str)>,
-    /// Set if the best cell is not to be recommended.
-    pub(super) obstacle: Option<Obstacle>,
+    /// The cells that do not compete, first the one that comes nearest.
+    pub(super) ruled_out: Vec<(&'a Cell<'a>, Obstacle)>,
+    /// False if every cell fails.
+    pub(super) has_sound: bool,
 }
 
 impl<'a> Ranking<'a> {
-    /// Ranks the cells of a row; `None` unless it has two candidates.
-    pub(super) fn of(cells: &Cells<'_>, row: &'a Row<'a>) -> Option<Self> {
-        let (figure, mut rivals) = (cells.figure, row.rivals());
-        rivals.get(1)?;
-        let cost = |cell: &Cell<'_>| cost(figure, cell.value());
-        rivals.shared_sort_by(|a, b| cost(a).total_cmp(&cost(b)));
-        // The figures of a fault measure just the service that it cost.
-        let rules_out =
-            |it: &Trouble| it.severity == TroubleSeverity::Failing && !(figure.is_of_faults() && it.is_of_overload);
-        let (mut sound, mut ruled_out) = (Vec::new(), Vec::new());
-        for &cell in &rivals {
-            let is_cut_off = |cell: &&Cell<'_>| cell.extent == Some(Extent::LargeSide);
-            let cut_off = (is_cut_off(&cell) && !rivals.iter().all(is_cut_off)).then_some("down on the small side");
-            match cell.handicap(&rivals, rules_out).or(cut_off) {
-                Some(doubt) => ruled_out.push((cell, doubt)),
-                None => sound.push(cell),
-            }
-        }
-        let differences = sound.iter().skip(1).map(|&other| Difference::of(cells, [sound[0], other])).collect();
-        let beats = |cell: &Cell<'_>, best: &Cell<'_>| {
-            cost(cell) < cost(best) && Difference::of(cells, [cell, best]).evidence == Evidence::Differs
-        };
-        let obstacle = match (sound.first(), ruled_out.first()) {
-            (None, _) => Some(all_ruled_out(&ruled_out)),
-            // Nobody wins because the others are out.
-            (Some(best), Some(&(cell, doubt))) if beats(cell, best) => {
-                Some(Obstacle::BestRuledOut { name: cell.name.clone(), doubt })
-            }
-            _ => obstacle_among(figure, &sound),
-        };
-        Some(Self { row, sound, differences, ruled_out, obstacle })
+    /// Ranks the cells that have no obstacle.
+    pub(super) fn of_eligible(cells: &Cells<'_>, row: &'a Row<'a>) -> Self {
+        Self::of(cells, row, &|_, _, _| true)
     }
 
-    /// Returns the best cell, and those that are not shown to be worse.
-    pub(super) fn leaders(&self) -> impl Iterator<Item = &'a Cell<'a>> {
-        let others = self.sound.iter().skip(1).zip(&self.differences);
-        let level = others.filter(|(_, difference)| difference.evidence != Evidence::Differs).map(|(cell, _)| cell);
-        self.sound.first().into_iter().chain(level).copied()
+    /// Ranks the cells whose values say something about their settings. That includes one that only misses the SLO, and those that
+    /// all fail alike, unless the failure decides their values.
+    pub(super) fn of_valid(cells: &Cells<'_>, row: &'a Row<'a>) -> Self {
+        Self::of(cells, row, &|cell, obstacle, has_sound| {
+            let mut troubles = cell.doubts.iter().map(|doubt| doubt.trouble);
+            let is_void = troubles.any(|it| it.severity == TroubleSeverity::Failing && !it.compares_if_shared);
+            obstacle.kind >= ObstacleKind::Failure && (has_sound || is_void)
+        })
+    }
+
+    /// Returns each cell but the best, with its value over the best.
+    pub(super) fn others(&self) -> impl Iterator<Item = (&'a Cell<'a>, Difference)> {
+        self.ranked.iter().skip(1).copied().zip(self.differences.iter().copied())
+    }
+
+    /// Returns the worst cell that is shown to differ from the best, or else the one that is least like it.
+    pub(super) fn worst(&self) -> Option<(&'a Cell<'a>, Difference)> {
+        self.others().max_by(|a, b| unlikeness(&a.1).total_cmp(&unlikeness(&b.1)))
+    }
+
+    fn of(cells: &Cells<'_>, row: &'a Row<'a>, rules_out: &dyn Fn(&Cell<'_>, &Obstacle, bool) -> bool) -> Self {
+        let mut rivals = row.rivals();
+        // Equal values go by their settings, the smaller first, and not by the order in which a config lists them.
+        rivals.shared_sort_by_cached_key(|cell| {
+            cell.point.at.values().map(|value| (amount(value).map(f64::to_bits), value)).collect::<Vec<_>>()
+        });
+        rivals.shared_sort_by(|a, b| cost(cells.figure, a.size()).total_cmp(&cost(cells.figure, b.size())));
+        let (mut ranked, mut ruled_out) = (Vec::new(), Vec::new());
+        let obstacles: Vec<Option<Obstacle>> = rivals.iter().map(|cell| obstacle_among(cell, &rivals)).collect();
+        let has_sound = obstacles.iter().any(|obstacle| obstacle.is_none_or(|it| it.kind < ObstacleKind::Failure));
+        for (&cell, obstacle) in rivals.iter().zip(obstacles) {
+            match obstacle.filter(|obstacle| rules_out(cell, obstacle, has_sound)) {
+                Some(obstacle) => ruled_out.push((cell, obstacle)),
+                None => ranked.push(cell),
+            }
+        }
+        ruled_out.shared_sort_by(|(_, a), (_, b)| a.kind.cmp(&b.kind).then(a.distance.total_cmp(&b.distance)));
+        let differences = ranked.iter().skip(1).map(|&other| difference(cells, [ranked[0], other])).collect();
+        Self { row, ranked, differences, ruled_out, has_sound }
     }
 }
 
@@ -69,37 +75,74 @@ pub(super) fn cost(figure: Figure, value: f64) -> f64 {
     if figure.more_is_better { -value } else { value }
 }
 
-fn all_ruled_out(cells: &[(&Cell<'_>, &'static str)]) -> Obstacle {
-    let is_seldom = |(cell, _): &&(&Cell<'_>, _)| {
-        let failing = cell.doubts.iter().filter(|doubt| doubt.trouble.severity == TroubleSeverity::Failing);
-        failing.map(|doubt| doubt.share).reduce(f64::max).is_some_and(|share| share < 0.5)
-    };
-    Obstacle::AllRuledOut {
-        doubts: distinct(cells.iter().map(|(_, doubt)| doubt)),
-        seldom: distinct(cells.iter().filter(is_seldom).map(|(cell, _)| &cell.name)),
+/// Returns a number that orders differences: those that are shown by their size, then doubtful ones, and last ties.
+pub(super) fn unlikeness(difference: &Difference) -> f64 {
+    match difference.evidence {
+        Evidence::Differs => difference.factor(),
+        Evidence::Noisy | Evidence::Bounded => 1.0 - difference.factor().recip(),
+        Evidence::Same(within) => within - 1.0,
     }
 }
 
-/// Returns why the best of the cells that compete is no winner, whatever their values are.
-fn obstacle_among(figure: Figure, sound: &[&Cell<'_>]) -> Option<Obstacle> {
-    let best = sound[0];
-    let disturbed = sound
-        .iter()
-        .find_map(|cell| Some((*cell, cell.handicap(sound, |it| it.severity == TroubleSeverity::Disturbing)?)));
-    let doubted =
-        disturbed.or_else(|| Some((best, best.handicap(sound, |it| it.severity == TroubleSeverity::Doubtful)?)));
-    let lacking = best.point.lines.len().saturating_sub(best.estimate.as_ref()?.values.len());
-    let is_trimmed = best.point.trims_void_repetitions() && lacking <= best.point.void_repetitions();
-    if best.value().is_infinite() {
-        Some(Obstacle::NoFiniteValue)
-    } else if let Some((cell, doubt)) = doubted {
-        Some(Obstacle::Doubted { name: cell.name.clone(), doubt })
-    } else if figure.unit != Unit::Number && sound.iter().any(|cell| cell.point.is_virtual() != best.point.is_virtual())
-    {
-        Some(Obstacle::MeasuredAndSimulated)
-    } else if lacking > 0 && figure.name != MAX_THROUGHPUT.name && !is_trimmed {
-        Some(Obstacle::MissingRepetitions)
+/// Compares two of these cells, which have values: the second over the first.
+pub(super) fn difference(all: &Cells<'_>, cells: [&Cell<'_>; 2]) -> Difference {
+    let estimates = cells.map(Cell::compared);
+    let [base, other] = &estimates;
+    if !cells.iter().all(|cell| cell.is_exact()) {
+        // A lower bound has no ratio, and differs only from a value below it.
+        let is_above = match cells.map(Cell::is_exact) {
+            [true, _] => other.value > base.value && other.value >= base.ends()[1],
+            [_, true] => base.value > other.value && base.value >= other.ends()[1],
+            _ => false,
+        };
+        let ratio = if ratio(base.value, other.value) > 1.0 { f64::INFINITY } else { 0.0 };
+        return Difference::without_interval(ratio, if is_above { Evidence::Differs } else { Evidence::Bounded });
+    }
+    let over_seeds = cells.map(|cell| cell.point.range_over_seeds(all.figure, cell.size()));
+    let chance = if !cells.iter().all(|cell| cell.point.is_virtual()) {
+        Chance::Independent
+    } else if over_seeds.iter().any(|[low, high]| low < high) {
+        Chance::Election
     } else {
-        None
+        Chance::Shared
+    };
+    let circumstances = Circumstances { chance, comparisons: all.comparisons, min_difference: MIN_DIFFERENCE };
+    let mut difference = Difference::between(all.figure, [base, other], circumstances);
+    if chance == Chance::Election {
+        // The timeouts bound what another seed can change, more exactly than a margin does.
+        let [low, high] = range_of_ratios(over_seeds);
+        if (low > 1.0 || high < 1.0) && difference.factor() > 1.0 + MIN_DIFFERENCE {
+            difference.evidence = Evidence::Differs;
+        } else if difference.is_of_one_repetition {
+            difference.evidence = Evidence::Noisy;
+        }
+    }
+    let worse = cells[usize::from(cost(all.figure, other.value) > cost(all.figure, base.value))];
+    let is_disturbed = worse.handicap(&cells, |trouble| trouble.severity == TroubleSeverity::Disturbing).is_some();
+    let is_luck = cells[0].is_zero_by_chance(all.figure, other) || cells[1].is_zero_by_chance(all.figure, base);
+    if is_luck || is_disturbed && difference.factor() < MAX_DISTURBANCE {
+        difference.evidence = Evidence::Noisy;
+    }
+    difference
+}
+
+/// Returns the obstacle of a cell: its own, or a doubt that not all of its rivals share.
+fn obstacle_among(cell: &Cell<'_>, rivals: &[&Cell<'_>]) -> Option<Obstacle> {
+    let is_cut_off = |cell: &&Cell<'_>| cell.extent == Some(Extent::LargeSide);
+    let is_shared = |obstacle: &Obstacle| {
+        let is_failing = |trouble: &Trouble| trouble.severity == TroubleSeverity::Failing;
+        obstacle.is_void_if_shared && cell.handicap(rivals, is_failing).is_none()
+    };
+    let own = cell.obstacle.filter(|obstacle| !is_shared(obstacle));
+    if own.is_some_and(|obstacle| obstacle.kind >= ObstacleKind::Failure) {
+        own
+    } else if is_cut_off(&cell) && !rivals.iter().all(is_cut_off) {
+        Some(Obstacle::new(ObstacleKind::Failure, "down on the small side"))
+    } else {
+        let doubt = cell.handicap(rivals, |trouble| trouble.severity == TroubleSeverity::Doubtful);
+        doubt.map(|mark| Obstacle::new(ObstacleKind::Doubt, mark)).or(own)
     }
 }
+
+/// The largest factor that a disturbance of only the worse candidate may explain.
+const MAX_DISTURBANCE: f64 = 2.0;

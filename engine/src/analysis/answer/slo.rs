@@ -2,22 +2,21 @@
 
 use quorumbench_harness::figures::{Combine, Figure};
 use quorumbench_harness::results::WORLD;
-use quorumbench_harness::spec::Question;
 use serde_json::{Value as Json, json};
 
 use super::cells::Cell;
-use super::findings::{MIN_GAIN, Measurement, Metric, Miss, NarrowMargin, Slo, SloRate};
+use super::findings::{Measurement, Metric, Miss, NarrowMargin, Slo, SloRate};
 use super::ranking::cost;
 use super::wording::miss_text;
 use crate::analysis::curves::{Curve, Step};
 use crate::analysis::limits::{Cause, Limit, Limits};
 use crate::analysis::places::{Place, Scope, curve_name, stored_axes};
-use crate::analysis::points::{Group, LED_BY, LOAD, Point, RATE, contenders};
+use crate::analysis::points::{Group, LED_BY, Point, RATE, contenders};
 use crate::analysis::ratios::LogSample;
 
 /// Judges each limit at all points of its family. Floors count only where there is nothing else. A scouted curve is overloaded on
 /// purpose, and needs only one rate that meets all limits.
-pub(super) fn judge(limits: &Limits, groups: &[Group], question: &Question) -> Slo {
+pub(super) fn judge(limits: &Limits, groups: &[Group]) -> Slo {
     let mut misses = Vec::new();
     for limit in limits.limits() {
         let mut having: Vec<&Group> = groups.iter().filter(|it| it.family.has(limit.figure)).collect();
@@ -26,7 +25,7 @@ pub(super) fn judge(limits: &Limits, groups: &[Group], question: &Question) -> S
         } else {
             having.truncate(1);
         }
-        misses.extend(having.into_iter().flat_map(|group| worst_misses(limits, limit, group)));
+        misses.extend(having.into_iter().flat_map(|group| quoted_misses(limits, limit, group)));
     }
     let mut rates = Vec::new();
     for group in groups {
@@ -40,20 +39,11 @@ pub(super) fn judge(limits: &Limits, groups: &[Group], question: &Question) -> S
         let [some, all] = partly_met(limits, group)?.map(|points| points.iter().map(|it| &it.at).collect::<Vec<_>>());
         Some(Scope::of(&some, &all, &group.axes_but(&[WORLD])))
     });
-    let (best, near_best) = groups.iter().find_map(|group| best_of_met(limits, group, question)).unzip();
     let narrow = groups
         .iter()
         .flat_map(|group| limits.limits().iter().filter_map(|it| narrow_margin(limits, it, group)))
         .collect();
-    Slo {
-        conditions: limits.text().into(),
-        misses,
-        met_at,
-        best,
-        near_best: near_best.unwrap_or_default(),
-        narrow,
-        curves: rates,
-    }
+    Slo { conditions: limits.text().into(), misses, met_at, narrow, curves: rates }
 }
 
 /// Returns the verdict as the field `slo` of `--json` has it.
@@ -76,8 +66,9 @@ pub(super) fn document(limits: &Limits, slo: &Slo, groups: &[Group]) -> Json {
     document
 }
 
-/// Returns the worst of the points whose value misses a limit, and the worst of those whose value would meet it.
-fn worst_misses(limits: &Limits, limit: &Limit, group: &Group) -> Vec<Miss> {
+/// Returns one of the points whose value misses a limit, and one of those whose value would meet it: the worst, or the nearest if
+/// no value meets the limit.
+fn quoted_misses(limits: &Limits, limit: &Limit, group: &Group) -> Vec<Miss> {
     let (metric, axes) = (Some(Metric(limit.figure)), group.axes_but(&[WORLD]));
     let mut judged: Vec<&Point> = contenders(&group.points, |point| point);
     if judged.is_empty() {
@@ -87,8 +78,12 @@ fn worst_misses(limits: &Limits, limit: &Limit, group: &Group) -> Vec<Miss> {
     judged.retain(|point| !point.is_scouted);
     let all: Vec<_> = judged.iter().map(|point| &point.at).collect();
     let worst = |missing: Vec<(&Point, Cause)>| {
-        let &(point, cause) =
-            missing.iter().max_by(|a, b| excess(limit.figure, a.1).total_cmp(&excess(limit.figure, b.1)))?;
+        let values = missing.iter().filter(|(_, cause)| matches!(cause, Cause::Value { .. } | Cause::Invalid { .. }));
+        let order = |a: &&(&Point, Cause), b: &&(&Point, Cause)| {
+            excess(limit.figure, a.1).total_cmp(&excess(limit.figure, b.1))
+        };
+        let nearest = if missing.len() == all.len() { values.min_by(order) } else { None };
+        let &(point, cause) = nearest.or_else(|| missing.iter().max_by(order))?;
         Some(Miss {
             metric,
             cause,
@@ -124,29 +119,6 @@ fn met<'a>(limits: &Limits, group: &'a Group) -> [Vec<&'a Point>; 2] {
 /// Returns the same, if only some points meet the limits.
 fn partly_met<'a>(limits: &Limits, group: &'a Group) -> Option<[Vec<&'a Point>; 2]> {
     Some(met(limits, group)).filter(|[met, all]| (1..all.len()).contains(&met.len()))
-}
-
-/// Returns the best point that meets the limits, and how many others are near it; `None` unless several meet them, and others do not.
-fn best_of_met(limits: &Limits, group: &Group, question: &Question) -> Option<(Measurement, usize)> {
-    let [mut met, _] = partly_met(limits, group).filter(|[met, _]| met.len() > 1)?;
-    // The number of nodes is given. Settings that serve the most are the ones to know.
-    let nodes = |point: &Point| point.lines[0]["axes"]["nodes"].as_u64();
-    let most = met.iter().filter_map(|point| nodes(point)).max();
-    met.retain(|point| nodes(point) == most);
-    // The load is given, and the lightest would win.
-    if LOAD.iter().filter_map(|name| group.axis(name)).any(|axis| axis.varies(&met)) {
-        return None;
-    }
-    let figure = *question.figures.iter().find(|&&asked| limits.figures().all(|limited| limited != asked))?;
-    let values = met.into_iter().map(|point| Some((point, point.value(figure)?))).collect::<Option<Vec<_>>>()?;
-    let &(point, value) = values.iter().min_by(|a, b| cost(figure, a.1).total_cmp(&cost(figure, b.1)))?;
-    let is_near = |(other, _): &&(&Point, f64)| {
-        let mut repetitions = other.lines.iter().filter_map(|line| figure.limited_value(line));
-        other.at != point.at && repetitions.any(|it| cost(figure, it) <= cost(figure, value) + MIN_GAIN * value)
-    };
-    let near = values.iter().filter(is_near).count();
-    let at = Place::of(&point.at, &group.axes_but(&[WORLD]));
-    Some((Measurement { metric: Metric(figure), at, value }, near))
 }
 
 fn narrow_margin(limits: &Limits, limit: &Limit, group: &Group) -> Option<NarrowMargin> {
@@ -189,11 +161,15 @@ fn highest_rate(limits: &Limits, group: &Group, curve: &Curve<'_>) -> SloRate {
     }
 }
 
-/// Returns the miss of a curve at the rate that comes closest. That is the lightest one at which no limit is missed for a lack of
-/// load, or else the top.
-fn closest_miss(limits: &Limits, group: &Group, curve: &Curve<'_>) -> Miss {
+/// Returns the step at which a curve comes closest to an SLO that it misses. That is the lightest one at which no limit is missed
+/// for a lack of load, or else the top.
+pub(super) fn closest_step<'c, 'a>(limits: &Limits, curve: &'c Curve<'a>) -> &'c Step<'a> {
     let closest = curve.steps.iter().find(|step| step.holds() && !needs_more_load(limits, step));
-    let step = closest.or(curve.top()).unwrap_or(&curve.steps[0]);
+    closest.or(curve.top()).unwrap_or(&curve.steps[0])
+}
+
+fn closest_miss(limits: &Limits, group: &Group, curve: &Curve<'_>) -> Miss {
+    let step = closest_step(limits, curve);
     let (figure, cause) = limits.first_miss(step).unzip();
     Miss {
         metric: figure.map(Metric),

@@ -14,28 +14,28 @@ use super::curves::Curves;
 use super::findings::{Metric, Value, ValueRow, Values};
 use crate::analysis::breakdowns::{BREAKDOWNS, Breakdown};
 use crate::analysis::curves::Curve;
-use crate::analysis::max_throughput::MAX_THROUGHPUT;
 use crate::analysis::places::Place;
 use crate::analysis::points::{Group, Point, contenders};
 
 pub(super) fn of(groups: &[Group], compared: &Compared<'_>, question: &Question) -> Vec<Values> {
     let mut all = Vec::new();
-    for metrics in compared.studies.iter().map(|study| &study.0[0]) {
-        // Where nothing is compared, each value is the answer.
-        let is_single = metrics[0].comparisons == 0;
-        let telling = metrics.iter().filter(|cells| !cells.is_chance());
+    for study in &compared.studies {
+        let telling = study.asked().iter().filter(|cells| !cells.is_chance());
         for (index, cells) in telling.enumerate() {
-            let is_short_and_asked = cells.shown().count() == 1 && question.figures.contains(&cells.figure);
-            let mut values = of_cells(cells, question, is_single || index == 0);
-            values.is_main |= is_short_and_asked;
-            all.push(values);
+            let is_first = question.figures.first().map_or(index == 0, |first| *first == cells.figure);
+            all.push(of_cells(cells, question, is_first && study.is_main, study.is_main));
         }
     }
-    all.extend(compared.uncompared.iter().map(|cells| of_cells(cells, question, true)));
+    all.extend(compared.uncompared.iter().map(|cells| of_cells(cells, question, false, !question.figures.is_empty())));
+    // Breakdowns and stages divide latencies, which a question about other metrics has no use for.
+    let is_latency = |figure: &Figure| figure.quantile().is_some() || figure.name == "mean";
+    let asks_for_latency = question.figures.is_empty() || question.figures.iter().any(is_latency);
+    let of_metrics = all.len();
     for (group, curves) in groups.iter().zip(&compared.curves) {
         all.extend(BREAKDOWNS.iter().flat_map(|breakdown| by_parts(breakdown, group, curves, question)));
         all.extend(by_stage(group));
     }
+    all[of_metrics..].iter_mut().for_each(|values| values.is_main &= asks_for_latency);
     all.retain_mut(|values| {
         values.rows.retain(|row| !row.values.is_empty());
         !values.rows.is_empty()
@@ -43,17 +43,16 @@ pub(super) fn of(groups: &[Group], compared: &Compared<'_>, question: &Question)
     all
 }
 
-fn of_cells(cells: &Cells<'_>, question: &Question, is_main: bool) -> Values {
+/// Returns the values of some cells. Those of the first metric get the question's references.
+fn of_cells(cells: &Cells<'_>, question: &Question, is_first: bool, is_main: bool) -> Values {
     let Cells { figure, layout, .. } = cells;
     let value = |cell: &Cell<'_>| {
         let is_here = |(axis, value): &(&str, String)| {
             cell.point.axis(axis) == value || cell.point.lines[0]["axes"][axis] == *value
         };
         let reference = question.reference.iter().find(|reference| reference.at.iter().all(is_here));
-        let has_reference =
-            is_main && cell.point.floor_axis().is_none() && question.figures.first().is_none_or(|it| it == figure);
+        let has_reference = cell.point.floor_axis().is_none() && is_first;
         Value {
-            is_bracket: figure.name == MAX_THROUGHPUT.name && cell.is_exact() && !cell.has_values(),
             theory: cell.point.theory(*figure),
             reference: reference.filter(|_| has_reference).map(|reference| reference.value),
             ..cell.found()

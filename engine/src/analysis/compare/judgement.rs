@@ -1,7 +1,7 @@
 //! Compares two runs as a command asks: with the usual metrics, and across a change of settings.
 
 use quorumbench_harness::figures::Combine;
-use quorumbench_harness::results::{Coordinates, StoredRun};
+use quorumbench_harness::results::{Coordinates, StoredRun, WORLD};
 use quorumbench_harness::spec::Question;
 
 use super::settings::{Difference, differences, set_aside};
@@ -104,7 +104,12 @@ fn subjects_of(runs: &[StoredRun; 2]) -> Vec<String> {
 /// Returns the figures that are compared by default, that the new run's question asks for, or that count some harm.
 fn usual_metrics(runs: &[StoredRun; 2]) -> Vec<Metric> {
     let asked = Question::in_resolved(&runs[1].manifest["spec"]).figures;
-    Metric::all().filter(|&metric| metric.by_default || asked.contains(&metric) || is_harm(metric, runs)).collect()
+    // Simulated CPU time only prices the turns and frames that other settings bring about, and shorter waits take more turns.
+    let is_simulated =
+        runs.iter().flat_map(|run| run.points.keys()).all(|at| at.get(WORLD).is_some_and(|it| it == "virtual"));
+    let is_priced = is_simulated && !differences(runs.each_ref()).is_empty();
+    let is_usual = |metric: Metric| metric.by_default && !(is_priced && metric.name == "cpu");
+    Metric::all().filter(|&metric| is_usual(metric) || asked.contains(&metric) || is_harm(metric, runs)).collect()
 }
 
 /// Returns true for a count of harm that is above zero in some run.

@@ -115,11 +115,13 @@ pub(crate) fn sentence(comparison: &Comparison) -> String {
 }
 
 /// Names the smallest detectable change of each metric, at the point where it is largest. Points without valid
-/// results are left out.
+/// results are left out, and so are those whose change was found.
 pub(crate) fn unseen(comparison: &Comparison) -> Option<String> {
     let has_values =
         |row: &&ComparisonRow| ![row.judged.base, row.judged.new].iter().any(|&value| row.metric.is_void(value));
-    let metrics = grouped(comparison.rows.iter().filter(has_values), |row| row.metric.label());
+    let is_unchanged =
+        |row: &&ComparisonRow| !matches!(row.verdict(), Some(ComparisonVerdict::Better | ComparisonVerdict::Worse));
+    let metrics = grouped(comparison.rows.iter().filter(has_values).filter(is_unchanged), |row| row.metric.label());
     let text = |(name, rows): &(&str, Vec<&ComparisonRow>)| {
         let detectable = rows.iter().map(|row| row.judged.detectable).fold(0.0, f64::max);
         let size =

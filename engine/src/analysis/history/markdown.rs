@@ -27,7 +27,7 @@ pub(super) fn markdown(tracking: &Tracking) -> String {
             series.metric.label().into(),
             if has_newest { tracked.last_text() } else { String::new() },
             verdict.name().into(),
-            tracked.culprit().or(tracked.changes.last()).map(|change| tracked.change_text(change)).unwrap_or_default(),
+            tracked.judged_change_text().unwrap_or_default(),
         ];
         let _ = writeln!(text, "| {} |", cells.map(|cell| escaped(&cell)).join(" | "));
     }

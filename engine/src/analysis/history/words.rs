@@ -126,6 +126,23 @@ impl Tracked {
 
     /// Describes a change: its run and commit, both levels, and whether the new one is better.
     pub(crate) fn change_text(&self, change: &Change) -> String {
+        self.change_between(change, [change.from, change.to])
+    }
+
+    /// Describes the change that stands beside a verdict. If it alone is a regression, it has the levels of that finding.
+    pub(crate) fn judged_change_text(&self) -> Option<String> {
+        let change = self.culprit().or(self.changes.last())?;
+        Some(match (self.verdict, self.levels.last()) {
+            (Some(Verdict::Worse { reference }), Some(&level))
+                if self.culprits().len() == 1 && change.until.is_none() =>
+            {
+                self.change_between(change, [reference, level])
+            }
+            _ => self.change_text(change),
+        })
+    }
+
+    fn change_between(&self, change: &Change, levels: [f64; 2]) -> String {
         let values = &self.series.values;
         let (at, before) = (&values[change.at], &values[change.at - 1].commit);
         let commit = if at.commit.is_empty() { String::new() } else { format!(" commit {}", at.commit) };
@@ -141,10 +158,8 @@ impl Tracked {
             None if before.is_empty() || *before == at.commit => String::new(),
             None => format!("; the previous run was of {before}"),
         };
-        let shift = self.shift_text(
-            [change.from, change.to],
-            [change.at - 1, change.until.unwrap_or(change.at)].map(|at| self.lower_bounds[at]),
-        );
+        let shift =
+            self.shift_text(levels, [change.at - 1, change.until.unwrap_or(change.at)].map(|at| self.lower_bounds[at]));
         format!("{} from {}{commit}: {shift}{detail}", change.direction(), at.started)
     }
 

@@ -72,7 +72,7 @@ fn varied(run: &StoredRun) -> Vec<&str> {
 fn answers(runs: &[StoredRun], layout: &mut PageLayout) -> Result<Vec<String>, BadLine> {
     let (mut systems, mut first, mut rest) = (Vec::new(), Vec::new(), Vec::new());
     for (run, name) in runs.iter().zip(run_names(runs)) {
-        let lines = Answer::of(run, Limits::of_run(run).as_ref())?.lines_of_page();
+        let lines = Answer::of(run, Limits::of_run(run).as_ref())?.lines();
         let named = |text: String| if runs.len() > 1 { format!("{name}: {text}") } else { text };
         systems.extend(subjects::sentences(run).into_iter().map(named));
         let mut texts = as_texts(&lines).into_iter().map(named);
@@ -181,8 +181,8 @@ fn unfinished(run: &StoredRun) -> Option<Badge> {
 
 /// Returns a badge if some repetitions answered nothing.
 fn void(commands: &Group) -> Option<Badge> {
-    let results = unprovoked(commands).into_iter().flat_map(|point| &point.results);
-    let void = results.filter(|result| result.completed_per_s == 0.0).count();
+    let untrimmed = unprovoked(commands).into_iter().filter(|point| !point.trims_void_repetitions());
+    let void: usize = untrimmed.map(Point::void_repetitions).sum();
     let text = format!("{void} of {} runs void", commands.results().count());
     (void > 0).then(|| badge(BadgeLevel::Bad, text, "no command completed inside the window"))
 }

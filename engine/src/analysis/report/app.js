@@ -179,7 +179,7 @@ function drawLine({ label, entries, table: [head, ...rows] }) {
   const row = (cells, tag, attributes) => element("tr", null, ...cells.map((cell) => element(tag, attributes, cell)));
   const body = () => element("tbody", null, ...rows.map((cells) => row(cells, "td")));
   const values = head ? element("table", null, element("thead", null, row(head, "th", { scope: "col" })), body()) : null;
-  return [element("dt", null, label), element("dd", { tabindex: "0" }, ...statements.map(statement), values)];
+  return [element("dt", null, label), element("dd", { tabindex: "0" }, values, ...statements.map(statement))];
 }
 
 function drawNavigation() {

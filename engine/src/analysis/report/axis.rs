@@ -2,7 +2,7 @@
 
 use quorumbench_harness::figures::{Figure, Scale};
 use quorumbench_harness::sorting::SharedSort;
-use quorumbench_harness::text::{digits, short_time_text, thousands, time_text, trimmed};
+use quorumbench_harness::text::{digits, short_time_text, thousands, three_digits, time_text, trimmed};
 
 use super::document::{Axis, ReportUnit};
 use crate::analysis::lists::bounds;
@@ -194,7 +194,8 @@ impl ReportUnit {
             Self::Times if value < 100.0 => format!("{value:.1}x"),
             Self::Times => format!("{value:.0}x"),
             Self::Bytes => format!("{} B", digits(value)),
-            Self::Number => trimmed(&digits(value)),
+            Self::Number if value.abs() >= 99.95 => trimmed(&digits(value)),
+            Self::Number => three_digits(value),
         }
     }
 

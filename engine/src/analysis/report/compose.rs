@@ -1,10 +1,14 @@
 //! Pages whose charts are not those of a run's points: of a history, and of a search.
 
+use std::collections::BTreeSet;
+
 use super::document::{Badge, ChartGroup, REPORT_SCHEMA, ReportDocument, Section, Table};
 use super::layout::PageLayout;
 use super::plot::Charts;
+use super::slo::SloLine;
 use super::{Report, caption};
 use crate::analysis::conditions::Conditions;
+use crate::analysis::limits::Limit;
 use crate::analysis::lines::{Line, as_texts};
 
 impl Report {
@@ -12,7 +16,14 @@ impl Report {
     pub(crate) fn new(title: String, subject: String, answer: Vec<String>, badges: Vec<Badge>) -> Self {
         let document =
             ReportDocument { schema: REPORT_SCHEMA, title, asked: Vec::new(), answer, badges, sections: Vec::new() };
-        Self { document, layout: PageLayout::new(vec![subject], None), notes: Vec::new(), is_partial: None }
+        Self {
+            document,
+            layout: PageLayout::new(vec![subject], None),
+            notes: Vec::new(),
+            curves: Vec::new(),
+            unsaved: BTreeSet::new(),
+            is_partial: None,
+        }
     }
 
     /// Puts these lines at the top of the page, and gives saved charts these conditions.
@@ -31,6 +42,11 @@ impl Report {
         };
         let figures = all.into_iter().filter(|charts| !charts.drawn.is_empty()).zip(1..).map(group).collect();
         self.document.sections.extend(Section { figures, ..section }.unless_empty());
+    }
+
+    /// Draws a limit into the chart with this id, whose vertical axis has its metric.
+    pub(crate) fn add_slo(&mut self, id: String, limit: &Limit) {
+        self.layout.slos.insert(id, SloLine::of(limit));
     }
 
     /// Adds a section with a table. The first is shown, and later ones are folded.

@@ -15,6 +15,7 @@
 
 use std::collections::BTreeMap;
 
+use quorumbench_harness::sorting::SharedSort;
 use serde::Serialize;
 
 use super::document::{Chart, ChartGroup, LegendEntry};
@@ -24,6 +25,8 @@ use super::signs;
 use super::slo::SloLine;
 use super::style::Style;
 use crate::analysis::lines::Line;
+use crate::analysis::lists::grouped;
+use crate::analysis::points::RATE;
 
 const MAX_COLUMNS: usize = 4;
 /// Width and height of a panel that has no neighbours.
@@ -116,6 +119,23 @@ impl PageLayout {
             groups.push(ChartGroup { id, title: arrangement.title, legend: arrangement.legend, charts });
         }
         groups
+    }
+
+    /// Returns the groups that repeat another one at a different rate. Of those, a section opens at the one that is left out here.
+    pub(super) fn at_other_rates<'a>(&self, groups: &'a [ChartGroup]) -> Vec<&'a ChartGroup> {
+        let apart_from_rate = |group: &&ChartGroup| -> Vec<(&str, &str)> {
+            let coordinates = self.groups[&group.id].coordinates.iter().filter(|it| it.axis != RATE);
+            coordinates.map(|it| (it.axis.as_str(), it.value.as_str())).collect()
+        };
+        let mut repeats = Vec::new();
+        let of_rates =
+            groups.iter().filter(|group| self.groups[&group.id].coordinates.iter().any(|it| it.axis == RATE));
+        for (_, mut alike) in grouped(of_rates, apart_from_rate) {
+            alike.shared_sort_by_key(|group| self.groups[&group.id].priority);
+            alike.pop();
+            repeats.append(&mut alike);
+        }
+        repeats
     }
 
     /// Records the layout of charts with one panel each.

@@ -6,6 +6,7 @@
 //! The page is one file that needs no network: it contains the plotting library, and a policy forbids everything
 //! else. Names from a config are part of a JSON document, and shown as text.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::io;
 use std::path::Path;
@@ -46,13 +47,15 @@ mod tables;
 mod timeline;
 mod trials;
 
-use super::answer::{capitalized, charted, parts};
+use super::answer::{Curves, capitalized, charted, parts};
 use super::breakdowns::BREAKDOWNS;
 use super::conditions::Conditions;
-use super::lines::as_markdown;
+use super::limits::Limits;
+use super::lines::{as_markdown, markdown_table};
 use super::markdown::escaped;
 pub use super::points::BadLine;
 use super::points::{RUN, groups, run_names};
+use super::summary::curves;
 use document::{ReportDocument, Section};
 use doubts::Overloads;
 use layout::PageLayout;
@@ -87,6 +90,10 @@ pub struct Report {
     layout: PageLayout,
     /// Notes on parts that the report lacks, with their causes.
     notes: Vec<String>,
+    /// For each run, the table of its curves. The page has sections for them.
+    curves: Vec<Vec<Vec<String>>>,
+    /// The ids of the groups of charts that are not saved: those at the many rates that a run has chosen itself.
+    unsaved: BTreeSet<String>,
     /// True if a run has not finished all its points; `None` on the page of a search.
     is_partial: Option<bool>,
 }
@@ -100,7 +107,7 @@ impl Report {
         let groups = groups(runs)?;
         let (commands, of_trials) = groups.split_first().expect("commands have a group");
         let question = question(runs);
-        let parts = parts(&groups, &question);
+        let parts = parts(&groups, &question, runs.first().and_then(Limits::of_run).as_ref());
         let precedence = Precedence {
             asked: runs.iter().flat_map(|run| Question::in_resolved(&run.manifest["spec"]).figures).collect(),
             answered: parts.iter().flatten().map(|cells| cells.figure).collect(),
@@ -142,7 +149,13 @@ impl Report {
         sections.extend([setup::warnings(&groups), setup::config(runs)]);
         sections.extend([setup::host(runs, &unused), setup::doctor(runs, &unused)]);
         let document = answer::document(runs, &groups, sections.into_iter().flatten().collect(), &mut layout)?;
-        Ok(Self { document, layout, notes, is_partial: Some(is_partial(runs)) })
+        let curves = runs.iter().map(curve_table).collect::<Result<_, _>>()?;
+        let mut unsaved = BTreeSet::new();
+        if commands.points.iter().any(|point| point.is_scouted) {
+            let repeats = document.sections.iter().flat_map(|section| layout.at_other_rates(&section.figures));
+            unsaved.extend(repeats.map(|group| group.id.clone()));
+        }
+        Ok(Self { document, layout, notes, curves, unsaved, is_partial: Some(is_partial(runs)) })
     }
 
     /// Returns the content of the report.
@@ -159,23 +172,27 @@ impl Report {
     fn markdown(&self) -> Option<String> {
         let Self { document, layout, .. } = self;
         let mut text = format!("### {}\n\n", escaped(&document.title));
-        for (lines, run) in layout.findings.iter().zip(&layout.runs) {
+        for (index, (lines, run)) in layout.findings.iter().zip(&layout.runs).enumerate() {
             if layout.findings.len() > 1 {
                 let _ = writeln!(text, "#### {}\n", escaped(run));
             }
             text += &as_markdown(lines);
+            if let Some(table) = self.curves.get(index).filter(|table| !table.is_empty()) {
+                let _ = write!(text, "**Curves**\n\n{}", markdown_table(table));
+            }
         }
         (!layout.findings.is_empty()).then(|| text.trim_end().to_owned() + "\n")
     }
 
     /// Renders the charts as SVG, each with a name for its file. Charts that differ only in their points, such as cluster sizes,
-    /// are the panels of one image.
+    /// are the panels of one image. Of the rates that a run has chosen itself, each kind of chart shows one.
     pub fn charts(&self) -> Vec<(String, String)> {
         let bars = self.document.sections.iter().flat_map(|section| {
             let draw = if section.id == stages::STAGES { svg::stacks } else { svg::bars };
             section.bars.iter().map(move |bars| (bars.id.clone(), draw(bars, &self.layout)))
         });
         let figures = self.document.sections.iter().flat_map(|section| &section.figures);
+        let figures = figures.filter(|figure| !self.unsaved.contains(&figure.id));
         bars.chain(figures.flat_map(|figure| svg::plots(figure, &self.layout))).collect()
     }
 
@@ -195,6 +212,12 @@ impl Report {
     pub fn write(&self, path: &Path) -> io::Result<()> {
         results::replace(path, self.html().as_bytes())
     }
+}
+
+fn curve_table(run: &StoredRun) -> Result<Vec<Vec<String>>, BadLine> {
+    let question = super::answer::question_of(run);
+    let groups = groups(std::slice::from_ref(run))?;
+    Ok(curves::rows(&Curves::of(&groups[0], &question), &question.figures))
 }
 
 fn is_partial(runs: &[StoredRun]) -> bool {

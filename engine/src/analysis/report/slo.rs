@@ -17,6 +17,12 @@ pub(super) struct SloLine {
     pub(super) text: String,
 }
 
+impl SloLine {
+    pub(super) fn of(limit: &Limit) -> Self {
+        Self { value: limit.value, text: format!("SLO: {}", limit.text()) }
+    }
+}
+
 impl SloLines {
     pub(super) fn of(runs: &[StoredRun]) -> Self {
         let all: Vec<Option<Limits>> = runs.iter().map(Limits::of_run).collect();
@@ -36,7 +42,7 @@ impl SloLines {
         if (least / MAX_STRETCH..=most * MAX_STRETCH).contains(&limit.value) {
             extent.push(limit.value);
         }
-        Some(SloLine { value: limit.value, text: format!("SLO: {}", limit.text()) })
+        Some(SloLine::of(limit))
     }
 }
 

@@ -63,7 +63,7 @@ impl<'a> Sweep<'a> {
         // An answer holds the axes that its question leaves out at one value, and the charts show all values.
         let others = axes.iter().filter(|axis| !asked.contains(&axis.name)).map(|axis| vec![axis.name.clone()]);
         let by = question.by.iter().cloned().chain(others).collect();
-        let parts = parts(std::slice::from_ref(group), &Question { by, ..question.clone() });
+        let parts = parts(std::slice::from_ref(group), &Question { by, ..question.clone() }, None);
         let quantities = axes.into_iter().filter_map(Quantity::of).collect();
         let mut sweep = Self {
             group,

@@ -3,13 +3,15 @@
 use quorumbench_harness::figures::Figure;
 use quorumbench_harness::text::console::has_colours;
 use quorumbench_harness::text::terminal::{self, Column, visible, wrap};
-use quorumbench_harness::text::{NONE, percent_text, rate_text};
+use quorumbench_harness::text::{NONE, rate_text, thousands};
 
 use super::doubts::in_brief;
 use super::plot::{Line, MAX_LINES, plot};
-use crate::analysis::answer::Curves;
+use crate::analysis::answer::{Curves, spread};
 use crate::analysis::curves::{Curve, Step};
+use crate::analysis::estimate::Estimate;
 use crate::analysis::lists::distinct;
+use crate::analysis::max_throughput::MAX_THROUGHPUT;
 use crate::analysis::places::{Place, axis_text, curve_name};
 use crate::analysis::points::{Point, setting_text};
 
@@ -57,39 +59,56 @@ fn line(curves: &Curves<'_>, curve: &Curve<'_>, figure: Figure) -> Line {
     }
 }
 
+/// Returns the head and the rows of the table; none without curves.
+pub(in crate::analysis) fn rows(curves: &Curves<'_>, asked: &[Figure]) -> Vec<Vec<String>> {
+    if curves.all.is_empty() {
+        return Vec::new();
+    }
+    let (columns, _) = columns(curves, asked);
+    let head = columns.iter().map(|column| column.title.clone()).collect();
+    let row = |index: usize| columns.iter().map(|column| column.cells[index].clone()).collect();
+    std::iter::once(head).chain((0..curves.all.len()).map(row)).collect()
+}
+
 fn table(curves: &Curves<'_>, asked: &[Figure], width: usize) -> String {
+    let (columns, has_doubted) = columns(curves, asked);
+    let table = terminal::table(columns, width);
+    let scouted = curves.all.iter().filter(|curve| curve.is_scouted());
+    let points: Vec<&Point> = scouted.flat_map(|curve| &curve.steps).flat_map(|step| step.points.clone()).collect();
+    let notes = in_brief(&points, has_doubted);
+    notes.iter().fold(table, |text, note| format!("{text}\n{}", wrap(&visible(note), width, "   ")))
+}
+
+/// Returns the columns, and whether some value has a mark. Several curves have their latencies at equal load, and a single one at
+/// its highest sustained rate.
+fn columns(curves: &Curves<'_>, asked: &[Figure]) -> (Vec<Column>, bool) {
     let rows: Vec<&Curve<'_>> = curves.rivals().into_iter().flat_map(|(_, rivals)| rivals).collect();
     let axes = distinct(["protocol"].into_iter().chain(curves.axes.iter().map(|axis| axis.name.as_str())));
     let names = |axis: &String| Column::names(axis_text(axis), rows.iter().map(|curve| name(curve.lightest(), axis)));
     let mut columns: Vec<Column> = axes.iter().map(names).collect();
-    let lightest = if rows[0].is_scouted() { "idle p50" } else { "lightest p50" };
     let mut has_doubted = false;
-    let mut cell = |step: Option<&Step<'_>>, figure: &str| {
+    let mut cell = |step: Option<&Step<'_>>, figure: Figure| {
         let Some(point) = step.map(Step::point) else { return NONE.to_owned() };
-        let figure = Figure::known(figure);
+        let Some(Estimate { value, interval, .. }) = point.estimate(figure) else { return NONE.to_owned() };
         has_doubted |= point.is_doubted(figure);
         let mark = if point.is_doubted(figure) { "?" } else { "" };
-        format!("{mark}{}", figure.short_text(point.value(figure).unwrap_or(f64::NAN)))
+        let spread = interval.map(|interval| spread(figure, value, interval)).unwrap_or_default();
+        format!("{mark}{}{spread}", figure.short_text(value))
     };
-    columns.push(Column::figures(lightest, 0, rows.iter().map(|curve| cell(Some(&curve.steps[0]), "p50"))));
     columns.push(Column::figures("max throughput", 0, rows.iter().map(|curve| max_throughput(curve))));
     columns.push(Column::figures("sustained", 2, rows.iter().map(|curve| highest(curve))));
-    let further = asked.iter().map(|figure| figure.name).filter(|name| !["p50", "throughput"].contains(name));
-    for figure in distinct(["p99"].into_iter().chain(further)) {
-        columns.push(Column::figures(
-            &format!("{} there", Figure::named(&figure).map_or(&*figure, |figure| figure.label())),
-            0,
-            rows.iter().map(|curve| cell(curve.top(), &figure)),
-        ));
+    let rate = if let [only] = rows[..] { only.top().map(|top| top.rate) } else { Curves::equal_load(&rows) };
+    let further = asked.iter().map(|figure| figure.name).filter(|&name| name != "throughput");
+    for name in distinct(["p50", "p99"].into_iter().chain(further)) {
+        let (Some(rate), Some(figure)) = (rate, Figure::named(&name)) else { continue };
+        let head = format!("{} at {}/s", figure.label(), thousands(rate));
+        let rank = if name == "p50" { 3 } else { 0 };
+        columns.push(Column::figures(&head, rank, rows.iter().map(|curve| cell(curve.sustained(rate), figure))));
     }
     let limits =
         Column::names("bottleneck", rows.iter().map(|curve| curve.bottleneck().map(|it| it.name).unwrap_or_default()));
     columns.extend((!limits.is_empty()).then_some(Column { rank: 1, ..limits }));
-    let table = terminal::table(columns, width);
-    let scouted = rows.iter().filter(|curve| curve.is_scouted());
-    let points: Vec<&Point> = scouted.flat_map(|curve| &curve.steps).flat_map(|step| step.points.clone()).collect();
-    let notes = in_brief(&points, has_doubted);
-    notes.iter().fold(table, |text, note| format!("{text}\n{}", wrap(&visible(note), width, "   ")))
+    (columns, has_doubted)
 }
 
 fn name(point: &Point, axis: &str) -> String {
@@ -101,9 +120,7 @@ fn max_throughput(curve: &Curve<'_>) -> String {
     let value = rate_text(max.value);
     match max.interval {
         Some([low, high]) if max.values.is_empty() => format!("{} to {}/s", rate_text(low), rate_text(high)),
-        Some([low, high]) => {
-            format!("{value}/s ±{}", percent_text((high / max.value - 1.0).max(1.0 - low / max.value)))
-        }
+        Some(interval) => format!("{value}/s{}", spread(MAX_THROUGHPUT, max.value, interval)),
         None => format!("at least {value}/s"),
     }
 }

@@ -36,6 +36,21 @@ fn a_paused_leader_with_relays_costs_one_election() {
 }
 
 #[test]
+fn a_leader_that_restarts_within_the_timeout_does_not_wait_for_its_old_followers() {
+    let fault = "faults = [{ at = '500ms', kind = 'kill', for = '500ms' }]";
+    let ran = Answered::of_protocols(fault, &["replicas=5", "election_timeout=1s", "rate=100", "duration=5s"]);
+    ran.has("/faults/0/catch_up_ns", 0.0..1.6e9);
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn read_modify_writes_that_starve_at_one_key_name_the_setting() {
+    let set = ["machine=kv", "rmw=1", "keys=uniform:1", "arrival=closed", "outstanding=64", "commands=1"];
+    let ran = Answered::of_cluster("", &[&set[..], &["delay=5ms", "load.timeout=100ms", "duration=1s"]].concat());
+    assert!(warning(&ran.lines()[0], "hot_key").is_some_and(|text| text.contains("load.on_conflict")));
+}
+
+#[test]
 fn a_woken_leader_learns_of_its_successor_at_once() {
     let ran = run("load.rate = 100\nrun.duration = '3s'\nfaults = [{ at = '500ms', kind = 'pause', for = '1s' }]");
     ran.has("/faults/0/catch_up_ns", 0.0..25e6);

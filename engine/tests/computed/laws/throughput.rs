@@ -123,8 +123,7 @@ fn max_throughput(case: &Case, duration_s: f64) -> Result<(), Stop> {
     for run in [&short, &long] {
         let max = max_of(run);
         let highest = number(&run.document, "/curves/0/highest_rate");
-        // A rate is sustained if 99 % of it completes.
-        run.require("max throughput", max >= 0.99 * highest, || format!("{max:.0}/s is below {highest:.0}/s"))?;
+        run.require("max throughput", max >= highest, || format!("{max:.0}/s is below {highest:.0}/s"))?;
         let bound = arithmetic_bound(run);
         run.require("max throughput", max <= 1.03 * bound, || format!("{max:.0}/s is above {bound:.0}/s"))?;
     }

@@ -50,7 +50,8 @@ impl Aftermath<'_> {
             shortfall = grown.clamp(0.0, tolerance);
             grown > tolerance
         };
-        let back = self.last_trouble(bins(&self.scope).filter(is_bad).map(|bin| (bin as u64 + 1) * BIN_NS))?;
+        let back =
+            self.last_trouble(bins(&self.scope).filter(is_bad).map(|bin| (bin as u64 + 1) * BIN_NS), &|_| false)?;
         let rest = back..self.scope.end;
         let (answered, expected) = self.sums(bins(&rest));
         // A cluster at its limit answers at its own pace, which by chance may be close to that of the arrivals for a while.
@@ -86,7 +87,15 @@ impl Aftermath<'_> {
             is_bad
         };
         let slices = |from: u64| from / SLICE_NS..self.scope.end / SLICE_NS;
-        let back = self.last_trouble(slices(self.scope.start).filter(is_bad).map(|slice| (slice + 1) * SLICE_NS))?;
+        // The commands that an outage held up all end in one slice, which alone is too short to count.
+        let reaches_p99 = |outage: &Outage| {
+            let during = outage.at_ns / SLICE_NS..=end_of(outage) / SLICE_NS + 1;
+            let counts = during.map(|slice| self.timeline.slower_than(slice as usize, 2 * usual_ns));
+            let (slow, all) = counts.fold((0, 0), |(slow, all), (more, of)| (slow + more, all + of));
+            100 * slow > all
+        };
+        let moments = slices(self.scope.start).filter(is_bad).map(|slice| (slice + 1) * SLICE_NS);
+        let back = self.last_trouble(moments, &reaches_p99)?;
         let rest: Vec<f64> = slices(back).filter_map(excess).collect();
         (2 * rest.iter().filter(|&&excess| excess > 0.0).count() <= rest.len()).then(|| back - self.scope.start)
     }
@@ -108,11 +117,11 @@ impl Aftermath<'_> {
         during.map(dip).max()
     }
 
-    /// Returns the last of these bad moments and of the ends of total outages; the start of the scope if there is none.
-    /// `None` if too little of the scope is left after it.
-    fn last_trouble(&self, moments: impl Iterator<Item = u64>) -> Option<u64> {
-        let total = self.outages.iter().filter(|outage| outage.of.is_empty());
-        let served_at = total.map(|outage| end_of(outage)).fold(self.scope.start, u64::max);
+    /// Returns the last of these bad moments, of the ends of total outages, and of the end of each partial one that `counts`. That
+    /// is the start of the scope if there is none, and `None` if too little of the scope is left after it.
+    fn last_trouble(&self, moments: impl Iterator<Item = u64>, counts: &dyn Fn(&Outage) -> bool) -> Option<u64> {
+        let outages = self.outages.iter().filter(|outage| outage.of.is_empty() || counts(outage));
+        let served_at = outages.map(|outage| end_of(outage)).fold(self.scope.start, u64::max);
         let mut last = served_at;
         for moment in moments {
             if moment > last.max(self.undone) + ANSWERABLE_NS {

@@ -49,7 +49,7 @@ const FIGURES: &[Figure] = &[
 
 #[rustfmt::skip]
 const TROUBLES: &[Trouble] = &[
-    harm(&["disagreements"], Some("/agreement/slots"), "violated agreement").even_if_shared(),
+    harm(&["disagreements"], Some("/agreement/slots"), "violated agreement").even_if_shared().violation(),
     found("unpromised", Source::Line(unpromised))
         .marks(TroubleSeverity::Failing, "agreement not guaranteed")
         .reaches(|_, figure| figure.name == "disagreements"),

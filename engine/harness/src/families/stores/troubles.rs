@@ -5,7 +5,7 @@ use serde_json::Value as Json;
 use crate::results::doubts::{Found, Source, Trouble, TroubleSeverity, found, harm};
 
 pub(super) const TROUBLES: &[Trouble] = &[
-    harm(&["resurrected"], None, "brought deleted items back"),
+    harm(&["resurrected"], None, "brought deleted items back").violation(),
     found("no_agreement", Source::Line(no_agreement))
         .marks(TroubleSeverity::Failing, "did not always converge")
         .unless_shared()

@@ -11,6 +11,7 @@ use crate::cluster::{EventKind, StallCause};
 use crate::figures::{Figure, void};
 use crate::registry;
 use crate::results::elections::TIMEOUT_TOO_SHORT;
+use crate::results::operations::HOT_KEY;
 use crate::results::warnings::{
     BUSY_MACHINE, CPU_QUOTA, GENERATOR_LIMITED, LIVELOCK, NOT_LINEARIZABLE, OVERLOADED, PARTIAL, UNCHECKED, VIOLATED,
     commands_beyond, is_mostly_lag,
@@ -50,13 +51,15 @@ const LESS_LOAD: &str = "lower load.rate, or let \"auto\" find the max throughpu
 #[rustfmt::skip]
 const SERVICE: &[Trouble] = &[
     warning(VIOLATED, "--check found a violation in a running cluster, so the run is invalid", "read the members' logs")
-        .marks(Failing, "invalid").told("Invalid: "),
+        .marks(Failing, "invalid").told("Invalid: ").violation(),
     warning(PARTIAL, "a point on a running cluster was interrupted or failed, and has the results up to then",
         "to end a drill with Ctrl-C, add --until-stopped")
         .marks(Doubtful, "partial").told("Partial result: "),
     warning(TIMEOUT_TOO_SHORT,
         "one slot takes so long to send or to process, or a vote so long to sync, that cluster.election_timeout can expire without a fault",
         "raise cluster.election_timeout, or lower load.payload or batch.bytes").told(""),
+    warning(HOT_KEY, "read-modify-writes at a hot key conflicted so often that some timed out",
+        "set load.on_conflict to \"fail\", or spread load.keys").told(""),
     found("no_quorum", Commands(faults::no_quorum)),
     found("minority", Line(faults::lacks_quorum)).marks(Doubtful, QUORUM).unless_shared().untold(),
     warning("no_majority", "faults left too few replicas to decide anything", "use more replicas, or spread them over more zones")
@@ -73,12 +76,12 @@ const SERVICE: &[Trouble] = &[
     found("void", Line(no_result)).marks(Failing, "without a valid result").of_overload().noise(),
     warning(NOT_LINEARIZABLE, "--check found a violation that the point's settings allow",
         "use settings that guarantee linearizability")
-        .told("Not linearizable: "),
+        .told("Not linearizable: ").violation(),
     warning(UNCHECKED, "--check found nothing that it can verify", "use a protocol with a log, or a load with reads that are not stale")
         .told("Not checked: "),
-    harm(&["lost"], None, "lost writes"),
-    harm(&["split"], None, "violated atomicity"),
-    harm(&["anomalies"], Some("/transactions/counts/audits"), "failed audits"),
+    harm(&["lost"], None, "lost writes").violation(),
+    harm(&["split"], None, "violated atomicity").violation(),
+    harm(&["anomalies"], Some("/transactions/counts/audits"), "failed audits").violation(),
     found("overload", Commands(overload)).of_overload().noise(),
     warning(OVERLOADED,
         "the rate was not sustained: a queue kept growing, so latencies depend on the length of the run", LESS_LOAD)

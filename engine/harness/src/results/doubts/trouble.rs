@@ -27,6 +27,8 @@ pub struct Trouble {
     pub measured_by: &'static [&'static str],
     pub(super) reaches: fn(&Json, Figure) -> bool,
     pub telling: Telling,
+    /// True if it breaks a safety property, which an answer reports before anything else.
+    pub is_violation: bool,
     /// True if overload brings it about, so that it is no news past the top of a curve.
     pub is_of_overload: bool,
     /// True if a pause of the machine brings it about in some windows, whatever is measured. Many repetitions outvote those.
@@ -110,6 +112,7 @@ pub(crate) const fn found(code: &'static str, source: Source) -> Trouble {
         measured_by: &[],
         reaches: |_, _| true,
         telling: Telling::First(""),
+        is_violation: false,
         is_of_overload: false,
         is_noise: false,
         is_of_generator: false,
@@ -153,6 +156,10 @@ impl Trouble {
 
     pub(crate) const fn understates(self, reason: &'static str) -> Self {
         Self { understates: Some(reason), ..self }
+    }
+
+    pub(crate) const fn violation(self) -> Self {
+        Self { is_violation: true, ..self }
     }
 
     pub(crate) const fn of_overload(self) -> Self {

@@ -1,40 +1,66 @@
 //! The findings in words: labelled lines, always in the same order. Nothing here looks at a point or decides anything.
 
-use quorumbench_harness::figures::Combine;
-use quorumbench_harness::text::{joined, percent_text, rate_text, short_time_text, thousands, time_text};
+use quorumbench_harness::figures::{Combine, Figure};
+use quorumbench_harness::text::{bytes_text, joined, percent_text, rate_text, short_time_text, thousands, time_text};
 
+use super::basis::IGNORE_BUSY;
 use super::findings::{
-    Basis, Caveat, Findings, Inequality, Knee, Measurement, Metric, Miss, NarrowMargin, Problem, Saturation, Slo,
-    SloRate, Unfinished,
+    Basis, Caveat, Findings, Inequality, Knee, Miss, NarrowMargin, Problem, Saturation, Slo, SloRate, Unfinished,
+    UnlimitedResource, Value,
 };
 use crate::analysis::limits::Cause;
 use crate::analysis::lines::{Entry, Line, Role};
 use crate::analysis::lists::{grouped, listed};
-use crate::analysis::places::{Scope, coordinate};
+use crate::analysis::places::{MAX_NAMED, Scope, coordinate};
 
 mod effects;
 mod values;
 
-pub(super) const SLO: &str = "SLO";
+pub(in crate::analysis) use values::spread;
+
 /// Most settings that Basis names. The report's section on the config has all.
 const MAX_SETTINGS: usize = 8;
-/// Most places that meet an SLO and are listed, if the best of them is named anyway.
-const MAX_PLACES: usize = 3;
 
+/// Returns the lines. The decision comes first: the best settings, or without any the verdict of the SLO and the main values.
 pub(super) fn lines(findings: &Findings) -> Vec<Line> {
-    let mut lines = vec![Line::new("Problems", problems(findings)), Line::new(SLO, findings.slo.iter().flat_map(slo))];
+    let mut values: Vec<Line> = findings.metrics.iter().map(values::line).collect();
     if findings.faults_were_harmless {
         let text = "none: after each fault, the gaps between responses were usual for this load";
-        lines.push(Line::new("Downtime", [Entry::main(text)]));
+        values.insert(0, Line::new("Downtime", [Entry::main(text)]));
     }
-    lines.extend(findings.metrics.iter().map(values::line));
+    let [mut grave, mut others] = problems(findings);
+    let has_decision = !findings.best.is_empty();
+    if !has_decision && !has_sound_value(findings) {
+        grave.append(&mut others);
+    }
+    let label_of_others = if grave.is_empty() { "Problems" } else { "Other problems" };
+    let mut lines = vec![
+        Line::new("Problems", grave),
+        Line::new("Best", effects::best(findings)),
+        Line::new("SLO", findings.slo.iter().flat_map(|it| slo(it, has_decision))),
+    ];
+    let leading = if has_decision { 0 } else { values.len().min(1) };
+    lines.extend(values.drain(..leading));
     lines.push(Line::new("Sustained", findings.knee.iter().map(|it| Entry::main(knee(it)))));
-    lines.push(Line::new("What matters", effects::entries(findings)));
+    lines.push(Line::new("What matters", effects::axes(findings)));
+    lines.push(Line::new(label_of_others, others));
+    lines.extend(values);
     lines.push(Line::new("Bottleneck", findings.bottlenecks.iter().map(|it| Entry::new(Role::Item, saturation(it)))));
     lines.push(Line::new("Not equal", findings.not_equal.iter().map(inequality)));
-    lines.push(Line::new("Basis", basis(&findings.basis)));
+    lines.push(Line::new("Basis", basis(&findings.basis, !findings.what_matters.is_empty())));
     lines.retain(|line| !line.entries.is_empty());
     lines
+}
+
+/// Returns the text of each problem but the downtime after a fault.
+pub(super) fn problem_texts(findings: &Findings) -> Vec<String> {
+    findings.problems.iter().filter(|it| it.kind != OUTAGE).map(problem).collect()
+}
+
+/// Returns true if some value of the main metric has no warning.
+fn has_sound_value(findings: &Findings) -> bool {
+    let rows = findings.metrics.first().into_iter().flat_map(|values| &values.rows);
+    rows.flat_map(|row| &row.values).any(|value| value.doubts.is_empty())
 }
 
 /// Returns a text with a capital first letter, unless it begins with a percentile.
@@ -46,15 +72,34 @@ pub(crate) fn capitalized(text: &str) -> String {
     }
 }
 
-fn problems(findings: &Findings) -> Vec<Entry> {
-    let mut texts: Vec<String> = findings.unfinished.iter().map(unfinished).collect();
-    texts.extend(findings.problems.iter().map(problem));
+/// Returns the problems that stand above everything, and the others.
+fn problems(findings: &Findings) -> [Vec<Entry>; 2] {
+    let mut grave: Vec<Entry> = findings.unfinished.iter().map(unfinished).map(Entry::main).collect();
+    let mut others = Vec::new();
+    // A table has the downtime of each setting, and the worst is seldom one that anybody would choose.
+    let has_downtimes = findings.metrics.iter().any(|values| values.metric.0.name == "no-service");
+    for it in &findings.problems {
+        let is_expected = it.kind == OUTAGE && has_downtimes && !findings.best.is_empty();
+        let is_detail = is_expected || it.is_of_baselines && !it.is_grave;
+        let entry = Entry::new(if is_detail { Role::Detail } else { Role::Main }, problem(it));
+        if it.is_grave { &mut grave } else { &mut others }.push(entry);
+    }
+    if let Some(share) = findings.too_busy {
+        grave.push(Entry::main(format!(
+            "The machine was too busy to measure: other programs took {:.0} % of the cores. Run again when it is idle, or simulate \
+             with --set transport=sim. {IGNORE_BUSY}=1 shows the figures anyway.",
+            100.0 * share
+        )));
+    }
     let absent: Vec<String> = findings.not_measured.iter().map(|metric| metric.0.as_absent()).collect();
     if !absent.is_empty() {
-        texts.push(format!("Not measured at any point: {}.", joined(&absent, "and")));
+        grave.push(Entry::main(format!("Not measured at any point: {}.", joined(&absent, "and"))));
     }
-    texts.iter().map(Entry::main).collect()
+    [grave, others]
 }
+
+/// The kind of problem of a downtime after a fault.
+const OUTAGE: &str = "outage";
 
 fn unfinished(Unfinished { finished_points, planned_points, error }: &Unfinished) -> String {
     let why = error.as_ref().map(|error| format!(" ({})", error.trim_end_matches('.').replace('\n', " ")));
@@ -93,11 +138,11 @@ fn problem(problem: &Problem) -> String {
     }
 }
 
-fn slo(slo: &Slo) -> Vec<Entry> {
+fn slo(slo: &Slo, has_best: bool) -> Vec<Entry> {
     let verdict = match &slo.met_at {
         _ if slo.misses.is_empty() => "met".into(),
         Some(Scope { except: Some(rule), .. }) => format!("missed at {rule}, and met elsewhere"),
-        Some(scope) if scope.at.is_empty() || scope.at.len() > MAX_PLACES && slo.best.is_some() => {
+        Some(scope) if scope.at.is_empty() || scope.at.len() > MAX_NAMED && has_best => {
             format!("missed at {} of {} points, and met at the others", scope.of - scope.count, scope.of)
         }
         Some(scope) => {
@@ -116,16 +161,6 @@ fn slo(slo: &Slo) -> Vec<Entry> {
     let text = if slo.met_at.is_some() && slo.misses.len() == 1 { worst_case } else { miss_text };
     entries.extend(slo.misses.iter().map(|miss| Entry::new(Role::Item, text(miss))));
     entries.extend(slo.narrow.iter().map(|narrow| Entry::main(narrow_margin(narrow))));
-    if let Some(Measurement { metric: Metric(figure), at, value }) = &slo.best {
-        let (end, name) = (values::best_end(*figure), figure.label());
-        let near = match slo.near_best {
-            0 => String::new(),
-            1 => "; another may be as good".into(),
-            count => format!("; {count} others may be as good"),
-        };
-        let value = values::with_unit(*figure, *value);
-        entries.push(Entry::main(format!("of the points that meet it, {at} has the {end} {name}: {value}{near}")));
-    }
     let rate = |curve: &&SloRate| (curve.rate.map(f64::to_bits), curve.is_lower_bound, curve.except.map(f64::to_bits));
     for (_, alike) in grouped(&slo.curves, rate) {
         let SloRate { rate: Some(rate), is_lower_bound, except, .. } = *alike[0] else { continue };
@@ -154,6 +189,9 @@ pub(super) fn miss_text(miss: &Miss) -> String {
     let text = worst_case(miss);
     match &miss.scope {
         None if miss.metric.is_some() => format!("no rate of a curve meets it: {text}"),
+        Some(Scope { count, of: of @ 2.., .. }) if count == of && matches!(miss.cause, Cause::Value { .. }) => {
+            format!("{text}, which comes nearest; all {of} points miss it")
+        }
         Some(Scope { count, of: of @ 2.., .. }) => format!("{text}; {count} of {of} points miss it"),
         _ => text,
     }
@@ -201,7 +239,9 @@ fn worst_case(miss: &Miss) -> String {
 fn knee(knee: &Knee) -> String {
     let doubles =
         knee.p99_doubles_from.map(|rate| format!("; from {}/s on, p99 is twice that at low load", thousands(rate)));
-    format!("up to {}/s, with a p99 of {}{}", thousands(knee.rate), time_text(knee.p99_ns), doubles.unwrap_or_default())
+    let p99 = Value { value: knee.p99_ns, interval: knee.p99_interval, ..Value::default() };
+    let p99 = values::amount_with_interval(Figure::known("p99"), &p99);
+    format!("up to {}/s, with a p99 of {p99}{}", thousands(knee.rate), doubles.unwrap_or_default())
 }
 
 fn saturation(saturation: &Saturation) -> String {
@@ -230,12 +270,13 @@ fn inequality(inequality: &Inequality) -> Entry {
             let name = if name == "mode" { "reads.mode" } else { name };
             Entry::main(listed(values, |(value, scope)| coordinate(name, &[value]) + &scope.suffix(), "; "))
         }
+        Inequality::Ignored { settings, scope } => Entry::main(format!("{settings} had no effect{}", scope.suffix())),
         // A terminal has this below its table.
         Inequality::Library { name, differences } => Entry::new(Role::Detail, differences).about(name),
     }
 }
 
-fn basis(basis: &Basis) -> Vec<Entry> {
+fn basis(basis: &Basis, has_ratios: bool) -> Vec<Entry> {
     let Some([fewest, most]) = basis.repetitions else { return Vec::new() };
     let noun = match () {
         () if !basis.conditions.measured => "seed",
@@ -251,7 +292,7 @@ fn basis(basis: &Basis) -> Vec<Entry> {
     match basis.trials {
         Some(trials) if most == 1 => amount = format!("{}{up_to} trials", thousands(trials as f64)),
         Some(trials) => amount = format!("{amount} of {}{up_to} trials", thousands(trials as f64)),
-        None if most == 1 && basis.has_ratio_of_one_seed => amount += ", so ratios have no interval",
+        None if most == 1 && has_ratios => amount += ", so ratios have no interval",
         None => {}
     }
     // A terminal names the systems above its tables.
@@ -284,15 +325,32 @@ fn precision(basis: &Basis) -> Option<String> {
 fn caveat(caveat: &Caveat) -> String {
     match *caveat {
         Caveat::NoNic { axis, is_simulated } => {
-            let (more, cost) =
-                if axis == "fanout" { ("a larger fan-out", "time") } else { ("another replica", "bandwidth") };
+            let consequence = match axis {
+                "fanout" => "a larger fan-out costs a sender no time",
+                "relays" => "relays have no bandwidth to save",
+                _ => "another replica costs a sender no bandwidth",
+            };
             let remedy = if is_simulated { "set network.nic" } else { "simulate with transport=sim and network.nic" };
-            format!("nodes have no NIC here, so {more} costs a sender no {cost}; {remedy}")
+            format!("nodes have no NIC here, so {consequence}; {remedy}")
         }
         Caveat::MaxThroughputWithoutFaults => {
             "requests failed at every rate, so max throughput was measured without faults, and latency with them".into()
         }
         Caveat::SharedCores => "nodes shared cores, so the max throughput is this machine's".into(),
+        Caveat::Unlimited { resource: UnlimitedResource::Disk, demand } => format!(
+            "a disk writes up to {}/s, and no limit is set; a slower one (cost.disk_bandwidth) would change this answer",
+            bytes_text(demand)
+        ),
+        Caveat::Unlimited { resource: UnlimitedResource::Nic, demand } => format!(
+            "a replica sends up to {}/s, and no limit is set; a slower NIC (network.nic) would change this answer",
+            bytes_text(demand)
+        ),
+        Caveat::Unlimited { resource: UnlimitedResource::Cpu, demand } => format!(
+            "a replica applies up to {} commands/s, at no cost; over {} for each (cost.command) would change this answer",
+            rate_text(demand),
+            time_text(1e9 / demand)
+        ),
+        Caveat::Checked => "--check recorded every command, which lowers throughput".into(),
         Caveat::SimulatedNic => "a simulated NIC was within about 5 % of real TCP in tests up to 1 Gbit/s".into(),
         Caveat::SimulatedCpu => "a simulated CPU is only as exact as [cost], which `calibrate` measures".into(),
         Caveat::ShortWindows { window_ns, total_ns } => {

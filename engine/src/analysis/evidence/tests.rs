@@ -1,9 +1,10 @@
-//! The error rates of whole runs with `run.repetitions = "auto"`, on injected samples.
+//! The rule of evidence, and the error rates of whole runs on injected samples.
 
 use quorumbench_protocols::Prng;
 use serde_json::json;
 
 use super::*;
+use crate::analysis::estimate::Estimate;
 use crate::analysis::ratios::next_check;
 
 /// The speed of a machine from one window to the next, as a logarithm.
@@ -55,7 +56,7 @@ fn run(machine: Machine, seed: u64, speeds: &[f64]) -> Vec<(Difference, f64)> {
     let mut windows = Windows { machine, prng: Prng::new(seed), count: 0, noise: 0.0, is_slow: false };
     let mut lines = vec![Vec::new(); speeds.len()];
     let mut order: Vec<usize> = (0..speeds.len()).collect();
-    let circumstances = Circumstances { is_simulated: false, comparisons: speeds.len() * (speeds.len() - 1) / 2 };
+    let circumstances = circumstances(Chance::Independent, speeds.len() * (speeds.len() - 1) / 2);
     let mut rounds = MIN_ROUNDS;
     loop {
         for round in lines[0].len()..rounds {
@@ -74,12 +75,26 @@ fn run(machine: Machine, seed: u64, speeds: &[f64]) -> Vec<(Difference, f64)> {
             )
         };
         let differences: Vec<_> = pairs.map(compare).collect();
-        let worst = differences.iter().filter_map(|(difference, _)| difference.precision()).fold(0.0, f64::max);
+        let worst = differences.iter().filter_map(|(difference, _)| difference.precision).fold(0.0, f64::max);
         if worst <= 0.05 || rounds == MAX_ROUNDS {
             return differences;
         }
         rounds = next_check(rounds, worst, 0.05).min(MAX_ROUNDS);
     }
+}
+
+const fn circumstances(chance: Chance, comparisons: usize) -> Circumstances {
+    Circumstances { chance, comparisons, min_difference: MIN_DIFFERENCE }
+}
+
+/// Compares two samples of a metric, in an answer with twenty comparisons.
+fn evidence(metric: &str, samples: [&[f64]; 2], chance: Chance) -> Evidence {
+    let figure = Figure::known(metric);
+    let [base, other] = samples.map(|values| Estimate {
+        rounds: (0..values.len() as u64).collect(),
+        ..Estimate::of(figure, values.to_vec()).expect("values")
+    });
+    Difference::between(figure, [&base, &other], circumstances(chance, 20)).evidence
 }
 
 /// Returns the percentage of runs in which any comparison is as `is_counted` says.
@@ -123,25 +138,59 @@ fn the_error_rate_holds_for_all_intervals_of_an_answer_together() {
 }
 
 #[test]
-fn every_interval_has_a_verdict_in_numbers() {
-    assert_eq!(Evidence::of(1.15, [1.08, 1.22]), Evidence::Differs);
-    assert_eq!(Evidence::of(1.05, [0.8, 1.125]), Evidence::Same(0.25), "the far end counts");
-    assert_eq!(Evidence::of(1.1, [0.9, 1.3]), Evidence::Noisy);
-    assert!(matches!(Evidence::of(1.005, [1.004, 1.006]), Evidence::Same(share) if share < 0.01));
+fn a_copy_is_seldom_called_different_after_a_few_repetitions() {
+    for repetitions in 1..10 {
+        let is_different = |&seed: &u64| {
+            let mut windows =
+                Windows { machine: Machine::Noisy, prng: Prng::new(seed), count: 0, noise: 0.0, is_slow: false };
+            let (base, other): (Vec<f64>, Vec<f64>) =
+                (0..repetitions).map(|_| (windows.next(), windows.next())).unzip();
+            evidence("p50", [&base, &other], Chance::Independent) == Evidence::Differs
+        };
+        let percent = (0..RUNS).filter(is_different).count() as u64 * 100 / RUNS;
+        assert!(percent <= MAX_ERROR_PERCENT, "{repetitions}: {percent} %");
+    }
 }
 
 #[test]
-fn repetitions_that_are_far_apart_differ_however_much_they_vary() {
-    let figure = Figure::known("throughput");
-    let evidence = |samples: [&[f64]; 2]| {
-        let [base, other] = samples.map(|values| {
-            let lines: Vec<_> = values.iter().map(|value| json!({"completed_per_s": value})).collect();
-            Estimate::of_lines(figure, &lines).expect("values")
-        });
-        Difference::between(figure, [&base, &other], Circumstances { is_simulated: false, comparisons: 20 }).evidence
-    };
-    assert_eq!(evidence([&[1.0, 2.0, 3.0], &[6.0, 60.0, 600.0]]), Evidence::Differs);
-    assert_eq!(evidence([&[1.0, 2.0, 3.0], &[5.0, 60.0, 600.0]]), Evidence::Noisy);
-    assert_eq!(evidence([&[30.0, 90.0], &[1.0, 3.0]]), Evidence::Differs);
-    assert_eq!(evidence([&[20.0, 90.0], &[1.0, 3.0]]), Evidence::Noisy);
+fn every_interval_has_a_verdict_in_numbers() {
+    let verdict = |ratio, interval| Evidence::of(ratio, interval, MIN_DIFFERENCE);
+    assert_eq!(verdict(1.15, [1.08, 1.22]), Evidence::Differs);
+    assert_eq!(verdict(1.05, [0.96, 1.125]), Evidence::Same(0.125), "the far end counts");
+    assert_eq!(verdict(1.1, [0.9, 1.3]), Evidence::Noisy);
+    assert!(matches!(verdict(1.03, [1.02, 1.04]), Evidence::Same(share) if share < 0.05));
+}
+
+#[test]
+fn repetitions_that_agree_never_take_a_verdict_away() {
+    let mut prng = Prng::new(1);
+    for (chance, least) in [(Chance::Shared, 1.06), (Chance::Election, 2.1), (Chance::Independent, 2.1)] {
+        for _ in 0..200 {
+            // The tail is heavy, so that Student's interval includes 1.
+            let other: Vec<f64> = (0..12).map(|_| least * 3_f64.powi(prng.below(5) as i32)).collect();
+            for count in 1..=other.len() {
+                let verdict = evidence("p99", [&[1.0; 12][..count], &other[..count]], chance);
+                assert_eq!(verdict, Evidence::Differs, "{chance:?}: {:?}", &other[..count]);
+            }
+        }
+    }
+}
+
+#[test]
+fn seeds_that_each_agree_decide_although_their_ranges_overlap() {
+    let samples: [&[f64]; 2] = [&[1.0, 5.0, 2.0], &[1.1, 9.0, 2.2]];
+    assert_eq!(evidence("p99", samples, Chance::Shared), Evidence::Differs);
+    assert_eq!(evidence("p99", samples, Chance::Independent), Evidence::Noisy);
+}
+
+#[test]
+fn one_measured_repetition_shows_only_a_large_difference() {
+    assert_eq!(evidence("p50", [&[4.8], &[80.9]], Chance::Independent), Evidence::Differs);
+    assert_eq!(evidence("p50", [&[4.8], &[7.0]], Chance::Independent), Evidence::Noisy);
+}
+
+#[test]
+fn shares_near_one_differ_by_their_failures() {
+    assert_eq!(evidence("availability", [&[0.999], &[0.96]], Chance::Shared), Evidence::Differs);
+    assert!(matches!(evidence("availability", [&[0.96], &[0.961]], Chance::Shared), Evidence::Same(_)));
 }

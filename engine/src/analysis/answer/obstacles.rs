@@ -1,0 +1,95 @@
+//! The reasons for which a point cannot be the best: it violates a property, does not carry its load, or misses the SLO.
+
+use quorumbench_harness::figures::{Figure, ResultKind};
+use quorumbench_harness::results::doubts::{Doubt, TroubleSeverity, troubles};
+use quorumbench_harness::results::warnings::OVERLOADED;
+
+use super::findings::{Metric, Obstacle, ObstacleKind};
+use super::problems;
+use crate::analysis::limits::{Cause, Limits};
+use crate::analysis::lists::median;
+use crate::analysis::points::Point;
+
+/// Returns the gravest obstacle of a point that is ranked by this figure.
+pub(super) fn of(point: &Point, figure: Figure, limits: Option<&Limits>) -> Option<Obstacle> {
+    // A condition such as `errors<10` allows what its metric measures.
+    let is_allowed = |measured_by: &[&str]| {
+        limits.into_iter().flat_map(Limits::figures).any(|limited| measured_by.contains(&limited.name))
+    };
+    // The metrics of a fault measure just the service that it cost.
+    let is_failing = |doubt: &Doubt| {
+        let is_measured = figure.is_of_faults() && doubt.trouble.is_of_overload;
+        doubt.trouble.severity == TroubleSeverity::Failing && !is_measured && !is_allowed(doubt.trouble.measured_by)
+    };
+    let failure = || {
+        let doubt = point.doubts(figure).into_iter().find(is_failing)?;
+        let is_void_if_shared = doubt.trouble.compares_if_shared && limits.is_none();
+        Some(Obstacle {
+            distance: doubt.found.weight(),
+            is_void_if_shared,
+            ..Obstacle::new(ObstacleKind::Failure, doubt.trouble.mark)
+        })
+    };
+    violation(point, limits)
+        .or_else(|| overload(point, figure))
+        .or_else(failure)
+        .or_else(|| instability(point))
+        .or_else(|| lack_of_values(point, figure))
+        .or_else(|| missed_slo(point, limits?))
+}
+
+/// Returns a violation that no condition of the SLO allows.
+pub(super) fn violation(point: &Point, limits: Option<&Limits>) -> Option<Obstacle> {
+    let limited: Vec<&str> = limits.into_iter().flat_map(Limits::figures).map(|figure| figure.name).collect();
+    let violations = troubles().filter(|trouble| trouble.is_violation);
+    let mut forbidden = violations.filter(|trouble| !trouble.measured_by.iter().any(|name| limited.contains(name)));
+    let trouble = forbidden.find(|trouble| problems::has(point, trouble.code))?;
+    let mark = if trouble.mark.is_empty() { "not linearizable" } else { trouble.mark };
+    let distance = trouble.counted(&point.lines).map_or(0.0, |found| found.weight());
+    Some(Obstacle { distance, ..Obstacle::new(ObstacleKind::Violation, mark) })
+}
+
+/// Returns the miss of the condition from which a point is furthest.
+pub(super) fn missed_slo(point: &Point, limits: &Limits) -> Option<Obstacle> {
+    let own = limits.limits().iter().filter(|limit| ResultKind::of(&point.lines[0]).has(limit.figure));
+    let misses = own.filter_map(|limit| {
+        let mut obstacle = Obstacle::new(ObstacleKind::MissesSlo, "misses the SLO");
+        obstacle.distance = f64::INFINITY;
+        if let Cause::Value { value } | Cause::Unproven { value, .. } = limits.missed_by(limit, point)? {
+            obstacle.distance = limit.distance(value);
+            obstacle.missed = Some((Metric(limit.figure), value));
+        }
+        Some(obstacle)
+    });
+    misses.max_by(|a, b| a.distance.total_cmp(&b.distance))
+}
+
+fn overload(point: &Point, figure: Figure) -> Option<Obstacle> {
+    // An outage leaves a backlog too, which is the fault's.
+    let is_usual = |code: &str| 2 * problems::count(point, code) >= point.lines.len();
+    if !(is_usual("early_overload") || !figure.is_of_faults() && is_usual("overload")) {
+        return None;
+    }
+    let missing = point.results.iter().filter_map(|it| Some(1.0 - it.completed_per_s / it.offered_per_s?));
+    let distance = median(&missing.collect::<Vec<_>>()).unwrap_or_default();
+    Some(Obstacle { distance, ..Obstacle::new(ObstacleKind::Overload, OVERLOADED) })
+}
+
+/// Finds a cluster that elects leaders without a fault in most repetitions. Its median may look like that of a stable one.
+fn instability(point: &Point) -> Option<Obstacle> {
+    (2 * problems::count(point, "deposed") > point.lines.len())
+        .then(|| Obstacle::new(ObstacleKind::Doubt, "leaders were deposed without a fault"))
+}
+
+fn lack_of_values(point: &Point, figure: Figure) -> Option<Obstacle> {
+    let estimate = point.estimate(figure)?;
+    let lacking = point.lines.len() - estimate.values.len();
+    let is_trimmed = point.trims_void_repetitions() && lacking <= point.void_repetitions();
+    if estimate.value.is_infinite() {
+        Some(Obstacle::new(ObstacleKind::Failure, "no finite value"))
+    } else if lacking > 0 && !is_trimmed {
+        Some(Obstacle::new(ObstacleKind::Doubt, "no value in some repetitions"))
+    } else {
+        None
+    }
+}

@@ -1,0 +1,76 @@
+//! The bottleneck and the problems of the chosen settings, from their stored runs.
+
+use std::path::Path;
+
+use quorumbench_harness::results::{Bottleneck, Resource, StoredRun, runs_in};
+use quorumbench_harness::sorting::SharedSort;
+use quorumbench_harness::text::rate_text;
+use serde::Deserialize;
+use serde_json::Value as Json;
+
+use super::journal::Step;
+use super::{Contender, SearchPhase, TrialLoad, TuneOutcome};
+use crate::analysis::answer::Answer;
+use crate::tune::slo::SloVerdict;
+
+/// Statements about the recommendation, or else about the default. `tune.json` has them under these names.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Remarks {
+    /// The bottleneck.
+    pub(super) limit: Option<String>,
+    pub(super) problems: Vec<String>,
+}
+
+impl Remarks {
+    /// Reads the runs of these steps in the folder of their search.
+    pub(super) fn of(outcome: &TuneOutcome, steps: &[Step], dir: &Path) -> Self {
+        let Some(chosen) = outcome.chosen() else { return Self::default() };
+        Self { limit: bottleneck(chosen, steps, dir), problems: problems(chosen, steps, dir) }
+    }
+
+    pub(super) fn stored(document: &Json) -> Self {
+        Self::deserialize(document).unwrap_or_default()
+    }
+}
+
+/// Returns the problems that an answer would name, if the confirming runs were the repetitions of one point.
+fn problems(chosen: &Contender, steps: &[Step], dir: &Path) -> Vec<String> {
+    let rate = chosen.level().and_then(|level| level.rate);
+    let is_confirming = |step: &&Step| {
+        let is_at_rate = rate.is_none_or(|rate| step.trial.load == TrialLoad::Open { rate });
+        step.trial.phase == SearchPhase::Confirming && step.trial.settings == chosen.settings && is_at_rate
+    };
+    let runs: Vec<StoredRun> = steps.iter().filter(is_confirming).filter_map(|step| run_of(step, dir)).collect();
+    let Some(first) = runs.first() else { return Vec::new() };
+    let lines = runs.iter().flat_map(|run| run.points.values().flatten().cloned());
+    let merged = StoredRun::of_lines(&first.path, first.manifest.clone(), lines);
+    Answer::of(&merged, None).map(|answer| answer.problems()).unwrap_or_default()
+}
+
+fn run_of(step: &Step, dir: &Path) -> Option<StoredRun> {
+    StoredRun::read(runs_in(&[dir.join(&step.run)]).first()?).ok()
+}
+
+fn bottleneck(Contender { settings, ceiling, .. }: &Contender, steps: &[Step], dir: &Path) -> Option<String> {
+    let ceiling = ceiling.as_ref()?;
+    let beyond = ceiling.beyond?;
+    let rate = |step: &Step| if let TrialLoad::Open { rate } = step.trial.load { rate } else { f64::INFINITY };
+    let mut higher: Vec<&Step> =
+        steps.iter().filter(|step| step.trial.settings == *settings && rate(step) >= beyond).collect();
+    higher.shared_sort_by(|a, b| rate(a).total_cmp(&rate(b)));
+    let named = higher.into_iter().find_map(|step| {
+        let run = run_of(step, dir)?;
+        let found = Bottleneck::in_line(run.points.values().next()?.first()?)?;
+        (found.resource != Resource::Unknown).then_some((step, found))
+    });
+    let missed = match &ceiling.verdict {
+        Some(SloVerdict::Missed(why)) => format!("At {} commands/s it misses the SLO: {why}.", rate_text(beyond)),
+        _ => String::new(),
+    };
+    let limit = named.map(|(step, found)| match step.trial.load {
+        TrialLoad::Open { rate } => found.text(&format!(" when {} commands/s are offered", rate_text(rate))),
+        _ => found.text(" at the peak of a closed loop"),
+    });
+    Some(format!("{} {missed}", limit.unwrap_or_default()).trim().to_owned()).filter(|text| !text.is_empty())
+}
