@@ -374,7 +374,7 @@ fn the_optimum_of_a_virtual_cluster_is_found_within_the_tolerance() {
     let best = best.expect("it was confirmed");
     let rate = best["ceiling"]["rate"].as_f64().expect("a rate");
     assert!((0.93..1.07).contains(&(rate / BEST_PER_S)), "{rate} is not about {BEST_PER_S}");
-    assert_eq!(best["versus_default"]["better"], true);
+    assert!(best["versus_default"].is_null(), "the lists do not have the keys' defaults");
     everything_is_on_disk(&desk.only_run("results"), &document);
 }
 
@@ -403,14 +403,9 @@ fn everything_is_on_disk(dir: &Path, printed: &Json) {
 #[ignore = "long"]
 fn the_output_has_settings_to_paste() {
     let desk = Desk::new(VIRTUAL);
-    let said = tune(&desk, &["--set", "batch.commands=[2,8]", "--set", "batch.window=1"]);
+    let said = tune(&desk, &["--set", "batch.commands=2", "--set", "batch.window=1", "--set", "tune=[batch.commands]"]);
     assert_eq!((said.code, said.err.as_str()), (Some(0), ""), "{said:?}");
-    for part in [
-        "(current)",
-        "Pareto front",
-        "\nRecommended     --set batch.commands=8 --set batch.window=",
-        "Results: results/",
-    ] {
+    for part in ["(current)", "Pareto front", "\nRecommended     --set batch.commands=", "Results: results/"] {
         assert!(said.out.contains(part), "no {part:?} in {}", said.out);
     }
 }
@@ -480,8 +475,7 @@ fn the_fan_out_that_theory_says_is_found() {
     let document = document(&said);
     assert_eq!(document["recommendation"], "--set gossip.fanout=5", "{document}");
     let contenders = document["outcome"]["contenders"].as_array().expect("contenders");
-    let default = contenders.iter().find(|each| each["is_default"] == true).expect("the default");
-    assert_eq!(default["settings"]["gossip.fanout"], "8", "the first, as the list does not have the key's own");
+    assert!(contenders.iter().all(|each| each["is_default"] == false), "the list does not have the key's own");
     let best = contenders.iter().find(|each| each["settings"]["gossip.fanout"] == "5").expect("it was confirmed");
     let traffic = best["levels"][0]["values"][0].as_f64().expect("traffic");
     assert!((traffic - 5.0 * (1.0 - 0.0070)).abs() < 0.05, "{traffic}");

@@ -144,8 +144,8 @@ fn max_throughput_is_the_cluster_s_and_no_step_of_the_ladder() {
     let [low, high] = [0, 1].map(|end| curve["max_throughput_interval"][end].as_f64().expect("an interval"));
     assert!(low <= max && max <= high && high < 1.05 * low, "{curve}");
     let rounds = repetitions(&document, "raft", "rate");
-    // The answer has values of two rates: max throughput, and p50 at low load.
-    assert_eq!(rounds.into_iter().filter(|&rounds| rounds != 3).collect::<Vec<_>>(), [10, 10]);
+    // Only the rate that measures the max throughput gets further rounds.
+    assert_eq!(rounds.into_iter().filter(|&rounds| rounds != 3).collect::<Vec<_>>(), [10]);
 }
 
 #[test]

@@ -70,11 +70,11 @@ impl<'a> Curve<'a> {
     /// not sustained even if they sustained it by luck, and a failed step counts as limited by the cluster.
     pub(super) fn with_max_throughput(mut self) -> Self {
         self.saturated = self.find_saturated();
-        if self.lightest().is_virtual() {
-            return self;
-        }
         let Some(max) = self.overloaded_throughput() else { return self };
         let is_known = max.values.len() >= MIN_ROUNDS;
+        if self.lightest().is_virtual() && !is_known {
+            return self;
+        }
         let is_cluster_limited = if is_known {
             [self.limit(), self.saturated().and_then(|step| step.shortfall)].contains(&Some(Shortfall::Cluster))
         } else {

@@ -40,7 +40,7 @@ pub(crate) mod systems;
 pub use crate::progress::NoObserver as Silence;
 pub use crate::progress::{NoObserver, Observer};
 pub(crate) use notes::{notes, search_notes};
-use order::{RunOrder, SHARED_SEEDS};
+use order::{RunOrder, SHARED_SEEDS, SORTED_SEEDS};
 pub(crate) use plan::commands_text;
 pub use quorumbench_harness::results::store::ResumeError;
 pub use quorumbench_harness::runner::finished::{FailedPoint, Finished, RunError};
@@ -153,6 +153,7 @@ fn manifest(experiment: &Experiment<'_>, points: &[Point], watch: &Watch) -> Jso
         "commit": host::measured_commit(),
         "check": experiment.check,
         SHARED_SEEDS: true,
+        SORTED_SEEDS: true,
         "defaults": experiment.spec.defaults(),
         "host": host,
         "fingerprint": fingerprint_hash(&fingerprint),

@@ -9,14 +9,18 @@ use quorumbench_harness::results::scouted::SCOUTED;
 use quorumbench_harness::runner::job::PointRun;
 use quorumbench_harness::runner::references::without_protocol;
 use quorumbench_harness::sorting::SharedSort;
-use quorumbench_harness::spec::{MAX_ROUNDS, Point, ProtocolName, Run, Spec};
+use quorumbench_harness::spec::{Key, Kind, MAX_ROUNDS, Point, ProtocolName, Run, Spec};
 use quorumbench_protocols::Prng;
 use serde_json::{Map, Value as Json};
 
 use super::commands::is_virtual;
+use crate::analysis::amount;
 
 /// Key of a manifest whose points in virtual time share their seeds. Older runs are resumed with a seed for each point.
 pub(super) const SHARED_SEEDS: &str = "shared_seeds";
+
+/// Key of a manifest whose simulated trials have seeds that do not depend on the order of a config's lists.
+pub(super) const SORTED_SEEDS: &str = "sorted_seeds";
 
 /// The order of a run: repetition by repetition, so that compared points are interleaved. Within a repetition, points that differ
 /// only in their protocol are neighbours: first `echo`, then `star`, then the others, because each is compared with those before it.
@@ -45,6 +49,8 @@ impl RunOrder {
         let curves: BTreeSet<String> = points.iter().map(Point::curve_id).collect();
         let mut neighbours: BTreeMap<String, Vec<usize>> = BTreeMap::new();
         let mut ordered = Vec::new();
+        let is_sorted = manifest[SORTED_SEEDS] == true && points.iter().all(Point::is_computed);
+        let places = if is_sorted { sorted_places(&points, &varied) } else { (0..points.len()).collect() };
         for (index, point) in points.iter().enumerate() {
             neighbours.entry(without_protocol(point)).or_default().push(index);
             let is_shared = manifest[SHARED_SEEDS] == true && is_virtual(point);
@@ -53,7 +59,7 @@ impl RunOrder {
                 let curve = if is_shared { 0 } else { curves.range(..point.curve_id()).count() };
                 seeds.fork(curve as u64).fork(point.load.arrival.rate().unwrap_or_default().to_bits())
             } else {
-                seeds.fork(if is_shared { 0 } else { index as u64 })
+                seeds.fork(if is_shared { 0 } else { places[index] as u64 })
             };
             let rank = match point.cluster.protocol {
                 ProtocolName::Echo => 0,
@@ -96,6 +102,26 @@ impl RunOrder {
         };
         lines.iter().map(matching).collect()
     }
+}
+
+/// Returns the index that each point would have if the config listed amounts by size, and names as their key does.
+fn sorted_places(points: &[Point], varied: &[&str]) -> Vec<usize> {
+    let keys: Vec<&Key> = Spec::keys().iter().copied().filter(|key| varied.contains(&key.coordinate)).collect();
+    let rank = |key: &Key, value: String| {
+        let choice = match key.values() {
+            Kind::Choice(choices) => choices.iter().position(|choice| choice.name == value),
+            _ => None,
+        };
+        (choice, amount(&value).map(f64::to_bits), value)
+    };
+    let mut order: Vec<usize> = (0..points.len()).collect();
+    order.shared_sort_by_cached_key(|&index| {
+        let ranks = keys.iter().map(|key| Some(rank(key, points[index].coordinate(key)?.to_string())));
+        ranks.collect::<Vec<_>>()
+    });
+    let mut places = vec![0; points.len()];
+    order.into_iter().enumerate().for_each(|(place, index)| places[index] = place);
+    places
 }
 
 fn label(axes: &Map<String, Json>, varied: &[&str]) -> String {

@@ -111,9 +111,11 @@ fn finding(plan: &Plan, objective: Objective, contenders: &[Contender], whole: &
     let default_holds = contenders.iter().any(|each| each.is_default && each.confirmed.is_some());
     // If the generator kept the default from holding, nobody knows what the default can do.
     let default_fails = contenders.iter().any(|each| each.is_default && generators_reason(each).is_none());
+    // Without a default, finalists that the generator has all held back are equal only for that reason.
+    let is_open = !plan.has_default() && contenders.iter().any(|each| generators_reason(each).is_none());
     let is_better = |each: &&Contender| match &each.versus_default {
         Some(versus) => versus.better,
-        None => !default_holds && (default_fails || contenders.iter().all(|each| !each.is_default)),
+        None => !default_holds && (default_fails || is_open),
     };
     let confirmed = contenders.iter().filter(|each| !each.is_default && each.confirmed.is_some());
     let worth = |each: &Contender| objective.worth(each.value().unwrap_or_default());

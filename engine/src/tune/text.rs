@@ -51,7 +51,7 @@ pub(super) fn outcome(outcome: &TuneOutcome, remarks: &Remarks, space: &Space, p
     let mut text =
         format!("\nThe finalists, in turn, {} runs each:\n{}\n", plan.repetitions, contenders(outcome, figures, plan));
     if !outcome.front.is_empty() && !space.axes.is_empty() {
-        let [goal, delay] = figures.map(|figure| figure.name);
+        let [goal, delay] = figures.map(Figure::label);
         let heading =
             wrap(&format!("The Pareto front: no other run was better in both {goal} and {delay}:"), width(), "");
         let _ = writeln!(text, "\n{heading}\n{}", front(outcome, figures, plan));

@@ -52,6 +52,11 @@ fn the_order_of_a_list_changes_nothing() {
         [["protocol=raft,multipaxos,zab", "commands=[16,128]"], ["protocol=zab,multipaxos,raft", "commands=[128,16]"]];
     let [one, other] = orders.map(|set| findings(BATCHES, &[&set[..], &["rate=2000"]].concat()));
     assert_eq!(one["best"], other["best"]);
+    let gossip =
+        "name = 'x'\ncluster = { protocol = 'gossip', transport = 'population', nodes = 100 }\ngossip.trials = 5";
+    let orders = [["k=1,2", "exchange=push,pull"], ["k=2,1", "exchange=pull,push"]];
+    let [one, other] = orders.map(|set| findings(gossip, &set));
+    assert_eq!(one["best"], other["best"]);
 }
 
 #[test]
@@ -88,6 +93,17 @@ fn if_no_point_is_eligible_the_nearest_is_named() {
     let overloaded = findings(BATCHES, &["commands=1,2", "linger=0us", "rate=40000"]);
     assert_eq!(overloaded["best"][0]["obstacle"]["kind"], "overload");
     assert_eq!(overloaded["best"][0]["at"], json!({"commands": "2"}));
+}
+
+#[test]
+fn an_axis_without_an_effect_at_the_best_settings_says_that_it_has_one_elsewhere() {
+    let ran =
+        Answered::of(BATCHES, &["linger=0us", "commands=1,16", "cost.slot=60us", "delay=20ms", "rate=[2000,20000]"]);
+    assert!(
+        ran.largest("rate")["verdict"] == "same" && ran.largest("rate")["matters_elsewhere"] == true,
+        "{:#?}",
+        ran.answer
+    );
 }
 
 #[test]

@@ -52,8 +52,8 @@ fn hold_against_rows(is_tried: fn(&str) -> bool) {
         for protocol in ["raft", "paxos"].into_iter().filter(|_| is_tried(code)) {
             let leaders: &[&str] = match (effect, protocol) {
                 ("doubtful" | "failing", "raft") => &["paxos"],
-                // A violation that the settings allow leaves the figures as they are.
-                (_, "raft") if code == "not_linearizable" => &["paxos"],
+                // These leave the figures as they are, but nobody would choose such a cluster.
+                (_, "raft") if ["not_linearizable", "leader_changed", "no_leader"].contains(&code) => &["paxos"],
                 // Basic Paxos takes less than twice as long, which a disturbance may explain.
                 ("disturbing", "paxos") => &["raft", "paxos"],
                 _ => &["raft"],

@@ -80,11 +80,7 @@ fn a_terminal_has_every_problem_and_the_labels_in_their_order() {
     let answer = said.out.rsplit("\n\n").nth(1).expect("the paragraph before the paths");
     let labels: Vec<&str> =
         answer.lines().map(|line| line[..line.len().min(16)].trim()).filter(|it| !it.is_empty()).collect();
-    assert_eq!(
-        labels,
-        ["Best", "What matters", "Problems", "Downtime", "p50", "p99", "Bottleneck", "Basis"],
-        "{answer}"
-    );
+    assert_eq!(labels, ["Best", "What matters", "Problems", "Downtime", "p50", "p99", "Basis"], "{answer}");
     let words = answer.split_whitespace().collect::<Vec<_>>().join(" ");
     let stored: Json = serde_json::from_str(&desk.stored("findings.json")).expect("findings");
     let problems = stored["findings"]["problems"].as_array().expect("problems");

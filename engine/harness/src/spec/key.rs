@@ -50,6 +50,8 @@ pub struct Key {
     pub(crate) needs_commands: bool,
     /// True if a stream of gossip has it too, although it `needs_commands`.
     pub(crate) is_of_streams: bool,
+    /// Whether users are given its value, if that differs from the rule for its section.
+    pub(crate) is_given: Option<bool>,
     pub(crate) syntax: Syntax,
     pub(crate) condition: Option<Condition>,
     /// Stores a value in the field that the engine reads.
@@ -94,6 +96,15 @@ impl Key {
     #[doc(hidden)]
     pub fn values(&self) -> Kind {
         if self.kind == Kind::Choice(ProtocolName::CHOICES) { Kind::Choice(ProtocolName::choices()) } else { self.kind }
+    }
+
+    /// Returns true if users are given the key's value and do not choose it, so that no value is the best. That is the rule for the
+    /// load, the network and the hardware.
+    #[doc(hidden)]
+    pub fn is_given(&self) -> bool {
+        let is_of_watches = self.is_own && ["watchers", "prefixes"].contains(&self.name);
+        let is_usually_given = ["load", "network", "cost", "replication", "run"].contains(&self.section);
+        self.is_given.unwrap_or(is_usually_given || is_of_watches)
     }
 
     /// Returns whether the key names nodes of a fault. Such a key takes a region or several ids too.
@@ -154,6 +165,16 @@ impl Key {
     /// Gives the key an effect only under a condition that has several rules, or that keys share.
     pub(crate) const fn only(self, condition: Condition) -> Self {
         Self { applies: condition.name, condition: Some(condition), ..self }
+    }
+
+    /// Marks a key that describes the workload, the failures, or the size that these require.
+    pub(crate) const fn given(self) -> Self {
+        Self { is_given: Some(true), ..self }
+    }
+
+    /// Marks a key of the load or the network that users choose.
+    pub(crate) const fn chosen(self) -> Self {
+        Self { is_given: Some(false), ..self }
     }
 
     /// Sets the name that [`applies`](Self::applies) has had for the condition. A new condition has none.
@@ -259,6 +280,7 @@ pub(crate) const fn key(name: &'static str, kind: Kind, default: &'static str) -
         is_of_family: false,
         needs_commands: true,
         is_of_streams: false,
+        is_given: None,
         syntax: Syntax::Plain,
         condition: None,
         apply: |_, _| (),

@@ -123,9 +123,9 @@ table! {
         /// the protocol
         PROTOCOL = axis("protocol", Kind::Choice(ProtocolName::CHOICES), "raft").without_commands() => cluster.protocol;
         /// the number of replicas in the cluster, observers included
-        REPLICAS = axis("replicas", count(1, 63), "3") => cluster.replicas;
+        REPLICAS = axis("replicas", count(1, 63), "3").given() => cluster.replicas;
         /// nodes that gossip
-        NODES = axis("nodes", count(2, 100_000_000), "1000").only(WITH_TRIALS).without_commands() => cluster.nodes;
+        NODES = axis("nodes", count(2, 100_000_000), "1000").given().only(WITH_TRIALS).without_commands() => cluster.nodes;
         /// observers: the last replicas, which receive everything and never vote
         OBSERVERS = axis("observers", count(0, 62), "0").only(WITH_OBSERVERS) => cluster.observers;
         /// the first leader, by its id or region; auto for replica 0, and in turn for several groups
@@ -135,13 +135,13 @@ table! {
         /// consensus groups over the same nodes and connections
         GROUPS = axis("groups", count(1, MAX_GROUPS), "1") => cluster.groups;
         /// replicas of each group, placed in turn over all replicas; 0 for all
-        COPIES = axis("copies", count(0, 63), "0").only(WITH_GROUPS) => cluster.copies;
+        COPIES = axis("copies", count(0, 63), "0").given().only(WITH_GROUPS) => cluster.copies;
         /// the transport between nodes
         TRANSPORT = axis("transport", Kind::Choice(TRANSPORTS), "tcp").without_commands() => cluster.transport;
         /// threads or processes that nodes share, each with an endpoint of the transport; 0 for one on each core, and at least 2
         HOSTS = axis("hosts", count(0, MAX_HOSTS as u64), "0").only(WITH_HOSTS).without_commands() => cluster.hosts;
         /// the state machine that commands are applied to
-        MACHINE = axis("machine", Kind::Choice(MachineName::CHOICES), "null") => cluster.machine;
+        MACHINE = axis("machine", Kind::Choice(MachineName::CHOICES), "null").given() => cluster.machine;
         /// how nodes wait for input; CPU time per command excludes the polling that block does before it sleeps
         WAIT = axis("wait", Kind::Choice(Wait::CHOICES), "block").only(WITH_REAL_TIME) => cluster.wait;
         /// the cores that nodes run on
@@ -181,11 +181,11 @@ table! {
         /// the slots and bytes that count towards the next snapshot
         SNAPSHOT_BASIS = axis("snapshot_basis", Kind::Choice(SnapshotBasis::CHOICES), "auto") => cluster.snapshot_basis;
         /// replicas that propose; clients are spread over them; auto for all voters that can have a client, which is the default with a protocol of your own
-        PROPOSERS = axis("proposers", count(1, 63), "1").or_auto().only(WITH_PROPOSERS) => cluster.proposers;
+        PROPOSERS = axis("proposers", count(1, 63), "1").given().or_auto().only(WITH_PROPOSERS) => cluster.proposers;
         /// the mean pause of a proposer that was preempted; with 0us proposers may compete for ever
         BACKOFF = axis("backoff", duration(Duration::ZERO, MINUTE), "1ms").only(WITH_PROPOSERS) => cluster.backoff;
         /// the Byzantine behaviour of replica 0, from the start
-        LIAR = axis("liar", Kind::Choice(LiarName::CHOICES), "none").only(WITH_LIARS).of_family();
+        LIAR = axis("liar", Kind::Choice(LiarName::CHOICES), "none").given().only(WITH_LIARS).of_family();
         /// the routes on which followers pass the leader's frames on, so that it sends fewer copies
         RELAYS = axis("relays", Kind::Label { max: 16 }, "off").written_as(Syntax::Relays).only(WITH_RELAYS).of_family();
     }
@@ -233,7 +233,7 @@ table! {
         /// the share of read-modify-writes: a read, and then a compare-and-swap of what it found
         RMW = axis("rmw", SHARE, "0.0").only(WITH_KV) => operations.rmw;
         /// what a read-modify-write does if its key has changed since the read
-        ON_CONFLICT = axis("on_conflict", Kind::Choice(OnConflict::CHOICES), "auto").only(WITH_KV) => operations.on_conflict;
+        ON_CONFLICT = axis("on_conflict", Kind::Choice(OnConflict::CHOICES), "auto").chosen().only(WITH_KV) => operations.on_conflict;
         /// the keys that commands touch
         KEYS = axis("keys", Kind::Keys, "uniform:1e6").only(WITH_KV).applied_by(|to, value| {
             to.point.operations.keys = value.get();
@@ -244,12 +244,12 @@ table! {
         /// most bytes that preloading may take in all replicas together; auto for 4 GiB, and for less in a system
         PRELOAD_LIMIT = key("preload_limit", size(1, 1 << 50), "auto").or_auto().only(WITH_KV) => operations.preload_limit;
         /// time without a response after which a client sends a command again
-        RESEND = axis("resend", duration(Duration::from_millis(1), HOUR), "1s") => load.resend;
+        RESEND = axis("resend", duration(Duration::from_millis(1), HOUR), "1s").chosen() => load.resend;
         /// time after which a command times out, and its user sees an error; 0us for never
-        CLIENT_TIMEOUT = axis("timeout", duration(Duration::ZERO, MINUTE), "0us").known_as("client_timeout")
+        CLIENT_TIMEOUT = axis("timeout", duration(Duration::ZERO, MINUTE), "0us").chosen().known_as("client_timeout")
             .applied_by(|to, value| to.point.load.timeout = Some(value.duration()).filter(|limit| !limit.is_zero()));
         /// most commands in flight; those due beyond it are sent late, and counted
-        IN_FLIGHT_LIMIT = axis("in_flight_limit", count(1, IN_FLIGHT), "65536")
+        IN_FLIGHT_LIMIT = axis("in_flight_limit", count(1, IN_FLIGHT), "65536").chosen()
             .only(WITH_OPEN_LOOP) => load.in_flight_limit;
     }
     "shedding" {
@@ -359,9 +359,9 @@ table! {
         EMULATION = axis("emulation", Kind::Choice(Emulation::CHOICES), "none")
             .only(WITH_REAL_LINKS).without_commands() => network.emulation;
         /// the packet forwarder of emulated packets
-        MOVER = axis("mover", Kind::Choice(Mover::CHOICES), "tun").only(WITH_PACKETS) => network.mover;
+        MOVER = axis("mover", Kind::Choice(Mover::CHOICES), "tun").chosen().only(WITH_PACKETS) => network.mover;
         /// the longest packet, IP header included
-        NETWORK_MTU = axis("mtu", size(1280, 65_535), "1500B").known_as("network_mtu")
+        NETWORK_MTU = axis("mtu", size(1280, 65_535), "1500B").chosen().known_as("network_mtu")
             .only(WITH_PACKETS) => network.mtu;
         /// one-way delay between two replicas, or two nodes that gossip, within a region
         DELAY = axis("delay", duration(Duration::ZERO, MINUTE), "50us")
@@ -394,13 +394,13 @@ table! {
         CARD = Key { usual_name: Some("nic"), ..axis("card", Kind::SizeOrOff { min: 1000, max: 1 << 50 }, "off") }
             .only(WITH_VIRTUAL_LINKS).of_trials();
         /// the send buffer of each simulated TCP connection, as Linux's tcp_wmem; 80 % of it can be in flight
-        SEND_BUFFER = axis("send_buffer", Kind::SizeOrOff { min: 4 << 10, max: 1 << 40 }, "4MiB")
+        SEND_BUFFER = axis("send_buffer", Kind::SizeOrOff { min: 4 << 10, max: 1 << 40 }, "4MiB").chosen()
             .only(WITH_VIRTUAL_TIME).of_family();
         /// regions, and the round-trip times between them; one-way: before a file declares one-way delays
         ROUND_TRIPS = axis("round_trips", Kind::Regions, "off")
             .only(WITH_NODE_LINKS).without_commands() => network.round_trips;
         /// the regions of the replicas or nodes, round robin; auto for those of round_trips
-        REGIONS = places("regions").only(WITH_REGIONS).without_commands().applied_by(|to, value| {
+        REGIONS = places("regions").chosen().only(WITH_REGIONS).without_commands().applied_by(|to, value| {
             if let (Some(regions), Value::Label(names)) = (&mut to.point.network.round_trips, value) {
                 regions.place_replicas(names);
             }
@@ -412,7 +412,7 @@ table! {
             }
         });
         /// true if a client uses its nearest replica where any may serve it; false for all in turn
-        NEAREST = axis("nearest", Kind::Switch, "true").only(WITH_CLIENT_LINKS).of_family();
+        NEAREST = axis("nearest", Kind::Switch, "true").chosen().only(WITH_CLIENT_LINKS).of_family();
     }
     "cost" {
         /// simulated CPU time per turn: waking up and the system calls of a batch of inputs

@@ -12,7 +12,7 @@ use serde_json::Value as Json;
 
 use super::cells::Row;
 use super::comparisons::Compared;
-use super::findings::{Basis, Caveat, Inequality, Metric};
+use super::findings::{Basis, Caveat, IGNORE_BUSY, Inequality, Metric};
 use super::{IGNORED, assumptions};
 use crate::analysis::conditions::{Conditions, partial_settings};
 use crate::analysis::curves::Curve;
@@ -216,5 +216,3 @@ const MIN_INTERFERENCE: f64 = 0.15;
 const MAX_INTERFERENCE: f64 = 0.3;
 /// The median latency up to which waiting for a core can dominate it.
 const MAX_CPU_BOUND_NS: f64 = 10e6;
-/// The variable with which a run has its figures however busy the machine was.
-pub(super) const IGNORE_BUSY: &str = "QUORUMBENCH_IGNORE_BUSY";

@@ -66,7 +66,8 @@ impl<'a> Contest<'a> {
         let mut found = Vec::new();
         for alike in grouped_by_leaders(&outcomes) {
             let scope = scope_of(&alike);
-            if scope.is_named() {
+            // Each condition has its own share of the load that completes.
+            if scope.is_named() && alike[0].obstacle().is_none_or(|obstacle| obstacle.kind != ObstacleKind::Overload) {
                 found.push(self.finding(&alike, scope, &conditions));
             } else {
                 // "In 7 of 20 settings" would not tell a reader whether theirs is among them.
@@ -82,7 +83,8 @@ impl<'a> Contest<'a> {
             let mut outcome =
                 Outcome { ranking: Ranking::of_eligible(cells, row), level: Vec::new(), leading: BTreeSet::new() };
             let ties = outcome.ranking.others().filter(|(_, it)| matches!(it.evidence, Evidence::Same(_)));
-            let level = std::iter::once(outcome.first()).chain(ties.map(|(cell, _)| cell));
+            let best = outcome.ranking.ranked.first().copied();
+            let level = best.into_iter().chain(ties.map(|(cell, _)| cell)).chain(outcome.ranking.nearest());
             outcome.level = level.map(|cell| self.place(cell)).collect();
             let open = outcome.ranking.others().filter(|(_, difference)| is_open(difference));
             outcome.leading = open.map(|(cell, _)| self.place(cell)).chain(outcome.level.iter().cloned()).collect();
@@ -117,6 +119,8 @@ impl<'a> Contest<'a> {
             tie_break: self.tie_break(outcomes, &level).filter(|_| undecided.is_empty()),
             ruled_out: self.passed_over(outcomes),
             sacrifices: sacrifices(level.iter().copied().chain(&undecided), ranking.row),
+            has_effect: outcomes.iter().any(|outcome| outcome.leading.len() < outcome.ranking.row.rivals().len()),
+            extremes: None,
             values: Vec::new(),
             next: None,
             scope,
@@ -124,7 +128,13 @@ impl<'a> Contest<'a> {
             tied,
             undecided,
         };
-        if let [only] = outcomes {
+        if outcomes.len() > 1 {
+            let ranked = outcomes.iter().flat_map(|outcome| &outcome.ranking.ranked);
+            let own = ranked.filter(|cell| self.place(cell) == best.at);
+            let order = |a: &&&Cell<'_>, b: &&&Cell<'_>| a.size().total_cmp(&b.size());
+            best.extremes =
+                own.clone().min_by(order).zip(own.max_by(order)).map(|(low, high)| [low.found(), high.found()]);
+        } else if let [only] = outcomes {
             let cells =
                 self.metrics.iter().filter_map(|cells| Some((cells.figure, cells.of_point(only.first().point)?)));
             best.values = cells.map(|(figure, cell)| (Metric(figure), cell.found())).collect();

@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 
 use quorumbench_harness::figures::Figure;
-use quorumbench_harness::sorting::InsertAll;
+use quorumbench_harness::sorting::{InsertAll, SharedSort};
 use quorumbench_harness::spec::Question;
 use serde_json::{Value as Json, json};
 
 use super::cells::{Cell, Cells, Row};
 use super::curves::Curves;
-use super::ranking::Ranking;
-use crate::analysis::evidence::Difference;
+use super::ranking::{self, Ranking};
+use crate::analysis::evidence::{Difference, Evidence};
 use crate::analysis::limits::Limits;
 use crate::analysis::places::stored_axes;
 use crate::analysis::points::Group;
@@ -154,16 +154,21 @@ pub(super) fn deciding(metrics: &[Cells<'_>], question: &Question, limits: Optio
     metrics.iter().position(is_open).unwrap_or_default()
 }
 
-/// Returns the comparisons of a row, each the second cell over the first: every candidate over the best, or of amounts the best and
-/// the worst, with the larger amount second.
+/// Returns the comparisons of a row, each the second cell over the first: every candidate over the best, or of amounts the largest
+/// over the smallest. If those do not differ, the best and the worst take their places.
 pub(super) fn compared_pairs<'a>(cells: &Cells<'_>, ranking: &Ranking<'a>) -> Vec<([&'a Cell<'a>; 2], Difference)> {
     if cells.quantity().is_none() {
         return ranking.others().map(|(other, difference)| ([ranking.ranked[0], other], difference)).collect();
     }
     let Some((worst, difference)) = ranking.worst() else { return Vec::new() };
-    let best = ranking.ranked[0];
-    let axis = cells.layout.compared[0];
-    if axis.rank(best.point) < axis.rank(worst.point) {
+    let (best, axis) = (ranking.ranked[0], cells.layout.compared[0]);
+    let mut by_amount = ranking.ranked.clone();
+    by_amount.shared_sort_by_key(|cell| axis.rank(cell.point));
+    let ends = [by_amount[0], by_amount[by_amount.len() - 1]];
+    let of_ends = ranking::difference(cells, ends);
+    if of_ends.evidence == Evidence::Differs {
+        vec![(ends, of_ends)]
+    } else if axis.rank(best.point) < axis.rank(worst.point) {
         vec![([best, worst], difference)]
     } else {
         vec![([worst, best], difference.inverted())]

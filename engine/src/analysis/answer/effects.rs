@@ -8,7 +8,7 @@ use quorumbench_harness::sorting::SharedSort;
 use super::cells::{Cell, Cells, Row};
 use super::comparisons::{Study, compared_pairs};
 use super::findings::{Axis, Comparison, Effect, Leader, Metric, RuledOut, Span, Verdict};
-use super::ranking::{Ranking, unlikeness};
+use super::ranking::{Ranking, sort_key, unlikeness};
 use crate::analysis::evidence::{Difference, Evidence};
 use crate::analysis::lists::{bounds, grouped};
 use crate::analysis::places::{Place, Scope};
@@ -36,42 +36,45 @@ fn largest(cells: &Cells<'_>, winners: &[&Point]) -> Option<(f64, Span)> {
     let winners: BTreeSet<&Coordinates> = winners.iter().map(|point| &point.at).collect();
     let mut rows = cells.stated();
     rows.retain(|row| row.rivals().len() > 1);
-    let has_winner = |row: &&Row<'_>| row.cells.iter().any(|cell| winners.contains(&cell.point.at));
-    if rows.iter().any(has_winner) {
-        rows.retain(has_winner);
+    rows.shared_sort_by_cached_key(|row| sort_key(&row.conditions));
+    let rankings = rows.into_iter().map(|row| Ranking::of_valid(cells, row)).filter(|it| !it.ranked.is_empty());
+    let has_winner = |it: &Ranking<'_>| it.row.cells.iter().any(|cell| winners.contains(&cell.point.at));
+    let (mut rankings, mut others): (Vec<_>, Vec<_>) = rankings.partition(has_winner);
+    if rankings.is_empty() {
+        rankings = std::mem::take(&mut others);
     }
-    let size = |ranking: &Ranking<'_>| {
-        let spread = ranking.worst().map_or(-1.0, |(_, difference)| unlikeness(&difference)).min(f64::MAX);
-        match (ranking.ranked.is_empty(), ranking.ruled_out.is_empty()) {
-            (true, _) => f64::MIN,
-            (false, false) => f64::INFINITY,
-            (false, true) => spread,
-        }
-    };
-    let rankings: Vec<Ranking<'_>> = rows.iter().map(|row| Ranking::of_valid(cells, row)).collect();
-    let ranking = rankings.iter().max_by(|a, b| size(a).total_cmp(&size(b)))?;
-    let best = *ranking.ranked.first()?;
+    let spread =
+        |it: &Ranking<'_>| it.worst().map_or(f64::MIN, |(_, difference)| unlikeness(&difference).min(f64::MAX));
+    let by_spread = |a: &&Ranking<'_>, b: &&Ranking<'_>| spread(a).total_cmp(&spread(b));
+    let has_effect = |it: &Ranking<'_>| spread(it) > 1.0 || !it.ruled_out.is_empty();
+    let failed = rankings.iter().filter(|it| !it.ruled_out.is_empty()).max_by(by_spread);
+    let widest = rankings.iter().max_by(by_spread)?;
+    // A failure must not hide a ratio under other conditions.
+    let ranking = failed.filter(|&failed| spread(widest) <= spread(failed).max(1.0)).unwrap_or(widest);
     let (worst, difference) = ranking.worst().unzip();
-    let mut failing: Vec<_> = ranking.ruled_out.iter().collect();
-    failing.shared_sort_by_key(|(cell, _)| ranking.row.cells.iter().position(|each| std::ptr::eq(each, *cell)));
+    let mut failing: Vec<_> = failed.iter().flat_map(|it| &it.ruled_out).collect();
+    failing.shared_sort_by_cached_key(|(cell, _)| sort_key(&cell.point.at));
     // An axis without any effect has none under all conditions.
-    let is_level = matches!(difference.map(|it| it.evidence), Some(Evidence::Same(_))) && failing.is_empty();
-    let mut at = Place::of(&ranking.row.conditions, &cells.layout.conditions());
-    at.0.retain(|(axis, value)| !is_level || rows.iter().all(|row| row.conditions.get(axis) == Some(value)));
+    let is_level = matches!(difference.map(|it| it.evidence), Some(Evidence::Same(_))) && failed.is_none();
+    let place = |it: &Ranking<'_>| Place::of(&it.row.conditions, &cells.layout.conditions());
+    let mut at = place(ranking);
+    at.0.retain(|(axis, value)| !is_level || rankings.iter().all(|it| it.row.conditions.get(axis) == Some(value)));
     let span = Span {
         metric: Metric(cells.figure),
         part: cells.layout.part.clone(),
         at,
         failing: RuledOut::by_doubt(failing.iter().map(|(cell, it)| (it.doubt, cell.name.as_str())).collect()),
-        best: best.found(),
+        failing_at: failed.map(place).unwrap_or_default(),
+        best: ranking.ranked[0].found(),
         worst: worst.map(Cell::found),
         ratio: difference.map(|it| it.ratio).filter(|ratio| ratio.is_normal()),
         interval: difference.and_then(|it| it.interval).filter(|ends| ends.iter().all(|end| end.is_normal())),
         verdict: difference.map(Verdict::of),
         within: difference.map_or(0.0, |it| share_of(it.evidence)),
         is_of_one_repetition: difference.is_some_and(|it| it.is_of_one_repetition),
+        matters_elsewhere: is_level && others.iter().any(has_effect),
     };
-    Some((size(ranking), span))
+    Some((if failed.is_some() { f64::INFINITY } else { spread(ranking) }, span))
 }
 
 /// Returns the best candidates and the comparisons of all rows; `None` if there is neither.

@@ -12,6 +12,9 @@ use crate::analysis::limits::Cause;
 use crate::analysis::lists::{distinct, grouped};
 use crate::analysis::places::{Place, Scope};
 
+/// The variable with which a run has its figures however busy the machine was.
+pub(super) const IGNORE_BUSY: &str = "QUORUMBENCH_IGNORE_BUSY";
+
 #[derive(Debug, Default, Serialize)]
 pub(crate) struct Findings {
     pub(super) unfinished: Option<Unfinished>,
@@ -229,6 +232,10 @@ pub(super) struct Best {
     pub(super) undecided: Vec<Place>,
     pub(super) has_lower_bounds: bool,
     pub(super) is_only_eligible: bool,
+    /// False if no candidate is shown to be worse.
+    pub(super) has_effect: bool,
+    /// The lowest and the highest value of the best settings, in a scope of several conditions.
+    pub(super) extremes: Option<[Value; 2]>,
     /// The value of each metric, and the best of the other settings. Only a scope of one condition has them.
     pub(super) values: Vec<(Metric, Value)>,
     pub(super) next: Option<Rival>,
@@ -270,7 +277,9 @@ pub(super) struct Obstacle {
     /// A measure by which the nearest of its kind is chosen: the share of the load that was not completed, the factor by which the
     /// SLO is missed, or the number of violations.
     pub(super) distance: f64,
-    /// The metric that misses the SLO, and its value.
+    /// The number of the SLO's conditions that are missed. The point with the fewest is the nearest, whatever the distances are.
+    pub(super) missed_conditions: usize,
+    /// The metric that misses the SLO by most, and its value.
     pub(super) missed: Option<(Metric, f64)>,
     /// True if it is no obstacle where every candidate has about as much of it, such as the errors of a client that a fault kills.
     #[serde(skip)]
@@ -279,7 +288,7 @@ pub(super) struct Obstacle {
 
 impl Obstacle {
     pub(super) const fn new(kind: ObstacleKind, doubt: &'static str) -> Self {
-        Self { kind, doubt, distance: 0.0, missed: None, is_void_if_shared: false }
+        Self { kind, doubt, distance: 0.0, missed_conditions: 0, missed: None, is_void_if_shared: false }
     }
 }
 
@@ -330,6 +339,7 @@ pub(super) struct Span {
     pub(super) at: Place,
     /// The values that fail. That is a larger effect than any ratio.
     pub(super) failing: Vec<RuledOut>,
+    pub(super) failing_at: Place,
     pub(super) best: Value,
     /// `None` if all other values fail.
     pub(super) worst: Option<Value>,
@@ -340,6 +350,8 @@ pub(super) struct Span {
     /// For the verdict `same`, the share within which the values are.
     pub(super) within: f64,
     pub(super) is_of_one_repetition: bool,
+    /// True if the axis has no effect at the best settings, but has one at others.
+    pub(super) matters_elsewhere: bool,
 }
 
 /// The effect of an axis on one metric. Its scopes are settings of all other axes.
@@ -349,7 +361,7 @@ pub(super) struct Effect {
     pub(super) part: String,
     /// For named candidates, the best. There are several entries if that depends on other axes.
     pub(super) best: Vec<Leader>,
-    /// Each candidate over the best; of amounts, the best and the worst, the larger over the smaller.
+    /// Each candidate over the best; of amounts, a larger one over a smaller.
     pub(super) comparisons: Vec<Comparison>,
 }
 

@@ -61,7 +61,9 @@ pub(super) fn missed_slo(point: &Point, limits: &Limits) -> Option<Obstacle> {
         }
         Some(obstacle)
     });
-    misses.max_by(|a, b| a.distance.total_cmp(&b.distance))
+    let misses: Vec<Obstacle> = misses.collect();
+    let furthest = misses.iter().max_by(|a, b| a.distance.total_cmp(&b.distance))?;
+    Some(Obstacle { missed_conditions: misses.len(), ..*furthest })
 }
 
 fn overload(point: &Point, figure: Figure) -> Option<Obstacle> {

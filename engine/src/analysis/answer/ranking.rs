@@ -1,6 +1,7 @@
 //! The ranking of the cells in one row, and the difference between two cells.
 
 use quorumbench_harness::figures::Figure;
+use quorumbench_harness::results::Coordinates;
 use quorumbench_harness::results::doubts::{Trouble, TroubleSeverity};
 use quorumbench_harness::sorting::SharedSort;
 
@@ -43,6 +44,20 @@ impl<'a> Ranking<'a> {
         self.ranked.iter().skip(1).copied().zip(self.differences.iter().copied())
     }
 
+    /// Returns the cells that come as near as the nearest, if none competes.
+    pub(super) fn nearest(&self) -> impl Iterator<Item = &'a Cell<'a>> {
+        let is_near = |a: f64, b: f64| ratio(a, b).max(ratio(b, a)) <= 1.0 + MIN_DIFFERENCE;
+        let is_as_near = move |(cell, own): &&(&Cell<'_>, Obstacle)| {
+            let (first, obstacle) = &self.ruled_out[0];
+            let is_alike = (own.doubt, own.missed_conditions) == (obstacle.doubt, obstacle.missed_conditions);
+            self.ranked.is_empty()
+                && is_alike
+                && is_near(own.distance, obstacle.distance)
+                && is_near(cell.size(), first.size())
+        };
+        self.ruled_out.iter().filter(is_as_near).map(|&(cell, _)| cell)
+    }
+
     /// Returns the worst cell that is shown to differ from the best, or else the one that is least like it.
     pub(super) fn worst(&self) -> Option<(&'a Cell<'a>, Difference)> {
         self.others().max_by(|a, b| unlikeness(&a.1).total_cmp(&unlikeness(&b.1)))
@@ -51,9 +66,7 @@ impl<'a> Ranking<'a> {
     fn of(cells: &Cells<'_>, row: &'a Row<'a>, rules_out: &dyn Fn(&Cell<'_>, &Obstacle, bool) -> bool) -> Self {
         let mut rivals = row.rivals();
         // Equal values go by their settings, the smaller first, and not by the order in which a config lists them.
-        rivals.shared_sort_by_cached_key(|cell| {
-            cell.point.at.values().map(|value| (amount(value).map(f64::to_bits), value)).collect::<Vec<_>>()
-        });
+        rivals.shared_sort_by_cached_key(|cell| sort_key(&cell.point.at));
         rivals.shared_sort_by(|a, b| cost(cells.figure, a.size()).total_cmp(&cost(cells.figure, b.size())));
         let (mut ranked, mut ruled_out) = (Vec::new(), Vec::new());
         let obstacles: Vec<Option<Obstacle>> = rivals.iter().map(|cell| obstacle_among(cell, &rivals)).collect();
@@ -64,10 +77,17 @@ impl<'a> Ranking<'a> {
                 None => ranked.push(cell),
             }
         }
-        ruled_out.shared_sort_by(|(_, a), (_, b)| a.kind.cmp(&b.kind).then(a.distance.total_cmp(&b.distance)));
+        ruled_out.shared_sort_by(|(_, a), (_, b)| {
+            (a.kind, a.missed_conditions).cmp(&(b.kind, b.missed_conditions)).then(a.distance.total_cmp(&b.distance))
+        });
         let differences = ranked.iter().skip(1).map(|&other| difference(cells, [ranked[0], other])).collect();
         Self { row, ranked, differences, ruled_out, has_sound }
     }
+}
+
+/// Returns a key that orders places by their values: amounts by size, and names by the alphabet.
+pub(super) fn sort_key(at: &Coordinates) -> Vec<(Option<u64>, &String)> {
+    at.values().map(|value| (amount(value).map(f64::to_bits), value)).collect()
 }
 
 /// Returns a number that is higher for a worse value.

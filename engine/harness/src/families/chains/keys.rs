@@ -24,7 +24,7 @@ table! {
     Key::of_family;
     "chain" {
         /// the stake or mining power of replica 0; each other replica has 1
-        WEIGHT = axis("weight", count(1, 1000), "1").when(&PROTOCOL, Names(is_chain)).applied_by(set_weight);
+        WEIGHT = axis("weight", count(1, 1000), "1").given().when(&PROTOCOL, Names(is_chain)).applied_by(set_weight);
         /// the cryptography of proposals and votes; it costs no time in a simulation
         SIGNATURES = axis("signatures", Kind::Choice(Signatures::CHOICES), "ed25519")
             .when(&PROTOCOL, Name(TENDERMINT)).applied_by(|to, value| set(to, TENDERMINT, "signatures", value.to_setting()));

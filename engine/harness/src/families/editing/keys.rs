@@ -16,7 +16,7 @@ table! {
         /// the CRDT that holds the text
         EDITOR = axis("editor", Kind::Choice(EditorName::CHOICES), "rga").when(&MACHINE, Name(MachineName::Text.name()));
         /// the file of recorded edits that each replica types, as JSON or gzipped; auto for a seeded typist
-        TRACE = axis("trace", Kind::Folder, "auto").when(&MACHINE, Name(MachineName::Text.name()));
+        TRACE = axis("trace", Kind::Folder, "auto").given().when(&MACHINE, Name(MachineName::Text.name()));
     }
 }
 

@@ -43,28 +43,28 @@ table! {
         /// nodes in the passive view, which replace lost active ones
         PASSIVE_SIZE = axis("passive_size", count(1, 1024), "30").only(WITH_VIEWS) => gossip.passive_size;
         /// updates of a trial, one after the other, of which the last is measured
-        BROADCASTS = axis("broadcasts", count(1, 1000), "10").only(WITH_GROWN_TREE) => gossip.broadcasts;
+        BROADCASTS = axis("broadcasts", count(1, 1000), "10").given().only(WITH_GROWN_TREE) => gossip.broadcasts;
         /// cycles that a node waits for an update that was announced, before it asks for it
         GRAFT_TIMEOUT = axis("graft_timeout", count(1, 1000), "3").only(WITH_TREE) => gossip.graft_timeout;
         /// the times at which nodes take their turns
-        ROUNDS = axis("rounds", Kind::Choice(Rounds::CHOICES), "synchronous").only(WITH_CONTACTS) => gossip.rounds;
+        ROUNDS = axis("rounds", Kind::Choice(Rounds::CHOICES), "synchronous").given().only(WITH_CONTACTS) => gossip.rounds;
         /// mean delay of a message; each takes up to twice as long, at random
-        LATENCY = axis("latency", duration(Duration::ZERO, HOUR), "0s").only(WITH_DELAYS) => gossip.latency;
+        LATENCY = axis("latency", duration(Duration::ZERO, HOUR), "0s").given().only(WITH_DELAYS) => gossip.latency;
         /// updates that spread at once, and share contacts
-        RUMORS = axis("rumors", count(1, 1024), "1").only(WITH_SEVERAL_UPDATES) => gossip.rumors;
+        RUMORS = axis("rumors", count(1, 1024), "1").given().only(WITH_SEVERAL_UPDATES) => gossip.rumors;
         /// share of the nodes that crash in a cycle
-        CRASH = axis("crash", Kind::Number { min: 0.0, max: 0.9 }, "0.0")
+        CRASH = axis("crash", Kind::Number { min: 0.0, max: 0.9 }, "0.0").given()
             .only(WITH_GOSSIP)
             .released_as(Applies::Lasting) => gossip.crash;
         /// share of the nodes that join in a cycle, as long as that many are down; they know nothing
-        JOIN = axis("join", Kind::Number { min: 0.0, max: 0.9 }, "0.0").when(&CRASH, AboveDefault)
+        JOIN = axis("join", Kind::Number { min: 0.0, max: 0.9 }, "0.0").given().when(&CRASH, AboveDefault)
             .released_as(Applies::Crash) => gossip.join;
         /// nodes, of cluster.nodes, that are absent at first and then join, knowing nothing
-        NEWCOMERS = axis("newcomers", count(0, 100_000), "0")
+        NEWCOMERS = axis("newcomers", count(0, 100_000), "0").given()
             .when(&STYLE, Names(|name| Style::named(name).is_some_and(|style| style.has_contacts() || style == Style::DirectMail)))
             .released_as(Applies::Epidemic) => gossip.newcomers;
         /// cycles after which the newcomers join
-        NEWCOMERS_AFTER = axis("newcomers_after", count(1, 10_000), "40")
+        NEWCOMERS_AFTER = axis("newcomers_after", count(1, 10_000), "40").given()
             .when(&NEWCOMERS, AboveDefault)
             .released_as(Applies::Newcomers) => gossip.newcomers_after;
         /// cycles between a node's contacts of push-pull anti-entropy, which back its rumors up; 0 for none
@@ -74,7 +74,7 @@ table! {
         REDISTRIBUTE = axis("redistribute", Kind::Switch, "false").when(&ANTI_ENTROPY_EVERY, AboveDefault)
             .released_as(Applies::BackedUp) => gossip.redistribute;
         /// true if traffic includes the digests of anti-entropy; false for updates alone, as in Demers et al
-        COUNT_DIGESTS = axis("count_digests", Kind::Switch, "false").only(WITH_DIGESTS) => gossip.count_digests;
+        COUNT_DIGESTS = axis("count_digests", Kind::Switch, "false").given().only(WITH_DIGESTS) => gossip.count_digests;
         /// contacts that a node accepts in a cycle
         CONNECTION_LIMIT = axis("connection_limit", Kind::Limit { min: 1, max: 1024 }, "unlimited")
             .only(WITH_CYCLES) => gossip.connection_limit;
@@ -97,21 +97,21 @@ table! {
         INTERVAL = axis("interval", duration(Duration::from_micros(1), HOUR), "1s")
             .when(&STYLE, Names(|name| !is_eager(name))).released_as(Applies::Gossip) => gossip.interval;
         /// epidemics of each point, each with randomness of its own; an SLO on a share adds more
-        TRIALS = key("trials", count(1, 1_000_000), "100").when(&STREAM, Switch(false)).released_as(Applies::Gossip) => gossip.trials;
+        TRIALS = key("trials", count(1, 1_000_000), "100").given().when(&STREAM, Switch(false)).released_as(Applies::Gossip) => gossip.trials;
         /// bytes of the update
-        GOSSIP_PAYLOAD = axis("payload", size(0, BATCH_BYTES), "64B").known_as("gossip_payload")
+        GOSSIP_PAYLOAD = axis("payload", size(0, BATCH_BYTES), "64B").given().known_as("gossip_payload")
             .only(WITH_GOSSIP) => gossip.payload;
         /// share of updates sent that are lost
-        GOSSIP_LOSS = axis("loss", Kind::Number { min: 0.0, max: 0.99 }, "0.0").known_as("gossip_loss")
+        GOSSIP_LOSS = axis("loss", Kind::Number { min: 0.0, max: 0.99 }, "0.0").given().known_as("gossip_loss")
             .only(WITH_GOSSIP) => gossip.loss;
         /// most bytes that a node sends to a partner in a cycle, as memberlist's UDPBufferSize; other updates wait
         MAX_MESSAGE = axis("max_message", Kind::SizeOrOff { min: 1, max: BATCH_BYTES }, "off").when(&STYLE, Name(Style::Rumor.name()));
         /// random nodes that the origin sends to, as with gossipsub's flood publishing; 0 to forward like any other node
         ORIGIN_FANOUT = axis("origin_fanout", count(0, 1024), "0").when(&STYLE, Names(is_eager));
         /// time that the origin takes to sign an update, before it sends it
-        SIGNING = axis("signing", duration(Duration::ZERO, MINUTE), "0s").when(&STYLE, Names(is_eager));
+        SIGNING = axis("signing", duration(Duration::ZERO, MINUTE), "0s").given().when(&STYLE, Names(is_eager));
         /// time that a node takes to validate a new update, one at a time, before it delivers and forwards it
-        VALIDATION = axis("validation", duration(Duration::ZERO, MINUTE), "0s").when(&STYLE, Names(is_eager))
+        VALIDATION = axis("validation", duration(Duration::ZERO, MINUTE), "0s").given().when(&STYLE, Names(is_eager))
             // This is the last key, so no default overwrites the rules.
             .applied_by(|to, _| {
                 if let Some(eager) = to.point.coordinate(&STYLE).and_then(|style| style.get::<StyleChoice>().eager) {

@@ -11,7 +11,7 @@ table! {
     Key::of_trials;
     "crdt" {
         /// the replicated data type
-        CRDT_TYPE = axis("type", Kind::Choice(CrdtType::CHOICES), "or-set").only(WITH_CRDT) => crdt.data;
+        CRDT_TYPE = axis("type", Kind::Choice(CrdtType::CHOICES), "or-set").given().only(WITH_CRDT) => crdt.data;
         /// the content of synchronization: states, deltas or operations
         SYNC_KIND = axis("sync", Kind::Choice(SyncName::CHOICES), "delta").known_as("crdt_sync")
             .only(WITH_CRDT) => crdt.sync;
@@ -44,7 +44,7 @@ table! {
         DELETION = axis("deletion", Kind::Choice(DeletionName::CHOICES), "certificates")
             .only(WITH_DATABASE) => database.deletion;
         /// items that are deleted once all replicas have them, at the beginning of the partition if there is one
-        DELETIONS = axis("deletions", count(0, 100_000), "0").only(WITH_DATABASE) => database.deletions;
+        DELETIONS = axis("deletions", count(0, 100_000), "0").given().only(WITH_DATABASE) => database.deletions;
         /// rounds for which every replica keeps a death certificate
         RETENTION = axis("retention", count(1, 1_000_000), "30")
             .when(&DELETION, Names(|name| name != DeletionName::None.name()))

@@ -17,7 +17,7 @@ table! {
         /// duration of a period, in which each node pings one member
         PERIOD = axis("period", duration(Duration::from_millis(1), HOUR), "1s").only(WITH_SWIM) => swim.period;
         /// the times at which nodes begin their periods
-        CLOCKS = axis("clocks", Kind::Choice(Rounds::CHOICES), "synchronous").only(WITH_SWIM) => swim.clocks;
+        CLOCKS = axis("clocks", Kind::Choice(Rounds::CHOICES), "synchronous").given().only(WITH_SWIM) => swim.clocks;
         /// the members that a node pings
         TARGETS = axis("targets", Kind::Choice(Targets::CHOICES), "round-robin").only(WITH_SWIM) => swim.targets;
         /// members that are asked to ping one that has not responded, if there are that many
@@ -29,17 +29,17 @@ table! {
         /// messages on which a node sends an update, in multiples of the logarithm that scaling names
         RETRANSMIT = axis("retransmit", count(1, 100), "3").only(WITH_SWIM) => swim.retransmit;
         /// nodes that crash in a trial, all at once
-        CRASHES = axis("crashes", count(0, 1000), "1").only(WITH_SWIM) => swim.crashes;
+        CRASHES = axis("crashes", count(0, 1000), "1").given().only(WITH_SWIM) => swim.crashes;
         /// nodes that handle all messages late, while their timers run on time
-        SLOW_NODES = axis("slow_nodes", count(0, 100_000), "0").only(WITH_SWIM) => swim.slow_nodes;
+        SLOW_NODES = axis("slow_nodes", count(0, 100_000), "0").given().only(WITH_SWIM) => swim.slow_nodes;
         /// mean wait of a message at a slow node; each waits up to twice as long, at random
-        SLOW_BY = axis("slow_by", duration(Duration::from_micros(1), HOUR), "1s")
+        SLOW_BY = axis("slow_by", duration(Duration::from_micros(1), HOUR), "1s").given()
             .when(&SLOW_NODES, AboveDefault)
             .released_as(Applies::SlowNodes) => swim.slow_by;
         /// periods of a trial before the crash or the network partition
-        PERIODS_BEFORE = axis("periods_before", count(0, 100_000), "5").only(WITH_SWIM) => swim.periods_before;
+        PERIODS_BEFORE = axis("periods_before", count(0, 100_000), "5").given().only(WITH_SWIM) => swim.periods_before;
         /// periods of a trial after the crash or the start of the network partition
-        PERIODS_AFTER = axis("periods_after", count(2, 100_000), "45").only(WITH_SWIM) => swim.periods_after;
+        PERIODS_AFTER = axis("periods_after", count(2, 100_000), "45").given().only(WITH_SWIM) => swim.periods_after;
         /// wait for an ack before indirect pings follow; 0s for a third of the period
         PROBE_TIMEOUT = axis("probe_timeout", duration(Duration::ZERO, HOUR), "0s").only(WITH_SWIM);
         /// the growth of suspicion, retransmit and sync_interval with the number of nodes
@@ -61,16 +61,16 @@ table! {
         RECONNECT_INTERVAL = axis("reconnect_interval", duration(Duration::ZERO, HOUR), "0s")
             .when(&REJOIN, Switch(true));
         /// nodes that a network partition cuts off from the others, at the time of the crash
-        SPLIT_NODES = axis("split_nodes", count(0, 100_000), "0").only(WITH_SWIM);
+        SPLIT_NODES = axis("split_nodes", count(0, 100_000), "0").given().only(WITH_SWIM);
         /// periods after which the network partition heals
-        SPLIT_PERIODS = axis("split_periods", count(1, 100_000), "10").when(&SPLIT_NODES, AboveDefault);
+        SPLIT_PERIODS = axis("split_periods", count(1, 100_000), "10").given().when(&SPLIT_NODES, AboveDefault);
         /// nodes, of cluster.nodes, that are absent at first and then join
-        NEWCOMERS = axis("newcomers", count(0, 100_000), "0").known_as("swim_newcomers").only(WITH_SWIM);
+        NEWCOMERS = axis("newcomers", count(0, 100_000), "0").given().known_as("swim_newcomers").only(WITH_SWIM);
         /// periods after the time of the crash at which they join
-        NEWCOMERS_AFTER = axis("newcomers_after", count(0, 100_000), "0").known_as("swim_newcomers_after")
+        NEWCOMERS_AFTER = axis("newcomers_after", count(0, 100_000), "0").given().known_as("swim_newcomers_after")
             .when(&NEWCOMERS, AboveDefault);
         /// trials of each point, each with new nodes and randomness of its own
-        SWIM_TRIALS = key("trials", count(1, 100_000), "20").known_as("swim_trials").only(WITH_SWIM) => swim.trials;
+        SWIM_TRIALS = key("trials", count(1, 100_000), "20").given().known_as("swim_trials").only(WITH_SWIM) => swim.trials;
     }
 }
 

@@ -29,22 +29,22 @@ table! {
             .when(&SCHEME, Name(Scheme::ThreePhase.name()))
             .released_as(Applies::ThreePhase) => transactions.rules.termination;
         /// share of transfers over several participants; the others stay within one
-        CROSS = axis("cross", SHARE, "1.0").only(WITH_BANK) => transactions.cross;
+        CROSS = axis("cross", SHARE, "1.0").given().only(WITH_BANK) => transactions.cross;
         /// participants of such a transfer: one pays the others
-        PARTICIPANTS = axis("participants", count(2, Members::MAX as u64), "2")
+        PARTICIPANTS = axis("participants", count(2, Members::MAX as u64), "2").given()
             .when(&CROSS, AboveZero)
             .released_as(Applies::Crossing) => transactions.participants;
         /// accounts over all groups, drawn uniformly; rounded down to an even number in each group
-        ACCOUNTS = axis("accounts", count(2, 1_000_000_000), "1_000_000").only(WITH_BANK) => transactions.accounts;
+        ACCOUNTS = axis("accounts", count(2, 1_000_000_000), "1_000_000").given().only(WITH_BANK) => transactions.accounts;
         /// share of transactions that read a customer's accounts in all groups, and check their sum
-        AUDITS = axis("audits", SHARE, "0.0").only(WITH_BANK) => transactions.audits;
+        AUDITS = axis("audits", SHARE, "0.0").given().only(WITH_BANK) => transactions.audits;
         /// share of transactions that fail: XA and TCC roll back after their work, and otherwise one local transaction fails
-        ROLLBACK = axis("rollback", SHARE, "0.0").only(WITH_ROLLBACKS) => transactions.rollback;
+        ROLLBACK = axis("rollback", SHARE, "0.0").given().only(WITH_ROLLBACKS) => transactions.rollback;
         /// the step of a saga that fails in a rollback, counted from 1; auto for the last
-        FAILING_STEP = axis("failing_step", count(1, Members::MAX as u64), "auto").or_auto()
+        FAILING_STEP = axis("failing_step", count(1, Members::MAX as u64), "auto").given().or_auto()
             .only(when(&ROLLBACK, AboveZero).within(&WITH_SAGAS));
         /// participants of a transfer that only read an account, and so leave at their vote
-        READ_ONLY = axis("read_only", count(0, Members::MAX as u64 - 1), "0")
+        READ_ONLY = axis("read_only", count(0, Members::MAX as u64 - 1), "0").given()
             .only(when(&WORK, Name(Work::Before.name())).within(&WITH_CROSSING));
         /// time from its start after which a coordinator stops waiting for votes
         VOTE_TIMEOUT = axis("vote_timeout", duration(Duration::from_millis(1), MINUTE), "250ms")
@@ -57,7 +57,7 @@ table! {
         RETRY = axis("retry", duration(Duration::from_micros(1), MINUTE), "1ms")
             .only(WITH_RETRIES) => transactions.retry;
         /// duration of a branch's work, which delays its first response
-        STEP = axis("step", duration(Duration::ZERO, MINUTE), "0s").when(&MACHINE, Name(MachineName::Bank.name()));
+        STEP = axis("step", duration(Duration::ZERO, MINUTE), "0s").given().when(&MACHINE, Name(MachineName::Bank.name()));
         /// true to call the branches of a transfer in turn, as applications usually do
         SERIAL = axis("serial", Kind::Switch, "false")
             .only(across(|name| is_among(name, &[Scheme::None, Scheme::TwoPhase, Scheme::Tcc])));
@@ -67,7 +67,7 @@ table! {
         RELAY = axis("relay", duration(Duration::ZERO, MINUTE), "0s")
             .only(across(|name| name == Scheme::Outbox.name()).or(&HANDOVER, Switch(true)));
         /// share of deliveries, confirms and cancels that fail, and are tried again after `retry`
-        FAILURES = axis("failures", SHARE, "0.0")
+        FAILURES = axis("failures", SHARE, "0.0").given()
             .only(across(|name| Scheme::named(name).is_some_and(|scheme| scheme.has_messages() || scheme == Scheme::Tcc)));
         /// attempts until a notification is given up, or a confirm or cancel needs manual repair
         TRIES = axis("tries", count(1, 1000), "5").only(across(|name| is_among(name, &[Scheme::Tcc, Scheme::Notify])));

@@ -1,6 +1,7 @@
 //! The best settings and the effects of the axes in words.
 
 use quorumbench_harness::figures::{Combine, Figure};
+use quorumbench_harness::sorting::SharedSort;
 use quorumbench_harness::text::{joined, percent_text, thousands};
 
 use super::values::{amount, amount_with_interval, best_end, name, with_unit};
@@ -9,13 +10,18 @@ use crate::analysis::answer::findings::{
 };
 use crate::analysis::lines::{Entry, Role};
 use crate::analysis::lists::{bounds, distinct, grouped, listed};
+use crate::analysis::max_throughput::SLO_RATE;
 use crate::analysis::places::{MAX_NAMED, Place, alternatives, axis_text, coordinate};
 
 /// Returns a statement for each condition that has a best of its own, and then the remarks on them.
 pub(super) fn best(findings: &Findings) -> Vec<Entry> {
     let mut entries = Vec::new();
     let mut remarks = Vec::new();
-    for best in &findings.best {
+    // Curves with the same max throughput may differ in latency, which then is the news.
+    let mut all: Vec<&Best> = findings.best.iter().collect();
+    let deciding = distinct(all.iter().filter(|best| best.has_effect).map(|best| best.metric.0.name));
+    all.shared_sort_by_key(|best| deciding.iter().all(|name| name != best.metric.0.name));
+    for best in all {
         let text = match best.obstacle {
             Some(ref obstacle) => nearest(best, obstacle),
             None => leaders(best, findings),
@@ -43,18 +49,16 @@ pub(super) fn best(findings: &Findings) -> Vec<Entry> {
     entries
 }
 
-/// Returns a statement for each axis. An axis of several studies has that of the first.
+/// Returns a statement for each axis. An axis of several studies has that of the first in which it has an effect.
 pub(super) fn axes(findings: &Findings) -> Vec<Entry> {
-    let mut entries = Vec::new();
-    let mut said = Vec::new();
-    for axis in &findings.what_matters {
-        let key = listed(&axis.axes, |axis| axis_text(axis).to_owned(), "+");
-        if let Some(span) = axis.largest.as_ref().filter(|_| !said.contains(&key)) {
-            entries.push(Entry::main(largest_effect(span, findings.basis.conditions.measured)).about(&key));
-            said.push(key);
-        }
-    }
-    entries
+    let spans = findings.what_matters.iter().filter_map(|axis| Some((&axis.axes, axis.largest.as_ref()?)));
+    let entry = |(axes, alike): (&Vec<String>, Vec<(_, &Span)>)| {
+        let has_effect = |span: &&Span| !span.failing.is_empty() || span.verdict.is_some_and(Verdict::differs);
+        let span = alike.iter().map(|&(_, span)| span).find(has_effect).unwrap_or(alike[0].1);
+        let key = listed(axes, |axis| axis_text(axis).to_owned(), "+");
+        Entry::main(largest_effect(span, findings.basis.conditions.measured)).about(&key)
+    };
+    grouped(spans, |&(axes, _)| axes).into_iter().map(entry).collect()
 }
 
 fn leaders(best: &Best, findings: &Findings) -> String {
@@ -69,14 +73,20 @@ fn leaders(best: &Best, findings: &Findings) -> String {
         let claim = if findings.slo.is_some() { "meets the SLO" } else { "is not ruled out" };
         return format!("only {} {claim}{everywhere}{}", best.at, values(&best.values, ", with "));
     }
-    let within_slo = if findings.slo.as_ref().is_some_and(|slo| slo.met_at.is_some()) { " within the SLO" } else { "" };
-    let value = best.values.first().map(|(_, value)| format!(": {}", amount_with_interval(figure, value)));
+    let excludes_some = findings.slo.as_ref().is_some_and(|slo| slo.met_at.is_some());
+    let within_slo = if excludes_some && figure.name != SLO_RATE.name { " within the SLO" } else { "" };
+    let value = match (best.values.first(), &best.extremes) {
+        (Some((_, value)), _) => format!(": {}", amount_with_interval(figure, value)),
+        (None, Some(ends)) if !ends[0].is_bracket && !ends[1].is_bracket => {
+            format!(": {}", distinct(ends.iter().map(|end| amount(figure, end))).join(" to "))
+        }
+        _ => String::new(),
+    };
     let others = if all.len() == 1 { best.values.get(1..).unwrap_or_default() } else { &[] };
     let mut clauses = vec![format!(
-        "{} has the {} {metric}{within_slo}{everywhere}{}{}",
+        "{} has the {} {metric}{within_slo}{everywhere}{value}{}",
         alternatives(&all),
         best_end(figure),
-        value.unwrap_or_default(),
         values(others, ", with "),
     )];
     if best.has_lower_bounds && !best.undecided.is_empty() {
@@ -108,16 +118,17 @@ fn runner_up(figure: Figure, Rival { at, value, ratio, verdict }: &Rival) -> Str
 fn nearest(best: &Best, obstacle: &Obstacle) -> String {
     let (claim, why) = match (obstacle.kind, obstacle.missed) {
         (ObstacleKind::MissesSlo, Some((Metric(figure), value))) if best.scope.count == 1 => {
-            ("meets the SLO", format!(", where {} reaches {}", name(figure), with_unit(figure, value)))
+            let more = if obstacle.missed_conditions > 1 { ", and another condition is missed" } else { "" };
+            ("meets the SLO", format!(", where {} reaches {}{more}", name(figure), with_unit(figure, value)))
         }
         (ObstacleKind::MissesSlo, _) => ("meets the SLO", String::new()),
-        (ObstacleKind::Overload, _) if best.scope.count == 1 => {
+        (ObstacleKind::Overload, _) => {
             ("carries the load", format!(", which completes {:.0} % of it", 100.0 * (1.0 - obstacle.distance)))
         }
-        (ObstacleKind::Overload, _) => ("carries the load", String::new()),
         _ => ("is free of problems", format!(" ({}){}", obstacle.doubt, values(&best.values, ", with "))),
     };
-    format!("none {claim}; the nearest is {}{why}", best.at)
+    let nearest: Vec<&Place> = [&best.at].into_iter().chain(&best.tied).collect();
+    format!("no setting {claim}; the nearest is {}{why}", alternatives(&nearest))
 }
 
 /// Returns words such as `p99 3.10 ms and errors 0` after a prefix; none without values.
@@ -133,16 +144,18 @@ fn values(values: &[(Metric, Value)], prefix: &str) -> String {
 fn largest_effect(span: &Span, is_measured: bool) -> String {
     let figure = span.metric.0;
     let metric = format!("{} {}", name(figure), span.part).trim_end().to_owned();
+    let failing_at =
+        if span.failing_at == span.at || span.failing.is_empty() { String::new() } else { span.failing_at.suffix() };
     let mut clauses: Vec<String> = span
         .failing
         .iter()
-        .map(|RuledOut { names, doubt }| format!("fails with {} ({doubt})", some_of(names)))
+        .map(|RuledOut { names, doubt }| format!("fails with {} ({doubt}){failing_at}", some_of(names)))
         .collect();
     let Some((worst, verdict)) = span.worst.as_ref().zip(span.verdict) else {
         return format!("{}, but not with {}{}", clauses.join("; "), span.best.name, place(&span.at));
     };
     let [best_amount, worst_amount] = [&span.best, worst].map(|value| amount(figure, value));
-    let ratio = span.ratio.filter(|_| has_telling_ratios(figure));
+    let ratio = span.ratio.filter(|&ratio| has_telling_ratios(figure) && distance(ratio, false) != "0");
     let contrast = match ratio {
         Some(ratio) => {
             let evidence = match span.interval {
@@ -153,7 +166,7 @@ fn largest_effect(span: &Span, is_measured: bool) -> String {
         }
         None => format!("{metric} is {worst_amount} with {}, and {best_amount} with {}", worst.name, span.best.name),
     };
-    let otherwise = if clauses.is_empty() { "" } else { "otherwise " };
+    let otherwise = if clauses.is_empty() || !failing_at.is_empty() { "" } else { "otherwise " };
     clauses.push(match verdict {
         Verdict::Higher | Verdict::Lower => format!("{otherwise}{contrast}"),
         Verdict::Same => format!("{otherwise}no effect on {metric}{}", within(span.within)),
@@ -163,6 +176,7 @@ fn largest_effect(span: &Span, is_measured: bool) -> String {
     let is_without_cases = figure.combine == Combine::Sum && worst.value == 0.0 && span.failing.is_empty();
     let caution = if is_without_cases { "; this run had no case, but other faults may cause one" } else { "" };
     let source = if span.is_of_one_repetition && is_measured { " (from a single repetition)" } else { "" };
+    let caution = if span.matters_elsewhere { "; it has one at other settings" } else { caution };
     format!("{}{}{source}{caution}", clauses.join("; "), place(&span.at))
 }
 

@@ -3,10 +3,9 @@
 use quorumbench_harness::figures::{Combine, Figure};
 use quorumbench_harness::text::{bytes_text, joined, percent_text, rate_text, short_time_text, thousands, time_text};
 
-use super::basis::IGNORE_BUSY;
 use super::findings::{
-    Basis, Caveat, Findings, Inequality, Knee, Miss, NarrowMargin, Problem, Saturation, Slo, SloRate, Unfinished,
-    UnlimitedResource, Value,
+    Basis, Caveat, Findings, IGNORE_BUSY, Inequality, Knee, Miss, NarrowMargin, Problem, Saturation, Slo, SloRate,
+    Unfinished, UnlimitedResource, Value,
 };
 use crate::analysis::limits::Cause;
 use crate::analysis::lines::{Entry, Line, Role};
@@ -346,7 +345,7 @@ fn caveat(caveat: &Caveat) -> String {
             bytes_text(demand)
         ),
         Caveat::Unlimited { resource: UnlimitedResource::Cpu, demand } => format!(
-            "a replica applies up to {} commands/s, at no cost; over {} for each (cost.command) would change this answer",
+            "applying a command is simulated as free; a replica could not reach {}/s if that took over {} (cost.command)",
             rate_text(demand),
             time_text(1e9 / demand)
         ),

@@ -65,7 +65,7 @@ pub(super) fn amount(figure: Figure, value: &Value) -> String {
         _ if value.extent == Some(Extent::NoOutage) => "no outage".into(),
         None if value.is_bracket => "none".into(),
         _ if value.is_lower_bound => format!("at least {}", text(value.value)),
-        Some([low, high]) if value.is_bracket => format!("{} to {}", figure.short_text(low), text(high)),
+        Some([low, high]) if value.is_bracket && low < high => format!("{} to {}", figure.short_text(low), text(high)),
         _ => text(value.value),
     }
 }
