@@ -162,8 +162,8 @@ pub(super) fn alternatives(places: &[&Place]) -> String {
             Some((first, others @ [_, ..])) if places.len() > 1 => format!("{first} with {}", joined(others, "and")),
             _ => terms.join(", "),
         }
-    } else if let [_, second] = places {
-        format!("{first} (or {second})")
+    } else if places.len() <= 1 + MAX_NAMED {
+        format!("{first} (or {})", listed(&places[1..], ToString::to_string, "; or "))
     } else {
         format!("{first} (or one of {} other settings)", places.len() - 1)
     }

@@ -2,16 +2,30 @@
 
 use quorumbench_harness::spec::Spec;
 
+use super::points::Point;
+
 /// Returns true for an axis that never wins: the load, the network, the hardware, the size of the cluster, and faults.
 pub(super) fn is_condition(axis: &str) -> bool {
     // Faults, the run and the elected leader are no keys.
     Spec::keys().iter().find(|key| key.coordinate == axis).is_none_or(|key| key.is_given())
 }
 
-/// Returns the guarantee that a value gives up, for which it may be faster than the other values of its axis.
-pub(super) fn sacrifice(axis: &str, value: &str) -> Option<&'static str> {
+/// Returns the guarantee that a point's value on an axis gives up, for which it may be better than the other values.
+pub(super) fn sacrifice(axis: &str, point: &Point) -> Option<&'static str> {
+    let value = point.axis(axis);
     let mut rows = SACRIFICES.iter();
-    rows.find(|(own, values, _)| *own == axis && values.contains(&value)).map(|(_, _, text)| *text)
+    let listed = rows.find(|(own, values, _)| *own == axis && values.contains(&value)).map(|(_, _, text)| *text);
+    listed.or_else(|| sacrifice_of_quorum(axis, value.parse().ok()?, point.axis("replicas").parse().ok()?))
+}
+
+fn sacrifice_of_quorum(axis: &str, size: usize, replicas: usize) -> Option<&'static str> {
+    match axis {
+        "write" | "phase2" if size == replicas => Some("one failed replica stops writes"),
+        "write" | "phase2" if 2 * size <= replicas => Some("a write is acknowledged before a majority has it"),
+        "read" if size == replicas => Some("one failed replica stops reads"),
+        "phase1" if size == replicas => Some("a failed leader cannot be replaced"),
+        _ => None,
+    }
 }
 
 #[rustfmt::skip]

@@ -247,3 +247,61 @@ fn tune_recommends_the_same_in_any_order_and_names_its_problems() {
         whole(&desk.run(&[&["tune", "x.toml", "--quiet", "--json", "--goal", "min-downtime"], &set[..]].concat()).out);
     assert!(short["problems"].as_array().is_some_and(|problems| !problems.is_empty()), "{short}");
 }
+
+/// A leader that completes about two thirds of its load, and rejects what does not fit into its queue.
+const SHEDDING: &str = "name = 'x'
+    cluster.transport = 'sim'
+    cost.command = '100us'
+    load.rate = 15_000
+    shedding = { policy = 'queue', max_queue = [100, 1000] }
+    run = { warmup = '100ms', duration = '500ms' }";
+
+#[test]
+fn a_queue_that_is_still_filling_does_not_win_by_availability() {
+    let best = findings(SHEDDING, &[])["best"][0].take();
+    assert_eq!(best["at"], json!({"max_queue": "100"}));
+    assert_eq!(best["ruled_out"], json!([{"names": ["1,000"], "doubt": "a queue was still growing"}]));
+}
+
+#[test]
+fn a_timeout_that_deposes_leaders_before_the_fault_does_not_win_by_downtime() {
+    let config = "name = 'x'
+        cluster = { transport = 'sim', election_timeout = ['30ms', '300ms'], heartbeat = '10ms' }
+        network = { delay = '2ms', jitter = '4ms', jitter_distribution = 'pareto' }
+        load.rate = 500
+        run = { warmup = '200ms', duration = '4s', repetitions = 3 }
+        faults = [{ at = '2s', kind = 'kill' }]";
+    assert_eq!(findings(config, &[])["best"][0]["at"], json!({"election_timeout": "300ms"}));
+}
+
+#[test]
+fn of_settings_with_the_same_downtime_one_that_loses_no_command_is_the_best() {
+    let config = "name = 'x'
+        cluster.transport = 'sim'
+        load = { rate = 1000, timeout = ['50ms', '1s'] }
+        run = { warmup = '100ms', duration = '2s' }
+        faults = [{ at = '500ms', kind = 'kill' }]";
+    let best = findings(config, &[])["best"][0].take();
+    assert_eq!((&best["at"], &best["is_only_eligible"]), (&json!({"client_timeout": "1s"}), &json!(true)));
+    // Where all settings lose commands, that rules none out.
+    assert!(findings(config, &["load.timeout=50ms,60ms"])["best"][0]["obstacle"].is_null());
+}
+
+#[test]
+fn a_write_quorum_of_all_replicas_is_named_as_giving_up_fault_tolerance() {
+    let config = "name = 'x'
+        cluster = { transport = 'sim', protocol = 'nwr', machine = 'kv' }
+        quorum = { write = [2, 3], read = 1 }
+        network = { round_trips = 'a-b 20ms, a-c 80ms, b-c 90ms', client_regions = 'all' }
+        load = { clients = 3, rate = 600, reads = 0.8, keys = 'uniform:50' }
+        run = { warmup = '200ms', duration = '1s' }";
+    let best = findings(config, &[])["best"][0].take();
+    let sacrifice = json!({"axis": "write", "value": "3", "consequence": "one failed replica stops writes"});
+    assert_eq!(best["sacrifices"], json!([sacrifice]));
+}
+
+#[test]
+fn an_axis_names_the_value_that_misses_the_slo_by_another_metric() {
+    let found = findings(BATCHES, &["commands=16", "rate=2000", "by=linger", "metrics=throughput", "slo=p99<2ms"]);
+    assert_eq!(found["what_matters"][0]["largest"]["missing_slo"], json!([{"names": ["2ms"], "doubt": "p99"}]));
+}

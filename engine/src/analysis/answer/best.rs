@@ -236,8 +236,10 @@ fn sacrifices<'p>(leaders: impl Iterator<Item = &'p Place>, row: &Row<'_>) -> Ve
     let settings: BTreeSet<&(String, String)> = leaders.flat_map(|place| &place.0).collect();
     let mut found = Vec::new();
     for (axis, value) in settings {
-        let Some(consequence) = sacrifice(axis, value) else { continue };
-        if row.rivals().iter().any(|rival| sacrifice(axis, rival.point.axis(axis)) != Some(consequence)) {
+        let rivals = row.rivals();
+        let own = rivals.iter().find(|rival| rival.point.axis(axis) == value);
+        let Some(consequence) = own.and_then(|own| sacrifice(axis, own.point)) else { continue };
+        if rivals.iter().any(|rival| sacrifice(axis, rival.point) != Some(consequence)) {
             found.push(Sacrifice { axis: axis.clone(), value: value.clone(), consequence });
         }
     }

@@ -65,6 +65,7 @@ fn largest(cells: &Cells<'_>, winners: &[&Point]) -> Option<(f64, Span)> {
         at,
         failing: RuledOut::by_doubt(failing.iter().map(|(cell, it)| (it.doubt, cell.name.as_str())).collect()),
         failing_at: failed.map(place).unwrap_or_default(),
+        missing_slo: missing_slo(cells, ranking),
         best: ranking.ranked[0].found(),
         worst: worst.map(Cell::found),
         ratio: difference.map(|it| it.ratio).filter(|ratio| ratio.is_normal()),
@@ -75,6 +76,22 @@ fn largest(cells: &Cells<'_>, winners: &[&Point]) -> Option<(f64, Span)> {
         matters_elsewhere: is_level && others.iter().any(has_effect),
     };
     Some((if failed.is_some() { f64::INFINITY } else { spread(ranking) }, span))
+}
+
+/// Returns the values that miss more conditions of the SLO than others do, if the ranked metric does not show that.
+fn missing_slo(cells: &Cells<'_>, ranking: &Ranking<'_>) -> Vec<RuledOut> {
+    let missed_conditions = |cell: &Cell<'_>| cell.obstacle.map_or(0, |obstacle| obstacle.missed_conditions);
+    let metric = |cell: &Cell<'_>| cell.obstacle?.missed.map(|(Metric(figure), _)| figure);
+    let Some(nearest) = ranking.ranked.iter().min_by_key(|cell| missed_conditions(cell)) else { return Vec::new() };
+    let mut cases = Vec::new();
+    for cell in &ranking.ranked {
+        let Some(figure) = metric(cell).filter(|figure| figure.name != cells.figure.name) else { continue };
+        let is_shared = metric(nearest).is_some_and(|other| other.name == figure.name);
+        if !is_shared {
+            cases.push((figure.label(), cell.name.as_str()));
+        }
+    }
+    RuledOut::by_doubt(cases)
 }
 
 /// Returns the best candidates and the comparisons of all rows; `None` if there is neither.

@@ -340,6 +340,8 @@ pub(super) struct Span {
     /// The values that fail. That is a larger effect than any ratio.
     pub(super) failing: Vec<RuledOut>,
     pub(super) failing_at: Place,
+    /// The values that miss a condition of the SLO on another metric, which some value meets. The `doubt` is that metric.
+    pub(super) missing_slo: Vec<RuledOut>,
     pub(super) best: Value,
     /// `None` if all other values fail.
     pub(super) worst: Option<Value>,

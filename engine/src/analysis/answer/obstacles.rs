@@ -1,6 +1,7 @@
 //! The reasons for which a point cannot be the best: it violates a property, does not carry its load, or misses the SLO.
 
 use quorumbench_harness::figures::{Figure, ResultKind};
+use quorumbench_harness::results::PointResult;
 use quorumbench_harness::results::doubts::{Doubt, TroubleSeverity, troubles};
 use quorumbench_harness::results::warnings::OVERLOADED;
 
@@ -22,7 +23,8 @@ pub(super) fn of(point: &Point, figure: Figure, limits: Option<&Limits>) -> Opti
         doubt.trouble.severity == TroubleSeverity::Failing && !is_measured && !is_allowed(doubt.trouble.measured_by)
     };
     let failure = || {
-        let doubt = point.doubts(figure).into_iter().find(is_failing)?;
+        let doubts = point.doubts(figure).into_iter().filter(is_failing);
+        let doubt = doubts.min_by_key(|doubt| doubt.trouble.compares_if_shared)?;
         let is_void_if_shared = doubt.trouble.compares_if_shared && limits.is_none();
         Some(Obstacle {
             distance: doubt.found.weight(),
@@ -35,7 +37,8 @@ pub(super) fn of(point: &Point, figure: Figure, limits: Option<&Limits>) -> Opti
         .or_else(failure)
         .or_else(|| instability(point))
         .or_else(|| lack_of_values(point, figure))
-        .or_else(|| missed_slo(point, limits?))
+        .or_else(|| growing_queue(point, figure))
+        .or_else(|| limits.map_or_else(|| timeouts(point, figure), |limits| missed_slo(point, limits)))
 }
 
 /// Returns a violation that no condition of the SLO allows.
@@ -80,7 +83,25 @@ fn overload(point: &Point, figure: Figure) -> Option<Obstacle> {
 /// Finds a cluster that elects leaders without a fault in most repetitions. Its median may look like that of a stable one.
 fn instability(point: &Point) -> Option<Obstacle> {
     (2 * problems::count(point, "deposed") > point.lines.len())
-        .then(|| Obstacle::new(ObstacleKind::Doubt, "leaders were deposed without a fault"))
+        .then(|| Obstacle::new(ObstacleKind::Failure, "leaders were deposed without a fault"))
+}
+
+/// Finds an availability that will fall in a longer run, because it counts commands that only filled a queue.
+fn growing_queue(point: &Point, figure: Figure) -> Option<Obstacle> {
+    let growth = |result: &PointResult| {
+        let answered = result.commands.saturating_sub(result.errors + result.shed) as f64;
+        let in_window = result.completed_per_s * result.window_ns as f64 / 1e9;
+        (result.faults.is_empty() && !point.is_closed()).then(|| 1.0 - in_window / answered)
+    };
+    let growth = median(&point.results.iter().filter_map(growth).collect::<Vec<_>>())?;
+    (figure.name == "availability" && growth > MAX_QUEUE_GROWTH)
+        .then(|| Obstacle::new(ObstacleKind::Doubt, "a queue was still growing"))
+}
+
+/// Finds commands that timed out in a fault. Of two settings with the same downtime, one that loses none is the better.
+fn timeouts(point: &Point, figure: Figure) -> Option<Obstacle> {
+    let doubt = point.doubts(figure).into_iter().find(|doubt| doubt.trouble.code == "unanswered")?;
+    Some(Obstacle { is_void_if_shared: true, ..Obstacle::new(ObstacleKind::Doubt, doubt.trouble.mark) })
 }
 
 fn lack_of_values(point: &Point, figure: Figure) -> Option<Obstacle> {
@@ -95,3 +116,6 @@ fn lack_of_values(point: &Point, figure: Figure) -> Option<Obstacle> {
         None
     }
 }
+
+/// The share of the answered commands by which a queue may grow during the measurement.
+const MAX_QUEUE_GROWTH: f64 = 0.03;

@@ -150,10 +150,14 @@ pub(super) fn difference(all: &Cells<'_>, cells: [&Cell<'_>; 2]) -> Difference {
 fn obstacle_among(cell: &Cell<'_>, rivals: &[&Cell<'_>]) -> Option<Obstacle> {
     let is_cut_off = |cell: &&Cell<'_>| cell.extent == Some(Extent::LargeSide);
     let is_shared = |obstacle: &Obstacle| {
-        let is_failing = |trouble: &Trouble| trouble.severity == TroubleSeverity::Failing;
-        obstacle.is_void_if_shared && cell.handicap(rivals, is_failing).is_none()
+        let is_same = |trouble: &Trouble| trouble.mark == obstacle.doubt;
+        if obstacle.kind == ObstacleKind::Doubt {
+            rivals.iter().all(|rival| rival.doubts.iter().any(|doubt| is_same(doubt.trouble)))
+        } else {
+            cell.handicap(rivals, is_same).is_none()
+        }
     };
-    let own = cell.obstacle.filter(|obstacle| !is_shared(obstacle));
+    let own = cell.obstacle.filter(|obstacle| !(obstacle.is_void_if_shared && is_shared(obstacle)));
     if own.is_some_and(|obstacle| obstacle.kind >= ObstacleKind::Failure) {
         own
     } else if is_cut_off(&cell) && !rivals.iter().all(is_cut_off) {

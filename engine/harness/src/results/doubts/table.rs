@@ -237,8 +237,12 @@ fn deposed(result: &PointResult, _: &[Effect]) -> Option<Found> {
     let elections = || result.events.iter().filter(|event| event.kind == EventKind::Leader.name());
     let is_reelected =
         elections().zip(elections().skip(1)).any(|(last, next)| next.at_ns >= 0 && next.node == last.node);
-    let is_lost = result.faults.is_empty()
-        && (result.is_warned("leader_changed") || result.is_warned("no_leader") || is_reelected);
+    let is_lost = if result.faults.is_empty() {
+        result.is_warned("leader_changed") || result.is_warned("no_leader") || is_reelected
+    } else {
+        let first_fault = result.faults.iter().filter_map(|fault| fault.at_ns).min().unwrap_or_default();
+        elections().any(|election| (1..first_fault).contains(&election.at_ns))
+    };
     is_lost.then(|| Found { size: None, text: "a leader was deposed without any fault".into() })
 }
 

@@ -53,7 +53,9 @@ pub(super) fn best(findings: &Findings) -> Vec<Entry> {
 pub(super) fn axes(findings: &Findings) -> Vec<Entry> {
     let spans = findings.what_matters.iter().filter_map(|axis| Some((&axis.axes, axis.largest.as_ref()?)));
     let entry = |(axes, alike): (&Vec<String>, Vec<(_, &Span)>)| {
-        let has_effect = |span: &&Span| !span.failing.is_empty() || span.verdict.is_some_and(Verdict::differs);
+        let has_effect = |span: &&Span| {
+            !span.failing.is_empty() || !span.missing_slo.is_empty() || span.verdict.is_some_and(Verdict::differs)
+        };
         let span = alike.iter().map(|&(_, span)| span).find(has_effect).unwrap_or(alike[0].1);
         let key = listed(axes, |axis| axis_text(axis).to_owned(), "+");
         Entry::main(largest_effect(span, findings.basis.conditions.measured)).about(&key)
@@ -96,12 +98,12 @@ fn leaders(best: &Best, findings: &Findings) -> String {
     } else if !best.tied.is_empty() {
         clauses.push(format!("they tie{}", within(best.within)));
     }
-    if let Some(TieBreak { metric: Metric(figure), best }) = &best.tie_break {
-        let best = alternatives(&best.iter().collect::<Vec<_>>());
-        clauses.push(format!("of these, {best} has the {} {}", best_end(*figure), name(*figure)));
-    }
     if all.len() == 1 || best.scope.is_all() {
         clauses.extend(best.next.as_ref().map(|next| runner_up(figure, next)));
+    }
+    if let Some(TieBreak { metric: Metric(figure), best }) = &best.tie_break {
+        let best = alternatives(&best.iter().collect::<Vec<_>>());
+        clauses.push(format!("of those that tie, {best} has the {} {}", best_end(*figure), name(*figure)));
     }
     clauses.join("; ")
 }
@@ -177,7 +179,8 @@ fn largest_effect(span: &Span, is_measured: bool) -> String {
     let caution = if is_without_cases { "; this run had no case, but other faults may cause one" } else { "" };
     let source = if span.is_of_one_repetition && is_measured { " (from a single repetition)" } else { "" };
     let caution = if span.matters_elsewhere { "; it has one at other settings" } else { caution };
-    format!("{}{}{source}{caution}", clauses.join("; "), place(&span.at))
+    let misses = span.missing_slo.iter().map(|it| format!("; {} misses the SLO with {}", it.doubt, some_of(&it.names)));
+    format!("{}{}{source}{caution}{}", clauses.join("; "), place(&span.at), misses.collect::<Vec<_>>().concat())
 }
 
 fn place(at: &Place) -> String {

@@ -114,6 +114,9 @@ fn problem(problem: &Problem) -> String {
     let repetitions = match () {
         () if *all == 1 || problem.is_sum => String::new(),
         () if count == all && problem.size.is_some() => format!(", in the worst of {all} repetitions"),
+        () if problem.kind == "overload" && 2 * count < *all => {
+            format!(", in only {count} of {all} repetitions, so this may be a stall")
+        }
         () => format!(", in {count} of {all} repetitions"),
     };
     let points = match (scope.count, scope.of, &scope.at[..]) {

@@ -135,9 +135,12 @@ fn table(values: &Values) -> (Vec<Vec<String>>, usize) {
         if values.rows.len() == 1 { with_notes(&text, &notes) } else { with_notes(&text, extent(value).as_slice()) }
     };
     let by = listed(&values.by, |axis| axis_text(axis).to_owned(), "+");
+    // A name such as `relays=off` need not repeat its heading.
+    let prefix = format!("{by}=");
+    let short = |name: &String| name.strip_prefix(&prefix).unwrap_or(name).to_owned();
     let (wide, heads) = if let [row] = &values.rows[..] {
         let metric = name(values.metric.0).to_owned();
-        let head = [by.clone()].into_iter().chain(names.iter().cloned()).collect();
+        let head = [by.clone()].into_iter().chain(names.iter().map(short)).collect();
         (
             vec![head, [metric.clone()].into_iter().chain(names.iter().map(|name| text(row, name))).collect()],
             vec![metric],
@@ -155,7 +158,7 @@ fn table(values: &Values) -> (Vec<Vec<String>>, usize) {
     };
     let mut tall = vec![[by].into_iter().chain(heads).collect::<Vec<_>>()];
     for name in &names {
-        tall.push([name.clone()].into_iter().chain(values.rows.iter().map(|row| text(row, name))).collect());
+        tall.push([short(name)].into_iter().chain(values.rows.iter().map(|row| text(row, name))).collect());
     }
     let width = |table: &[Vec<String>]| table.iter().map(|row| row.join("  ").chars().count()).max();
     let keys = wide[0].len() - names.len();
