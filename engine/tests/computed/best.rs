@@ -138,7 +138,7 @@ fn every_metric_of_the_question_has_its_values_in_the_terminal() {
     let answer = said.rsplit("\n\n").nth(1).expect("the paragraph before the paths");
     let labels = answer.lines().map(|line| line[..line.len().min(16)].trim()).filter(|label| !label.is_empty());
     assert_eq!(
-        Vec::from_iter(labels),
+        labels.collect::<Vec<_>>(),
         ["Best", "What matters", "Throughput", "p99", "Wire-bytes", "Bottleneck", "Not equal", "Basis"]
     );
 }
@@ -171,7 +171,7 @@ fn a_prediction_names_the_demand_on_each_resource_without_a_limit() {
         let set = [&["rate=60000", "payload=2KiB", "warmup=5ms", "duration=50ms"], more].concat();
         let mut caveats = findings(CLUSTER, &set)["basis"]["caveats"].take();
         let unlimited = caveats.as_array_mut().expect("caveats").iter().filter(|it| it["caveat"] == "unlimited");
-        Vec::from_iter(unlimited.map(|it| (it["resource"].to_string(), it["demand"].as_f64().expect("a number"))))
+        unlimited.map(|it| (it["resource"].to_string(), it["demand"].as_f64().expect("a number"))).collect::<Vec<_>>()
     };
     let expected = [("disk", 60e3 * 2048.0), ("nic", 2.0 * 60e3 * 2048.0), ("cpu", 60e3)];
     let found = demands(&[]);
@@ -304,4 +304,37 @@ fn a_write_quorum_of_all_replicas_is_named_as_giving_up_fault_tolerance() {
 fn an_axis_names_the_value_that_misses_the_slo_by_another_metric() {
     let found = findings(BATCHES, &["commands=16", "rate=2000", "by=linger", "metrics=throughput", "slo=p99<2ms"]);
     assert_eq!(found["what_matters"][0]["largest"]["missing_slo"], json!([{"names": ["2ms"], "doubt": "p99"}]));
+}
+
+const POLICIES: &str = "name = 'x'
+    cluster.transport = 'sim'
+    network.delay = '1ms'
+    batch = { commands = 1, window = 4 }
+    load = { rate = 3000, timeout = '200ms' }
+    shedding = { policy = ['none', 'queue', 'rate'], max_queue = 40, max_rate = 1500 }
+    run = { warmup = '200ms', duration = '1s' }
+    question.metrics = ['p99']";
+
+#[test]
+fn policies_that_all_shed_load_are_ranked_although_a_rival_collapses_without_rejecting() {
+    let best = findings(POLICIES, &[])["best"][0].take();
+    assert_eq!((&best["at"], &best["obstacle"]), (&json!({"policy": "rate"}), &Json::Null));
+}
+
+#[test]
+fn of_failing_settings_the_nearest_has_values_within_the_slo() {
+    let best = findings(POLICIES, &["slo=p99<10ms"])["best"][0].take();
+    assert_eq!((&best["at"], &best["obstacle"]["doubt"]), (&json!({"policy": "rate"}), &json!("rejected commands")));
+}
+
+#[test]
+fn a_flexible_quorum_that_a_fault_puts_out_of_reach_stands_above_the_best() {
+    let config = "name = 'x'
+        cluster = { transport = 'sim', protocol = 'multipaxos', replicas = 3 }
+        quorum = { phase1 = 3, phase2 = [1, 2] }
+        load.rate = 500
+        run = { warmup = '100ms', duration = '2s' }
+        faults = [{ at = '200ms', kind = 'pause', for = '1s' }]";
+    let problem = findings(config, &[])["problems"][0].take();
+    assert_eq!((&problem["kind"], &problem["is_grave"]), (&json!("no_quorum"), &json!(true)), "{problem}");
 }

@@ -28,6 +28,7 @@ pub(super) fn of(point: &Point, figure: Figure, limits: Option<&Limits>) -> Opti
         let is_void_if_shared = doubt.trouble.compares_if_shared && limits.is_none();
         Some(Obstacle {
             distance: doubt.found.weight(),
+            missed_conditions: limits.map_or(0, |limits| missed_by_value(point, limits)),
             is_void_if_shared,
             ..Obstacle::new(ObstacleKind::Failure, doubt.trouble.mark)
         })
@@ -69,6 +70,12 @@ pub(super) fn missed_slo(point: &Point, limits: &Limits) -> Option<Obstacle> {
     Some(Obstacle { missed_conditions: misses.len(), ..*furthest })
 }
 
+/// Returns the number of conditions that a point misses by their values, and not only because of a warning.
+fn missed_by_value(point: &Point, limits: &Limits) -> usize {
+    let causes = limits.limits().iter().filter_map(|limit| limits.missed_by(limit, point));
+    causes.filter(|cause| matches!(cause, Cause::Value { .. })).count()
+}
+
 fn overload(point: &Point, figure: Figure) -> Option<Obstacle> {
     // An outage leaves a backlog too, which is the fault's.
     let is_usual = |code: &str| 2 * problems::count(point, code) >= point.lines.len();
@@ -80,9 +87,9 @@ fn overload(point: &Point, figure: Figure) -> Option<Obstacle> {
     Some(Obstacle { distance, ..Obstacle::new(ObstacleKind::Overload, OVERLOADED) })
 }
 
-/// Finds a cluster that elects leaders without a fault in most repetitions. Its median may look like that of a stable one.
+/// Finds a cluster that elects leaders without a fault in half of its repetitions. Its median may look like that of a stable one.
 fn instability(point: &Point) -> Option<Obstacle> {
-    (2 * problems::count(point, "deposed") > point.lines.len())
+    (2 * problems::count(point, "deposed") >= point.lines.len())
         .then(|| Obstacle::new(ObstacleKind::Failure, "leaders were deposed without a fault"))
 }
 

@@ -151,10 +151,13 @@ fn obstacle_among(cell: &Cell<'_>, rivals: &[&Cell<'_>]) -> Option<Obstacle> {
     let is_cut_off = |cell: &&Cell<'_>| cell.extent == Some(Extent::LargeSide);
     let is_shared = |obstacle: &Obstacle| {
         let is_same = |trouble: &Trouble| trouble.mark == obstacle.doubt;
+        // A rival that fails in another way does not show that this obstacle can be avoided.
+        let mut peers = rivals.to_vec();
+        peers.retain(|rival| rival.obstacle.is_none_or(|it| it.is_void_if_shared || it.kind < ObstacleKind::Failure));
         if obstacle.kind == ObstacleKind::Doubt {
-            rivals.iter().all(|rival| rival.doubts.iter().any(|doubt| is_same(doubt.trouble)))
+            peers.iter().all(|peer| peer.doubts.iter().any(|doubt| is_same(doubt.trouble)))
         } else {
-            cell.handicap(rivals, is_same).is_none()
+            cell.handicap(&peers, is_same).is_none()
         }
     };
     let own = cell.obstacle.filter(|obstacle| !(obstacle.is_void_if_shared && is_shared(obstacle)));

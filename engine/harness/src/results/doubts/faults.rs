@@ -2,7 +2,7 @@
 
 use quorumbench_node::measure::{Effect, MIN_WAIT_NS, Outage};
 use serde::Deserialize;
-use serde_json::Value as Json;
+use serde_json::{Map, Value as Json};
 
 use super::trouble::Found;
 use crate::cluster::OBSERVED;
@@ -14,8 +14,14 @@ use crate::text::{joined, rate_text, time_text};
 
 pub(super) fn no_quorum(result: &PointResult, effects: &[Effect]) -> Option<Found> {
     let lacking = result.faults.iter().enumerate().filter_map(|(index, fault)| {
-        let weighted = effects.get(index).and_then(|effect| effect.no_quorum).map(|voters| ("quorum", voters));
-        Some((index, fault.minority().map(|voters| ("majority", [voters.up, voters.of])).or(weighted)?))
+        let effect = effects.get(index);
+        let weighted = effect.and_then(|effect| effect.no_quorum).map(|voters| ("quorum".into(), voters));
+        let flexible = fault.voters.filter(|_| effect.is_some_and(|it| it.outage.is_some())).and_then(|voters| {
+            let (key, size) = unreachable_quorum(&result.axes, voters.up as u64)?;
+            Some((format!("quorum for {key}={size}"), [voters.up, voters.of]))
+        });
+        let majority = fault.minority().map(|voters| ("majority".into(), [voters.up, voters.of]));
+        Some((index, majority.or(weighted).or(flexible)?))
     });
     // Faults at the same time leave the same voters, and the last of them took the majority.
     let (index, (quorum, [up, of])) =
@@ -31,10 +37,20 @@ pub(super) fn no_quorum(result: &PointResult, effects: &[Effect]) -> Option<Foun
 pub(super) fn lacks_quorum(line: &Json) -> Option<Found> {
     let count = |fault: &Json, key: &str| fault["voters"][key].as_u64();
     let is_minority = |fault: &Json| count(fault, "up").zip(count(fault, "of")).is_some_and(|(up, of)| 2 * up <= of);
-    let mut effects = line["effects"].as_array().into_iter().flatten();
-    let lacks =
-        line["faults"].as_array()?.iter().any(is_minority) || effects.any(|effect| effect["no_quorum"].is_array());
-    lacks.then(|| Found { size: None, text: String::new() })
+    let is_too_few = |fault: &Json| unreachable_quorum(line["axes"].as_object()?, count(fault, "up")?);
+    let lacks = |(index, fault): (usize, &Json)| {
+        let effect = &line["effects"][index];
+        is_minority(fault)
+            || effect["no_quorum"].is_array()
+            || effect["outage"].is_object() && is_too_few(fault).is_some()
+    };
+    line["faults"].as_array()?.iter().enumerate().any(lacks).then(|| Found { size: None, text: String::new() })
+}
+
+/// Returns the key and the size of a configured quorum that is larger than the number of replicas that are up.
+fn unreachable_quorum(axes: &Map<String, Json>, up: u64) -> Option<(&'static str, u64)> {
+    let sizes = ["phase2", "phase1", "write", "read"].map(|key| Some((key, axes.get(key)?.as_u64()?)));
+    sizes.into_iter().flatten().find(|&(_, size)| size > up)
 }
 
 pub(super) fn lasting_outage(result: &PointResult, effects: &[Effect]) -> Option<Found> {

@@ -36,6 +36,10 @@ pub(super) fn best(findings: &Findings) -> Vec<Entry> {
             let values: Vec<&String> = alike.iter().map(|it| &it.value).collect();
             remarks.push(format!("with {}, {consequence}", coordinate(&alike[0].axis, &values)));
         }
+        let doubts = best.values.first().map(|(_, value)| &value.doubts[..]).unwrap_or_default();
+        if best.obstacle.is_none() && !doubts.is_empty() {
+            remarks.push(format!("this result has a warning: {}", joined(doubts, "and")));
+        }
         for RuledOut { names, doubt } in &best.ruled_out {
             remarks.push(format!("better by {}, but ruled out: {} ({doubt})", name(best.metric.0), some_of(names)));
         }
