@@ -338,3 +338,37 @@ fn a_flexible_quorum_that_a_fault_puts_out_of_reach_stands_above_the_best() {
     let problem = findings(config, &[])["problems"][0].take();
     assert_eq!((&problem["kind"], &problem["is_grave"]), (&json!("no_quorum"), &json!(true)), "{problem}");
 }
+
+#[test]
+fn an_slo_on_closed_loops_names_the_highest_throughput_that_meets_it() {
+    let config = "name = 'x'
+        cluster.transport = 'sim'
+        batch = { commands = 8, window = 8 }
+        network.delay = '500us'
+        load = { arrival = 'closed', outstanding = [8, 32, 2048] }
+        run = { warmup = '100ms', duration = '200ms' }
+        question.slo = 'p99<5ms'";
+    assert_eq!(findings(config, &[])["slo"]["fastest"]["at"], json!({"outstanding": "32"}));
+}
+
+#[test]
+fn detection_is_compared_in_time_if_the_period_varies() {
+    let config = "name = 'x'
+        cluster = { transport = 'sim', protocol = 'swim', nodes = 10 }
+        swim = { period = ['100ms', '500ms'], trials = 3 }";
+    let best = findings(config, &[])["best"][0].take();
+    assert_eq!((&best["metric"], &best["at"]), (&json!("all-know-time"), &json!({"period": "100ms"})));
+}
+
+#[test]
+fn stalls_at_the_end_of_a_short_run_miss_the_slo_and_crown_no_protocol() {
+    let config = "name = 'x'
+        cluster = { transport = 'sim', protocol = ['raft', 'zab'] }
+        network = { delay = '1ms', loss = 0.05 }
+        load.rate = 2000
+        run = { warmup = '200ms', duration = '2s', repetitions = 4, seed = 745 }
+        question.slo = 'p99<20ms'";
+    let best = findings(config, &[])["best"][0].take();
+    assert_eq!(best["obstacle"]["kind"], "misses_slo");
+    assert_eq!(best["tied"].as_array().map(Vec::len), Some(1), "{best}");
+}

@@ -17,7 +17,7 @@ use super::problems::{self, extent_of_downtime};
 use super::wording::capitalized;
 use crate::analysis::estimate::Estimate;
 use crate::analysis::limits::Limits;
-use crate::analysis::lists::{distinct, grouped};
+use crate::analysis::lists::{bounds, distinct, grouped};
 use crate::analysis::max_throughput::MAX_THROUGHPUT;
 use crate::analysis::places::{axis_text, coordinate};
 use crate::analysis::points::{Group, LED_BY, LOAD, Point, Varied, contenders, setting_text};
@@ -378,13 +378,25 @@ impl<'a> Layout<'a> {
             .chain(of_troubles)
             .chain(of_faults)
             .chain(own)
-            .chain(others)
+            .chain(others.into_iter().map(|figure| self.in_time(figure, &points)))
             .filter(tells)
             .map(|figure| self.comparable(figure, &points))
         {
             figures.extend(Some(figure).filter(|figure| !figures.contains(figure) && figures.len() < MAX_FIGURES));
         }
         figures
+    }
+
+    /// Returns a figure, or its time if it counts periods whose length differs between these points.
+    fn in_time(&self, figure: Figure, points: &[&Point]) -> Figure {
+        const MAX_LENGTH_RATIO: f64 = 1.1;
+        if self.family.delay.strip_suffix("-time") != Some(figure.name) {
+            return figure;
+        }
+        let time = Figure::known(self.family.delay);
+        let lengths = points.iter().filter_map(|point| Some(point.value(time)? / point.value(figure)?));
+        let [shortest, longest] = bounds(lengths.filter(|length| length.is_normal()));
+        if longest > MAX_LENGTH_RATIO * shortest { time } else { figure }
     }
 
     /// Returns a figure, or the family's time in place of rounds whose length differs between these points.

@@ -106,6 +106,8 @@ pub(super) struct Slo {
     /// For each condition, the points that meet the SLO but might not in another repetition.
     pub(super) narrow: Vec<NarrowMargin>,
     pub(super) curves: Vec<SloRate>,
+    /// The closed loop with the highest throughput that meets it, if only some do.
+    pub(super) fastest: Option<Measurement>,
 }
 
 /// The value of a metric at one point.
@@ -289,6 +291,12 @@ pub(super) struct Obstacle {
 impl Obstacle {
     pub(super) const fn new(kind: ObstacleKind, doubt: &'static str) -> Self {
         Self { kind, doubt, distance: 0.0, missed_conditions: 0, missed: None, is_void_if_shared: false }
+    }
+
+    /// Returns true if so little of the load is missing that a stall at the end of a short run can be the cause.
+    pub(super) fn is_slight_overload(&self) -> bool {
+        const MAX_MISSING: f64 = 0.1;
+        self.kind == ObstacleKind::Overload && self.distance < MAX_MISSING
     }
 }
 

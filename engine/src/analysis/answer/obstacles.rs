@@ -34,7 +34,7 @@ pub(super) fn of(point: &Point, figure: Figure, limits: Option<&Limits>) -> Opti
         })
     };
     violation(point, limits)
-        .or_else(|| overload(point, figure))
+        .or_else(|| overload(point, figure).map(|overload| slo_if_slight(&overload, point, limits)))
         .or_else(failure)
         .or_else(|| instability(point))
         .or_else(|| lack_of_values(point, figure))
@@ -87,9 +87,17 @@ fn overload(point: &Point, figure: Figure) -> Option<Obstacle> {
     Some(Obstacle { distance, ..Obstacle::new(ObstacleKind::Overload, OVERLOADED) })
 }
 
+/// Returns the miss of the SLO in place of an overload that stalls can explain, and that says less.
+fn slo_if_slight(overload: &Obstacle, point: &Point, limits: Option<&Limits>) -> Obstacle {
+    let limits = limits.filter(|limits| overload.is_slight_overload() && missed_by_value(point, limits) > 0);
+    limits.and_then(|limits| missed_slo(point, limits)).unwrap_or(*overload)
+}
+
 /// Finds a cluster that elects leaders without a fault in half of its repetitions. Its median may look like that of a stable one.
 fn instability(point: &Point) -> Option<Obstacle> {
-    (2 * problems::count(point, "deposed") >= point.lines.len())
+    // After a fault, a needless election shows only as further downtime.
+    let is_as_warned = problems::has(point, "timeout_too_short") && problems::has(point, "other_outage");
+    (is_as_warned || 2 * problems::count(point, "deposed") >= point.lines.len())
         .then(|| Obstacle::new(ObstacleKind::Failure, "leaders were deposed without a fault"))
 }
 

@@ -6,12 +6,13 @@ use quorumbench_harness::results::doubts::{Trouble, TroubleSeverity};
 use quorumbench_harness::sorting::SharedSort;
 
 use super::cells::{Cell, Cells, Row};
-use super::findings::{Extent, Obstacle, ObstacleKind};
+use super::findings::{Extent, Metric, Obstacle, ObstacleKind};
 use crate::analysis::compare::statistics::ratio;
 use crate::analysis::evidence::{Chance, Circumstances, Difference, Evidence, MIN_DIFFERENCE, range_of_ratios};
 use crate::analysis::points::amount;
 
 pub(super) struct Ranking<'a> {
+    figure: Figure,
     pub(super) row: &'a Row<'a>,
     /// The cells that compete, the best first.
     pub(super) ranked: Vec<&'a Cell<'a>>,
@@ -44,16 +45,17 @@ impl<'a> Ranking<'a> {
         self.ranked.iter().skip(1).copied().zip(self.differences.iter().copied())
     }
 
-    /// Returns the cells that come as near as the nearest, if none competes.
+    /// Returns the cells that come as near as the nearest, or that noise keeps from being told from it, if none competes.
     pub(super) fn nearest(&self) -> impl Iterator<Item = &'a Cell<'a>> {
         let is_near = |a: f64, b: f64| ratio(a, b).max(ratio(b, a)) <= 1.0 + MIN_DIFFERENCE;
         let is_as_near = move |(cell, own): &&(&Cell<'_>, Obstacle)| {
             let (first, obstacle) = &self.ruled_out[0];
             let is_alike = (own.doubt, own.missed_conditions) == (obstacle.doubt, obstacle.missed_conditions);
-            self.ranked.is_empty()
-                && is_alike
-                && is_near(own.distance, obstacle.distance)
-                && is_near(cell.size(), first.size())
+            let is_equal = is_near(own.distance, obstacle.distance) && is_near(cell.size(), first.size());
+            let is_by_figure = |it: &Obstacle| it.missed.is_some_and(|(Metric(figure), _)| figure == self.figure);
+            let [[low, high], [first_low, first_high]] = [cell, first].map(|it| it.compared().ends());
+            let overlaps = is_by_figure(own) && is_by_figure(obstacle) && low <= first_high && first_low <= high;
+            self.ranked.is_empty() && is_alike && (is_equal || overlaps)
         };
         self.ruled_out.iter().filter(is_as_near).map(|&(cell, _)| cell)
     }
@@ -81,7 +83,7 @@ impl<'a> Ranking<'a> {
             (a.kind, a.missed_conditions).cmp(&(b.kind, b.missed_conditions)).then(a.distance.total_cmp(&b.distance))
         });
         let differences = ranked.iter().skip(1).map(|&other| difference(cells, [ranked[0], other])).collect();
-        Self { row, ranked, differences, ruled_out, has_sound }
+        Self { figure: cells.figure, row, ranked, differences, ruled_out, has_sound }
     }
 }
 

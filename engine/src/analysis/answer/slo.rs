@@ -43,7 +43,17 @@ pub(super) fn judge(limits: &Limits, groups: &[Group]) -> Slo {
         .iter()
         .flat_map(|group| limits.limits().iter().filter_map(|it| narrow_margin(limits, it, group)))
         .collect();
-    Slo { conditions: limits.text().into(), misses, met_at, narrow, curves: rates }
+    let fastest = groups.iter().find_map(|group| fastest_closed_loop(limits, group));
+    Slo { conditions: limits.text().into(), misses, met_at, narrow, curves: rates, fastest }
+}
+
+fn fastest_closed_loop(limits: &Limits, group: &Group) -> Option<Measurement> {
+    let throughput = Figure::known("throughput");
+    let [met, _] = partly_met(limits, group).filter(|_| group.axis("outstanding").is_some())?;
+    let closed = met.into_iter().filter(|point| point.is_closed());
+    let values = closed.filter_map(|point| Some((point, point.value(throughput)?)));
+    let (point, value) = values.max_by(|a, b| a.1.total_cmp(&b.1))?;
+    Some(Measurement { metric: Metric(throughput), at: Place::of(&point.at, &group.axes_but(&[WORLD])), value })
 }
 
 /// Returns the verdict as the field `slo` of `--json` has it.

@@ -129,7 +129,10 @@ fn nearest(best: &Best, obstacle: &Obstacle) -> String {
         }
         (ObstacleKind::MissesSlo, _) => ("meets the SLO", String::new()),
         (ObstacleKind::Overload, _) => {
-            ("carries the load", format!(", which completes {:.0} % of it", 100.0 * (1.0 - obstacle.distance)))
+            let completed = 100.0 * (1.0 - obstacle.distance);
+            let doubt =
+                if obstacle.is_slight_overload() { "; a longer run.duration would rule out stalls" } else { "" };
+            ("carries the load", format!(", which completes {completed:.0} % of it{doubt}"))
         }
         _ => ("is free of problems", format!(" ({}){}", obstacle.doubt, values(&best.values, ", with "))),
     };

@@ -4,8 +4,8 @@ use quorumbench_harness::figures::{Combine, Figure};
 use quorumbench_harness::text::{bytes_text, joined, percent_text, rate_text, short_time_text, thousands, time_text};
 
 use super::findings::{
-    Basis, Caveat, Findings, IGNORE_BUSY, Inequality, Knee, Miss, NarrowMargin, Problem, Saturation, Slo, SloRate,
-    Unfinished, UnlimitedResource, Value,
+    Basis, Caveat, Findings, IGNORE_BUSY, Inequality, Knee, Measurement, Miss, NarrowMargin, Problem, Saturation, Slo,
+    SloRate, Unfinished, UnlimitedResource, Value,
 };
 use crate::analysis::limits::Cause;
 use crate::analysis::lines::{Entry, Line, Role};
@@ -159,6 +159,10 @@ fn slo(slo: &Slo, has_best: bool) -> Vec<Entry> {
         None => "missed".into(),
     };
     let mut entries = vec![Entry::main(format!("{} is {verdict}", slo.conditions))];
+    if let Some(Measurement { metric, at, value }) = &slo.fastest {
+        let value = values::with_unit(metric.0, *value);
+        entries.push(Entry::main(format!("the highest throughput that meets it is {value}{}", at.suffix())));
+    }
     // The verdict has already counted the points that miss a single condition.
     let text = if slo.met_at.is_some() && slo.misses.len() == 1 { worst_case } else { miss_text };
     entries.extend(slo.misses.iter().map(|miss| Entry::new(Role::Item, text(miss))));
