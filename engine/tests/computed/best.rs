@@ -372,3 +372,20 @@ fn stalls_at_the_end_of_a_short_run_miss_the_slo_and_crown_no_protocol() {
     assert_eq!(best["obstacle"]["kind"], "misses_slo");
     assert_eq!(best["tied"].as_array().map(Vec::len), Some(1), "{best}");
 }
+
+#[test]
+fn of_queue_limits_that_all_shed_load_within_the_slo_the_nearest_has_the_lowest_latency() {
+    let best = findings(SHEDDING, &["max_queue=[10,100]", "slo=p99<100ms"])["best"][0].take();
+    assert_eq!(best["at"], json!({"max_queue": "10"}));
+}
+
+#[test]
+fn a_curve_whose_low_rates_have_too_few_commands_says_so() {
+    let config = "name = 'x'
+        cluster = { transport = 'sim', replicas = 15 }
+        network = { nic = '1Gbit', delay = '200us' }
+        load = { payload = '8KiB', rate = 'auto' }
+        run = { warmup = '200ms', duration = '200ms', seed = 6 }
+        question.slo = 'p99<4ms'";
+    assert_eq!(findings(config, &[])["slo"]["misses"][0]["cause"]["cause"], "too_few_commands");
+}

@@ -360,7 +360,7 @@ pub(super) struct Span {
     /// For the verdict `same`, the share within which the values are.
     pub(super) within: f64,
     pub(super) is_of_one_repetition: bool,
-    /// True if the axis has no effect at the best settings, but has one at others.
+    /// True if the axis has no effect at the best settings, but has one at others, or makes them fail.
     pub(super) matters_elsewhere: bool,
 }
 

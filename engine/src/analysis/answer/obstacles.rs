@@ -26,8 +26,10 @@ pub(super) fn of(point: &Point, figure: Figure, limits: Option<&Limits>) -> Opti
         let doubts = point.doubts(figure).into_iter().filter(is_failing);
         let doubt = doubts.min_by_key(|doubt| doubt.trouble.compares_if_shared)?;
         let is_void_if_shared = doubt.trouble.compares_if_shared && limits.is_none();
+        // A cluster sheds load to meet its SLO, so the nearest is the one with the best value.
+        let is_by_value = limits.is_some() && doubt.trouble.code == "shed";
         Some(Obstacle {
-            distance: doubt.found.weight(),
+            distance: if is_by_value { 0.0 } else { doubt.found.weight() },
             missed_conditions: limits.map_or(0, |limits| missed_by_value(point, limits)),
             is_void_if_shared,
             ..Obstacle::new(ObstacleKind::Failure, doubt.trouble.mark)

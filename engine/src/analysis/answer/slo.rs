@@ -179,7 +179,9 @@ pub(super) fn closest_step<'c, 'a>(limits: &Limits, curve: &'c Curve<'a>) -> &'c
 }
 
 fn closest_miss(limits: &Limits, group: &Group, curve: &Curve<'_>) -> Miss {
-    let step = closest_step(limits, curve);
+    // A longer run may meet the limits at such a rate.
+    let is_unjudged = |step: &&Step<'_>| matches!(limits.first_miss(step), Some((_, Cause::TooFewCommands { .. })));
+    let step = curve.steps.iter().rfind(is_unjudged).unwrap_or_else(|| closest_step(limits, curve));
     let (figure, cause) = limits.first_miss(step).unzip();
     Miss {
         metric: figure.map(Metric),

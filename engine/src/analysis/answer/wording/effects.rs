@@ -185,7 +185,7 @@ fn largest_effect(span: &Span, is_measured: bool) -> String {
     let is_without_cases = figure.combine == Combine::Sum && worst.value == 0.0 && span.failing.is_empty();
     let caution = if is_without_cases { "; this run had no case, but other faults may cause one" } else { "" };
     let source = if span.is_of_one_repetition && is_measured { " (from a single repetition)" } else { "" };
-    let caution = if span.matters_elsewhere { "; it has one at other settings" } else { caution };
+    let caution = if span.matters_elsewhere { "; it matters at other settings" } else { caution };
     let misses = span.missing_slo.iter().map(|it| format!("; {} misses the SLO with {}", it.doubt, some_of(&it.names)));
     format!("{}{}{source}{caution}{}", clauses.join("; "), place(&span.at), misses.collect::<Vec<_>>().concat())
 }

@@ -194,6 +194,9 @@ fn narrow_margin(NarrowMargin { closest, repetitions, scope }: &NarrowMargin) ->
 pub(super) fn miss_text(miss: &Miss) -> String {
     let text = worst_case(miss);
     match &miss.scope {
+        None if matches!(miss.cause, Cause::TooFewCommands { .. }) => {
+            format!("the low rates of a curve could not be judged, and the others miss it: {text}")
+        }
         None if miss.metric.is_some() => format!("no rate of a curve meets it: {text}"),
         Some(Scope { count, of: of @ 2.., .. }) if count == of && matches!(miss.cause, Cause::Value { .. }) => {
             format!("{text}, which comes nearest; all {of} points miss it")
@@ -237,7 +240,7 @@ fn worst_case(miss: &Miss) -> String {
         Cause::NotMeasured | Cause::Overloaded => format!("there is no value of {}{place}", figure.as_absent()),
         Cause::TooFewCommands { commands, needed } => {
             let [commands, needed] = [commands, needed].map(|count| thousands(count as f64));
-            format!("{name} needs {needed} commands, and there were {commands}{place}")
+            format!("{name} needs {needed} commands, and there were {commands}{place}; raise run.duration")
         }
     }
 }
