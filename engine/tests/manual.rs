@@ -168,6 +168,8 @@ impl Shell {
         let mut shell = Command::new("sh");
         shell.args(["-c", command]).current_dir(&self.folder);
         shell.env_clear().env("PATH", path).env("COLUMNS", "80").env("LANG", "C.UTF-8");
+        // Other tests run beside this one.
+        shell.env("QUORUMBENCH_IGNORE_BUSY", "1");
         let ended = shell.output().expect("a shell");
         let output = String::from_utf8(ended.stdout).expect("UTF-8");
         let errors = String::from_utf8_lossy(&ended.stderr);

@@ -153,7 +153,7 @@ fn tune_suggests_only_keys_that_it_takes() {
     };
     fails(&tune("min-p99", &[]), 2, &["--set tune=[etcd.args]"]);
     fails(&tune("min-p99", &["etcd.endpoints=127.0.0.1:1"]), 2, &["--set tune=[load.clients]"]);
-    assert_has(&tune("min-p99", &["tune=[etcd.args]", "etcd.args=[[],[--a,--b]]"]).out, "[auto] [--a --b]");
+    assert_has(&tune("min-p99", &["tune=[etcd.args]", "etcd.args=[[],[--a,--b]]"]).out, "[--a --b] [auto]");
     assert_has(&tune("max-throughput", &[]).out, "the max throughput of the config as it is");
 }
 

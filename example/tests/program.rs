@@ -9,7 +9,13 @@ const CONFIG: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/against-raft.toml");
 
 /// Runs the program in a folder. Returns its exit code, and all that it printed.
 fn run_in(folder: &Path, words: &str) -> (i32, String) {
-    let output = Command::new(PROGRAM).args(words.split_whitespace()).current_dir(folder).output().expect("it starts");
+    // Other tests run beside this one.
+    let output = Command::new(PROGRAM)
+        .env("QUORUMBENCH_IGNORE_BUSY", "1")
+        .args(words.split_whitespace())
+        .current_dir(folder)
+        .output()
+        .expect("it starts");
     let text = String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);
     (output.status.code().expect("no signal"), text.into_owned())
 }

@@ -21,6 +21,8 @@ fn check_with(config: &str, options: &[&str]) -> (Option<i32>, String) {
     let output = command
         .args(["run", "x.toml", "--check", "--quiet"])
         .args(options)
+        // Other tests run beside this one.
+        .env("QUORUMBENCH_IGNORE_BUSY", "1")
         .current_dir(&folder)
         .output()
         .expect("it starts");

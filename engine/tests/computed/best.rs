@@ -215,6 +215,7 @@ fn a_measured_run_names_its_check_and_has_no_figures_on_a_busy_machine() {
     assert!(busy["too_busy"] == 0.8 && busy["best"] == json!([]) && busy["metrics"] == json!([]), "{busy}");
     let shown = resumed(0.8, &[]);
     assert!(shown.contains("transport=sim") && !shown.contains(" us"), "{shown}");
+    assert!(busy["is_verified"] == true && shown.contains("--check"), "{shown}");
 }
 
 #[test]

@@ -20,6 +20,8 @@ pub(crate) struct Findings {
     pub(super) unfinished: Option<Unfinished>,
     /// The share of the cores that other programs took, if that leaves no figure to believe.
     pub(super) too_busy: Option<f64>,
+    /// True if `--check` verified every repetition.
+    pub(super) is_verified: bool,
     /// The best settings, once for each condition under which they differ. Empty if the points differ only in conditions.
     pub(super) best: Vec<Best>,
     /// The worst case of each kind of problem, the gravest kind first.

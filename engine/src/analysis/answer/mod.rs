@@ -86,6 +86,8 @@ impl Answer {
         let mut findings = Findings {
             unfinished: problems::unfinished(run),
             too_busy: basis::too_busy(&groups, &compared),
+            is_verified: groups.iter().flat_map(Group::results).all(|result| result.checked && result.is_verified())
+                && groups.iter().any(|group| group.results().next().is_some()),
             best,
             problems: with_curves().flat_map(|(group, curves)| problems::of(group, &curves.all)).collect(),
             faults_were_harmless: groups.iter().any(problems::has_harmless_faults),

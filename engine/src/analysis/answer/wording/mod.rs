@@ -89,6 +89,8 @@ fn problems(findings: &Findings) -> [Vec<Entry>; 2] {
              with --set transport=sim. {IGNORE_BUSY}=1 shows the figures anyway.",
             100.0 * share
         )));
+        // The tables, which otherwise say so, are left out.
+        grave.extend(findings.is_verified.then(|| Entry::main("All runs passed --check.")));
     }
     let absent: Vec<String> = findings.not_measured.iter().map(|metric| metric.0.as_absent()).collect();
     if !absent.is_empty() {
