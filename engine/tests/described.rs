@@ -368,7 +368,7 @@ fn tune_searches_the_settings_of_a_description_and_its_report_needs_no_descripti
     let said = desk.run(&[&["tune"], &RUN[1..], &["--goal", "min-p50", "--json"], &set].concat());
     assert_eq!(said.code, Some(0), "{said:?}");
     let search = desk.only_run("results");
-    assert_eq!(whole(&said.out)["axes"]["mock.flaw"], serde_json::json!(["slow", "none"]));
+    assert_eq!(whole(&said.out)["axes"]["mock.flaw"], serde_json::json!(["none", "slow"]));
     let reported = desk.run(&["report", search.to_str().expect("UTF-8")]);
     assert_eq!(reported.code, Some(0), "{reported:?}");
 }
