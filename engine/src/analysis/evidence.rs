@@ -15,7 +15,7 @@ use super::estimate::Estimate;
 use super::lists::bounds;
 use super::ratios::{LogSample, precision_of};
 
-/// One value over another.
+/// The ratio of two values, with the evidence that they differ.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Difference {
     pub(crate) ratio: f64,
@@ -55,7 +55,7 @@ pub(crate) struct Circumstances {
 pub(crate) enum Chance {
     /// Both values of a round have the same seed, and so the same arrivals.
     Shared,
-    /// As `Shared`, but the values include an election, whose timeouts each candidate draws for itself.
+    /// The candidates share their arrivals, but each draws its own timeouts for an election that the values include.
     Election,
     /// Each value has its own, as on a real machine.
     Independent,

@@ -284,7 +284,7 @@ fn of_settings_with_the_same_downtime_one_that_loses_no_command_is_the_best() {
         faults = [{ at = '500ms', kind = 'kill' }]";
     let best = findings(config, &[])["best"][0].take();
     assert_eq!((&best["at"], &best["is_only_eligible"]), (&json!({"client_timeout": "1s"}), &json!(true)));
-    // Where all settings lose commands, that rules none out.
+    // Lost commands rule no setting out if all settings lose some.
     assert!(findings(config, &["load.timeout=50ms,60ms"])["best"][0]["obstacle"].is_null());
 }
 

@@ -50,7 +50,7 @@ pub struct Key {
     pub(crate) needs_commands: bool,
     /// True if a stream of gossip has it too, although it `needs_commands`.
     pub(crate) is_of_streams: bool,
-    /// Whether users are given its value, if that differs from the rule for its section.
+    /// Overrides the rule for its section: true for a condition that users are given, false for a setting that they choose.
     pub(crate) is_given: Option<bool>,
     pub(crate) syntax: Syntax,
     pub(crate) condition: Option<Condition>,

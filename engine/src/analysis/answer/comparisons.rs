@@ -54,7 +54,7 @@ impl<'a> Compared<'a> {
                 studies.push(Study::of(capacity, 0, is_scouted || asks_for_throughput));
                 let Some(first) = cells.at_equal_load.first() else { continue };
                 if first.has_noisy_windows() {
-                    // Such a curve spends its rounds on the max throughput, and has too few at other rates for a verdict.
+                    // A measured curve spends its rounds on the max throughput, so other rates have too few for a verdict.
                     uncompared.extend(cells.at_equal_load);
                 } else {
                     studies.push(Study::of(cells.at_equal_load, 0, names_metrics || limits.is_some()));

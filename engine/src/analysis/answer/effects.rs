@@ -1,4 +1,4 @@
-//! What matters: for each axis, its largest effect on the main metric, and as data its effect on every metric.
+//! The effects of each axis: its largest on the main metric for the answer, and one on every metric for `--json`.
 
 use std::collections::BTreeSet;
 

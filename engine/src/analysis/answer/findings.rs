@@ -335,7 +335,7 @@ pub(super) struct Axis {
     pub(super) axes: Vec<String>,
     /// True if the question compares it.
     pub(super) is_asked: bool,
-    /// Its effect on the metric that ranks the settings.
+    /// The largest effect on the metric that ranks the settings.
     pub(super) largest: Option<Span>,
     /// An effect for each metric, the main one first.
     pub(super) effects: Vec<Effect>,

@@ -105,14 +105,16 @@ fn instability(point: &Point) -> Option<Obstacle> {
 
 /// Finds an availability that will fall in a longer run, because it counts commands that only filled a queue.
 fn growing_queue(point: &Point, figure: Figure) -> Option<Obstacle> {
+    if figure.name != "availability" || point.is_closed() {
+        return None;
+    }
     let growth = |result: &PointResult| {
         let answered = result.commands.saturating_sub(result.errors + result.shed) as f64;
         let in_window = result.completed_per_s * result.window_ns as f64 / 1e9;
-        (result.faults.is_empty() && !point.is_closed()).then(|| 1.0 - in_window / answered)
+        result.faults.is_empty().then(|| 1.0 - in_window / answered)
     };
     let growth = median(&point.results.iter().filter_map(growth).collect::<Vec<_>>())?;
-    (figure.name == "availability" && growth > MAX_QUEUE_GROWTH)
-        .then(|| Obstacle::new(ObstacleKind::Doubt, "a queue was still growing"))
+    (growth > MAX_QUEUE_GROWTH).then(|| Obstacle::new(ObstacleKind::Doubt, "a queue was still growing"))
 }
 
 /// Finds commands that timed out in a fault. Of two settings with the same downtime, one that loses none is the better.
