@@ -20,6 +20,7 @@ mod durable;
 mod end_to_end;
 mod everybody;
 mod external;
+mod far_links;
 mod faults;
 mod files;
 #[cfg(feature = "fuzzing")]

@@ -98,6 +98,9 @@ fn the_program_chooses_alike_for_all_transports_machines_and_logs() {
         if point.axes["machine"] == "kv" {
             expected["preload"] = "off".into();
         }
+        if let Some(congestion) = &point.tcp_congestion {
+            expected["congestion"] = congestion.as_str().into();
+        }
         assert_eq!(Json::from(point.chosen.clone()), expected, "{:?}", point.axes);
         assert_eq!(point.axes["threads"], "own");
     }

@@ -125,11 +125,14 @@ fn an_ordinary_user_has_processes_and_logs() {
 }
 
 #[test]
-fn settings_that_need_root_say_so() {
+fn settings_that_need_privileges_name_the_remedy() {
     let desk = quickstart();
     for mover in ["network.mover=tun", "network.mover=netem"] {
         let said = ordinary(&desk, &["run", "x.toml", "--set", "emulation=packets", "--set", mover]);
-        fails(&said, 1, &["`network.emulation`", "needs root"]);
+        // Some machines let every user emulate packets. `packets.rs` tests both kinds.
+        if said.code != Some(0) {
+            fails(&said, 1, &["`network.emulation`", "\"shape\" needs no privileges"]);
+        }
     }
     let said = ordinary(&desk, &["run", "x.toml", "--out", "/"]);
     fails(&said, 1, &["--out DIR"]);
@@ -156,7 +159,7 @@ fn ordinary_rings_are_counted() -> bool {
 }
 
 /// Runs the program under a seccomp filter that answers these system calls with `errno`.
-fn filtered(desk: &Desk, errno: i32, calls: &[(i64, Vec<SeccompRule>)], arguments: &[&str]) -> Said {
+pub(crate) fn filtered(desk: &Desk, errno: i32, calls: &[(i64, Vec<SeccompRule>)], arguments: &[&str]) -> Said {
     let (rules, action) = (calls.iter().cloned().collect(), SeccompAction::Errno(errno.cast_unsigned()));
     let machine = ARCH.try_into().expect("seccompiler knows this processor");
     let filter = SeccompFilter::new(rules, SeccompAction::Allow, action, machine).expect("a filter");

@@ -122,7 +122,7 @@ fn a_base_is_measured_as_it_was_at_the_start() {
 fn a_build_that_answers_nothing_is_named() {
     let desk = Desk::new(CONFIG);
     let base = base(&desk, "exec PROGRAM \"$@\" --set run.duration=3s");
-    let silent = ["--set", "network.delay=100ms", "--set", "run.duration=50ms"];
+    let silent = ["--set", "cost.turn=100ms", "--set", "run.duration=50ms"];
     let said = desk.run(&[&["run", "x.toml", "--quiet", "--interleave", &base], &silent[..]].concat());
     assert_eq!(said.code, Some(5), "{said:?}");
     assert!(said.err.contains("invalid: the new build completed no command"), "{said:?}");

@@ -1,6 +1,7 @@
 //! Links that carry real packets: they have the configured properties, TCP and QUIC work over them, and they are removed
 //! completely. The tests are skipped, with the reason, if the machine or the user does not allow such links.
 
+use crate::everybody::filtered;
 use crate::support;
 
 use std::collections::BTreeSet;
@@ -13,12 +14,13 @@ use std::time::Duration;
 use quorumbench::cluster::{EventKind, Fault, FaultKind, LinkCounts, Outcome, probe_packets};
 use quorumbench::spec::Mover;
 use quorumbench_testing::skip;
+use rustix::io::Errno;
 use rustix::process::{Pid, Signal, kill_process};
 use rustix::thread::{CapabilitySet, remove_capability_from_bounding_set};
 use serde_json::Value as Json;
 use support::alive::{children, is_alive, wait_until};
 use support::checked::checked;
-use support::desk::{Desk, ENDLESS, end, fails, signal, whole};
+use support::desk::{Desk, ENDLESS, Said, end, fails, signal, whole};
 use support::story::Story;
 use support::{manifest, measure, packets_work, packets_work_by, uring_works};
 
@@ -338,29 +340,47 @@ fn a_mover_that_dies_is_named() {
 }
 
 #[test]
-fn without_the_privileges_it_says_which_and_nothing_is_begun() {
-    Mover::ALL.iter().for_each(|mover| refused_without_the_privileges(&format!("mover={mover}")));
+#[ignore = "long"]
+fn without_the_privileges_a_run_takes_place_in_a_user_namespace() {
+    if !packets_work() {
+        return;
+    }
+    for placement in ["placement=threads", "placement=processes"] {
+        let desk = Desk::new(CONFIG);
+        let set = ["--set", placement, "--set", "emulation=none,packets", "--metrics", "0"];
+        let said = without_privileges(|| desk.run(&[&["run", "x.toml", "--json"], &set[..]].concat()));
+        if said.err.contains("allows no user namespace") {
+            return skip("user-namespaces", said.err);
+        }
+        assert_eq!(said.code, Some(0), "{said:?}");
+        assert_eq!(whole(&said.out)["points"].as_array().map(Vec::len), Some(2));
+    }
 }
 
-fn refused_without_the_privileges(set: &str) {
-    let desk = Desk::new(CONFIG);
-    // Programs started from this thread lack these capabilities, whichever user runs them.
-    let unprivileged = std::thread::scope(|scope| {
-        let body = || {
-            for capability in [CapabilitySet::NET_ADMIN, CapabilitySet::SYS_ADMIN] {
-                // This fails only if the thread does not have the capability anyway.
-                let _ = remove_capability_from_bounding_set(capability);
-            }
-            desk.run(&["run", "x.toml", "--quiet", "--set", set])
-        };
-        scope.spawn(body).join().expect("it was run")
-    });
-    let parts = ["`network.emulation` \"packets\": cannot ", "CAP_NET_ADMIN", "sudo", "\"shape\""];
-    if unprivileged.err.contains("cannot make a TUN device") {
-        return skip("packets", unprivileged.err);
+#[test]
+fn without_the_privileges_or_a_user_namespace_it_says_which_and_nothing_is_begun() {
+    const UNSHARE: i64 = if cfg!(target_arch = "x86_64") { 272 } else { 97 };
+    for mover in Mover::ALL {
+        let desk = Desk::new(CONFIG);
+        let arguments = ["run", "x.toml", "--quiet", "--set", &format!("mover={mover}")];
+        let said =
+            without_privileges(|| filtered(&desk, Errno::PERM.raw_os_error(), &[(UNSHARE, Vec::new())], &arguments));
+        let cause = ["`network.emulation` \"packets\": cannot ", "allows no user namespace"];
+        fails(&said, 1, &[&cause[..], &["CAP_NET_ADMIN", "sudo", "\"shape\""]].concat());
+        assert!(!desk.path("results").exists(), "not even a folder");
     }
-    fails(&unprivileged, 1, &parts);
-    assert!(!desk.path("results").exists(), "not even a folder");
+}
+
+/// Runs `body` on a thread whose programs lack the capabilities for namespaces, whichever user runs them.
+fn without_privileges(body: impl FnOnce() -> Said + Send) -> Said {
+    let body = || {
+        for capability in [CapabilitySet::NET_ADMIN, CapabilitySet::SYS_ADMIN] {
+            // This fails only if the thread does not have the capability anyway.
+            let _ = remove_capability_from_bounding_set(capability);
+        }
+        body()
+    };
+    std::thread::scope(|scope| scope.spawn(body).join().expect("it was run"))
 }
 
 #[test]

@@ -149,6 +149,7 @@ fn a_result_looks_the_same_as_with_threads() {
     if on_hosts() {
         expected.extend([".hosts", ".hosts.replicas", ".hosts.clients", ".hosts.clock_error_ns"].map(String::from));
         expected.extend([".chosen.leader_host", ".chosen.client_host", ".host_cpus"].map(String::from));
+        expected.extend(["", ".busiest", ".retransmits", ".timeouts"].map(|field| format!(".connections{field}")));
         expected.retain(|name| !name.starts_with(".layout"));
     }
     // A line has these only if its nodes fell behind or stood still.

@@ -229,11 +229,15 @@ fn coordinates_are_full_and_in_their_shortest_form() {
         "snapshot_slots": 1_048_576, "snapshot_bytes": "256MiB", "snapshot_basis": "auto", "durability": "none",
         "commands": 64, "bytes": "64KiB", "linger": "1500us",
         "arrival": "poisson", "rate": 50000, "clients": 16, "payload": "64B", "resend": "1s", "in_flight_limit": 65536,
-        "zero_copy_threshold": "off", "gather_threshold": "1KiB", "emulation": "none",
+        "tls": false, "zero_copy_threshold": "off", "gather_threshold": "1KiB", "emulation": "none",
     });
     assert_eq!(serde_json::Value::from(point.axes()), expected);
     let axes = Spec::keys().iter().filter(|key| key.axis && point.coordinate(key).is_some());
-    assert_eq!(axes.count(), point.axes().len() + 3, "window, pinning and the notice of a commit are left open");
+    assert_eq!(
+        axes.count(),
+        point.axes().len() + 4,
+        "window, pinning, congestion control and the notice of a commit are left open"
+    );
 }
 
 /// Pairs of a typed and a documented form.
@@ -406,7 +410,7 @@ fn bundled_configs_are_valid_and_ask_a_question() {
         ("libraries", 16, 240_000),
         ("long-steps", 8, 1_088_000),
         ("lose-a-zone", 8, 408_000),
-        ("lossy-link", 24, 624_000),
+        ("lossy-link", 32, 832_000),
         ("lost-majority", 3, 63_600),
         ("members", 1, 24_000),
         ("minority", 6, 127_200),
@@ -426,7 +430,7 @@ fn bundled_configs_are_valid_and_ask_a_question() {
         ("repair", 6, 100_800),
         ("replicas-that-merge", 9, 100_000),
         ("rolling-restart", 8, 408_000),
-        ("shaped-links", 32, 110_000),
+        ("shaped-links", 32, 240_000),
         ("slow-follower", 3, 126_000),
         ("smoke", 24, 9_600),
         ("split-brain", 3, 63_600),
@@ -434,13 +438,14 @@ fn bundled_configs_are_valid_and_ask_a_question() {
         ("system-failover", 1, 93_000),
         ("system-gate", 1, 25_000),
         ("systems", 12, 309_600),
+        ("tcp-or-quic", 24, 136_800),
         ("transports", 12, 55_000),
         ("tune-raft", 24, 156_000),
         ("uneven-links", 8, 110_000),
         ("virtual-disk", 12, 72_000),
         ("wan-five-regions", 6, 42_000),
         ("wan-three-regions", 9, 63_000),
-        ("wan", 12, 336_000),
+        ("wan", 6, 168_000),
         ("window-sweep", 21, 120_000),
         ("ycsb", 45, 180_000),
         ("zookeeper-2010", 5, 60_000),

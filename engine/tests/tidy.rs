@@ -10,8 +10,9 @@ use support::repository::{code_of, is_rust, root, sources, tracked};
 
 const MAX_LINES: usize = 600;
 /// The files that may contain `unsafe` code, because they call the kernel directly.
-const KERNEL: [&str; 6] = [
+const KERNEL: [&str; 7] = [
     "transports/src/quic/receive.rs",
+    "transports/src/statistics.rs",
     "transports/src/tun.rs",
     "transports/src/uring/ring.rs",
     "transports/src/uring/ring/file_flight.rs",

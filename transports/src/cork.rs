@@ -9,7 +9,7 @@ use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Recipients, Transmit};
 
 use crate::sleep::Sleep;
 use crate::storage::{FileWrite, FileWritten};
-use crate::{ConnectionChange, Counters, Transport};
+use crate::{ConnectionChange, ConnectionStats, Counters, Transport};
 
 /// The transport of a replica that shares its thread with clients.
 ///
@@ -65,6 +65,10 @@ impl Transport for Cork {
 
     fn connections(&mut self, changes: &mut Vec<ConnectionChange>) {
         self.inner.connections(changes);
+    }
+
+    fn connection_stats(&self) -> Vec<ConnectionStats> {
+        self.inner.connection_stats()
     }
 
     fn counters(&self) -> Counters {

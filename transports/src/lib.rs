@@ -13,7 +13,7 @@
 //! and [`link`] queue outgoing frames. [`hello`], [`peers`], [`dial`] and [`socket`] set up connections. [`shape`]
 //! delays frames, and [`tun`] takes packets from the kernel for emulated links. The transports build on these: [`mem`]
 //! (mailboxes between threads, the fastest), [`uring`] and [`tokio_tcp`] over TCP, and [`quic`], which authenticates peers
-//! and encrypts everything, at the cost of one more copy. A thread that serves several transports waits in
+//! and encrypts everything, at the cost of one more copy. The module `tls` does the same for TCP. A thread that serves several transports waits in
 //! [`idle`] and [`sleep`], and saves sends with [`cork`].
 //!
 //! - Payloads below `transport.gather_threshold` are copied next to their heads, which is cheaper than another entry in
@@ -51,6 +51,7 @@ use zerocopy::{FromBytes, Immutable, IntoBytes};
 
 use quic::{Credentials, QuicOptions};
 use sleep::Sleep;
+pub use statistics::ConnectionStats;
 use storage::{FileWrite, FileWritten};
 
 pub mod cork;
@@ -71,7 +72,10 @@ pub mod quic;
 pub mod shape;
 pub mod sleep;
 pub mod socket;
+mod statistics;
 pub mod storage;
+#[doc(hidden)]
+pub mod tls;
 pub mod tokio_tcp;
 pub mod tun;
 pub mod uring;
@@ -122,6 +126,11 @@ pub trait Transport {
     /// Appends the connections that have opened or closed since the last call, in order. Call it after
     /// [`recv`](Self::recv), which returns when a connection closes. Of a peer's changes, only the last two are kept.
     fn connections(&mut self, _changes: &mut Vec<ConnectionChange>) {}
+
+    /// Reads the state of each open connection, which may take a system call for each. These calls are not counted.
+    fn connection_stats(&self) -> Vec<ConnectionStats> {
+        Vec::new()
+    }
 
     /// Appends the frames that have arrived by `now`, and never waits. Returns whether there was any work, be it only a part
     /// of a frame.
@@ -194,6 +203,10 @@ impl<T: Transport + ?Sized> Transport for &mut T {
 
     fn datagram_bytes(&self) -> Option<u16> {
         (**self).datagram_bytes()
+    }
+
+    fn connection_stats(&self) -> Vec<ConnectionStats> {
+        (**self).connection_stats()
     }
 
     fn counters(&self) -> Counters {

@@ -17,6 +17,8 @@ pub struct Peers {
     reached: Vec<Option<u32>>,
     /// Changes that the transport's caller has not taken.
     pub(crate) changes: Vec<ConnectionChange>,
+    /// Set if a new connection ends a wait, because the caller has a handshake to begin.
+    pub(crate) wakes_on_connect: bool,
 }
 
 /// The origin of a connection.
@@ -61,7 +63,8 @@ impl Peers {
     /// Starts with no connections.
     pub fn new(mesh: &Mesh) -> Self {
         let dialled = mesh.dial.iter().map(|(peer, _)| *peer).collect();
-        Self { run: mesh.run, hello: Hello::head(mesh), dialled, reached: Vec::new(), changes: Vec::new() }
+        let hello = Hello::head(mesh);
+        Self { run: mesh.run, hello, dialled, reached: Vec::new(), changes: Vec::new(), wakes_on_connect: false }
     }
 
     /// Returns this node's hello. It is sent at once on dialled connections, and on others when the other end has
@@ -103,6 +106,11 @@ impl Peers {
             self.reached[peer.0 as usize] = None;
             ConnectionChange::new(peer, false).add_to(&mut self.changes);
         }
+    }
+
+    /// Returns whether a change of the connections ends a wait.
+    pub(crate) fn ends_wait(&self) -> bool {
+        self.wakes_on_connect && !self.changes.is_empty()
     }
 
     /// The connection that `peer` is reached over.

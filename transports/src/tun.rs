@@ -3,11 +3,9 @@
 //!
 //! Nothing here has a name outside of this process: the kernel removes a namespace with the last thread, process or
 //! descriptor that holds it, and a device with its descriptor, however they end.
-//!
-//! Apart from those of the ring, all calls without a safe form in rustix are in this file.
 #![allow(unsafe_code)]
 
-use std::fs::{File, OpenOptions};
+use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read, Write};
 use std::net::Ipv4Addr;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
@@ -17,8 +15,12 @@ use std::thread;
 use rustix::fs::OFlags;
 use rustix::io::Errno;
 use rustix::ioctl::{self, Opcode, Updater};
-use rustix::net::{AddressFamily, SocketFlags, SocketType, socket_with};
-use rustix::thread::{LinkNameSpaceType, UnshareFlags, move_into_link_name_space, unshare_unsafe};
+use rustix::net::{AddressFamily, SendFlags, SocketFlags, SocketType, send, socket_with};
+use rustix::process::{getegid, geteuid};
+use rustix::thread::{
+    CapabilitySet, LinkNameSpaceType, UnshareFlags, capabilities, configure_capability_in_ambient_set,
+    move_into_link_name_space, set_capabilities, unshare_unsafe,
+};
 
 /// A network namespace: devices, addresses, routes and ports of its own.
 #[derive(Debug)]
@@ -70,16 +72,56 @@ impl Namespace {
                 self.0.enter().expect("a thread may go back to where it was");
             }
         }
-        let home = Home(Self::current()?);
+        let home = Self::current()?;
+        // Root of a user namespace may leave a network that it does not own, and could not come back.
+        home.enter()?;
+        let home = Home(home);
         self.enter()?;
         let done = body();
         drop(home);
         Ok(done)
     }
 
+    /// Returns whether this thread has the privileges to visit other namespaces, and to return.
+    #[doc(hidden)]
+    pub fn may_visit() -> bool {
+        Self::current().and_then(|home| home.enter()).is_ok()
+    }
+
     fn enter(&self) -> io::Result<()> {
         Ok(move_into_link_name_space(self.0.as_fd(), Some(LinkNameSpaceType::Network))?)
     }
+}
+
+/// Moves this process into a new user namespace, and into a network of its own with only a loopback. It keeps its user and
+/// group, and may then create namespaces and devices without root.
+///
+/// # Errors
+/// If the system forbids user namespaces, or the process has several threads.
+#[doc(hidden)]
+pub fn enter_user_namespace() -> io::Result<()> {
+    let (user, group) = (geteuid().as_raw(), getegid().as_raw());
+    // SAFETY: no descriptor table is given up.
+    unsafe { unshare_unsafe(UnshareFlags::NEWUSER) }?;
+    fs::write("/proc/self/setgroups", "deny")?;
+    fs::write("/proc/self/uid_map", format!("{user} {user} 1"))?;
+    fs::write("/proc/self/gid_map", format!("{group} {group} 1"))?;
+    pass_on_privileges()?;
+    // SAFETY: as above.
+    unsafe { unshare_unsafe(UnshareFlags::NEWNET) }?;
+    let socket = socket_with(AddressFamily::INET, SocketType::DGRAM, SocketFlags::CLOEXEC, None)?;
+    request::<SIOCSIFFLAGS>(&socket, "lo", &IFF_UP.to_ne_bytes())
+}
+
+/// Lets programs started by this thread configure devices if the thread itself may, even for users other than root.
+#[doc(hidden)]
+pub fn pass_on_privileges() -> io::Result<()> {
+    let mut sets = capabilities(None)?;
+    let needed = CapabilitySet::NET_ADMIN | CapabilitySet::SYS_ADMIN;
+    sets.inheritable |= needed & sets.permitted;
+    set_capabilities(None, sets)?;
+    configure_capability_in_ambient_set(CapabilitySet::NET_ADMIN, true)?;
+    Ok(configure_capability_in_ambient_set(CapabilitySet::SYS_ADMIN, true)?)
 }
 
 impl AsFd for Namespace {
@@ -156,12 +198,30 @@ fn configure(address: Ipv4Addr, mtu: u16, queue: u32) -> io::Result<()> {
         bytes
     };
     request::<SIOCSIFMTU>(&socket, DEVICE, &i32::from(mtu).to_ne_bytes())?;
-    // Root of a mere user namespace may not set this. The queue then holds fewer packets, 500 as a rule.
-    let _ = request::<SIOCSIFTXQLEN>(&socket, DEVICE, &queue.to_ne_bytes());
+    // If a sandbox refuses, the queue holds fewer packets, 500 as a rule.
+    let _ = set_queue_length(queue);
     request::<SIOCSIFADDR>(&socket, DEVICE, &inet(address))?;
     request::<SIOCSIFNETMASK>(&socket, DEVICE, &inet(Ipv4Addr::new(255, 0, 0, 0)))?;
     request::<SIOCSIFFLAGS>(&socket, DEVICE, &IFF_UP.to_ne_bytes())?;
     request::<SIOCSIFFLAGS>(&socket, "lo", &IFF_UP.to_ne_bytes())
+}
+
+/// Sets the length of the device's queue through rtnetlink(7). The `ioctl` for it is refused in a user namespace.
+fn set_queue_length(packets: u32) -> io::Result<()> {
+    let attribute = |kind: u16, value: &[u8]| {
+        let mut bytes = [&(4 + value.len() as u16).to_ne_bytes(), &kind.to_ne_bytes(), value].concat();
+        bytes.resize(bytes.len().next_multiple_of(4), 0);
+        bytes
+    };
+    // The body begins with a `struct ifinfomsg` of zeros, so that the name selects the device.
+    let name = attribute(libc::IFLA_IFNAME, format!("{DEVICE}\0").as_bytes());
+    let body = [vec![0; 16], name, attribute(libc::IFLA_TXQLEN, &packets.to_ne_bytes())].concat();
+    let len = (size_of::<libc::nlmsghdr>() + body.len()) as u32;
+    let flags = libc::NLM_F_REQUEST as u16;
+    let message = [&len.to_ne_bytes()[..], &libc::RTM_SETLINK.to_ne_bytes(), &flags.to_ne_bytes(), &[0; 8], &body];
+    let socket = socket_with(AddressFamily::NETLINK, SocketType::RAW, SocketFlags::CLOEXEC, None)?;
+    send(&socket, &message.concat(), SendFlags::empty())?;
+    Ok(())
 }
 
 /// Requests named as in `<linux/if_tun.h>` and `<linux/sockios.h>`.
@@ -170,7 +230,6 @@ const SIOCSIFFLAGS: Opcode = 0x8914;
 const SIOCSIFADDR: Opcode = 0x8916;
 const SIOCSIFNETMASK: Opcode = 0x891c;
 const SIOCSIFMTU: Opcode = 0x8922;
-const SIOCSIFTXQLEN: Opcode = 0x8943;
 const IFF_TUN: u16 = 1;
 const IFF_NO_PI: u16 = 0x1000;
 const IFF_UP: u16 = 1;
@@ -231,6 +290,14 @@ mod tests {
         let mut buffer = [0; 100];
         let (length, from) = receiver.recv_from(&mut buffer).expect("it arrives");
         assert_eq!((&buffer[..length], from), (&b"hello"[..], sender.local_addr().expect("an address")));
+    }
+
+    #[test]
+    fn the_device_queues_as_many_packets_as_asked() {
+        let Some((here, one)) = or_skip("packets", Tun::alone(HERE, 1500, 2000)) else { return };
+        let sender = here.within(|| UdpSocket::bind((HERE, 0))).expect("a namespace").expect("its address");
+        (0..1500).for_each(|_| _ = sender.send_to(b"hello", (THERE, 7)).expect("sent"));
+        assert!((0..1500).all(|_| next(&one).ends_with(b"hello")));
     }
 
     #[test]

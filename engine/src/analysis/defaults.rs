@@ -10,7 +10,7 @@ use quorumbench_harness::results::{Coordinates, Resource, StoredRun, THREADS, se
 use quorumbench_harness::sorting::InsertAll;
 use quorumbench_harness::spec::keys::{self, PRELOAD};
 use quorumbench_harness::spec::value::AUTO;
-use quorumbench_harness::spec::{Key, PreloadName, ProtocolName, Spec};
+use quorumbench_harness::spec::{Key, PreloadName, ProtocolName, Spec, quic_congestion_name};
 use quorumbench_harness::text::json_text;
 use serde::Deserialize;
 use serde_json::Value as Json;
@@ -71,6 +71,9 @@ impl Defaults {
     pub(super) fn changed(&self, runs: [&StoredRun; 2], lines: [&Json; 2]) -> Vec<ChangedDefault> {
         let is_axis = |name: &str| lines.iter().any(|line| !line["axes"][name].is_null());
         let recorded = |side: usize, name: &str| {
+            if [CONGESTION, keys::QUIC_CONGESTION.coordinate].contains(&name) {
+                return congestion_of(lines[side]).map(str::to_owned);
+            }
             setting_of(lines[side], name).or_else(|| unrecorded_choice(lines[side], name)).map(json_text)
         };
         let mut changed = Vec::new();
@@ -136,11 +139,24 @@ pub(super) fn implied_choice(line: &Json, name: &str) -> Option<&'static str> {
         ON_DISCONNECT if protocol.card().elects_on_disconnect => Some("elect"),
         ON_DISCONNECT if protocol.has_leader() => Some("wait"),
         FORMED_BY if protocol.is_leaderless() => Some("client"),
-        RELAYS | SEND_BUFFER => Some("off"),
+        RELAYS => Some("off"),
+        SEND_BUFFER if line["axes"]["transport"] == "sim" => Some("off"),
+        TLS if line["axes"]["transport"] == "quic" => Some("true"),
         _ => None,
     }
 }
 
+/// Returns the congestion control that a line's connections had, by Linux's name.
+pub(super) fn congestion_of(line: &Json) -> Option<&str> {
+    if line["axes"]["transport"] != "quic" {
+        return line["tcp_congestion"].as_str();
+    }
+    let asked = [keys::QUIC_CONGESTION.coordinate, CONGESTION].into_iter().find_map(|name| setting_of(line, name));
+    asked.and_then(Json::as_str).map(quic_congestion_name)
+}
+
+pub(super) const CONGESTION: &str = "congestion";
+pub(super) const TLS: &str = "tls";
 pub(super) const FOLLOWER_READS: &str = "followers";
 pub(super) const FORMED_BY: &str = "formed_by";
 pub(super) const ON_DISCONNECT: &str = "on_disconnect";

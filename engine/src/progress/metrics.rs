@@ -31,7 +31,10 @@ impl Metrics {
     /// # Errors
     /// If it cannot listen on `address`.
     pub fn serve(address: SocketAddr) -> io::Result<Self> {
-        let listener = TcpListener::bind(address)?;
+        Self::serve_on(TcpListener::bind(address)?)
+    }
+
+    pub(crate) fn serve_on(listener: TcpListener) -> io::Result<Self> {
         let address = listener.local_addr()?;
         let status: Arc<Mutex<Status>> = Arc::default();
         let shown = Arc::clone(&status);

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::io::{self, IsTerminal};
-use std::net::SocketAddr;
+use std::net::{SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -185,11 +185,16 @@ impl RunArgs {
         let connects = self.base().is_none() && self.resume.is_none();
         let _hosts = if connects { self.hosts.connect(&specs, None, self.quiet)? } else { None };
         settle_tcp(&mut specs);
-        let interrupted = stop_on_signals()?;
-        end_with_conductor().map_err(|error| CommandError::failed(format!("cannot watch the parent run: {error}")))?;
         let no_port =
             |error| CommandError::failed(format!("cannot listen for --metrics: {error}; choose another ADDR"));
-        let metrics = self.metrics.map(Metrics::serve).transpose().map_err(no_port)?;
+        // A user namespace has a network of its own, which Prometheus could not reach.
+        let listener = self.metrics.map(TcpListener::bind).transpose().map_err(no_port)?;
+        let resumed = self.resume.as_deref().and_then(|dir| StoppedRun::open(dir).ok());
+        let all = specs.iter().chain(resumed.as_ref().map(StoppedRun::spec));
+        cluster::gain_privileges(&all.flat_map(Spec::points).collect::<Vec<_>>());
+        let interrupted = stop_on_signals()?;
+        end_with_conductor().map_err(|error| CommandError::failed(format!("cannot watch the parent run: {error}")))?;
+        let metrics = listener.map(Metrics::serve_on).transpose().map_err(no_port)?;
         // `--quiet` prints this too, since the system may have chosen the port.
         if let Some(metrics) = &metrics {
             note(&format!("metrics: http://{}/metrics", metrics.address()));

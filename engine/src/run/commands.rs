@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use quorumbench_harness::check::witness::{Claim, Trace, WitnessViolation};
-use quorumbench_harness::cluster::{self, DriveError, Extras, Measured, Phase};
+use quorumbench_harness::cluster::{self, Connections, DriveError, Extras, Measured, Phase};
 use quorumbench_harness::host;
 use quorumbench_harness::host::instructions::Instructions;
 use quorumbench_harness::registry::{self, Findings};
@@ -27,6 +27,7 @@ use quorumbench_node::measure::live::Live;
 use quorumbench_protocols::ReadMode;
 use serde_json::Value as Json;
 
+use crate::run::hosts::run_of;
 use crate::run::{figures, placed, settings, stalls};
 
 /// Returns the runner of a point: that of a family, or else the one with clients and a cluster.
@@ -123,6 +124,7 @@ pub(super) fn store(mut job: Job<'_>, mut examined: Examined) -> Result<(), RunE
     mark_partial(&mut result, failure.as_ref(), violation.as_ref());
     let limit = Bottleneck::find(job.point, &measured, &result, job.references.disk_under(job.point)?.as_ref());
     let limit = limit.filter(|_| !result.is_warned(LIVELOCK));
+    let connections = Connections::of(&measured.connections);
     let Measured { outcome, hosts, stalls, stages, nodes, layout, regions, operations, other_outage, counts, .. } =
         measured;
     let host_cpus = hosts.as_ref().map(|hosts| hosts.cpus.clone()).unwrap_or_default();
@@ -130,6 +132,7 @@ pub(super) fn store(mut job: Job<'_>, mut examined: Examined) -> Result<(), RunE
     let mut line = PointLine::of(&result, &outcome.recording, hosts);
     line.instructions = instructions;
     line.stalls = stalls;
+    line.connections = connections;
     line.counters = OwnCount::all(&counts, outcome.recording.tally.completed);
     line.regions = ByRegion::of(&regions);
     line.operations = operations.map(|operations| ByOperation::of(job.point, &operations, &outcome.recording));
@@ -198,7 +201,7 @@ pub(super) fn measure(
     let before = probe();
     let check = has_log_to_check(experiment, point);
     let extras = Extras { traced: check || point.liar() == LiarName::Twins, live };
-    let run = experiment.spec.run();
+    let run = run_of(experiment.spec, point);
     let measured = cluster::measure_partly(point, run, point_run.seed, point.faults(), extras, interrupted, progress);
     let mut measured = measured.map_err(failed)?;
     let round_trip = [before, probe()];
@@ -221,7 +224,7 @@ fn evaluate(job: &mut Job<'_>, examined: Examined) -> Result<(PointResult, Measu
     let Job { experiment, point, point_run, ref mut references, .. } = *job;
     let Examined { measured, parts, found, tcp_congestion, round_trip } = examined;
     let Measured { outcome, hosts, stalls, .. } = &measured;
-    let (run, check) = (experiment.spec.run(), has_log_to_check(experiment, point));
+    let (run, check) = (run_of(experiment.spec, point), has_log_to_check(experiment, point));
     let disk = references.disk_under(point)?;
     let warnings = warnings(point, outcome, disk.as_ref(), round_trip);
     let mut result = figures::result(experiment.spec.name(), point, point_run, outcome, &warnings);
@@ -230,6 +233,7 @@ fn evaluate(job: &mut Job<'_>, examined: Examined) -> Result<(PointResult, Measu
     }
     figures::settle_warnings(point, &measured, &mut result);
     result.tcp_congestion = tcp_congestion;
+    figures::add_chosen_congestion(point, &mut result);
     (result.checked, result.checked_commands) = (found.checked_commands.is_some(), found.checked_commands.unwrap_or(0));
     if check && !found.excuses {
         // The check has just verified that no acknowledged command is lost.
@@ -243,6 +247,7 @@ fn evaluate(job: &mut Job<'_>, examined: Examined) -> Result<(PointResult, Measu
     result.warnings.extend(timeout_too_short(point, &measured));
     result.warnings.extend(hot_key(point, &measured));
     result.warnings.extend(lagging_replica(point, &measured));
+    result.warnings.extend(result.unsettled_connection(point, &measured));
     let own: Vec<String> = registry::families().flat_map(|family| (family.warnings)(point, &result)).collect();
     result.warnings.extend(own);
     result.warnings.extend(settings::warnings(point, outcome, &result));

@@ -10,8 +10,8 @@ use quorumbench_harness::results::{
     Polling, StorageStats, TransactionResult, code_of, encode_histogram,
 };
 use quorumbench_harness::runner::job::PointRun;
-use quorumbench_harness::spec::keys::PRELOAD;
-use quorumbench_harness::spec::{Emulation, FaultKind, Mover, Point, PreloadName, Value};
+use quorumbench_harness::spec::keys::{CLIENT_LOSS, CONGESTION, PRELOAD};
+use quorumbench_harness::spec::{Emulation, FaultKind, Mover, Point, PreloadName, Value, quic_congestion_name};
 use quorumbench_harness::text::three_digits;
 use quorumbench_node::measure::{Effect, Recording, Staleness};
 use serde_json::{Map, Value as Json};
@@ -129,6 +129,16 @@ fn chosen(point: &Point, outcome: &Outcome) -> Map<String, Json> {
     chosen.retain(|name, _| !axes.contains_key(name));
     chosen.extend(outcome.shared_threads(point).map(|threads| ("threads".into(), threads.into())));
     chosen
+}
+
+/// Records the congestion control of a point whose config leaves it open.
+pub(super) fn add_chosen_congestion(point: &Point, result: &mut PointResult) {
+    if point.coordinate(&CONGESTION).is_some() && !result.axes.contains_key(CONGESTION.coordinate) {
+        let of_quic = || quic_congestion_name(point.transport_options.quic_congestion.name()).to_owned();
+        result
+            .chosen
+            .insert(CONGESTION.coordinate.into(), result.tcp_congestion.clone().unwrap_or_else(of_quic).into());
+    }
 }
 
 fn leaders(point: &Point, outcome: &Outcome) -> Leaders {
@@ -259,7 +269,7 @@ fn link(point: &Point, outcome: &Outcome) -> LinkStats {
 }
 
 fn loss_asked(point: &Point, report: &PacketsReport) -> f64 {
-    if point.network.links.is_empty() {
+    if point.network.links.is_empty() && !point.axes().contains_key(CLIENT_LOSS.coordinate) {
         return point.network.usual.loss;
     }
     let asked = |line: &LinkLine| point.way(line.from as usize, line.to as usize).loss * line.counts.packets as f64;

@@ -5,7 +5,7 @@ use quorumbench_harness::cluster;
 use quorumbench_harness::host::doctor::cli::DoctorArgs;
 use quorumbench_harness::remote::{self, Connected, HostList};
 use quorumbench_harness::sorting::SharedSort;
-use quorumbench_harness::spec::{Placement, Point, Spec, TransportName};
+use quorumbench_harness::spec::{Placement, Point, Run, Spec, TransportName};
 use quorumbench_harness::text::console::{CommandError, note, print};
 use serde_json::Value as Json;
 
@@ -99,8 +99,14 @@ impl HostsArgs {
         if !quiet {
             note(&line);
         }
+        specs.iter().filter_map(|spec| all.note_on(spec.run())).for_each(|line| note(&format!("note: {line}")));
         Ok(Some(connected))
     }
+}
+
+/// Returns the run of a point, lengthened if the links between its hosts need that.
+pub(super) fn run_of(spec: &Spec, point: &Point) -> Run {
+    remote::of(point).map_or(spec.run(), |hosts| hosts.fitted(spec.run()))
 }
 
 /// Replaces `tcp` in the configs by what the connected hosts allow, the same in all points. Returns whether any had it.

@@ -92,8 +92,8 @@ fn begin<'a>(
         }
     }
     if points.iter().all(|point| point.cluster.transport.is_tcp()) {
-        // All points have the same congestion control.
-        cluster::tcp_congestion(&points[0]).map_err(|source| RunError::Drive { label: String::new(), source })?;
+        let usable = points.iter().map(cluster::tcp_congestion).reduce(Result::or).transpose();
+        usable.map_err(|source| RunError::Drive { label: String::new(), source })?;
     }
     check_counter(&points).map_err(|source| RunError::Drive { label: String::new(), source })?;
     hosts_of(&points).iter().for_each(|hosts| hosts.assign(&points));

@@ -1,8 +1,8 @@
 //! Notes on settings that the machine decides or does not support.
 
 use quorumbench_harness::figures::Needs;
-use quorumbench_harness::registry;
-use quorumbench_harness::spec::{Placement, Point, Spec};
+use quorumbench_harness::spec::{Emulation, Placement, Point, Spec};
+use quorumbench_harness::{registry, remote};
 use quorumbench_transports::socket;
 
 /// Returns the notes for the manifest and the terminal, a line each.
@@ -16,7 +16,19 @@ pub(crate) fn search_notes(spec: &Spec, candidates: &[Spec]) -> Vec<String> {
 }
 
 fn shared_notes(spec: &Spec) -> impl Iterator<Item = String> {
-    [spec.note(), spec.fallback(), congestion(&spec.points()), uncounted(spec)].into_iter().flatten()
+    let points = spec.points();
+    let lengthened = points.iter().find_map(remote::of).and_then(|hosts| hosts.note_on(spec.run()));
+    let notes = [spec.note(), spec.fallback(), congestion(&points), uncounted(spec), added_delays(&points), lengthened];
+    notes.into_iter().flatten()
+}
+
+fn added_delays(points: &[Point]) -> Option<String> {
+    let has_both =
+        |point: &Point| point.cluster.placement == Placement::Hosts && point.network.emulation == Emulation::Shape;
+    points.iter().any(has_both).then(|| {
+        "the delays of `[network]` add to those between the hosts; `--set emulation=none` measures the hosts' own"
+            .into()
+    })
 }
 
 /// Says that counts of instructions leave out the faults, if a config has both.

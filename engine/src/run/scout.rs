@@ -32,8 +32,15 @@ pub(super) fn scout(
     interrupted: &AtomicBool,
     probing: &mut dyn FnMut(Option<f64>),
 ) -> Result<ScoutedCurve, DriveError> {
-    let mut scout =
-        Scout { spec, point, run: spec.run(), interrupted, probing, round_trip: Duration::ZERO, probed: Vec::new() };
+    let mut scout = Scout {
+        spec,
+        point,
+        run: super::hosts::run_of(spec, point),
+        interrupted,
+        probing,
+        round_trip: Duration::ZERO,
+        probed: Vec::new(),
+    };
     if let Some(prober) = runner_of(point).prober() {
         return scout.by_whole_points(prober);
     }

@@ -21,6 +21,7 @@ use serde_json::{Value as Json, json};
 
 use super::ahead::{Ahead, threads_for};
 use super::commands::{self, Examined};
+use super::hosts::run_of;
 use super::order::{RunOrder, first_rounds, lasts, rounds_in};
 use super::rates;
 use crate::analysis::answer::precisions;
@@ -197,7 +198,7 @@ impl Sweep<'_> {
     /// Measures the plan. A point that fails is noted, and an error ends the run.
     fn measure(&mut self, interrupted: &AtomicBool, observer: &mut dyn Observer) -> Result<(), RunError> {
         let (points, plan) = (self.points(), std::mem::take(&mut self.plan));
-        let planned = plan.iter().map(|point_run| planned(&points[point_run.point], self.spec.run()));
+        let planned = plan.iter().map(|run| &points[run.point]).map(|point| planned(point, run_of(&self.spec, point)));
         observer.plan(self.spec.name(), planned.collect());
         let (run, total) = (self.spec.run(), plan.len());
         let experiment = Experiment { command_line: Vec::new(), ..self.experiment };

@@ -249,6 +249,7 @@ impl TuneArgs {
             check_origin(path, &differences, spec.points().iter().all(Point::is_computed), "begin a new search")?;
         }
         announce(&space);
+        cluster::gain_privileges(&spec.points());
         let interrupted = stop_on_signals()?;
         let create = || -> Result<Folder, StoreError> {
             let path = results::stamped_folder(&self.out, &format!("{}-tune", spec.name()), SystemTime::now())?;

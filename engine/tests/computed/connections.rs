@@ -29,5 +29,41 @@ fn a_lossy_link_is_limited_by_its_congestion_window() {
     let ran =
         Answered::of_cluster("network = { delay = '15ms', loss = 0.01 }", &["rate=2000", "payload=512B", "resend=1s"]);
     ran.says("Bottleneck: the congestion window");
-    ran.says("Lower network.loss");
+    ran.says("Try BBR: set transport.congestion");
+}
+
+/// CUBIC's mean window at 150 ms and 0.01 % loss is 254 packets, or 37 values a second (RFC 8312, section 5.1).
+#[test]
+#[ignore = "long"]
+fn a_connection_that_has_not_settled_says_so() {
+    let unsettled = |run: [&str; 2]| {
+        let ran = Answered::of(FAR, &[&["delay=75ms", "network.loss=0.0001", "client_loss=0"][..], &run].concat());
+        let line = ran.lines().remove(0);
+        (
+            line["warnings"].to_string().contains("unsettled_connection"),
+            line["completed_per_s"].as_f64().expect("a rate"),
+        )
+    };
+    let (is_warned, rate) = unsettled(["warmup=1s", "duration=3s"]);
+    assert!(is_warned && rate > 80.0, "{rate}");
+    let (is_warned, rate) = unsettled(["warmup=60s", "duration=120s"]);
+    assert!(!is_warned && (25.0..60.0).contains(&rate), "{rate}");
+}
+
+/// By Little's law, 1,024 commands in flight give 11,350 a second at 90 ms, and 7,000 at 146 ms.
+#[test]
+fn a_window_is_long_enough_for_a_far_link() {
+    for (delay, rate) in [("delay=45ms", 11_350.0), ("delay=73ms", 7_000.0)] {
+        let ran = Answered::bundled("peak", &["protocol=raft", "transport=sim", "repetitions=1", delay]);
+        ran.has("/completed_per_s", 0.99 * rate..1.01 * rate);
+    }
+}
+
+#[test]
+fn the_loss_of_a_clients_own_link_is_a_setting_of_its_own() {
+    let p99 = |set: &str| {
+        let ran = Answered::of_cluster("network.delay = '100us'", &["rate=500", "duration=2s", set]);
+        ran.numbers("/response_ns/p99")[0]
+    };
+    assert!(p99("client_loss=0.05") > 2.0 * p99("client_loss=0"));
 }

@@ -7,6 +7,7 @@ use quinn_proto::{
 };
 use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Payload};
 
+use super::observed::Observations;
 use super::outgoing::{SharedFrames, Stage};
 use super::port::Port;
 use super::streams::FrameStreams;
@@ -16,7 +17,7 @@ use crate::framing::Framer;
 use crate::hello::{Greeting, Hello};
 use crate::peers::{self, End, HELLO_PATIENCE_NS, Origin, Peers};
 use crate::pool::Pool;
-use crate::{Clock, Counters, MAX_LOOKS, Options};
+use crate::{Clock, ConnectionStats, Counters, MAX_LOOKS, Options};
 
 /// Frames in both directions, once both ends have said hello.
 pub(super) struct PeerConnection {
@@ -258,6 +259,27 @@ impl PeerConnection {
     /// Returns the largest datagram that the path is known to carry.
     pub(super) fn datagram_bytes(&self) -> u16 {
         self.quinn.current_mtu()
+    }
+
+    /// Returns quinn's statistics, once the peer is known.
+    pub(super) fn stats(&self) -> Option<ConnectionStats> {
+        let quinn_proto::ConnectionStats { path, udp_tx, udp_rx, .. } = self.quinn.stats();
+        let observations = Observations::of(&self.quinn);
+        Some(ConnectionStats {
+            peer: self.peer()?,
+            round_trip_ns: path.rtt.as_nanos() as u64,
+            min_round_trip_ns: path.min_rtt.as_nanos() as u64,
+            congestion_window: path.cwnd,
+            packet_bytes: path.current_mtu.into(),
+            sent_bytes: udp_tx.bytes,
+            // A probe for larger datagrams is meant to be lost.
+            sent_packets: udp_tx.datagrams - path.lost_plpmtud_probes,
+            received_packets: udp_rx.datagrams,
+            retransmits: path.lost_packets,
+            timeouts: Some(observations.persistent_congestions),
+            has_backlog: observations.is_congested || self.streams.queued_bytes() > self.fresh_bytes,
+            ..ConnectionStats::default()
+        })
     }
 
     pub(super) fn peer(&self) -> Option<NodeId> {

@@ -43,10 +43,12 @@ use crate::peers::{End, Origin, Peers, makes_room};
 use crate::pool::{Pool, STARVED_NS};
 use crate::sleep::{Bell, Interest, Sleep};
 use crate::storage::{FileWrite, FileWritten, Writer};
-use crate::{Clock, ConnectionChange, Counters, Mesh, Options, Transport, Wait};
+use crate::tls::config::Configs;
+use crate::{Clock, ConnectionChange, ConnectionStats, Counters, Mesh, Options, Transport, Wait};
 
 mod connection;
 mod credentials;
+mod observed;
 mod options;
 mod outgoing;
 mod port;
@@ -138,7 +140,13 @@ impl Quic {
     ///
     /// # Errors
     /// Missing or invalid credentials, the errors of [`Options::check_chunks`], or a system error.
-    pub fn join(mut mesh: Mesh) -> io::Result<Self> {
+    pub fn join(mesh: Mesh) -> io::Result<Self> {
+        Self::join_with_packet_threshold(mesh, options::PACKET_THRESHOLD)
+    }
+
+    /// Joins the run, and declares a packet lost only after so many later ones were acknowledged.
+    #[doc(hidden)]
+    pub fn join_with_packet_threshold(mut mesh: Mesh, packet_threshold: u32) -> io::Result<Self> {
         mesh.options.check_chunks()?;
         let credentials = mesh.credentials.take().ok_or_else(|| {
             io::Error::new(io::ErrorKind::InvalidInput, "over QUIC a node must have credentials of its run")
@@ -147,7 +155,8 @@ impl Quic {
             return Err(io::Error::new(io::ErrorKind::InvalidInput, "credentials without a secret"));
         }
         let (peers, dials) = (Peers::new(&mesh), Dials::new(&mesh));
-        let tls = Tls::new(&credentials, &mesh.options)?;
+        let configs = Configs::new(&credentials, mesh.options.quic.cipher)?;
+        let tls = Tls::new(configs, options::transport(&mesh.options, packet_threshold))?;
         let server = mesh.listener.is_some().then(|| tls.server.clone());
         let port = Port::open(&mut mesh)?;
         let config = resets::endpoint(&credentials.secret, server.is_some());
@@ -450,6 +459,10 @@ impl Transport for Quic {
         let mut sizes = self.closed_sizes.clone();
         sizes.extend(self.connections.iter().flatten().filter_map(|open| Some((open.peer()?, open.datagram_bytes()))));
         sizes.into_values().min()
+    }
+
+    fn connection_stats(&self) -> Vec<ConnectionStats> {
+        self.connections.iter().flatten().filter_map(PeerConnection::stats).collect()
     }
 
     fn counters(&self) -> Counters {

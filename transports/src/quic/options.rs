@@ -7,6 +7,7 @@ use std::time::Duration;
 use quinn_proto::congestion::{BbrConfig, ControllerFactory, CubicConfig, NewRenoConfig};
 use quinn_proto::{AckFrequencyConfig, IdleTimeout, MtuDiscoveryConfig, TransportConfig, VarInt};
 
+use super::observed::ObservedFactory;
 use crate::Options;
 
 /// The settings of `quic`.
@@ -143,11 +144,14 @@ const INITIAL_DATAGRAMS: u64 = 64;
 /// The same in bytes, where datagrams are large: thirty-two of the default.
 const INITIAL_BYTES: u64 = 1 << 20;
 
+/// The number of later packets whose acknowledgement declares a packet lost (RFC 9002, section 6.1.1).
+pub(super) const PACKET_THRESHOLD: u32 = 3;
+
 /// The longest delay of an acknowledgement for less than a window.
 const MAX_ACK_DELAY: Duration = Duration::from_millis(25);
 
 /// Translates `options` for quinn.
-pub(super) fn transport(options: &Options) -> TransportConfig {
+pub(super) fn transport(options: &Options, packet_threshold: u32) -> TransportConfig {
     let QuicOptions { mtu, window, congestion, ack_every, datagrams, idle_timeout, .. } = options.quic;
     let window = window.min(super::port::chunk_bytes(options).saturating_mul(options.chunks) / 4).max(1 << 16);
     let window = VarInt::try_from(window as u64).unwrap_or(VarInt::MAX);
@@ -155,6 +159,12 @@ pub(super) fn transport(options: &Options) -> TransportConfig {
     let congestion = congestion.controller(INITIAL_BYTES.min(INITIAL_DATAGRAMS * u64::from(mtu)));
     let mut acks = AckFrequencyConfig::default();
     acks.ack_eliciting_threshold(ack_every.saturating_sub(1).into()).max_ack_delay(Some(MAX_ACK_DELAY));
+    if packet_threshold > PACKET_THRESHOLD {
+        // The peer then also acknowledges a late packet at once (RFC 9000, section 13.2.1), before the time threshold expires.
+        acks.reordering_threshold(1u8.into());
+    }
+    // The allowance for a late packet is an eighth of the round trip by default (RFC 9002, section 6.1.2), and grows in step.
+    let time_threshold = 1.0 + (packet_threshold as f32 / (8 * PACKET_THRESHOLD) as f32).min(1.0);
     let mut discovery = MtuDiscoveryConfig::default();
     // Both ends of every connection parse each byte of a probe's padding, so there are usually only two probes: halfway,
     // and full size. quinn gives up when its next step is below the minimum, so jumbo frames need a fine search.
@@ -169,7 +179,9 @@ pub(super) fn transport(options: &Options) -> TransportConfig {
         .stream_receive_window(window)
         .receive_window(window)
         .send_window(window.into_inner())
-        .congestion_controller_factory(congestion)
+        .congestion_controller_factory(Arc::new(ObservedFactory(congestion)))
+        .packet_threshold(packet_threshold)
+        .time_threshold(time_threshold)
         .ack_frequency_config(Some(acks))
         .mtu_discovery_config(Some(discovery))
         // Assumes a near peer until the first answer, so that a lost hello does not cost a second.

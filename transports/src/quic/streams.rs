@@ -84,6 +84,11 @@ impl FrameStreams {
         true
     }
 
+    /// Returns the bytes that quinn has not taken yet.
+    pub(super) fn queued_bytes(&self) -> usize {
+        self.queued_bytes
+    }
+
     /// Returns the queue for the frames of `group`.
     fn outgoing(&mut self, group: u16, options: &Options) -> &mut Outgoing {
         let lane = match options.quic.streams {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use quorumbench_protocols::{Frame, Nanos, NodeId, PeerSet, Recipients, Transmit};
 
 use crate::storage::{FileWrite, FileWritten};
-use crate::{Clock, ConnectionChange, Counters, Transport};
+use crate::{Clock, ConnectionChange, ConnectionStats, Counters, Transport};
 
 /// A transport with injected link faults.
 ///
@@ -177,6 +177,10 @@ impl<T: Transport> Transport for Faulty<T> {
 
     fn datagram_bytes(&self) -> Option<u16> {
         self.inner.datagram_bytes()
+    }
+
+    fn connection_stats(&self) -> Vec<ConnectionStats> {
+        self.inner.connection_stats()
     }
 
     fn counters(&self) -> Counters {

@@ -17,7 +17,7 @@ use hdrhistogram::Histogram;
 use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Recipients, Transmit};
 
 use crate::storage::{FileWrite, FileWritten};
-use crate::{Clock, ConnectionChange, Counters, Transport};
+use crate::{Clock, ConnectionChange, ConnectionStats, Counters, Transport};
 
 pub use faulty::Faulty;
 pub use jitter::Distribution;
@@ -173,6 +173,10 @@ impl<T: Transport> Transport for Shape<T> {
 
     fn datagram_bytes(&self) -> Option<u16> {
         self.inner.datagram_bytes()
+    }
+
+    fn connection_stats(&self) -> Vec<ConnectionStats> {
+        self.inner.connection_stats()
     }
 
     fn counters(&self) -> Counters {

@@ -11,7 +11,7 @@ use super::newcomer::Newcomer;
 use crate::framing::Framer;
 use crate::hello::Hello;
 use crate::peers::{self, End, Origin};
-use crate::{Counters, Options};
+use crate::{ConnectionStats, Counters, Options};
 
 /// Frames in both directions.
 #[derive(Debug)]
@@ -81,6 +81,14 @@ impl Connection {
             }
         }
         Ok(More::AtOnce)
+    }
+
+    pub(super) fn stats(&self) -> Option<ConnectionStats> {
+        ConnectionStats::of_tcp(self.line.socket(), self.peer.id)
+    }
+
+    pub(super) fn queued_bytes(&self) -> usize {
+        self.line.queued_bytes()
     }
 
     pub(super) fn peer(&self) -> NodeId {

@@ -1,6 +1,7 @@
 //! A socket with its outgoing queue.
 
 use std::io::{self, ErrorKind, IoSlice};
+use std::os::fd::{AsFd, BorrowedFd};
 use std::task::{Context, Poll, ready};
 
 use bytes::BytesMut;
@@ -118,6 +119,14 @@ impl Line {
     /// Clears the queue, and returns the number of frames in it.
     pub(super) fn reset(&mut self) -> usize {
         self.link.reset()
+    }
+
+    pub(super) fn queued_bytes(&self) -> usize {
+        self.link.queued_bytes()
+    }
+
+    pub(super) fn socket(&self) -> BorrowedFd<'_> {
+        self.stream.as_fd()
     }
 
     fn write_runs<const RUNS: usize>(&mut self) -> io::Result<usize> {

@@ -8,7 +8,7 @@ use std::future::poll_fn;
 use std::io;
 use std::task::{Context, Poll};
 
-use quorumbench_protocols::{Frame, Nanos, Transmit};
+use quorumbench_protocols::{Frame, Nanos, NodeId, Transmit};
 use tokio::net::TcpListener;
 use tokio::runtime::{Builder, Runtime};
 
@@ -18,7 +18,8 @@ use crate::hello::Hello;
 use crate::peers::{ACCEPT_PAUSE_NS, End, MAX_SILENT, Origin, Peers, makes_room};
 use crate::pool::STARVED_NS;
 use crate::storage::{FileWrite, FileWritten, Writer};
-use crate::{Clock, ConnectionChange, Counters, Mesh, Options, Transport, Wait, socket};
+use crate::tls::Tcp;
+use crate::{Clock, ConnectionChange, ConnectionStats, Counters, Mesh, Options, Transport, Wait, socket};
 
 mod alarm;
 mod chunks;
@@ -125,7 +126,7 @@ impl Transport for TokioTcp {
             let more = node.look(cx, inbox)?;
             let now = node.clock.now();
             let has_news = inbox.len() > before || node.writer.any_over() || node.counters.lost_connections > lost;
-            let done = has_news || now >= deadline;
+            let done = has_news || now >= deadline || node.peers.ends_wait();
             if done && polled {
                 node.polling.end(now);
                 node.polling.on_frames(inbox.len() - before);
@@ -167,8 +168,32 @@ impl Transport for TokioTcp {
         changes.append(&mut self.node.peers.changes);
     }
 
+    fn connection_stats(&self) -> Vec<ConnectionStats> {
+        self.node.connections.iter().flatten().filter_map(Connection::stats).collect()
+    }
+
     fn counters(&self) -> Counters {
         self.node.writer.add_to(self.node.polling.split(self.node.counters))
+    }
+}
+
+impl Tcp for TokioTcp {
+    fn join_for_tls(mesh: Mesh) -> io::Result<Self> {
+        let mut transport = Self::join(mesh)?;
+        transport.node.peers.wakes_on_connect = true;
+        Ok(transport)
+    }
+
+    fn queued_bytes(&self, peer: NodeId) -> usize {
+        let connection = self.node.peers.reach(peer).and_then(|at| self.node.connections[at].as_ref());
+        connection.map_or(0, Connection::queued_bytes)
+    }
+
+    fn disconnect(&mut self, peer: NodeId) -> io::Result<()> {
+        if let Some(at) = self.node.peers.reach(peer) {
+            self.node.close(at, End::Lost);
+        }
+        Ok(())
     }
 }
 

@@ -231,6 +231,10 @@ impl Connection {
         self.inbound.as_ref().map_or(0, |inbound| inbound.buffers.offered() + usize::from(inbound.landing.is_some()))
     }
 
+    pub(super) fn queued_bytes(&self) -> usize {
+        self.flight.queued_bytes()
+    }
+
     pub(super) fn socket(&self) -> BorrowedFd<'_> {
         self.socket.as_fd()
     }

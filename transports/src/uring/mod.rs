@@ -25,7 +25,8 @@ use crate::peers::{End, Peers};
 use crate::pool::Pool;
 use crate::sleep::{Interest, Sleep, timeout};
 use crate::storage::{FileWrite, FileWritten};
-use crate::{Clock, ConnectionChange, Counters, Mesh, Options, Transport, Wait};
+use crate::tls::Tcp;
+use crate::{Clock, ConnectionChange, ConnectionStats, Counters, Mesh, Options, Transport, Wait};
 
 mod capabilities;
 mod connection;
@@ -365,7 +366,7 @@ impl Transport for Uring {
             self.take_completions(inbox)?;
             let done = inbox.len() > before || self.files.any_over() || self.counters.lost_connections > lost;
             now = self.clock.now();
-            if done || now >= deadline {
+            if done || now >= deadline || self.peers.ends_wait() {
                 self.polling.end(now);
                 self.polling.on_frames(inbox.len() - before);
                 return self.files.hurry(&mut self.ring);
@@ -384,6 +385,14 @@ impl Transport for Uring {
 
     fn connections(&mut self, changes: &mut Vec<ConnectionChange>) {
         changes.append(&mut self.peers.changes);
+    }
+
+    fn connection_stats(&self) -> Vec<ConnectionStats> {
+        let stats = |connection: &Connection| match connection.phase {
+            Phase::Established { peer } => ConnectionStats::of_tcp(connection.socket(), peer),
+            Phase::Unidentified { .. } | Phase::Closing => None,
+        };
+        self.connections.iter().flatten().map(Box::as_ref).filter_map(stats).collect()
     }
 
     fn counters(&self) -> Counters {
@@ -416,6 +425,22 @@ impl Transport for Uring {
             sleep.watch(listener.as_fd(), Interest { input: true, room: false });
         }
         sleep.end_by(if self.has_work() { Nanos::ZERO } else { self.alarm });
+    }
+}
+
+impl Tcp for Uring {
+    fn join_for_tls(mesh: Mesh) -> io::Result<Self> {
+        let mut transport = Self::join(mesh)?;
+        transport.peers.wakes_on_connect = true;
+        Ok(transport)
+    }
+
+    fn queued_bytes(&self, peer: NodeId) -> usize {
+        self.peers.reach(peer).and_then(|slot| self.connections[slot].as_deref()).map_or(0, Connection::queued_bytes)
+    }
+
+    fn disconnect(&mut self, peer: NodeId) -> io::Result<()> {
+        self.peers.reach(peer).map_or(Ok(()), |slot| self.give_up(slot as u16))
     }
 }
 

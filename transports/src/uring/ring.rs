@@ -332,6 +332,10 @@ impl SendOp {
         self.load.value.link.push_all(run, options, counters);
     }
 
+    pub(super) fn queued_bytes(&self) -> usize {
+        self.load.value.link.queued_bytes()
+    }
+
     /// Starts a write of all that is queued, if none is under way; zero-copy from `zero_copy` bytes on.
     ///
     /// A write does not wait for room in the socket: then it is over as soon as it is submitted. Only

@@ -9,6 +9,7 @@
 use quorumbench_transports::Mesh;
 use quorumbench_transports::mem::Mem;
 use quorumbench_transports::quic::Quic;
+use quorumbench_transports::tls::Tls;
 use quorumbench_transports::tokio_tcp::TokioTcp;
 use quorumbench_transports::uring::Uring;
 
@@ -30,6 +31,7 @@ mod relay;
 mod shaped;
 mod sharing;
 mod stream;
+mod tls;
 mod uring_6_1;
 mod waiting;
 
@@ -252,6 +254,32 @@ over_sockets! {
 }
 over_sockets! { uring, crate::Uring, no_ring: crate::uring_6_1::no_ring(), in_place, shares_a_thread }
 over_sockets! { uring_as_on_linux_6_1, crate::Uring61, no_ring: crate::uring_6_1::no_ring() }
+
+/// TLS wraps a transport over TCP, whose own tests cover hellos and receive chunks.
+macro_rules! with_tls {
+    ($name:ident, $transport:ty, no_ring: $no_ring:expr $(, $group:ident)*) => {
+        mod $name {
+            fn no_ring() -> Option<String> {
+                $no_ring
+            }
+            type UnderTest = crate::OverSockets<crate::Tls<$transport>>;
+            every_transport! { UnderTest }
+            at_once! { UnderTest }
+            $($group! { UnderTest })*
+            tests! { crate::Tls<$transport>:
+                reconnect::a_listener_that_comes_back_is_dialled_again,
+                reconnect::a_dialler_that_comes_back_is_accepted_again,
+                reconnect::a_connection_that_closes_and_opens_again_is_reported,
+                tls::a_dialler_needs_its_own_certificate_of_this_run,
+                tls::frames_in_the_clear_and_random_records_reach_nobody,
+                tls::a_full_link_drops_frames_and_keeps_the_session,
+            }
+        }
+    };
+}
+
+with_tls! { tls_over_tokio_tcp, crate::TokioTcp, no_ring: None }
+with_tls! { tls_over_uring, crate::Uring, no_ring: crate::uring_6_1::no_ring(), shares_a_thread }
 
 /// Emulated links wrap any transport and are one themselves; their nodes must be polled to release frames.
 macro_rules! shaped {

@@ -14,6 +14,7 @@ use quorumbench_protocols::{Config, Head, NodeId, PeerSet};
 use quorumbench_transports::mem::{self, Mem};
 use quorumbench_transports::quic::{Authority, Credentials, Quic, QuicOptions};
 use quorumbench_transports::shape::{LinkState, Shape};
+use quorumbench_transports::tls::Tls;
 use quorumbench_transports::tokio_tcp::TokioTcp;
 use quorumbench_transports::uring::Uring;
 use quorumbench_transports::{Clock, Counters, Mesh, Options, Role, Transport};
@@ -22,6 +23,7 @@ use serde::{Deserialize, Serialize};
 use super::setup::NodeSetup;
 use crate::packets::Network;
 use crate::process::ports::{ReservedPort, bind, reserve};
+use crate::spec::keys::{PACKET_THRESHOLD, TLS};
 use crate::spec::{Batch, Emulation, MachineName, Mover, Point, TransportName};
 
 /// Everything a node needs to join a transport. It is made before the node's thread starts, so that every address is known
@@ -31,7 +33,25 @@ pub(crate) enum Endpoint {
     /// Mailboxes to all nodes.
     Mem(Box<Mem>),
     /// A mesh of sockets.
-    Socket(TransportName, Box<Mesh>),
+    Socket(Stack, Box<Mesh>),
+}
+
+/// A transport over sockets, with the settings that a [`Mesh`] lacks.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Stack {
+    Tcp(TransportName),
+    Tls(TransportName),
+    Quic { packet_threshold: u32 },
+}
+
+impl Stack {
+    fn of(point: &Point) -> Self {
+        match point.cluster.transport {
+            TransportName::Quic => Self::Quic { packet_threshold: point.get::<usize>(&PACKET_THRESHOLD) as u32 },
+            transport if point.get(&TLS) => Self::Tls(transport),
+            transport => Self::Tcp(transport),
+        }
+    }
 }
 
 impl Endpoint {
@@ -39,9 +59,13 @@ impl Endpoint {
     pub(crate) fn join(self) -> io::Result<Box<dyn Transport>> {
         Ok(match self {
             Self::Mem(mem) => mem as Box<dyn Transport>,
-            Self::Socket(TransportName::TokioTcp, mesh) => Box::new(TokioTcp::join(*mesh)?),
-            Self::Socket(TransportName::Quic, mesh) => Box::new(Quic::join(*mesh)?),
-            Self::Socket(_, mesh) => Box::new(Uring::join(*mesh)?),
+            Self::Socket(Stack::Tcp(TransportName::TokioTcp), mesh) => Box::new(TokioTcp::join(*mesh)?),
+            Self::Socket(Stack::Tcp(_), mesh) => Box::new(Uring::join(*mesh)?),
+            Self::Socket(Stack::Tls(TransportName::TokioTcp), mesh) => Box::new(Tls::<TokioTcp>::join(*mesh)?),
+            Self::Socket(Stack::Tls(_), mesh) => Box::new(Tls::<Uring>::join(*mesh)?),
+            Self::Socket(Stack::Quic { packet_threshold }, mesh) => {
+                Box::new(Quic::join_with_packet_threshold(*mesh, packet_threshold)?)
+            }
         })
     }
 }
@@ -61,7 +85,7 @@ impl EndpointConfig {
     /// Returns the settings of all nodes. No other node can join, since the authority that signs their credentials is
     /// dropped here.
     pub(crate) fn all(point: &Point, run: u64, replicas: &[SocketAddr]) -> io::Result<Vec<Self>> {
-        let authority = (point.cluster.transport == TransportName::Quic).then(|| Authority::new(run)).transpose()?;
+        let authority = if matches!(Stack::of(point), Stack::Tcp(_)) { None } else { Some(Authority::new(run)?) };
         let config = |id| {
             let credentials = authority.as_ref().map(|authority| authority.admit(id)).transpose()?;
             Ok(Self { run, id, replicas: replicas.to_vec(), credentials })
@@ -75,7 +99,7 @@ impl EndpointConfig {
         let role = if listener.is_some() { Role::Replica } else { Role::Client };
         let dial = (0..id.0).map(NodeId).zip(replicas).collect();
         let mesh = Mesh { run, id, role, listener, dial, credentials, clock, options: options(point) };
-        Endpoint::Socket(point.cluster.transport, Box::new(mesh))
+        Endpoint::Socket(Stack::of(point), Box::new(mesh))
     }
 }
 

@@ -28,6 +28,7 @@ use footprint::Footprint;
 pub use crate::spec::{Fault, FaultKind, Target};
 
 mod build;
+mod connections;
 mod control;
 mod core_thread;
 pub mod counting;
@@ -64,10 +65,11 @@ mod utilisation;
 mod virtual_time;
 mod work;
 
-pub use crate::packets::{Effort, LinkCounts, LinkLine, PacketsReport, mover, probe_packets};
+pub use crate::packets::{Effort, LinkCounts, LinkLine, PacketsReport, gain_privileges, mover, probe_packets};
 pub use crate::process::child::{ChildError, set_program};
 pub use crate::process::error::DriveError;
 pub(crate) use build::Builder;
+pub use connections::{Connection, Connections};
 pub use control::Phase;
 use control::{Begun, Control};
 pub use downtime::LongestWait;
@@ -177,6 +179,8 @@ pub struct Measured {
     /// `None` if no command was due.
     pub stages: Option<Stages>,
     pub nodes: NodeUses,
+    /// Empty unless the nodes crossed a real network, or one that emulates packets.
+    pub connections: Vec<Connection>,
     /// `None` unless the point pinned its threads on this machine.
     pub layout: Option<CpuLayout>,
     /// `None` unless a CPU quota throttled this machine's nodes.
@@ -287,13 +291,12 @@ pub fn measure_partly(
     let regions = RegionTimes::all(point, &report.nodes);
     let work =
         report.nodes.iter().take(point.cluster.replicas).map(|node| (Work::of(node), node.usage.cpu_ns)).collect();
-    let mut recordings = report.nodes.iter_mut().filter_map(|node| node.operations.take());
-    let mut operations = recordings.next().map(|first| *first);
-    recordings.for_each(|more| operations.iter_mut().for_each(|all| all.merge(&more)));
+    let operations = report.take_operations();
     let (mut outcome, trace) = report.outcome(point, plan, &control).ok_or(DriveError::Interrupted)?;
     let has_election = outcome.events.iter().any(|event| event.kind == EventKind::Leader && event.at_ns >= 0);
     let stages = Stages::of(point, &report.nodes, &outcome.recording, faults.is_empty() && !has_election);
     let nodes = NodeUses::of(point, &report.nodes, outcome.window_ns);
+    let connections = Connection::all(point, &report.nodes, hosts.as_ref().map_or(0, |hosts| hosts.clock_error_ns));
     let other_outage = outcome.other_outage(point, longest_wait);
     let longest_wait = outcome.longest_wait(point, report.longest_wait_ns);
     if !point.is_virtual() {
@@ -318,6 +321,7 @@ pub fn measure_partly(
         stalls,
         stages,
         nodes,
+        connections,
         work,
         regions,
         operations,

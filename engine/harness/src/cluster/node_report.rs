@@ -10,6 +10,7 @@ use quorumbench_transports::Counters;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::connections::Readings;
 use super::peer_traffic::PeerTraffic;
 use super::stalls::Stalls;
 use crate::check::witness::{ClientTrace, ReplicaTrace};
@@ -84,6 +85,7 @@ pub(super) struct NodeReport {
     pub(super) peak_rss_bytes: Option<u64>,
     /// Size that datagrams had reached on all connections at the end, if the transport has any.
     pub(super) datagram_bytes: Option<u16>,
+    pub(super) connections: Vec<Readings>,
     pub(super) timings: Option<Timings>,
     pub(super) stalls: Stalls,
     /// Writes that a replica of a store has, by the replica that accepted them.

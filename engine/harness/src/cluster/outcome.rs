@@ -3,7 +3,7 @@
 use std::time::SystemTime;
 
 use hdrhistogram::Histogram;
-use quorumbench_node::measure::{Recording, Staleness, Timeline, Window};
+use quorumbench_node::measure::{OperationRecording, Recording, Staleness, Timeline, Window};
 use quorumbench_node::replica::node::NodeStats;
 use quorumbench_protocols::NodeId;
 
@@ -155,6 +155,14 @@ impl ClusterReport {
             trace.allow_clock_errors(hosts.client_clock_error_ns);
         }
         Some((outcome, trace))
+    }
+
+    /// Merges the clients' recordings of operations; `None` for a load without keys.
+    pub(super) fn take_operations(&mut self) -> Option<OperationRecording> {
+        let mut recordings = self.nodes.iter_mut().filter_map(|node| node.operations.take());
+        let mut all = *recordings.next()?;
+        recordings.for_each(|more| all.merge(&more));
+        Some(all)
     }
 
     /// Returns the reports of a plan's faults, and adds the service after each to the timeline.

@@ -10,6 +10,7 @@ use quorumbench_protocols::{Frame, Nanos, NodeId, PeerSet};
 use quorumbench_transports::{ConnectionChange, Counters, Transport};
 
 use super::build::ReplicaWithLog;
+use super::connections::ConnectionMeter;
 use super::control::IDLE_LOOK_NS;
 use super::event::EventKind;
 use super::faults::set_client_fault;
@@ -55,6 +56,7 @@ pub(super) struct RunningReplica {
     window: Option<Window>,
     /// The connections that changed in the last turn. The replica takes another at once for them.
     changes: Vec<ConnectionChange>,
+    connections: ConnectionMeter,
     watch: StallWatch,
     head_start: HeadStart,
     /// False for the machine `null`, whose commands explain no stall.
@@ -86,6 +88,7 @@ impl RunningReplica {
             id,
             window: None,
             changes: Vec::new(),
+            connections: ConnectionMeter::new(point),
             watch,
             head_start,
             has_state,
@@ -116,6 +119,7 @@ impl RunningNode for RunningReplica {
         let Self { replica, log, meter, watch, head_start, has_state, shared, .. } = self;
         let window = shared.control.window();
         let clock = shared.control.clock();
+        self.connections.turn(now, window, transport);
         watch.begin(now, thread_cpu_ns);
         let cpu_ns = if cfg!(feature = "slowdown") { thread_cpu_ns() } else { 0 };
         if let Some(log) = log {
@@ -196,6 +200,7 @@ impl RunningNode for RunningReplica {
         let (applied, notes) = (self.replica.take_traces(), self.replica.take_notes());
         NodeReport {
             timings: Some(self.meter.timings),
+            connections: self.connections.into_readings(),
             applied,
             notes,
             leading: self.replica.take_leading(),
@@ -225,6 +230,7 @@ pub(super) struct RunningClient {
     pace: Option<Box<dyn FnOnce(Nanos) -> Pace + Send>>,
     window: Option<Window>,
     is_ready: bool,
+    connections: ConnectionMeter,
     watch: StallWatch,
     /// True if the conductor waits for answers.
     reports_answers: bool,
@@ -249,6 +255,7 @@ impl RunningClient {
             pace: Some(Box::new(setup.pace(point))),
             window: None,
             is_ready: false,
+            connections: ConnectionMeter::new(point),
             watch: StallWatch::new(setup.id().0 - point.cluster.replicas as u32, 0),
             reports_answers: point.until_answered.is_some(),
             changes: Vec::new(),
@@ -302,6 +309,7 @@ impl RunningNode for RunningClient {
                 control.note(EventKind::of_fault(kind, on), client.id());
             }
         }
+        self.connections.turn(now, self.window, transport);
         self.watch.begin(now, thread_cpu_ns);
         client.turn(now);
         transport.connections(&mut self.changes);
@@ -334,6 +342,7 @@ impl RunningNode for RunningClient {
         self.finish(self.shared.control.clock().now());
         let NodeReport { recording, asked, samples, operations, .. } = self.results;
         let counted = self.meter.report(NodeStats::default());
-        NodeReport { timings: Some(self.meter.timings), recording, asked, samples, operations, ..counted }
+        let connections = self.connections.into_readings();
+        NodeReport { timings: Some(self.meter.timings), connections, recording, asked, samples, operations, ..counted }
     }
 }

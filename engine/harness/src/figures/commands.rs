@@ -112,6 +112,10 @@ const RESULTS: &[Figure] = &[
         "replicas' bytes between regions, per command").only_with("network.round_trips"),
     less("reroutes", "/routing/reroutes", Number, "times that a leader took a follower out of its relay routes")
         .summed().only_with("cluster.relays"),
+    less("retransmits", "/connections/retransmits", Number, "packets that TCP sent again, or that QUIC declared lost")
+        .rank(ON_REQUEST).summed().only_with("network.emulation \"packets\" or --hosts"),
+    less("transport-timeouts", "/connections/timeouts", Number, "retransmission timeouts of TCP, or their like in QUIC")
+        .rank(ON_REQUEST).summed().only_with("network.emulation \"packets\" or --hosts"),
     less("elections", "/elections/won", Number, "times that a replica became the leader of a group")
         .rank(ON_REQUEST).summed(),
     more("commands-per-slot", "/cost/commands_per_slot", Number, "commands per log slot"),

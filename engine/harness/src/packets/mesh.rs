@@ -9,9 +9,8 @@ use std::os::fd::AsRawFd;
 use std::process::{Command, Stdio};
 use std::thread;
 
-use quorumbench_transports::tun::Namespace;
+use quorumbench_transports::tun::{Namespace, pass_on_privileges};
 use rustix::io::dup;
-use rustix::thread::{CapabilitySet, capabilities, configure_capability_in_ambient_set, set_capabilities};
 
 use super::mover::address;
 
@@ -104,16 +103,6 @@ pub(super) fn run(program: &str, arguments: &[&str], input: &str) -> io::Result<
 /// The only folders searched for these programs. A program that is given privileges must be the system's own, and many
 /// users' `PATH` has no `sbin`.
 const SYSTEM: &str = "/usr/sbin:/sbin:/usr/bin:/bin";
-
-/// Lets programs started by this thread configure devices if the thread itself may, even for users other than root.
-fn pass_on_privileges() -> rustix::io::Result<()> {
-    let mut sets = capabilities(None)?;
-    let needed = CapabilitySet::NET_ADMIN | CapabilitySet::SYS_ADMIN;
-    sets.inheritable |= needed & sets.permitted;
-    set_capabilities(None, sets)?;
-    configure_capability_in_ambient_set(CapabilitySet::NET_ADMIN, true)?;
-    configure_capability_in_ambient_set(CapabilitySet::SYS_ADMIN, true)
-}
 
 #[cfg(test)]
 mod tests {

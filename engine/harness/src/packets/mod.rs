@@ -8,8 +8,8 @@
 //! Nothing is left behind, whichever process dies. Namespaces have no names and disappear with the last process that uses
 //! them. The mover ends with this process, TUN devices end with the mover, and `veth` pairs end with their namespaces.
 
-use std::io;
 use std::net::SocketAddr;
+use std::{fs, io};
 
 use hdrhistogram::Histogram;
 use quorumbench_node::measure::{Window, histogram};
@@ -18,6 +18,7 @@ use quorumbench_transports::Clock;
 use quorumbench_transports::tun::Namespace;
 
 use crate::process::error::DriveError;
+use crate::spec::keys::SEND_BUFFER;
 use crate::spec::{Emulation, Mover, Point};
 
 mod descriptors;
@@ -25,11 +26,13 @@ mod mesh;
 mod mover;
 mod moving;
 mod netem;
+mod privileges;
 mod process;
 mod report;
 
 pub(crate) use mover::{LinkFault, LinkLoss};
 use moving::Moving;
+pub use privileges::gain_privileges;
 pub use process::mover;
 pub use report::{Effort, LinkCounts, LinkLine, PacketsReport};
 
@@ -51,11 +54,29 @@ pub fn probe_packets(mover: Mover) -> Result<(), DriveError> {
         Mover::Tun => moving::probe(),
         Mover::Netem => netem::probe(),
     }
+    // Nodes start inside their namespaces.
+    .and_then(|()| Namespace::alone()?.within(|| ()))
     .map_err(failed(mover))
 }
 
 fn failed(mover: Mover) -> impl Fn(io::Error) -> DriveError {
-    move |source| DriveError::Links { mover, source }
+    move |source| DriveError::Links { mover, source: privileges::explained(mover, source) }
+}
+
+/// Applies `network.send_buffer` to the namespace of this thread. The receiver gets room for all that can be in flight.
+fn set_tcp_buffers(point: &Point) -> io::Result<()> {
+    const MAX_BYTES: usize = 512 << 20;
+    let Some(value) = point.coordinate(&SEND_BUFFER) else { return Ok(()) };
+    let bytes = point.get::<Option<usize>>(&SEND_BUFFER).unwrap_or(MAX_BYTES).min(MAX_BYTES);
+    let written = fs::write("/proc/sys/net/ipv4/tcp_wmem", format!("4096 {} {bytes}", bytes.min(16 << 10)))
+        .and_then(|()| fs::write("/proc/sys/net/ipv4/tcp_rmem", format!("4096 131072 {}", (2 * bytes).max(6 << 20))));
+    match written {
+        // A container's sysctls are read-only. Its namespaces keep the machine's values, which are usually the default.
+        Err(error) if Some(value) != SEND_BUFFER.default_value().as_ref() => {
+            Err(io::Error::other(format!("cannot set the sysctl net.ipv4.tcp_wmem for {SEND_BUFFER}: {error}")))
+        }
+        _ => Ok(()),
+    }
 }
 
 impl Network {
@@ -64,11 +85,17 @@ impl Network {
         if point.network.emulation != Emulation::Packets {
             return Ok(Self::default());
         }
-        if point.network.mover == Mover::Netem {
-            return Ok(Self { namespaces: netem::start(point, seed).map_err(failed(Mover::Netem))?, moving: None });
+        let mover = point.network.mover;
+        let network = if mover == Mover::Netem {
+            Self { namespaces: netem::start(point, seed).map_err(failed(mover))?, moving: None }
+        } else {
+            let (namespaces, moving) = Moving::start(point, seed, clock).map_err(failed(mover))?;
+            Self { namespaces, moving: Some(moving) }
+        };
+        for namespace in &network.namespaces {
+            namespace.within(|| set_tcp_buffers(point)).flatten().map_err(failed(mover))?;
         }
-        let (namespaces, moving) = Moving::start(point, seed, clock).map_err(failed(Mover::Tun))?;
-        Ok(Self { namespaces, moving: Some(moving) })
+        Ok(network)
     }
 
     /// Returns the address on which a node is to listen; with port 0 the system chooses one.

@@ -8,7 +8,7 @@ use std::{io, process, thread};
 
 use hdrhistogram::Histogram;
 use quorumbench_node::measure::Window;
-use quorumbench_protocols::Nanos;
+use quorumbench_protocols::{Nanos, NodeId};
 use quorumbench_transports::Clock;
 use rustix::thread::set_current_timer_slack;
 use serde::{Deserialize, Serialize};
@@ -82,8 +82,11 @@ pub fn mover() -> Result<(), ChildError> {
     // By default the kernel lets a thread oversleep by 50 us. If this call fails, only precision suffers.
     let _ = set_current_timer_slack(NonZeroU64::new(1));
     let clock = Clock::since(epoch_ns);
-    let mover = Mover::new(&devices, point.link_states(seed), point.network.mtu, clock);
-    let report = serve(mover, point.cluster.wait, clock, &listen(inlet)?);
+    let mut mover = Mover::new(&devices, point.link_states(seed), point.network.mtu, clock);
+    // Losses begin with the load. A lost SYN would keep one replica away for a second, which is longer than many warm-ups.
+    let losses = losses(&point);
+    mover.set_loss(&losses.iter().map(|&link| LinkLoss { loss: 0.0, ..link }).collect::<Vec<_>>());
+    let report = serve(mover, losses, point.cluster.wait, clock, &listen(inlet)?);
     report.and_then(|report| outlet.send(&report)).map_err(|error| {
         // The run cannot report this error, because it receives no message.
         note(&format!("the packet forwarder: {error}"));
@@ -91,14 +94,33 @@ pub fn mover() -> Result<(), ChildError> {
     })
 }
 
-/// Moves packets until the run ends.
-fn serve(mut mover: Mover<'_>, wait: Wait, clock: Clock, messages: &Receiver<ToMover<'_>>) -> io::Result<MoverReport> {
+/// Returns the configured loss of each link.
+fn losses(point: &Point) -> Vec<LinkLoss> {
+    let pairs = (0..point.nodes()).flat_map(|from| (0..point.nodes()).map(move |to| (from, to)));
+    let loss = |(from, to): (usize, usize)| {
+        let way = point.way(from, to);
+        LinkLoss { from: NodeId(from as u32), to: NodeId(to as u32), loss: way.loss, burst: way.loss_burst }
+    };
+    pairs.map(loss).collect()
+}
+
+/// Moves packets until the run ends, with these `losses` once the load begins.
+fn serve(
+    mut mover: Mover<'_>,
+    mut losses: Vec<LinkLoss>,
+    wait: Wait,
+    clock: Clock,
+    messages: &Receiver<ToMover<'_>>,
+) -> io::Result<MoverReport> {
     let mut edges = [Nanos::NEVER; 2];
     // CPU time at each edge of the window that has passed.
     let mut cpu_ns = Vec::new();
     loop {
         match messages.try_recv() {
-            Ok(ToMover::Begin(window)) => edges = [window.from, window.until],
+            Ok(ToMover::Begin(window)) => {
+                edges = [window.from, window.until];
+                mover.set_loss(&std::mem::take(&mut losses));
+            }
             Ok(ToMover::Loss(links)) => mover.set_loss(&links),
             Ok(ToMover::Faults(faults)) => mover.set_faults(&faults),
             Ok(_) => break,

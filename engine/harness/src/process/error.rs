@@ -120,7 +120,7 @@ fn remedy(mover: Mover, source: &io::Error) -> String {
     let device = if mover == Mover::Tun { " and /dev/net/tun" } else { "" };
     match source.kind() {
         io::ErrorKind::PermissionDenied => format!(
-            "this needs root, or CAP_SYS_ADMIN, CAP_NET_ADMIN{device}: use sudo, or type once `sudo setcap \
+            "without a user namespace, this needs root, or CAP_SYS_ADMIN, CAP_NET_ADMIN{device}: use sudo, or type once `sudo setcap \
              cap_sys_admin,cap_net_admin=ep {}`; ",
             env::current_exe().unwrap_or_else(|_| STOCK.into()).display()
         ),

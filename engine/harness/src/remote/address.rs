@@ -1,6 +1,7 @@
 //! Chooses the address at which other hosts reach a host.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, ToSocketAddrs as _, UdpSocket};
+use std::process::Command;
 
 use super::list::Subnet;
 use super::message::Hello;
@@ -35,6 +36,13 @@ pub(super) fn look_up(name: &str) -> Vec<IpAddr> {
     let mut addresses: Vec<_> = (name, 0).to_socket_addrs().into_iter().flatten().map(|found| found.ip()).collect();
     addresses.shared_sort_by_key(IpAddr::is_ipv6);
     addresses
+}
+
+/// Returns the addresses that ssh dials for a destination, after its aliases in `~/.ssh/config`. `ssh -G` connects to nothing.
+pub(super) fn dialled_by_ssh(destination: &str) -> Vec<IpAddr> {
+    let Ok(output) = Command::new("ssh").args(["-G", "--", destination]).output() else { return Vec::new() };
+    let settings = String::from_utf8_lossy(&output.stdout);
+    settings.lines().find_map(|line| line.strip_prefix("hostname ")).map(look_up).unwrap_or_default()
 }
 
 /// Returns the address from which this machine sends to `other`, if it has a route.

@@ -1,12 +1,12 @@
 //! Measures the link between two hosts: one listens and sends back what arrives, the other connects to it.
 
-use std::io::{self, BufReader, Read, Write};
+use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream, UdpSocket};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use rustix::io::retry_on_intr;
-use rustix::net::{RecvFlags, SendFlags, Shutdown, recv, recvfrom, sendto, shutdown};
+use rustix::net::{RecvFlags, SendFlags, Shutdown, recv, recvfrom, sendto, shutdown, sockopt};
 
 use super::address::any;
 use super::message::Link;
@@ -34,8 +34,15 @@ const ENOUGH: Duration = Duration::from_millis(100);
 const MESSAGE: usize = 64;
 /// Datagrams without an answer after which the link counts as blocked.
 const DATAGRAMS: u32 = 5;
-/// Time in which bytes are sent to find out how many a connection carries.
-const SENDS_FOR: Duration = Duration::from_millis(100);
+/// The shortest interval over which a rate is measured, in time and in round trips.
+const MIN_INTERVAL: Duration = Duration::from_millis(25);
+const MIN_INTERVAL_ROUND_TRIPS: u32 = 3;
+/// Intervals without a new best rate after which slow start is over. The link's rate is their mean.
+const FLAT_INTERVALS: usize = 3;
+/// The factor by which a new best rate exceeds the last.
+const MIN_RISE: f64 = 1.1;
+/// Intervals after which a rate that still rises is left out.
+const MAX_INTERVALS: usize = 24;
 
 impl Echo {
     /// Listens at an address, for UDP if it is for datagrams, or else for TCP.
@@ -89,11 +96,52 @@ fn serve(mut stream: TcpStream) -> io::Result<()> {
     stream.set_nodelay(true)?;
     let mut kind = [0];
     stream.read_exact(&mut kind)?;
-    // Unlike `read`, `copy` goes on after a signal, which interrupts a socket that has a timeout.
-    let mut input = BufReader::with_capacity(64 << 10, &stream);
-    let output: &mut dyn Write = if kind == [ECHO] { &mut &stream } else { &mut io::sink() };
-    let received = io::copy(&mut input, output)?;
-    stream.write_all(&received.to_le_bytes())
+    let mut input = BufReader::with_capacity(256 << 10, &stream);
+    if kind == [ECHO] {
+        // Unlike `read`, `copy` goes on after a signal, which interrupts a socket that has a timeout.
+        return io::copy(&mut input, &mut &stream).map(drop);
+    }
+    let mut interval_ns = [0; 8];
+    input.read_exact(&mut interval_ns)?;
+    let interval = Duration::from_nanos(u64::from_le_bytes(interval_ns));
+    let rate = settled_rate(|| received_per_s(&mut input, interval))?;
+    (&stream).write_all(&rate.unwrap_or(f64::NAN).to_le_bytes())?;
+    // Closing with unread bytes would reset the connection before the result has arrived.
+    io::copy(&mut input, &mut io::sink()).map(drop)
+}
+
+/// Measures intervals until their rate has stopped rising, and returns it; `None` if it never does.
+fn settled_rate(mut next_rate: impl FnMut() -> io::Result<f64>) -> io::Result<Option<f64>> {
+    let (mut best, mut flat) = (0.0, Vec::new());
+    for _ in 0..MAX_INTERVALS {
+        let rate = next_rate()?;
+        if rate > MIN_RISE * best {
+            best = rate;
+            flat.clear();
+        } else {
+            flat.push(rate);
+        }
+        if flat.len() == FLAT_INTERVALS {
+            return Ok(Some(flat.iter().sum::<f64>() / FLAT_INTERVALS as f64));
+        }
+    }
+    Ok(None)
+}
+
+/// Discards input for at least `interval`, and returns its bytes a second.
+fn received_per_s(input: &mut impl BufRead, interval: Duration) -> io::Result<f64> {
+    let (began, mut received) = (Instant::now(), 0);
+    while began.elapsed() < interval {
+        let bytes = match input.fill_buf() {
+            Ok([]) => return Err(io::ErrorKind::UnexpectedEof.into()),
+            Ok(bytes) => bytes.len(),
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => 0,
+            Err(error) => return Err(error),
+        };
+        input.consume(bytes);
+        received += bytes;
+    }
+    Ok(received as f64 / began.elapsed().as_secs_f64())
 }
 
 /// Repeats a round trip many times, or a few times if it is long, and returns the results.
@@ -124,19 +172,29 @@ pub(super) fn measure(to: SocketAddr, datagrams: bool, throughput: bool) -> io::
         stream.write_all(message)?;
         stream.read_exact(message)
     })?;
-    Ok(Link { bytes_per_s: throughput.then(|| bytes_per_s(to)).transpose()?, ..link })
+    let interval = MIN_INTERVAL.max(MIN_INTERVAL_ROUND_TRIPS * Duration::from_nanos(link.round_trip_ns));
+    Ok(Link { bytes_per_s: if throughput { bytes_per_s(to, interval)? } else { None }, ..link })
 }
 
-fn bytes_per_s(to: SocketAddr) -> io::Result<f64> {
+/// Sends until the other end has seen the rate settle.
+fn bytes_per_s(to: SocketAddr, interval: Duration) -> io::Result<Option<f64>> {
     let mut stream = connect(to, COUNT)?;
-    let (began, block) = (Instant::now(), vec![7; 64 << 10]);
-    while began.elapsed() < SENDS_FOR {
-        stream.write_all(&block)?;
-    }
-    shutdown(&stream, Shutdown::Write)?;
-    let mut received = [0; 8];
-    stream.read_exact(&mut received)?;
-    Ok(u64::from_le_bytes(received) as f64 / began.elapsed().as_secs_f64())
+    stream.write_all(&(interval.as_nanos() as u64).to_le_bytes())?;
+    stream.set_read_timeout(Some(PATIENCE + MAX_INTERVALS as u32 * interval))?;
+    stream.set_write_timeout(None)?;
+    // Bytes that are still unsent at the end would slow down the test of the next link.
+    sockopt::set_socket_linger(&stream, Some(Duration::ZERO))?;
+    let mut rate = [0; 8];
+    thread::scope(|scope| {
+        scope.spawn(|| {
+            let block = vec![7; 256 << 10];
+            while (&stream).write_all(&block).is_ok() {}
+        });
+        let read = (&stream).read_exact(&mut rate);
+        let _ = shutdown(&stream, Shutdown::Both);
+        read
+    })?;
+    Ok(Some(f64::from_le_bytes(rate)).filter(|rate| rate.is_finite()))
 }
 
 fn measure_datagrams(to: SocketAddr) -> io::Result<Link> {
@@ -197,6 +255,15 @@ mod tests {
             // The thread that served datagrams may still be closing its socket.
             assert!((0..100).any(|_| is_closed() == io::ErrorKind::ConnectionRefused));
         }
+    }
+
+    #[test]
+    fn a_rate_counts_only_after_slow_start() {
+        let settled = |mut rates: Box<dyn Iterator<Item = f64>>| settled_rate(|| Ok(rates.next().expect("endless")));
+        let slow_start = std::iter::successors(Some(1.0), |rate| Some(f64::min(8.0 * rate, 400.0)));
+        assert_eq!(settled(Box::new(slow_start)).expect("no error"), Some(400.0));
+        let rising = std::iter::successors(Some(1.0), |rate| Some(1.2 * rate));
+        assert_eq!(settled(Box::new(rising)).expect("no error"), None);
     }
 
     #[test]

@@ -185,12 +185,22 @@ impl Hosts {
                     let why = self.one_address(address.ip());
                     failed.extend((!failed.contains(&why)).then_some(why));
                 }
-                Err(error) => failed.push(format!(
-                    "{source} cannot reach {} {id} on {target} ({address}): {error}; there, open {} ports {}",
-                    if point.cluster.protocol.orders() { "replica" } else { "host" },
-                    if datagrams { "UDP" } else { "TCP" },
-                    ports(point)
-                )),
+                Err(error) => {
+                    let open = format!("open {} ports {}", if datagrams { "UDP" } else { "TCP" }, ports(point));
+                    let why = match self.all[to].public_address() {
+                        Some(public) => format!(
+                            "other hosts cannot reach {target} at its own address, {}: {error}; this machine reached it \
+                             at {public}, so give it `address = \"{public}\"` in a file of hosts, or connect their \
+                             networks and {open}",
+                            address.ip()
+                        ),
+                        None => format!(
+                            "{source} cannot reach {} {id} on {target} ({address}): {error}; there, {open}",
+                            if point.cluster.protocol.orders() { "replica" } else { "host" }
+                        ),
+                    };
+                    failed.extend((!failed.contains(&why)).then_some(why));
+                }
             }
         }
         self.all.iter().for_each(|host| drop(host.connection.ask::<()>(Question::Release)));

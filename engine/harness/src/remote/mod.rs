@@ -16,6 +16,7 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use std::thread;
+use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex};
 
@@ -70,6 +71,8 @@ pub struct Hosts {
     roles: Mutex<Option<Roles>>,
     /// Shortest round trip between two hosts, by their indices, of the links that were tried.
     round_trips: Mutex<BTreeMap<[usize; 2], u64>>,
+    /// The longest time that a commit of any point spends on the network.
+    commit_round_trip: Mutex<Duration>,
     datagram_bytes: OnceLock<Option<usize>>,
     /// Folders in which agents had logs.
     logged: Mutex<BTreeSet<PathBuf>>,
@@ -83,6 +86,8 @@ struct Host {
     connection: Arc<Connection>,
     /// Address that other hosts use.
     address: IpAddr,
+    /// True if ssh reached the host, and the list has left its address open.
+    is_left_to_ssh: bool,
 }
 
 /// Hosts that cannot be used, each with the reason.
@@ -156,6 +161,7 @@ impl Hosts {
             machine: agent::machine(),
             roles: Mutex::default(),
             round_trips: Mutex::default(),
+            commit_round_trip: Mutex::default(),
             datagram_bytes: OnceLock::new(),
             logged: Mutex::default(),
             in_use: false.into(),
@@ -257,7 +263,14 @@ impl Host {
                 address::choose(&connection.hello, network, known_here.chain(known_there).flatten())?
             }
         };
-        Ok(Self { connection, address })
+        let is_left_to_ssh = entry.address.is_none() && list.network.is_none() && list.reach.starts_with("ssh ");
+        Ok(Self { connection, address, is_left_to_ssh: is_left_to_ssh && entry.name != HERE })
+    }
+
+    /// Returns the address at which this machine reached the host, if the host does not have it, as behind a cloud's NAT.
+    fn public_address(&self) -> Option<IpAddr> {
+        let addresses = if self.is_left_to_ssh { address::dialled_by_ssh(self.connection.name()) } else { Vec::new() };
+        if addresses.iter().any(|&address| self.has(address)) { None } else { addresses.first().copied() }
     }
 
     /// Returns whether packets to `address` stay on this host.

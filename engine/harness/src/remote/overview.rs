@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
+use std::time::Duration;
 
 use super::places::{UNLISTED, ports_of};
 use super::{Hosts, HostsError, in_parallel};
 use crate::sorting::SharedSort;
-use crate::spec::{Point, TransportName};
+use crate::spec::{Point, Run, TransportName};
 use crate::text::{joined, time_text};
 
 /// A port that the nodes of one host must reach on another.
@@ -43,6 +44,8 @@ impl Hosts {
                 times.push(link.round_trip_ns);
             }
         }
+        let commit_round_trip = points.iter().map(|point| self.commit_round_trip_of(point)).max();
+        *self.commit_round_trip.lock() = commit_round_trip.unwrap_or_default();
         if let (Some(&least), Some(&most)) = (times.iter().min(), times.iter().max()) {
             let _ = write!(line, "; round trips {} to {}", time_text(least as f64), time_text(most as f64));
         }
@@ -50,6 +53,28 @@ impl Hosts {
         let bound = bounds.into_iter().max().unwrap_or_default();
         let _ = write!(line, "; clocks known to within {}", time_text(bound as f64));
         Ok(line)
+    }
+
+    /// Returns a run whose warm-up and window last several round trips of the links that were tried.
+    #[doc(hidden)]
+    pub fn fitted(&self, run: Run) -> Run {
+        run.fitted(*self.commit_round_trip.lock(), true)
+    }
+
+    /// Returns the note for a run that is too short for the links.
+    #[doc(hidden)]
+    pub fn note_on(&self, run: Run) -> Option<String> {
+        let fitted = self.fitted(run);
+        run.note_on(fitted, *self.commit_round_trip.lock())
+    }
+
+    fn commit_round_trip_of(&self, point: &Point) -> Duration {
+        let places = self.places(point);
+        let round_trips = self.round_trips.lock();
+        point.commit_round_trip(&|a, b| {
+            let [a, b] = [a, b].map(|node| places.get(node).copied().unwrap_or(UNLISTED));
+            Duration::from_nanos(round_trips.get(&[a.min(b), a.max(b)]).copied().unwrap_or_default())
+        })
     }
 
     fn needs(&self, point: &Point) -> BTreeSet<Need> {

@@ -37,7 +37,7 @@ pub enum Resource {
     Disk,
     /// `load.outstanding`, or in an open loop `load.in_flight_limit`.
     Outstanding,
-    /// The send buffer, the flow-control window or the congestion window of one connection.
+    /// The send buffer, the flow-control window or the congestion window of one connection, or a queue on its path.
     Connection,
     /// `batch.linger`, in a closed loop.
     Linger,

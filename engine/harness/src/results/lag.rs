@@ -33,7 +33,7 @@ pub fn lagging_replica(point: &Point, measured: &Measured) -> Option<String> {
     } else {
         format!(
             "replica_lagged: replica {replica}{host} had stored {stored} of {of_quorum} commands at the end; a quorum did \
-             not need it, and its disk and links are configured like the others'"
+             not need it, and its disk and links are like the others'"
         )
     })
 }
@@ -79,10 +79,21 @@ impl Lag {
     /// Returns whether the replica is known to be as fast as the others. Random losses let one of several equal followers lead
     /// for a long time, and in virtual time the config states every speed.
     fn is_by_chance(&self, point: &Point, measured: &Measured) -> bool {
-        let has_losses = point.has_links() && point.has_unsteady_links() && !self.waits_for_disk;
+        let has_losses = point.has_links() && point.has_unsteady_links() || self.loses_like_others(point, measured);
+        let has_losses = has_losses && !self.waits_for_disk;
         let is_all_known = point.is_virtual() && measured.outcome.faults.is_empty();
         let mut others = (0..point.cluster.replicas).filter(|&other| other != self.replica);
         (has_losses || is_all_known) && !others.any(|other| is_slower(point, self.replica, other))
+    }
+
+    /// Returns whether the replica still receives over a real network, and another loses at least half as many of its packets.
+    fn loses_like_others(&self, point: &Point, measured: &Measured) -> bool {
+        let loss = |replica: usize| {
+            let busiest = measured.connections.iter().find(|it| it.to == replica && it.from < point.cluster.replicas);
+            busiest.filter(|it| it.bytes_per_s > 0.0).map_or(0.0, |it| it.retransmits as f64 / it.packets as f64)
+        };
+        let own = loss(self.replica);
+        own > 0.0 && (0..point.cluster.replicas).any(|other| other != self.replica && 2.0 * loss(other) >= own)
     }
 }
 

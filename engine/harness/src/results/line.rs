@@ -13,7 +13,7 @@ use super::bottleneck::Bottleneck;
 use super::counters::OwnCount;
 use super::operations::ByOperation;
 use super::regions::ByRegion;
-use crate::cluster::{CpuLayout, LongestWait, NodeUses, Stages, Stall};
+use crate::cluster::{Connections, CpuLayout, LongestWait, NodeUses, Stages, Stall};
 use crate::host::instructions::Instructions;
 use crate::registry;
 use crate::sorting::InsertAll;
@@ -49,6 +49,9 @@ pub struct PointLine<'a> {
     /// The utilisation of the nodes; absent in older lines.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub nodes: Option<NodeUses>,
+    /// The state of the connections; absent unless they crossed a real network, or one that emulates packets.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub connections: Option<Connections>,
     /// The CPUs of the pinned threads; absent if none was pinned on this machine, and in older lines.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub layout: Option<CpuLayout>,
@@ -118,6 +121,7 @@ impl<'a> PointLine<'a> {
             stalls: Vec::new(),
             stages: None,
             nodes: None,
+            connections: None,
             layout: None,
             host_cpus: Vec::new(),
             regions: None,

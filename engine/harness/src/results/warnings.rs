@@ -26,6 +26,8 @@ pub const NOT_LINEARIZABLE: &str = "not_linearizable";
 pub const OVERLOADED: &str = "overloaded";
 /// The code of a resource that is too small for the offered rate.
 pub(crate) const SATURATED: &str = "saturated";
+/// The code of a connection that had not reached its steady state.
+pub(crate) const UNSETTLED: &str = "unsettled_connection";
 #[doc(hidden)]
 pub const UNCHECKED: &str = "unchecked";
 

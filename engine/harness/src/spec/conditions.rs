@@ -2,11 +2,11 @@
 
 use quorumbench_protocols::Feature;
 
-use super::condition::Allows::{AboveDefault, Name, Names, Switch};
+use super::condition::Allows::{AboveDefault, AboveZero, Name, Names, Switch};
 use super::condition::{Condition, when};
 use super::keys::{
-    ARRIVAL, DURABILITY, EMULATION, GROUPS, JITTER, LOSS, MACHINE, MODE, PROTOCOL, REORDER, ROUND_TRIPS, STREAM,
-    TRANSPORT,
+    ARRIVAL, CLIENT_LOSS, DURABILITY, EMULATION, GROUPS, JITTER, LOSS, MACHINE, MODE, PROTOCOL, REORDER, ROUND_TRIPS,
+    STREAM, TLS, TRANSPORT,
 };
 use super::names::{
     ArrivalName, Durability, Emulation, MachineName, ProtocolName, ReadsMode, TransportName, transport_named,
@@ -93,6 +93,7 @@ pub(crate) const WITH_NODE_SOCKETS: Condition = WITH_SOCKETS.within(&WITH_MESSAG
 pub(crate) const WITH_TCP: Condition =
     when(&TRANSPORT, Names(|name| transport_named(name).is_some_and(TransportName::is_tcp))).released_as(Applies::Tcp);
 pub(crate) const WITH_QUIC: Condition = when(&TRANSPORT, Name(TransportName::Quic.name())).released_as(Applies::Quic);
+pub(crate) const WITH_ENCRYPTION: Condition = WITH_QUIC.or(&TLS, Switch(true));
 pub(crate) const WITH_STREAMS: Condition =
     when(&TRANSPORT, Name(TransportName::Quic.name())).within(&WITH_GROUPS).released_as(Applies::Streams);
 pub(crate) const WITH_URING: Condition =
@@ -114,6 +115,9 @@ pub(crate) const WITH_REAL_LINKS: Condition =
         .released_as(Applies::Emulable);
 pub(crate) const WITH_PACKETS: Condition =
     when(&EMULATION, Name(Emulation::Packets.name())).released_as(Applies::Packets);
+const WITHOUT_QUIC: Condition = when(&TRANSPORT, Names(|name| name != TransportName::Quic.name()));
+pub(crate) const WITH_SEND_BUFFER: Condition =
+    WITH_VIRTUAL_TIME.or(&EMULATION, Name(Emulation::Packets.name())).within(&WITHOUT_QUIC);
 pub(crate) const WITH_CLIENT_LINKS: Condition = when(&TRANSPORT, Name(TransportName::Sim.name()))
     .or(&EMULATION, Names(|name| name != Emulation::None.name()))
     .released_as(Applies::Links);
@@ -126,6 +130,7 @@ pub(crate) const WITH_VIRTUAL_LINKS: Condition =
 pub(crate) const WITH_REGIONS: Condition = when(&ROUND_TRIPS, AboveDefault);
 pub(crate) const WITH_JITTER: Condition =
     when(&JITTER, AboveDefault).within(&WITH_MESSAGES).released_as(Applies::Jitter);
-pub(crate) const WITH_LOSS: Condition = when(&LOSS, AboveDefault).released_as(Applies::Loss);
+pub(crate) const WITH_LOSS: Condition =
+    when(&LOSS, AboveDefault).or(&CLIENT_LOSS, AboveZero).released_as(Applies::Loss);
 pub(crate) const WITH_REORDER: Condition =
     when(&REORDER, AboveDefault).within(&WITH_MESSAGES).released_as(Applies::Reorder);

@@ -20,7 +20,7 @@ use super::names::{Durability, Emulation, MachineName, Placement, ProtocolName, 
 use super::point::{Batch, MAX_HOSTS, Point};
 use super::rules::listed;
 use super::value::Value;
-use super::{copies, guesses, leader, load, netem, places, relays, systems, tcp, timeout, workloads};
+use super::{congestion, copies, guesses, leader, load, netem, places, relays, systems, tcp, timeout, workloads};
 use crate::registry;
 use crate::text::joined;
 
@@ -104,6 +104,7 @@ pub(super) fn notes(point: &Point) -> Vec<String> {
         .filter_map(|family| (family.note)(point))
         .chain(leader::notes(point))
         .chain(timeout::note(point))
+        .chain(congestion::note(point))
         .collect()
 }
 
@@ -347,6 +348,7 @@ fn disks_are_real(point: &Point) -> Option<Conflict> {
 /// lost frames.
 fn shape_keeps_streams(point: &Point) -> Option<Conflict> {
     lost_from_streams(point, point.network.usual.loss, point.network.usual.reorder, [&LOSS, &REORDER])
+        .or_else(|| lost_from_streams(point, point.client_loss?, 0.0, [&keys::CLIENT_LOSS, &REORDER]))
 }
 
 /// Refuses a bind address with emulated packets, where each node has a network and an address of its own.

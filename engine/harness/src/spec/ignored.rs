@@ -138,7 +138,7 @@ fn counterpart(key: &Key, settings: &[Vec<Value>]) -> Option<String> {
     } else if is_real && is(key, &CARD) {
         format!("real nodes have their machine's NIC, and {BANDWIDTH} limits each emulated link")
     } else if is_real && is(key, &SEND_BUFFER) {
-        "the sysctl net.ipv4.tcp_wmem limits real TCP, and `transport.window` limits QUIC".into()
+        "without emulated packets, the sysctl net.ipv4.tcp_wmem limits TCP; `transport.window` limits QUIC".into()
     } else if is_real && is_of_links && !is_emulated {
         format!("{EMULATION} {} emulates such links", emulations(key, settings))
     } else if is_real || is_simulated {

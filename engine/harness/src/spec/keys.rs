@@ -11,13 +11,14 @@ use serde_json::{Map, Value as Json};
 
 use super::condition::Allows::{Auto, Name, Names};
 use super::conditions::{
-    WITH_CLIENT_LINKS, WITH_CLOSED_LOOP, WITH_COMMIT_NOTICE, WITH_DISCONNECTS, WITH_DISK, WITH_ELECTIONS, WITH_GROUPS,
-    WITH_HOSTS, WITH_JITTER, WITH_KV, WITH_LEADER, WITH_LEADER_DISK, WITH_LEADER_READS, WITH_LIARS, WITH_LOG,
-    WITH_LOSS, WITH_NODE_LINKS, WITH_NODE_SOCKETS, WITH_OBSERVERS, WITH_OPEN_LOOP, WITH_OWN_LEADER, WITH_PACKETS,
-    WITH_PROPOSERS, WITH_QUIC, WITH_QUORUMS, WITH_REAL_LINKS, WITH_REAL_TIME, WITH_REGIONS, WITH_RELAYS, WITH_REORDER,
-    WITH_SHEDDING, WITH_SOCKETS, WITH_STREAMS, WITH_SYNCS, WITH_TCP, WITH_TRIALS, WITH_URING, WITH_VIRTUAL_LINKS,
-    WITH_VIRTUAL_TIME,
+    WITH_CLIENT_LINKS, WITH_CLOSED_LOOP, WITH_COMMIT_NOTICE, WITH_DISCONNECTS, WITH_DISK, WITH_ELECTIONS,
+    WITH_ENCRYPTION, WITH_GROUPS, WITH_HOSTS, WITH_JITTER, WITH_KV, WITH_LEADER, WITH_LEADER_DISK, WITH_LEADER_READS,
+    WITH_LIARS, WITH_LOG, WITH_LOSS, WITH_NODE_LINKS, WITH_NODE_SOCKETS, WITH_OBSERVERS, WITH_OPEN_LOOP,
+    WITH_OWN_LEADER, WITH_PACKETS, WITH_PROPOSERS, WITH_QUIC, WITH_QUORUMS, WITH_REAL_LINKS, WITH_REAL_TIME,
+    WITH_REGIONS, WITH_RELAYS, WITH_REORDER, WITH_SEND_BUFFER, WITH_SHEDDING, WITH_SOCKETS, WITH_STREAMS, WITH_SYNCS,
+    WITH_TCP, WITH_TRIALS, WITH_URING, WITH_VIRTUAL_LINKS, WITH_VIRTUAL_TIME,
 };
+use super::congestion;
 use super::implementation::{FormedBy, NoticeName, OnDisconnect};
 use super::key::{
     BATCH_BYTES, BATCH_COMMANDS, DAY, HOUR, Key, MAX_ROUNDS, MIN_ROUNDS, MINUTE, SECOND, Syntax, axis, count, duration,
@@ -32,10 +33,11 @@ use super::operations::PreloadName;
 use super::own_keys::own_key;
 use super::point::{Arrival, MAX_HOSTS, Point};
 use super::shedding::{OnRejection, Policy};
-use super::value::{Kind, Value};
+use super::value::{AUTO, Kind, Value};
 use super::window::MAX_SLOTS;
 use crate::figures::Figure;
 use crate::registry;
+use crate::released::Applies;
 
 impl Point {
     /// All coordinates, varied or not, by coordinate name and in the shortest form of a config: `"64B"`, `64`, `"poisson"`.
@@ -59,6 +61,8 @@ impl Point {
 fn is_left_open(coordinate: &str, value: &Value) -> bool {
     let is = |key: &Key, name| coordinate == key.coordinate && *value == Value::Choice(name);
     coordinate == WINDOW.coordinate && *value == Value::Count(0)
+        || coordinate == CONGESTION.coordinate && matches!(value, Value::Label(name) if name == AUTO)
+        || [QUIC_CONGESTION.coordinate, CLIENT_LOSS.coordinate].contains(&coordinate) && *value == Value::Auto
         || is(&PIN, Pin::Auto.name())
         || is(&PRELOAD, PreloadName::Auto.name())
         || is(&TRANSPORT, TCP.name)
@@ -325,26 +329,34 @@ table! {
         SEGMENT = axis("segment", size(64 << 10, 1 << 32), "64MiB").only(WITH_DISK) => storage.segment;
     }
     "transport" {
-        /// the congestion control of TCP sockets; auto for cubic where this user may set it, else the system's own
-        CONGESTION = key("congestion", Kind::Label { max: 15 }, "auto")
-            .only(WITH_TCP) => transport_options.congestion;
+        /// the congestion control, by Linux's name; QUIC has cubic, reno and bbr; auto for cubic, or for TCP the system's own if this user may not set that
+        CONGESTION = axis("congestion", Kind::Label { max: 15 }, "auto")
+            .only(WITH_SOCKETS).released_as(Applies::Tcp) => transport_options.congestion;
+        /// true to encrypt and authenticate TCP with mutual TLS 1.3, as QUIC always does
+        TLS = axis("tls", Kind::Switch, "false").only(WITH_TCP).of_family();
         /// frames from this size on are sent with SEND_ZC
         ZERO_COPY_THRESHOLD = axis("zero_copy_threshold", Kind::SizeOrOff { min: 1, max: BATCH_BYTES }, "off")
             .only(WITH_URING) => transport_options.zero_copy_threshold;
         /// payloads below this size are copied next to their headers
         GATHER_THRESHOLD = axis("gather_threshold", size(0, BATCH_BYTES), "1KiB")
             .only(WITH_SOCKETS) => transport_options.gather_threshold;
-        /// the cipher of all packets
+        /// the cipher of QUIC and of TLS
         CIPHER = axis("cipher", Kind::Choice(Cipher::CHOICES), "aes-128-gcm")
-            .only(WITH_QUIC) => transport_options.cipher;
+            .only(WITH_ENCRYPTION) => transport_options.cipher;
         /// the largest datagram that is tried; 1452 B is what an Ethernet carries
         MTU = axis("mtu", size(1200, 65_507), "32700B").only(WITH_QUIC) => transport_options.mtu;
         /// bytes in flight to one peer: at least the path's bandwidth-delay product
         QUIC_WINDOW = axis("window", size(64 << 10, 1 << 30), "4MiB").known_as("quic_window")
             .only(WITH_QUIC) => transport_options.window;
-        /// the congestion control of QUIC
-        QUIC_CONGESTION = axis("quic_congestion", Kind::Choice(QuicCongestion::CHOICES), "cubic")
-            .only(WITH_QUIC) => transport_options.quic_congestion;
+        /// the congestion control of QUIC alone; auto for that of transport.congestion
+        QUIC_CONGESTION = axis("quic_congestion", Kind::Choice(QuicCongestion::CHOICES), "auto").or_auto().only(WITH_QUIC)
+            .applied_by(|to, value| {
+                let options = &mut to.point.transport_options;
+                let shared = congestion::of_quic(&options.congestion).unwrap_or_default();
+                options.quic_congestion = if *value == Value::Auto { shared } else { value.get() };
+            });
+        /// later packets whose acknowledgement makes QUIC declare a packet lost; its allowance in time grows in step, from an eighth of the round trip at 3 to a whole one at 24
+        PACKET_THRESHOLD = axis("packet_threshold", count(3, 1_000_000), "3").only(WITH_QUIC).of_family();
         /// packets received that trigger an immediate acknowledgement
         ACK_EVERY = axis("ack_every", count(1, 1000), "10").only(WITH_QUIC) => transport_options.ack_every;
         /// the frames that share a stream of QUIC: a lost one delays the others of its stream
@@ -378,6 +390,9 @@ table! {
         /// share of lost packets; for gossip, of messages
         LOSS = axis("loss", Kind::Number { min: 0.0, max: 0.9 }, "0.0")
             .only(WITH_NODE_LINKS).without_commands() => network.usual.loss;
+        /// share of lost packets between a client and a replica, within a region; auto for network.loss
+        CLIENT_LOSS = axis("client_loss", Kind::Number { min: 0.0, max: 0.9 }, "auto").or_auto().only(WITH_CLIENT_LINKS)
+            .applied_by(|to, value| to.point.client_loss = (*value != Value::Auto).then(|| value.get()));
         /// length of loss bursts, as a multiple of their length under independent losses (Gilbert's model)
         LOSS_BURST = axis("loss_burst", Kind::Number { min: 1.0, max: 1e6 }, "1.0")
             .only(WITH_LOSS) => network.usual.loss_burst;
@@ -393,9 +408,9 @@ table! {
         /// NIC bandwidth: bytes per second that a node can send, and receive, over all links, packet headers included
         CARD = Key { usual_name: Some("nic"), ..axis("card", Kind::SizeOrOff { min: 1000, max: 1 << 50 }, "off") }
             .only(WITH_VIRTUAL_LINKS).of_trials();
-        /// the send buffer of each simulated TCP connection, as Linux's tcp_wmem; 80 % of it can be in flight
+        /// the send buffer of each simulated or emulated TCP connection, as Linux's tcp_wmem; 80 % of it can be in flight
         SEND_BUFFER = axis("send_buffer", Kind::SizeOrOff { min: 4 << 10, max: 1 << 40 }, "4MiB").chosen()
-            .only(WITH_VIRTUAL_TIME).of_family();
+            .only(WITH_SEND_BUFFER).of_family();
         /// regions, and the round-trip times between them; one-way: before a file declares one-way delays
         ROUND_TRIPS = axis("round_trips", Kind::Regions, "off")
             .only(WITH_NODE_LINKS).without_commands() => network.round_trips;

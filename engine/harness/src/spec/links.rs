@@ -19,7 +19,13 @@ use super::value::{Kind, Value};
 impl Point {
     /// Properties of the link between two nodes; replicas are numbered before clients.
     pub fn way(&self, from: usize, to: usize) -> Way {
-        let usual = Way { delay: self.distance(from, to), ..self.network.usual };
+        let mut usual = Way { delay: self.distance(from, to), ..self.network.usual };
+        if let Some(loss) = self.client_loss
+            && self.client_index(from.max(to)).is_some()
+            && self.delay_across_regions(from, to).is_none()
+        {
+            usual.loss = loss;
+        }
         let about = self.network.links.iter().filter(|link| link.is_about(from, to, self.cluster.replicas));
         about.fold(usual, |way, link| link.over(way))
     }
@@ -57,9 +63,13 @@ impl Point {
     fn distance(&self, from: usize, to: usize) -> Duration {
         let network = &self.network;
         let within = if self.client_index(from.max(to)).is_some() { network.client_delay } else { network.usual.delay };
-        let across =
-            network.round_trips.as_ref().map(|all| all.round_trip(self.region_of(from), self.region_of(to)) / 2);
-        across.filter(|across| !across.is_zero()).unwrap_or(within)
+        self.delay_across_regions(from, to).unwrap_or(within)
+    }
+
+    /// Returns `None` within a region.
+    fn delay_across_regions(&self, from: usize, to: usize) -> Option<Duration> {
+        let round_trip = self.network.round_trips.as_ref()?.round_trip(self.region_of(from), self.region_of(to));
+        Some(round_trip / 2).filter(|across| !across.is_zero())
     }
 
     /// The shortest non-zero delay between nodes that communicate; zero if there is none.

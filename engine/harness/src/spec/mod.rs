@@ -94,6 +94,7 @@ mod auto_rate;
 mod auto_repetitions;
 mod caps;
 pub(crate) mod conflict;
+mod congestion;
 mod copies;
 mod disks;
 mod estimate;
@@ -105,6 +106,7 @@ mod links;
 mod load;
 mod netem;
 mod places;
+mod run_length;
 mod systems;
 mod threads;
 mod timeout;
@@ -139,6 +141,7 @@ use tables::{List, Row};
 pub use auto_rate::{CurveRates, curve_id, sets_auto_rate, without_auto_rate};
 pub use auto_repetitions::{StoppingRule, is_of_repetitions, without_repetitions};
 pub use caps::Cap;
+pub use congestion::quic_congestion_name;
 pub use description_file::{DescriptionFile, names_protocol};
 pub use error::SpecError;
 pub(crate) use error::{Complaint, Source, nearest};
@@ -231,6 +234,7 @@ impl Spec {
     }
 
     /// Warm-up, duration, repetitions and seed of each point's runs. With `auto`, the repetitions are the fewest that a run takes.
+    /// The warm-up and the duration are raised to several round trips of the config's links.
     pub fn run(&self) -> Run {
         self.run
     }

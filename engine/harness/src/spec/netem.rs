@@ -7,7 +7,8 @@ use quorumbench_node::settings::units::{duration_text, size_text};
 use super::conflict::Conflict;
 use super::key::Key;
 use super::keys::{
-    BANDWIDTH, CLIENT_DELAY, DELAY, JITTER, JITTER_DISTRIBUTION, LOSS, LOSS_BURST, MOVER, REORDER, ROUND_TRIPS,
+    BANDWIDTH, CLIENT_DELAY, CLIENT_LOSS, DELAY, JITTER, JITTER_DISTRIBUTION, LOSS, LOSS_BURST, MOVER, REORDER,
+    ROUND_TRIPS,
 };
 use super::names::{Emulation, JitterDistribution, Mover};
 use super::network::{Network, Way};
@@ -24,7 +25,11 @@ const RAREST_LOSS: f64 = 1e-8;
 pub(super) fn conflict(point: &Point) -> Option<Conflict> {
     let network = &point.network;
     let refused = || in_parts_of_a_microsecond(network).or_else(|| refused(&network.usual, &|key| key));
-    is_mover(network).then(refused).flatten()
+    let of_clients = || {
+        let way = Way { loss: point.client_loss?, ..network.usual };
+        conflict_of_link(point, &way, &|key| if key.name == LOSS.name { &CLIENT_LOSS } else { key })
+    };
+    is_mover(network).then(refused).flatten().or_else(of_clients)
 }
 
 /// Returns the first property of a single link that `netem` would apply differently. `own` maps a key of `[network]` to the

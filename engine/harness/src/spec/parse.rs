@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
+use std::time::Duration;
 
 use super::conflict::Conflict;
 use super::document::{Document, read_document};
@@ -9,7 +10,7 @@ use super::error::{Complaint, Mistakes, Source, SpecError};
 use super::ignored::Ignored;
 use super::key::{Draft, Key, MAX_POINTS};
 use super::keys::{self, point_keys};
-use super::names::CounterName;
+use super::names::{CounterName, Emulation};
 use super::point::Point;
 use super::question::Question;
 use super::tables::{self, Written};
@@ -67,7 +68,7 @@ pub(super) fn read(document: &Source<'_>, overrides: &[Source<'_>], is_resolved:
             Ok(())
         });
     }
-    let (Settings { values: settings, notes, mut ignored }, drafts) = loop {
+    let (Settings { values: settings, mut notes, mut ignored }, drafts) = loop {
         if mistakes.hide_settings() {
             return Err(mistakes.into_error(&document.file));
         }
@@ -101,8 +102,12 @@ pub(super) fn read(document: &Source<'_>, overrides: &[Source<'_>], is_resolved:
     };
     let links = rows(links, has_links, &links::LIST, &keys::DELAY);
     let disks = rows(disks, has_disks, &disks::LIST, &keys::SYNC);
-    let Draft { name, run, .. } = drafts[0].clone();
-    let points = drafts.into_iter().map(|draft| draft.point).collect();
+    let Draft { name, run: asked, .. } = drafts[0].clone();
+    let points: Vec<Point> = drafts.into_iter().map(|draft| draft.point).collect();
+    let far = points.iter().filter(|point| point.has_links());
+    let round_trip = far.map(|point| point.commit_round_trip(&|_, _| Duration::ZERO)).max().unwrap_or_default();
+    let run = asked.fitted(round_trip, points.iter().any(|point| point.network.emulation == Emulation::Packets));
+    notes.extend(asked.note_on(run, round_trip));
     Ok(Spec { name, run, points, chosen: None, faults, links, disks, tuned, question, settings, lists, notes, ignored })
 }
 

@@ -85,6 +85,9 @@ pub struct Point {
     /// The percentiles of `cost.sync`, unless it is one duration.
     #[serde(default)]
     pub(super) sync_spread: Option<SyncTimes>,
+    /// `network.client_loss`, unless it is that of the other links.
+    #[serde(default)]
+    pub(super) client_loss: Option<f64>,
     /// The disks of `[[disks]]`, each with the id of its replica.
     #[serde(default)]
     pub(crate) disks: Vec<(usize, VirtualDisk)>,
@@ -470,13 +473,13 @@ pub struct Storage {
 /// `[transport]`: tuning of the transport.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct TransportOptions {
-    /// The congestion control of TCP sockets.
+    /// The congestion control of TCP sockets, which QUIC follows by default.
     pub congestion: String,
     /// Frame size in bytes from which the kernel sends without copying; `None` for never.
     pub zero_copy_threshold: Option<usize>,
     /// Payload size in bytes below which the payload is copied next to its header.
     pub gather_threshold: usize,
-    /// Cipher of QUIC packets.
+    /// Cipher of QUIC and of TLS.
     pub cipher: Cipher,
     /// Largest QUIC datagram that path MTU discovery tries, in bytes.
     pub mtu: usize,

@@ -46,7 +46,7 @@ impl Rule {
             (Allows::Names(allows), Value::Choice(name)) => allows(name),
             (Allows::Name(allowed), Value::Choice(name)) => allowed == *name,
             (Allows::Names(_) | Allows::Name(_), _) => false,
-            (Allows::AboveZero, value) => *value != Value::Number(0.0),
+            (Allows::AboveZero, value) => ![Value::Number(0.0), Value::Auto].contains(value),
             (Allows::Switch(is_on), value) => *value == Value::Switch(is_on),
             (Allows::Auto, value) => *value == Value::Auto,
             (Allows::Numbers, value) => *value != Value::Unlimited,

@@ -11,15 +11,17 @@ use quorumbench_harness::spec::{MAX_ROUNDS, ProtocolName};
 use serde_json::Value as Json;
 
 use super::cells::Row;
-use super::comparisons::Compared;
+use super::comparisons::{Compared, Study};
 use super::findings::{Basis, Caveat, IGNORE_BUSY, Inequality, Metric};
 use super::{IGNORED, assumptions};
 use crate::analysis::conditions::{Conditions, partial_settings};
 use crate::analysis::curves::Curve;
-use crate::analysis::defaults::{FOLLOWER_READS, FORMED_BY, ON_DISCONNECT, RELAYS, implied_choice};
+use crate::analysis::defaults::{
+    CONGESTION, FOLLOWER_READS, FORMED_BY, ON_DISCONNECT, RELAYS, TLS, congestion_of, implied_choice,
+};
 use crate::analysis::lists::{distinct, grouped};
 use crate::analysis::places::{Scope, Settings};
-use crate::analysis::points::{Group, Point, contenders};
+use crate::analysis::points::{Group, Point, amount, contenders};
 use crate::analysis::roles::is_condition;
 use crate::analysis::subjects;
 
@@ -82,11 +84,14 @@ pub(super) fn inequalities(run: &StoredRun, groups: &[Group], compared: &Compare
         let points = contenders(&group.points, |point| point);
         let own = points.iter().filter_map(|point| own_settings(point)).flat_map(|settings| settings.keys());
         let own = distinct(own.map(String::as_str));
-        let optional = [FOLLOWER_READS, ON_DISCONNECT, FORMED_BY, RELAYS].into_iter();
+        let optional = [FOLLOWER_READS, ON_DISCONNECT, FORMED_BY, RELAYS, CONGESTION, TLS].into_iter();
         let optional = optional.filter(|&name| distinct(points.iter().filter_map(|it| it.at.get(name))).len() <= 1);
-        for name in
-            group.choices().into_iter().chain(optional).chain(own.iter().map(String::as_str)).chain([CONSISTENCY])
-        {
+        let names = group.choices().into_iter().chain(optional).chain(own.iter().map(String::as_str));
+        for name in distinct(names.chain([CONSISTENCY])).iter().map(String::as_str) {
+            // A config that compares QUIC's own congestion controls knows that they differ.
+            if name == CONGESTION && group.axis("quic_congestion").is_some() {
+                continue;
+            }
             let values = |row: &Row<'_>| distinct(row.rivals().iter().filter_map(|cell| choice(cell.point, name)));
             if !asked().flat_map(|cells| &cells.rows).any(|row| values(row).len() > 1) {
                 continue;
@@ -101,12 +106,42 @@ pub(super) fn inequalities(run: &StoredRun, groups: &[Group], compared: &Compare
             found.push(Inequality::Setting { name: name.into(), values });
         }
         found.extend(ignored_conditions(group, &points));
+        let compares_quic = |row: &Row<'_>| {
+            let has = |transports: &[&str]| {
+                row.rivals().iter().any(|cell| transports.contains(&cell.point.axis("transport")))
+            };
+            has(&["quic"]) && has(&["uring", "tokio-tcp"])
+        };
+        if asked().flat_map(|cells| &cells.rows).any(compares_quic) {
+            let asks_for_cpu =
+                compared.studies.iter().flat_map(Study::asked).any(|cells| cells.figure.name.ends_with("cpu"));
+            found.extend(unrealistic_links(&points, asks_for_cpu));
+        }
     }
     for (name, about) in run.manifest["protocols"].as_object().into_iter().flatten() {
         let differences = about["differences"].as_str().map(str::to_owned);
         found.extend(differences.map(|differences| Inequality::Library { name: name.clone(), differences }));
     }
     found
+}
+
+/// Returns the ways in which the links of a comparison between QUIC and TCP favour one of them.
+fn unrealistic_links(points: &[&Point], asks_for_cpu: bool) -> impl Iterator<Item = Inequality> {
+    let has = |emulation: &str| points.iter().any(|point| is_quic(point) && point.axis("emulation") == emulation);
+    let on_loopback =
+        |point: &&&Point| is_quic(point) && point.axis("emulation") != "packets" && point.lines[0]["hosts"].is_null();
+    let smallest = points.iter().filter(on_loopback).filter_map(|point| amount(point.axis("mtu"))).reduce(f64::min);
+    [
+        has("shape").then_some(Inequality::HiddenDelay),
+        smallest.filter(|&bytes| bytes > MAX_JUMBO_BYTES).map(|bytes| Inequality::LargeDatagrams { bytes }),
+        (asks_for_cpu && has("packets")).then_some(Inequality::ForwarderCpu),
+    ]
+    .into_iter()
+    .flatten()
+}
+
+fn is_quic(point: &Point) -> bool {
+    point.axis("transport") == "quic"
 }
 
 /// Returns the delays, losses and other conditions that the config sets, and that only some of these points met.
@@ -149,6 +184,9 @@ fn choice(point: &Point, name: &str) -> Option<String> {
         return Some(own.into());
     }
     let line = &point.lines[0];
+    if name == CONGESTION {
+        return congestion_of(line).map(Into::into);
+    }
     if name == ON_DISCONNECT && line["faults"][0].is_null() {
         return None;
     }
@@ -209,6 +247,8 @@ fn simulated_bottlenecks(group: &Group) -> Vec<Caveat> {
 
 /// A property of the protocol, and not a config key: replicas either agree on an order, or merge their writes.
 const CONSISTENCY: &str = "consistency";
+/// The largest packet of a real network.
+const MAX_JUMBO_BYTES: f64 = 9000.0;
 const MIN_LONG_WINDOW_NS: f64 = 1e9;
 /// The mean share from which interference counts. The kernel's ticks alone make up some percent in short windows.
 const MIN_INTERFERENCE: f64 = 0.15;

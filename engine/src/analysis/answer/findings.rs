@@ -460,6 +460,14 @@ pub(super) enum Inequality {
         name: String,
         differences: String,
     },
+    /// Transports are compared over links whose delay they cannot see.
+    HiddenDelay,
+    /// QUIC sends larger datagrams over loopback than any network carries.
+    LargeDatagrams {
+        bytes: f64,
+    },
+    /// The packet forwarder does more of TCP's work than of QUIC's.
+    ForwarderCpu,
 }
 
 #[derive(Debug, Default, Serialize)]

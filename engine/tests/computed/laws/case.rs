@@ -52,6 +52,7 @@ const VALUES: &[(&str, u64, &[&str])] = &[
     ("reads.mode", 60, &["'index'", "'stale'"]),
     ("network.delay", 70, &["'250us'", "'500us'", "'2ms'", "'10ms'"]),
     ("network.loss", 8, &["0.0001", "0.001"]),
+    ("network.client_loss", 4, &["0.0", "0.001"]),
     ("network.reorder", 4, &["0.001"]),
     ("network.nic", 80, &["'25Mbit'", "'50Mbit'", "'100Mbit'"]),
     ("network.round_trips", 10, &["'a-b 4ms, a-c 10ms, b-c 12ms'", "'a-b 20ms, a-c 30ms, b-c 40ms'"]),
@@ -147,6 +148,12 @@ impl Case {
         let mut changed = self.clone();
         changed.settings.retain(|(other, _)| other != key);
         changed.settings.push((key.into(), value.into()));
+        changed
+    }
+
+    pub(super) fn without_losses(&self) -> Self {
+        let mut changed = self.clone();
+        changed.settings.retain(|(key, _)| !key.contains("loss"));
         changed
     }
 

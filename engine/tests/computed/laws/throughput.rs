@@ -107,6 +107,8 @@ fn follow(case: &Case, line: &Json) -> Option<Case> {
     let factor = match words.next()? {
         "Raise" => 2.0,
         "Lower" => 0.5,
+        // The simulation has no BBR. Its effect is that random losses no longer shrink the congestion window.
+        "Try" => return Some(case.without_losses()),
         _ => return None,
     };
     let name = words.next()?;

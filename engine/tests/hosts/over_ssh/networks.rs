@@ -47,3 +47,31 @@ fn quic_between_two_kinds_of_addresses_is_refused() {
     let Some(said) = lab(script) else { return };
     fails(&said, 1, &["IPv4 on n1 and n3 and IPv6 on n2"]);
 }
+
+#[test]
+#[ignore = "long"]
+fn a_full_nic_is_the_bottleneck_although_no_config_describes_it() {
+    let script = "
+        on n1 tc qdisc add dev eth0 root tbf rate 10mbit burst 32k latency 50ms
+        quorumbench run x.toml --hosts n1,n2,n3,n4 --json --set arrival=closed --set outstanding=256 --set payload=1KiB \\
+            --set batch.commands=4 --set until_answered=1000 --set transport=tcp,quic";
+    let Some(said) = lab(script) else { return };
+    for point in whole(&said.out)["points"].as_array().expect("points") {
+        assert_eq!(point["limit"]["resource"], "connection", "{point}");
+    }
+}
+
+#[test]
+#[ignore = "long"]
+fn a_host_behind_nat_is_given_the_address_that_ssh_dialled() {
+    let script = r#"
+        on n2 nft "add table ip nat; add chain ip nat pre { type nat hook prerouting priority -100; }
+            add rule ip nat pre ip daddr 10.77.0.102 dnat to 10.77.0.2"
+        ip route add 10.77.0.102 via 10.77.0.2
+        sed -i 's/10.77.0.2$/10.77.0.102/' ~/.ssh/config
+        sed -i 's/^10.77.0.2 /10.77.0.102 /' ~/.ssh/known_hosts
+        deafen n2 10.77.0.1-10.77.0.4
+        quorumbench run x.toml --hosts n1,n2,n3,n4"#;
+    let Some(said) = lab(&format!("{DEAFEN}{script}")) else { return };
+    fails(&said, 1, &["`address = \"10.77.0.102\"`"]);
+}

@@ -41,7 +41,7 @@ pub(super) static FAULTS: Family = Family {
 };
 pub(super) static NETWORKS: Family = Family {
     subject: "regions, slow links",
-    configs: configs!("wan-three-regions" "wan-five-regions" "wan" "everywhere" "cross-region" "flexible-quorums" "shaped-links" "uneven-links" "lossy-link" "head-of-line"),
+    configs: configs!("wan-three-regions" "wan-five-regions" "wan" "everywhere" "cross-region" "flexible-quorums" "shaped-links" "uneven-links" "tcp-or-quic" "lossy-link" "head-of-line"),
     ..Family::EMPTY
 };
 pub(super) static TOOLS: Family = Family {

@@ -12,15 +12,16 @@
 //! 2. A link, if committed batches, or answers, take 85 % of its configured bandwidth.
 //! 3. The leader's card, if it sends 97 % of the time, and no follower of the quorum is as busy. With relays, also a
 //!    relay's card, or the leader's if it receives 97 % of the time. The leader's sending side wins a tie.
-//! 4. A connection's send buffer or QUIC window, if 85 % of it is in flight; or `batch.linger`, if a closed loop's commands
-//!    spend a quarter of their time on it; or `batch.window`, or the outstanding commands, if they are used up, and the config's delays and syncs explain the
-//!    time within 30 %.
+//! 4. A real connection on which data waits most of the time; or a connection's send buffer or QUIC window, if 85 % of it is
+//!    in flight; or `batch.linger`, if a closed loop's commands spend a quarter of their time on it; or `batch.window`, or the
+//!    outstanding commands, if they are used up, and the config's delays and syncs explain the time within 30 %.
 //! 5. The generator, if commands queue before they are sent, or a closed loop's client is 90 % busy; unless a replica
 //!    is as saturated and busier.
 //! 6. A replica's CPU, if it is 90 % busy.
 //! 7. The cores, if nodes outnumber them and they are 75 % busy with any program, or if the leader or a client runs or
 //!    waits for one 90 % of the time; or if the two wait half of the time, while other programs take 30 %.
-//! 8. The HTTP connections of a described system, if half of the requests wait for one; or the congestion window, if a
+//! 8. The HTTP connections of a described system, if half of the requests wait for one; or a real connection that its
+//!    receiver holds back; or the congestion window, if a
 //!    lossy link carries half of what that allows, and no other NIC is 97 % busy; or a link between replicas or the leader's
 //!    card, if all frames take 85 % of it; or the disk, if bytes take 60 % of its time; or a connection's window, if 60 % of
 //!    it is in flight and commands queue.
@@ -86,6 +87,19 @@ impl Bottleneck {
     }
 }
 
+impl PointResult {
+    /// Warns if the figures are those of a connection's start, and not of its steady state.
+    #[doc(hidden)]
+    pub fn unsettled_connection(&self, point: &Point, measured: &Measured) -> Option<String> {
+        let has_losses = point.has_links() && point.has_unsteady_links();
+        if !self.faults.is_empty() || !has_losses && measured.connections.is_empty() {
+            return None;
+        }
+        let routes = relays::routes(point, measured);
+        Evidence { point, measured, result: self, disk: None, routes }.unsettled_connection()
+    }
+}
+
 impl<'a> Evidence<'a> {
     fn bottleneck(&self) -> Bottleneck {
         let [disk, replica, client] = [self.disk(), self.replica(), self.client()];
@@ -106,6 +120,7 @@ impl<'a> Evidence<'a> {
             .or_else(|| above(&commits, MIN_SATURATED))
             .or_else(|| above(&card, MIN_BACKLOGGED).filter(|_| follower.is_none_or(|(_, busy)| busy < MIN_BACKLOGGED)))
             .or_else(|| self.forwarder())
+            .or_else(|| self.backlogged_connection(false))
             .or_else(|| above(&connection, MIN_SATURATED))
             .or_else(|| self.linger())
             .or_else(|| self.behind_delays())
@@ -114,6 +129,7 @@ impl<'a> Evidence<'a> {
             .or_else(|| above(&replica, MIN_BUSY))
             .or_else(|| self.cores())
             .or_else(|| self.pool())
+            .or_else(|| self.backlogged_connection(true))
             .or_else(|| self.congestion_window().filter(|_| above(&other_card, MIN_BACKLOGGED).is_none()))
             .or_else(|| above(&peers, MIN_SATURATED))
             .or_else(|| above(&card, MIN_SATURATED))
@@ -141,7 +157,10 @@ impl<'a> Evidence<'a> {
         let evidence = "it could not keep up with the emulated links".into();
         let limit =
             Bottleneck::new(Resource::Generator, "the packet forwarder", evidence, "Set network.mover to \"netem\"");
-        self.result.is_warned("link_limited").then_some(limit)
+        let busy = self.result.link.as_ref().and_then(|link| link.packets.as_ref()?.mover_busy);
+        // It shares its core with nodes, and so never reaches 100 %.
+        let is_busy = busy >= Some(MIN_FORWARDING) && !self.point.cluster.wait.polls();
+        (is_busy || self.result.is_warned("link_limited")).then_some(limit)
     }
 
     /// Finds a generator in which commands queue, or the `saturated` client of a closed loop.
@@ -274,5 +293,7 @@ const MIN_BACKLOGGED: f64 = 0.97;
 const MIN_WRITING: f64 = 0.6;
 /// The share of its window from which a connection that has a queue counts as limited by it.
 const MIN_WINDOW_USED: f64 = 0.6;
+/// The utilisation from which the packet forwarder delays packets.
+const MIN_FORWARDING: f64 = 0.7;
 const MIN_BUSY: f64 = 0.9;
 const MIN_NEARLY_BUSY: f64 = 0.8;

@@ -13,8 +13,8 @@ use crate::registry;
 use crate::results::elections::TIMEOUT_TOO_SHORT;
 use crate::results::operations::HOT_KEY;
 use crate::results::warnings::{
-    BUSY_MACHINE, CPU_QUOTA, GENERATOR_LIMITED, LIVELOCK, NOT_LINEARIZABLE, OVERLOADED, PARTIAL, UNCHECKED, VIOLATED,
-    commands_beyond, is_mostly_lag,
+    BUSY_MACHINE, CPU_QUOTA, GENERATOR_LIMITED, LIVELOCK, NOT_LINEARIZABLE, OVERLOADED, PARTIAL, UNCHECKED, UNSETTLED,
+    VIOLATED, commands_beyond, is_mostly_lag,
 };
 use crate::results::{Bottleneck, FaultLine, PointResult, Resource, warning_of};
 use crate::spec::FaultName;
@@ -116,6 +116,10 @@ const SERVICE: &[Trouble] = &[
         "a replica without a fault fell far behind, so the results are those of a smaller cluster",
         "lower the load, or check that replica's disk, links and host")
         .marks(Failing, "ran without a replica").told("").of_overload(),
+    warning(UNSETTLED,
+        "a connection was still in slow start, or carried over twice what its packet loss allows in the long run",
+        "raise run.warmup and run.duration")
+        .marks(Doubtful, "before a connection had settled").told(""),
     warning("capped_setting",
         "a second limit, such as batch.bytes for batch.commands, makes several values of a sweep the same cluster",
         "raise the limit that the warning names").told(""),

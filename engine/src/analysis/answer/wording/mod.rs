@@ -282,6 +282,16 @@ fn inequality(inequality: &Inequality) -> Entry {
             Entry::main(listed(values, |(value, scope)| coordinate(name, &[value]) + &scope.suffix(), "; "))
         }
         Inequality::Ignored { settings, scope } => Entry::main(format!("{settings} had no effect{}", scope.suffix())),
+        Inequality::HiddenDelay => {
+            Entry::main("emulation=shape hides the delay from TCP and QUIC; compare them with emulation=packets")
+        }
+        Inequality::LargeDatagrams { bytes } => Entry::main(format!(
+            "QUIC's datagrams have up to {} bytes on loopback; transport.mtu=1452B gives it Ethernet's, which cost more CPU time",
+            thousands(*bytes)
+        )),
+        Inequality::ForwarderCpu => Entry::main(
+            "the CPU time of TCP lacks the work that its kernel does in the packet forwarder; compare CPU time with emulation=none",
+        ),
         // A terminal has this below its table.
         Inequality::Library { name, differences } => Entry::new(Role::Detail, differences).about(name),
     }
