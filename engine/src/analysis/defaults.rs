@@ -15,6 +15,7 @@ use quorumbench_harness::text::json_text;
 use serde::Deserialize;
 use serde_json::Value as Json;
 
+use super::amount;
 use super::lists::distinct;
 use super::subjects::add_arguments;
 
@@ -126,7 +127,14 @@ fn keys_with_effect(lines: [&Json; 2]) -> impl Iterator<Item = &'static Key> {
     let fills_connection =
         limits.any(|limit| Resource::deserialize(&limit["resource"]).ok() == Some(Resource::Connection));
     let all = [(&keys::FOLLOWERS, true), (&keys::ON_DISCONNECT, has_faults), (&keys::SEND_BUFFER, fills_connection)];
-    all.into_iter().filter_map(|(key, has_effect)| has_effect.then_some(key))
+    let send_order = Spec::keys().iter().find(|key| key.coordinate == SEND_ORDER && has_large_messages(lines[0]));
+    all.into_iter().filter_map(|(key, has_effect)| has_effect.then_some(key)).chain(send_order.copied())
+}
+
+/// Returns whether the messages of gossip take more than one turn of a NIC.
+fn has_large_messages(line: &Json) -> bool {
+    let updates = line["stream"]["updates_per_message"].as_f64().unwrap_or(1.0);
+    line["axes"]["gossip_payload"].as_str().and_then(amount).is_some_and(|bytes| updates * bytes > 14_400.0)
 }
 
 /// Returns how a line's protocol behaves by itself: if it has no such key, or the program was older than the key.
@@ -141,6 +149,7 @@ pub(super) fn implied_choice(line: &Json, name: &str) -> Option<&'static str> {
         FORMED_BY if protocol.is_leaderless() => Some("client"),
         RELAYS => Some("off"),
         SEND_BUFFER if line["axes"]["transport"] == "sim" => Some("off"),
+        SEND_ORDER if protocol.is_gossip() && line["axes"]["card"].as_str()? != "off" => Some("sequential"),
         TLS if line["axes"]["transport"] == "quic" => Some("true"),
         _ => None,
     }
@@ -162,6 +171,7 @@ pub(super) const FORMED_BY: &str = "formed_by";
 pub(super) const ON_DISCONNECT: &str = "on_disconnect";
 pub(super) const RELAYS: &str = "relays";
 const SEND_BUFFER: &str = "send_buffer";
+const SEND_ORDER: &str = "send_order";
 
 /// Returns the way in which a line's protocol worked before that became a setting.
 fn unrecorded_choice(line: &Json, name: &str) -> Option<&'static Json> {

@@ -12,12 +12,12 @@ use quorumbench_harness::host::fingerprint::differences_to;
 use quorumbench_harness::results::{self, StoreError};
 use quorumbench_harness::sorting::InsertAll;
 use quorumbench_harness::spec::keys::{NODES, TRANSPORT};
-use quorumbench_harness::spec::{DescriptionFile, Point, Spec, Value, protocols_with_trials};
+use quorumbench_harness::spec::{Point, Spec, Value, protocols_with_trials};
 use quorumbench_harness::text::console::{CommandError, exit, note, print, say, stop_on_signals, typed};
 use quorumbench_harness::text::files::MAX_RECORD;
 use quorumbench_harness::text::{program, shortened};
 use quorumbench_harness::{bundled, cluster, sim};
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use serde_json::{Value as Json, json};
 
 use super::journal::{Journal, JournalError, read_steps};
@@ -25,10 +25,11 @@ use super::measured::{Measured, Progress, TrialError};
 use super::objective::Aim;
 use super::page::Searched;
 use super::remarks::Remarks;
+use super::request::Request;
 use super::search::search_for;
 use super::sizes::{self, SizeOutcome};
-use super::space::{Space, SpaceRules};
-use super::{Goal, Plan, Slo, TuneConclusion, TuneOutcome, findings, text};
+use super::space::{Space, fair_cost};
+use super::{Plan, TuneConclusion, TuneOutcome, findings, text};
 use crate::analysis::compare::cli::percent;
 use crate::analysis::lines::as_texts;
 use crate::analysis::report::Report;
@@ -100,7 +101,7 @@ Examples:
   quorumbench tune tune-raft --goal max-throughput --slo 'p99<5ms'
   quorumbench tune tune-raft --goal min-p99 --set rate=50000
   quorumbench tune tune-gossip --goal min-traffic --slo 'rounds-p99<12'
-  quorumbench tune CONFIG --goal min-bytes-per-second --slo 'time-to-99<2s'
+  quorumbench tune CONFIG --goal min-node-bandwidth --slo 'time-to-99<2s'
   quorumbench tune CONFIG --goal min-fanout --slo 'reached-all>=99%'
   quorumbench tune tune-raft --goal max-throughput --slo 'p99<5ms' --dry-run
   quorumbench tune CONFIG --goal G --slo S --set 'batch.window=[8,32,128]'
@@ -112,95 +113,6 @@ for each size.
 
 Exit codes: 0 done, with a recommendation or with the default as good as any; 1 it failed or was interrupted; 2 bad usage
 or config; 4 no candidate meets the SLO; 5 the load generator was the bottleneck, so the result is inconclusive";
-
-/// Request of a search: everything that is needed to resume it.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-#[expect(clippy::struct_excessive_bools, reason = "each is a field of a stored file")]
-struct Request {
-    config: PathBuf,
-    config_text: String,
-    overrides: Vec<String>,
-    /// The goal, or the released one for the same kind of run.
-    goal: Goal,
-    /// A goal that is not released, such as `min-p99`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    lowered: Option<String>,
-    slo: String,
-    tolerance: f64,
-    accept_send_lag: bool,
-    /// Absent in searches of older versions, which tried any rate, and must do so again when they resume.
-    #[serde(default)]
-    has_lowest_rate: bool,
-    /// Absent in searches of older versions, whose default was a window of 32.
-    #[serde(default)]
-    has_auto_window: bool,
-    /// Absent in searches of older versions, which lowered the rate for a limit on instructions.
-    #[serde(default)]
-    counts_last: bool,
-    /// Absent in searches of older versions, which knew neither the time nor the bandwidth of gossip.
-    #[serde(default)]
-    knows_trade_offs: bool,
-    /// Absent in searches of older versions, which tried candidates that the second limit of a batch made equal.
-    #[serde(default)]
-    knows_batch_limits: bool,
-    /// Absent in searches of older versions, which took the first value of a list for the default.
-    #[serde(default)]
-    sorts_lists: bool,
-    /// The descriptions of `--system`, by the names of their systems.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    systems: BTreeMap<String, DescriptionFile>,
-}
-
-impl Request {
-    fn space(&self) -> Result<Space, CommandError> {
-        let file = self.config.display().to_string();
-        let rules = SpaceRules {
-            has_auto_window: self.has_auto_window,
-            knows_trade_offs: self.knows_trade_offs,
-            knows_batch_limits: self.knows_batch_limits,
-            sorts_lists: self.sorts_lists,
-        };
-        let aim = self.lowered.as_deref().map_or(Ok(Aim::Goal(self.goal)), Aim::parse).map_err(CommandError::usage)?;
-        let mut space =
-            Space::new(&self.config_text, &file, &self.overrides, aim, rules).map_err(CommandError::usage)?;
-        space.objective.weigh_against(&self.slo()?);
-        Ok(space)
-    }
-
-    fn spec(&self) -> Result<Spec, CommandError> {
-        Spec::parse(&self.config_text, &self.config.display().to_string(), &self.overrides).map_err(CommandError::usage)
-    }
-
-    /// Returns a request for each cluster size; none if this is a single search.
-    fn by_size(&self) -> Result<Vec<(u64, Self)>, CommandError> {
-        let of_size = |nodes| {
-            let mut request = self.clone();
-            request.overrides.push(format!("{}={nodes}", NODES.full()));
-            (nodes, request)
-        };
-        Ok(sizes::listed(&self.spec()?, self.lowered.as_deref()).into_iter().map(of_size).collect())
-    }
-
-    fn prepare(&self) -> Result<(Space, Plan), CommandError> {
-        let space = self.space()?;
-        let slo = self.slo()?;
-        slo.check(&space.spec).map_err(CommandError::usage)?;
-        let plan = space.plan(slo, self.tolerance);
-        Ok((space, plan))
-    }
-
-    fn slo(&self) -> Result<Slo, CommandError> {
-        let is_absent = self.slo.is_empty() && self.lowered.is_some();
-        let slo = if is_absent {
-            Slo::without_limits()
-        } else {
-            Slo::parse(&self.slo, self.goal).map_err(CommandError::usage)?
-        };
-        let mut slo = slo.accepting_send_lag(self.accept_send_lag);
-        slo.counts_last = self.counts_last;
-        Ok(if self.has_lowest_rate { slo } else { slo.at_any_rate() })
-    }
-}
 
 /// The reason for which a search has ended early.
 type Stop = JournalError<TrialError>;
@@ -216,6 +128,9 @@ impl TuneArgs {
                 "note: in tune, rounds_mean means the metric `rounds`, until the last node is informed; `rounds-mean` \
                  is a different metric",
             );
+        }
+        for (limited, cost) in plan.slo.figures().filter_map(|it| Some((it.name, fair_cost(it, &space.spec)?.name))) {
+            note(&format!("note: {limited} falls when an update spreads more slowly; put the SLO on {cost} instead"));
         }
         if self.dry_run {
             announce(&space);
@@ -290,7 +205,7 @@ impl TuneArgs {
                 return Ok(Some(error));
             }
             let own = &own.document;
-            searches.push(json!({"nodes": nodes, "run": own["run"], "recommendation": own["recommendation"], "outcome": own["outcome"]}));
+            searches.push(json!({"nodes": nodes, "run": own["run"], "recommendation": own["recommendation"], "outcome": own["outcome"], "problems": own["problems"]}));
         }
         folder.document["searches"] = searches.into();
         folder.document["answer"] = json!(as_texts(&sizes::lines(&folder.size_outcomes(request)?)));
@@ -337,13 +252,20 @@ impl TuneArgs {
             return Err(CommandError::usage("CONFIG and --goal are needed, or --resume DIR"));
         };
         // A goal may name a setting of a description, so it is parsed only now.
-        let aim = Aim::parse(goal)
+        let mut aim = Aim::parse(goal)
             .map_err(|why| CommandError::usage(format!("invalid value '{goal}' for '--goal <GOAL>': {why}")))?;
         let config_text = bundled::read(config).map_err(CommandError::usage)?.into_owned();
         let overrides = self.systems.and(config, self.hosts.and(&self.overrides));
         let spec = || Spec::parse(&config_text, &config.display().to_string(), &overrides).map_err(CommandError::usage);
         if !self.systems.paths().is_empty() {
             self.systems.check_used(&[spec()?]).map_err(CommandError::usage)?;
+        }
+        if let Aim::Metric(asked) = aim
+            && let Some(cost) = fair_cost(asked, &spec()?)
+        {
+            let (asked, name) = (asked.name, cost.name);
+            note(&format!("note: {asked} falls when an update spreads more slowly, so the search lowers {name}"));
+            aim = Aim::Metric(cost);
         }
         let slo = if self.slo.is_some() { self.slo.clone() } else { spec()?.slo() };
         if slo.is_none() && !matches!(aim, Aim::Metric(_)) {
@@ -366,6 +288,7 @@ impl TuneArgs {
             has_auto_window: true,
             counts_last: true,
             knows_trade_offs: true,
+            knows_update_rate: true,
             knows_batch_limits: true,
             sorts_lists: true,
             systems: self.systems.files().into_iter().insert_all(),
@@ -490,6 +413,7 @@ impl Folder {
                 space,
                 plan,
                 outcome: self.read(&self.document["searches"][index]["outcome"])?,
+                remarks: Remarks::stored(&self.document["searches"][index]),
             });
         }
         Ok(sizes)

@@ -29,6 +29,9 @@ pub(super) fn lines(outcome: &TuneOutcome, remarks: &Remarks, space: &Space, pla
         Some(limits @ BatchLimits::Capped { .. }) => (Some(limits.text()), None),
         limits => (None, limits.map(BatchLimits::text)),
     };
+    let strict = (space.objective.lowers_cost() && plan.slo.under().is_empty()).then(|| {
+        "without an SLO, settings that miss any node are ruled out; a limit on residue allows them".to_owned()
+    });
     let mut lines = vec![
         Line::new("Recommended", recommendation(outcome, space, plan)),
         Line::new(
@@ -41,7 +44,7 @@ pub(super) fn lines(outcome: &TuneOutcome, remarks: &Remarks, space: &Space, pla
             best.map(|best| achieved(best, space, plan)).unwrap_or_default(),
         ),
         Line::new("Bottleneck", remarks.limit.iter().map(Entry::main)),
-        Line::new("Basis", [&basis].into_iter().chain(&raised).chain(&outcome.notes).map(Entry::main)),
+        Line::new("Basis", [&basis].into_iter().chain(&raised).chain(&strict).chain(&outcome.notes).map(Entry::main)),
     ];
     lines.retain(|line| !line.entries.is_empty());
     lines
@@ -138,6 +141,7 @@ fn achieved(contender: &Contender, space: &Space, plan: &Plan) -> Vec<Entry> {
     let value = value_text(space.figures()[0], value);
     let value = match space.objective.rate {
         _ if space.objective.is_rate() => format!("{value}/s is sustained"),
+        Some(rate) if space.spec.points()[0].is_stream() => format!("{value} at {} updates/s", thousands(rate)),
         Some(rate) => format!("{value} at {} commands/s", thousands(rate)),
         None => value,
     };
@@ -179,6 +183,7 @@ mod tests {
                     crate::tune::space::SpaceRules {
                         has_auto_window: true,
                         knows_trade_offs: true,
+                        knows_update_rate: true,
                         knows_batch_limits: true,
                         sorts_lists: true,
                     },

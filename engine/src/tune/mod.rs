@@ -57,6 +57,7 @@ mod outcome;
 mod page;
 mod rates;
 mod remarks;
+mod request;
 mod search;
 mod sizes;
 mod slo;

@@ -101,6 +101,11 @@ impl Objective {
         matches!(self.aim, Aim::Goal(Goal::MaxThroughput))
     }
 
+    /// Returns true if the search lowers the cost of a trade-off. Of equally cheap settings, the fastest is then the best.
+    pub(super) fn lowers_cost(self) -> bool {
+        self.second.is_some() && matches!(self.aim, Aim::Metric(figure) if figure.scale == Scale::Bytes)
+    }
+
     /// Returns the name of the optimised figure in an [`Observation`].
     pub(super) const fn name(self) -> &'static str {
         match self.aim {

@@ -125,6 +125,10 @@ fn finding(plan: &Plan, objective: Objective, contenders: &[Contender], whole: &
     if let Some(best) = better.iter().copied().max_by(by_worth) {
         let tolerance = plan.least_gain(objective);
         let is_as_good = |each: &&Contender| worth(best) - worth(each) < tolerance * worth(best).abs();
+        if objective.lowers_cost() {
+            let fastest = better.iter().copied().filter(is_as_good).min_by(|a, b| delay(a).total_cmp(&delay(b)));
+            return TuneConclusion::Found { settings: fastest.unwrap_or(best).settings.clone() };
+        }
         // Prefers the default of a key that gains nothing.
         let plainer = better.iter().copied().filter(|each| is_plainer(&each.settings, &best.settings, &plan.default));
         let best = plainer.filter(is_as_good).max_by(by_worth).unwrap_or(best);

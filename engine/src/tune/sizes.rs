@@ -7,6 +7,7 @@ use quorumbench_harness::spec::{Spec, Value};
 use quorumbench_harness::text::terminal::{self, Column, width};
 use quorumbench_harness::text::thousands;
 
+use super::remarks::Remarks;
 use super::space::Space;
 use super::text::value_text;
 use super::{Contender, Plan, TuneOutcome, findings};
@@ -18,6 +19,7 @@ pub(super) struct SizeOutcome {
     pub(super) space: Space,
     pub(super) plan: Plan,
     pub(super) outcome: TuneOutcome,
+    pub(super) remarks: Remarks,
 }
 
 /// Returns the cluster sizes that each get a search; none if there is one, or the search may choose it.
@@ -62,11 +64,11 @@ pub(super) fn text(sizes: &[SizeOutcome], dir: &Path) -> String {
     )
 }
 
-/// Returns the recommendation for each size, or why there is none, with its notes.
+/// Returns the recommendation for each size, or why there is none, with its problems and notes.
 pub(super) fn lines(sizes: &[SizeOutcome]) -> Vec<Line> {
-    let line = |SizeOutcome { nodes, space, plan, outcome }: &SizeOutcome| {
+    let line = |SizeOutcome { nodes, space, plan, outcome, remarks }: &SizeOutcome| {
         let mut entries = findings::conclusion(outcome, space, plan);
-        entries.extend(outcome.notes.iter().map(Entry::main));
+        entries.extend(remarks.problems.iter().chain(&outcome.notes).map(Entry::main));
         Line::new(&format!("{} nodes", thousands(*nodes as f64)), entries)
     };
     sizes.iter().map(line).collect()

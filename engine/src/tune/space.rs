@@ -46,6 +46,8 @@ pub(super) struct SpaceRules {
     /// False for a default window of 32.
     pub(super) has_auto_window: bool,
     pub(super) knows_trade_offs: bool,
+    /// False if a time is weighed against the cost while an update spreads.
+    pub(super) knows_update_rate: bool,
     pub(super) knows_batch_limits: bool,
     /// False if lists keep their order, and the first value stands in for a default that is not listed.
     pub(super) sorts_lists: bool,
@@ -89,7 +91,8 @@ impl Space {
             tuned.extend(Spec::keys().iter().filter(|key| traded.contains(&key.coordinate) && spec.uses(key)));
         }
         check(&spec, &tuned, overrides, aim)?;
-        let second = trade_off.map(|trade_off| second_figure(trade_off, &spec, &tuned, aim)).transpose()?.flatten();
+        let second =
+            trade_off.map(|trade_off| second_figure(trade_off, &spec, &tuned, aim, rules)).transpose()?.flatten();
         let objective = Objective { aim, rate: own_rate(&spec, aim)?, second };
         let is_fine = !traded.is_empty() && spec.points().iter().all(Point::is_computed);
         let usual_window = Value::Count(if rules.has_auto_window { 0 } else { 32 });
@@ -294,13 +297,26 @@ impl Space {
 /// Fewest confirming runs. With fewer, chance could pass for a difference, because three contenders are judged at once.
 const MIN_REPETITIONS: usize = 5;
 
+/// Returns the cost that a search lowers in place of one that a slower spread would lower too.
+pub(super) fn fair_cost(figure: Figure, spec: &Spec) -> Option<Figure> {
+    let trade_off = kind_of(spec).trade_off().filter(|trade_off| trade_off.cost_while_spreading == figure.name)?;
+    Some(Figure::known(trade_off.cost))
+}
+
 fn kind_of(spec: &Spec) -> &'static ResultKind {
     RESULT_KINDS.iter().find(|kind| spec.has(kind.tables[0].needs)).expect("a point has results")
 }
 
 /// Returns the figure that a search weighs against its aim, in place of traffic or rounds. Refuses to lower rounds whose length
 /// differs between the candidates.
-fn second_figure(trade_off: &TradeOff, spec: &Spec, tuned: &[&Key], aim: Aim) -> Result<Option<&'static str>, String> {
+fn second_figure(
+    trade_off: &TradeOff,
+    spec: &Spec,
+    tuned: &[&Key],
+    aim: Aim,
+    rules: SpaceRules,
+) -> Result<Option<&'static str>, String> {
+    let cost = if rules.knows_update_rate { trade_off.cost } else { trade_off.cost_while_spreading };
     let lengths_differ = |figure: Figure| {
         let Some(axis) = figure.unit_axis else { return false };
         let having = spec.points().iter().filter(|point| point.axes().contains_key(axis)).count();
@@ -310,7 +326,7 @@ fn second_figure(trade_off: &TradeOff, spec: &Spec, tuned: &[&Key], aim: Aim) ->
         Aim::Metric(figure) if lengths_differ(figure) => {
             Err(format!("the goal {aim} would compare rounds of different lengths: use min-{}", trade_off.time))
         }
-        Aim::Metric(figure) if figure.scale == Scale::Time => Ok(Some(trade_off.cost)),
+        Aim::Metric(figure) if figure.scale == Scale::Time => Ok(Some(cost)),
         Aim::Metric(figure) if figure.scale == Scale::Bytes => Ok(Some(trade_off.time)),
         _ => Ok(lengths_differ(Figure::known(kind_of(spec).delay)).then_some(trade_off.time)),
     }
@@ -461,7 +477,13 @@ mod tests {
             "x.toml",
             &set,
             Aim::Goal(goal),
-            SpaceRules { has_auto_window: true, knows_trade_offs: true, knows_batch_limits: true, sorts_lists: true },
+            SpaceRules {
+                has_auto_window: true,
+                knows_trade_offs: true,
+                knows_update_rate: true,
+                knows_batch_limits: true,
+                sorts_lists: true,
+            },
         )
         .map_err(|error| error.to_string())
     }

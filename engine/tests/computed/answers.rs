@@ -462,7 +462,7 @@ fn the_documented_audits_fail_without_atomicity_and_only_there() {
 fn every_fan_out_that_misses_nodes_is_marked() {
     let ran = Answered::bundled("gossip-fanout", &["nodes=[100,5000]", "trials=10"]);
     ran.says("Problems: Share of nodes that never got the update: 98.");
-    assert_eq!((ran.values("residue").len(), ran.values("bytes-per-second").len()), (8, 8));
+    assert_eq!((ran.values("residue").len(), ran.values("sent-per-update").len()), (8, 8));
     assert!(ran.cells().iter().all(|cell| cell["figure"] == "residue" || cell["doubts"] == json!(["missed nodes"])));
     let reach = |fanout: u64| {
         let mut points = ran.document["points"].as_array().expect("points").iter();

@@ -4,6 +4,7 @@ use serde_json::Value as Json;
 
 use crate::support::desk::{Desk, fails, whole};
 use crate::support::reported::report;
+use crate::support::{edit_manifest, edit_points};
 
 const BLIND: &str = "interest = 'blind', k = 1";
 
@@ -39,6 +40,9 @@ fn anti_entropy_sends_a_digest_and_a_response_for_each_contact() {
         let seconds = number(&line, "/epidemic/last_ns") / 1e9;
         let updates = 64.0 * number(&line, "/epidemic/traffic/mean") / seconds;
         assert_near(&line, "/timed/bytes_per_s/mean", 30.0 * 132.0 + updates, 0.03);
+        // An idle node's digest lists the update.
+        let per_update = 64.0 * number(&line, "/epidemic/traffic/mean");
+        assert_near(&line, "/timed/node_bytes_per_s/mean", 30.0 * 136.0 + per_update, 1e-9);
     }
 }
 
@@ -89,6 +93,121 @@ fn compare_leaves_out_rounds_of_different_lengths() {
 }
 
 #[test]
+fn a_slower_rumor_is_no_cheaper() {
+    let gossip = "interest = 'blind', k = 3, fanout = 2, trials = 5, updates_per_second = 10";
+    let desk = desk("transport = 'population', nodes = 200", gossip, "run.repetitions = 6");
+    for interval in ["100ms", "500ms"] {
+        let run = json(&desk, &["run", "x.toml", "--set", &format!("interval={interval}"), "--out", interval], 0);
+        assert_near(&run, "/points/0/timed/node_bytes_per_s/mean", 10.0 * 6.0 * 128.0, 0.01);
+    }
+    for metrics in [&[][..], &["--metric", "bytes-per-second"]] {
+        let said = desk.run(&[&["compare", "100ms", "500ms", "--across-settings", "--json"], metrics].concat());
+        let rows = whole(&said.out)["rows"].as_array().expect("rows").clone();
+        assert!(rows.iter().any(|row| row["metric"] == "node-bandwidth"), "{rows:?}");
+        assert!(rows.iter().all(|row| row["verdict"] != "better"), "{rows:?}");
+    }
+    let both = "interval=[100ms,500ms]";
+    let sweep = json(&desk, &["run", "x.toml", "--set", both, "--set", "question.metrics=[bytes-per-second]"], 0);
+    assert_eq!(sweep["cells"][0]["figure"], "node-bandwidth");
+    let search = json(
+        &desk,
+        &[
+            "tune",
+            "x.toml",
+            "--set",
+            both,
+            "--set",
+            "tune=[gossip.interval]",
+            "--goal",
+            "min-bytes-per-second",
+            "--slo",
+            "time-to-half<1m",
+        ],
+        0,
+    );
+    assert_eq!(search["recommendation"], "--set gossip.interval=100ms");
+}
+
+#[test]
+#[ignore = "long"]
+fn the_recommendation_for_each_size_says_how_many_nodes_it_misses() {
+    let desk =
+        desk("transport = 'population', nodes = [200, 400]", &format!("{BLIND}, fanout = [3, 4], trials = 10"), "");
+    let search = json(&desk, &["tune", "x.toml", "--goal", "min-node-bandwidth", "--slo", "time-to-half<1m"], 0);
+    assert_eq!(search["answer"].to_string().matches("never got the update").count(), 2, "{search}");
+}
+
+/// Real TCP takes 0.85 and 8.5 s with CUBIC, through `tc` at 100 Mbit/s.
+#[test]
+fn the_copies_of_a_block_share_the_nic() {
+    for (peers, expected_s) in [(10, 0.85), (100, 8.5)] {
+        let gossip = format!("style = 'mesh', view_size = 4, origin_fanout = {peers}, payload = '1MB', trials = 1");
+        let line = &points(&format!("transport = 'sim', nodes = {}", peers + 1), &gossip, "network.nic = '100Mbit'")[0];
+        assert_near(line, "/timed/half/ns/mean", expected_s * 1e9, 0.05);
+    }
+}
+
+#[test]
+fn compare_names_the_order_of_copies_if_an_older_run_has_large_ones() {
+    for (payload, is_named) in [("100kB", true), ("1kB", false)] {
+        let gossip = format!("style = 'mesh', payload = '{payload}', trials = 1");
+        let desk = desk("transport = 'sim', nodes = 20", &gossip, "network.nic = '100Mbit'");
+        for out in ["old", "new"] {
+            json(&desk, &["run", "x.toml", "--out", out], 0);
+        }
+        let forget = |keys: &mut Json| drop(keys.as_object_mut().expect("keys").remove("send_order"));
+        edit_points(&desk.only_run("old"), |_, line| forget(&mut line["axes"]));
+        for part in ["spec", "defaults"] {
+            edit_manifest(&desk.only_run("old"), |manifest| forget(&mut manifest[part]["gossip"]));
+        }
+        let said = desk.run(&["compare", "old", "new", "--json"]);
+        assert_eq!(said.out.contains("gossip.send_order changed from sequential to concurrent"), is_named, "{said:?}");
+    }
+}
+
+/// Farooq measured 18 to 21 % and an unchanged time; `docs/gossip-streams.md` has the source.
+#[test]
+#[ignore = "long"]
+fn idontwant_saves_a_fifth_of_the_bytes_as_published() {
+    let gossip = "style = 'mesh', view_size = 8, idontwant = [false, true], payload = '500kB', trials = 5";
+    let mut lines = points("transport = 'sim', nodes = 2000", gossip, "network = { delay = '85ms', nic = '100Mbit' }");
+    lines.sort_by_key(|line| line["axes"]["idontwant"] == true);
+    assert_near(&lines[1], "/timed/update_bytes/mean", 0.805 * number(&lines[0], "/timed/update_bytes/mean"), 0.04);
+    assert_near(&lines[1], "/timed/last_ns/mean", number(&lines[0], "/timed/last_ns/mean"), 0.05);
+}
+
+#[test]
+#[ignore = "long"]
+fn a_node_that_receives_more_than_its_nic_carries_is_an_overload() {
+    let gossip = "style = 'mesh', view_size = 6, idontwant = true, payload = '1MB'";
+    let rest =
+        "network = { delay = '50ms', nic = '100Mbit' }\nload = { stream = true, rate = 2.6 }\nrun.duration = '300s'";
+    assert_eq!(points("transport = 'sim', nodes = 30", gossip, rest)[0]["limit"]["resource"], "card");
+}
+
+#[test]
+fn a_stated_rate_of_updates_beyond_the_nic_is_a_problem() {
+    let gossip = "style = 'mesh', payload = '1MB', trials = 1, updates_per_second = [2, 10]";
+    for line in points("transport = 'sim', nodes = 20", gossip, "network.nic = '100Mbit'") {
+        let is_warned = line["warnings"].to_string().contains("nic_too_slow");
+        assert_eq!(is_warned, line["axes"]["updates_per_second"] == 10, "{line}");
+    }
+}
+
+#[test]
+fn updates_that_share_messages_save_cpu_time() {
+    let rest = "load = { stream = true, rate = 500, arrival = 'constant' }
+run.duration = '2s'";
+    for (style, messages_per_s) in
+        [("style = 'eager-push'".into(), 3000.0), (format!("{BLIND}, interval = '50ms'"), 120.0)]
+    {
+        let line =
+            &points("transport = 'sim', nodes = 20", &format!("{style}, fanout = 6, message_cpu = '50us'"), rest)[0];
+        assert_near(line, "/stream/cpu_share", 2.0 * messages_per_s * 50e-6, 0.03);
+    }
+}
+
+#[test]
 fn a_time_meets_its_limit_only_if_nearly_all_trials_come_to_it() {
     // All are reached in 81 % of the trials at a fan-out of 4, and in 99.7 % at 7.
     for (fanout, code) in [(4, 4), (7, 0)] {
@@ -110,6 +229,8 @@ fn a_point_that_misses_another_limit_is_not_told_to_raise_its_trials() {
 fn gigabytes_under_way_spread_like_a_hundredth_of_them() {
     let [large, small] = [("5MB", "1Gbit"), ("50kB", "10Mbit")].map(|(payload, nic)| {
         let gossip = format!("{BLIND}, fanout = 12, interval = '100ms', payload = '{payload}', trials = 2");
+        // Messages of both sizes would share a NIC in different numbers of pieces.
+        let gossip = format!("{gossip}, send_order = 'sequential'");
         points("transport = 'sim', nodes = 100", &gossip, &format!("network = {{ delay = '1s', nic = '{nic}' }}"))
             .remove(0)
     });
@@ -235,7 +356,7 @@ fn the_search_for_the_least_bandwidth_agrees_with_a_sweep() {
     let sweep = json(&desk, &["run", "x.toml"], 0);
     let timely =
         sweep["points"].as_array().expect("points").iter().filter(|line| number(line, "/timed/p99/ns/mean") < 2e9);
-    let best = &timely.min_by_key(|line| number(line, "/timed/bytes_per_s/mean") as u64).expect("a point")["axes"];
+    let best = &timely.min_by_key(|line| number(line, "/timed/node_bytes_per_s/mean") as u64).expect("a point")["axes"];
     let search = json(&desk, &["tune", "x.toml", "--goal", "min-bytes-per-second", "--slo", "time-to-99<2s"], 0);
     let interval = best["interval"].as_str().expect("a time");
     assert_eq!(

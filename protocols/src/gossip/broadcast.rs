@@ -2,6 +2,8 @@
 //!
 //! - *Eager push* forwards an update when it arrives, to random nodes or to all peers of a mesh (Leitão et al., *Epidemic
 //!   Broadcast Trees*, SRDS 2007, section 2; libp2p's *gossipsub v1.0*, "Message Processing").
+//!   With IDONTWANT, a node tells its mesh about a new update before it validates it, and peers skip their copies (*gossipsub
+//!   v1.2*, "IDONTWANT Message").
 //! - In *rounds*, updates share messages of a limited size, and those that were sent least often go first (Das et al., *SWIM*,
 //!   DSN 2002, section 4.1), as in memberlist.
 //!
@@ -26,6 +28,8 @@ pub struct BroadcastRules {
     pub fanout: usize,
     /// Nodes that an origin sends to, whatever its view, as with gossipsub's flood publishing; 0 to forward like any node.
     pub origin_fanout: usize,
+    /// True if the nodes of a mesh send IDONTWANT.
+    pub idontwant: bool,
     /// Rounds in which a node sends each update.
     pub rounds: usize,
     /// Most bytes to one partner in a round, head included.
@@ -59,6 +63,8 @@ pub struct Broadcaster {
     seen: Vec<u64>,
     /// Entries that wait for a round, by the rounds that they have had, and then by their numbers.
     backlog: BTreeMap<(usize, u32), Payload>,
+    /// For each update that is not forwarded yet, the peers that have sent IDONTWANT.
+    unwanted: BTreeMap<u32, Vec<u32>>,
     partners: Vec<u32>,
 }
 
@@ -105,6 +111,11 @@ impl BroadcastUpdate {
         Ok(())
     }
 
+    /// Returns whether a frame that this node sends begins with the update of this number.
+    pub fn is_carried_by(number: u32, frame: &Frame) -> bool {
+        frame.head.kind == UPDATES && Reader { pieces: frame.body.pieces(), offset: 0 }.prefix() as u32 == number
+    }
+
     pub fn is_at_origin(&self) -> bool {
         self.from.is_none()
     }
@@ -115,20 +126,66 @@ impl Broadcaster {
     pub const MAX_USUAL_BODY: usize = 64 << 10;
 
     pub fn new(id: NodeId, view: Option<&[u32]>, seed: u64) -> Self {
-        let view = view.map(Vec::from);
-        Self { id, view, prng: Prng::new(seed), seen: Vec::new(), backlog: BTreeMap::new(), partners: Vec::new() }
+        Self {
+            id,
+            view: view.map(Vec::from),
+            prng: Prng::new(seed),
+            seen: Vec::new(),
+            backlog: BTreeMap::new(),
+            unwanted: BTreeMap::new(),
+            partners: Vec::new(),
+        }
     }
 
     /// Records an update. Returns whether it is new.
     pub fn learn(&mut self, update: &BroadcastUpdate) -> bool {
+        let is_new = !self.has_seen(update.number);
         let word = update.number as usize / 64;
-        let bit = 1 << (update.number % 64);
         if word >= self.seen.len() {
             self.seen.resize(word + 1, 0);
         }
-        let is_new = self.seen[word] & bit == 0;
-        self.seen[word] |= bit;
+        self.seen[word] |= 1 << (update.number % 64);
         is_new
+    }
+
+    fn has_seen(&self, number: u32) -> bool {
+        self.seen.get(number as usize / 64).is_some_and(|word| word & 1 << (number % 64) != 0)
+    }
+
+    /// Sends IDONTWANT for a new update to all peers but its sender, if the rules ask for that.
+    pub fn announce(&mut self, rules: &BroadcastRules, update: &BroadcastUpdate, out: &mut Outbox) {
+        let Some(from) = update.from.filter(|_| rules.idontwant) else { return };
+        self.unwanted.entry(update.number).or_default();
+        for &to in self.view.iter().flatten().filter(|&&to| to != from.0) {
+            let words = [to.into(), self.id.0.into(), update.number.into(), 0, 0, 0];
+            let head = Head { kind: IDONTWANT, group: rules.group, from: self.id, words, ..Head::default() };
+            out.transmit(Recipients::One(NodeId(to)), head, Payload::EMPTY);
+        }
+    }
+
+    pub const fn is_idontwant(head: &Head) -> bool {
+        head.kind == IDONTWANT
+    }
+
+    /// Handles IDONTWANT. Returns the update's number, so that the driver can withdraw a copy that still waits to be sent.
+    ///
+    /// # Errors
+    /// [`Malformed`] for a frame that no correct peer sends.
+    pub fn on_idontwant(&mut self, rules: &BroadcastRules, frame: &Frame) -> Result<u32, Malformed> {
+        let [_, from, number, ..] = frame.head.words;
+        let check = || {
+            reject(!rules.idontwant || frame.head.group != rules.group, "not a message of this broadcast")?;
+            reject(from >= rules.nodes.into() || number >= rules.max_updates.into(), "a number is out of range")?;
+            frame.check(0, false)
+        };
+        check().map_err(|what| Malformed { kind: IDONTWANT, what })?;
+        let (from, number) = (from as u32, number as u32);
+        let is_pending = !self.has_seen(number) || self.unwanted.contains_key(&number);
+        if is_pending && self.view.as_ref().is_some_and(|view| view.contains(&from)) {
+            let peers = self.unwanted.entry(number).or_default();
+            peers.extend((!peers.contains(&from)).then_some(from));
+        }
+        Ok(number)
     }
 
     /// Sends a new update on at once, but never back to its sender.
@@ -139,6 +196,9 @@ impl Broadcaster {
             self.view = view;
         } else {
             self.choose_partners(rules, rules.fanout, update.from);
+        }
+        if let Some(peers) = self.unwanted.remove(&update.number) {
+            self.partners.retain(|partner| !peers.contains(partner));
         }
         self.send(rules, &update.entry, update.hops + 1, 1, out);
     }
@@ -239,8 +299,9 @@ impl Reader<'_> {
     }
 }
 
-/// The kind of all frames. It follows those of [`Message`].
+/// The kinds of frames. They follow those of [`Message`].
 const UPDATES: u8 = 15;
+const IDONTWANT: u8 = 16;
 
 #[cfg(test)]
 mod tests {
@@ -251,6 +312,7 @@ mod tests {
         group: 0,
         fanout: 3,
         origin_fanout: 0,
+        idontwant: false,
         rounds: 2,
         max_message: None,
         max_updates: 99,
@@ -290,6 +352,26 @@ mod tests {
         assert_eq!(recipients(Some(2), 8), [1, 3]);
         assert_eq!(recipients(None, 0), [1, 2, 3]);
         assert_eq!(recipients(None, 8), [1, 2, 3, 4, 5, 6, 7, 8]);
+    }
+
+    #[test]
+    fn a_peer_that_sent_idontwant_gets_no_copy_and_a_late_one_is_not_kept() {
+        let rules = BroadcastRules { idontwant: true, ..RULES };
+        let from = |node| BroadcastUpdate { from: Some(NodeId(node)), ..update(5) };
+        let mut out = Outbox::default();
+        Broadcaster::new(NodeId(2), Some(&[0, 7]), 1).announce(&rules, &from(7), &mut out);
+        let sent = out.transmits.pop().filter(|_| out.transmits.is_empty()).expect("one for node 0 alone");
+        let idontwant = Frame { head: sent.head, body: sent.body };
+
+        let mut node = Broadcaster::new(NodeId(0), Some(&[1, 2, 3]), 1);
+        assert_eq!(node.on_idontwant(&rules, &idontwant), Ok(5));
+        assert!(node.learn(&from(1)));
+        node.forward(&rules, &from(1), &mut out);
+        assert!(out.transmits.iter().map(|sent| Message::recipient(&sent.head).0).eq([3]));
+        assert!(node.on_idontwant(&rules, &idontwant).is_ok() && node.unwanted.is_empty());
+        for refusing in [RULES, BroadcastRules { max_updates: 5, ..rules }] {
+            assert!(node.on_idontwant(&refusing, &idontwant).is_err());
+        }
     }
 
     #[test]

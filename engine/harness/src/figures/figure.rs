@@ -484,6 +484,7 @@ impl Figure {
             Scale::Time => time_text(value),
             Scale::Share | Scale::Percent => share_text(value),
             Scale::Times => format!("{}x", three_digits(value)),
+            Scale::Bytes if self.name.ends_with("bandwidth") => bytes_text(value) + "/s",
             Scale::Bytes => bytes_text(value),
             Scale::Number if self.is_counted() => count_text(value),
             Scale::Number if value >= 1000.0 && self.place.ends_with("/mean") => rate_text(value),

@@ -64,6 +64,8 @@ pub struct Growth {
 pub struct TradeOff {
     pub time: &'static str,
     pub cost: &'static str,
+    /// The cost over the length of a trial. It falls as the time rises, so verdicts rest on `cost` in its place.
+    pub cost_while_spreading: &'static str,
     /// The axes that trade one for the other, by their coordinates.
     pub axes: &'static [&'static str],
     /// The title of its chart.

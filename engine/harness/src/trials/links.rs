@@ -4,7 +4,7 @@
 //! while it carries something: a new one behaves like one at rest.
 
 use hdrhistogram::Histogram;
-use quorumbench_node::virtual_time::cards::{RECEIVING, SENDING, card_ns};
+use quorumbench_node::virtual_time::cards::{RECEIVING, SENDING};
 use quorumbench_node::virtual_time::queue::Queue;
 use quorumbench_protocols::gossip::message::Message;
 use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Prng};
@@ -12,6 +12,7 @@ use quorumbench_transports::shape::{Fate, LinkModel, LinkState};
 use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 
+use super::nics::{NicRules, Nics, bytes};
 use crate::spec::{Emulation, Point};
 
 /// Links from a host's nodes to all nodes.
@@ -24,12 +25,14 @@ pub(crate) struct Links {
     open: FxHashMap<(u32, u32), LinkState>,
     /// Number of open links at which those at rest are closed.
     most_open: usize,
-    /// Bytes a second of each node's card, with the times from which each is free to send, and to receive.
-    cards: Option<(usize, Vec<[Nanos; 2]>)>,
+    nics: Option<Nics>,
     held: Queue<Held>,
     held_frames: usize,
     /// Bytes of the frames whose bodies are not shared.
-    held_bytes: usize,
+    held_bytes: u64,
+    /// The sum of the weights of the frames.
+    held_weight: u64,
+    weight: fn(&Head) -> u64,
     /// Tells whether the sender keeps a frame's body anyway.
     is_shared: fn(&Head) -> bool,
     /// Seeds each link that is opened.
@@ -38,11 +41,15 @@ pub(crate) struct Links {
     lateness: Histogram<u64>,
 }
 
-/// A frame on its way.
+/// The next step of a frame on its way.
 #[derive(Debug)]
 enum Held {
-    /// Due when the frame's first byte reaches the recipient's card.
-    BeforeCard(Frame),
+    /// Due when the node's NIC is free for its next connection.
+    Turn(NodeId),
+    /// Due when a piece of so many bytes reaches the node's NIC.
+    Piece(NodeId, u64),
+    /// The same for the last piece of a frame.
+    LastPiece(Frame, u64),
     Arriving(Frame),
 }
 
@@ -59,7 +66,7 @@ pub(crate) struct Passed {
 
 /// Most frames that a host holds, and most bytes of those whose bodies are not shared. Frames beyond that are dropped.
 pub(crate) const MAX_FRAMES: usize = 1 << 22;
-const MAX_BYTES: usize = 256 << 20;
+const MAX_BYTES: u64 = 256 << 20;
 
 /// Open links below which closing those at rest is not worth the effort.
 const FEW_LINKS: usize = 1 << 10;
@@ -76,10 +83,12 @@ impl Links {
             regions,
             open: FxHashMap::default(),
             most_open: FEW_LINKS,
-            cards: point.card().map(|card| (card, vec![[Nanos::ZERO; 2]; point.cluster.nodes])),
+            nics: point.card().map(|card| Nics::new(card, point.cluster.nodes)),
             held: Queue::new(),
             held_frames: 0,
             held_bytes: 0,
+            held_weight: 0,
+            weight: |_| 0,
             is_shared: |_| false,
             dice: Prng::new(seed),
             passed: Passed::default(),
@@ -92,41 +101,101 @@ impl Links {
         Self { is_shared, ..self }
     }
 
-    /// Sends a frame over its link. Returns whether it will arrive.
-    pub(crate) fn take(&mut self, now: Nanos, frame: Frame) -> bool {
-        let bytes = bytes(&frame);
-        let own_bytes = self.own_bytes(&frame);
+    /// Sets what each frame adds to [`Self::in_flight`].
+    pub(crate) fn weighing(self, weight: fn(&Head) -> u64) -> Self {
+        Self { weight, ..self }
+    }
+
+    pub(crate) fn with_nic_rules(mut self, rules: NicRules) -> Self {
+        self.nics.iter_mut().for_each(|nics| nics.rules = rules);
+        self
+    }
+
+    /// Sends a frame over its link.
+    pub(crate) fn take(&mut self, now: Nanos, frame: Frame) {
+        self.take_with_priority(now, frame, false);
+    }
+
+    /// Sends a frame. An urgent one overtakes those that its sender has not begun to send.
+    pub(crate) fn take_with_priority(&mut self, now: Nanos, frame: Frame, is_urgent: bool) {
+        let (from, bytes, own_bytes) = (Message::sender(&frame.head), bytes(&frame), self.own_bytes(&frame));
         self.passed.frames += 1;
         if self.held_frames >= MAX_FRAMES || self.held_bytes + own_bytes > MAX_BYTES {
             self.passed.full += 1;
-            return false;
+            return;
         }
-        let through_card = self.pass_card(now, Message::sender(&frame.head), SENDING, bytes);
-        match self.link(now, &frame.head).pass(through_card.map_or(now, |(_, left)| left), bytes) {
-            Fate::Arrives(at) | Fate::HeldBack(at) => {
-                self.held_frames += 1;
-                self.held_bytes += own_bytes;
-                match through_card {
-                    Some((ns, _)) => self.held.push(Nanos(at.0 - ns), Held::BeforeCard(frame)),
-                    None => self.held.push(at, Held::Arriving(frame)),
+        self.held_frames += 1;
+        self.held_bytes += own_bytes;
+        self.held_weight += (self.weight)(&frame.head);
+        match &mut self.nics {
+            Some(nics) if nics.must_queue(&frame) => {
+                if !nics.has_queue(from) {
+                    self.held.push(nics.pass(now, from, SENDING, 0), Held::Turn(from));
                 }
-                return true;
+                nics.enqueue(now, frame, is_urgent);
+            }
+            Some(nics) => {
+                let left_at = nics.pass(now, from, SENDING, bytes);
+                self.travel(now, left_at, frame, bytes);
+            }
+            None => self.travel(now, now, frame, bytes),
+        }
+    }
+
+    /// Withdraws a frame that `matches`, if its sender's NIC has not begun to send it.
+    pub(crate) fn cancel(&mut self, from: NodeId, to: NodeId, matches: &dyn Fn(&Frame) -> bool) -> Option<Frame> {
+        let frame = self.nics.as_mut()?.cancel(from, to, matches)?;
+        self.passed.frames -= 1;
+        self.release(&frame);
+        Some(frame)
+    }
+
+    /// Lets a node's NIC send its next piece.
+    fn turn(&mut self, now: Nanos, from: NodeId) {
+        let Some(nics) = &mut self.nics else { return };
+        let Some(piece) = nics.turn(now, from) else { return };
+        let began_at = Nanos(piece.left_at.0 - nics.time_ns(piece.bytes));
+        if nics.has_queue(from) {
+            self.held.push(piece.left_at, Held::Turn(from));
+        }
+        if let Some(frame) = piece.frame {
+            self.travel(now, piece.left_at, frame, piece.bytes);
+        } else {
+            let delay_ns = self.models[self.model_index(from.0, piece.to.0)].delay.as_nanos() as u64;
+            self.held.push(began_at + delay_ns, Held::Piece(piece.to, piece.bytes));
+        }
+    }
+
+    /// Passes a frame over its link, once its last piece has left.
+    fn travel(&mut self, now: Nanos, left_at: Nanos, frame: Frame, piece_bytes: u64) {
+        match self.link(now, &frame.head).pass(left_at, bytes(&frame) as usize) {
+            Fate::Arrives(at) | Fate::HeldBack(at) => {
+                // The recipient takes a piece while its sender still sends it.
+                return match &self.nics {
+                    Some(nics) => {
+                        self.held.push(Nanos(at.0 - nics.time_ns(piece_bytes)), Held::LastPiece(frame, piece_bytes));
+                    }
+                    None => self.held.push(at, Held::Arriving(frame)),
+                };
             }
             Fate::Lost => self.passed.lost += 1,
             Fate::Full => self.passed.full += 1,
         }
-        false
+        self.release(&frame);
     }
 
-    /// Queues bytes at a port of a node's card. Returns their own time, and when they are through; `None` without cards.
-    fn pass_card(&mut self, now: Nanos, node: NodeId, port: usize, bytes: usize) -> Option<(u64, Nanos)> {
-        let (card, free_at) = self.cards.as_mut()?;
-        let (ns, free_at) = (card_ns(bytes as u64, *card), &mut free_at.get_mut(node.0 as usize)?[port]);
-        *free_at = now.max(*free_at) + ns;
-        Some((ns, *free_at))
+    /// Returns when a node's NIC has received a piece.
+    fn receive(&mut self, now: Nanos, to: NodeId, bytes: u64) -> Nanos {
+        self.nics.as_mut().map_or(now, |nics| nics.pass(now, to, RECEIVING, bytes))
     }
 
-    fn own_bytes(&self, frame: &Frame) -> usize {
+    fn release(&mut self, frame: &Frame) {
+        self.held_frames -= 1;
+        self.held_bytes -= self.own_bytes(frame);
+        self.held_weight -= (self.weight)(&frame.head);
+    }
+
+    fn own_bytes(&self, frame: &Frame) -> u64 {
         if (self.is_shared)(&frame.head) { 0 } else { bytes(frame) }
     }
 
@@ -136,12 +205,16 @@ impl Links {
             self.most_open = FEW_LINKS.max(2 * self.open.len());
         }
         let (from, to) = (Message::sender(head).0, Message::recipient(head).0);
-        let region = |node: u32| node as usize % self.regions;
-        let model = &self.models[region(from) * self.regions + region(to)];
+        let model = &self.models[self.model_index(from, to)];
         self.open.entry((from, to)).or_insert_with(|| LinkState::new(model, self.dice.next_u64()))
     }
 
-    /// Returns when the next frame arrives, or reaches a card.
+    fn model_index(&self, from: u32, to: u32) -> usize {
+        let region = |node: u32| node as usize % self.regions;
+        region(from) * self.regions + region(to)
+    }
+
+    /// Returns when the next frame arrives, or takes a step on its way.
     pub(crate) fn next_at(&self) -> Nanos {
         self.held.next_at().unwrap_or(Nanos::NEVER)
     }
@@ -150,17 +223,23 @@ impl Links {
     pub(crate) fn arrived(&mut self, until: Nanos, now: Nanos) -> Option<Frame> {
         let (at, frame) = loop {
             match self.held.pop_due(until)? {
-                (at, Held::Arriving(frame)) => break (at, frame),
-                (at, Held::BeforeCard(frame)) => {
-                    let through_card = self.pass_card(at, Message::recipient(&frame.head), RECEIVING, bytes(&frame));
-                    self.held.push(through_card.map_or(at, |(_, received)| received), Held::Arriving(frame));
+                (at, Held::Turn(from)) => self.turn(at, from),
+                (at, Held::Piece(to, bytes)) => drop(self.receive(at, to, bytes)),
+                (at, Held::LastPiece(frame, bytes)) => {
+                    let received_at = self.receive(at, Message::recipient(&frame.head), bytes);
+                    self.held.push(received_at, Held::Arriving(frame));
                 }
+                (at, Held::Arriving(frame)) => break (at, frame),
             }
         };
-        self.held_frames -= 1;
-        self.held_bytes -= self.own_bytes(&frame);
+        self.release(&frame);
         self.lateness.record(now.saturating_since(at)).expect("the histogram grows");
         Some(frame)
+    }
+
+    /// Returns the weight of the frames that are on their way.
+    pub(crate) fn in_flight(&self) -> u64 {
+        self.held_weight
     }
 
     pub(crate) fn passed(&self) -> Passed {
@@ -176,10 +255,6 @@ impl Links {
 /// Creates a histogram that takes memory only up to its highest value.
 fn small_histogram() -> Histogram<u64> {
     Histogram::new(3).expect("three digits are possible")
-}
-
-fn bytes(frame: &Frame) -> usize {
-    Head::BYTES + frame.body.len()
 }
 
 impl Passed {
@@ -207,6 +282,10 @@ mod tests {
         Frame { head: Message::Ask.head(NodeId(from), NodeId(to)), body: Payload::EMPTY }
     }
 
+    fn sized(from: u32, to: u32, body_bytes: usize) -> Frame {
+        Frame { body: bytes::Bytes::from(vec![0; body_bytes]).into(), ..frame(from, to) }
+    }
+
     fn ms(ms: u64) -> Nanos {
         Nanos(ms * 1_000_000)
     }
@@ -215,7 +294,7 @@ mod tests {
     fn each_two_are_as_far_apart_as_their_regions() {
         let mut links = links("delay = '1ms', round_trips = 'a-b 20ms, a-c 40ms, b-c 60ms'");
         for (from, to, way) in [(0, 3, 1), (3, 1, 10), (1, 999, 10), (2, 6, 20), (4, 5, 30), (5, 7, 30)] {
-            assert!(links.take(ms(100), frame(from, to)));
+            links.take(ms(100), frame(from, to));
             assert_eq!(links.next_at(), ms(100 + way), "{from} to {to}");
             assert!(links.arrived(ms(99 + way), ms(200)).is_none(), "{from} to {to}");
             let frame = links.arrived(ms(100 + way), ms(100 + way)).expect("it has arrived");
@@ -229,7 +308,7 @@ mod tests {
         // A head has 64 bytes, which take a link one millisecond.
         let mut links = links("delay = '0ms', bandwidth = '64KB'");
         for (from, to) in [(0, 1), (0, 1), (1, 0), (0, 2), (0, 1)] {
-            assert!(links.take(ms(5), frame(from, to)));
+            links.take(ms(5), frame(from, to));
         }
         let mut arrive = |at| std::iter::from_fn(|| links.arrived(ms(at), ms(at))).count();
         assert_eq!([5, 6, 7, 8].map(&mut arrive), [0, 3, 1, 1]);
@@ -247,13 +326,60 @@ mod tests {
 
     #[test]
     fn the_delayed_frames_of_a_host_are_bounded() {
-        let mut links = links("delay = '1s'");
-        let mebibyte = || Frame { body: bytes::Bytes::from(vec![0; 1 << 20]).into(), ..frame(0, 1) };
-        let one = mebibyte();
-        let taken = (0..300).filter(|_| links.take(ms(0), one.clone())).count();
-        assert_eq!(taken, 255, "each has a head, too");
+        let mut links = links("delay = '1s'").weighing(|_| 1);
+        let mebibyte = sized(0, 1, 1 << 20);
+        (0..300).for_each(|_| links.take(ms(0), mebibyte.clone()));
+        assert_eq!(links.in_flight(), 255, "each has a head, too");
         let passed = links.passed();
         assert_eq!((passed.frames, passed.lost, passed.full), (300, 0, 45));
-        assert!(links.arrived(ms(1000), ms(1000)).is_some() && links.take(ms(1000), mebibyte()), "there is room again");
+        assert!(links.arrived(ms(1000), ms(1000)).is_some());
+        links.take(ms(1000), mebibyte);
+        assert_eq!(links.in_flight(), 255, "there is room again");
+    }
+
+    /// A NIC takes 100 ms for a large frame.
+    fn with_nics(rules: NicRules) -> Links {
+        links("delay = '0ms', nic = '2460800B'").with_nic_rules(rules)
+    }
+
+    fn large(from: u32, to: u32) -> Frame {
+        sized(from, to, 160 * 1448 - Head::BYTES)
+    }
+
+    /// Returns the recipient of each frame, and the millisecond of its arrival.
+    fn arrivals(links: &mut Links) -> Vec<(u32, u64)> {
+        let mut all = Vec::new();
+        while links.next_at() < Nanos::NEVER {
+            let now = links.next_at();
+            all.extend(links.arrived(now, now).map(|frame| (Message::recipient(&frame.head).0, now.0 / 1_000_000)));
+        }
+        all
+    }
+
+    #[test]
+    fn large_frames_share_the_nics_of_their_sender_and_their_recipient() {
+        for (interleaves, pairs, expected) in [
+            (false, [(0, 1), (0, 2)], [(1, 100), (2, 200)]),
+            (true, [(0, 1), (0, 2)], [(1, 193), (2, 200)]),
+            (true, [(1, 0), (2, 0)], [(0, 193), (0, 200)]),
+            (true, [(0, 1), (0, 1)], [(1, 100), (1, 200)]),
+        ] {
+            let mut links = with_nics(NicRules { interleaves, cancels: false });
+            for (from, to) in pairs {
+                links.take(ms(0), large(from, to));
+            }
+            assert_eq!(arrivals(&mut links), expected, "{pairs:?}");
+        }
+    }
+
+    #[test]
+    fn only_a_frame_that_has_not_begun_is_withdrawn_or_overtaken() {
+        let mut links = with_nics(NicRules { interleaves: false, cancels: true });
+        (1..=3).for_each(|to| links.take(ms(0), large(0, to)));
+        assert!(links.arrived(ms(50), ms(50)).is_none());
+        let withdrawn = [1, 2].map(|to| links.cancel(NodeId(0), NodeId(to), &|_| true).is_some());
+        assert_eq!(withdrawn, [false, true]);
+        links.take_with_priority(ms(50), frame(0, 4), true);
+        assert_eq!(arrivals(&mut links), [(1, 100), (4, 100), (3, 200)]);
     }
 }

@@ -3,4 +3,5 @@
 pub mod hosts;
 pub(crate) mod limits;
 pub(crate) mod links;
+pub(crate) mod nics;
 pub(crate) mod parallel;

@@ -240,7 +240,9 @@ fn slow_baseline(group: &Group) -> Option<Caveat> {
 fn simulated_bottlenecks(group: &Group) -> Vec<Caveat> {
     let curves = group.curves();
     let simulated = curves.iter().filter(|curve| curve.lightest().is_virtual());
-    let resources: Vec<Resource> = simulated.filter_map(|curve| Some(curve.bottleneck()?.resource)).collect();
+    let mut resources: Vec<Resource> = simulated.filter_map(|curve| Some(curve.bottleneck()?.resource)).collect();
+    // A stream has no `[cost]`: its CPU times are those that the user has set.
+    resources.retain(|&resource| resource != Resource::Cpu || curves[0].lightest().axis("stream") != "true");
     let caveats = [(Resource::Card, Caveat::SimulatedNic), (Resource::Cpu, Caveat::SimulatedCpu)];
     caveats.into_iter().filter(|(resource, _)| resources.contains(resource)).map(|(_, caveat)| caveat).collect()
 }

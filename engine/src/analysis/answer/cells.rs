@@ -399,7 +399,7 @@ impl<'a> Layout<'a> {
         if longest > MAX_LENGTH_RATIO * shortest { time } else { figure }
     }
 
-    /// Returns a figure, or the family's time in place of rounds whose length differs between these points.
+    /// Returns a figure, or the one that stands in for it because it does not compare between these points.
     fn comparable(&self, figure: Figure, points: &[&Point]) -> Figure {
         let differs = |axis| points.iter().any(|point| point.axis(axis) != points[0].axis(axis));
         match self.family.trade_off() {
@@ -411,6 +411,10 @@ impl<'a> Layout<'a> {
                 } else {
                     Figure::known("rounds-time")
                 }
+            }
+            Some(trade_off) if figure.name == trade_off.cost_while_spreading && points.len() > 1 => {
+                let cost = Figure::known(trade_off.cost);
+                if points.iter().any(|point| point.estimate(cost).is_some()) { cost } else { figure }
             }
             _ => figure,
         }

@@ -68,7 +68,12 @@ impl Answer {
         let parts = parts(&groups, &question, limits);
         let cells = parts.iter().flatten().flat_map(documents).collect();
         let mut figures: Vec<Figure> = parts.iter().flatten().map(|cells| cells.figure).collect();
-        let absent = question.figures.iter().filter(|figure| !figures.contains(figure) && !parts.is_empty());
+        let is_replaced = |figure: &Figure| {
+            let mut trade_offs = groups.iter().filter_map(|group| group.family.trade_off());
+            trade_offs.any(|it| it.cost_while_spreading == figure.name && figures.contains(&Figure::known(it.cost)))
+        };
+        let is_absent = |figure: &&Figure| !figures.contains(figure) && !is_replaced(figure) && !parts.is_empty();
+        let absent = question.figures.iter().filter(is_absent);
         let not_measured = absent.copied().map(Metric).collect();
         figures.extend(limits.into_iter().flat_map(Limits::figures));
 

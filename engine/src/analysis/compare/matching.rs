@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorumbench_harness::figures::void;
+use quorumbench_harness::figures::{ResultKind, void};
 use quorumbench_harness::host::fingerprint::CARGO_PROFILE;
 use quorumbench_harness::results::doubts::doubts;
 use quorumbench_harness::results::warnings::BUSY_MACHINE;
@@ -18,6 +18,11 @@ use super::settings::disjoint;
 use super::{Design, Disturbance, DisturbanceKind, Incomparable, Judged, Metric, Unit};
 use crate::analysis::defaults::ChangedDefault;
 use crate::analysis::lists::{grouped, median};
+
+/// The ratio up to which trials count as equally long.
+const MAX_LENGTH_RATIO: f64 = 1.03;
+/// The bytes of a trial, which older runs have too.
+const SENT_BYTES: &str = "sent-bytes";
 
 /// Repetitions of a point in both runs.
 pub(super) struct Pair<'a> {
@@ -62,7 +67,28 @@ impl<'a> Pair<'a> {
             (!metric.is_counted() || self.other_counters().is_none()) && !metric.unit_axis.is_some_and(differs)
         };
         let repeats = |metric: &&Metric| self.new.iter().all(|line| metric.repeats_any(metrics, line));
-        metrics.iter().filter(compares).filter(|metric| !repeats(metric)).filter_map(sample).collect()
+        let stand_in = |metric: &Metric| match self.stand_in(*metric) {
+            Some(other) => (!metrics.contains(&other)).then_some(other),
+            None => Some(*metric),
+        };
+        let fair = metrics.iter().filter(compares).filter(|metric| !repeats(metric)).filter_map(stand_in);
+        fair.filter_map(|metric| sample(&metric)).collect()
+    }
+
+    /// Returns the metric that replaces a cost over the length of a trial, if that length differs between the runs.
+    fn stand_in(&self, metric: Metric) -> Option<Metric> {
+        let trade_off =
+            ResultKind::of(self.new.first()?).trade_off().filter(|it| it.cost_while_spreading == metric.name)?;
+        let per_trial = Metric::known(SENT_BYTES);
+        let length_s = |lines: &[Json]| {
+            let lengths: Vec<_> =
+                lines.iter().filter_map(|line| Some(per_trial.of(line)? / metric.of(line)?)).collect();
+            median(&lengths)
+        };
+        let ratio = length_s(self.base).zip(length_s(self.new)).map(|(base, new)| (base / new).max(new / base));
+        let cost = Metric::known(trade_off.cost);
+        let is_in_both = [self.base, self.new].iter().all(|lines| lines.iter().any(|line| cost.of(line).is_some()));
+        (ratio > Some(MAX_LENGTH_RATIO)).then_some(if is_in_both { cost } else { per_trial })
     }
 
     /// Returns two sources of counts of instructions, if the repetitions of both runs have several.
@@ -206,6 +232,17 @@ pub(super) fn other_defaults(changed: &[Vec<ChangedDefault>]) -> Vec<String> {
         )
     };
     grouped(changed.iter().flatten(), |default| &default.name).into_iter().map(note).collect()
+}
+
+/// Returns a note for each metric that another replaces at some point.
+pub(super) fn stand_ins(pairs: &[Pair<'_>], metrics: &[Metric]) -> Vec<String> {
+    let note = |metric: &Metric| {
+        let (asked, other) = (metric.name, pairs.iter().find_map(|pair| pair.stand_in(*metric))?.name);
+        Some(format!(
+            "{asked} falls when an update spreads more slowly; {other} replaces it where trials differ in length"
+        ))
+    };
+    metrics.iter().filter_map(note).collect()
 }
 
 /// Lists what the new run lacks: points of the base run, or figures of them.

@@ -55,7 +55,8 @@ pub(crate) use interleave::{Build, INTERLEAVED, InterleaveFailure, UntilKnown, i
 pub use interleave::{InterleaveError, Interleaving, SIDES, end_with_conductor, interleave};
 pub(crate) use matching::gated_value;
 use matching::{
-    Axes, Sample, apart, circumstances, design, lost, only, other_defaults, other_leaders, other_origins, pairs, voids,
+    Axes, Sample, apart, circumstances, design, lost, only, other_defaults, other_leaders, other_origins, pairs,
+    stand_ins, voids,
 };
 pub use quorumbench_harness::figures::{Figure as Metric, Unit};
 use settings::{Difference, disjoint};
@@ -302,6 +303,7 @@ impl Comparison {
         pairs.shared_sort_by_cached_key(|pair| only(pair.point, &shown).into_iter().map(order).collect::<Vec<_>>());
         notes.extend(voids(&pairs));
         notes.extend(other_leaders(&pairs));
+        notes.extend(stand_ins(&pairs, metrics));
         let lost = lost(base, new, &pairs, metrics);
         let mut samples: Vec<Sample<'_>> = curves.iter().map(CurvePair::sample).collect();
         samples.extend(pairs.iter().flat_map(|pair| pair.samples(metrics, design)));

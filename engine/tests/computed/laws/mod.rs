@@ -5,6 +5,7 @@
 
 mod bundled;
 mod case;
+mod gossip;
 mod known;
 mod recovery;
 mod run;

@@ -6,10 +6,11 @@ use quorumbench_node::virtual_time::cards::card_ns;
 use quorumbench_protocols::Head;
 use quorumbench_protocols::gossip::broadcast::{BroadcastUpdate, Broadcaster};
 
-use super::keys::{MAX_MESSAGE, ORIGIN_FANOUT, SIGNING, STYLE, VALIDATION};
-use super::settings::{EagerStyle, StyleChoice};
+use super::keys::{IDONTWANT, MAX_MESSAGE, MESSAGE_CPU, ORIGIN_FANOUT, SEND_ORDER, SIGNING, STYLE, VALIDATION};
+use super::settings::{EagerStyle, SendOrder, StyleChoice};
 use crate::spec::Point;
 use crate::spec::keys::{DURATION, WARMUP};
+use crate::trials::nics::NicRules;
 
 /// The settings of a point whose nodes are [`Broadcaster`]s.
 #[derive(Clone, Copy, Debug)]
@@ -20,6 +21,8 @@ pub(crate) struct Broadcast<'a> {
     pub(super) origin_fanout: usize,
     pub(super) signing: Duration,
     pub(super) validation: Duration,
+    pub(super) message_cpu: Duration,
+    pub(super) idontwant: bool,
     pub(super) max_message: Option<usize>,
     /// Updates a second; `None` in trials.
     pub(super) rate: Option<f64>,
@@ -43,6 +46,8 @@ impl<'a> Broadcast<'a> {
             origin_fanout: point.get(&ORIGIN_FANOUT),
             signing: point.get(&SIGNING),
             validation: point.get(&VALIDATION),
+            message_cpu: point.get(&MESSAGE_CPU),
+            idontwant: point.get(&IDONTWANT),
             max_message: point.get(&MAX_MESSAGE),
             rate: point.is_stream().then(|| point.load.arrival.rate().unwrap_or_default()),
         };
@@ -83,7 +88,11 @@ impl<'a> Broadcast<'a> {
         let per_message = self.updates_per_message() as f64;
         let message = Head::BYTES + self.updates_per_message() * self.entry_bytes();
         let messages = self.copies() / per_message;
-        let work = self.validation.as_secs_f64() + self.signing.as_secs_f64() / self.point.cluster.nodes as f64;
+        let announcements = if self.idontwant { self.copies() } else { 0.0 };
+        // A node receives as many messages as it sends.
+        let work = self.validation.as_secs_f64()
+            + self.signing.as_secs_f64() / self.point.cluster.nodes as f64
+            + 2.0 * (messages + announcements) * self.message_cpu.as_secs_f64();
         let seconds = [
             self.point.card().map(|card| messages * card_ns(message as u64, card) as f64 / 1e9),
             self.point
@@ -103,7 +112,10 @@ impl<'a> Broadcast<'a> {
         let branching = (self.copies() / gossip.k as f64).max(2.0);
         let hops = (self.point.cluster.nodes as f64).log(branching).ceil() + 3.0;
         let round = if self.eager.is_some() { Duration::ZERO } else { gossip.interval };
-        self.signing + (self.point.gossip_trip() + self.validation + round).mul_f64(hops) + round * gossip.k as u32
+        let work = self.validation + self.message_cpu.mul_f64(self.copies() + 1.0);
+        let copy_ns = self.point.card().map_or(0, |card| card_ns(self.entry_bytes() as u64, card));
+        let publishing = self.signing + (Duration::from_nanos(copy_ns) + self.message_cpu) * self.origin_fanout as u32;
+        publishing + (self.point.gossip_trip() + work + round).mul_f64(hops) + round * gossip.k as u32
     }
 
     pub(super) fn phases(&self) -> StreamPhases {
@@ -111,6 +123,11 @@ impl<'a> Broadcast<'a> {
         // Before the first update has spread, the nodes do not have their full load.
         StreamPhases { warmup: cooldown.max(self.point.get(&WARMUP)), window: self.point.get(&DURATION), cooldown }
     }
+}
+
+pub(super) fn nic_rules(point: &Point) -> NicRules {
+    let interleaves = point.get::<SendOrder>(&SEND_ORDER) == SendOrder::Concurrent;
+    NicRules { interleaves, cancels: point.get(&IDONTWANT) }
 }
 
 impl StreamPhases {

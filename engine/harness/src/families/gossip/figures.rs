@@ -12,9 +12,9 @@ pub(super) const EPIDEMICS: ResultKind = ResultKind {
     subject: "gossip",
     benchmark: "Epidemic",
     void: |line| line.pointer("/epidemic/rounds_last/mean")?.is_null().then_some("no node was reached"),
-    main: &["newcomers-told", "newcomer-wait", "residue", "time", "bytes-per-second", "rounds", "traffic"],
+    main: &["newcomers-told", "newcomer-wait", "residue", "time", "node-bandwidth", "rounds", "traffic"],
     progress: &["rounds", "residue", "traffic"],
-    history: &["time", "bytes-per-second", "rounds", "traffic"],
+    history: &["time", "node-bandwidth", "rounds", "traffic"],
     goal: "traffic",
     delay: "rounds",
     tables: &[
@@ -39,7 +39,11 @@ pub(super) const EPIDEMICS: ResultKind = ResultKind {
                     &["time-to-half"],
                     "time to half, 99, all: until that share of the nodes had it, if most trials got so far",
                 ),
-                (&["bytes-per-second"], "bytes: of all messages that a node sent, with headers and digests"),
+                (
+                    &["node-bandwidth"],
+                    "node bandwidth: the bytes sent per update times gossip.updates_per_second, plus any idle bandwidth",
+                ),
+                (&["idle-bandwidth"], "idle bandwidth: digests and requests, which a node sends even without updates"),
             ],
             needs: Needs::Own(&GOSSIPS),
             figures: TIMES,
@@ -68,8 +72,13 @@ pub(super) const EPIDEMICS: ResultKind = ResultKind {
     }),
 };
 
-pub(super) const TRADE_OFF: TradeOff =
-    TradeOff { time: "time", cost: "bytes-per-second", axes: &["fanout", "interval"], title: "Time and bandwidth" };
+pub(super) const TRADE_OFF: TradeOff = TradeOff {
+    time: "time",
+    cost: "node-bandwidth",
+    cost_while_spreading: "bytes-per-second",
+    axes: &["fanout", "interval"],
+    title: "Time and bandwidth",
+};
 
 pub(super) const STREAM_TABLES: &[Table] = &[Table {
     section: "stream",
@@ -110,7 +119,7 @@ const SPREAD: &[Figure] = &[
     less("digests", "/epidemic/digests/mean", Number, "digests sent per node").rank(4),
     less("redundancy", "/epidemic/redundancy/mean", Number, "redundant updates sent per node reached").rank(9),
     less("control", "/epidemic/control/mean", Number, "messages sent per node to maintain the broadcast tree").rank(6),
-    less("bytes-per-node", "/epidemic/bytes_per_node/mean", Bytes, "bytes of updates sent per node").rank(5),
+    less("bytes-per-node", "/epidemic/bytes_per_node/mean", Bytes, "payload bytes sent per node, without headers").rank(ON_REQUEST),
     less("wire-bytes-per-node", "/real/wire_bytes_per_node/mean", Bytes, "bytes sent per node over the transport")
         .rank(10)
         .only_with(REAL),
@@ -144,14 +153,22 @@ const TIMES: &[Figure] = &[
         .rank(ON_REQUEST).of_trials(),
     more("reached-99", "/timed/p99/reached", Share, "share of trials that reached 99 % of the nodes")
         .rank(4).of_trials(),
-    less("bytes-per-second", "/timed/bytes_per_s/mean", Bytes, "bytes sent per node and second").rank(0).compared(),
-    less("sent-bytes", "/timed/bytes/mean", Bytes, "bytes of all messages, per node and update").rank(2),
+    less("node-bandwidth", "/timed/node_bytes_per_s/mean", Bytes, "bytes sent per node and second at gossip.updates_per_second")
+        .rank(0).compared(),
+    less("sent-per-update", "/timed/update_bytes/mean", Bytes, "bytes sent per node and update, without digests and requests")
+        .rank(2),
+    less("idle-bandwidth", "/timed/idle_bytes_per_s", Bytes, "bytes sent per node and second without any update")
+        .rank(2).unless_zero(),
+    less("bytes-per-second", "/timed/bytes_per_s/mean", Bytes, "bytes sent per node and second").rank(ON_REQUEST),
+    less("sent-bytes", "/timed/bytes/mean", Bytes, "bytes of all messages of a trial, per node and update").rank(ON_REQUEST),
 ];
 
 #[rustfmt::skip]
 const STREAM: &[Figure] = &[
     less("stream-residue", "/stream/residue", Share, "share of nodes that an update of a stream never reached").rank(0).compared(),
     less("stream-bytes-per-second", "/stream/bytes_per_s", Bytes, "bytes sent per node and second in a stream").rank(0),
+    less("stream-cpu", "/stream/cpu_share", Share, "share of a core that a node of a stream spent on messages and validation")
+        .rank(0).only_with("gossip.message_cpu, gossip.validation or gossip.signing"),
     more("updates-per-message", "/stream/updates_per_message", Number, "updates that shared a message").rank(1),
 ];
 

@@ -4,11 +4,12 @@ use std::time::Duration;
 
 use quorumbench_protocols::gossip::{Acts, Exchange, Interest, Judging, Pulls, Stop, Toss};
 
-use super::settings::{EagerStyle, PartnerChoice, Style, StyleChoice, View};
+use super::settings::{EagerStyle, PartnerChoice, SendOrder, Style, StyleChoice, View};
 use crate::spec::condition::Allows::{AboveDefault, Name, Names, Numbers, Switch};
 use crate::spec::condition::{Condition, when};
+use crate::spec::conditions::WITH_VIRTUAL_TIME;
 use crate::spec::key::{BATCH_BYTES, HOUR, Key, MINUTE, axis, count, duration, key, size, table};
-use crate::spec::keys::{PROTOCOL, STREAM, TRANSPORT};
+use crate::spec::keys::{CARD, PROTOCOL, STREAM, TRANSPORT};
 use crate::spec::names::transport_named;
 use crate::spec::{Applies, Kind, ProtocolName, Rounds};
 
@@ -104,6 +105,14 @@ table! {
         /// share of updates sent that are lost
         GOSSIP_LOSS = axis("loss", Kind::Number { min: 0.0, max: 0.99 }, "0.0").given().known_as("gossip_loss")
             .only(WITH_GOSSIP) => gossip.loss;
+        /// updates per second, over all nodes, for which the metric node-bandwidth is calculated
+        UPDATE_RATE = axis("updates_per_second", Kind::Number { min: 0.0, max: 1e9 }, "1.0").given().when(&STREAM, Switch(false));
+        /// the order in which a node sends messages of more than ten packets to several peers
+        SEND_ORDER = axis("send_order", Kind::Choice(SendOrder::CHOICES), "concurrent").only(WITH_NIC);
+        /// true if a node tells its peers when it has an update, so that they skip their copies, as in gossipsub v1.2
+        IDONTWANT = axis("idontwant", Kind::Switch, "false").when(&STYLE, Name(EagerStyle::Mesh.name()));
+        /// simulated CPU time that a node takes to send or to receive a message, however many updates it carries
+        MESSAGE_CPU = axis("message_cpu", duration(Duration::ZERO, MINUTE), "0s").given().only(WITH_SIMULATED_CPU);
         /// most bytes that a node sends to a partner in a cycle, as memberlist's UDPBufferSize; other updates wait
         MAX_MESSAGE = axis("max_message", Kind::SizeOrOff { min: 1, max: BATCH_BYTES }, "off").when(&STYLE, Name(Style::Rumor.name()));
         /// random nodes that the origin sends to, as with gossipsub's flood publishing; 0 to forward like any other node
@@ -126,6 +135,9 @@ fn is_eager(style: &str) -> bool {
 }
 
 const WITH_GOSSIP: Condition = when(&PROTOCOL, Name(ProtocolName::Gossip.name())).released_as(Applies::Gossip);
+const WITH_NIC: Condition = when(&CARD, AboveDefault).within(&WITH_GOSSIP);
+const WITH_SIMULATED_CPU: Condition =
+    when(&STYLE, Names(is_eager)).or(&STREAM, Switch(true)).within(&WITH_VIRTUAL_TIME);
 const WITH_COMPUTED_TRIALS: Condition =
     when(&TRANSPORT, Names(|name| transport_named(name).is_some_and(|each| !each.is_real())));
 const WITH_CONTACTS: Condition =

@@ -7,6 +7,7 @@ pub mod epidemic;
 mod figures;
 pub(crate) mod hosts;
 mod keys;
+mod notes;
 pub mod population;
 pub(crate) mod results;
 mod run;
@@ -27,7 +28,7 @@ pub(super) static FAMILY: Family = Family {
     part: Some(stream::PART),
     tables: figures::STREAM_TABLES,
     title: "Stream of gossip",
-    run_notes: duration::notes,
+    run_notes: notes::notes,
     troubles: troubles::TROUBLES,
     keys: keys::ROWS,
     conflict: conflicts::conflict,
@@ -50,6 +51,7 @@ pub(super) static FAMILY: Family = Family {
     configs: configs! {
         "tune-gossip" "gossip-demers" "gossip-fanout" "gossip-real" "gossip-far" "gossip-scale" "gossip-loss-churn"
         "gossip-latency" "gossip-broadcast-trees" "gossip-newcomers" "gossip-tradeoff" "gossip-waku" "gossip-curves"
+        "gossip-blocks" "gossip-batching"
     },
     ..Family::EMPTY
 };

@@ -75,6 +75,12 @@ pub(crate) struct Timed {
     pub(super) bytes: Option<Spread>,
     /// Bytes that a node sent in a second, while the trial lasted.
     pub(super) bytes_per_s: Option<Spread>,
+    /// Bytes that a node sent for each update, without the messages that it sends anyway; absent in older lines, like the next two.
+    pub(super) update_bytes: Option<Spread>,
+    /// Bytes a second of the messages that a node sends without any new update: digests, and requests for rumors.
+    pub(super) idle_bytes_per_s: Option<f64>,
+    /// The sum of both, at `gossip.updates_per_second` updates a second.
+    pub(super) node_bytes_per_s: Option<Spread>,
 }
 
 /// The time until a share of the nodes had an update.

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::Value as Json;
 
-use super::keys::INTERVAL;
+use super::keys::{INTERVAL, UPDATE_RATE};
 use super::population::{Summary, TrialProgress};
 use super::results::EpidemicLine;
 use super::simulation::simulate;
@@ -55,7 +55,9 @@ fn measure(job: &mut Job<'_>, point: &Point) -> Result<TrialsLine<EpidemicLine>,
         }
     };
     let (real, hosts) = costs.map_or((None, None), |costs| (Some(costs.real), costs.machines));
-    let warnings = troubles::warnings(point, real.as_ref());
+    let timed = timed.at_update_rate(&point.gossip, point.get(&UPDATE_RATE));
+    let mut warnings = troubles::warnings(point, real.as_ref());
+    warnings.extend(troubles::nic_too_slow(point, &timed));
     let split = epidemic.split.filter(|&split| split > 0).map(|split| split_view(split, epidemic.trials));
     let clocks = hosts.as_ref().and_then(|hosts| hosts.warning(point.gossip.interval, &INTERVAL));
     let result = EpidemicResult {

@@ -142,6 +142,14 @@ names! {
     }
 }
 
+names! {
+    /// Order in which a node's NIC sends large messages to several peers.
+    SendOrder {
+        Concurrent = "concurrent": "they share the NIC and arrive together, as over TCP connections",
+        Sequential = "sequential": "each is sent whole before the next one begins",
+    }
+}
+
 /// A value of `gossip.style`. [`Style`] is released, and has no variants for eager push: there it is a rumor that is sent once.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct StyleChoice {

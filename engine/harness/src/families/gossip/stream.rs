@@ -42,6 +42,9 @@ struct StreamLine {
     bytes_per_s: f64,
     /// The mean number of updates in a message; null without messages.
     updates_per_message: Option<f64>,
+    /// The share of a core that a node spent on `gossip.message_cpu`, validation and signing; absent without those.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cpu_share: Option<f64>,
     /// Costs on a real transport.
     #[serde(skip_serializing_if = "Option::is_none")]
     real: Option<Real>,
@@ -146,6 +149,7 @@ fn measure(
         bytes_per_s: per_node_and_second(&broadcast, counts.window_bytes),
         updates_per_message: (counts.window_messages > 0)
             .then(|| counts.window_copies as f64 / counts.window_messages as f64),
+        cpu_share: (counts.work_ns > 0).then(|| cpu_share(&broadcast, &counts)),
         real,
         hosts,
     };
@@ -156,7 +160,13 @@ fn measure(
     if let Some((_, full)) = fullest.as_ref().filter(|(share, _)| *share >= FULL && share.min(1.0) > of_offered) {
         result.warnings.push(format!("{SATURATED}: {}", full.evidence));
     }
-    if result.commands > 0 && (result.is_behind() || misses_more_than_by_chance(&broadcast, &result, completed)) {
+    // The same law tells a burst from an overload where the config states every resource.
+    let has_room =
+        point.is_virtual() && fullest.as_ref().is_some_and(|(share, _)| *share < MAX_SAFE_LOAD * of_offered.min(1.0));
+    if result.commands > 0
+        && !has_room
+        && (result.is_behind() || misses_more_than_by_chance(&broadcast, &result, completed))
+    {
         result.warnings.push(Warning::Overloaded { share: completed.min(of_offered) }.to_string());
         // With the warning, this asks only whether latencies grew as the missing work implies.
         if !result.is_behind() {
@@ -264,7 +274,8 @@ fn utilisations(broadcast: &Broadcast<'_>, counts: &StreamCounts) -> Vec<(f64, B
     };
     if let Some(card) = point.card() {
         let share = per_node_and_second(broadcast, counts.nic_ns) * nodes / 1e9;
-        let evidence = |share| format!("the busiest node sent {share} of its {}/s", bytes_text(card as f64));
+        let used = if broadcast.is_mesh() { "sent or received" } else { "sent" };
+        let evidence = |share| format!("the busiest node {used} {share} of its {}/s", bytes_text(card as f64));
         add(share, Resource::Card, "the nodes' NICs", &evidence, format!("Raise network.nic, or {fewer}"));
     }
     if let Some(link) = point.network.usual.bandwidth {
@@ -285,10 +296,18 @@ fn utilisations(broadcast: &Broadcast<'_>, counts: &StreamCounts) -> Vec<(f64, B
             remedy,
         );
     }
-    let share = counts.work_ns as f64 / nodes / broadcast.phases().window.as_nanos() as f64;
-    let evidence = |share| format!("a node validated or signed updates {share} of the time");
-    add(share, Resource::Cpu, "the nodes' CPUs", &evidence, "Lower gossip.validation or gossip.signing".into());
+    let evidence = |share| format!("a node used {share} of a core");
+    let remedy = match () {
+        () if broadcast.message_cpu.is_zero() => "Lower gossip.validation or gossip.signing",
+        () if broadcast.eager.is_some() => "Lower gossip.message_cpu or gossip.validation, or send fewer copies",
+        () => "Lower gossip.message_cpu or gossip.fanout, or put more updates into a message",
+    };
+    add(cpu_share(broadcast, counts), Resource::Cpu, "the nodes' CPUs", &evidence, remedy.into());
     all
+}
+
+fn cpu_share(broadcast: &Broadcast<'_>, counts: &StreamCounts) -> f64 {
+    counts.work_ns as f64 / broadcast.point.cluster.nodes as f64 / broadcast.phases().window.as_nanos() as f64
 }
 
 /// Returns the bottleneck of a stream that fills no resource of its config.
@@ -319,6 +338,8 @@ fn of_workers(counts: &StreamCounts, own: &StreamLine) -> Bottleneck {
 /// The utilisation from which a resource is the bottleneck of an overload, and that from which it can show one by itself.
 const BUSY: f64 = 0.8;
 const FULL: f64 = 0.7;
+/// The share of its fullest resource below which a simulated rate is sustained.
+const MAX_SAFE_LOAD: f64 = 0.98;
 /// The share of the due updates that a sustained rate completes.
 const SUSTAINED: f64 = 0.99;
 /// A first guess at the small copies that the workers of a machine handle, and the payload that doubles the work for one.

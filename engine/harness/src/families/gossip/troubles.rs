@@ -3,12 +3,14 @@
 use serde_json::Value as Json;
 
 use super::broadcast::Broadcast;
+use super::keys::UPDATE_RATE;
+use super::results::Timed;
 use crate::figures::Figure;
 use crate::results::Real;
 use crate::results::doubts::{Found, Source, Trouble, TroubleSeverity, found, harm, warning};
 use crate::results::warnings::{SATURATED, Warning, of_epidemic};
 use crate::spec::Point;
-use crate::text::share_text;
+use crate::text::{bytes_text, share_text};
 
 #[rustfmt::skip]
 pub(super) const TROUBLES: &[Trouble] = &[
@@ -20,6 +22,8 @@ pub(super) const TROUBLES: &[Trouble] = &[
         .marks(TroubleSeverity::Failing, "missed nodes").unless_shared().measured_by(&["stream-residue"]).reaches(hides_missed_nodes),
     warning("local_hops", "over a tenth of the messages of eager push stayed within a worker, where they take no time",
         "raise cluster.hosts, or set network.emulation and a delay").told_last(),
+    warning("nic_too_slow", "gossip.updates_per_second needs more bandwidth than a NIC has; the times are those of a single update",
+        "measure that rate with load.stream").told(""),
     warning(SATURATED, "the rate of a stream of gossip needs more than all of some resource", "lower load.rate").of_overload(),
 ];
 
@@ -49,6 +53,18 @@ pub(super) fn warnings(point: &Point, real: Option<&Real>) -> Vec<String> {
         );
     }
     texts
+}
+
+/// Warns if a rate of updates that the config states is more than the NICs could carry.
+pub(super) fn nic_too_slow(point: &Point, timed: &Timed) -> Option<String> {
+    let (needed, nic) = (timed.node_bytes_per_s?.mean, point.card()? as f64);
+    (needed > nic && point.coordinate(&UPDATE_RATE) != UPDATE_RATE.default_value().as_ref()).then(|| {
+        let [needed, nic] = [needed, nic].map(bytes_text);
+        format!(
+            "nic_too_slow: {UPDATE_RATE} needs {needed}/s of a NIC that has {nic}/s; the times are those of a single update, \
+             so measure that rate with load.stream"
+        )
+    })
 }
 
 fn missed_by_stream(line: &Json) -> Option<Found> {

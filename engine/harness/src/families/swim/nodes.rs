@@ -160,7 +160,7 @@ impl<'a> Nodes<'a> {
             self.observed.bytes += (Head::BYTES + body.len()) as u64;
             match &mut self.links {
                 _ if is_split && self.scenario.separates(id, Message::recipient(&head)) => {}
-                Some(links) => drop(links.take(now, Frame { head, body })),
+                Some(links) => links.take(now, Frame { head, body }),
                 None => self.carry(now, Frame { head, body }),
             }
         }

@@ -12,7 +12,7 @@ use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Outbox, Prng, Recipients
 use super::host::{LINKS, MAX_RUNNING_GAP_NS};
 use super::meter::{Meter, Observed};
 use super::progress::{HostProgress, Progress};
-use crate::families::gossip::broadcast::Broadcast;
+use crate::families::gossip::broadcast::{Broadcast, nic_rules};
 use crate::families::gossip::population::Members;
 use crate::spec::{Arrival, Rounds};
 use crate::trials::hosts::{Checkpoint, HostOutput, Plan, Record};
@@ -33,6 +33,8 @@ pub(crate) struct Broadcasters<'a> {
     events: Queue<(usize, Event)>,
     /// Updates that wait in an event or in a backlog.
     waiting: usize,
+    /// Frames that wait for the CPU of a node.
+    frames_on_cpus: usize,
     payload: Bytes,
     /// `None` in a trial, and once a stream has ended.
     source: Option<Source>,
@@ -55,7 +57,7 @@ pub(crate) struct Broadcasters<'a> {
 
 struct Member {
     node: Broadcaster,
-    /// The end of its last validation. It validates one update at a time.
+    /// The end of the work that its CPU has. It does one thing at a time.
     free_at: Nanos,
     /// The time of its turn within each asynchronous round.
     phase_ns: u64,
@@ -67,6 +69,9 @@ enum Event {
     /// The synchronous round begins from which an update is sent.
     Ready(BroadcastUpdate),
     Turn,
+    /// The node has spent `gossip.message_cpu` on a frame.
+    Received(Box<Frame>),
+    Sent(Box<Frame>),
 }
 
 /// The updates of a stream that begin on this host.
@@ -102,6 +107,7 @@ impl<'a> Broadcasters<'a> {
                 group: plan.group(),
                 fanout: gossip.fanout,
                 origin_fanout: broadcast.origin_fanout,
+                idontwant: broadcast.idontwant,
                 rounds: gossip.k,
                 max_message: broadcast.max_message,
                 max_updates: gossip.rumors as u32,
@@ -112,9 +118,12 @@ impl<'a> Broadcasters<'a> {
             members,
             events: Queue::new(),
             waiting: 0,
+            frames_on_cpus: 0,
             payload: Bytes::from(vec![0; gossip.payload]),
             source: None,
-            links: Links::of(point, prng.fork(LINKS).next_u64()).map(|links| links.sharing(|_| true)),
+            links: Links::of(point, prng.fork(LINKS).next_u64()).map(|links| {
+                links.sharing(|_| true).weighing(Broadcaster::updates_in).with_nic_rules(nic_rules(point))
+            }),
             prng,
             here: VecDeque::new(),
             transmits: Vec::new(),
@@ -221,6 +230,14 @@ impl<'a> Broadcasters<'a> {
                 Event::Accepted(update) => self.accept(at, now, index, update),
                 Event::Ready(update) => self.enqueue(at, index, update),
                 Event::Turn => self.turn(at, now, index),
+                Event::Received(frame) => {
+                    self.leave_cpu(now);
+                    self.receive(now, &frame);
+                }
+                Event::Sent(frame) => {
+                    self.leave_cpu(now);
+                    self.transmit(now, *frame);
+                }
             }
         }
         for _ in 0..MAX_PUBLISHED_AT_ONCE {
@@ -231,7 +248,11 @@ impl<'a> Broadcasters<'a> {
         // Frames that these cause wait for the next call, like those to other hosts.
         for _ in 0..self.here.len() {
             let frame = self.here.pop_front().expect("it was counted");
-            self.receive(clock(), &frame);
+            if self.broadcast.message_cpu.is_zero() {
+                self.receive(clock(), &frame);
+            } else {
+                self.enter_cpu(now, Message::recipient(&frame.head), Event::Received(frame.into()));
+            }
         }
     }
 
@@ -251,7 +272,42 @@ impl<'a> Broadcasters<'a> {
         true
     }
 
+    /// Lets a simulated node spend CPU time on a frame, after its earlier work.
+    fn enter_cpu(&mut self, now: Nanos, node: NodeId, event: Event) {
+        if self.frames_on_cpus >= MAX_FRAMES {
+            self.record.passed.full += 1;
+            return;
+        }
+        self.frames_on_cpus += 1;
+        let index = (node.0 / self.hosts) as usize;
+        let member = &mut self.members[index];
+        member.free_at = member.free_at.max(now) + self.broadcast.message_cpu.as_nanos() as u64;
+        self.events.push(member.free_at, (index, event));
+    }
+
+    fn leave_cpu(&mut self, now: Nanos) {
+        self.frames_on_cpus -= 1;
+        self.meter.worked(now, self.broadcast.message_cpu.as_nanos() as u64);
+    }
+
+    /// Handles IDONTWANT, and withdraws the copy that it makes needless. Returns false for a malformed frame.
+    fn receive_idontwant(&mut self, now: Nanos, frame: &Frame) -> bool {
+        let (to, peer) = (Message::recipient(&frame.head), Message::sender(&frame.head));
+        let member = self.members.get_mut((to.0 / self.hosts) as usize).filter(|_| to.0 % self.hosts == self.id);
+        let Some(Ok(number)) = member.map(|member| member.node.on_idontwant(&self.rules, frame)) else { return false };
+        self.meter.received(now, &frame.head, &[]);
+        let is_copy = |frame: &Frame| BroadcastUpdate::is_carried_by(number, frame);
+        if let Some(copy) = self.links.as_mut().and_then(|links| links.cancel(to, peer, &is_copy)) {
+            self.meter.withdrawn(&copy.head);
+        }
+        true
+    }
+
     fn receive(&mut self, now: Nanos, frame: &Frame) {
+        if Broadcaster::is_idontwant(&frame.head) {
+            self.record.malformed += u64::from(!self.receive_idontwant(now, frame));
+            return;
+        }
         let to = Message::recipient(&frame.head).0;
         if BroadcastUpdate::read_all(frame, &self.rules, &mut self.received).is_err() || to % self.hosts != self.id {
             self.record.malformed += 1;
@@ -279,8 +335,14 @@ impl<'a> Broadcasters<'a> {
             return;
         }
         self.waiting += 1;
-        let at = member.free_at.max(now).max(self.start) + work_ns;
-        member.free_at = at;
+        member.node.announce(&self.rules, &update, &mut self.out);
+        self.send(now);
+        let mut at = now.max(self.start);
+        if work_ns > 0 {
+            let member = &mut self.members[index];
+            at = at.max(member.free_at) + work_ns;
+            member.free_at = at;
+        }
         if at > now {
             self.events.push(at, (index, Event::Accepted(update)));
         } else {
@@ -290,7 +352,8 @@ impl<'a> Broadcasters<'a> {
 
     /// Passes on an update whose validation was due to end `at` this time.
     fn accept(&mut self, at: Nanos, now: Nanos, index: usize, update: BroadcastUpdate) {
-        self.meter.accepted(now, &update, self.work_ns(&update));
+        self.meter.worked(now, self.work_ns(&update));
+        self.meter.accepted(now, &update);
         if !update.is_at_origin() {
             self.record.last_ns = now.saturating_since(self.start);
         }
@@ -338,18 +401,28 @@ impl<'a> Broadcasters<'a> {
     fn send(&mut self, now: Nanos) {
         let mut transmits = std::mem::take(&mut self.out.transmits);
         for Transmit { head, body, .. } in transmits.drain(..) {
-            let mut arrives = true;
-            match &mut self.links {
-                Some(links) => arrives = links.take(now, Frame { head, body }),
-                None => self.carry(Frame { head, body }),
+            let frame = Frame { head, body };
+            if self.broadcast.message_cpu.is_zero() {
+                self.transmit(now, frame);
+            } else {
+                self.enter_cpu(now, Message::sender(&head), Event::Sent(frame.into()));
             }
-            self.meter.sent(&head, Broadcaster::updates_in(&head), arrives);
         }
         self.out.transmits = transmits;
     }
 
+    fn transmit(&mut self, now: Nanos, frame: Frame) {
+        self.meter.sent(&frame.head);
+        let is_urgent = Broadcaster::is_idontwant(&frame.head);
+        match &mut self.links {
+            Some(links) => links.take_with_priority(now, frame, is_urgent),
+            None => self.carry(frame),
+        }
+    }
+
     /// Passes a frame to the recipient's host.
     fn carry(&mut self, frame: Frame) {
+        self.meter.carried(&frame.head);
         let host = Message::recipient(&frame.head).0 % self.hosts;
         if host == self.id {
             self.record.handed_over += 1;
@@ -373,7 +446,9 @@ impl<'a> Broadcasters<'a> {
     }
 
     fn record(&self) -> Record<Observed> {
-        let mut observed = self.meter.observed(&self.overlay, (self.waiting as f64 * self.broadcast.copies()) as i64);
+        let on_links = self.links.as_ref().map_or(0, Links::in_flight).cast_signed();
+        let unsent = (self.waiting as f64 * self.broadcast.copies()) as i64;
+        let mut observed = self.meter.observed(&self.overlay, on_links + unsent);
         if let (Some(source), Meter::Stream(meter)) = (&self.source, &self.meter) {
             let left_ns = meter.window.end.saturating_since(source.arrivals.next().max(meter.window.start));
             observed.stream.unpublished = (source.rate * left_ns as f64 / 1e9) as u64;

@@ -10,6 +10,7 @@ use quorumbench_protocols::{Frame, Head, Input, Nanos, NodeId, Outbox, Payload, 
 
 use super::meter::Observed;
 use super::progress::{HostProgress, Progress};
+use crate::families::gossip::broadcast::nic_rules;
 use crate::families::gossip::epidemic::{Rules, Updates, refusal};
 use crate::families::gossip::population::Members;
 use crate::spec::Point;
@@ -73,7 +74,8 @@ impl<'a> Host<'a> {
             updates: Updates::new(nodes, &point.gossip, &mut prng),
             churn: prng.fork(CHURN),
             links: Links::of(point, prng.fork(LINKS).fork(id.into()).next_u64())
-                .map(|links| links.sharing(|head| Message::update(head).is_some())),
+                .map(|links| links.sharing(|head| Message::update(head).is_some()).weighing(|head| tells(head).into()))
+                .map(|links| links.with_nic_rules(nic_rules(point))),
             prng: prng.fork(id.into()),
             here: VecDeque::new(),
             transmits: Vec::new(),
@@ -165,7 +167,6 @@ impl<'a> Host<'a> {
     fn arrivals(&mut self, now: Nanos) {
         let until = self.until(now);
         while let Some(frame) = self.links.as_mut().and_then(|links| links.arrived(until, now)) {
-            self.progress.spreading -= u64::from(tells(&frame.head));
             self.carry(frame);
             self.settle(now);
         }
@@ -233,9 +234,10 @@ impl<'a> Host<'a> {
         if !self.updates.send(&frame.head, self.point.gossip.loss, &mut self.prng) {
             return;
         }
-        let Some(links) = &mut self.links else { return self.carry(frame) };
-        let tells = tells(&frame.head);
-        self.progress.spreading += u64::from(links.take(now, frame) && tells);
+        match &mut self.links {
+            Some(links) => links.take(now, frame),
+            None => self.carry(frame),
+        }
     }
 
     /// Passes a frame to the recipient's host.
@@ -257,6 +259,7 @@ impl<'a> Host<'a> {
         let passed = self.links.as_ref().map(Links::passed).unwrap_or_default();
         let status = HostProgress {
             alive: self.overlay.alive(),
+            spreading: self.progress.spreading + self.links.as_ref().map_or(0, Links::in_flight),
             awaits_newcomers: self.overlay.awaits_newcomers(),
             ..self.progress.clone()
         };

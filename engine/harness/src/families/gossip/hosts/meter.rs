@@ -4,8 +4,8 @@ use std::ops::Range;
 
 use hdrhistogram::Histogram;
 use quorumbench_node::measure::histogram;
-use quorumbench_node::virtual_time::cards::card_ns;
-use quorumbench_protocols::gossip::broadcast::BroadcastUpdate;
+use quorumbench_node::virtual_time::cards::{RECEIVING, SENDING, card_ns};
+use quorumbench_protocols::gossip::broadcast::{BroadcastUpdate, Broadcaster};
 use quorumbench_protocols::gossip::message::Message;
 use quorumbench_protocols::{Head, Nanos};
 use serde::{Deserialize, Serialize};
@@ -37,12 +37,13 @@ pub(crate) struct StreamCounts {
     pub(crate) latencies: Vec<(u64, u64)>,
     /// Copies of any update that were received in the window.
     pub(crate) window_copies: u64,
-    /// The messages with those, and their bytes.
+    /// The messages with those.
     pub(crate) window_messages: u64,
+    /// The bytes of all messages that were received in the window.
     pub(crate) window_bytes: u64,
-    /// The time that the busiest NIC took to send its part of these messages.
+    /// The time that the busiest NIC took to send its part of these messages, or in a mesh to receive it.
     pub(crate) nic_ns: u64,
-    /// The time of all validations and signatures that ended in the window.
+    /// The CPU time of all messages, validations and signatures that ended in the window.
     pub(crate) work_ns: u64,
     /// Copies of any update that should have arrived, and had not at the end. One host's count may be negative.
     pub(crate) outstanding: i64,
@@ -67,8 +68,10 @@ pub(super) struct StreamMeter {
     pub(super) window: Range<Nanos>,
     pub(super) counts: StreamCounts,
     latencies: Histogram<u64>,
-    /// The bandwidth of a NIC, and the busy time of each node's.
-    nics: Option<(usize, Vec<u64>)>,
+    /// The bandwidth of a NIC, and the busy times of each node's ports.
+    nics: Option<(usize, Vec<[u64; 2]>)>,
+    /// A node of a mesh that falls behind gets a copy from every peer, and so receives more than any node sends.
+    is_mesh: bool,
     /// The clock and the thread's CPU time when the window began.
     cpu_before: Option<(Nanos, u64)>,
 }
@@ -112,21 +115,41 @@ impl Meter {
             window: from..from + phases.window.as_nanos() as u64,
             counts: StreamCounts::default(),
             latencies: histogram(),
-            nics: point.card().map(|card| (card, vec![0; point.cluster.nodes])),
+            nics: point.card().map(|card| (card, vec![[0; 2]; point.cluster.nodes])),
+            is_mesh: broadcast.is_mesh(),
             cpu_before: None,
         })
     }
 
-    /// Records a message with so many copies. It `arrives` unless a link loses it.
-    pub(super) fn sent(&mut self, head: &Head, copies: u64, arrives: bool) {
-        match self {
-            Self::Trial(trial) => {
-                // Only the sum over all updates is reported.
-                trial.updates[0].sent += copies;
-                trial.timings.bytes += message_bytes(head);
-            }
-            Self::Stream(stream) if arrives => stream.counts.outstanding += copies.cast_signed(),
-            Self::Stream(_) => {}
+    pub(super) fn sent(&mut self, head: &Head) {
+        if let Self::Trial(trial) = self {
+            // Only the sum over all updates is reported.
+            trial.updates[0].sent += Broadcaster::updates_in(head);
+            trial.timings.bytes += message_bytes(head);
+        }
+    }
+
+    /// Takes back a message that never left its sender.
+    pub(super) fn withdrawn(&mut self, head: &Head) {
+        if let Self::Trial(trial) = self {
+            trial.updates[0].sent -= Broadcaster::updates_in(head);
+            trial.timings.bytes -= message_bytes(head);
+        }
+    }
+
+    /// Records a message that is past any emulated link, and so should arrive.
+    pub(super) fn carried(&mut self, head: &Head) {
+        if let Self::Stream(stream) = self {
+            stream.counts.outstanding += Broadcaster::updates_in(head).cast_signed();
+        }
+    }
+
+    /// Records CPU time of a node that has ended now.
+    pub(super) fn worked(&mut self, now: Nanos, work_ns: u64) {
+        if let Self::Stream(stream) = self
+            && stream.window.contains(&now)
+        {
+            stream.counts.work_ns += work_ns;
         }
     }
 
@@ -135,23 +158,25 @@ impl Meter {
             Self::Trial(trial) => {
                 trial.timings.end_ns = now.saturating_since(trial.start).next_multiple_of(trial.part_ns.unwrap_or(1));
             }
-            Self::Stream(StreamMeter { window, counts, nics, .. }) => {
+            Self::Stream(StreamMeter { window, counts, nics, is_mesh, .. }) => {
                 counts.outstanding -= copies.len().cast_signed() as i64;
                 counts.copies += copies.iter().filter(|copy| window.contains(&copy.due)).count() as u64;
                 if window.contains(&now) {
                     counts.window_copies += copies.len() as u64;
-                    counts.window_messages += 1;
+                    counts.window_messages += u64::from(!copies.is_empty());
                     counts.window_bytes += message_bytes(head);
                     if let Some((card, busy_ns)) = nics {
-                        busy_ns[Message::sender(head).0 as usize] += card_ns(message_bytes(head), *card);
+                        let ns = card_ns(message_bytes(head), *card);
+                        busy_ns[Message::sender(head).0 as usize][SENDING] += ns;
+                        busy_ns[Message::recipient(head).0 as usize][RECEIVING] += if *is_mesh { ns } else { 0 };
                     }
                 }
             }
         }
     }
 
-    /// Records that a node has a new update, after it has validated or signed it for `work_ns`.
-    pub(super) fn accepted(&mut self, now: Nanos, update: &BroadcastUpdate, work_ns: u64) {
+    /// Records that a node has a new update, after it has validated or signed it.
+    pub(super) fn accepted(&mut self, now: Nanos, update: &BroadcastUpdate) {
         match self {
             Self::Trial(_) if update.is_at_origin() => {}
             Self::Trial(trial) => {
@@ -164,9 +189,6 @@ impl Meter {
                 trial.timings.arrivals_ns[update.number as usize].push(after);
             }
             Self::Stream(stream) => {
-                if stream.window.contains(&now) {
-                    stream.counts.work_ns += work_ns;
-                }
                 if stream.window.contains(&update.due) && !update.is_at_origin() {
                     stream.latencies.saturating_record(now.saturating_since(update.due));
                 }
@@ -174,7 +196,7 @@ impl Meter {
         }
     }
 
-    /// Returns the measurements so far. The nodes have yet to send `unsent` copies.
+    /// Returns the measurements so far. So many copies are `unsent`, or on an emulated link.
     pub(super) fn observed(&self, overlay: &Members, unsent: i64) -> Observed {
         match self {
             Self::Trial(trial) => Observed {
@@ -186,7 +208,13 @@ impl Meter {
                 let recorded = meter.latencies.iter_recorded();
                 let stream = StreamCounts {
                     latencies: recorded.map(|step| (step.value_iterated_to(), step.count_at_value())).collect(),
-                    nic_ns: meter.nics.iter().flat_map(|(_, busy_ns)| busy_ns).copied().max().unwrap_or_default(),
+                    nic_ns: meter
+                        .nics
+                        .iter()
+                        .flat_map(|(_, busy_ns)| busy_ns.as_flattened())
+                        .copied()
+                        .max()
+                        .unwrap_or_default(),
                     outstanding: meter.counts.outstanding + unsent,
                     ..meter.counts
                 };

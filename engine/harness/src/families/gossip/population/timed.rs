@@ -30,6 +30,7 @@ pub(crate) struct TrialTimes {
     /// The time for each of [`PERCENTS`], if all updates reached it.
     share_ns: [Option<f64>; PERCENTS.len()],
     bytes: f64,
+    update_bytes: f64,
     bytes_per_s: Option<f64>,
 }
 
@@ -62,7 +63,26 @@ impl Timed {
             all,
             bytes: over(&|trial| Some(trial.bytes)),
             bytes_per_s: over(&|trial| trial.bytes_per_s),
+            update_bytes: over(&|trial| Some(trial.update_bytes)),
+            idle_bytes_per_s: None,
+            node_bytes_per_s: None,
         }
+    }
+
+    /// Adds the bandwidth of a node, at so many updates a second.
+    #[must_use]
+    pub(crate) fn at_update_rate(self, gossip: &Gossip, rate: f64) -> Self {
+        let idle = idle_bytes_per_round(gossip) / gossip.interval.as_secs_f64();
+        let total = |bytes: f64| idle + rate * bytes;
+        let node_bytes_per_s = self.update_bytes.map(|bytes| Spread {
+            mean: total(bytes.mean),
+            sd: rate * bytes.sd,
+            p50: total(bytes.p50),
+            p99: total(bytes.p99),
+            max: total(bytes.max),
+            half_interval: bytes.half_interval.map(|half| rate * half),
+        });
+        Self { idle_bytes_per_s: Some(idle), node_bytes_per_s, ..self }
     }
 }
 
@@ -133,11 +153,13 @@ impl TrialTimes {
                 arrivals += span.arrivals;
             }
         }
+        let update_bytes = if idle_bytes_per_round(gossip) > 0.0 { bytes_of_copies(gossip, trial) } else { bytes };
         Self {
             last_ns: (arrivals > 0).then_some(last_ns),
             mean_ns: (arrivals > 0).then(|| sum_ns / arrivals as f64),
             share_ns,
             bytes: bytes / nodes as f64 / count,
+            update_bytes: update_bytes / nodes as f64 / count,
             bytes_per_s: (end_ns > 0.0).then(|| bytes / nodes as f64 * 1e9 / end_ns),
         }
     }
@@ -211,14 +233,37 @@ fn derived_bytes(nodes: usize, gossip: &Gossip, trial: &EpidemicTrial) -> f64 {
             let wanted = if gossip.exchange.pulls() { f64::from(gossip.exchange.pushes()) / 2.0 } else { 1.0 };
             trial.digests as f64 * (2.0 * head + ENTRY_BYTES * listed) + ENTRY_BYTES * wanted * sent
         }
-        Style::Rumor => {
-            let requests = if gossip.exchange.pulls() { contacts } else { 0.0 };
-            let feedback = if gossip.interest == Interest::Feedback { sent * (1.0 - gossip.loss) } else { 0.0 };
-            (requests + feedback) * head
-        }
+        Style::Rumor if gossip.exchange.pulls() => contacts * head,
+        Style::Rumor => 0.0,
     };
     let handshakes = if gossip.connection_limit.is_some() { 2.0 * contacts * head } else { 0.0 };
-    sent * (head + gossip.payload as f64) + others + handshakes
+    bytes_of_copies(gossip, trial) + others + handshakes
+}
+
+/// Returns the bytes of the messages that carry updates, and of their feedback.
+fn bytes_of_copies(gossip: &Gossip, trial: &EpidemicTrial) -> f64 {
+    let head = Head::BYTES as f64;
+    let has_feedback = gossip.style == Style::Rumor && gossip.interest == Interest::Feedback;
+    let feedback = if has_feedback { head * (1.0 - gossip.loss) } else { 0.0 };
+    updates(trial).map(|update| update.sent).sum::<u64>() as f64 * (head + gossip.payload as f64 + feedback)
+}
+
+/// Returns the bytes that a node sends in a round once all nodes have all updates of a trial.
+fn idle_bytes_per_round(gossip: &Gossip) -> f64 {
+    let head = Head::BYTES as f64;
+    let list = ENTRY_BYTES * gossip.rumors as f64;
+    let digest_and_response = 2.0 * head + list;
+    let backup =
+        if gossip.anti_entropy_every > 0 { digest_and_response / gossip.anti_entropy_every as f64 } else { 0.0 };
+    let contact = match gossip.style {
+        Style::AntiEntropy => digest_and_response,
+        Style::MedianCounter => 2.0 * (head + list),
+        Style::Rumor if gossip.exchange.pulls() => head,
+        Style::Rumor | Style::DirectMail | Style::Plumtree => return backup,
+    };
+    let handshake = if gossip.connection_limit.is_some() { 2.0 * head } else { 0.0 };
+    let partners = if gossip.is_partial() { gossip.fanout.min(gossip.view_size) } else { gossip.fanout };
+    partners as f64 * (contact + handshake) + backup
 }
 
 /// The shares of the nodes whose times are reported.
