@@ -50,6 +50,13 @@ fn a_connection_that_has_not_settled_says_so() {
     assert!(!is_warned && (25.0..60.0).contains(&rate), "{rate}");
 }
 
+/// The link carries about 980 of these commands a second for good.
+#[test]
+fn an_open_loop_beyond_the_steady_rate_of_a_connection_says_so() {
+    let set = ["rate=1500", "payload=1KiB", "warmup=200ms", "duration=3s"];
+    Answered::of_cluster("network = { delay = '30ms', loss = 0.001, client_loss = 0.0 }", &set).says("has not settled");
+}
+
 /// By Little's law, 1,024 commands in flight give 11,350 a second at 90 ms, and 7,000 at 146 ms.
 #[test]
 fn a_window_is_long_enough_for_a_far_link() {

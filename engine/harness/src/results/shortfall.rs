@@ -106,7 +106,9 @@ fn falls_behind(point: &PointResult) -> bool {
     let is_random = point.axes.get("arrival").is_some_and(|arrival| *arrival == "poisson");
     // A queue that grows evenly is half its final length at the median. Otherwise a late burst may have left it.
     let is_even = point.completed_per_s * point.response_ns.p50 as f64 / 1e9 >= (sent - answered) / 3.0;
-    let deviations = if is_even { 1.0 } else { 3.0 };
+    // So may a retransmission at the window's end.
+    let has_loss = point.axes.get("loss").and_then(serde_json::Value::as_f64) > Some(0.0);
+    let deviations = if is_even && !has_loss { 1.0 } else { 3.0 };
     let surplus = if is_random { deviations * sent.sqrt() } else { 0.0 };
     answered == 0.0 || sent - answered > (0.01 * sent).max(chance).max(surplus).max(GROWN * longest)
 }

@@ -26,7 +26,9 @@ pub const NOT_LINEARIZABLE: &str = "not_linearizable";
 pub const OVERLOADED: &str = "overloaded";
 /// The code of a resource that is too small for the offered rate.
 pub(crate) const SATURATED: &str = "saturated";
-/// The code of a connection that had not reached its steady state.
+/// The code of a connection that was slower than in its steady state.
+pub(crate) const SLOW_START: &str = "slow_start";
+/// The code of a connection that was faster than in its steady state.
 pub(crate) const UNSETTLED: &str = "unsettled_connection";
 #[doc(hidden)]
 pub const UNCHECKED: &str = "unchecked";

@@ -206,7 +206,11 @@ fn result(
     let errors = counts.unpublished + if is_whole { 0 } else { counts.published.min(unfinished.ceil() as u64) };
     let copies =
         if is_whole && counts.copies > 0 { counts.copies as f64 / counts.published as f64 } else { most_copies };
-    let completed_per_s = counts.window_copies as f64 / copies / window.as_secs_f64();
+    let mut completed_per_s = counts.window_copies as f64 / copies / window.as_secs_f64();
+    // An update is complete only once the slowest node has had its copies.
+    if u128::from(counts.receiving_ns) > window.as_nanos() {
+        completed_per_s = completed_per_s.min(1e9 * counts.published as f64 / counts.receiving_ns as f64);
+    }
     let bytes_per_s = per_node_and_second(broadcast, counts.window_bytes) * point.cluster.nodes as f64;
     let latencies = encode_histogram(&recording.response);
     PointResult {

@@ -13,8 +13,8 @@ use crate::registry;
 use crate::results::elections::TIMEOUT_TOO_SHORT;
 use crate::results::operations::HOT_KEY;
 use crate::results::warnings::{
-    BUSY_MACHINE, CPU_QUOTA, GENERATOR_LIMITED, LIVELOCK, NOT_LINEARIZABLE, OVERLOADED, PARTIAL, UNCHECKED, UNSETTLED,
-    VIOLATED, commands_beyond, is_mostly_lag,
+    BUSY_MACHINE, CPU_QUOTA, GENERATOR_LIMITED, LIVELOCK, NOT_LINEARIZABLE, OVERLOADED, PARTIAL, SLOW_START, UNCHECKED,
+    UNSETTLED, VIOLATED, commands_beyond, is_mostly_lag,
 };
 use crate::results::{Bottleneck, FaultLine, PointResult, Resource, warning_of};
 use crate::spec::FaultName;
@@ -116,8 +116,9 @@ const SERVICE: &[Trouble] = &[
         "a replica without a fault fell far behind, so the results are those of a smaller cluster",
         "lower the load, or check that replica's disk, links and host")
         .marks(Failing, "ran without a replica").told("").of_overload(),
-    warning(UNSETTLED,
-        "a connection was still in slow start, or carried over twice what its packet loss allows in the long run",
+    warning(SLOW_START, "a connection was still in slow start", "raise run.warmup")
+        .marks(Disturbing, "in slow start").told(""),
+    warning(UNSETTLED, "a connection carried more than its packet loss allows in the long run",
         "raise run.warmup and run.duration")
         .marks(Doubtful, "before a connection had settled").told(""),
     warning("capped_setting",

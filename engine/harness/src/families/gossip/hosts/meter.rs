@@ -43,6 +43,8 @@ pub(crate) struct StreamCounts {
     pub(crate) window_bytes: u64,
     /// The time that the busiest NIC took to send its part of these messages, or in a mesh to receive it.
     pub(crate) nic_ns: u64,
+    /// The longest time that a node of a mesh took to receive its copies of the published updates.
+    pub(crate) receiving_ns: u64,
     /// The CPU time of all messages, validations and signatures that ended in the window.
     pub(crate) work_ns: u64,
     /// Copies of any update that should have arrived, and had not at the end. One host's count may be negative.
@@ -70,8 +72,9 @@ pub(super) struct StreamMeter {
     latencies: Histogram<u64>,
     /// The bandwidth of a NIC, and the busy times of each node's ports.
     nics: Option<(usize, Vec<[u64; 2]>)>,
-    /// A node of a mesh that falls behind gets a copy from every peer, and so receives more than any node sends.
-    is_mesh: bool,
+    /// The time that each node took to receive its copies of the window's updates; empty without a mesh. There, a node that
+    /// falls behind gets a copy from every peer, and so receives more than any node sends.
+    receiving_ns: Box<[u64]>,
     /// The clock and the thread's CPU time when the window began.
     cpu_before: Option<(Nanos, u64)>,
 }
@@ -89,6 +92,7 @@ impl Observed {
             window_messages: own.window_messages + others.window_messages,
             window_bytes: own.window_bytes + others.window_bytes,
             nic_ns: own.nic_ns.max(others.nic_ns),
+            receiving_ns: own.receiving_ns.max(others.receiving_ns),
             work_ns: own.work_ns + others.work_ns,
             outstanding: own.outstanding + others.outstanding,
             cpu_share: own.cpu_share.max(others.cpu_share),
@@ -116,7 +120,7 @@ impl Meter {
             counts: StreamCounts::default(),
             latencies: histogram(),
             nics: point.card().map(|card| (card, vec![[0; 2]; point.cluster.nodes])),
-            is_mesh: broadcast.is_mesh(),
+            receiving_ns: vec![0; if broadcast.is_mesh() { point.cluster.nodes } else { 0 }].into(),
             cpu_before: None,
         })
     }
@@ -158,9 +162,15 @@ impl Meter {
             Self::Trial(trial) => {
                 trial.timings.end_ns = now.saturating_since(trial.start).next_multiple_of(trial.part_ns.unwrap_or(1));
             }
-            Self::Stream(StreamMeter { window, counts, nics, is_mesh, .. }) => {
+            Self::Stream(StreamMeter { window, counts, nics, receiving_ns, .. }) => {
                 counts.outstanding -= copies.len().cast_signed() as i64;
-                counts.copies += copies.iter().filter(|copy| window.contains(&copy.due)).count() as u64;
+                let of_window = copies.iter().filter(|copy| window.contains(&copy.due)).count() as u64;
+                counts.copies += of_window;
+                if let Some(((card, _), ns)) =
+                    nics.as_ref().zip(receiving_ns.get_mut(Message::recipient(head).0 as usize))
+                {
+                    *ns += of_window * card_ns(message_bytes(head), *card);
+                }
                 if window.contains(&now) {
                     counts.window_copies += copies.len() as u64;
                     counts.window_messages += u64::from(!copies.is_empty());
@@ -168,7 +178,8 @@ impl Meter {
                     if let Some((card, busy_ns)) = nics {
                         let ns = card_ns(message_bytes(head), *card);
                         busy_ns[Message::sender(head).0 as usize][SENDING] += ns;
-                        busy_ns[Message::recipient(head).0 as usize][RECEIVING] += if *is_mesh { ns } else { 0 };
+                        busy_ns[Message::recipient(head).0 as usize][RECEIVING] +=
+                            if receiving_ns.is_empty() { 0 } else { ns };
                     }
                 }
             }
@@ -215,6 +226,7 @@ impl Meter {
                         .copied()
                         .max()
                         .unwrap_or_default(),
+                    receiving_ns: meter.receiving_ns.iter().copied().max().unwrap_or_default(),
                     outstanding: meter.counts.outstanding + unsent,
                     ..meter.counts
                 };

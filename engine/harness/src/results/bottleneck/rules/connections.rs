@@ -9,7 +9,7 @@ use super::links::Traffic;
 use super::{Bottleneck, Evidence, MIN_NEARLY_BUSY, MIN_SATURATED, Resource, Used, percent};
 use crate::cluster::Connection;
 use crate::host::Root;
-use crate::results::warnings::UNSETTLED;
+use crate::results::warnings::{SLOW_START, UNSETTLED};
 use crate::spec::keys::SEND_BUFFER;
 use crate::spec::{Emulation, QuicCongestion, TransportName};
 use crate::text::{bytes_text, thousands, three_digits, time_text};
@@ -45,17 +45,21 @@ impl Evidence<'_> {
         let lost = format!("{} of {} packets", thousands(retransmits as f64), thousands(packets as f64));
         let window = bytes_text(connection.congestion_window);
         let in_flight = connection.bytes_per_s * round_trip_ns / 1e9;
-        if connection.reordered >= Some(MIN_REORDERED) {
+        let is_emulated = self.point.network.emulation == Emulation::Packets;
+        let way = self.point.way(link.from, link.to);
+        // A few losses are too few to measure, but an emulated link that only reorders has no other cause for them.
+        let only_reorders = is_emulated && way.reorder > 0.0 && way.loss == 0.0 && way.bandwidth.is_none();
+        let is_quic = self.point.cluster.transport == TransportName::Quic;
+        if connection.reordered >= Some(MIN_REORDERED) || is_quic && only_reorders && retransmits > 0 {
             let cause = format!("QUIC declared {lost} lost, most of which had only been reordered");
             return (
                 "packet reordering",
                 cause,
-                "Raise transport.packet_threshold above the number of packets that overtake one".into(),
+                "Raise transport.packet_threshold, tenfold at a time, until QUIC has no retransmits".into(),
             );
         }
         // A queue on the path fills any window, and overflows now and then.
-        let is_emulated = self.point.network.emulation == Emulation::Packets;
-        let may_queue = !is_emulated || self.point.way(link.from, link.to).bandwidth.is_some();
+        let may_queue = !is_emulated || way.bandwidth.is_some();
         let has_queue = may_queue && round_trip_ns > MIN_QUEUED * connection.min_round_trip_ns;
         if has_queue && connection.receiver_limited < MIN_LIMITED {
             let cause = format!("a queue on its path made that {}", time_text(round_trip_ns));
@@ -73,7 +77,10 @@ impl Evidence<'_> {
                 return (name, format!("had {} in flight", bytes_text(in_flight)), format!("Raise {key}"));
             }
         }
-        if retransmits == 0 {
+        if retransmits == 0 && is_emulated && way.loss > 0.0 {
+            let cause = format!("earlier losses kept that window at {window}");
+            return ("the congestion window", cause, self.remedy_for_loss().into());
+        } else if retransmits == 0 {
             let cause = format!("data waited for its congestion window of {window}, although no packet was lost");
             return ("the congestion window", cause, "Raise run.warmup, or use a faster NIC or link".into());
         }
@@ -157,7 +164,7 @@ impl Evidence<'_> {
         let is_starting = |link: Traffic| self.connection(link).is_some_and(|connection| connection.was_in_slow_start);
         if let Some(link) = self.with_commits(&|link| f64::from(is_starting(link))).find(|&link| is_starting(link)) {
             return Some(format!(
-                "{UNSETTLED}: the connection {} was still in slow start; raise run.warmup to {}",
+                "{SLOW_START}: the connection {} was still in slow start; raise run.warmup to {}",
                 self.ends(link.from, link.to),
                 seconds_text(SLOW_START_ROUND_TRIPS * self.round_trip_s(link))
             ));
@@ -168,7 +175,8 @@ impl Evidence<'_> {
         let between_losses_s = self.round_trip_s(link) * self.packet_bytes(link) / (loss * window(link));
         // A window that spans many losses is a steady state, whatever the formula says.
         let is_short = (self.result.window_ns as f64) < 1e9 * SETTLING_LOSSES * between_losses_s;
-        (share > MAX_STEADY && is_short).then(|| {
+        let max_steady = if self.point.load.arrival.is_open() { MAX_STEADY_OPEN } else { MAX_STEADY };
+        (share > max_steady && is_short).then(|| {
             let cause = format!("in the long run a packet loss of {} %", three_digits(100.0 * loss));
             format!(
                 "{UNSETTLED}: a congestion window has not settled: {}; raise run.warmup and run.duration to {}",
@@ -278,6 +286,8 @@ const MIN_LIMITED: f64 = 0.3;
 const MIN_REORDERED: f64 = 0.5;
 /// The multiple of the mean congestion window beyond which a connection has not settled.
 const MAX_STEADY: f64 = 2.0;
+/// The same in an open loop, which any shortfall overloads in the end.
+const MAX_STEADY_OPEN: f64 = 1.2;
 /// The losses after which CUBIC has forgotten its start: each takes 30 % off its window.
 const SETTLING_LOSSES: f64 = 10.0;
 const SLOW_START_ROUND_TRIPS: f64 = 30.0;
