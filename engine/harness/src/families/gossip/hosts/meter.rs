@@ -69,7 +69,7 @@ pub(super) struct TrialMeter {
 pub(super) struct StreamMeter {
     pub(super) window: Range<Nanos>,
     pub(super) counts: StreamCounts,
-    latencies: Histogram<u64>,
+    latencies: Box<Histogram<u64>>,
     /// The bandwidth of a NIC, and the busy times of each node's ports.
     nics: Option<(usize, Vec<[u64; 2]>)>,
     /// The time that each node took to receive its copies of the window's updates; empty without a mesh. There, a node that
@@ -118,7 +118,7 @@ impl Meter {
         Self::Stream(StreamMeter {
             window: from..from + phases.window.as_nanos() as u64,
             counts: StreamCounts::default(),
-            latencies: histogram(),
+            latencies: histogram().into(),
             nics: point.card().map(|card| (card, vec![[0; 2]; point.cluster.nodes])),
             receiving_ns: vec![0; if broadcast.is_mesh() { point.cluster.nodes } else { 0 }].into(),
             cpu_before: None,
