@@ -272,10 +272,10 @@ mod tests {
 
     fn links(network: &str) -> Links {
         let text = format!(
-            "name = 'x'\ncluster = {{ protocol = 'gossip', transport = 'mem' }}\n\
-             network = {{ emulation = 'shape', {network} }}\ngossip = {{ interval = '50ms', trials = 1 }}"
+            "name = 'x'\ncluster = {{ protocol = 'gossip', transport = 'sim' }}\n\
+             network = {{ {network} }}\ngossip = {{ interval = '50ms', trials = 1 }}"
         );
-        Links::of(&Spec::parse(&text, "x", &[]).expect("a config").points()[0], 1).expect("shaped links")
+        Links::of(&Spec::parse(&text, "x", &[]).expect("a config").points()[0], 1).expect("virtual links")
     }
 
     fn frame(from: u32, to: u32) -> Frame {
