@@ -20,7 +20,7 @@ use seccompiler::{
     apply_filter,
 };
 use serde_json::Value as Json;
-use support::desk::{Desk, PROGRAM, Said, fails};
+use support::desk::{Desk, PROGRAM, Said, fails, whole};
 use support::{NOBODY, PATIENT, manifest, points_on_disk, reported, set_arguments};
 
 const GOSSIP: &str = "name = 'gossip'\ncluster = { protocol = 'gossip', nodes = 10 }\n\
@@ -128,11 +128,15 @@ fn an_ordinary_user_has_processes_and_logs() {
 fn settings_that_need_privileges_name_the_remedy() {
     let desk = quickstart();
     for mover in ["network.mover=tun", "network.mover=netem"] {
-        let said = ordinary(&desk, &["run", "x.toml", "--set", "emulation=packets", "--set", mover]);
+        let said = ordinary(&desk, &["run", "x.toml", "--json", "--set", "emulation=packets", "--set", mover]);
         // Some machines let every user emulate packets. `packets.rs` tests both kinds.
-        if said.code != Some(0) {
-            fails(&said, 1, &["`network.emulation`", "\"shape\" needs no privileges"]);
+        if said.code == Some(0) {
+            assert!(whole(&said.out)["points"][0]["link"]["packets"].is_object(), "{said:?}");
+            continue;
         }
+        fails(&said, 1, &["`network.emulation`", "\"shape\" needs no privileges"]);
+        let remedies = ["needs root", "chmod 0666 /dev/net/tun", "modprobe tun", "does not need netem"];
+        assert!(remedies.iter().any(|remedy| said.err.contains(remedy)), "{said:?}");
     }
     let said = ordinary(&desk, &["run", "x.toml", "--out", "/"]);
     fails(&said, 1, &["--out DIR"]);

@@ -13,8 +13,8 @@
 //! and [`link`] queue outgoing frames. [`hello`], [`peers`], [`dial`] and [`socket`] set up connections. [`shape`]
 //! delays frames, and [`tun`] takes packets from the kernel for emulated links. The transports build on these: [`mem`]
 //! (mailboxes between threads, the fastest), [`uring`] and [`tokio_tcp`] over TCP, and [`quic`], which authenticates peers
-//! and encrypts everything, at the cost of one more copy. The module `tls` does the same for TCP. A thread that serves several transports waits in
-//! [`idle`] and [`sleep`], and saves sends with [`cork`].
+//! and encrypts everything, at the cost of one more copy. The module `tls` does the same for TCP. A thread
+//! that serves several transports waits in [`idle`] and [`sleep`], and saves sends with [`cork`].
 //!
 //! - Payloads below `transport.gather_threshold` are copied next to their heads, which is cheaper than another entry in
 //!   a vectored write.

@@ -134,7 +134,7 @@ fn keys_with_effect(lines: [&Json; 2]) -> impl Iterator<Item = &'static Key> {
 /// Returns whether the messages of gossip take more than one turn of a NIC.
 fn has_large_messages(line: &Json) -> bool {
     let updates = line["stream"]["updates_per_message"].as_f64().unwrap_or(1.0);
-    line["axes"]["gossip_payload"].as_str().and_then(amount).is_some_and(|bytes| updates * bytes > 14_400.0)
+    line["axes"]["gossip_payload"].as_str().and_then(amount).is_some_and(|bytes| updates * bytes > MAX_BURST_PAYLOAD)
 }
 
 /// Returns how a line's protocol behaves by itself: if it has no such key, or the program was older than the key.
@@ -172,6 +172,8 @@ pub(super) const ON_DISCONNECT: &str = "on_disconnect";
 pub(super) const RELAYS: &str = "relays";
 const SEND_BUFFER: &str = "send_buffer";
 const SEND_ORDER: &str = "send_order";
+/// The largest payload of gossip that fits into ten packets with its headers.
+const MAX_BURST_PAYLOAD: f64 = 14_400.0;
 
 /// Returns the way in which a line's protocol worked before that became a setting.
 fn unrecorded_choice(line: &Json, name: &str) -> Option<&'static Json> {

@@ -7,7 +7,7 @@ use std::time::Instant;
 use quinn_proto::congestion::{Controller, ControllerFactory, ControllerMetrics};
 use quinn_proto::{Connection, RttEstimator};
 
-/// What a connection's controller was told.
+/// The events that quinn has reported to a connection's congestion controller.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Observations {
     /// True if the congestion window or the pacer held back data when the last acknowledgement arrived.

@@ -77,7 +77,7 @@ pub(super) fn server_name(id: NodeId) -> ServerName<'static> {
 
 /// Returns a provider with one cipher, so that there is nothing to negotiate.
 ///
-/// It is *ring*'s. Measured against aws-lc-rs (AES-128-GCM, the best of 40 rounds on an AMD EPYC with VAES), to seal
+/// The provider is *ring*. Measured against aws-lc-rs (AES-128-GCM, the best of 40 rounds on an AMD EPYC with VAES), to seal
 /// 128 B takes 109 against 130 ns, 1452 B 282 against 291, 16 KiB 1680 against 1438; `ChaCha20` takes the same. Most
 /// packets of a protocol are short, and aws-lc-rs takes minutes to build.
 #[allow(deprecated, reason = "ring lacks post-quantum key exchange, which changes no packet after the handshake")]

@@ -14,7 +14,7 @@ use super::config::{Configs, is_of_node, server_name};
 /// Room for one record of a handshake. The longest has a certificate of under 1 KiB.
 const MAX_RECORD_BYTES: usize = 4096;
 
-/// One end of a handshake.
+/// A TLS handshake in progress, as client or as server.
 pub(super) struct Handshake {
     side: Side,
     /// The beginning of a record.
@@ -26,7 +26,7 @@ enum Side {
     Server(UnbufferedServerConnection),
 }
 
-/// What rustls keeps of a finished handshake: the secrets from which later keys follow.
+/// The secrets of a finished handshake, from which rustls derives later keys.
 pub(super) enum KeySchedule {
     Client(KernelConnection<ClientConnectionData>),
     Server(KernelConnection<ServerConnectionData>),

@@ -17,7 +17,7 @@ pub(super) const RECORDS: u8 = 0xfe;
 pub(super) const CLIENT_HELLO: u8 = 1;
 const CHUNK_BYTES: usize = 256 << 10;
 
-/// One end of a session. It has a handshake until it is open.
+/// The TLS session with one peer. The record layer replaces the handshake once that has finished.
 pub(super) struct Session {
     own: NodeId,
     peer: NodeId,

@@ -10,7 +10,7 @@ use super::node_report::NodeReport;
 use crate::sorting::SharedSort;
 use crate::spec::{Emulation, Placement, Point, TransportName};
 
-/// One direction of a connection, in the window.
+/// The statistics of one direction of a connection, over the measured window.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[doc(hidden)]
 pub struct Connection {

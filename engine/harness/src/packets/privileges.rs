@@ -1,11 +1,12 @@
 //! Gets the privileges for emulated packets without root, in a user namespace.
 
-use std::fs::{self, OpenOptions};
+use std::fs::OpenOptions;
 use std::io;
 use std::sync::OnceLock;
 
 use quorumbench_transports::tun::{self, Namespace};
 
+use crate::host::Root;
 use crate::spec::{Emulation, Mover, Placement, Point};
 
 /// The reason why this process could not enter a user namespace, once it has tried.
@@ -54,7 +55,7 @@ fn way_to_allow() -> String {
         ("user.max_user_namespaces", "0", "1000"),
     ];
     let has = |name: &str, value: &str| {
-        fs::read_to_string(format!("/proc/sys/{}", name.replace('.', "/"))).is_ok_and(|text| text.trim() == value)
+        Root::default().word(&format!("/proc/sys/{}", name.replace('.', "/"))).as_deref() == Some(value)
     };
     match SYSCTLS.into_iter().find(|(name, forbidding, _)| has(name, forbidding)) {
         Some((name, _, allowing)) => format!("`sudo sysctl {name}={allowing}` allows them"),

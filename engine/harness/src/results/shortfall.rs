@@ -44,8 +44,12 @@ impl PointResult {
     #[doc(hidden)]
     pub fn is_overloaded(&self) -> bool {
         // Gossip goes on sending an update after it has arrived, so a stream has more under way than its latency implies.
-        let is_stream = self.axes.get("stream").is_some_and(|stream| *stream == true);
-        self.is_warned(OVERLOADED) || !is_stream && falls_behind(self)
+        self.is_warned(OVERLOADED) || !self.is_stream() && falls_behind(self)
+    }
+
+    /// Returns whether the load is a stream of gossip, and not commands.
+    pub(super) fn is_stream(&self) -> bool {
+        self.axes.get("stream").is_some_and(|stream| *stream == true)
     }
 
     #[doc(hidden)]
@@ -106,7 +110,7 @@ fn falls_behind(point: &PointResult) -> bool {
     let is_random = point.axes.get("arrival").is_some_and(|arrival| *arrival == "poisson");
     // A queue that grows evenly is half its final length at the median. Otherwise a late burst may have left it.
     let is_even = point.completed_per_s * point.response_ns.p50 as f64 / 1e9 >= (sent - answered) / 3.0;
-    // So may a retransmission at the window's end.
+    // On a lossy link, one retransmission at the window's end leaves a backlog too.
     let has_loss = point.axes.get("loss").and_then(serde_json::Value::as_f64) > Some(0.0);
     let deviations = if is_even && !has_loss { 1.0 } else { 3.0 };
     let surplus = if is_random { deviations * sent.sqrt() } else { 0.0 };

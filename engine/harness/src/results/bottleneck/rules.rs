@@ -158,7 +158,7 @@ impl<'a> Evidence<'a> {
         let limit =
             Bottleneck::new(Resource::Generator, "the packet forwarder", evidence, "Set network.mover to \"netem\"");
         let busy = self.result.link.as_ref().and_then(|link| link.packets.as_ref()?.mover_busy);
-        // It shares its core with nodes, and so never reaches 100 %.
+        // The forwarder shares its core with nodes, so its utilisation never reaches 100 %.
         let is_busy = busy >= Some(MIN_FORWARDING) && !self.point.cluster.wait.polls();
         (is_busy || self.result.is_warned("link_limited")).then_some(limit)
     }

@@ -234,7 +234,7 @@ fn overload(result: &PointResult, effects: &[Effect]) -> Option<Found> {
     let offered =
         result.offered_per_s.filter(|_| result.is_warned(OVERLOADED) && !effects.iter().any(Effect::has_lasted))?;
     let [answered, of] = [result.completed_per_s, offered].map(rate_text);
-    let load = if result.axes.get("stream").is_some_and(|stream| *stream == true) { "updates" } else { "commands" };
+    let load = if result.is_stream() { "updates" } else { "commands" };
     let text = format!("{OVERLOADED}: only {answered} of {of} {load}/s completed");
     Some(Found { size: Some(1.0 - result.completed_per_s / offered), text })
 }
