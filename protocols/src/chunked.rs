@@ -50,11 +50,16 @@ impl<T: HasBytes> ChunkedQueue<T> {
 
     /// Appends items in order.
     #[inline(always)]
-    pub(crate) fn extend(&mut self, items: impl ExactSizeIterator<Item = T>) {
-        let before = self.newest.items.len();
-        if items.len() == 1 || before + items.len() > CHUNK_ITEMS {
+    pub(crate) fn extend(&mut self, mut items: impl ExactSizeIterator<Item = T>) {
+        if items.len() == 1 {
             return items.for_each(|item| self.push(item));
         }
+        while self.newest.items.len() + items.len() > CHUNK_ITEMS {
+            let room = CHUNK_ITEMS - self.newest.items.len();
+            items.by_ref().take(room).for_each(|item| self.push(item));
+            self.begin_chunk();
+        }
+        let before = self.newest.items.len();
         self.newest.items.extend(items);
         self.newest.bytes += self.newest.items.range(before..).map(T::bytes).sum::<usize>();
     }

@@ -133,10 +133,9 @@ impl SlotLog {
             let mut stamp = self.stored(slot).map_or(self.trimmed_stamp, |entry| entry.stamp);
             out.transmits.extend(entries.iter().map(move |entry| {
                 slot += 1;
-                let body_len = entry.body.len() as u32;
-                let body = entry.body.clone();
+                let (len, body) = entry.body.clone_in_registers();
                 let head = head(slot, entry, std::mem::replace(&mut stamp, entry.stamp));
-                Transmit { to, head: Head { body_len, ..head }, body }
+                Transmit { to, head: Head { body_len: len as u32, ..head }, body }
             }));
         }
     }

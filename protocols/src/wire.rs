@@ -4,10 +4,11 @@
 //! received or built once. Cloning it costs one reference count, and this crate never looks inside.
 
 use std::fmt;
+use std::mem::ManuallyDrop;
 use std::ops::{Add, AddAssign, BitOr, Sub};
 use std::sync::Arc;
 
-use bytes::Bytes;
+use bytes::{Buf, Bytes};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 #[cfg(target_endian = "big")]
@@ -125,6 +126,25 @@ pub enum Payload {
 impl Payload {
     /// No bytes.
     pub const EMPTY: Self = Self::Whole(Bytes::new());
+
+    /// Returns the length and a clone, for a loop that stores them at once.
+    ///
+    /// `Bytes` returns its clone on the stack, word by word. Moving that with wider loads causes a store-forwarding stall, which
+    /// would be a twentieth of a leader's time with one command per slot. A change of two words makes the compiler load each by itself.
+    #[inline(always)]
+    pub(crate) fn clone_in_registers(&self) -> (usize, Self) {
+        match self {
+            Self::Whole(bytes) => {
+                let len = bytes.len();
+                // With `ManuallyDrop`, no unwind path needs the value on the stack.
+                let mut clone = ManuallyDrop::new(bytes.clone());
+                let zero = clone.len() - len;
+                clone.advance(zero);
+                (len, Self::Whole(ManuallyDrop::into_inner(clone)))
+            }
+            Self::Pieces(pieces) => (self.len(), Self::Pieces(Arc::clone(pieces))),
+        }
+    }
 
     /// Number of bytes in all pieces.
     #[inline]

@@ -55,6 +55,13 @@ impl Gather {
         frames
     }
 
+    /// Adds so many frames that are encoded already, by handle.
+    pub(crate) fn push_encoded(&mut self, frames: usize, encoded: &Bytes) {
+        self.frames += frames;
+        self.bytes += encoded.len();
+        self.held.push(Held { at: self.staged.len(), end: self.bytes, bytes: encoded.clone() });
+    }
+
     /// Adds bytes that belong to no frame: a hello, a record's header, or padding.
     pub fn append(&mut self, bytes: &[u8]) {
         self.staged.extend_from_slice(bytes);
@@ -121,8 +128,13 @@ impl Gather {
 
     /// Empties the list and keeps its memory, unless a burst made that large.
     pub fn clear(&mut self) {
-        self.staged.clear();
+        self.clear_for_more();
         self.staged.shrink_to(KEPT_BYTES);
+    }
+
+    /// Empties the list and keeps all its memory.
+    pub(crate) fn clear_for_more(&mut self) {
+        self.staged.clear();
         self.held.clear();
         (self.bytes, self.frames) = (0, 0);
     }

@@ -45,6 +45,9 @@ const MIN_SHORT_WAITS: u32 = 8;
 /// The longest time between two looks in which a thread that does not yield has kept its core.
 const MAX_LOOK_NS: u64 = 50_000;
 
+/// The longest time between two yields of a node that has input all the time, apart from the rest of a turn.
+const MAX_UNYIELDED_NS: u64 = 50_000;
+
 /// True if nodes never poll, so that their CPU time can be held against that of the kernel.
 static IS_OFF: LazyLock<bool> =
     LazyLock::new(|| env::var_os("QUORUMBENCH_POLLING").is_some_and(|value| value == "off"));
@@ -61,6 +64,8 @@ pub(crate) struct HaltPolling {
     /// System calls of the current wait.
     syscalls: u64,
     short_waits: u32,
+    /// The last time that a node which never sleeps was about to yield.
+    yielded_at: Nanos,
     /// The number of waits that still have the limits of a burst.
     burst_waits: u32,
     /// A leaky bucket: each loss of the core adds [`WAITS_PER_LOST_CORE`], and each wait takes 1.
@@ -131,11 +136,24 @@ impl HaltPolling {
     pub(crate) fn pause(&mut self, wait: Wait, now: Nanos) -> u64 {
         self.began.get_or_insert(now);
         if wait == Wait::Yield {
+            self.yielded_at = now;
             self.count_look(now, thread_cpu_ns);
         } else {
             self.count_spin(now);
         }
         wait.pause()
+    }
+
+    /// Returns true if a node that yields while it waits must now do so between two turns, because it has not waited for long.
+    ///
+    /// Under an open loop, the client and the leader always have input. Followers on their cores would run only when the kernel
+    /// preempts these, after a millisecond or more.
+    pub(crate) fn is_yield_due(&mut self, now: Nanos) -> bool {
+        let is_due = now.saturating_since(self.yielded_at) > MAX_UNYIELDED_NS;
+        if is_due {
+            self.yielded_at = now;
+        }
+        is_due
     }
 
     /// Counts the time since the last look of a thread that does not yield.
@@ -222,6 +240,15 @@ mod tests {
             polling.end(Nanos(began + 500));
         }
         assert_eq!(polling.split(Counters::default()).polling_cpu_ns, 2 * 400);
+    }
+
+    #[test]
+    fn a_node_that_never_waits_yields_all_the_same() {
+        let mut polling = HaltPolling::default();
+        let turns = [1, 2, 3, 4, 5, 6].map(|turn| polling.is_yield_due(Nanos(turn * MAX_UNYIELDED_NS / 2)));
+        assert_eq!(turns, [false, false, true, false, false, true]);
+        polling.pause(Wait::Yield, Nanos(9 * MAX_UNYIELDED_NS));
+        assert!(!polling.is_yield_due(Nanos(10 * MAX_UNYIELDED_NS)), "it has yielded while it waited");
     }
 
     #[test]

@@ -17,7 +17,7 @@
 //! that serves several transports waits in [`idle`] and [`sleep`], and saves sends with [`cork`].
 //!
 //! - Payloads below `transport.gather_threshold` are copied next to their heads, which is cheaper than another entry in
-//!   a vectored write.
+//!   a vectored write. Over TCP, many such frames for several peers are copied only once.
 //! - A payload that spans receive buffers stays in pieces while it is ordered.
 //! - A write keeps its handles until the kernel reports that it is complete.
 //! - When the pool of receive buffers is empty, the node stops reading, and flow control slows the sender.
@@ -54,6 +54,7 @@ use sleep::Sleep;
 pub use statistics::ConnectionStats;
 use storage::{FileWrite, FileWritten};
 
+mod broadcast;
 pub mod cork;
 mod countdown;
 pub mod dial;
@@ -343,7 +344,7 @@ quorumbench_protocols::names! {
         #[default]
         Block = "block": "sleeps in the kernel until something arrives; if its last waits were short, it first polls briefly",
         Spin = "spin": "polls continuously: lower latency, at the cost of a whole core",
-        Yield = "yield": "polls, and yields the core between polls: for fewer cores than threads",
+        Yield = "yield": "polls, and yields the core between polls and between turns: for fewer cores than threads",
     }
 }
 

@@ -1,5 +1,6 @@
 //! The outgoing side of one peer: one list being written by the kernel, and one being filled.
 
+use bytes::Bytes;
 use quorumbench_protocols::{Head, Payload, Transmit};
 use zerocopy::IntoBytes;
 
@@ -35,8 +36,22 @@ impl Link {
         counters.sent_bytes += bytes as u64;
     }
 
-    /// Queues several frames, as [`push`](Self::push) does.
-    pub(crate) fn push_all(&mut self, mut run: &[Transmit], options: &Options, counters: &mut Counters) {
+    /// Queues several frames, as [`push`](Self::push) does. If they are `encoded` already and all fit, it copies nothing.
+    pub(crate) fn push_all(
+        &mut self,
+        mut run: &[Transmit],
+        encoded: Option<&Bytes>,
+        options: &Options,
+        counters: &mut Counters,
+    ) {
+        if let Some(encoded) = encoded
+            && self.queued_bytes() + encoded.len() <= options.link_bytes
+        {
+            self.filling.push_encoded(run.len(), encoded);
+            counters.sent_frames += run.len() as u64;
+            counters.sent_bytes += encoded.len() as u64;
+            return;
+        }
         loop {
             let before = self.queued_bytes();
             let frames =
@@ -55,7 +70,7 @@ impl Link {
     /// runs stay in place until [`wrote`](Self::wrote) or [`reset`](Self::reset).
     pub fn to_write(&mut self) -> impl Iterator<Item = &[u8]> {
         if self.written == self.flying.bytes() {
-            self.flying.clear();
+            self.flying.clear_for_more();
             self.written = 0;
             std::mem::swap(&mut self.filling, &mut self.flying);
         }
@@ -72,10 +87,13 @@ impl Link {
         self.written += bytes;
         debug_assert!(self.written <= self.flying.bytes(), "no more can be written than was there");
         if self.written == self.flying.bytes() {
-            self.flying.clear();
+            // Under a backlog, the list would grow again at once, and fault its pages in anew.
+            self.flying.clear_for_more();
             self.written = 0;
-            // The list that was just written is still in the cache.
             if self.filling.is_empty() {
+                self.flying.clear();
+                self.filling.clear();
+                // The list that was just written is still in the cache.
                 std::mem::swap(&mut self.filling, &mut self.flying);
             }
         }

@@ -277,6 +277,9 @@ impl Transport for Mem {
 
     fn recv(&mut self, deadline: Nanos, inbox: &mut Vec<Frame>) -> io::Result<()> {
         let before = inbox.len();
+        if self.wait == Wait::Yield && self.polling.is_yield_due(self.clock.now()) {
+            self.counters.syscalls += self.wait.pause();
+        }
         while !self.take_all(inbox) && !self.writer.any_over() {
             let now = self.clock.now();
             if now >= deadline {

@@ -424,6 +424,9 @@ impl Transport for Quic {
         // This also acknowledges the last frames, if no answer to them has gone out since.
         let is_late = self.clock.now() >= deadline;
         self.send_packets(is_late);
+        if self.options.wait == Wait::Yield && self.polling.is_yield_due(self.clock.now()) {
+            self.counters.syscalls += self.options.wait.pause();
+        }
         // An empty poll costs a system call. If input has arrived after all, the wait ends at once.
         if !is_late && std::mem::take(&mut self.calm) {
             self.wait(deadline)?;

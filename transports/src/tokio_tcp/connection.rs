@@ -2,7 +2,7 @@
 
 use std::task::{Context, Poll};
 
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
 use quorumbench_protocols::{Frame, NodeId, Transmit};
 
 use super::chunks::{self, Chunks};
@@ -45,8 +45,14 @@ impl Connection {
     }
 
     /// Queues frames, or drops and counts it.
-    pub(super) fn push(&mut self, run: &[Transmit], options: &Options, counters: &mut Counters) {
-        self.line.push(run, options, counters);
+    pub(super) fn push(
+        &mut self,
+        run: &[Transmit],
+        encoded: Option<&Bytes>,
+        options: &Options,
+        counters: &mut Counters,
+    ) {
+        self.line.push(run, encoded, options, counters);
     }
 
     /// Writes what is queued, as far as the kernel takes it.

@@ -4,7 +4,7 @@ use std::io::{self, ErrorKind, IoSlice};
 use std::os::fd::{AsFd, BorrowedFd};
 use std::task::{Context, Poll, ready};
 
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
 use quorumbench_protocols::{Head, Transmit};
 use tokio::io::Interest;
 use tokio::net::TcpStream;
@@ -39,8 +39,14 @@ impl Line {
     }
 
     /// Queues frames, or drops and counts it.
-    pub(super) fn push(&mut self, run: &[Transmit], options: &Options, counters: &mut Counters) {
-        self.link.push_all(run, options, counters);
+    pub(super) fn push(
+        &mut self,
+        run: &[Transmit],
+        encoded: Option<&Bytes>,
+        options: &Options,
+        counters: &mut Counters,
+    ) {
+        self.link.push_all(run, encoded, options, counters);
     }
 
     /// Returns whether a dialled connection is established.

@@ -12,6 +12,7 @@ use quorumbench_protocols::{Frame, Nanos, NodeId, Transmit};
 use tokio::net::TcpListener;
 use tokio::runtime::{Builder, Runtime};
 
+use crate::broadcast::Broadcast;
 use crate::dial::Dials;
 use crate::halt_polling::HaltPolling;
 use crate::hello::Hello;
@@ -74,6 +75,7 @@ struct Node {
     /// Indexed by the connection number that `peers` uses.
     connections: Vec<Option<Connection>>,
     chunks: Chunks,
+    broadcast: Broadcast,
     /// Set while a connection waits for a free chunk, which no event signals.
     starved: bool,
     alarm: Alarm,
@@ -119,6 +121,9 @@ impl Transport for TokioTcp {
         let Self { node, runtime } = self;
         let before = inbox.len();
         let lost = node.counters.lost_connections;
+        if node.options.wait == Wait::Yield && node.polling.is_yield_due(node.clock.now()) {
+            node.counters.syscalls += node.options.wait.pause();
+        }
         // Tokio's readiness may be out of date: more input may have arrived than the first poll finds.
         let mut polled = false;
         runtime.block_on(poll_fn(|cx| {
@@ -210,6 +215,7 @@ impl Node {
             options: mesh.options,
             peers,
             dials,
+            broadcast: Broadcast::default(),
             listener: listener.transpose()?,
             accept_from: Nanos::ZERO,
             newcomers: Vec::new(),
@@ -224,10 +230,11 @@ impl Node {
 
     fn send(&mut self, transmits: &mut Vec<Transmit>) {
         for run in transmits.chunk_by(|one, next| one.to == next.to) {
+            let encoded = self.broadcast.encode(run, self.options.gather_threshold, &mut self.counters);
             for peer in run[0].to.iter() {
                 let connection = self.peers.reach(peer).and_then(|at| self.connections[at].as_mut());
                 match connection {
-                    Some(connection) => connection.push(run, &self.options, &mut self.counters),
+                    Some(connection) => connection.push(run, encoded.as_ref(), &self.options, &mut self.counters),
                     None => self.counters.dropped_frames += run.len() as u64,
                 }
             }

@@ -3,7 +3,7 @@
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
 use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Transmit};
 use rustix::io::Errno;
 
@@ -56,6 +56,11 @@ struct Inbound {
     /// Chunks that the kernel should have. Grows when they were too few.
     wanted: usize,
     max_wanted: usize,
+    /// The size of a chunk, if each is filled before the next is used.
+    filled_bytes: Option<usize>,
+    /// The frames and bytes that were received since the chunks last ran out.
+    frames: usize,
+    bytes: usize,
     /// Room for receives that are too small to give up a whole buffer for. Unused where a receive takes only what it
     /// fills.
     landing: Option<BytesMut>,
@@ -66,6 +71,9 @@ const FIRST_CHUNKS: usize = 2;
 /// The most bytes that one turn takes from a connection. A node that read faster than it writes would hold all of a closed
 /// loop's large values at once, and they would leave the cache before they are sent.
 const MAX_TURN_BYTES: usize = 768 << 10;
+/// The same for frames, each of which has several hundred bytes of state in the node. With 2,048, the further system calls took
+/// 6 % of the throughput on an AMD EPYC.
+const MAX_TURN_FRAMES: usize = 3072;
 /// A receive that takes a whole buffer and fills less than one part in this many of it is copied.
 const SMALL_RECEIVE: usize = 8;
 
@@ -92,8 +100,14 @@ impl Connection {
     }
 
     /// Queues frames.
-    pub(super) fn push(&mut self, run: &[Transmit], options: &Options, counters: &mut Counters) {
-        self.flight.push(run, options, counters);
+    pub(super) fn push(
+        &mut self,
+        run: &[Transmit],
+        encoded: Option<&Bytes>,
+        options: &Options,
+        counters: &mut Counters,
+    ) {
+        self.flight.push(run, encoded, options, counters);
     }
 
     /// Writes what is queued, if no write is under way.
@@ -144,7 +158,17 @@ impl Connection {
         self.phase = Phase::Established { peer };
         self.headroom = Headroom::of(self.socket.as_fd());
         self.is_client = hello.is_client();
-        self.inbound = Some(Inbound { peer, framer, buffers, wanted: FIRST_CHUNKS, max_wanted, landing: None });
+        self.inbound = Some(Inbound {
+            peer,
+            framer,
+            buffers,
+            wanted: FIRST_CHUNKS,
+            max_wanted,
+            filled_bytes: incremental.then_some(options.chunk_bytes),
+            frames: 0,
+            bytes: 0,
+            landing: None,
+        });
         Ok(())
     }
 
@@ -180,8 +204,10 @@ impl Connection {
             return Ok(false);
         }
         self.headroom.on_received();
-        let before = inbox.len();
+        let (before, bytes_before) = (inbox.len(), counters.received_bytes);
         let outcome = inbound.take(completion, pool, inbox, counters);
+        inbound.frames += inbox.len() - before;
+        inbound.bytes += (counters.received_bytes - bytes_before) as usize;
         peers::admit(inbound.peer, inbox, before, counters)?;
         outcome.map(|()| !inbound.buffers.is_receiving())
     }
@@ -261,10 +287,18 @@ impl Inbound {
                 Ok(())
             }
             Received::Starved => {
-                self.wanted = (2 * self.wanted).min(self.max_wanted);
+                self.adapt_wanted();
                 Ok(())
             }
         }
+    }
+
+    /// Doubles the chunks that the kernel gets, as far as a turn may take their bytes and their frames.
+    fn adapt_wanted(&mut self) {
+        let frame_bytes = std::mem::take(&mut self.bytes).checked_div(std::mem::take(&mut self.frames));
+        let by_frames =
+            frame_bytes.zip(self.filled_bytes).map_or(usize::MAX, |(frame, chunk)| MAX_TURN_FRAMES * frame / chunk);
+        self.wanted = (2 * self.wanted).min(by_frames).clamp(FIRST_CHUNKS, self.max_wanted);
     }
 
     /// Takes a chunk that the kernel is done with.

@@ -16,9 +16,11 @@ use std::os::fd::AsFd;
 use std::thread;
 use std::time::Duration;
 
+use bytes::Bytes;
 use quorumbench_protocols::{Frame, Nanos, NodeId, Transmit};
 use rustix::io::Errno;
 
+use crate::broadcast::Broadcast;
 use crate::dial::Dials;
 use crate::halt_polling::HaltPolling;
 use crate::peers::{End, Peers};
@@ -64,6 +66,7 @@ pub struct Uring {
     /// When a timer is due, at the earliest.
     alarm: Nanos,
     pool: Pool,
+    broadcast: Broadcast,
     files: Files,
     counters: Counters,
     polling: HaltPolling,
@@ -170,6 +173,7 @@ impl Uring {
             accepting: false,
             alarm: Nanos::ZERO,
             pool: Pool::new(options.chunk_bytes, options.chunks),
+            broadcast: Broadcast::default(),
             files: Files::default(),
             counters: Counters::default(),
             polling: HaltPolling::default(),
@@ -329,13 +333,13 @@ impl Uring {
 
 impl Uring {
     /// Takes frames for one peer.
-    fn push(&mut self, peer: NodeId, run: &[Transmit]) {
+    fn push(&mut self, peer: NodeId, run: &[Transmit], encoded: Option<&Bytes>) {
         let Some(slot) = self.peers.reach(peer) else {
             self.counters.dropped_frames += run.len() as u64;
             return;
         };
         let connection = self.connections[slot].as_mut().expect("a slot in use");
-        connection.push(run, &self.options, &mut self.counters);
+        connection.push(run, encoded, &self.options, &mut self.counters);
         if !std::mem::replace(&mut connection.is_dirty, true) {
             self.dirty.push(connection.tag.slot);
         }
@@ -346,7 +350,8 @@ impl Transport for Uring {
     fn send(&mut self, transmits: &mut Vec<Transmit>) -> io::Result<()> {
         self.polling.on_frames(transmits.len());
         for run in transmits.chunk_by(|one, next| one.to == next.to) {
-            run[0].to.iter().for_each(|peer| self.push(peer, run));
+            let encoded = self.broadcast.encode(run, self.options.gather_threshold, &mut self.counters);
+            run[0].to.iter().for_each(|peer| self.push(peer, run, encoded.as_ref()));
         }
         transmits.clear();
         Ok(())
@@ -356,6 +361,11 @@ impl Transport for Uring {
         let before = inbox.len();
         let lost = self.counters.lost_connections;
         let mut now = self.clock.now();
+        if self.options.wait == Wait::Yield && self.polling.is_yield_due(now) {
+            self.flush()?;
+            self.ring.syscalls += self.options.wait.pause();
+            now = self.clock.now();
+        }
         loop {
             if self.alarm <= now {
                 self.timers(now)?;

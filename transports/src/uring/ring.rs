@@ -17,7 +17,7 @@ use std::os::fd::{AsRawFd, BorrowedFd, FromRawFd, OwnedFd};
 use std::ptr::NonNull;
 use std::sync::atomic::{AtomicU16, Ordering};
 
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
 use io_uring::types::{BufRingEntry, CancelBuilder, Fd, FsyncFlags, IOU_PBUF_RING_INC, SubmitArgs};
 use io_uring::{IoUring, Submitter, cqueue, opcode, squeue};
 use quorumbench_protocols::{Frame, Head, Transmit};
@@ -328,8 +328,14 @@ impl SendOp {
     }
 
     /// Queues frames, without touching the write under way.
-    pub(super) fn push(&mut self, run: &[Transmit], options: &Options, counters: &mut Counters) {
-        self.load.value.link.push_all(run, options, counters);
+    pub(super) fn push(
+        &mut self,
+        run: &[Transmit],
+        encoded: Option<&Bytes>,
+        options: &Options,
+        counters: &mut Counters,
+    ) {
+        self.load.value.link.push_all(run, encoded, options, counters);
     }
 
     pub(super) fn queued_bytes(&self) -> usize {

@@ -1,6 +1,8 @@
 //! Bursts: small, full batches that a client sends in one turn. Their recipient and their timers are worked out once.
 
-use bytes::BytesMut;
+use std::mem::ManuallyDrop;
+
+use bytes::{Buf, BytesMut};
 use quorumbench_protocols::{Head, Payload, Recipients, Transmit};
 
 use super::Lane;
@@ -32,7 +34,10 @@ impl Lane {
         let head = Head { group: self.group, ..Request::Submit.head(shared.options.id) };
         let mut start = 0;
         shared.transmits.extend(shared.batch_ends.iter().map(|&end| {
-            let body = Payload::Whole(bytes.slice(start..end));
+            // Cutting the front off here keeps the slice in registers. Moving it from the stack would cause a store-forwarding stall.
+            let mut body = ManuallyDrop::new(bytes.slice(..end));
+            body.advance(start);
+            let body = Payload::Whole(ManuallyDrop::into_inner(body));
             let body_len = (end - std::mem::replace(&mut start, end)) as u32;
             Transmit { to: Recipients::One(to), head: Head { body_len, ..head }, body }
         }));

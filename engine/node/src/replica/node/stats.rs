@@ -1,6 +1,6 @@
 //! The counters of a node.
 
-use quorumbench_protocols::{Head, PeerSet, Recipients, Transmit};
+use quorumbench_protocols::{Head, Transmit};
 use quorumbench_transports::combine;
 use serde::{Deserialize, Serialize};
 use zerocopy::{FromBytes, Immutable, IntoBytes};
@@ -43,19 +43,20 @@ impl NodeStats {
     /// Counts a turn's frames to other replicas, without answers to clients.
     #[inline]
     pub(in crate::replica) fn count_messages(&mut self, transmits: &[Transmit]) {
-        // Baseline x86-64 has no instruction that counts a set's members, so a set is counted only when it changes.
-        let mut counted = (PeerSet::EMPTY, 0);
-        for Transmit { to, body, .. } in transmits.iter().filter(|sent| sent.head.kind < Head::FIRST_FOREIGN_KIND) {
-            let messages = match *to {
-                Recipients::One(_) => 1,
-                Recipients::Peers(peers) if peers == counted.0 => counted.1,
-                Recipients::Peers(peers) => {
-                    counted = (peers, peers.iter().count() as u64);
-                    counted.1
-                }
-            };
-            self.messages += messages;
-            self.message_bytes += messages * (Head::BYTES + body.len()) as u64;
+        // Baseline x86-64 has no instruction that counts a set's members, so frames with the same recipients are counted together.
+        let mut rest = transmits;
+        while let Some(&Transmit { to, head: Head { kind, .. }, .. }) = rest.first() {
+            let (mut frames, mut body_bytes) = (0, 0);
+            for sent in rest.iter().take_while(|sent| sent.head.kind == kind && sent.to == to) {
+                frames += 1;
+                body_bytes += u64::from(sent.head.body_len);
+            }
+            rest = &rest[frames..];
+            if kind < Head::FIRST_FOREIGN_KIND {
+                let recipients = to.iter().count() as u64;
+                self.messages += recipients * frames as u64;
+                self.message_bytes += recipients * ((frames * Head::BYTES) as u64 + body_bytes);
+            }
         }
     }
 
