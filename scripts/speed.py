@@ -37,7 +37,7 @@ CONFIG = """
 name = "speed"
 cluster = { protocol = "raft", transport = "uring" }
 batch = { commands = 64, bytes = "2MiB" }
-load = { arrival = "closed", outstanding = 1024, payload = "16B" }
+load = { arrival = "closed", outstanding = "auto", payload = "16B" }
 run = { warmup = "300ms", duration = "600ms" }
 """
 AUTO = "warmup=50ms duration=120ms repetitions=auto"
@@ -140,11 +140,15 @@ def markdown(titles: list[str], lines: list[list[str]]) -> str:
 
 
 class Answer:
-    """The answer of one run, with a row for each value of the first axis."""
+    """The answer of one run, with a row for each value of the first axis.
+
+    With a `base`, throughput is a multiple of that row's, so that the manual does not state Raft's peak once more.
+    """
 
     SUFFIX = "json"
 
-    def __init__(self, settings: str = "", **axes: list) -> None:
+    def __init__(self, settings: str = "", base: dict[str, str] | None = None, **axes: list) -> None:
+        self.base = base
         self.settings = [*dict(each.split("=") for each in f"{AUTO} {settings}".split()).items()]
         self.axes = axes
 
@@ -160,18 +164,21 @@ class Answer:
         stored = json.loads(path.read_text())
         compared = next(iter(self.axes))
         lines = []
-        for cell in (cell for cell in stored["cells"] if cell["figure"] == "throughput"):
+        throughputs = [cell for cell in stored["cells"] if cell["figure"] == "throughput"]
+        for cell in throughputs:
+            unit = next(it["value"] for it in throughputs if it["axes"] == cell["axes"] | self.base) if self.base else 1
             cpu = next(it for it in stored["cells"] if it["figure"] == "cpu" and it["axes"] == cell["axes"])
             leads = [it for it in stored["comparisons"] if it["figure"] == "throughput" and it["over"] == cell["axes"]]
             ratios = ["{:.2f} ({:.2f} to {:.2f}) for `{}`".format(it["ratio"], *it["interval"], it["axes"][compared]) for it in leads]
             settings = " ".join(f"{key}={cell['axes'][key]}" for key in self.axes if key in cell["axes"])
-            lines.append([f"`{settings}`", self.value_text(cell), self.value_text(cpu), ", ".join(ratios)])
-        return markdown(["settings", "commands/s", "CPU, ns", "throughput of the fastest / this row"], lines)
+            lines.append([f"`{settings}`", self.value_text(cell, unit), self.value_text(cpu), ", ".join(ratios)])
+        title = "throughput / " + ", ".join(f"`{value}`" for value in self.base.values()) if self.base else "commands/s"
+        return markdown(["settings", title, "CPU, ns", "throughput of the fastest / this row"], lines)
 
     @staticmethod
-    def value_text(cell: dict) -> str:
+    def value_text(cell: dict, unit: float = 1) -> str:
         low, high = cell["interval"]
-        return f"{number_text(cell['value'])} ±{50 * (high - low) / cell['value']:.0f} %"
+        return f"{number_text(cell['value'] / unit)} ±{50 * (high - low) / cell['value']:.0f} %"
 
 
 class Interleaved(ABC):
@@ -207,6 +214,25 @@ class Interleaved(ABC):
         return self.text(samples)
 
 
+class Loads(Interleaved):
+    """Raft's throughput over the commands outstanding."""
+
+    OUTSTANDING = (256, 1024, 4096, 16384, 32768, 65536)
+    COLUMNS = (
+        ("64 commands per batch", "commands=64"),
+        ("one command per batch", "commands=1"),
+        ("one, with `window = 65536`", "commands=1 window=65536"),
+    )
+
+    def rows(self) -> Rows:
+        short = "warmup=100ms duration=200ms"
+        return {f"{key}: {load}": row_of(f"{short} {key} outstanding={load}") for _, key in self.COLUMNS for load in self.OUTSTANDING}
+
+    def text(self, samples: Samples) -> str:
+        lines = [[f"{load:,}", *(spread_text(samples[f"{key}: {load}"]["per_s"]) for _, key in self.COLUMNS)] for load in self.OUTSTANDING]
+        return markdown(["outstanding", *(title for title, _ in self.COLUMNS)], lines)
+
+
 class Sizes(Interleaved):
     """Transports beside each other and beside their floors, by the size of a value."""
 
@@ -238,17 +264,17 @@ class Floors(Interleaved):
     """Raft with one command in each slot, beside bare programs that move as many bytes."""
 
     def rows(self) -> Rows:
-        # The commands of a closed loop travel together, so the bare programs get them as one batch, or as four.
+        # The commands of a closed loop travel together, so the bare programs get them as two batches, or as four.
         payload = HEAD_BYTES + BATCH_HEAD_BYTES + 16
-        rows = {f"Raft over `{name}`": row_of(f"commands=1 transport={name}") for name in ("uring", "quic")}
+        rows = {f"Raft over `{name}`": row_of(f"commands=1 outstanding=4096 transport={name}") for name in ("uring", "quic")}
         for name in ("tcp log", "quic log"):
-            rows |= {f"bare {name}, in blocks of {block:,} commands": bare_row_of(name, payload, block, 1024) for block in (1024, 256)}
+            rows |= {f"bare {name}, in blocks of {block:,} commands": bare_row_of(name, payload, block, 4096) for block in (2048, 1024)}
         return rows
 
     def text(self, samples: Samples) -> str:
         bases = [row["per_s"] for row in samples.values()][:2]
-        lines = [[each, spread_text(row["per_s"]), *(ratio_text(row["per_s"], base) for base in bases)] for each, row in samples.items()]
-        return markdown(["program", "commands/s", "/ Raft over `uring`", "/ Raft over `quic`"], lines)
+        lines = [[each, *(ratio_text(row["per_s"], base) for base in bases)] for each, row in samples.items()]
+        return markdown(["program", "throughput / Raft over `uring`", "/ Raft over `quic`"], lines)
 
 
 class LargeAmongSmall(Interleaved):
@@ -256,8 +282,8 @@ class LargeAmongSmall(Interleaved):
 
     def rows(self) -> Rows:
         rate = median(measure(f"payload={LARGE_MIX}")["completed_per_s"] for _ in range(3)) / 2
-        config = CONFIG.replace('arrival = "closed", outstanding = 1024', f"rate = {rate:.2g}")
-        rows = {each: lambda each=each: sample_of(measure(f"payload={each}", config=config)) for each in ("16B", LARGE_MIX)}
+        config = CONFIG.replace('arrival = "closed", outstanding = "auto"', f"rate = {rate:.2g}")
+        rows = {each: lambda each=each: sample_of(measure(f"payload={each}", "wait=yield", config=config)) for each in ("16B", LARGE_MIX)}
         return rows | {"1MB": row_of("payload=1MB commands=1 outstanding=1")}
 
     def text(self, samples: Samples) -> str:
@@ -341,12 +367,14 @@ class Logs(Interleaved):
 
 
 CONSENSUS = ["star", "raft", "multipaxos", "zab"]
+RAFT = {"protocol": "raft"}
 TABLES = {
-    "one-command": Answer("commands=1", protocol=CONSENSUS),
-    "transports": Answer("commands=1", transport=["uring", "tokio-tcp", "quic"]),
+    "loads": Loads(),
+    "one-command": Answer("commands=1", RAFT, protocol=CONSENSUS),
+    "transports": Answer("commands=1", {"transport": "uring"}, transport=["uring", "tokio-tcp", "quic"]),
     "floors": Floors(),
-    "null": Answer(protocol=["echo", *CONSENSUS, "crdt-store"]),
-    "threads": Answer(threads=["own", "shared"], transport=["uring", "mem"]),
+    "null": Answer(base=RAFT, protocol=["echo", *CONSENSUS, "crdt-store"]),
+    "threads": Answer(base={"threads": "own", "transport": "uring"}, threads=["own", "shared"], transport=["uring", "mem"]),
     "kv": Answer(KV, protocol=[*CONSENSUS, "crdt-store"]),
     "25-replicas": Answer("replicas=25", protocol=CONSENSUS),
     "liars": Answer("replicas=4", protocol=["raft", "tendermint"], signatures=["none", "ed25519"]),
@@ -356,7 +384,7 @@ TABLES = {
     "logs": Logs(),
     "memory": Memory(),
     "sweep": Sweep(),
-    "libraries": Answer(protocol=["raft", "omnipaxos", "raft-rs", "openraft"], commands=[1, 64]),
+    "libraries": Answer(base=RAFT, protocol=["raft", "omnipaxos", "raft-rs", "openraft"], commands=[1, 64]),
 }
 
 

@@ -164,6 +164,26 @@ fn a_killed_replica_recovers_all_groups_from_its_log() {
     }
 }
 
+#[test]
+#[ignore = "long"]
+fn a_replica_with_several_cores_dies_and_recovers_as_a_whole() {
+    cluster::set_program(PROGRAM);
+    let folder = tempfile::tempdir().expect("a folder");
+    let path = format!("storage.path={}", folder.path().display());
+    for set in [
+        &["protocol=zab", "transport=sim", "duration=1s"][..],
+        &["protocol=multipaxos", "transport=quic"],
+        &["transport=tokio-tcp", "placement=processes", "durability=page-cache", "segment=256KiB", &path],
+    ] {
+        let (outcome, _) = checked(&[&["cores=2"], &ELECTIONS[..], set].concat(), &[kill(0, Target::Id(1))]);
+        for kind in [EventKind::Killed, EventKind::Restarted] {
+            let mut nodes: Vec<_> = outcome.events.iter().filter(|it| it.kind == kind).map(|it| it.node.0).collect();
+            nodes.sort_unstable();
+            assert_eq!(nodes, [1, 4], "{set:?}: {kind:?}");
+        }
+    }
+}
+
 /// Without a disk, each group takes its own snapshots, and there is no log to truncate.
 #[test]
 #[ignore = "long"]

@@ -44,6 +44,15 @@ fn followers_relay_between_hosts() {
 }
 
 #[test]
+fn the_cores_of_a_replica_share_its_host_without_a_warning() {
+    let said = here(&["run", "x.toml", "--json", "--check", "--set", "cores=2"]);
+    assert_eq!(said.code, Some(0), "{said:?}");
+    let point = &whole(&said.out)["points"][0];
+    assert_eq!(point["hosts"]["replicas"].as_array().map(Vec::len), Some(6), "{point}");
+    assert!(!point["warnings"].to_string().contains("shared_hosts"), "{}", point["warnings"]);
+}
+
+#[test]
 #[ignore = "long"]
 fn two_builds_take_turns_on_the_hosts() {
     let desk = Desk::new(CONFIG);

@@ -229,7 +229,7 @@ fn coordinates_are_full_and_in_their_shortest_form() {
         "snapshot_slots": 1_048_576, "snapshot_bytes": "256MiB", "snapshot_basis": "auto", "durability": "none",
         "commands": 64, "bytes": "64KiB", "linger": "1500us",
         "arrival": "poisson", "rate": 50000, "clients": 16, "payload": "64B", "resend": "1s", "in_flight_limit": 65536,
-        "tls": false, "zero_copy_threshold": "off", "gather_threshold": "1KiB", "emulation": "none",
+        "tls": false, "zero_copy_threshold": "off", "gather_threshold": "1KiB", "cores": 1, "emulation": "none",
     });
     assert_eq!(serde_json::Value::from(point.axes()), expected);
     let axes = Spec::keys().iter().filter(|key| key.axis && point.coordinate(key).is_some());
@@ -282,7 +282,7 @@ fn unambiguous_spellings_of_a_value_are_accepted() {
 #[test]
 fn a_window_that_nobody_sets_holds_as_many_commands_whatever_the_batch() {
     let windows = |set: &[&str]| {
-        let points = spec("name = 'x'", set).points();
+        let points = spec("name = 'x'\ncluster.transport = 'sim'", set).points();
         points.iter().map(|point| (point.batch.window, point.axes().get("window").cloned())).collect::<Vec<_>>()
     };
     assert_eq!(windows(&["commands=[1,16,64,256]"]), [(65_536, None), (8192, None), (2048, None), (512, None)]);
@@ -412,6 +412,7 @@ fn bundled_configs_are_valid_and_ask_a_question() {
         ("lose-a-zone", 8, 408_000),
         ("lossy-link", 32, 832_000),
         ("lost-majority", 3, 63_600),
+        ("many-cores", 8, 4_000),
         ("members", 1, 24_000),
         ("minority", 6, 127_200),
         ("my-etcd", 6, 21_000),

@@ -114,11 +114,13 @@ impl<'a> Curve<'a> {
         self.top().map_or(0.0, |top| top.rate)
     }
 
-    /// Returns the highest rate that held in each repetition; 0 where none did.
+    /// Returns the highest rate that held in each repetition that all rates have; 0 where none did.
     pub(super) fn highest_rates(&self) -> Vec<f64> {
         let mut highest = BTreeMap::new();
         for step in &self.steps {
-            for result in step.results() {
+            for result in
+                step.results().filter(|result| !step.takes_rounds() || result.repetition < self.first_rounds())
+            {
                 let rate = highest.entry(result.repetition).or_insert(0.0);
                 if step.shortfall_of(result).is_none() || self.is_judged_without_faults && step.holds() {
                     *rate = step.rate;
@@ -168,6 +170,11 @@ impl<'a> Step<'a> {
 
     pub(super) fn holds(&self) -> bool {
         self.shortfall.is_none()
+    }
+
+    /// Returns whether a run may add rounds to this step alone.
+    pub(super) fn takes_rounds(&self) -> bool {
+        self.point().has_auto_repetitions && !self.point().is_virtual()
     }
 
     /// Formats the rate.

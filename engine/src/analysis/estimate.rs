@@ -97,7 +97,12 @@ pub(super) fn fewest_repetitions() -> usize {
 impl Point {
     /// Returns a figure over the repetitions; `None` if none has it.
     pub(super) fn estimate(&self, figure: Figure) -> Option<Estimate> {
-        let estimate = Estimate::of_lines(figure, &self.lines)?;
+        let mut estimate = Estimate::of_lines(figure, &self.lines)?;
+        // Near saturation, a stall of the machine leaves a queue for the rest of a short window, and multiplies its latency by ten.
+        // More windows may meet one than a trimmed mean leaves out.
+        if self.is_scouted && self.has_auto_repetitions && !self.is_virtual() && figure.scale == Scale::Time {
+            estimate = Estimate { rounds: estimate.rounds, ..Estimate::of(figure, estimate.values)? };
+        }
         let ends = self.lines.iter().map(|line| trials_interval(figure, line)).collect::<Option<Vec<_>>>();
         Some(match ends.filter(|_| self.lines.len() < fewest_repetitions()) {
             Some(ends) => Estimate { interval: Some(bounds(ends.concat())), is_of_trials: true, ..estimate },

@@ -67,7 +67,7 @@ impl<'a> Curve<'a> {
     }
 
     /// Finds the step that measures the max throughput. Its many windows overrule the few of other steps: a higher rate counts as
-    /// not sustained even if they sustained it by luck, and a failed step counts as limited by the cluster.
+    /// not sustained if only a few windows sustained it, and a failed step counts as limited by the cluster.
     pub(super) fn with_max_throughput(mut self) -> Self {
         self.saturated = self.find_saturated();
         let Some(max) = self.overloaded_throughput() else { return self };
@@ -83,9 +83,13 @@ impl<'a> Curve<'a> {
                 && self.past_top().iter().any(|step| step.shortfall == Some(Shortfall::Cluster))
         };
         if is_cluster_limited {
-            let failed =
-                self.steps.iter_mut().skip(1).filter(|step| is_known && step.rate > max.value || !step.holds());
-            failed.for_each(|step| step.shortfall = Some(Shortfall::Cluster));
+            for index in 1..self.steps.len() {
+                let step = &self.steps[index];
+                let is_proven = step.results().count() >= MIN_ROUNDS && self.is_refined(step);
+                if is_known && step.rate > max.value && !is_proven || !step.holds() {
+                    self.steps[index].shortfall = Some(Shortfall::Cluster);
+                }
+            }
         }
         self
     }
@@ -148,12 +152,27 @@ impl<'a> Curve<'a> {
     }
 
     /// Returns the number of rounds that all rates have.
-    fn first_rounds(&self) -> usize {
-        self.steps[0].results().count()
+    pub(super) fn first_rounds(&self) -> usize {
+        let lightest = &self.steps[0];
+        lightest.results().filter(|result| !lightest.takes_rounds() || result.repetition < MIN_ROUNDS).count()
     }
 
+    /// Returns whether a step has had further rounds for the sake of the max throughput.
     fn has_further_rounds(&self, step: &Step<'_>) -> bool {
-        step.point().has_auto_repetitions && !step.point().is_virtual() && step.results().count() > self.first_rounds()
+        step.takes_rounds() && step.results().count() > self.first_rounds() && !self.is_below_overloads(step)
+    }
+
+    /// Returns whether a step has had further rounds for the sake of its latency.
+    fn is_refined(&self, step: &Step<'_>) -> bool {
+        step.takes_rounds() && step.results().count() > self.first_rounds() && self.is_below_overloads(step)
+    }
+
+    /// Returns whether a step is below all that have measured the max throughput. Only those get further rounds before
+    /// [`MIN_ROUNDS`].
+    pub(super) fn is_below_overloads(&self, step: &Step<'_>) -> bool {
+        let early = self.first_rounds()..MIN_ROUNDS;
+        let mut up_to_step = self.steps.iter().take_while(|other| other.rate <= step.rate).flat_map(Step::results);
+        !up_to_step.any(|result| early.contains(&result.repetition))
     }
 
     /// Returns the index of the first of these simulated steps whose rate the next one does not deliver. A window can lack a few
@@ -262,6 +281,7 @@ mod tests {
     use serde_json::{Value as Json, json};
 
     use crate::analysis::points::groups;
+    use crate::analysis::uncertain_rates::UncertainRates;
 
     /// Returns the line of a measured window of 100 ms, in which the cluster could take `capacity` commands a second.
     fn window(rate: u32, repetition: usize, capacity: u32) -> Json {
@@ -300,6 +320,46 @@ mod tests {
         let later = [(2_000_000, 0..3, 1_500_000), (2_000_000, 10..12, 1_500_000)];
         let (rate, values, _) = judged(&[&faster[..], &later].concat());
         assert_eq!((rate, &values[6..]), (Some(2e6), &[1e6, 1.4e6, 1.4e6, 1.4e6, 1.5e6, 1.5e6][..]));
+    }
+
+    #[test]
+    fn further_rounds_of_sustained_rates_do_not_measure_the_max_throughput() {
+        let first = [(100_000, 0..3, 1_000_000), (900_000, 0..3, 1_000_000), (1_400_000, 0..14, 1_000_000)];
+        let refined = [&first[..], &[(100_000, 10..30, 1_000_000), (900_000, 12..40, 1_000_000)]].concat();
+        assert_eq!(judged(&refined), (Some(1.4e6), vec![1e6; 14], vec![]));
+    }
+
+    #[test]
+    fn max_throughput_is_not_below_a_rate_that_many_windows_sustained() {
+        let max_throughput = |further: std::ops::Range<usize>| {
+            let overloads = (0..20).map(|round| window(1_400_000, round, 950_000));
+            let light = (0..3).map(|round| window(100_000, round, 950_000));
+            let knee = (0..3).chain(further).map(|round| window(1_000_000, round, 1_000_000));
+            let manifest = json!({"spec": {"run": {"repetitions": "auto"}}});
+            let run = StoredRun::of_lines(Path::new("x"), manifest, light.chain(knee).chain(overloads));
+            groups(&[run]).expect("valid lines")[0].curves()[0].max_throughput().expect("a rate is sustained").value
+        };
+        assert_eq!([10..10, 10..17].map(|further| max_throughput(further).round() as u32), [950_000, 1_000_000]);
+    }
+
+    #[test]
+    fn the_least_certain_rates_get_the_next_rounds() {
+        let line = |rate: u32, round: usize, p50: u64| {
+            let mut line = window(rate, round, 1_000_000);
+            line["response_ns"]["p50"] = p50.into();
+            line
+        };
+        let rounds = || (0..3).chain(10..19);
+        let mut lines: Vec<Json> = (0..19).map(|round| window(1_400_000, round, 1_000_000)).collect();
+        lines.extend(rounds().map(|round| line(100_000, round, 90_000)));
+        lines.extend(rounds().map(|round| line(400_000, round, 50_000 + 2_000 * round as u64)));
+        lines.extend(rounds().map(|round| line(630_000, round, 10_000 + 5_000 * round as u64)));
+        lines.extend((0..3).map(|round| line(900_000, round, 90_000)));
+        let run = StoredRun::of_lines(Path::new("x"), json!({"spec": {"run": {"repetitions": "auto"}}}), lines);
+        let mut uncertain = UncertainRates::of(&run, 0.05);
+        let mut next = || uncertain.take_round().iter().map(|taken| taken.rate as u32).collect::<Vec<_>>();
+        assert_eq!(next(), [900_000, 630_000], "three rounds that agree prove nothing");
+        assert!((0..100).all(|_| !next().contains(&100_000)), "twelve do");
     }
 
     #[test]

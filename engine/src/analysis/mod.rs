@@ -29,5 +29,6 @@ mod shares;
 mod subjects;
 pub mod summary;
 mod tops;
+pub(crate) mod uncertain_rates;
 
 pub(crate) use points::amount;

@@ -71,11 +71,11 @@ impl Summary {
 fn layout(group: &Group) -> Option<String> {
     let of_point = |point: &Point| {
         let layout = CpuLayout::deserialize(&point.lines[0]["layout"]).ok().filter(CpuLayout::is_spread)?;
-        Some((layout, point.axis("replicas").parse().ok()?))
+        Some((layout, point.axis("replicas").parse().ok()?, point.axis("cores").parse().unwrap_or(1)))
     };
-    let (layout, replicas) =
-        group.points.iter().filter_map(of_point).max_by_key(|(layout, _)| layout.nodes.len() + layout.logs.len())?;
-    Some(format!("pinned: {}", layout.text(replicas)))
+    let (layout, replicas, cores) =
+        group.points.iter().filter_map(of_point).max_by_key(|(layout, ..)| layout.nodes.len() + layout.logs.len())?;
+    Some(format!("pinned: {}", layout.text(replicas, cores)))
 }
 
 /// Returns a line for each library of a run: its version, and how its rows differ from the others.

@@ -253,7 +253,7 @@ fn evaluate(job: &mut Job<'_>, examined: Examined) -> Result<(PointResult, Measu
     result.warnings.extend(settings::warnings(point, outcome, &result));
     result.warnings.extend(settings::capped_setting(experiment.spec, point));
     result.warnings.extend(hosts.iter().flat_map(|hosts| placed::warnings(point, outcome, hosts, check)));
-    result.warnings.extend(stalls::warnings(stalls, result.response_ns.p50));
+    result.warnings.extend(stalls::warnings(point, stalls, result.response_ns.p50));
     result.chosen.extend(hosts.iter().flat_map(|hosts| placed::chosen(point, hosts)));
     result.core_round_trip_ns = round_trip;
     references.compare(point, &mut result);

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorumbench_harness::cluster::{self, FaultReport, LinkLine, Measured, Outcome, PacketsReport, Usage};
+use quorumbench_harness::cluster::{self, Event, FaultReport, LinkLine, Measured, Outcome, PacketsReport, Usage};
 use quorumbench_harness::host::disk::Disk;
 use quorumbench_harness::results::warnings::{CPU_QUOTA, GENERATOR_LIMITED, OVERLOADED, Warning};
 use quorumbench_harness::results::{
@@ -10,7 +10,7 @@ use quorumbench_harness::results::{
     Polling, StorageStats, TransactionResult, code_of, encode_histogram,
 };
 use quorumbench_harness::runner::job::PointRun;
-use quorumbench_harness::spec::keys::{CLIENT_LOSS, CONGESTION, PRELOAD};
+use quorumbench_harness::spec::keys::{CLIENT_LOSS, CONGESTION, GROUPS, OUTSTANDING, PRELOAD};
 use quorumbench_harness::spec::{Emulation, FaultKind, Mover, Point, PreloadName, Value, quic_congestion_name};
 use quorumbench_harness::text::three_digits;
 use quorumbench_node::measure::{Effect, Recording, Staleness};
@@ -66,7 +66,7 @@ pub(super) fn result(
         floor: None,
         leaders: Some(leaders(point, outcome)),
         warnings: warnings.iter().map(|warning| warning_text(warning, outcome, effects)).collect(),
-        events: outcome.events.iter().map(event).collect(),
+        events: outcome.events.iter().filter(|event| !is_of_further_core(point, event)).map(event).collect(),
         faults: outcome.faults.iter().zip(effects).map(|(fault, effect)| fault_line(point, fault, effect)).collect(),
         transactions: recording
             .transactions
@@ -117,10 +117,14 @@ fn chosen(point: &Point, outcome: &Outcome) -> Map<String, Json> {
     let is_open = point.coordinate(&PRELOAD) == Some(&Value::Choice(PreloadName::Auto.name()));
     let mut chosen = Map::from_iter(is_open.then(|| (PRELOAD.coordinate.into(), preload.name().into())));
     chosen.extend(point.chosen_routing().map(|routing| ("routing".into(), routing.into())));
+    chosen.extend(point.chosen_outstanding().map(|outstanding| (OUTSTANDING.coordinate.into(), outstanding.into())));
     if !point.cluster.protocol.card().uses_transports {
         return chosen;
     }
     chosen.insert("window".into(), point.batch.window.into());
+    if point.coordinate(&GROUPS) == Some(&Value::Auto) {
+        chosen.insert(GROUPS.coordinate.into(), point.cluster.groups.into());
+    }
     chosen.extend(
         (!point.is_virtual()).then(|| ("pin".into(), point.pin_on(outcome.cores, point.nodes()).name().into())),
     );
@@ -141,9 +145,16 @@ pub(super) fn add_chosen_congestion(point: &Point, result: &mut PointResult) {
     }
 }
 
+/// Returns whether an event only repeats that of its replica's first core.
+fn is_of_further_core(point: &Point, event: &Event) -> bool {
+    (point.servers()..point.cluster.replicas).contains(&(event.node.0 as usize))
+}
+
 fn leaders(point: &Point, outcome: &Outcome) -> Leaders {
-    let led = |at: usize| outcome.groups_led.iter().map(|led| led[at]).collect();
-    let regions = point.region_names().into_iter().take(point.cluster.replicas).map(str::to_owned).collect();
+    let servers = point.servers();
+    let of_server = |id: usize, at: usize| outcome.groups_led.iter().skip(id).step_by(servers).map(|led| led[at]).sum();
+    let led = |at: usize| (0..servers.min(outcome.groups_led.len())).map(|id| of_server(id, at)).collect();
+    let regions = point.region_names().into_iter().take(servers).map(str::to_owned).collect();
     Leaders { start: led(0), end: led(1), regions, uneven: point.is_uneven() }
 }
 

@@ -15,6 +15,7 @@ use quorumbench_harness::{bundled, host};
 use serde_json::{Value as Json, json};
 
 mod ahead;
+mod allocator;
 pub(crate) mod cli;
 mod commands;
 pub(crate) mod external;

@@ -47,7 +47,7 @@ pub(super) fn warnings(point: &Point, outcome: &Outcome, hosts: &HostsReport, is
 }
 
 fn shared_hosts(point: &Point, hosts: &HostsReport) -> Option<String> {
-    let places = &hosts.places[..point.cluster.replicas];
+    let places = &hosts.places[..point.servers()];
     let count = (0..places.len()).filter(|&id| !places[..id].contains(&places[id])).count();
     (count < places.len()).then(|| {
         format!(
@@ -69,7 +69,7 @@ fn beside_a_replica(point: &Point, outcome: &Outcome, hosts: &HostsReport) -> Op
         "add a host for the clients"
     };
     Some(if let Some(id) = beside.clone().find(|&id| has_served(point, outcome, id)) {
-        let host = &hosts.names[id];
+        let (host, id) = (&hosts.names[id], id % point.servers());
         format!("local_client: replica {id} served a client on its own host, {host}, without the network; {remedy}")
     } else {
         let host = &hosts.names[beside.next()?];

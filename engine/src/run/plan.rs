@@ -174,7 +174,7 @@ fn on_this_machine(point: &Point, cores: &[usize]) -> String {
     match () {
         () if point.is_attached() => "the members are at their endpoints; clients on this machine".into(),
         () if cluster.protocol.orders() && point.is_virtual() => {
-            format!("{} simulated replicas", cluster.replicas)
+            format!("{} simulated replicas", point.servers())
         }
         () if point.is_computed() => "simulated on this machine".into(),
         () if !cluster.protocol.orders() => {
@@ -182,8 +182,8 @@ fn on_this_machine(point: &Point, cores: &[usize]) -> String {
         }
         () => {
             let places = CpuLayout::of(point).map_or_else(
-                || format!("{} replicas and their clients, on any core", cluster.replicas),
-                |layout| layout.text(cluster.replicas),
+                || format!("{} replicas and their clients, on any core", point.servers()),
+                |layout| layout.text(point.servers(), point.cores()),
             );
             format!("{tasks} on this machine: {places}")
         }
@@ -200,7 +200,7 @@ fn regions(point: &Point) -> Option<String> {
     let (of_replicas, of_clients) = names.split_at(point.cluster.replicas);
     Some(format!(
         "replicas in {}; clients in {}",
-        of_replicas.join(", "),
+        of_replicas[..point.servers()].join(", "),
         of_clients[..point.client_places()].join(", ")
     ))
 }

@@ -1,14 +1,15 @@
 //! Warnings about stalls of nodes.
 
 use quorumbench_harness::cluster::{Stall, StallCause};
+use quorumbench_harness::spec::Point;
 use quorumbench_harness::text::{thousands, time_text};
 
 /// Returns a warning for each stall that is long, or stands out from the median response time.
-pub(super) fn warnings(stalls: &[Stall], p50_ns: u64) -> impl Iterator<Item = String> {
-    stalls.iter().filter(move |stall| stall.longest_ns > MAX_UNNAMED_NS.min(2 * p50_ns)).map(text)
+pub(super) fn warnings(point: &Point, stalls: &[Stall], p50_ns: u64) -> impl Iterator<Item = String> {
+    stalls.iter().filter(move |stall| stall.longest_ns > MAX_UNNAMED_NS.min(2 * p50_ns)).map(|stall| text(point, stall))
 }
 
-fn text(stall: &Stall) -> String {
+fn text(point: &Point, stall: &Stall) -> String {
     let Stall { cause, replica, count, .. } = *stall;
     let code = cause.code();
     let thing = match cause {
@@ -20,14 +21,12 @@ fn text(stall: &Stall) -> String {
         StallCause::Protocol => "one turn of the protocol".into(),
         StallCause::Client => "one turn".into(),
     };
-    let node = if cause == StallCause::Client { "client" } else { "replica" };
+    let node =
+        if cause == StallCause::Client { format!("client {replica}") } else { point.replica_name(replica as usize) };
     let length = time_text(stall.longest_ns as f64);
     let longest =
         if count > 1 { format!(", the longest of {} stalls", thousands(count as f64)) } else { String::new() };
-    format!(
-        "{code}: {thing} stalled {node} {replica} for {length}; it began at {:.2} s{longest}",
-        stall.at_ns as f64 / 1e9
-    )
+    format!("{code}: {thing} stalled {node} for {length}; it began at {:.2} s{longest}", stall.at_ns as f64 / 1e9)
 }
 
 /// The longest stall without a warning. Frequent stalls raise the median itself.
@@ -35,10 +34,13 @@ const MAX_UNNAMED_NS: u64 = 20_000_000;
 
 #[cfg(test)]
 mod tests {
+    use quorumbench_harness::spec::Spec;
+
     use super::*;
 
     #[test]
     fn a_stall_is_named_with_its_length_unless_it_is_short_and_usual() {
+        let point = &Spec::parse("name = 'x'", "x.toml", &[]).expect("a config").points()[0];
         let stalls = [Stall {
             cause: StallCause::Machine,
             longest_ns: 12_000_000,
@@ -49,8 +51,8 @@ mod tests {
         }];
         let expected = "machine_stall: the state machine, with 64 commands, stalled replica 2 for 12.0 ms; it began at \
                         1.50 s, the longest of 3 stalls";
-        assert_eq!(warnings(&stalls, 100_000).collect::<Vec<_>>(), [expected]);
-        assert_eq!(warnings(&stalls, 6_000_000).count(), 0);
-        assert_eq!(warnings(&[Stall { longest_ns: 21_000_000, ..stalls[0] }], 100_000_000).count(), 1);
+        assert_eq!(warnings(point, &stalls, 100_000).collect::<Vec<_>>(), [expected]);
+        assert_eq!(warnings(point, &stalls, 6_000_000).count(), 0);
+        assert_eq!(warnings(point, &[Stall { longest_ns: 21_000_000, ..stalls[0] }], 100_000_000).count(), 1);
     }
 }

@@ -28,6 +28,7 @@ use crate::analysis::answer::precisions;
 use crate::analysis::gaps::{Wanted, gaps};
 use crate::analysis::limits::{Limit, Limits, wanted_trials};
 use crate::analysis::ratios::next_check;
+use crate::analysis::uncertain_rates::UncertainRates;
 use crate::progress::{Observer, Planned, Scouting};
 
 /// Open run, with the points that are left to measure. [`scout`](Self::scout) it, and then [`run`](Self::run) it.
@@ -49,8 +50,11 @@ pub(super) struct Sweep<'a> {
 }
 
 impl Sweep<'_> {
-    /// Finds the rates, if the config leaves them to the run.
+    /// Prepares for measuring, and finds the rates if the config leaves them to the run.
     pub(super) fn scout(&mut self, interrupted: &AtomicBool, tell: &mut dyn FnMut(&str, Scouting<'_>)) {
+        if !self.spec.points().iter().all(Point::is_computed) {
+            super::allocator::keep_freed_memory();
+        }
         if !self.spec.has_auto_rate() {
             return;
         }
@@ -130,7 +134,7 @@ impl Sweep<'_> {
         Ok(self.dir.progress(self.finished.count())?)
     }
 
-    /// Adds rounds for the points whose ratios are not yet known well enough. Only the width of an interval counts: a run that
+    /// Adds rounds for the points whose ratios are not yet known well enough, and for the uncertain rates of curves. Only the width of an interval counts: a run that
     /// stopped as soon as one excluded 1 would call equal candidates different in a third of all cases.
     fn add_rounds(
         &mut self,
@@ -152,16 +156,21 @@ impl Sweep<'_> {
             let baselines: BTreeSet<usize> = (0..points.len()).filter(is_baseline).collect();
             let lines = self.finished.lines();
             let rounds = rounds_in(&lines);
-            let mut rows = precisions(&self.stored(lines)).unwrap_or_default();
+            let run = self.stored(lines);
+            let mut rows = precisions(&run).unwrap_or_default();
+            let refines = is_scouted && rounds >= MIN_ROUNDS;
+            let mut uncertain =
+                if refines { UncertainRates::of(&run, rule.precision) } else { UncertainRates::default() };
             let worst = rows.iter().map(|row| row.precision).fold(0.0, f64::max);
             observer.precision(rounds, if rounds < MIN_ROUNDS { 0.0 } else { worst });
             rows.retain(|row| rounds < MIN_ROUNDS || row.precision > rule.precision);
             let lines: Vec<Json> = rows.into_iter().flat_map(|row| row.lines).collect();
             let found = order.matching(&order.plan(0..rounds_in(&lines)), &lines);
             let pending: BTreeSet<usize> = found.into_iter().flatten().map(|point_run| point_run.point).collect();
+            let worst = if pending.is_empty() { uncertain.worst() } else { worst };
             let further =
                 rounds..if rounds < MIN_ROUNDS { MIN_ROUNDS } else { next_check(rounds, worst, rule.precision) };
-            if pending.is_empty() || further.is_empty() {
+            if pending.is_empty() && uncertain.is_empty() || further.is_empty() {
                 break;
             }
             // A machine that gets faster must not sustain the overload for long.
@@ -175,8 +184,11 @@ impl Sweep<'_> {
                 let began = Instant::now();
                 self.plan = order.plan(round..round + 1);
                 let has_baselines = round < MIN_ROUNDS || round % BASELINE_ROUNDS == 0;
-                self.plan
-                    .retain(|run| pending.contains(&run.point) && (has_baselines || !baselines.contains(&run.point)));
+                let refined = uncertain.take_round();
+                self.plan.retain(|run| {
+                    let is_pending = pending.contains(&run.point) && (has_baselines || !baselines.contains(&run.point));
+                    is_pending || refined.iter().any(|rate| rate.has(&points[run.point]))
+                });
                 self.count_plan();
                 self.measure(interrupted, observer)?;
                 round_time = began.elapsed();

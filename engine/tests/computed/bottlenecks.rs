@@ -133,7 +133,7 @@ fn the_bottleneck_is_found_in_any_group_and_the_remedy_names_the_key_in_effect()
     Run::of(&format!("{shards}\n{disks}")).says("Raise disk_bandwidth in [[disks]]");
     let links = [3, 4, 5].map(|from| format!("{{ from = {from}, to = 'replicas', bandwidth = '500KB' }}")).join(", ");
     Run::of(&format!("{shards}\nlinks = [{links}]")).says("Raise its bandwidth in [[links]]");
-    Run::of(&format!("{LARGE}\ncost.command = '1ms'")).says("Lower cost.command.");
+    Run::of(&format!("{LARGE}\ncost.command = '1ms'")).says("Lower cost.command, or raise cluster.cores.");
 }
 
 #[test]

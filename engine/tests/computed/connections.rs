@@ -61,7 +61,8 @@ fn an_open_loop_beyond_the_steady_rate_of_a_connection_says_so() {
 #[test]
 fn a_window_is_long_enough_for_a_far_link() {
     for (delay, rate) in [("delay=45ms", 11_350.0), ("delay=73ms", 7_000.0)] {
-        let ran = Answered::bundled("peak", &["protocol=raft", "transport=sim", "repetitions=1", delay]);
+        let ran =
+            Answered::bundled("peak", &["protocol=raft", "transport=sim", "repetitions=1", "outstanding=1024", delay]);
         ran.has("/completed_per_s", 0.99 * rate..1.01 * rate);
     }
 }

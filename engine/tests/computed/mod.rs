@@ -14,6 +14,7 @@ mod client;
 mod compare;
 mod connections;
 mod convergence;
+mod cores;
 mod cpu;
 mod curves;
 mod decisions;

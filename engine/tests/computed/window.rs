@@ -97,7 +97,7 @@ fn a_window_adds_its_share_of_a_round_trip_at_every_rate() {
 
 #[test]
 fn the_default_has_room_for_all_commands_in_flight_up_to_half_a_gibibyte() {
-    let window = |settings: &str| spec(settings).points()[0].batch.window;
+    let window = |settings: &str| spec(&format!("cluster.transport = 'sim'\n{settings}")).points()[0].batch.window;
     assert_eq!(window(""), 2048);
     assert_eq!(window("batch.commands = 1"), 65_536);
     assert_eq!(window("load.in_flight_limit = 1_000_000"), 16_384);

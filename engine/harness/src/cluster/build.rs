@@ -282,7 +282,7 @@ fn snapshots(point: &Point, id: NodeId) -> SnapshotPolicy {
     if !cluster.protocol.has_log() {
         return SnapshotPolicy::NEVER;
     }
-    let share = |size: u64| size.div_ceil(point.groups_of(id).len() as u64);
+    let share = |size: u64| size.div_ceil((point.groups_of(id).len() * point.cores()) as u64);
     let (slots, bytes) = (share(cluster.snapshot_slots), share(cluster.snapshot_bytes));
     SnapshotPolicy { slots, bytes, of: point.snapshot_basis() }
 }

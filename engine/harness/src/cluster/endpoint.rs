@@ -97,7 +97,8 @@ impl EndpointConfig {
     pub(crate) fn endpoint(&self, point: &Point, clock: Clock, listener: Option<TcpListener>) -> Endpoint {
         let Self { run, id, replicas, credentials } = self.clone();
         let role = if listener.is_some() { Role::Replica } else { Role::Client };
-        let dial = (0..id.0).map(NodeId).zip(replicas).collect();
+        let earlier = (0..id.0).map(NodeId).zip(replicas);
+        let dial = earlier.filter(|(peer, _)| point.are_connected(id.0 as usize, peer.0 as usize)).collect();
         let mesh = Mesh { run, id, role, listener, dial, credentials, clock, options: options(point) };
         Endpoint::Socket(Stack::of(point), Box::new(mesh))
     }
@@ -168,16 +169,26 @@ fn options(point: &Point) -> Options {
     }
 }
 
-/// Returns the size of a receive chunk: `usual`, or less with many nodes. With `uring`, each end of each connection holds
-/// chunks of its own, and the number of connections grows as the square of the nodes. Smaller chunks keep the memory per
-/// node constant.
+/// Returns the size of a receive chunk over TCP: `usual`, or less for small batches and with many nodes.
+///
+/// A turn takes a few chunks from each connection. With many more frames than these should have, its work would leave the cache.
+/// With `uring`, each end of each connection holds chunks of its own, and the number of connections grows as the square of the
+/// nodes. Smaller chunks keep the memory per node constant.
 fn chunk_bytes(point: &Point, usual: usize) -> usize {
-    if point.cluster.transport != TransportName::Uring {
+    if !point.cluster.transport.is_tcp() {
         return usual;
     }
-    (usual * FEW_NODES / point.nodes().max(FEW_NODES)).next_power_of_two().max(MIN_CHUNK_BYTES)
+    let frame_bytes = Head::BYTES + Batch::HEADER_BYTES + point.full_batch() * point.command_bytes();
+    let is_known = point.cluster.protocol.orders() && point.payloads().mean() == point.load.payload;
+    let by_frames = if is_known { (CHUNK_FRAMES * frame_bytes).next_power_of_two().min(usual) } else { usual };
+    if point.cluster.transport != TransportName::Uring {
+        return by_frames;
+    }
+    (usual * FEW_NODES / point.nodes().max(FEW_NODES)).next_power_of_two().max(MIN_CHUNK_BYTES).min(by_frames)
 }
 
+/// The fewest frames that a receive chunk holds, if it is smaller than usual for their sake.
+const CHUNK_FRAMES: usize = 512;
 /// Receive chunks have the usual size with fewer than twice as many nodes, because sizes are rounded up to a power of two.
 const FEW_NODES: usize = 8;
 const MIN_CHUNK_BYTES: usize = 16 << 10;

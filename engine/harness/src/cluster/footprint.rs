@@ -26,14 +26,14 @@ impl Footprint {
         let inserts = commands * point.shares().of(OperationKind::Insert);
         let writes = if point.preloads() { 0.0 } else { commands * (1.0 - load.reads) - inserts };
         let entry_bytes = size_of::<u64>() + point.payloads().mean();
-        let max_keys = MAX_BYTES / point.cluster.replicas / (entry_bytes + BYTES_PER_KEY);
+        let max_keys = MAX_BYTES / point.holders() / (entry_bytes + BYTES_PER_KEY);
         let keys = max_keys.min((distinct(load.keys, writes) + inserts) as usize) / usize::from(point.cluster.groups);
         (point.cluster.machine == MachineName::Kv).then_some(Self { keys, entry_bytes })
     }
 
     /// Returns the memory that these keys take on all replicas of the point.
     pub fn bytes(self, point: &Point) -> usize {
-        self.keys * usize::from(point.cluster.groups) * point.cluster.replicas * (self.entry_bytes + BYTES_PER_KEY)
+        self.keys * usize::from(point.cluster.groups) * point.holders() * (self.entry_bytes + BYTES_PER_KEY)
     }
 }
 

@@ -33,9 +33,10 @@ impl HeadStart {
     /// Returns the head start of a replica. It has none unless the cluster `is_starting`.
     pub(super) fn of(point: &Point, id: NodeId, is_starting: bool) -> Self {
         let connected = if point.cluster.transport.has_sockets() { point.cluster.replicas } else { 0 };
+        let is_peer = |peer: &NodeId| *peer != id && point.are_connected(id.0 as usize, peer.0 as usize);
         Self {
             behind_ns: if is_starting { behind_ns(point) } else { 0 },
-            missing: PeerSet::first(connected).without(id),
+            missing: PeerSet::first(connected).iter().filter(is_peer).collect(),
             catches_up_at: Nanos::NEVER,
         }
     }

@@ -57,12 +57,15 @@ impl CpuLayout {
         self.in_use().len() == self.nodes.len() + self.logs.len()
     }
 
-    /// Describes the layout, as in `replicas on cores 0, 2, 4; clients on 6`.
-    pub fn text(&self, replicas: usize) -> String {
+    /// Describes the layout, as in `replicas on cores 0, 2, 4; clients on 6`. The CPUs of one replica's `cores` are joined by `+`.
+    pub fn text(&self, replicas: usize, cores: usize) -> String {
         let list = |cpus: &[usize]| cpus.iter().map(usize::to_string).collect::<Vec<_>>().join(", ");
-        let (of_replicas, of_clients) = self.nodes.split_at(replicas.min(self.nodes.len()));
+        let (of_replicas, of_clients) = self.nodes.split_at((replicas * cores).min(self.nodes.len()));
+        let of_replica =
+            |id| of_replicas.iter().skip(id).step_by(replicas).map(usize::to_string).collect::<Vec<_>>().join("+");
+        let of_replicas: Vec<String> = (0..replicas).map(of_replica).collect();
         let mut parts =
-            vec![format!("replicas on cores {}", list(of_replicas)), format!("clients on {}", list(of_clients))];
+            vec![format!("replicas on cores {}", of_replicas.join(", ")), format!("clients on {}", list(of_clients))];
         if !self.logs.is_empty() {
             parts.push(format!("logs on {}", list(&self.logs)));
         }
@@ -140,6 +143,8 @@ mod tests {
     fn a_layout_names_shared_cores_and_sockets() {
         let layout = CpuLayout { nodes: vec![0, 2, 4, 6], logs: vec![1, 3, 5], cores: 4, sockets: 2 };
         let text = "replicas on cores 0, 2, 4; clients on 6; logs on 1, 3, 5; some are hardware threads of one core; across 2 sockets";
-        assert_eq!(layout.text(3), text);
+        assert_eq!(layout.text(3, 1), text);
+        let layout = CpuLayout { nodes: vec![0, 1, 2, 3, 4], logs: Vec::new(), cores: 5, sockets: 1 };
+        assert_eq!(layout.text(2, 2), "replicas on cores 0+2, 1+3; clients on 4");
     }
 }

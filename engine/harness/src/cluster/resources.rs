@@ -23,7 +23,9 @@ pub(super) fn resources_of(point: &Point, client: usize) -> Vec<Resource> {
     // Leaders of several groups are spread over the replicas.
     let lanes = (groups / point.cluster.replicas as f64).max(1.0);
     let sharers = lanes * point.load.clients as f64;
-    let mut resources = vec![resource(lanes, 0.0, byte_ns(point.way(client, leader).bandwidth), 0.0)];
+    // The cores of a replica share its links, its disk and its NIC.
+    let cores = point.cores() as f64;
+    let mut resources = vec![resource(cores * lanes, 0.0, byte_ns(point.way(client, leader).bandwidth), 0.0)];
     let followers = followers(point, leader);
     let routes = point.route_links(0, leader);
     let envelope_bytes = point.envelope_bytes() as f64;
@@ -34,7 +36,8 @@ pub(super) fn resources_of(point: &Point, client: usize) -> Vec<Resource> {
     let mut links: Vec<f64> = followers.iter().map(slowest_link).collect();
     links.shared_sort_by(f64::total_cmp);
     let slowest_of_quorum = point.quorums().phase2().checked_sub(2).and_then(|last| links.get(last));
-    resources.extend(slowest_of_quorum.map(|&byte_ns| resource(sharers, envelope_bytes * byte_ns, byte_ns, 0.0)));
+    resources
+        .extend(slowest_of_quorum.map(|&byte_ns| resource(cores * sharers, envelope_bytes * byte_ns, byte_ns, 0.0)));
     if point.is_virtual() {
         let Prices { turn, frame, kib, send, slot, command } = Prices::of(point);
         let logs = groups * point.copies() as f64 / point.cluster.replicas as f64;
@@ -42,7 +45,7 @@ pub(super) fn resources_of(point: &Point, client: usize) -> Vec<Resource> {
         disks.shared_sort_by_key(|disk| (std::cmp::Reverse(disk.bandwidth.unwrap_or(usize::MAX)), disk.sync.median()));
         let disk = &disks[point.quorums().phase2().clamp(1, disks.len()) - 1];
         let sync_ns = disk.sync.median().as_nanos() as f64;
-        resources.push(resource(logs * point.load.clients as f64, 0.0, byte_ns(disk.bandwidth), sync_ns));
+        resources.push(resource(cores * logs * point.load.clients as f64, 0.0, byte_ns(disk.bandwidth), sync_ns));
         let sent_by = |id: usize| routes.iter().filter(|link| link.from == id).map(|link| link.share).sum::<f64>();
         // The busiest sender stands for the leader, which it is without relays.
         let has_followers = !followers.is_empty();
@@ -69,10 +72,10 @@ pub(super) fn resources_of(point: &Point, client: usize) -> Vec<Resource> {
         let head_ns = Head::BYTES as f64 * wire_ns + packet_ns;
         // The NIC sends each batch and a notice of its commit to every follower, and a response to the client.
         let sent_ns = (1.0 + copies) * (head_ns + packet_ns) + copies * envelope_bytes * wire_ns + followed * head_ns;
-        resources.push(resource(sharers, sent_ns, copies.max(1.0) * wire_ns, 0.0));
+        resources.push(resource(cores * sharers, sent_ns, copies.max(1.0) * wire_ns, 0.0));
         // The NIC can receive more than that: the batches of other groups, and with relays the acknowledgements of all followers.
         let received_ns = received * packet_ns + (acknowledgements + followed) * head_ns;
-        resources.push(resource(sharers, received_ns, received * wire_ns, 0.0));
+        resources.push(resource(cores * sharers, received_ns, received * wire_ns, 0.0));
     }
     resources
 }

@@ -75,7 +75,7 @@ impl NodeSetup {
 
     /// Returns a name for messages, such as `replica 2` or `client 0`.
     pub(super) fn name(&self, point: &Point) -> String {
-        self.client_index(point).map_or_else(|| format!("replica {}", self.id), |index| format!("client {index}"))
+        self.client_index(point).map_or_else(|| point.replica_name(self.id as usize), |index| format!("client {index}"))
     }
 
     pub(super) fn client(&self, point: &Point) -> Client {

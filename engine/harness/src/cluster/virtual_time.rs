@@ -125,6 +125,7 @@ impl World {
             .map(|(id, seed)| Member::new(point, NodeId(id), seed, record, goes_on))
             .collect();
         let links = point.link_states(prng.next_u64());
+        let bandwidth_owners = point.bandwidth_owners();
         let is_unsteady =
             point.has_unsteady_links() || faults.iter().any(|fault| matches!(fault.kind, FaultKind::Loss { .. }));
         let streams = (is_unsteady || point.card().is_some()).then(|| {
@@ -136,8 +137,11 @@ impl World {
                     streams.set_path_rate(from, to, rate);
                 }
             }
+            streams.share_links(&bandwidth_owners);
             match point.card() {
-                Some(card) => streams.with_cards(card, !is_unsteady),
+                Some(card) => {
+                    streams.with_cards(card, !is_unsteady, (0..nodes).map(|id| point.server_of(id)).collect())
+                }
                 None => streams,
             }
         });
@@ -147,7 +151,7 @@ impl World {
             now: Nanos::ZERO,
             queue: Queue::new(),
             members,
-            network: Network::emulated(nodes, links),
+            network: Network::emulated(nodes, links, &bandwidth_owners),
             streams,
             connected_at: vec![Nanos::ZERO; nodes * nodes],
             buffers: connections::buffers(point),
@@ -251,14 +255,16 @@ impl World {
         self.wake(to);
     }
 
-    /// Begins a sync if the member's disk has records for one.
+    /// Begins a sync if the member's disk has records for one. The cores of a replica sync in parallel, but write their bytes in turn.
     fn sync(&mut self, index: usize) {
-        if let Some(sync) = self.members[index].disk.as_mut().and_then(|disk| disk.sync(self.now)) {
-            let on_bytes = Nanos(sync.ends.0 - sync.writing_ns);
-            let in_window = self.control.window().map(|window| window.overlap_ns(on_bytes, sync.ends));
-            self.members[index].disk_ns += in_window.unwrap_or_default();
-            self.plan(sync.ends, index, What::Synced(sync.last));
-        }
+        let Some(sync) = self.members[index].disk.as_mut().and_then(|disk| disk.sync(self.now)) else { return };
+        let first_core = &mut self.members[self.point.server_of(index)];
+        let wait_ns = first_core.writes_until.saturating_since(self.now);
+        first_core.writes_until = self.now + wait_ns + sync.writing_ns;
+        let ends = sync.ends + wait_ns;
+        let in_window = self.control.window().map(|window| window.overlap_ns(Nanos(ends.0 - sync.writing_ns), ends));
+        first_core.disk_ns += in_window.unwrap_or_default();
+        self.plan(ends, index, What::Synced(sync.last));
     }
 
     fn synced(&mut self, index: usize, last: Lsn) {
@@ -368,6 +374,7 @@ impl World {
         (member.down, member.deaths) = (true, member.deaths + 1);
         // Other faults end with the replica's incarnation.
         member.faults = ActiveFaults::default();
+        member.writes_until = Nanos::ZERO;
         member.actor.inbox().clear();
         member.intake.iter_mut().for_each(intake::Intake::clear);
         member.changes.clear();
@@ -429,6 +436,9 @@ impl Cluster for World {
     fn end(self: Box<Self>) -> Result<ClusterReport, DriveError> {
         let [before, after] = &self.readings;
         let mut nodes: Vec<_> = after.iter().zip(before).map(|(after, before)| after.since(before)).collect();
+        for (index, node) in nodes.iter_mut().enumerate() {
+            node.disk_ns = self.members[self.point.server_of(index)].disk_ns;
+        }
         for (node, member) in nodes.iter_mut().zip(self.members) {
             match member.actor {
                 Actor::Replica(mut replica) => {
@@ -438,7 +448,6 @@ impl Cluster for World {
                     node.notes = replica.take_notes();
                     node.leading = replica.take_leading();
                     replica.add_counts(&mut node.counts);
-                    node.disk_ns = member.disk_ns;
                     node.peer_traffic = member.peer_traffic;
                     node.applied = replica.take_traces();
                     node.applied.extend(member.past_traces);
@@ -494,7 +503,7 @@ impl FaultTarget for World {
             self.close(index);
         }
         let restarted = self.members[index].restart(&self.point, NodeId(index as u32), self.record);
-        restarted.map_err(DriveError::at(&format!("replica {index}")))?;
+        restarted.map_err(DriveError::at(&self.point.replica_name(index)))?;
         if let (Actor::Replica(replica), Some(window)) = (&mut self.members[index].actor, self.control.window()) {
             replica.sample_during(window);
         }

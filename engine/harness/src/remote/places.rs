@@ -62,7 +62,7 @@ impl Roles {
         let apart = self.replicas.iter().copied().rfind(|host| !self.clients.contains(host));
         let of_leader = apart.filter(|_| self.clients.contains(&own)).unwrap_or(own);
         let mut places = vec![of_leader];
-        for id in (0..point.cluster.replicas).filter(|&id| id != leader) {
+        for id in (0..point.servers()).filter(|&id| id != leader) {
             let rank = |host: &usize| {
                 let taken = places.iter().filter(|&place| place == host).count();
                 (taken, self.replicas.get(id) != Some(host), *host == of_leader, self.clients.contains(host))
@@ -70,6 +70,7 @@ impl Roles {
             places.extend(self.replicas.iter().copied().min_by_key(rank));
         }
         places[..=leader].rotate_left(1);
+        let mut places = places.repeat(point.cores());
         if !point.cluster.protocol.card().has_clients_here {
             places.extend(self.clients.iter().cycle().take(point.load.clients));
         }
@@ -101,7 +102,7 @@ pub(super) fn ports_of(point: &Point, id: usize) -> impl Iterator<Item = (u16, b
 /// Returns how many of so many hosts the replicas of a point take. Replicas that must share hosts anyway leave one to the
 /// clients, unless that would put all of them on one.
 fn hosts_needed(point: &Point, hosts: usize) -> usize {
-    let replicas = point.cluster.replicas;
+    let replicas = point.servers();
     if replicas <= hosts { replicas } else { (hosts - 1).max(2).min(hosts) }
 }
 
@@ -182,7 +183,7 @@ impl HostList {
             let names: Vec<&str> = roles.places(point).iter().map(|&host| self.hosts[host].name.as_str()).collect();
             let (replicas, clients) = names.split_at(point.cluster.replicas);
             let clients = if clients.is_empty() { "this machine".into() } else { clients.join(", ") };
-            format!("replicas on {}; clients on {clients}", replicas.join(", "))
+            format!("replicas on {}; clients on {clients}", replicas[..point.servers()].join(", "))
         };
         points.iter().map(text).collect()
     }
@@ -224,7 +225,7 @@ impl HostList {
         if is_moved {
             let _ = write!(text, "; a leader that would run there changes places with another replica");
         }
-        let most = points.iter().map(|point| point.cluster.replicas).max().unwrap_or_default();
+        let most = points.iter().map(|point| point.servers()).max().unwrap_or_default();
         if most > roles.replicas.len() {
             let _ = write!(text, "; up to {most} replicas share {} of them", roles.replicas.len());
         }
@@ -261,6 +262,11 @@ mod tests {
         assert_eq!(places(&[replicas, None, None], "replicas=1 clients=2"), [[0, 1, 2]]);
         assert_eq!(places(&[None, None, None, replicas], "clients=1"), [[0, 1, 3, 2]]);
         assert_eq!(places(&[None, replicas], "replicas=2"), [[1, 0, 0]]);
+    }
+
+    #[test]
+    fn all_cores_of_a_replica_are_on_its_host() {
+        assert_eq!(places(&[None; 4], "cores=[1,2]"), [vec![0, 1, 2, 3], vec![0, 1, 2, 0, 1, 2, 3]]);
     }
 
     #[test]

@@ -24,15 +24,16 @@ pub fn lagging_replica(point: &Point, measured: &Measured) -> Option<String> {
     let Lag { replica, stored, of_quorum, waits_for_disk } = *slow.or(lags.first())?;
     let host = measured.hosts.as_ref().map(|hosts| format!(" on {}", hosts.names[replica])).unwrap_or_default();
     let [stored, of_quorum] = [stored, of_quorum].map(thousands);
+    let replica = point.replica_name(replica);
     Some(if slow.is_some() {
         format!(
-            "replica_behind: replica {replica}{host} fell behind, and stored only {stored} of {of_quorum} commands, so the \
+            "replica_behind: {replica}{host} fell behind, and stored only {stored} of {of_quorum} commands, so the \
              results are those of a smaller cluster; check that replica and its {}",
             if waits_for_disk { "disk" } else { "links" }
         )
     } else {
         format!(
-            "replica_lagged: replica {replica}{host} had stored {stored} of {of_quorum} commands at the end; a quorum did \
+            "replica_lagged: {replica}{host} had stored {stored} of {of_quorum} commands at the end; a quorum did \
              not need it, and its disk and links are like the others'"
         )
     })

@@ -6,8 +6,8 @@ use serde_json::{Map, Value as Json};
 use toml::de::DeTable;
 
 use super::conflict::Conflict;
-use super::key::Draft;
-use super::keys::{POLICY, PROTOCOL, RATE};
+use super::key::{Draft, Key};
+use super::keys::{OUTSTANDING, POLICY, PROTOCOL, RATE};
 use super::point::Point;
 use super::value::{AUTO, Value};
 
@@ -41,22 +41,29 @@ pub(super) fn union(rates: &CurveRates) -> Vec<Value> {
     all.into_iter().map(|bits| Value::Number(f64::from_bits(bits))).collect()
 }
 
-/// Returns a config with the default rate in place of `auto`, for releases that do not know it.
-pub fn without_auto_rate(config: &str) -> String {
-    let root = DeTable::parse(config).ok();
-    let rate = root.as_ref().and_then(|root| root.get_ref().get(RATE.section)?.get_ref().get(RATE.name));
+/// Returns a config with the defaults in place of `auto` for the rate and for the commands outstanding, for releases that do not know it.
+pub fn without_auto_load(config: &str) -> String {
     let mut text = config.to_owned();
-    if let Some(place) = rate.map(toml::Spanned::span).filter(|place| is_auto(&config[place.clone()])) {
-        text.replace_range(place, RATE.default.unwrap_or_default());
+    for key in LOAD_KEYS {
+        let root = DeTable::parse(&text).ok();
+        let value = root.as_ref().and_then(|root| root.get_ref().get(key.section)?.get_ref().get(key.name));
+        let place = value.map(toml::Spanned::span).filter(|place| is_auto(&text[place.clone()]));
+        drop(root);
+        if let Some(place) = place {
+            text.replace_range(place, key.default.unwrap_or_default());
+        }
     }
     text
 }
 
-/// Returns whether an override sets the rate to `auto`.
-pub fn sets_auto_rate(set: &str) -> bool {
-    let is_rate = |key: &str| [RATE.name, &RATE.full()].iter().any(|name| key.trim().eq_ignore_ascii_case(name));
-    set.split_once('=').is_some_and(|(key, value)| is_rate(key) && is_auto(value))
+/// Returns whether an override sets the rate or the commands outstanding to `auto`.
+pub fn sets_auto_load(set: &str) -> bool {
+    let Some((name, value)) = set.split_once('=') else { return false };
+    let is_named = |key: &Key| [key.name, &key.full()].iter().any(|known| name.trim().eq_ignore_ascii_case(known));
+    LOAD_KEYS.into_iter().any(is_named) && is_auto(value)
 }
+
+static LOAD_KEYS: [&Key; 2] = [&RATE, &OUTSTANDING];
 
 fn is_auto(written: &str) -> bool {
     written.trim_matches(|letter: char| !letter.is_alphanumeric()).eq_ignore_ascii_case(AUTO)

@@ -3,21 +3,28 @@
 use quorumbench_protocols::{NodeId, PeerSet};
 
 use super::conflict::{Conflict, excluded};
+use super::key::Key;
 use super::keys::{COPIES, ENTRY, FOLLOWERS, GROUPS, LEADER, OBSERVERS, PHASE1, PHASE2, PROTOCOL, REPLICAS};
 use super::point::Point;
 
 impl Point {
     /// Number of voters in each consensus group.
     pub fn copies(&self) -> usize {
-        if self.is_sharded() { self.cluster.copies } else { self.voters() }
+        if self.has_partial_replicas() { self.cluster.copies } else { self.voters() / self.cores() }
     }
 
-    /// Returns whether each consensus group is on only some of the replicas.
+    /// Returns whether each consensus group is on only some of the replicas, or of their cores.
     pub fn is_sharded(&self) -> bool {
-        (1..self.cluster.replicas).contains(&self.cluster.copies)
+        self.has_partial_replicas() || self.cores() > 1
     }
 
-    /// The first voters of a consensus group. Each group takes the replicas after those of the previous one, in a circle.
+    /// Returns whether a replica holds only some of the consensus groups, on all its cores together.
+    pub(crate) fn has_partial_replicas(&self) -> bool {
+        (1..self.servers()).contains(&self.cluster.copies)
+    }
+
+    /// The first voters of a consensus group. Groups take the cores in turn. Each takes the replicas after those of the previous
+    /// one on its core, in a circle.
     pub fn voters_of(&self, group: u16) -> PeerSet {
         (0..self.copies()).map(|copy| NodeId(self.replica_of(group, copy) as u32)).collect()
     }
@@ -29,16 +36,21 @@ impl Point {
             .collect()
     }
 
-    /// The first leader of a group, such that groups on the same replicas are led by each of them in turn.
+    /// The first leader of a group, such that groups on the same replicas are led by each of them in turn. Each core begins with
+    /// another replica.
     pub(super) fn leader_in_turn(&self, group: u16) -> usize {
         let alike = (0..group).filter(|&earlier| self.replica_of(earlier, 0) == self.replica_of(group, 0));
-        self.replica_of(group, alike.count() % self.copies().max(1))
+        self.replica_of(group, (alike.count() + usize::from(group) % self.cores()) % self.copies().max(1))
     }
 
     fn replica_of(&self, group: u16, copy: usize) -> usize {
-        (usize::from(group) * self.copies() + copy) % self.voters().max(1)
+        let (core, on_core) = (usize::from(group) % self.cores(), usize::from(group) / self.cores());
+        core * self.servers() + (on_core * self.copies() + copy) % (self.voters() / self.cores()).max(1)
     }
 }
+
+/// Keys that need the same voters in all groups.
+pub(super) static KEYS_OF_ALL_GROUPS: [&Key; 6] = [&OBSERVERS, &LEADER, &PHASE1, &PHASE2, &ENTRY, &FOLLOWERS];
 
 /// Finds a setting that excludes the number of copies.
 pub(super) fn conflict(point: &Point) -> Option<Conflict> {
@@ -56,8 +68,7 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
         (&REPLICAS, format!("{replicas}: some would hold no group"), help)
     } else {
         let why = format!("{COPIES} {copies}, which gives each group voters of its own");
-        let of_all_groups = [&OBSERVERS, &LEADER, &PHASE1, &PHASE2, &ENTRY, &FOLLOWERS];
-        return excluded(point, &of_all_groups, &COPIES, &why);
+        return excluded(point, &KEYS_OF_ALL_GROUPS, &COPIES, &why);
     };
     Some(Conflict { keys: [&COPIES, key], message: format!("{COPIES} {copies} with {key} {wrong}"), help })
 }

@@ -20,7 +20,9 @@ use super::names::{Durability, Emulation, MachineName, Placement, ProtocolName, 
 use super::point::{Batch, MAX_HOSTS, Point};
 use super::rules::listed;
 use super::value::Value;
-use super::{congestion, copies, guesses, leader, load, netem, places, relays, systems, tcp, timeout, workloads};
+use super::{
+    congestion, copies, cores, guesses, leader, load, netem, places, relays, systems, tcp, timeout, workloads,
+};
 use crate::registry;
 use crate::text::joined;
 
@@ -44,7 +46,11 @@ pub(super) fn expand(settings: &[Vec<Value>]) -> Option<Vec<Draft>> {
             }
         }
     }
-    drafts.iter_mut().for_each(|draft| draft.point.settle_window());
+    for draft in &mut drafts {
+        draft.point.settle_groups();
+        draft.point.settle_outstanding();
+        draft.point.settle_window();
+    }
     Some(drafts.into_iter().map(|draft| *draft).collect())
 }
 
@@ -71,8 +77,8 @@ fn branch<'a>(
 
 /// Finds two settings of a point that exclude each other.
 pub(super) fn conflict(point: &Point) -> Option<Conflict> {
-    registry::families()
-        .find_map(|family| (family.conflict)(point))
+    cores::conflict(point)
+        .or_else(|| registry::families().find_map(|family| (family.conflict)(point)))
         .or_else(|| places::conflict(point))
         .or_else(|| copies::conflict(point))
         .or_else(|| load::conflict(point))
@@ -148,7 +154,7 @@ fn ports_exist(point: &Point) -> Option<Conflict> {
         0 => (&HOSTS, MAX_HOSTS),
         hosts => (&HOSTS, hosts),
     };
-    let listeners = count * point.cluster.protocol.card().ports;
+    let listeners = count * point.get::<usize>(&keys::CORES) * point.cluster.protocol.card().ports;
     (base > 0 && base + listeners > MAX_PORTS).then(|| Conflict {
         keys: [&BASE_PORT, key],
         message: format!(

@@ -341,6 +341,8 @@ pub const MAX_ROUNDS: usize = 1000;
 /// Largest batch in bytes: far above any useful size, and small enough that a full window fits in memory.
 pub(crate) const BATCH_BYTES: u64 = 64 << 20;
 pub(super) const BATCH_COMMANDS: u64 = 1 << 16;
+/// Most slots of a window.
+pub(super) const MAX_SLOTS: usize = 1 << 16;
 
 pub(crate) const SECOND: Duration = Duration::from_secs(1);
 pub(crate) const MINUTE: Duration = Duration::from_secs(60);

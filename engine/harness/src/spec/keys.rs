@@ -21,8 +21,8 @@ use super::conditions::{
 use super::congestion;
 use super::implementation::{FormedBy, NoticeName, OnDisconnect};
 use super::key::{
-    BATCH_BYTES, BATCH_COMMANDS, DAY, HOUR, Key, MAX_ROUNDS, MIN_ROUNDS, MINUTE, SECOND, Syntax, axis, count, duration,
-    key, places, size, sync_times, table,
+    BATCH_BYTES, BATCH_COMMANDS, DAY, HOUR, Key, MAX_ROUNDS, MAX_SLOTS, MIN_ROUNDS, MINUTE, SECOND, Syntax, axis,
+    count, duration, key, places, size, sync_times, table,
 };
 use super::liar::LiarName;
 use super::names::{
@@ -34,7 +34,6 @@ use super::own_keys::own_key;
 use super::point::{Arrival, MAX_HOSTS, Point};
 use super::shedding::{OnRejection, Policy};
 use super::value::{AUTO, Kind, Value};
-use super::window::MAX_SLOTS;
 use crate::figures::Figure;
 use crate::registry;
 use crate::released::Applies;
@@ -63,6 +62,7 @@ fn is_left_open(coordinate: &str, value: &Value) -> bool {
     coordinate == WINDOW.coordinate && *value == Value::Count(0)
         || coordinate == CONGESTION.coordinate && matches!(value, Value::Label(name) if name == AUTO)
         || [QUIC_CONGESTION.coordinate, CLIENT_LOSS.coordinate].contains(&coordinate) && *value == Value::Auto
+        || [GROUPS.coordinate, OUTSTANDING.coordinate].contains(&coordinate) && *value == Value::Auto
         || is(&PIN, Pin::Auto.name())
         || is(&PRELOAD, PreloadName::Auto.name())
         || is(&TRANSPORT, TCP.name)
@@ -75,7 +75,7 @@ const SHARE: Kind = Kind::Number { min: 0.0, max: 1.0 };
 const IN_FLIGHT: u64 = 1 << 24;
 
 /// Most consensus groups. Each is a protocol node on every replica, and a session of every client.
-const MAX_GROUPS: u64 = 256;
+pub(super) const MAX_GROUPS: u64 = 256;
 
 /// Axes that a search may change, by full name or coordinate name. Not in the table, because it is no property of a point.
 pub(super) static TUNE: Key =
@@ -136,8 +136,10 @@ table! {
         LEADER = axis("leader", Kind::Leader, "auto").only(WITH_LEADER) => cluster.leader;
         /// the route of a client's commands to the leader
         ENTRY = axis("entry", Kind::Choice(EntryName::CHOICES), "leader").only(WITH_ELECTIONS) => cluster.entry;
-        /// consensus groups over the same nodes and connections
-        GROUPS = axis("groups", count(1, MAX_GROUPS), "1") => cluster.groups;
+        /// consensus groups over the same nodes and connections; auto for one per core of each replica, which is the default with several cores
+        GROUPS = axis("groups", count(1, MAX_GROUPS), "1").or_auto() => cluster.groups;
+        /// cores of each replica, among which its groups are divided; each has its own thread, connections and log
+        CORES = axis("cores", count(1, 63), "1").given().of_family();
         /// replicas of each group, placed in turn over all replicas; 0 for all
         COPIES = axis("copies", count(0, 63), "0").given().only(WITH_GROUPS) => cluster.copies;
         /// the transport between nodes
@@ -200,7 +202,7 @@ table! {
         BYTES = axis("bytes", size(1, BATCH_BYTES), "64KiB") => batch.bytes;
         /// the longest wait for more commands in a batch
         LINGER = axis("linger", duration(Duration::ZERO, Duration::from_secs(1)), "0us") => batch.linger;
-        /// slots in flight: the pipeline's depth; 0 for enough to fit all of the clients' commands, up to 512 MiB
+        /// slots in flight: the pipeline's depth; 0 for enough that it does not limit throughput, up to 512 MiB
         WINDOW = axis("window", count(0, MAX_SLOTS as u64), "0") => batch.window;
         /// where commands are batched; commands, bytes and linger apply there
         FORMED_BY = axis("formed_by", Kind::Choice(FormedBy::CHOICES), "client").only(WITH_OWN_LEADER).of_family();
@@ -214,8 +216,8 @@ table! {
         /// offered load, in commands or updates per second; auto chooses each curve's rates, up to and past its max throughput
         RATE = axis("rate", Kind::Number { min: 0.001, max: 1e9 }, "10_000").or_auto().only(WITH_OPEN_LOOP).with_streams()
             .applied_by(|to, value| to.point.load.arrival.set_rate(value.get()));
-        /// commands in flight, over all clients
-        OUTSTANDING = axis("outstanding", count(1, IN_FLIGHT), "1024").only(WITH_CLOSED_LOOP)
+        /// commands in flight, over all clients; auto for enough to saturate a cluster on one machine
+        OUTSTANDING = axis("outstanding", count(1, IN_FLIGHT), "1024").or_auto().only(WITH_CLOSED_LOOP)
             .applied_by(|to, value| to.point.load.arrival.set_outstanding(value.count()));
         /// client threads
         CLIENTS = axis("clients", count(1, 64), "1") => load.clients;

@@ -51,7 +51,7 @@ impl Point {
     /// Round-trip time from a leader to a quorum, if each direction takes its delay plus `jitters` times its mean jitter.
     #[doc(hidden)]
     pub fn quorum_round_trip(&self, leader: usize, jitters: u32) -> Duration {
-        let others = (0..self.voters()).filter(|&other| other != leader);
+        let others = (0..self.voters()).filter(|&other| other != leader && self.are_connected(leader, other));
         let delays = self.route_delays(leader, jitters);
         let round_trip = |other: usize| {
             let back = self.way(other, leader);

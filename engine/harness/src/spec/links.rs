@@ -19,6 +19,7 @@ use super::value::{Kind, Value};
 impl Point {
     /// Properties of the link between two nodes; replicas are numbered before clients.
     pub fn way(&self, from: usize, to: usize) -> Way {
+        let (from, to) = (self.server_of(from), self.server_of(to));
         let mut usual = Way { delay: self.distance(from, to), ..self.network.usual };
         if let Some(loss) = self.client_loss
             && self.client_index(from.max(to)).is_some()
@@ -40,6 +41,17 @@ impl Point {
     pub(crate) fn link_states(&self, seed: u64) -> Vec<LinkState> {
         let nodes = self.nodes();
         (0..nodes * nodes).map(|link| self.link_state(link / nodes, link % nodes, seed)).collect()
+    }
+
+    /// Returns for each of these links the one whose bandwidth it takes: the cores of two replicas share that of the first.
+    pub(crate) fn bandwidth_owners(&self) -> Vec<usize> {
+        let nodes = self.nodes();
+        let owner = |link: usize| {
+            let (from, to) = (link / nodes, link % nodes);
+            let is_shared = self.cores() > 1 && self.way(from, to).bandwidth.is_some();
+            if is_shared { self.server_of(from) * nodes + self.server_of(to) } else { link }
+        };
+        (0..nodes * nodes).map(owner).collect()
     }
 
     /// Returns the model of the link from one node to another.
@@ -112,7 +124,7 @@ impl Point {
     pub(super) fn pairs(&self) -> impl Iterator<Item = (usize, usize)> {
         let (replicas, nodes) = (self.cluster.replicas, self.cluster.replicas + self.client_places());
         let all = (0..nodes).flat_map(move |from| (0..nodes).map(move |to| (from, to)));
-        all.filter(move |&(from, to)| from != to && from.min(to) < replicas)
+        all.filter(move |&(from, to)| from != to && from.min(to) < replicas && self.are_connected(from, to))
     }
 
     /// Returns whether the links are simulated or emulated, so that each can have its own properties.

@@ -96,6 +96,7 @@ mod caps;
 pub(crate) mod conflict;
 mod congestion;
 mod copies;
+mod cores;
 mod disks;
 mod estimate;
 mod fault;
@@ -138,7 +139,7 @@ use ignored::Ignored;
 use keys::point_keys;
 use tables::{List, Row};
 
-pub use auto_rate::{CurveRates, curve_id, sets_auto_rate, without_auto_rate};
+pub use auto_rate::{CurveRates, curve_id, sets_auto_load, without_auto_load};
 pub use auto_repetitions::{StoppingRule, is_of_repetitions, without_repetitions};
 pub use caps::Cap;
 pub use congestion::quic_congestion_name;

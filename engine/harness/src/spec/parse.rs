@@ -17,8 +17,8 @@ use super::tables::{self, Written};
 use super::value::Value;
 use super::ycsb::YcsbWorkload;
 use super::{
-    Spec, auto_rate, disks, environment, expand, fault, files, links, load, overrides, placing, systems, threads, tune,
-    workloads,
+    Spec, auto_rate, cores, disks, environment, expand, fault, files, links, load, overrides, placing, systems,
+    threads, tune, window, workloads,
 };
 use crate::sorting::{InsertAll, SharedSort};
 
@@ -150,6 +150,7 @@ fn settings(
         let given = given_as(&keys::ROUND_TRIPS).expect("the default is no table");
         given.source.error_of(&keys::ROUND_TRIPS, &given.places[index], complaint)
     })?);
+    cores::assume_groups(&mut settings, |key| given_as(key).is_some());
     placing::assume_clients(&mut settings, |key| given_as(key).is_some());
     let mut ignored = Vec::from_iter(Ignored::logs(&mut settings, &is_overridden));
     if is_resolved {
@@ -261,7 +262,6 @@ fn validate(
     }
     disks::lay(disks, &mut drafts, is_overridden)?;
     let mut drafts = fault::lay(faults, drafts)?;
-    threads::lay(&mut drafts);
     for draft in &drafts {
         if let Some(conflict) = threads::conflict(&draft.point) {
             return Err(conflicting(conflict, Some(&draft.point), given, document));
@@ -273,6 +273,9 @@ fn validate(
     if let Some(conflict) = idle.or_else(|| auto_rate::conflict(&drafts)) {
         return Err(conflicting(conflict, None, given, document));
     }
+    cores::lay(&mut drafts);
+    threads::lay(&mut drafts);
+    window::lay(&mut drafts);
     Ok(drafts)
 }
 

@@ -82,6 +82,9 @@ pub struct Point {
     /// Most nodes of any point of the config that would load cores unevenly if it were pinned; 0 without one.
     #[serde(default)]
     pub(super) most_uneven_nodes: usize,
+    /// The nodes of each replica; 0 until the replicas of a valid config are [expanded](super::cores).
+    #[serde(default)]
+    pub(super) cores: usize,
     /// The percentiles of `cost.sync`, unless it is one duration.
     #[serde(default)]
     pub(super) sync_spread: Option<SyncTimes>,
@@ -243,7 +246,7 @@ pub(super) const MAX_HOSTS: usize = 63;
 pub struct Cluster {
     /// Protocol that orders the batches.
     pub protocol: ProtocolName,
-    /// Number of replicas, observers and spares included.
+    /// Number of replicas, observers and spares included. With `cluster.cores`, each core counts as one.
     pub replicas: usize,
     /// Number of nodes that gossip.
     pub nodes: usize,

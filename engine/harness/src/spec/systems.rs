@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use super::conflict::Conflict;
-use super::key::{DAY, Draft, Key};
+use super::key::{DAY, Draft, Key, MAX_SLOTS};
 use super::keys::{
-    self, BASE_PORT, BIND, BYTES, COMMANDS, DIRECT, DURABILITY, ELECTION_TIMEOUT, EMULATION, GROUPS, HEARTBEAT, KEYS,
-    LEADER, LIAR, LINGER, MACHINE, MAX_BATCH, MODE, PATH, PIN, PLACEMENT, PROTOCOL, RATE, READS, REPLICAS, RMW,
+    self, BASE_PORT, BIND, BYTES, COMMANDS, CORES, DIRECT, DURABILITY, ELECTION_TIMEOUT, EMULATION, GROUPS, HEARTBEAT,
+    KEYS, LEADER, LIAR, LINGER, MACHINE, MAX_BATCH, MODE, PATH, PIN, PLACEMENT, PROTOCOL, RATE, READS, REPLICAS, RMW,
     SEGMENT, SNAPSHOT_BASIS, SNAPSHOT_BYTES, SNAPSHOT_SLOTS, STORAGE_LINGER, THREADS, TRANSPORT, WAIT, WINDOW, WRITES,
     point_keys,
 };
@@ -16,7 +16,6 @@ use super::routing::Routing;
 use super::rules::listed;
 use super::scalar::scalar;
 use super::value::{AUTO, Value};
-use super::window::MAX_SLOTS;
 use super::workloads;
 use crate::text::joined;
 
@@ -140,8 +139,8 @@ const ENDPOINTS: &str = "endpoints";
 
 /// Keys that every system decides itself, besides those of `[transport]`.
 #[rustfmt::skip]
-static OWN: [&Key; 20] = [
-    &TRANSPORT, &GROUPS, &WAIT, &PIN, &THREADS, &PLACEMENT, &BIND, &BASE_PORT, &SNAPSHOT_SLOTS, &SNAPSHOT_BYTES,
+static OWN: [&Key; 21] = [
+    &TRANSPORT, &GROUPS, &CORES, &WAIT, &PIN, &THREADS, &PLACEMENT, &BIND, &BASE_PORT, &SNAPSHOT_SLOTS, &SNAPSHOT_BYTES,
     &SNAPSHOT_BASIS, &LIAR, &BYTES, &LINGER, &WINDOW, &DIRECT, &STORAGE_LINGER, &MAX_BATCH, &WRITES, &SEGMENT,
 ];
 

@@ -53,6 +53,8 @@ impl LinkOptions {
 struct Link {
     /// Emulation that a config describes, if any.
     emulated: Option<LinkState>,
+    /// The index of the link whose emulation this one uses, if that is not its own.
+    owner: Option<usize>,
     /// True if every frame is dropped, because the nodes are partitioned.
     cut: bool,
     /// True if arriving frames are held.
@@ -90,16 +92,21 @@ impl Network {
     }
 
     /// Creates a network of emulated links without faults. They are in the order of their senders, then of their receivers.
-    pub fn emulated(nodes: usize, emulated: Vec<LinkState>) -> Self {
+    /// Links with the same one of `owners` share its emulation, and so its bandwidth.
+    pub fn emulated(nodes: usize, emulated: Vec<LinkState>, owners: &[usize]) -> Self {
         let mut network = Self::new(nodes, LinkOptions::calm(0, 0), Prng::new(0));
         network.links.iter_mut().zip(emulated).for_each(|(link, state)| link.emulated = Some(state));
+        network.links.iter_mut().zip(owners).for_each(|(link, &owner)| link.owner = Some(owner));
         network
     }
 
     /// Sends a frame of `bytes` from one node to another. Returns its arrival times.
     pub fn send(&mut self, departs: Nanos, from: NodeId, to: NodeId, bytes: usize) -> Arrivals {
-        let link = &mut self.links[from.0 as usize * self.nodes + to.0 as usize];
-        let fate = link.emulated.as_mut().map_or(Fate::Arrives(departs), |state| state.pass(departs, bytes));
+        let index = from.0 as usize * self.nodes + to.0 as usize;
+        let owner = self.links[index].owner.unwrap_or(index);
+        let fate =
+            self.links[owner].emulated.as_mut().map_or(Fate::Arrives(departs), |state| state.pass(departs, bytes));
+        let link = &mut self.links[index];
         let (mut arrives, keeps_order) = match fate {
             Fate::Arrives(at) => (at, true),
             Fate::HeldBack(at) => (at, false),
@@ -247,7 +254,7 @@ mod tests {
     fn emulated_links_decide_when_frames_arrive() {
         let model = LinkModel { reorder: 0.5, reorder_delay: NS * 500, ..LinkModel::late(NS * 2000) };
         let mut link = LinkState::new(&model, 1);
-        let mut network = Network::emulated(2, vec![link.clone(); 4]);
+        let mut network = Network::emulated(2, vec![link.clone(); 4], &[]);
         let expected = (0..1000).map(|at| match link.pass(Nanos(at * 10), 1024) {
             Fate::Arrives(at) | Fate::HeldBack(at) => [at, Nanos::NEVER],
             Fate::Lost | Fate::Full => LOST,

@@ -27,13 +27,17 @@ pub struct Streams<T> {
     is_steady: bool,
     /// Bytes a second of each card.
     card: usize,
-    /// The ports of each node's card, for sending and for receiving; none without cards.
+    /// The ports of each node's card, for sending and for receiving; none without cards. They know a stream by its index.
     ports: Vec<[Port; 2]>,
+    /// The node whose card each node uses.
+    card_owners: Vec<usize>,
 }
 
 #[derive(Debug)]
 struct Stream<T> {
     link: LinkState,
+    /// The index of the stream whose link this one uses.
+    link_owner: usize,
     sender: Sender,
     /// Items that have not arrived, each with the offset of its end.
     items: VecDeque<(u64, T)>,
@@ -69,8 +73,9 @@ const HEADER_BYTES: usize = 52;
 impl<T> Streams<T> {
     /// Creates idle streams over `links`, which are ordered like them, each with its round trip.
     pub fn new(nodes: usize, links: impl Iterator<Item = (LinkState, u64)>, mtu: usize) -> Self {
-        let stream = |(link, round_trip_ns)| Stream {
+        let stream = |(link_owner, (link, round_trip_ns))| Stream {
             link,
+            link_owner,
             sender: Sender::new(round_trip_ns),
             items: VecDeque::new(),
             end: 0,
@@ -83,18 +88,25 @@ impl<T> Streams<T> {
         Self {
             nodes,
             segment_bytes: (mtu - HEADER_BYTES) as u64,
-            all: links.map(stream).collect(),
+            all: links.enumerate().map(stream).collect(),
             queue: Queue::new(),
             is_steady: false,
             card: 0,
             ports: Vec::new(),
+            card_owners: (0..nodes).collect(),
         }
     }
 
-    /// Gives each node a card of so many bytes a second.
+    /// Gives each node a card of so many bytes a second. Nodes with the same one of `card_owners` share it.
     #[must_use]
-    pub fn with_cards(self, card: usize, is_steady: bool) -> Self {
-        Self { card, is_steady, ports: vec![[Port::new(self.nodes), Port::new(self.nodes)]; self.nodes], ..self }
+    pub fn with_cards(self, card: usize, is_steady: bool, card_owners: Vec<usize>) -> Self {
+        let ports = vec![[Port::new(self.all.len()), Port::new(self.all.len())]; self.nodes];
+        Self { is_steady, card, ports, card_owners, ..self }
+    }
+
+    /// Lets the streams with the same one of `owners` share its link.
+    pub fn share_links(&mut self, owners: &[usize]) {
+        self.all.iter_mut().zip(owners).for_each(|(stream, &owner)| stream.link_owner = owner);
     }
 
     /// Sets the bytes per second of the slowest part of a stream's path, which limits its first window.
@@ -122,6 +134,7 @@ impl<T> Streams<T> {
     pub fn step(&mut self, deliver: impl FnMut(T)) {
         let Some((now, (index, event))) = self.queue.pop() else { return };
         let (from, to) = (index / self.nodes, index % self.nodes);
+        let [sending_card, receiving_card] = [from, to].map(|node| self.card_owners[node]);
         let stream = &mut self.all[index];
         match event {
             StreamEvent::Write => {
@@ -131,13 +144,13 @@ impl<T> Streams<T> {
                 stream.sender.written = end;
             }
             StreamEvent::Sent => {
-                self.ports[from][SENDING].finish(stream.sender.has_data());
-                return self.send_through_card(now, from);
+                self.ports[sending_card][SENDING].finish(stream.sender.has_data());
+                return self.send_through_card(now, sending_card);
             }
             StreamEvent::Approach(packet) => {
                 stream.incoming.push_back(packet);
-                self.ports[to][RECEIVING].wake(from);
-                return self.receive_through_card(now, to);
+                self.ports[receiving_card][RECEIVING].wake(index);
+                return self.receive_through_card(now, receiving_card);
             }
             StreamEvent::Arrival(packet) => {
                 stream.receive(packet.segment, deliver);
@@ -146,9 +159,9 @@ impl<T> Streams<T> {
                 {
                     self.queue.push(at, (index, StreamEvent::Acknowledgement(packet)));
                 }
-                if let Some(ports) = self.ports.get_mut(to) {
+                if let Some(ports) = self.ports.get_mut(receiving_card) {
                     ports[RECEIVING].finish(!self.all[index].incoming.is_empty());
-                    self.receive_through_card(now, to);
+                    self.receive_through_card(now, receiving_card);
                 }
                 return;
             }
@@ -176,7 +189,8 @@ impl<T> Streams<T> {
     }
 
     pub fn link(&mut self, from: usize, to: usize) -> &mut LinkState {
-        &mut self.all[from * self.nodes + to].link
+        let owner = self.all[from * self.nodes + to].link_owner;
+        &mut self.all[owner].link
     }
 
     pub fn next_at(&self) -> Option<Nanos> {
@@ -185,15 +199,15 @@ impl<T> Streams<T> {
 
     /// Returns the time for which a node's card has sent so far, and received.
     pub fn card_ns(&self, node: usize) -> [u64; 2] {
-        self.ports.get(node).map_or([0; 2], |ports| ports.each_ref().map(|port| port.busy_ns))
+        self.ports.get(self.card_owners[node]).map_or([0; 2], |ports| ports.each_ref().map(|port| port.busy_ns))
     }
 
     /// Sends the packets that a stream's window and its card allow, and sets its timer.
     fn transmit(&mut self, now: Nanos, index: usize) {
-        let (from, to) = (index / self.nodes, index % self.nodes);
-        if let Some(ports) = self.ports.get_mut(from) {
-            ports[SENDING].wake(to);
-            self.send_through_card(now, from);
+        let card = self.card_owners[index / self.nodes];
+        if let Some(ports) = self.ports.get_mut(card) {
+            ports[SENDING].wake(index);
+            self.send_through_card(now, card);
         } else {
             while let Some(packet) = self.all[index].sender.next_packet(now, self.segment_bytes) {
                 if let Some(packet) = self.put_on_link(now, index, packet) {
@@ -204,18 +218,18 @@ impl<T> Streams<T> {
         self.set_timer(now, index);
     }
 
-    fn send_through_card(&mut self, now: Nanos, from: usize) {
-        let port = &mut self.ports[from][SENDING];
-        let take = |to: usize| {
-            let Stream { sender, items, .. } = &mut self.all[from * self.nodes + to];
+    fn send_through_card(&mut self, now: Nanos, card: usize) {
+        let port = &mut self.ports[card][SENDING];
+        let take = |index: usize| {
+            let Stream { sender, items, .. } = &mut self.all[index];
             if !self.is_steady {
                 return sender.next_packet(now, self.segment_bytes);
             }
             let (end, _) = items.get(items.partition_point(|&(end, _)| end <= sender.unsent))?;
             sender.next_burst(now, burst_bytes(end - sender.unsent, self.card))
         };
-        let Some((to, packet)) = port.begin(take) else { return };
-        let (index, ns) = (from * self.nodes + to, card_ns(packet.segment.bytes(), self.card));
+        let Some((index, packet)) = port.begin(take) else { return };
+        let ns = card_ns(packet.segment.bytes(), self.card);
         port.busy_ns += ns;
         self.queue.push(now + ns, (index, StreamEvent::Sent));
         if let Some(packet) = self.put_on_link(now + ns, index, packet) {
@@ -224,22 +238,22 @@ impl<T> Streams<T> {
         self.set_timer(now, index);
     }
 
-    fn receive_through_card(&mut self, now: Nanos, to: usize) {
-        let port = &mut self.ports[to][RECEIVING];
-        if let Some((from, packet)) = port.begin(|from| self.all[from * self.nodes + to].incoming.pop_front()) {
+    fn receive_through_card(&mut self, now: Nanos, card: usize) {
+        let port = &mut self.ports[card][RECEIVING];
+        if let Some((index, packet)) = port.begin(|index| self.all[index].incoming.pop_front()) {
             let ns = card_ns(packet.segment.bytes(), self.card);
             port.busy_ns += ns;
-            self.queue.push(now + ns, (from * self.nodes + to, StreamEvent::Arrival(packet)));
+            self.queue.push(now + ns, (index, StreamEvent::Arrival(packet)));
         }
     }
 
     /// Returns the packet with its time of arrival, unless the link loses it.
     fn put_on_link(&mut self, at: Nanos, index: usize, packet: Packet) -> Option<Packet> {
-        let stream = &mut self.all[index];
-        let arrived =
-            arrival(stream.link.pass(at, packet.segment.bytes() as usize)).map(|arrives| Packet { arrives, ..packet });
+        let owner = self.all[index].link_owner;
+        let fate = self.all[owner].link.pass(at, packet.segment.bytes() as usize);
+        let arrived = arrival(fate).map(|arrives| Packet { arrives, ..packet });
         if !self.is_steady {
-            stream.sender.sent(arrived.unwrap_or(packet));
+            self.all[index].sender.sent(arrived.unwrap_or(packet));
         }
         arrived
     }
@@ -328,7 +342,7 @@ mod tests {
     /// Sends the items at once through cards that move a full packet in 1 ms. Returns the microseconds at which they arrive.
     fn through_cards(is_steady: bool, items: &[(usize, usize, u64)], dying: Option<usize>) -> Vec<u64> {
         let links = (0..16).map(|seed| (LinkState::new(&LinkModel::late(Duration::ZERO), seed), 0));
-        let mut streams = Streams::new(4, links, 1500).with_cards(1_538_000, is_steady);
+        let mut streams = Streams::new(4, links, 1500).with_cards(1_538_000, is_steady, vec![0, 1, 2, 3]);
         for (item, &(from, to, packets)) in items.iter().enumerate() {
             streams.send(Nanos(0), from, to, 1448 * packets as usize, item);
         }
@@ -365,7 +379,7 @@ mod tests {
     #[test]
     fn connections_that_are_idle_in_turn_starve_no_backlog() {
         let links = (0..16).map(|seed| (LinkState::new(&LinkModel::late(Duration::ZERO), seed), 0));
-        let mut streams = Streams::new(4, links, 1500).with_cards(1_538_000, true);
+        let mut streams = Streams::new(4, links, 1500).with_cards(1_538_000, true, vec![0, 1, 2, 3]);
         streams.send(Nanos(0), 0, 1, 1448 * 30, true);
         (0..100).for_each(|turn| streams.send(Nanos(5 * MS * turn + 1), 0, 2 + turn as usize % 2, 1448 * 5, false));
         let mut arrived_at = Nanos::NEVER;

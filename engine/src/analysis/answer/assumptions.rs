@@ -35,14 +35,16 @@ fn unlimited_demand(point: &Point, resource: UnlimitedResource) -> Option<f64> {
         UnlimitedResource::Nic if point.axis("card") == "off" && point.axis("bandwidth") == "off" => {
             most_of_a_replica(line, "sent_bytes_per_s")
         }
-        UnlimitedResource::Cpu if number("command") == Some(0.0) => Some(commands),
+        UnlimitedResource::Cpu if number("command") == Some(0.0) => Some(commands / number("cores").unwrap_or(1.0)),
         _ => None,
     }
 }
 
 fn most_of_a_replica(line: &Json, key: &str) -> Option<f64> {
-    let replicas = line["nodes"]["each"].as_array()?.iter().filter(|node| node["role"] != "client");
-    replicas.filter_map(|node| node[key].as_f64()).reduce(f64::max)
+    let nodes: Vec<&Json> = line["nodes"]["each"].as_array()?.iter().filter(|node| node["role"] != "client").collect();
+    let replicas = nodes.len() / line["axes"]["cores"].as_u64().unwrap_or(1).max(1) as usize;
+    let of_all_cores = |id| nodes.iter().skip(id).step_by(replicas).map(|node| node[key].as_f64()).sum::<Option<f64>>();
+    (0..replicas).filter_map(of_all_cores).reduce(f64::max)
 }
 
 /// Bytes per second that a NIC of 1 Gbit/s just carries, and that a cloud's basic volume just writes.

@@ -16,7 +16,8 @@ use quorumbench_harness::remote::passed_to_children;
 use quorumbench_harness::results::{Ending, StoredRun, shared_unasked};
 use quorumbench_harness::runner::observer::is_same_cause;
 use quorumbench_harness::spec::{
-    is_of_question, is_of_repetitions, sets_auto_rate, without_auto_rate, without_question, without_repetitions,
+    Point, Spec, is_of_question, is_of_repetitions, sets_auto_load, without_auto_load, without_question,
+    without_repetitions,
 };
 use quorumbench_harness::text::console::exit::{INVALID, USAGE};
 use quorumbench_harness::text::console::note;
@@ -170,10 +171,11 @@ fn measure(
     let [base, new] = [0, 1].map(|side| Kept::of(plan.programs[side], &out.join(format!("{}-program", SIDES[side]))));
     let programs = [base?, new?];
     // The question changes no measurement. The base may not know it, nor `auto`, which overrides replace.
-    let for_base = without_repetitions(&without_auto_rate(&without_question(&text)));
+    let for_base = without_repetitions(&without_auto_load(&without_question(&text)));
     let configs = [out.join("single-runs").join(config.file_name().unwrap_or_default()), config];
     let written = fs::create_dir_all(out.join("single-runs")).and_then(|()| fs::write(&configs[0], for_base));
     written.map_err(|source| failure(&configs[0], source))?;
+    let loads = chosen_loads(&text, plan);
     let begun = Instant::now();
     let counts = plan.overrides.iter().any(|set| set.starts_with("run.instructions="));
     // Points at which the base, a release without `cluster.threads`, shares threads unless it is told to pin them.
@@ -185,8 +187,11 @@ fn measure(
         let mut command = Command::new(&programs[side].path);
         command.arg("run").arg(&configs[side]).arg("--out").arg(&scratch).arg("--quiet");
         let overrides = plan.overrides.iter().filter(|set| !is_of_repetitions(set));
-        for set in overrides.filter(|set| side == 1 || !is_of_question(set) && !sets_auto_rate(set)) {
+        for set in overrides.filter(|set| side == 1 || !is_of_question(set) && !sets_auto_load(set)) {
             command.args(["--set", set]);
+        }
+        if let Some(outstanding) = loads.get(point.wrapping_sub(1)) {
+            command.args(["--set", &format!("load.outstanding={outstanding}")]);
         }
         for description in &builds[side].systems {
             command.arg("--system").arg(description);
@@ -240,6 +245,12 @@ fn measure(
         sides.iter_mut().for_each(|side| side.plan_round(points.len(), round));
         order(points, round..round + 1).try_for_each(|turn| take_turn(sides, turn).map(drop))
     })
+}
+
+/// Returns this build's choice of `load.outstanding` for each point, which both builds get. Empty unless all points leave it open.
+fn chosen_loads(config: &str, plan: &Interleaving<'_>) -> Vec<usize> {
+    let points = Spec::parse(config, &plan.config.to_string_lossy(), plan.overrides).map(|spec| spec.points());
+    points.unwrap_or_default().iter().map(Point::chosen_outstanding).collect::<Option<_>>().unwrap_or_default()
 }
 
 /// Runs one side once, and returns the run that it has stored under `scratch`.

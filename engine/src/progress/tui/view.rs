@@ -53,7 +53,10 @@ impl TuiView {
         let is_load = |part: &&str| ["rate=", "outstanding="].iter().any(|axis| part.starts_with(axis));
         let parts: Vec<&str> = label.split('/').filter(|part| !is_load(part)).collect();
         let key = if parts.concat().is_empty() { result.axis("protocol") } else { parts.join(" ") };
-        let in_flight = || result.axis("outstanding").parse().unwrap_or(0.0);
+        let in_flight = || {
+            let outstanding = result.axes.get("outstanding").or(result.chosen.get("outstanding"));
+            outstanding.and_then(serde_json::Value::as_f64).unwrap_or(0.0)
+        };
         let Some(times) = result.response_ns.if_any() else { return };
         let dots = self.curves.entry(key).or_default();
         dots.push(Dot {

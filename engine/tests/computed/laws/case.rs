@@ -29,6 +29,7 @@ const NOT_DRAWN: [&str; 8] = [
 const VALUES: &[(&str, u64, &[&str])] = &[
     ("cluster.replicas", 70, &["4", "5", "5", "7", "9"]),
     ("cluster.groups", 40, &["2", "3", "5", "8", "16"]),
+    ("cluster.cores", 10, &["2", "3"]),
     ("cluster.copies", 15, &["3"]),
     ("cluster.leader", 6, &["0", "1"]),
     ("cluster.machine", 30, &["'kv'"]),
@@ -197,7 +198,7 @@ impl Case {
         let point = Spec::parse(&self.config(&["raft"], None), "law", &[]).expect("valid").points().swap_remove(0);
         let axes = point.axes();
         let size = |key: &str| axes[key].as_str().and_then(size_bytes).map_or(f64::INFINITY, |bytes| bytes as f64);
-        let replicas = point.cluster.replicas as f64;
+        let replicas = point.servers() as f64;
         let senders = if self.has("cluster.relays") { replicas / 2.0 } else { 1.0 };
         let senders = replicas.min(senders * f64::from(point.cluster.groups));
         let each = size("bandwidth").min(size("disk_bandwidth"));

@@ -39,7 +39,7 @@ fn drawn_configs_obey_the_laws() {
 fn the_draws_reach_listed_keys_and_those_that_only_the_table_names() {
     let mut missing =
         vec!["cluster.groups", "cluster.relays", "batch.formed_by", "reads.mode", "cost.sync", "network.loss"];
-    missing.extend(["storage.blocking", "cluster.entry", "network.jitter", "batch.linger"]);
+    missing.extend(["storage.blocking", "cluster.entry", "network.jitter", "batch.linger", "cluster.cores"]);
     let is_reached = (0..300).map(Case::draw).any(|case| {
         missing.retain(|key| !case.has(key));
         missing.is_empty()

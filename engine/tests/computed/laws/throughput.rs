@@ -141,7 +141,7 @@ fn max_throughput(case: &Case, duration_s: f64) -> Result<(), Stop> {
 /// Returns the commands per second at which the values of writes alone would fill a NIC, a disk or a CPU.
 fn arithmetic_bound(run: &Run) -> f64 {
     let point = run.point();
-    let replicas = point.cluster.replicas as f64;
+    let replicas = point.servers() as f64;
     let axes = &run.lines()[0]["axes"];
     let copies = axes["copies"].as_f64().filter(|&copies| copies > 0.0).unwrap_or(replicas);
     // The share of all commands that one replica stores.
@@ -152,6 +152,6 @@ fn arithmetic_bound(run: &Run) -> f64 {
     let nic = axes["card"].as_str().and_then(size_bytes).map(|nic| nic as f64 / (bytes * sent));
     let disk = point.disk_of(0).bandwidth.map(|disk| disk as f64 / bytes);
     let command_ns = axes["command"].as_str().and_then(|text| duration_ns(text).ok()).expect("a duration");
-    let cpu = 1e9 / (stored * command_ns as f64);
+    let cpu = 1e9 * point.cores() as f64 / (stored * command_ns as f64);
     nic.into_iter().chain(disk).fold(cpu, f64::min)
 }

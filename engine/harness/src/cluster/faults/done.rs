@@ -69,8 +69,9 @@ impl Done {
     pub(super) fn subject(&self, fault: &Fault, point: &Point) -> String {
         match (self.hit.links, fault.target, &point.network.round_trips) {
             (Some(links), ..) => {
-                let is_single =
-                    [links.from, links.to].iter().all(|end| end.replicas.len() == 1 && end.clients.is_empty());
+                let is_single = [links.from, links.to]
+                    .iter()
+                    .all(|end| end.replicas.len() == point.cores() && end.clients.is_empty());
                 let [from, to] = [links.from, links.to].map(|end| end_text(end, point));
                 let ends = match links.one_way {
                     true => format!("from {from} to {to}"),
@@ -80,7 +81,9 @@ impl Done {
                 format!("{} link {ends}", if is_single { "the" } else { "each" })
             }
             (_, Target::Several(Nodes::Region(region)), Some(regions)) => format!("region {}", regions.names()[region]),
-            _ if self.hit.replicas.len() > 1 => format!("each of {}", replicas_text(self.hit.replicas)),
+            _ if self.hit.replicas.len() > point.cores() => {
+                format!("each of {}", replicas_text(self.hit.replicas, point))
+            }
             _ => String::new(),
         }
     }
@@ -100,12 +103,12 @@ fn end_text(end: NodeSet, point: &Point) -> String {
         (0, _) => clients,
         (count, true) if count == point.cluster.replicas && has_all_clients => "all nodes".into(),
         (count, false) if count == point.cluster.replicas => "the replicas".into(),
-        (_, true) => format!("{} with {clients}", replicas_text(end.replicas)),
-        (_, false) => replicas_text(end.replicas),
+        (_, true) => format!("{} with {clients}", replicas_text(end.replicas, point)),
+        (_, false) => replicas_text(end.replicas, point),
     }
 }
 
-fn replicas_text(replicas: PeerSet) -> String {
-    let ids: Vec<String> = replicas.iter().map(|id| id.0.to_string()).collect();
+fn replicas_text(nodes: PeerSet, point: &Point) -> String {
+    let ids: Vec<String> = point.first_cores(nodes).iter().map(|id| id.0.to_string()).collect();
     format!("replica{} {}", if ids.len() > 1 { "s" } else { "" }, joined(&ids, "and"))
 }

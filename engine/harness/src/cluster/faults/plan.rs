@@ -165,7 +165,7 @@ impl FaultPlan {
     fn begin(&mut self, now: Nanos, index: usize, hit: Hit, cluster: &mut dyn FaultTarget) -> Result<(), DriveError> {
         let Fault { kind, target, lasts, .. } = self.faults[index];
         let delivered = self.delivered(self.roster.members(), cluster).unwrap_or_default();
-        let (voters, way_ns) = (self.roster.voters, cluster.way_ns());
+        let (voters, way_ns) = (self.point.first_cores(self.roster.voters), cluster.way_ns());
         self.done[index] = Done { hit, began: Some(now), way_ns, voters, delivered, ..Done::default() };
         match (kind, hit.node) {
             (FaultKind::Cut { .. } | FaultKind::Loss { .. } | FaultKind::Load { .. }, _) => {
@@ -247,16 +247,14 @@ impl FaultPlan {
         }
         self.events.push((now + cluster.way_ns(), event, node));
         match (kind, links) {
-            (FaultKind::Cut { .. }, Some(links)) => {
-                order(self.roster.running(), Order::Cut { links, on }, cluster);
-                if !on {
-                    let slot = self.delivered(self.roster.members(), cluster);
-                    self.catch_up(index, self.roster.members().minus(self.roster.down), slot, cluster);
-                }
-            }
+            (FaultKind::Cut { .. }, Some(links)) => order(self.roster.running(), Order::Cut { links, on }, cluster),
             (_, Some(links)) => cluster.set_loss(&self.losses(links)),
             (_, None) => (node.0 as usize..self.point.nodes())
                 .for_each(|client| cluster.order(client, Order::Fault { kind, on })),
+        }
+        if links.is_some() && !on {
+            let slot = self.delivered(self.roster.members(), cluster);
+            self.catch_up(index, self.roster.members().minus(self.roster.down), slot, cluster);
         }
     }
 
@@ -321,13 +319,13 @@ impl FaultPlan {
     }
 
     fn split(&mut self, index: usize, target: NodeId, replicas: Option<u32>, cluster: &mut dyn FaultTarget) {
-        let voters = self.roster.voters;
+        let voters = self.point.first_cores(self.roster.voters);
         let count = replicas.map_or(((voters.len() - 1) / 2).max(1), |count| count as usize);
         let side = match self.faults[index].target {
             Target::Several(nodes) => nodes.replicas(&self.point),
-            _ => self.roster.voters_from(target).take(count).collect(),
+            _ => self.roster.voters_from(target).filter(|&id| voters.contains(id)).take(count).collect(),
         };
-        let mut sides = Sides::new(target, side, voters, &self.point);
+        let mut sides = Sides::new(target, self.point.with_all_cores(side), voters, &self.point);
         if let Target::Several(region @ Nodes::Region(_)) = self.faults[index].target {
             sides.clients = region.clients(&self.point);
         }
@@ -385,9 +383,11 @@ impl FaultPlan {
         );
     }
 
-    /// Tells replicas to report when they have been delivered `slot`. Those of different groups have no slots in common.
+    /// Tells replicas to report when they have been delivered `slot`. Those of different groups have no slots in common, so the
+    /// first core stands for its replica.
     fn catch_up(&mut self, index: usize, replicas: PeerSet, slot: Option<u64>, cluster: &mut dyn FaultTarget) {
-        let Some(slot) = slot.filter(|_| !self.point.is_sharded() && !replicas.is_empty()) else { return };
+        let replicas = self.point.first_cores(replicas);
+        let Some(slot) = slot.filter(|_| !self.point.has_partial_replicas() && !replicas.is_empty()) else { return };
         // A described system that does not tell its applied index would seem to catch up at once.
         if slot == 0 && self.point.description().is_some() {
             return;
@@ -399,7 +399,12 @@ impl FaultPlan {
 
     /// Returns the most slots delivered to one of these replicas.
     fn delivered(&self, replicas: PeerSet, cluster: &dyn FaultTarget) -> Option<u64> {
-        replicas.iter().filter_map(|id| self.status(id, cluster)).map(|status| status.delivered).max()
+        self.point
+            .first_cores(replicas)
+            .iter()
+            .filter_map(|id| self.status(id, cluster))
+            .map(|status| status.delivered)
+            .max()
     }
 
     /// Returns whether a fault of this kind is in progress: on one of these nodes and with an end, or on the whole cluster.
@@ -457,10 +462,14 @@ impl FaultPlan {
             _ if hit.links.is_some() => self.roster.members().minus(self.roster.down),
             _ => hit.replicas,
         };
-        let slowest = watched.iter().min_by_key(|&id| self.status(id, cluster).map(|status| status.delivered));
-        let Some(node) = slowest.filter(|_| !self.point.is_sharded()) else { return };
-        let others: Vec<_> =
-            self.roster.all.without(node).iter().filter_map(|other| self.status(other, cluster)).collect();
+        let slowest = self
+            .point
+            .first_cores(watched)
+            .iter()
+            .min_by_key(|&id| self.status(id, cluster).map(|status| status.delivered));
+        let Some(node) = slowest.filter(|_| !self.point.has_partial_replicas()) else { return };
+        let others = self.point.first_cores(self.roster.all).without(node);
+        let others: Vec<_> = others.iter().filter_map(|other| self.status(other, cluster)).collect();
         if let Some(status) = self.status(node, cluster) {
             let ahead = others.iter().map(|other| other.delivered).max().unwrap_or_default();
             self.done[last].samples.push(Sample {

@@ -22,7 +22,7 @@ pub(super) struct Roster {
 /// The nodes that a fault hits.
 #[derive(Clone, Copy, Debug, Default)]
 pub(in crate::cluster) struct Hit {
-    /// The node whose event marks the start: the last of the replicas, or a client. `None` if no single node stands for the
+    /// The node whose event marks the start: the first core of the last replica, or a client. `None` if no single node stands for the
     /// fault.
     pub(super) node: Option<NodeId>,
     pub(super) replicas: PeerSet,
@@ -30,8 +30,9 @@ pub(in crate::cluster) struct Hit {
 }
 
 impl Hit {
-    fn of_replicas(replicas: PeerSet) -> Option<Self> {
-        Some(Self { node: Some(replicas.iter().last()?), replicas, links: None })
+    fn of_replicas(nodes: PeerSet, point: &Point) -> Option<Self> {
+        let replicas = point.with_all_cores(nodes);
+        Some(Self { node: Some(point.first_cores(replicas).iter().last()?), replicas, links: None })
     }
 }
 
@@ -56,21 +57,23 @@ impl Roster {
             (FaultKind::Load { .. }, _) => Some(Hit::default()),
             (FaultKind::Cut { to, one_way } | FaultKind::Loss { to, one_way, .. }, from) => {
                 let [from, to] = [self.end(from, leader, point)?, self.end(to, leader, point)?];
-                let node = from.replicas.iter().next().filter(|_| from.replicas.len() == 1);
+                let node = from.replicas.iter().next().filter(|_| from.replicas.len() == point.cores());
                 Some(Hit { node, replicas: PeerSet::EMPTY, links: Some(Links { from, to, one_way, first_client }) })
             }
             (_, Target::Client) => Some(Hit { node: Some(NodeId(first_client)), ..Hit::default() }),
             // A dead replica is the usual one to replace.
             (FaultKind::Reconfigure { .. }, target @ (Target::Id(_) | Target::Several(_))) => {
-                Hit::of_replicas(both(self.end(target, leader, point)?.replicas, members))
+                Hit::of_replicas(both(self.end(target, leader, point)?.replicas, members), point)
             }
-            (kind, Target::Id(id)) if !kind.needs_voter() => Hit::of_replicas(only(NodeId(id)).minus(self.down)),
+            (kind, Target::Id(id)) if !kind.needs_voter() => Hit::of_replicas(only(NodeId(id)).minus(self.down), point),
             (_, Target::Any) => {
                 let living: Vec<NodeId> = members.minus(self.down).iter().collect();
                 let drawn = (!living.is_empty()).then(|| living[self.prng.below(living.len() as u64) as usize])?;
-                Hit::of_replicas(only(drawn))
+                Hit::of_replicas(only(drawn), point)
             }
-            (_, target) => Hit::of_replicas(both(self.end(target, leader, point)?.replicas, members).minus(self.down)),
+            (_, target) => {
+                Hit::of_replicas(both(self.end(target, leader, point)?.replicas, members).minus(self.down), point)
+            }
         }
     }
 
@@ -109,7 +112,7 @@ impl Roster {
                 return Some(NodeSet { replicas: PeerSet::EMPTY, clients: PeerSet::first(point.load.clients) });
             }
         };
-        Some(NodeSet { replicas: only(replica), clients: PeerSet::EMPTY })
+        Some(NodeSet { replicas: point.with_all_cores(only(replica)), clients: PeerSet::EMPTY })
     }
 }
 

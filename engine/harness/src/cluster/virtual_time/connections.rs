@@ -115,7 +115,7 @@ impl World {
     /// Closes the connections of a replica, after its last frames.
     pub(super) fn close(&mut self, index: usize) {
         let closed = ConnectionChange::new(NodeId(index as u32), false);
-        for peer in (0..self.members.len()).filter(|&peer| peer != index) {
+        for peer in self.peers_of(index) {
             self.pass(self.now, index, peer, 0, What::Connection(closed));
         }
     }
@@ -123,12 +123,16 @@ impl World {
     /// Connects a replica that has restarted. The greetings leave after two round trips, and never overtake the close.
     pub(super) fn connect(&mut self, index: usize) {
         let nodes = self.members.len();
-        for peer in (0..nodes).filter(|&peer| peer != index) {
+        for peer in self.peers_of(index) {
             let at = self.now + 2 * self.point.round_trip(index, peer, 1).as_nanos() as u64;
             for (to, from) in [(index, peer), (peer, index)] {
                 self.connected_at[from * nodes + to] = at;
                 self.write(at, from, to, 0, What::Connection(ConnectionChange::new(NodeId(from as u32), true)));
             }
         }
+    }
+
+    fn peers_of(&self, index: usize) -> Vec<usize> {
+        (0..self.members.len()).filter(|&peer| peer != index && self.point.are_connected(index, peer)).collect()
     }
 }

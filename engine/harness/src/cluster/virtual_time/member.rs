@@ -27,8 +27,10 @@ pub(super) struct Member {
     pub(super) intake: Option<Intake>,
     /// Disk of a replica; `None` where records are durable at once.
     pub(super) disk: Option<Disk>,
-    /// The time in the window that the disk spent on bytes.
+    /// The time in the window that the disk spent on bytes. A replica's first core keeps it for all.
     pub(super) disk_ns: u64,
+    /// The time at which the disk has written the bytes of all syncs so far, which is kept there too.
+    pub(super) writes_until: Nanos,
     /// End of the current turn.
     pub(super) busy_until: Nanos,
     /// Time of the next turn; [`Nanos::NEVER`] if none is scheduled.
@@ -88,6 +90,7 @@ impl Member {
             actor,
             disk,
             disk_ns: 0,
+            writes_until: Nanos::ZERO,
             busy_until: Nanos::ZERO,
             turn_at: Nanos::NEVER,
             down: false,

@@ -37,12 +37,12 @@ fn findings(point: &Point, measured: &Measured) -> Option<Findings> {
     let won = events.filter(|event| event.at_ns >= 0 && event.kind == EventKind::Leader).count();
     // Events are those of the first group, but outlast a replica's crash.
     let won = won.max(measured.elections as usize);
-    let warnings = Vec::from_iter(concentrated_leaders(measured));
+    let warnings = Vec::from_iter(concentrated_leaders(point, measured));
     Some(Findings { value: json!(Elections { won }), warnings, ..Findings::default() })
 }
 
 /// Warns if a busy replica has come to lead more groups than any did at first.
-fn concentrated_leaders(measured: &Measured) -> Option<String> {
+fn concentrated_leaders(point: &Point, measured: &Measured) -> Option<String> {
     let groups_led = &measured.outcome.groups_led;
     let before = groups_led.iter().map(|led| led[0]).max().filter(|&most| most > 0)?;
     let concentrated = groups_led.iter().zip(&measured.nodes.each).enumerate().filter(|(_, (led, _))| led[1] > before);
@@ -52,8 +52,9 @@ fn concentrated_leaders(measured: &Measured) -> Option<String> {
     });
     let (id, after, resource, share) = used.max_by(|a, b| a.3.total_cmp(&b.3)).filter(|used| used.3 >= MIN_BUSY)?;
     Some(format!(
-        "{CONCENTRATED}: replica {id} ended up leading {after} groups, where none led more than {before} at first, and its \
+        "{CONCENTRATED}: {} ended up leading {after} groups, where none led more than {before} at first, and its \
          {resource} was {:.0} % busy; leaders are not rebalanced, so lower the load",
+        point.replica_name(id),
         100.0 * share
     ))
 }

@@ -22,7 +22,7 @@ pub(super) static FAMILY: Family = Family {
     subject: "latency, throughput",
     configs: configs! {
         "curves" "quickstart" "peak" "peak-long" "compare-protocols" "compare-protocols-long" "batch-sweep"
-        "window-sweep" "payload-sweep" "cluster-size" "fan-out" "capacity" "zookeeper-2010" "groups" "reads" "ycsb" "follower-reads" "forwarding" "transports"
+        "window-sweep" "payload-sweep" "cluster-size" "fan-out" "capacity" "zookeeper-2010" "groups" "many-cores" "reads" "ycsb" "follower-reads" "forwarding" "transports"
         "placement" "durability" "durability-long" "virtual-disk" "paxos-duel" "smoke"
     },
     ..Family::EMPTY

@@ -188,7 +188,7 @@ fn event(result: &PointResult, effects: &[Effect], index: usize) -> String {
         _ if !subject.is_empty() => subject,
         Some(target) if target as usize >= replicas => "a client",
         target if target != leader || result.leaders_if_led().is_none() => "a replica",
-        _ if ["", "1"].contains(&&*result.axis("groups")) => "the leader",
+        _ if ["", "1"].contains(&&*result.axis("groups")) && !result.chosen.contains_key("groups") => "the leader",
         _ => "a leader",
     };
     let event = match FaultName::named(&fault.kind) {

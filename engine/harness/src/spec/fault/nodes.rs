@@ -15,7 +15,7 @@ impl Nodes {
     pub(crate) fn replicas(self, point: &Point) -> PeerSet {
         let all = PeerSet::first(point.cluster.replicas);
         match self {
-            Self::Ids(ids) => ids,
+            Self::Ids(ids) => point.with_all_cores(ids),
             Self::Region(region) => all.iter().filter(|id| point.region_of(id.0 as usize) == region).collect(),
             Self::Replicas | Self::All => all,
             Self::Clients => PeerSet::EMPTY,

@@ -72,6 +72,7 @@ impl Evidence<'_> {
             NodeRole::Client => ("a client's NIC".into(), id - self.point.cluster.replicas, "Raise load.clients"),
             _ => (format!("a {}'s NIC", self.role_name(id)), id, "Raise network.nic"),
         };
+        let node = if nodes[id].role == NodeRole::Client { node } else { self.point.server_of(node) };
         let kind = if nodes[id].role == NodeRole::Client { "client" } else { "replica" };
         let verb = if direction == Direction::Sent { "sent" } else { "received" };
         let evidence = format!("{kind} {node} {verb} at {} of its NIC bandwidth of {bandwidth}/s", percent(share));

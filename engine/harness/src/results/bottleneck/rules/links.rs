@@ -146,14 +146,15 @@ impl Evidence<'_> {
     pub(super) fn ends(&self, from: usize, to: usize) -> String {
         let [from, to] = [from, to].map(|id| match id.checked_sub(self.point.cluster.replicas) {
             Some(client) => format!("client {client}"),
-            None => format!("replica {id}"),
+            None => format!("replica {}", self.point.server_of(id)),
         });
         format!("from {from} to {to}")
     }
 
     fn utilisation(&self, Traffic { from, to, bytes_per_s }: Traffic) -> f64 {
         let bandwidth = self.point.way(from, to).bandwidth.filter(|_| from != to);
-        bandwidth.map_or(0.0, |bandwidth| bytes_per_s / bandwidth as f64)
+        // The other cores of both ends share the link, and send as much.
+        bandwidth.map_or(0.0, |bandwidth| self.point.cores() as f64 * bytes_per_s / bandwidth as f64)
     }
 }
 

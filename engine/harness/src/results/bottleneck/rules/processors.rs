@@ -23,6 +23,7 @@ impl Evidence<'_> {
             if self.point.disk_of(id).bandwidth == self.point.cost.disk_bandwidth {
                 return Some(used(evidence, "Raise cost.disk_bandwidth"));
             }
+            let id = self.point.server_of(id);
             return Some(used(evidence, &format!("Raise disk_bandwidth in [[disks]], such as that of replica {id}")));
         }
         let outcome = &self.measured.outcome;
@@ -61,14 +62,25 @@ impl Evidence<'_> {
             if self.point.is_virtual() { Some(self.measured.work[id].0.costliest(self.point)) } else { None };
         let faster = costliest.map_or_else(|| "Use faster cores".into(), |key| format!("Lower {}", key.full()));
         let is_per_batch = costliest.is_none_or(|key| ![COMMAND.name, KIB.name].contains(&key.name));
-        let remedy = self.or_larger_batches(&faster, is_per_batch && commands < MAX_SMALL_BATCH);
+        let batch_key = self.batch_key().filter(|_| is_per_batch && commands < MAX_SMALL_BATCH);
+        let is_hot = self.has_idle_siblings(id);
+        let keys: Vec<_> = batch_key.into_iter().chain(self.point.keys_for_more_cores().filter(|_| !is_hot)).collect();
+        let remedy = if keys.is_empty() { faster } else { format!("{faster}, or raise {}", keys.join(" or ")) };
+        let remedy = if is_hot { format!("{remedy}, or spread the load more evenly over the groups") } else { remedy };
         let limit = Bottleneck::new(
             Resource::Cpu,
             &name,
-            format!("replica {id} was {} busy{batches}", percent(share)),
+            format!("{} was {} busy{batches}", self.point.replica_name(id), percent(share)),
             &remedy,
         );
         Some(Used { share, limit })
+    }
+
+    /// Returns whether the other cores of a node's replica have much less to do, so that further ones would be idle too.
+    fn has_idle_siblings(&self, id: usize) -> bool {
+        let busy = |id: usize| self.measured.nodes.each[id].busy.unwrap_or_default();
+        let all: f64 = (0..self.point.cores()).map(|core| busy(self.point.node_on(core, id))).sum();
+        all - busy(id) < MAX_IDLE_SHARE * busy(id) * (self.point.cores() - 1) as f64
     }
 
     pub(super) fn quota(&self) -> Option<Bottleneck> {
@@ -171,6 +183,8 @@ const MORE_CORES: &str = "Use more cores, or more machines with --hosts";
 const MIN_LARGE_WRITE: f64 = 32_768.0;
 /// Commands from which a batch's own cost no longer matters.
 const MAX_SMALL_BATCH: f64 = 32.0;
+/// The mean utilisation of a replica's other cores, as a share of its busiest, below which the load is skewed.
+const MAX_IDLE_SHARE: f64 = 0.5;
 const MIN_CORES_BUSY: f64 = 0.75;
 /// The share of the cores below which nodes get all the time that they ask for, however busy other programs are.
 const MIN_OWN_SHARE: f64 = 0.3;
