@@ -23,6 +23,8 @@ take() { # NAME CONFIG [--set KEY=VALUE]...
 take quickstart quickstart --set repetitions=3 --set warmup=200ms --set duration=1s
 take curves curves
 rm results/reference/curves/{answer,percentiles}-*.svg results/reference/{quickstart,curves}/stages-*.svg
+# Its lines take megabytes, and no page or test reads them.
+rm results/reference/curves/{manifest.json,points.jsonl,intervals.csv}
 take gossip gossip-scale --set nodes=[1_000,10_000,100_000]
 
 # Keeps one chart of a simulated run, for docs/topologies.md.
