@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use quorumbench_harness::registry::{self, Card, OwnSetting, SettingForm, SystemCard};
+use quorumbench_harness::registry::{self, OwnSetting, ProtocolInfo, SettingForm, SystemInfo};
 use quorumbench_harness::sim::CheckedProtocol;
 use quorumbench_harness::spec::kind_of;
 use quorumbench_harness::systems::System;
@@ -34,7 +34,7 @@ use crate::cli::Cli;
 pub struct Program {
     name: &'static str,
     version: &'static str,
-    cards: Vec<Card>,
+    infos: Vec<ProtocolInfo>,
     /// The first mistake in the calls so far.
     mistake: Option<String>,
 }
@@ -42,24 +42,24 @@ pub struct Program {
 impl Program {
     /// Creates a program. Its help, its results and its lines to paste have this name and version.
     pub fn new(name: &'static str, version: &'static str) -> Self {
-        Self { name, version, cards: Vec::new(), mistake: None }
+        Self { name, version, infos: Vec::new(), mistake: None }
     }
 
     /// Adds a protocol under a name for `cluster.protocol`, with one line on its purpose for `list`. The simulator judges it by
     /// what it delivers.
     pub fn protocol<P: Protocol + Send + 'static>(self, name: &'static str, purpose: &'static str) -> Self {
-        self.with(&Card::of::<P>(name, purpose).guest())
+        self.with(&ProtocolInfo::of::<P>(name, purpose).guest())
     }
 
     /// Adds a protocol as [`protocol`](Self::protocol) does. The simulator checks the properties of its paper too.
     pub fn checked_protocol<P: CheckedProtocol>(self, name: &'static str, purpose: &'static str) -> Self {
-        self.with(&Card::checked::<P>(name, purpose).guest())
+        self.with(&ProtocolInfo::checked::<P>(name, purpose).guest())
     }
 
     /// Adds a system under a name for `cluster.protocol`: a key-value service whose members are processes of their own. Its table
     /// has the keys `program`, `args` and `endpoints`.
     pub fn system(self, name: &'static str, purpose: &'static str, adapter: impl System) -> Self {
-        self.with(&Card::of_system(name, purpose, SystemCard::new(Box::leak(Box::new(adapter)))))
+        self.with(&ProtocolInfo::of_system(name, purpose, SystemInfo::new(Box::leak(Box::new(adapter)))))
     }
 
     /// Declares a key of the protocol or system that was added last, in a table with its name. A list makes it an axis.
@@ -79,25 +79,25 @@ impl Program {
         if let Some(mistake) = self.mistake {
             return fail(exit::USAGE, &mistake);
         }
-        if !registry::add(&self.cards.leak().iter().collect::<Vec<_>>()) {
+        if !registry::add(&self.infos.leak().iter().collect::<Vec<_>>()) {
             return fail(exit::USAGE, &"a config was read before `Program::run`, which must add its protocols first");
         }
         Cli::read().execute()
     }
 
-    fn with(mut self, card: &Card) -> Self {
-        let others: Vec<&Card> = registry::known().into_iter().chain(&self.cards).collect();
-        let checked = registry::check_protocol_name(card.name, &others);
-        self.mistake = self.mistake.or(checked.err().map(|why| format!("the protocol's name {:?} {why}", card.name)));
-        self.cards.push(*card);
+    fn with(mut self, info: &ProtocolInfo) -> Self {
+        let others: Vec<&ProtocolInfo> = registry::known().into_iter().chain(&self.infos).collect();
+        let checked = registry::check_protocol_name(info.name, &others);
+        self.mistake = self.mistake.or(checked.err().map(|why| format!("the protocol's name {:?} {why}", info.name)));
+        self.infos.push(*info);
         self
     }
 
     fn add_setting(&mut self, setting: OwnSetting) -> Result<(), String> {
-        let card = self.cards.last_mut().ok_or("belongs to no protocol: call `protocol` before `setting`")?;
+        let info = self.infos.last_mut().ok_or("belongs to no protocol: call `protocol` before `setting`")?;
         registry::check_name(setting.name)?;
-        if card.settings.iter().any(|each| each.name == setting.name) {
-            return Err(format!("is taken: {} has declared it already", card.name));
+        if info.settings.iter().any(|each| each.name == setting.name) {
+            return Err(format!("is taken: {} has declared it already", info.name));
         }
         if kind_of(setting.default).is_none() {
             return Err(format!(
@@ -105,7 +105,7 @@ impl Program {
                 setting.default
             ));
         }
-        card.settings = [card.settings, &[setting]].concat().leak();
+        info.settings = [info.settings, &[setting]].concat().leak();
         Ok(())
     }
 }

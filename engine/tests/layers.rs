@@ -110,7 +110,7 @@ fn the_circle_through_the_registry_does_not_grow() {
     assert_eq!(Vec::from_iter(imported), IMPORTED_BY_REGISTRY, "describe a family by the types that it has today");
     assert!(
         users.len() <= MAX_REGISTRY_USERS,
-        "{} files import the registry; ask a card or a point: {users:#?}",
+        "{} files import the registry; ask a protocol or a point: {users:#?}",
         users.len()
     );
 }

@@ -1,10 +1,10 @@
-//! Released items that name a family. They do not grow: a new protocol is a card in its family, and a new
+//! Released items that name a family. They do not grow: a new protocol is a description in its family, and a new
 //! condition stands at its key.
 
 use serde::{Deserialize, Serialize};
 
 use crate::families::{self, consensus, stores, swim};
-use crate::registry::Card;
+use crate::registry::ProtocolInfo;
 use crate::spec::RegisteredProtocol;
 
 pub use stores::crdt;
@@ -49,9 +49,9 @@ pub(crate) mod sim {
     pub use crate::families::swim::properties as swim;
 }
 
-/// Declares the protocols that have a variant of their own, each with its card.
+/// Declares the protocols that have a variant of their own, each with its description.
 macro_rules! protocol_names {
-    ($($(#[$doc:meta])* $variant:ident = $card:expr,)+) => {
+    ($($(#[$doc:meta])* $variant:ident = $info:expr,)+) => {
         /// Protocol under test.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
         pub enum ProtocolName {
@@ -65,10 +65,10 @@ macro_rules! protocol_names {
             pub const ALL: &'static [Self] = &[$(Self::$variant),+];
 
             #[doc(hidden)]
-            pub const fn card(self) -> &'static Card {
+            pub const fn info(self) -> &'static ProtocolInfo {
                 match self {
-                    $(Self::$variant => &$card,)+
-                    Self::Registered(protocol) => protocol.card,
+                    $(Self::$variant => &$info,)+
+                    Self::Registered(protocol) => protocol.info,
                 }
             }
         }

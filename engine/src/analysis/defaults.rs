@@ -144,7 +144,7 @@ pub(super) fn implied_choice(line: &Json, name: &str) -> Option<&'static str> {
     match name {
         FOLLOWER_READS if line["axes"]["mode"] == "index" && (is_zab || protocol.has_sync()) => Some("true"),
         FOLLOWER_READS if ["index", "lease"].contains(&line["axes"]["mode"].as_str()?) => Some("false"),
-        ON_DISCONNECT if protocol.card().elects_on_disconnect => Some("elect"),
+        ON_DISCONNECT if protocol.info().elects_on_disconnect => Some("elect"),
         ON_DISCONNECT if protocol.has_leader() => Some("wait"),
         FORMED_BY if protocol.is_leaderless() => Some("client"),
         RELAYS => Some("off"),

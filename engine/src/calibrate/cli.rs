@@ -96,7 +96,7 @@ impl CalibrateArgs {
         };
         let protocol = point.cluster.protocol;
         let why = match () {
-            () if !protocol.has_leader() || !protocol.card().has_one_thread => {
+            () if !protocol.has_leader() || !protocol.info().has_one_thread => {
                 "costs are fitted to a leader and its followers in this program, as under raft, multipaxos or zab"
             }
             () if !shape.is_that_of(point) => "replicas, commands, payload, arrival and outstanding are chosen for you",

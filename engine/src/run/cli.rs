@@ -336,7 +336,7 @@ impl RunArgs {
         };
         let only_merges = |spec: &Spec| spec.points().iter().all(has_no_check);
         let lacking_bytes = |point: Point| {
-            Some(point.cluster.protocol.card().min_checked_value_bytes).filter(|&min| point.payloads().smallest() < min)
+            Some(point.cluster.protocol.info().min_checked_value_bytes).filter(|&min| point.payloads().smallest() < min)
         };
         if self.check && specs.iter().flat_map(Spec::points).any(|point| !point.cluster.protocol.orders()) {
             Some(

@@ -208,7 +208,7 @@ pub(super) fn measure(
     if experiment.check {
         progress(Phase::Checking);
     }
-    let has_logs = check && point.cluster.protocol.card().reports_log;
+    let has_logs = check && point.cluster.protocol.info().reports_log;
     let (parts, found) = examine(point, &measured, experiment.check, has_logs).map_err(violated)?;
     measured.trace = Trace::default();
     Ok(Examined { measured, parts, found, tcp_congestion, round_trip })
@@ -258,7 +258,7 @@ fn evaluate(job: &mut Job<'_>, examined: Examined) -> Result<(PointResult, Measu
     result.core_round_trip_ns = round_trip;
     references.compare(point, &mut result);
     result.storage =
-        disk.filter(|_| point.cluster.protocol.card().reports_log).map(|disk| figures::storage(&disk, outcome));
+        disk.filter(|_| point.cluster.protocol.info().reports_log).map(|disk| figures::storage(&disk, outcome));
     debug_assert!(result.warnings.iter().all(|warning| named(code_of(warning)).is_some()), "{:?}", result.warnings);
     Ok((result, measured, parts))
 }

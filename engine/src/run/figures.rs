@@ -118,7 +118,7 @@ fn chosen(point: &Point, outcome: &Outcome) -> Map<String, Json> {
     let mut chosen = Map::from_iter(is_open.then(|| (PRELOAD.coordinate.into(), preload.name().into())));
     chosen.extend(point.chosen_routing().map(|routing| ("routing".into(), routing.into())));
     chosen.extend(point.chosen_outstanding().map(|outstanding| (OUTSTANDING.coordinate.into(), outstanding.into())));
-    if !point.cluster.protocol.card().uses_transports {
+    if !point.cluster.protocol.info().uses_transports {
         return chosen;
     }
     chosen.insert("window".into(), point.batch.window.into());
@@ -247,7 +247,7 @@ fn cost(point: &Point, outcome: &Outcome) -> CommandCost {
 
 /// Leaves out the costs that a system does not tell.
 fn known_cost(point: &Point, mut cost: CommandCost) -> CommandCost {
-    if !point.cluster.protocol.card().reports_traffic {
+    if !point.cluster.protocol.info().reports_traffic {
         [cost.syscalls_per_command, cost.copied_bytes_per_command, cost.wire_bytes_per_command] = [f64::NAN; 3];
     }
     if point.started_replicas() == 0 {

@@ -46,17 +46,17 @@ fn version_of(protocol: ProtocolName) -> Option<String> {
         return None;
     }
     let of_program = program::guest().map(|(name, version)| format!("{name} {version}"));
-    protocol.card().version.map(str::to_owned).or(of_program)
+    protocol.info().version.map(str::to_owned).or(of_program)
 }
 
 /// Describes a protocol from elsewhere, so that a build without it can report the run.
 fn described_guest(protocol: ProtocolName) -> Json {
-    let card = protocol.card();
+    let info = protocol.info();
     let mut about = json!({
-        "purpose": card.purpose,
+        "purpose": info.purpose,
         "version": version_of(protocol),
-        "differences": card.differences,
-        "features": card.features.iter().map(|feature| feature.name()).collect::<Vec<_>>(),
+        "differences": info.differences,
+        "features": info.features.iter().map(|feature| feature.name()).collect::<Vec<_>>(),
     });
     if let Some(file) = protocol.description_file() {
         about["description"] = json!(file);

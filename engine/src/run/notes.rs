@@ -40,7 +40,7 @@ fn uncounted(spec: &Spec) -> Option<String> {
 fn congestion(points: &[Point]) -> Option<String> {
     let leaves_it = |point: &Point| {
         let has_own_sockets =
-            point.cluster.placement != Placement::Hosts && point.cluster.protocol.card().uses_transports;
+            point.cluster.placement != Placement::Hosts && point.cluster.protocol.info().uses_transports;
         point.transport_options.congestion == socket::AUTO && has_own_sockets
     };
     if !points.iter().any(|point| point.cluster.transport.is_tcp() && leaves_it(point)) {

@@ -35,7 +35,7 @@ pub(super) fn chosen(point: &Point, hosts: &HostsReport) -> Map<String, Json> {
 
 /// Returns the warnings about the hosts of a point, which was verified if it `is_checked`.
 pub(super) fn warnings(point: &Point, outcome: &Outcome, hosts: &HostsReport, is_checked: bool) -> Vec<String> {
-    let checks_clocks = is_checked && !point.cluster.protocol.card().has_clients_here;
+    let checks_clocks = is_checked && !point.cluster.protocol.info().has_clients_here;
     let compares_clocks = checks_clocks || !outcome.faults.is_empty() || outcome.staleness.is_some();
     let warnings = [
         shared_hosts(point, hosts),
@@ -54,7 +54,7 @@ fn shared_hosts(point: &Point, hosts: &HostsReport) -> Option<String> {
             "shared_hosts: {} replicas shared {count} of the hosts, so that some had no network between them; give each \
              replica a host{}",
             places.len(),
-            if point.cluster.protocol.card().has_clients_here { "" } else { ", and the clients one more" }
+            if point.cluster.protocol.info().has_clients_here { "" } else { ", and the clients one more" }
         )
     })
 }
@@ -63,7 +63,7 @@ fn shared_hosts(point: &Point, hosts: &HostsReport) -> Option<String> {
 fn beside_a_replica(point: &Point, outcome: &Outcome, hosts: &HostsReport) -> Option<String> {
     let (replicas, clients) = hosts.places.split_at(point.cluster.replicas);
     let mut beside = (0..replicas.len()).filter(|&id| clients.contains(&replicas[id]));
-    let remedy = if point.cluster.protocol.card().has_clients_here {
+    let remedy = if point.cluster.protocol.info().has_clients_here {
         "run quorumbench on a machine without a member"
     } else {
         "add a host for the clients"
@@ -91,7 +91,7 @@ fn has_served(point: &Point, outcome: &Outcome, id: usize) -> bool {
     };
     // A member of a system does not count its reads.
     let may_have_read =
-        point.cluster.protocol.card().has_clients_here && point.reads.followers && point.read_share() > 0.0;
+        point.cluster.protocol.info().has_clients_here && point.reads.followers && point.read_share() > 0.0;
     has_taken_commands || may_have_read || outcome.totals[id].reads > 0 || point.is_entry(id)
 }
 

@@ -14,7 +14,7 @@ const FOLLOWER_SLOTS: usize = 1 << 17;
 pub(super) fn warnings(point: &Point, outcome: &Outcome, result: &PointResult) -> impl Iterator<Item = String> + use<> {
     let protocol = point.cluster.protocol;
     let has_distances =
-        point.has_links() && protocol.has_leader() && !protocol.is_floor() && protocol.card().uses_transports;
+        point.has_links() && protocol.has_leader() && !protocol.is_floor() && protocol.info().uses_transports;
     let window = has_distances.then(|| slow_recovery(point, outcome).or_else(|| far_follower(point, outcome)));
     let proposers = livelock(point, outcome).or_else(|| more_proposers(point, outcome, result));
     let resend = resend_limited(point, outcome);

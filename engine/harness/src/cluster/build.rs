@@ -1,4 +1,4 @@
-//! Builds a point's replicas, with the functions on its protocol's card.
+//! Builds a point's replicas, with the functions on its protocol's description.
 
 use std::io;
 
@@ -54,7 +54,7 @@ impl Builder {
     }
 
     fn at(point: &Point) -> Self {
-        point.cluster.protocol.card().builder.expect("only a protocol with replicas of a log gets here")
+        point.cluster.protocol.info().builder.expect("only a protocol with replicas of a log gets here")
     }
 }
 

@@ -165,7 +165,7 @@ pub(crate) struct VotersSince {
 
 /// Returns the voters that were up after each event; nothing for a protocol without votes.
 pub(crate) fn voters_up(point: &Point, events: &[Event]) -> Vec<VotersSince> {
-    if !point.cluster.protocol.has_log() && point.cluster.protocol.card().is_quorum.is_none() {
+    if !point.cluster.protocol.has_log() && point.cluster.protocol.info().is_quorum.is_none() {
         return Vec::new();
     }
     let mut voters = PeerSet::first(point.voters());
@@ -206,7 +206,7 @@ pub(crate) fn voters_up(point: &Point, events: &[Event]) -> Vec<VotersSince> {
             |voters| VotersUp { up: parts(voters).map(PeerSet::len).max().unwrap_or_default(), of: voters.len() };
         let weakest = (0..).zip(&shards).map(|(group, &own)| (Some(group), count(own))).min_by_key(|(_, own)| own.up);
         let (group, up) = weakest.unwrap_or((None, count(voters)));
-        let own_rule = point.cluster.protocol.card().is_quorum;
+        let own_rule = point.cluster.protocol.info().is_quorum;
         let is_quorum = own_rule.map_or(up.is_majority(), |rule| parts(voters).any(|part| rule(point, part)));
         let groups_without_quorum = shards.iter().filter(|&&own| !count(own).is_majority()).count();
         VotersSince { from_ns: at_ns, voters: up, is_quorum, group, groups_without_quorum }

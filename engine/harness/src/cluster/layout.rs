@@ -29,7 +29,7 @@ impl CpuLayout {
     pub fn of(point: &Point) -> Option<Self> {
         let (allowed, nodes) = (host::core_ids().len(), point.nodes());
         if !point.runs_locally()
-            || !point.cluster.protocol.card().has_one_thread
+            || !point.cluster.protocol.info().has_one_thread
             || point.pin_on(allowed, nodes) != Pin::Spread
         {
             return None;

@@ -254,8 +254,8 @@ pub fn measure_partly(
         progress(Phase::Starting);
         !interrupted.load(Ordering::Relaxed)
     };
-    let mut cluster: Box<dyn Cluster> = match point.cluster.protocol.card().system {
-        Some(card) => Box::new(SystemCluster::start(point, (card, run), &setups, &control, network, goes_on)?),
+    let mut cluster: Box<dyn Cluster> = match point.cluster.protocol.info().system {
+        Some(info) => Box::new(SystemCluster::start(point, (info, run), &setups, &control, network, goes_on)?),
         None if point.is_virtual() => Box::new(World::new(point, seed, faults, record, &control, goes_on)),
         None if point.cluster.placement == Placement::Threads => {
             Box::new(Threads::start(point, &setups, &control, network)?)
@@ -278,7 +278,7 @@ pub fn measure_partly(
         failure => failure,
     };
     // This process may run on none of the hosts.
-    let has_no_node = report.hosts.is_some() && !point.cluster.protocol.card().has_clients_here;
+    let has_no_node = report.hosts.is_some() && !point.cluster.protocol.info().has_clients_here;
     let process_cpu_ns = if has_no_node { 0 } else { machine.process_cpu_ns } + report.elsewhere_cpu_ns;
     let hosts = report.hosts.clone();
     let stalls::Stalls(stalls) = report.nodes.iter().map(|node| &node.stalls).collect();
@@ -337,7 +337,7 @@ pub fn measure_partly(
 }
 
 fn check_runnable(point: &Point, faults: &[Fault]) -> Result<(), DriveError> {
-    if let Some(why) = point.cluster.protocol.card().missing() {
+    if let Some(why) = point.cluster.protocol.info().missing() {
         return Err(DriveError::at("cluster.protocol")(std::io::Error::other(why)));
     }
     if point.observes_faults() && !faults.is_empty() {
@@ -349,7 +349,7 @@ fn check_runnable(point: &Point, faults: &[Fault]) -> Result<(), DriveError> {
 /// Tells the display how many keys are to be written, unless this machine has no memory for them.
 fn begin_preloading(point: &Point, control: &Control) -> Result<(), DriveError> {
     let keys = point.preloaded_keys();
-    let preloads_replicas = point.cluster.protocol.card().preloads_replicas;
+    let preloads_replicas = point.cluster.protocol.info().preloads_replicas;
     let copies = if preloads_replicas { point.holders() as u64 } else { 1 };
     control.live.iter().for_each(|live| live.begin_preloading(keys * copies));
     let is_here = keys > 0 && preloads_replicas && point.cluster.placement != Placement::Hosts;
@@ -381,7 +381,7 @@ pub(crate) fn feed_replica(point: &Point, frames: &[quorumbench_protocols::Frame
 fn of_guest(protocol: ProtocolName, error: DriveError) -> DriveError {
     match error {
         DriveError::NoAnswer { waited }
-            if protocol.card().settings.iter().any(|key| key.name == CONNECTIONS)
+            if protocol.info().settings.iter().any(|key| key.name == CONNECTIONS)
                 && protocol.description_file().is_some() =>
         {
             DriveError::at(protocol.name())(std::io::Error::other(format!(
@@ -390,9 +390,9 @@ fn of_guest(protocol: ProtocolName, error: DriveError) -> DriveError {
                 waited.as_secs()
             )))
         }
-        DriveError::NoAnswer { waited } if protocol.card().system.is_some() => {
+        DriveError::NoAnswer { waited } if protocol.info().system.is_some() => {
             let setting =
-                protocol.card().system.and_then(|card| card.connection_limit).unwrap_or("its connection limit");
+                protocol.info().system.and_then(|info| info.connection_limit).unwrap_or("its connection limit");
             DriveError::at(protocol.name())(std::io::Error::other(format!(
                 "its members are up, but did not accept the connections of all clients within {} s; lower \
                  `load.clients`, or raise {setting} or the limit of open files (`ulimit -n`)",
@@ -418,7 +418,7 @@ fn of_guest(protocol: ProtocolName, error: DriveError) -> DriveError {
 /// The configured congestion control is missing, or not permitted to this user.
 pub fn tcp_congestion(point: &Point) -> Result<Option<String>, DriveError> {
     match remote::of(point) {
-        _ if !point.cluster.transport.is_tcp() || !point.cluster.protocol.card().uses_transports => Ok(None),
+        _ if !point.cluster.transport.is_tcp() || !point.cluster.protocol.info().uses_transports => Ok(None),
         // Nodes on other hosts check theirs when they start.
         Some(hosts) => Ok(Some(hosts.tcp_congestion(point))),
         None => socket::congestion_of(&point.transport_options.congestion)

@@ -131,7 +131,7 @@ impl NodeUse {
         let share = |ns: u64| (1e4 * ns as f64 / window_ns as f64).round() / 1e4;
         let per_s = |count: u64| (count as f64 * 1e9 / window_ns as f64).round();
         let usage = node.usage;
-        let busy = if !protocol.card().has_one_thread && role != NodeRole::Client {
+        let busy = if !protocol.info().has_one_thread && role != NodeRole::Client {
             Some(share(usage.cpu_ns)).filter(|_| id < point.started_replicas())
         } else {
             let cpu_ns = if node.shared_thread_cpu_ns.is_some() { usage.cpu_ns } else { usage.busiest_cpu_ns };
@@ -147,9 +147,9 @@ impl NodeUse {
             busy,
             core_wait,
             window_full: led().map(|leading| leading.full_ns).max().map(share),
-            sent_bytes_per_s: Some(per_s(usage.counters.sent_bytes)).filter(|_| protocol.card().reports_traffic),
+            sent_bytes_per_s: Some(per_s(usage.counters.sent_bytes)).filter(|_| protocol.info().reports_traffic),
             received_bytes_per_s: Some(per_s(usage.counters.received_bytes))
-                .filter(|_| protocol.card().reports_traffic),
+                .filter(|_| protocol.info().reports_traffic),
             card_sent,
             card_received,
             unsynced_commands: node.unsynced_commands,

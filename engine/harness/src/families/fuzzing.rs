@@ -21,10 +21,10 @@ pub fn feed(point: &Point, frames: &[Frame]) {
 
 /// Returns a session of each kind that the point's system has.
 pub fn sessions(point: &Point) -> Vec<Box<dyn SystemSession>> {
-    let Some(card) = point.cluster.protocol.card().system else { return Vec::new() };
+    let Some(info) = point.cluster.protocol.info().system else { return Vec::new() };
     let settings = SystemSettings::of(point);
-    let questions = card.limit_questions.iter().map(|question| question(&settings));
-    [card.adapter.session(&settings), card.adapter.status_session(&settings)].into_iter().chain(questions).collect()
+    let questions = info.limit_questions.iter().map(|question| question(&settings));
+    [info.adapter.session(&settings), info.adapter.status_session(&settings)].into_iter().chain(questions).collect()
 }
 
 /// Returns a session with the first member of a described system; `None` if the description is invalid.

@@ -8,7 +8,7 @@ use quorumbench_protocols::{Config, NodeId};
 use schemars::{Schema, SchemaGenerator};
 use serde_json::Value as Json;
 
-use super::Card;
+use super::ProtocolInfo;
 use crate::bundled::BundledConfig;
 use crate::check::witness::{Trace, WitnessViolation};
 use crate::cluster::{Measured, Outcome};
@@ -22,7 +22,7 @@ use crate::trials::hosts::ServeHost;
 
 /// Protocols or workloads that belong together. A family names what it has, and takes the rest from `EMPTY`.
 pub struct Family {
-    pub(crate) protocols: &'static [&'static Card],
+    pub(crate) protocols: &'static [&'static ProtocolInfo],
     /// The sections of the config, declared by `table!`.
     pub(crate) keys: &'static [&'static Key],
     /// Finds settings that exclude each other. It is asked about the points of all families.

@@ -7,15 +7,15 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-mod card;
 mod family;
+mod info;
 pub(crate) mod lists;
 mod names;
 
-pub(crate) use card::{CLIENT_SETTINGS, Checker, Role, SYSTEM_SETTINGS};
-pub use card::{Card, OwnSetting, SettingForm, SystemCard};
 pub use family::{Checked, Family, Findings};
 pub(crate) use family::{LinePart, Requirement, Trials};
+pub(crate) use info::{CLIENT_SETTINGS, Checker, Role, SYSTEM_SETTINGS};
+pub use info::{OwnSetting, ProtocolInfo, SettingForm, SystemInfo};
 pub(crate) use lists::flattened;
 pub use names::{check_name, check_protocol_name};
 
@@ -52,39 +52,39 @@ pub(crate) fn usual_wait_ns(point: &Point) -> u64 {
     if point.cluster.protocol.has_log() { 0 } else { wait_for_blocks(point).as_nanos() as u64 }
 }
 
-static CARDS: OnceLock<Vec<&'static Card>> = OnceLock::new();
-/// The cards of a program and of descriptions.
-static ADDED: Mutex<Vec<&'static Card>> = Mutex::new(Vec::new());
+static INFOS: OnceLock<Vec<&'static ProtocolInfo>> = OnceLock::new();
+/// The descriptions of a program and of descriptions.
+static ADDED: Mutex<Vec<&'static ProtocolInfo>> = Mutex::new(Vec::new());
 
 /// Returns the trials of a protocol; `None` if it orders commands.
 pub(crate) fn trials_of(protocol: ProtocolName) -> Option<&'static Trials> {
-    let has_it = |family: &&Family| family.protocols.iter().any(|card| card.name == protocol.name());
+    let has_it = |family: &&Family| family.protocols.iter().any(|info| info.name == protocol.name());
     families().find(has_it).filter(|_| !protocol.orders())?.trials.as_ref()
 }
 
-/// Returns the cards of all protocols. From the first call on, none can be added.
-pub(crate) fn cards() -> &'static [&'static Card] {
-    CARDS.get_or_init(known)
+/// Returns the descriptions of all protocols. From the first call on, none can be added.
+pub(crate) fn protocols() -> &'static [&'static ProtocolInfo] {
+    INFOS.get_or_init(known)
 }
 
-/// Returns the cards of the built-in families.
-pub fn built_in() -> impl Iterator<Item = &'static Card> {
+/// Returns the descriptions of the built-in families.
+pub fn built_in() -> impl Iterator<Item = &'static ProtocolInfo> {
     LISTED.iter().flat_map(|family| family.protocols).copied()
 }
 
-/// Returns the cards so far, while more can still be added.
-pub fn known() -> Vec<&'static Card> {
+/// Returns the descriptions so far, while more can still be added.
+pub fn known() -> Vec<&'static ProtocolInfo> {
     built_in().chain(ADDED.lock().iter().copied()).collect()
 }
 
-/// Adds the cards of a program. Returns `false` if the registry is in use already.
-pub fn add(cards: &[&'static Card]) -> bool {
-    ADDED.lock().extend(cards);
-    cards.is_empty() || CARDS.get().is_none()
+/// Adds the descriptions of a program. Returns `false` if the registry is in use already.
+pub fn add(infos: &[&'static ProtocolInfo]) -> bool {
+    ADDED.lock().extend(infos);
+    infos.is_empty() || INFOS.get().is_none()
 }
 
 /// Adds the system that a file describes, and returns its name.
 pub(crate) fn add_described(file: &DescriptionFile) -> Result<&'static str, String> {
-    let card = described::card_of(file).map_err(|error| error.to_string())?;
-    if add(&[card]) { Ok(card.name) } else { Err(format!("a config was read before the description of {}", card.name)) }
+    let info = described::info_of(file).map_err(|error| error.to_string())?;
+    if add(&[info]) { Ok(info.name) } else { Err(format!("a config was read before the description of {}", info.name)) }
 }

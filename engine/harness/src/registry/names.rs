@@ -1,10 +1,10 @@
 //! The rules for the names of added protocols and of their settings. An error continues a sentence that begins with the name.
 
-use super::Card;
+use super::ProtocolInfo;
 use crate::spec::is_top_level;
 
 /// Requires a name that neither one of these protocols nor a table of configs has.
-pub fn check_protocol_name(name: &str, others: &[&Card]) -> Result<(), String> {
+pub fn check_protocol_name(name: &str, others: &[&ProtocolInfo]) -> Result<(), String> {
     check_name(name)?;
     // Configs may leave these characters out.
     let folded = |name: &str| name.replace(['-', '_'], "");

@@ -246,7 +246,7 @@ fn judge_link([from, to]: [&str; 2], link: &Link) -> Finding {
 fn ports(point: &Point) -> String {
     match point.cluster.base_port {
         0 => "7100 and above, and name the first with `--set base_port=7100`".into(),
-        base => format!("{base} to {}", point.port(point.cluster.replicas * point.cluster.protocol.card().ports - 1)),
+        base => format!("{base} to {}", point.port(point.cluster.replicas * point.cluster.protocol.info().ports - 1)),
     }
 }
 

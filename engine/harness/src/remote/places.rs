@@ -34,7 +34,7 @@ impl Roles {
         let mut replicas = hosts(&|role| role != Some(HostRole::Clients));
         let clients = hosts(&|role| role == Some(HostRole::Clients));
         let points: Vec<_> = points.iter().filter(|point| point.cluster.protocol.orders()).collect();
-        if !points.is_empty() && points.iter().all(|point| point.cluster.protocol.card().has_clients_here) {
+        if !points.is_empty() && points.iter().all(|point| point.cluster.protocol.info().has_clients_here) {
             return Self { replicas, clients: Vec::new() };
         }
         if !clients.is_empty() || points.is_empty() {
@@ -71,7 +71,7 @@ impl Roles {
         }
         places[..=leader].rotate_left(1);
         let mut places = places.repeat(point.cores());
-        if !point.cluster.protocol.card().has_clients_here {
+        if !point.cluster.protocol.info().has_clients_here {
             places.extend(self.clients.iter().cycle().take(point.load.clients));
         }
         places
@@ -95,8 +95,8 @@ impl Roles {
 
 /// Returns the ports of a replica, each 0 if the host chooses it, and each with whether only the conductor connects to it.
 pub(super) fn ports_of(point: &Point, id: usize) -> impl Iterator<Item = (u16, bool)> {
-    let card = point.cluster.protocol.card();
-    (0..card.ports).map(move |nth| (point.port(id * card.ports + nth), card.has_clients_here && nth == 0))
+    let info = point.cluster.protocol.info();
+    (0..info.ports).map(move |nth| (point.port(id * info.ports + nth), info.has_clients_here && nth == 0))
 }
 
 /// Returns how many of so many hosts the replicas of a point take. Replicas that must share hosts anyway leave one to the
@@ -214,8 +214,8 @@ impl HostList {
         if !clients.is_empty() {
             let _ = write!(text, ", {of_clients} (clients)");
         }
-        let cards = points.iter().map(|point| point.cluster.protocol.card());
-        let here: BTreeSet<&str> = cards.filter(|card| card.has_clients_here).map(|card| card.name).collect();
+        let infos = points.iter().map(|point| point.cluster.protocol.info());
+        let here: BTreeSet<&str> = infos.filter(|info| info.has_clients_here).map(|info| info.name).collect();
         if !here.is_empty() {
             let _ = write!(text, "; the clients of {} run on this machine", joined(&Vec::from_iter(here), "and"));
         }

@@ -141,7 +141,7 @@ impl PointHosts {
 
     /// Returns the CPUs of a node on its host.
     fn cpus(&self, point: &Point, node: usize) -> NodeCpus {
-        if !point.cluster.protocol.card().has_one_thread {
+        if !point.cluster.protocol.info().has_one_thread {
             return NodeCpus::default();
         }
         let hello = &self.host(node).connection.hello;
@@ -235,7 +235,7 @@ impl PointHosts {
     /// Returns the observations of all hosts. `cpu_ns` has the CPU time of each node in the window.
     pub(crate) fn report(&self, point: &Point, cpu_ns: &[u64], datagram_bytes: Option<u16>) -> io::Result<HostsReport> {
         let mut places = self.places.clone();
-        if point.cluster.protocol.card().has_clients_here {
+        if point.cluster.protocol.info().has_clients_here {
             places.resize(point.nodes(), self.hosts.own_place());
         }
         let hosts: Vec<usize> = (0..self.hosts.all.len()).filter(|host| places.contains(host)).collect();

@@ -43,7 +43,7 @@ fn lags(point: &Point, measured: &Measured) -> Vec<Lag> {
     let Measured { outcome, hosts, nodes, .. } = measured;
     let stored = |id: usize| outcome.totals[id].commands.saturating_sub(nodes.each[id].unsynced_commands);
     let protocol = point.cluster.protocol;
-    let has_one_log = protocol.has_log() && protocol.card().reports_log && point.liar() == LiarName::None;
+    let has_one_log = protocol.has_log() && protocol.info().reports_log && point.liar() == LiarName::None;
     let hits_any =
         |kind| matches!(kind, FaultKind::Cut { .. } | FaultKind::Split { .. } | FaultKind::Reconfigure { .. });
     if protocol == ProtocolName::Echo

@@ -301,7 +301,7 @@ fn fell_behind(point: &Point, outcome: &Outcome) -> Option<Warning> {
 
 /// Returns whether a log without faults got through clearly fewer commands than were offered.
 fn applied_too_few(point: &Point, outcome: &Outcome) -> bool {
-    let has_all = point.cluster.protocol.has_log() && point.cluster.protocol.card().reports_log && !point.is_sharded();
+    let has_all = point.cluster.protocol.has_log() && point.cluster.protocol.info().reports_log && !point.is_sharded();
     let logged = if point.reads_apart().is_some() { 1.0 - point.load.reads } else { 1.0 };
     let due = outcome.recording.tally.intended as f64 * logged - outcome.shed(point) as f64;
     has_all && outcome.faults.is_empty() && is_short(outcome.busiest.commands as f64, due)

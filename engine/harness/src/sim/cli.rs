@@ -113,16 +113,16 @@ const PAUSE: Duration = Duration::from_millis(200);
 
 fn protocol_named(name: &str) -> Result<ProtocolName, String> {
     let Some(protocol) = ProtocolName::named(name) else {
-        let checked = ProtocolName::all().iter().filter(|each| each.card().checker.is_some());
+        let checked = ProtocolName::all().iter().filter(|each| each.info().checker.is_some());
         return Err(format!("there are: {}", checked.map(|each| each.name()).collect::<Vec<_>>().join(", ")));
     };
-    match protocol.card().missing() {
+    match protocol.info().missing() {
         Some(why) => Err(why),
-        None if protocol.card().checker.is_some() => Ok(protocol),
+        None if protocol.info().checker.is_some() => Ok(protocol),
         None if protocol.is_floor() => {
             Err(format!("{protocol} is a baseline, which tolerates no faults: there is nothing to check"))
         }
-        None if protocol.is_chain() || protocol.is_coordinated() || !protocol.card().reports_log => Err(format!(
+        None if protocol.is_chain() || protocol.is_coordinated() || !protocol.info().reports_log => Err(format!(
             "{protocol} has no log for the simulator to check; `{} run --check` checks its runs",
             program::name()
         )),
@@ -145,7 +145,7 @@ impl SimArgs {
     pub fn execute(self) -> ExitCode {
         let first = self.seed.unwrap_or(1);
         let count = self.seeds.unwrap_or(if self.seed.is_some() { 1 } else { SEEDS });
-        if let Some(Checker::Own(execute)) = self.protocol.and_then(|protocol| protocol.card().checker) {
+        if let Some(Checker::Own(execute)) = self.protocol.and_then(|protocol| protocol.info().checker) {
             return execute(&self, first, count);
         }
         let clusters = match self.clusters() {
@@ -281,14 +281,14 @@ impl SimArgs {
         if let Some(protocol) = self.protocol {
             clusters.retain(|each| each.protocol == protocol);
         }
-        let draws_its_own = |each: &Checked| matches!(each.protocol.card().checker, Some(Checker::Own(_)));
+        let draws_its_own = |each: &Checked| matches!(each.protocol.info().checker, Some(Checker::Own(_)));
         if let Some(Checked { protocol, .. }) = clusters.first().filter(|_| clusters.iter().all(draws_its_own)) {
             return Err(format!(
                 "each seed chooses its own groups for {protocol}; use `--protocol {protocol}` instead"
             ));
         }
         clusters.retain(|each| each.protocol.has_log());
-        if let Some(why) = clusters.iter().find_map(|each| each.protocol.card().missing()) {
+        if let Some(why) = clusters.iter().find_map(|each| each.protocol.info().missing()) {
             return Err(why);
         }
         if clusters.is_empty() {

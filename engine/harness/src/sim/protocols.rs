@@ -63,11 +63,11 @@ pub(super) fn run_with(
     overrides: &ScenarioOverrides,
     print: Option<Print>,
 ) -> Option<(SeedOutcome, Coverage)> {
-    let simulator = protocol.card().simulator()?;
+    let simulator = protocol.info().simulator()?;
     Some((simulator.run)(seed, overrides, protocol.is_guest().then_some(settings), print))
 }
 
 /// Returns the optional features of a protocol; `None` where [`run`] returns `None`.
 pub fn abilities(protocol: ProtocolName) -> Option<Abilities> {
-    protocol.card().simulator().map(|simulator| simulator.abilities)
+    protocol.info().simulator().map(|simulator| simulator.abilities)
 }

@@ -18,7 +18,7 @@ const SEED: u64 = 1;
 /// Says why a point cannot run with this build or on this machine.
 pub fn lacks(point: &Point) -> Option<String> {
     let refusal = registry::families().find_map(|family| (family.preflight)(point).err());
-    refusal.or_else(|| point.cluster.protocol.card().missing())
+    refusal.or_else(|| point.cluster.protocol.info().missing())
 }
 
 /// Refuses a point that cannot run here, and a protocol that breaks a rule of the contract at once. Notes other failures.
@@ -26,7 +26,7 @@ pub fn try_out(points: &[Point]) -> Result<(), String> {
     points.iter().find_map(lacks).map_or(Ok(()), Err)?;
     let mut tried = Vec::new();
     for point in
-        points.iter().filter(|point| point.cluster.protocol.is_guest() && point.cluster.protocol.card().reports_log)
+        points.iter().filter(|point| point.cluster.protocol.is_guest() && point.cluster.protocol.info().reports_log)
     {
         let protocol = point.cluster.protocol;
         if tried.contains(&(protocol, &point.settings)) {
@@ -48,7 +48,7 @@ pub fn try_out(points: &[Point]) -> Result<(), String> {
             return Err(format!("{protocol} cannot be measured: {}", violation.detail));
         }
         // A library may need other timeouts for the simulator's links than for those of the point.
-        if protocol.card().version.is_none() {
+        if protocol.info().version.is_none() {
             note(&format!(
                 "note: {protocol} fails a short simulation without faults, so its results may mean nothing: {violation}"
             ));

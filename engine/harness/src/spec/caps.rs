@@ -89,7 +89,7 @@ impl Point {
 
     /// Returns whether batches consist of the reads and writes of `[load]`.
     fn has_plain_batches(&self) -> bool {
-        let has_batches = self.coordinate(&COMMANDS).is_some() && self.cluster.protocol.card().uses_transports;
+        let has_batches = self.coordinate(&COMMANDS).is_some() && self.cluster.protocol.info().uses_transports;
         let is_plain = |kind| matches!(kind, OperationKind::Read | OperationKind::Write);
         has_batches && self.shares().kinds().all(is_plain) && !self.has_transactions()
     }

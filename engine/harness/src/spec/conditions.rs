@@ -42,7 +42,7 @@ pub(crate) const WITH_COMMIT_NOTICE: Condition = when(
     &PROTOCOL,
     Names(|name| {
         ProtocolName::named(name)
-            .is_some_and(|each| each.has(Feature::CommitNotice) && each.card().commit_notice.is_none())
+            .is_some_and(|each| each.has(Feature::CommitNotice) && each.info().commit_notice.is_none())
     }),
 );
 pub(crate) const WITH_DISCONNECTS: Condition =
@@ -50,7 +50,7 @@ pub(crate) const WITH_DISCONNECTS: Condition =
 /// The leader is a node of this program, and no member of a system.
 pub(crate) const WITH_OWN_LEADER: Condition = when(
     &PROTOCOL,
-    Names(|name| ProtocolName::named(name).is_some_and(|each| each.has_leader() && each.card().builder.is_some())),
+    Names(|name| ProtocolName::named(name).is_some_and(|each| each.has_leader() && each.info().builder.is_some())),
 );
 pub(crate) const WITH_RELAYS: Condition =
     when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(ProtocolName::takes_relays)));
@@ -74,7 +74,7 @@ pub(crate) const WITH_OPEN_LOOP: Condition =
     when(&ARRIVAL, Names(|name| name != ArrivalName::Closed.name())).released_as(Applies::OpenLoop);
 pub(crate) const WITH_SHEDDING: Condition = when(
     &PROTOCOL,
-    Names(|name| ProtocolName::named(name).is_some_and(|each| each.elects() && each.card().uses_transports)),
+    Names(|name| ProtocolName::named(name).is_some_and(|each| each.elects() && each.info().uses_transports)),
 )
 .within(&WITH_OPEN_LOOP);
 pub(crate) const WITH_CLOSED_LOOP: Condition =

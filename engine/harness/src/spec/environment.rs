@@ -13,7 +13,7 @@ pub(super) fn assume(settings: &mut [Vec<Value>], is_given: impl Fn(&Key) -> boo
     for system in protocols {
         let key_of =
             |name: &str| point_keys().iter().copied().find(|key| key.section == system.name() && key.name == name);
-        let Some((read, endpoints)) = system.card().system.and_then(|card| card.variables).zip(key_of("endpoints"))
+        let Some((read, endpoints)) = system.info().system.and_then(|info| info.variables).zip(key_of("endpoints"))
         else {
             continue;
         };

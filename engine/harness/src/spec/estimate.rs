@@ -12,8 +12,8 @@ use crate::text::joined;
 /// Lists the protocols that run trials instead of commands.
 pub fn protocols_with_trials() -> String {
     // The help has this list, and is built before `--system` adds its protocols.
-    let cards = registry::built_in().filter(|card| matches!(card.role, Role::Trials(_)));
-    joined(&cards.map(|card| card.name).collect::<Vec<_>>(), "and")
+    let infos = registry::built_in().filter(|info| matches!(info.role, Role::Trials(_)));
+    joined(&infos.map(|info| info.name).collect::<Vec<_>>(), "and")
 }
 
 impl Point {

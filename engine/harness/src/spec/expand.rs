@@ -154,7 +154,7 @@ fn ports_exist(point: &Point) -> Option<Conflict> {
         0 => (&HOSTS, MAX_HOSTS),
         hosts => (&HOSTS, hosts),
     };
-    let listeners = count * point.get::<usize>(&keys::CORES) * point.cluster.protocol.card().ports;
+    let listeners = count * point.get::<usize>(&keys::CORES) * point.cluster.protocol.info().ports;
     (base > 0 && base + listeners > MAX_PORTS).then(|| Conflict {
         keys: [&BASE_PORT, key],
         message: format!(
@@ -221,11 +221,11 @@ fn modes_of(point: &Point) -> String {
 /// Refuses a cluster, or a value of its own keys, that a protocol from elsewhere does not take.
 fn protocol_accepts(point: &Point) -> Option<Conflict> {
     let protocol = Some(point.cluster.protocol).filter(|protocol| protocol.is_guest())?;
-    if protocol.has(Feature::NeedsPeers) && protocol.card().builder.is_some() && point.voters_of(0).len() < 2 {
+    if protocol.has(Feature::NeedsPeers) && protocol.info().builder.is_some() && point.voters_of(0).len() < 2 {
         let message = format!("{PROTOCOL} \"{protocol}\" does not run with one voter");
         return Some(Conflict { keys: [&REPLICAS, &PROTOCOL], message, help: "give it at least 2".into() });
     }
-    let SettingError { name, reason, .. } = protocol.card().builder?.try_settings(point).err()?;
+    let SettingError { name, reason, .. } = protocol.info().builder?.try_settings(point).err()?;
     let key = point_keys().iter().find(|key| key.section == protocol.name() && key.name == name);
     Some(Conflict {
         keys: [key.unwrap_or(&&PROTOCOL), &PROTOCOL],

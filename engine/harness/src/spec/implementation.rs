@@ -35,14 +35,14 @@ impl Point {
     /// Returns when followers hear of a commit; `None` if the protocol has no such step, or does not say.
     #[doc(hidden)]
     pub fn commit_notice(&self) -> Option<CommitNotice> {
-        self.cluster.protocol.card().commit_notice.or(self.settings.commit_notice())
+        self.cluster.protocol.info().commit_notice.or(self.settings.commit_notice())
     }
 
     pub(super) fn set_on_disconnect(&mut self, name: OnDisconnect) {
         let elects = match name {
             OnDisconnect::Wait => false,
             OnDisconnect::Elect => true,
-            OnDisconnect::Native => self.cluster.protocol.card().elects_on_disconnect,
+            OnDisconnect::Native => self.cluster.protocol.info().elects_on_disconnect,
         };
         self.settings = std::mem::take(&mut self.settings).with_election_on_disconnect(elects);
     }

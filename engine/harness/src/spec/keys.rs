@@ -461,11 +461,11 @@ table! {
 pub(super) fn point_keys() -> &'static [&'static Key] {
     static KEYS: LazyLock<Vec<&Key>> = LazyLock::new(|| {
         let mut keys = built_in();
-        for card in registry::cards() {
-            for setting in card.settings {
+        for info in registry::protocols() {
+            for setting in info.settings {
                 // Systems have the same keys.
-                let is_free = card.system.is_none() && !is_coordinate(setting.name, &keys);
-                keys.push(Box::leak(Box::new(own_key(card.name, setting, is_free))));
+                let is_free = info.system.is_none() && !is_coordinate(setting.name, &keys);
+                keys.push(Box::leak(Box::new(own_key(info.name, setting, is_free))));
             }
         }
         keys

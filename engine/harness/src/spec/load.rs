@@ -64,7 +64,7 @@ impl Point {
         let fit = (self.preload_limit().unwrap_or(MAX_PRELOAD_BYTES) / self.bytes_per_preloaded_key()) as u64;
         match () {
             () if !self.preloads() => 0,
-            () if !self.cluster.protocol.card().preloads_replicas => self.load.keys.count(),
+            () if !self.cluster.protocol.info().preloads_replicas => self.load.keys.count(),
             () => self.load.keys.count().min(fit),
         }
     }
@@ -98,7 +98,7 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
     } else {
         format!("set {ON_CONFLICT} to \"{}\"", OnConflict::Overwrite)
     };
-    let has_versions = !protocol.merges() && protocol.card().system.is_none_or(|card| card.has_versions);
+    let has_versions = !protocol.merges() && protocol.info().system.is_none_or(|card| card.has_versions);
     let has_values = matches!(point.cluster.machine, MachineName::Null | MachineName::Kv);
     match () {
         () if point.shares().exceed_one() => {

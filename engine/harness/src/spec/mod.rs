@@ -407,7 +407,7 @@ impl Spec {
     pub fn fallback(&self) -> Option<String> {
         let is_fallback = |point: &Point| {
             let is_decided_here =
-                point.cluster.placement != Placement::Hosts && point.cluster.protocol.card().uses_transports;
+                point.cluster.placement != Placement::Hosts && point.cluster.protocol.info().uses_transports;
             point.cluster.transport == TransportName::TokioTcp && is_decided_here
         };
         if !self.lists_tcp() || !self.points.iter().any(is_fallback) {

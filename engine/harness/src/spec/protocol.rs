@@ -1,4 +1,4 @@
-//! The name of a protocol, and what its card says of it.
+//! The name of a protocol, and what its description says of it.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -12,7 +12,7 @@ use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::description_file::DescriptionFile;
-use crate::registry::{self, Card, Role};
+use crate::registry::{self, ProtocolInfo, Role};
 pub use crate::released::ProtocolName;
 
 /// Kind of experiment that a protocol takes part in.
@@ -43,7 +43,7 @@ impl ProtocolName {
     /// Returns every protocol that this program knows, family by family.
     pub fn all() -> &'static [Self] {
         static ALL: LazyLock<Vec<ProtocolName>> =
-            LazyLock::new(|| registry::cards().iter().copied().map(ProtocolName::of).collect());
+            LazyLock::new(|| registry::protocols().iter().copied().map(ProtocolName::of).collect());
         &ALL
     }
 
@@ -54,9 +54,9 @@ impl ProtocolName {
         &CHOICES
     }
 
-    fn of(card: &'static Card) -> Self {
-        let released = Self::ALL.iter().copied().find(|each| each.name() == card.name);
-        released.unwrap_or(Self::Registered(RegisteredProtocol { card }))
+    fn of(info: &'static ProtocolInfo) -> Self {
+        let released = Self::ALL.iter().copied().find(|each| each.name() == info.name);
+        released.unwrap_or(Self::Registered(RegisteredProtocol { info }))
     }
 
     /// Finds the protocol of this name.
@@ -66,12 +66,12 @@ impl ProtocolName {
 
     /// The name in a configuration file.
     pub const fn name(self) -> &'static str {
-        self.card().name
+        self.info().name
     }
 
     /// The purpose, in one line.
     pub const fn purpose(self) -> &'static str {
-        self.card().purpose
+        self.info().purpose
     }
 
     const fn choice(self) -> Choice {
@@ -80,35 +80,35 @@ impl ProtocolName {
 
     /// Returns whether the protocol has an optional part of the contract.
     pub(crate) const fn has(self, feature: Feature) -> bool {
-        self.card().has(feature)
+        self.info().has(feature)
     }
 
     /// Returns whether the protocol's code is not this project's: a library, or that of a program.
     #[doc(hidden)]
     pub const fn is_guest(self) -> bool {
-        self.card().is_guest
+        self.info().is_guest
     }
 
     /// Returns whether the protocol is a whole service, whose members are processes of another program.
     #[doc(hidden)]
     pub const fn is_system(self) -> bool {
-        self.card().system.is_some()
+        self.info().system.is_some()
     }
 
     /// Returns the file that describes this system; `None` for a protocol that is part of the program.
     #[doc(hidden)]
     pub fn description_file(self) -> Option<&'static DescriptionFile> {
-        Some(&self.card().system?.description?.file)
+        Some(&self.info().system?.description?.file)
     }
 
     /// Returns the kind of experiment that the protocol takes part in.
     pub const fn experiment(self) -> ExperimentKind {
-        if let Role::Trials(kind) = self.card().role { kind } else { ExperimentKind::Commands }
+        if let Role::Trials(kind) = self.info().role { kind } else { ExperimentKind::Commands }
     }
 
     /// Returns whether this is a floor: not a protocol, but a baseline for protocols.
     pub const fn is_floor(self) -> bool {
-        matches!(self.card().role, Role::Floor)
+        matches!(self.info().role, Role::Floor)
     }
 
     /// Returns whether this is gossip, which orders nothing. Its runs measure how fast an update spreads, at what cost, and
@@ -147,18 +147,18 @@ impl ProtocolName {
     /// Returns whether this is a store that waits for other replicas before it answers.
     #[doc(hidden)]
     pub const fn is_coordinated(self) -> bool {
-        self.card().is_coordinated
+        self.info().is_coordinated
     }
 
     /// Returns how a store's writes reach other replicas; `None` for other protocols.
     pub const fn propagation(self) -> Option<Propagation> {
-        if let Role::Store(propagation) = self.card().role { Some(propagation) } else { None }
+        if let Role::Store(propagation) = self.info().role { Some(propagation) } else { None }
     }
 
     /// Returns whether every replica takes batches, and blocks order those of all.
     #[doc(hidden)]
     pub const fn is_chain(self) -> bool {
-        matches!(self.card().role, Role::Chain { .. })
+        matches!(self.info().role, Role::Chain { .. })
     }
 
     /// Returns whether a replica has neither a log nor a fixed part, and so goes on after a restart as it was.
@@ -175,8 +175,8 @@ impl ProtocolName {
     /// Returns whether relays can carry the leader's frames. A library encodes a message for each peer, and the frames of a
     /// leader that has resigned may overtake its earlier ones.
     pub(crate) fn takes_relays(self) -> bool {
-        let is_library = self.card().version.is_some();
-        let replicates = self.has_leader() && self.card().builder.is_some() && self != Self::Echo;
+        let is_library = self.info().version.is_some();
+        let replicates = self.has_leader() && self.info().builder.is_some() && self != Self::Echo;
         replicates && !is_library && !self.has(Feature::OrderedLinks)
     }
 
@@ -187,12 +187,12 @@ impl ProtocolName {
 
     /// Returns whether replicas write a log that must outlive them.
     pub const fn has_log(self) -> bool {
-        matches!(self.card().role, Role::Led | Role::Leaderless | Role::Chain { has_log: true })
+        matches!(self.info().role, Role::Led | Role::Leaderless | Role::Chain { has_log: true })
     }
 
     /// Returns whether every replica takes commands, without a leader.
     pub const fn is_leaderless(self) -> bool {
-        matches!(self.card().role, Role::Leaderless | Role::Store(_) | Role::Chain { .. })
+        matches!(self.info().role, Role::Leaderless | Role::Store(_) | Role::Chain { .. })
     }
 
     /// Returns whether the leader can transfer leadership on request.
@@ -247,18 +247,18 @@ impl fmt::Display for ProtocolName {
 #[derive(Clone, Copy)]
 #[non_exhaustive]
 pub struct RegisteredProtocol {
-    pub(crate) card: &'static Card,
+    pub(crate) info: &'static ProtocolInfo,
 }
 
 impl fmt::Debug for RegisteredProtocol {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.card.name.fmt(f)
+        self.info.name.fmt(f)
     }
 }
 
 impl PartialEq for RegisteredProtocol {
     fn eq(&self, other: &Self) -> bool {
-        self.card.name == other.card.name
+        self.info.name == other.info.name
     }
 }
 
@@ -272,19 +272,19 @@ impl PartialOrd for RegisteredProtocol {
 
 impl Ord for RegisteredProtocol {
     fn cmp(&self, other: &Self) -> Ordering {
-        self.card.name.cmp(other.card.name)
+        self.info.name.cmp(other.info.name)
     }
 }
 
 impl Hash for RegisteredProtocol {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        self.card.name.hash(state);
+        self.info.name.hash(state);
     }
 }
 
 impl Serialize for RegisteredProtocol {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_str(self.card.name)
+        serializer.serialize_str(self.info.name)
     }
 }
 

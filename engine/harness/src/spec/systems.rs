@@ -37,7 +37,7 @@ impl Point {
 
     /// Returns the text of a key that only systems with a known client have.
     pub(crate) fn client_text(&self, name: &str) -> Option<&str> {
-        self.cluster.protocol.card().system?.routing?;
+        self.cluster.protocol.info().system?.routing?;
         self.system_text(name)
     }
 
@@ -48,7 +48,7 @@ impl Point {
         if !self.is_attached() || self.cluster.entry != EntryName::Leader {
             return Routing::Leader;
         }
-        let usual = self.cluster.protocol.card().system.and_then(|card| card.routing);
+        let usual = self.cluster.protocol.info().system.and_then(|info| info.routing);
         self.client_text("routing").and_then(Routing::named).or(usual).unwrap_or(Routing::Leader)
     }
 
@@ -93,7 +93,7 @@ impl Point {
         self.settings
             .count(name)
             .ok()
-            .filter(|_| self.cluster.protocol.card().system.is_some_and(|card| card.has_watches))
+            .filter(|_| self.cluster.protocol.info().system.is_some_and(|info| info.has_watches))
     }
 
     /// Returns the number of replicas that the run starts, and whose CPU time it therefore knows.
@@ -212,7 +212,7 @@ pub(super) fn assume(settings: &mut [Vec<Value>], is_given: impl Fn(&Key) -> boo
 
 /// Returns the durability that a system has, unless the config sets it.
 fn durability_of(system: ProtocolName) -> Durability {
-    system.card().system.and_then(|card| card.description?.durability).unwrap_or(Durability::Fsync)
+    system.info().system.and_then(|info| info.description?.durability).unwrap_or(Durability::Fsync)
 }
 
 pub(super) fn conflict(settings: &[Vec<Value>]) -> Option<Conflict> {
@@ -234,7 +234,7 @@ fn ignored_list(system: ProtocolName, settings: &[Vec<Value>]) -> Option<Conflic
 
 /// Lists the keys that no template of a described system uses, each with its placeholder.
 fn not_passed_on(system: ProtocolName) -> impl Iterator<Item = (&'static Key, &'static str)> {
-    let description = system.card().system.and_then(|card| card.description);
+    let description = system.info().system.and_then(|info| info.description);
     let keys = description.into_iter().flat_map(|description| {
         [
             (!description.takes_election_timeout).then_some((&ELECTION_TIMEOUT, "election_ms")),

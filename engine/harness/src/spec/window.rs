@@ -97,7 +97,7 @@ pub(super) fn lay(drafts: &mut [Draft]) {
         let protocol = point.cluster.protocol;
         let is_bound_by_cpu =
             point.runs_locally() && !point.has_links() && point.storage.durability == Durability::None;
-        let has_queue = protocol.has_leader() && protocol.card().uses_transports && !point.limits_load();
+        let has_queue = protocol.has_leader() && protocol.info().uses_transports && !point.limits_load();
         // A longer backlog than the largest window might not fit into that queue.
         let fits_queue = point.max_in_flight().div_ceil(point.full_batch()) <= MAX_SLOTS && !point.batches_at_leader();
         if point.has_auto_window && is_bound_by_cpu && has_queue && fits_queue {

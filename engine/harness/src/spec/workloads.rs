@@ -74,7 +74,7 @@ pub(super) fn assume(
 pub(super) fn pass_over_modes(settings: &mut [Vec<Value>], is_overridden: impl Fn(&Key) -> bool) -> Option<String> {
     let protocols: Vec<ProtocolName> = settings[keys::position(&PROTOCOL)].iter().map(Value::get).collect();
     let is_had = |value: &Value| match value.get() {
-        ReadsMode::Log => protocols.iter().all(|protocol| protocol.card().reports_log),
+        ReadsMode::Log => protocols.iter().all(|protocol| protocol.info().reports_log),
         mode => protocols.iter().all(|&protocol| mode.is_had_by(protocol) && !protocol.is_coordinated()),
     };
     let (kept, lacking): (Vec<_>, Vec<_>) = settings[keys::position(&MODE)].iter().cloned().partition(is_had);

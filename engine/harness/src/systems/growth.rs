@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use super::log::LoggedWrites;
-use crate::registry::SystemCard;
+use crate::registry::SystemInfo;
 use crate::spec::{OperationKind, Point, Run};
 
 /// The paths of a point's keys.
@@ -36,9 +36,9 @@ pub(crate) struct TotalGrowth {
 }
 
 impl KeyLayout {
-    pub(crate) fn new(point: &Point, card: SystemCard, run: u64) -> Self {
+    pub(crate) fn new(point: &Point, info: SystemInfo, run: u64) -> Self {
         let has_many = point.load.keys.count() > MAX_CHILDREN || point.shares().of(OperationKind::Insert) > 0.0;
-        let folders = if card.needs_keys && has_many { FOLDERS } else { point.prefixes() };
+        let folders = if info.needs_keys && has_many { FOLDERS } else { point.prefixes() };
         Self { prefix: format!("{}/{run:016x}/", point.root()), folders }
     }
 
@@ -67,9 +67,9 @@ impl KeyLayout {
 }
 
 impl Growth {
-    pub(crate) fn of(point: &Point, card: SystemCard, run: Run) -> Self {
+    pub(crate) fn of(point: &Point, info: SystemInfo, run: Run) -> Self {
         let count = point.load.keys.count();
-        let created = if card.needs_keys { count } else { 0 };
+        let created = if info.needs_keys { count } else { 0 };
         let preloaded = point.preloaded_keys();
         let rate = point.load.arrival.rate().filter(|_| point.until_answered.is_none() && !point.lasts_until_stopped());
         let commands = rate.map(|rate| rate * (run.warmup + run.duration).as_secs_f64());
@@ -85,7 +85,7 @@ impl Growth {
             disk_bytes: writes
                 .saturating_mul(write_bytes(point, value_bytes))
                 .saturating_add(created * write_bytes(point, 0)),
-            memory_bytes: card.memory.estimate(keys, writes, value_bytes),
+            memory_bytes: info.memory.estimate(keys, writes, value_bytes),
         });
         Self { keys, total, connections: point.load.clients + point.watchers() + OWN_CONNECTIONS }
     }

@@ -442,7 +442,7 @@ impl FaultPlan {
             return;
         }
         self.sampled_at = now;
-        if !self.point.cluster.protocol.card().reports_log {
+        if !self.point.cluster.protocol.info().reports_log {
             return;
         }
         let healed = self.done.iter_mut().filter(|done| done.sides.is_some() && done.ended.is_some());

@@ -106,7 +106,7 @@ pub(in crate::cluster) fn of(
                 report.leader_ns = None;
             }
             report.see_samples(done, scope, window, point);
-            report.catch_up_bytes.take_if(|_| !point.cluster.protocol.card().reports_traffic);
+            report.catch_up_bytes.take_if(|_| !point.cluster.protocol.info().reports_traffic);
         }
         report
     };

@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 
 use super::board::{FIRST_QUESTIONS, WatchedMember};
 use super::service::Service;
-use crate::registry::SystemCard;
+use crate::registry::SystemInfo;
 use crate::spec::{OperationKind, Point};
 use crate::systems::address::{MemberAddress, WrittenEndpoint};
 use crate::systems::growth::{Growth, write_bytes};
@@ -16,11 +16,11 @@ use crate::text::console::note;
 use crate::text::{mib_text, thousands, three_digits};
 
 /// Finds the members that a user's `endpoints` name. Some of them may be down.
-pub(super) fn reach(point: &Point, card: SystemCard) -> io::Result<Vec<MemberAddress>> {
+pub(super) fn reach(point: &Point, info: SystemInfo) -> io::Result<Vec<MemberAddress>> {
     let tls = tls_of(point).map_err(io::Error::other)?;
     let (mut addresses, mut failures) = (Vec::new(), Vec::new());
     for text in point.endpoints() {
-        let endpoint = WrittenEndpoint::parse(text, card.usual_port).map_err(io::Error::other)?;
+        let endpoint = WrittenEndpoint::parse(text, info.usual_port).map_err(io::Error::other)?;
         let failed = |error| {
             io::Error::other(format!(
                 "cannot connect to {endpoint}: {error}; correct `{}.endpoints`",
@@ -77,9 +77,9 @@ pub(super) fn tell_limit(service: &Service, growth: Growth) {
     if !TOLD.lock().insert(limit.clone()) {
         return;
     }
-    let Service { point, card, guard, .. } = service;
+    let Service { point, info, guard, .. } = service;
     let system = point.cluster.protocol;
-    let (who, what) = if card.keeps_versions { ("the run", "database") } else { ("a point", "memory") };
+    let (who, what) = if info.keeps_versions { ("the run", "database") } else { ("a point", "memory") };
     let added = mib_text(bytes);
     note(&format!(
         "note: {who} may add {added} to the {what} of each member of {system}, which keeps it within {limit}"
@@ -95,10 +95,10 @@ pub(super) fn tell_limit(service: &Service, growth: Growth) {
             None => String::new(),
         };
         note(&format!("note: `{system}.{key}` stops the run after at most {} writes{time}", thousands(writes as f64)));
-    } else if card.keeps_versions {
+    } else if info.keeps_versions {
         let value_bytes = point.payloads().mean();
         let writes = bytes / write_bytes(point, value_bytes);
-        let memory = mib_text(card.memory.estimate(growth.keys.min(writes), writes, value_bytes));
+        let memory = mib_text(info.memory.estimate(growth.keys.min(writes), writes, value_bytes));
         note(&format!(
             "note: that many writes take up to {memory} of a member's memory; if it has less to spare, set `{system}.max_bytes`"
         ));

@@ -22,7 +22,7 @@ impl SystemCluster {
         let first = self.service.settings.first_leader;
         let others: Vec<usize> = (0..self.service.addresses.len()).filter(|&id| id != first).collect();
         self.start_member(first)?;
-        if let Some(description) = self.service.card.description {
+        if let Some(description) = self.service.info.description {
             self.form_described(description, &others, goes_on)?;
         } else {
             self.wait_until(&|cluster| Ok(cluster.listens(first)), goes_on)?;
@@ -180,7 +180,7 @@ impl SystemCluster {
 
     /// Returns whether this is a described system whose members tell their roles.
     fn tells_roles(&self) -> bool {
-        self.service.card.description.is_some_and(Description::has_status)
+        self.service.info.description.is_some_and(Description::has_status)
     }
 
     fn all_claim_to_lead(&self) -> bool {
@@ -189,7 +189,7 @@ impl SystemCluster {
     }
 
     fn why_all_lead(&self) -> String {
-        let has_http = self.service.card.description.is_some_and(|description| description.http().is_some());
+        let has_http = self.service.info.description.is_some_and(|description| description.http().is_some());
         let cause = if has_http { "`leads` matches too much, or they" } else { "they" };
         format!("every member claims to lead, so {cause} never joined one cluster{}", self.last_responses())
     }
@@ -198,7 +198,7 @@ impl SystemCluster {
         let seconds = patience.as_secs();
         let id = self.service.board.lock().members.iter().position(|member| !member.status.serves).unwrap_or_default();
         let words = self.members.as_ref().map(|members| members.last_words(id)).unwrap_or_default();
-        if self.service.card.description.is_none() {
+        if self.service.info.description.is_none() {
             let why = self.service.board.lock().members[id]
                 .error
                 .as_ref()

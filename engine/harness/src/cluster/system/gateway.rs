@@ -165,7 +165,7 @@ impl Gateway {
             }
             (Some(value), None) => SystemRequest::Put(&self.path, value),
             (None, _)
-                if key == ABSENT_KEY && self.service.card.description.is_some_and(Description::has_text_protocol) =>
+                if key == ABSENT_KEY && self.service.info.description.is_some_and(Description::has_text_protocol) =>
             {
                 SystemRequest::Status
             }
@@ -204,7 +204,7 @@ impl Gateway {
     }
 
     fn must_create(&self, key: u64) -> bool {
-        self.service.card.needs_keys && key >= self.service.point.load.keys.count() && !self.inserted.contains(&key)
+        self.service.info.needs_keys && key >= self.service.point.load.keys.count() && !self.inserted.contains(&key)
     }
 
     /// Gives a link a turn, and handles its replies.
@@ -369,7 +369,7 @@ impl Gateway {
     fn tend(&mut self, now: Nanos) -> io::Result<()> {
         for index in 0..self.links.len() {
             let is_silent = self.poll_silence(index, now);
-            if is_silent && !self.service.card.needs_keys {
+            if is_silent && !self.service.info.needs_keys {
                 self.abandoned[index] += self.links[index].open_writes();
             }
             if is_silent || self.is_useless(index) {
@@ -514,7 +514,7 @@ impl Drop for Gateway {
 /// Returns a reply as the result of a key-value machine. If the load compares versions, the system's stands for the value.
 fn result(service: &Service, reply: &SystemReply, version: Option<u64>) -> Payload {
     // An empty value reads like none in a system whose keys are created first.
-    let is_empty_value = service.card.needs_keys && service.point.load.payload == 0;
+    let is_empty_value = service.info.needs_keys && service.point.load.payload == 0;
     let (status, value) = match reply {
         SystemReply::Done => (Status::Found, Bytes::new()),
         SystemReply::Value(None) if !is_empty_value => (Status::Absent, Bytes::new()),

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use quorumbench_protocols::Nanos;
 
 use super::followers::{Checkpoint, FollowerProgress};
-use crate::registry::SystemCard;
+use crate::registry::SystemInfo;
 use crate::spec::{Point, size_text};
 use crate::systems::MemberStatus;
 use crate::systems::growth::{GUESSED_BYTES, Growth, NODE_BYTES, USUAL_OPEN_BYTES, write_bytes};
@@ -24,7 +24,7 @@ use residue::Residue;
 #[derive(Debug)]
 pub(super) struct Guard {
     point: Point,
-    card: SystemCard,
+    info: SystemInfo,
     is_attached: bool,
     /// `None` if limits count the system's database.
     memory: Option<Mutex<MemoryAccount>>,
@@ -90,13 +90,13 @@ enum Limit {
 static SENT_BYTES: Mutex<BTreeMap<String, u64>> = Mutex::new(BTreeMap::new());
 
 impl Guard {
-    pub(super) fn new(point: &Point, card: SystemCard) -> Self {
-        let created_keys = if card.needs_keys { point.load.keys.count() } else { 0 };
+    pub(super) fn new(point: &Point, info: SystemInfo) -> Self {
+        let created_keys = if info.needs_keys { point.load.keys.count() } else { 0 };
         Self {
             point: point.clone(),
-            card,
+            info,
             is_attached: point.is_attached(),
-            memory: (!card.keeps_versions).then(|| Mutex::new(MemoryAccount::new(*card.memory, created_keys))),
+            memory: (!info.keeps_versions).then(|| Mutex::new(MemoryAccount::new(*info.memory, created_keys))),
             residue: Residue::new(point).map(Mutex::new),
             followers: Mutex::default(),
             open_limit: OnceLock::new(),
@@ -112,7 +112,7 @@ impl Guard {
     /// Takes a member's status, whose size includes `settled_bytes` of this point, and the limits that it `told` before the point.
     pub(super) fn note(&self, endpoint: usize, status: &MemberStatus, told: &MemberStatus, settled_bytes: u64) {
         let quota = [status.quota_bytes, told.quota_bytes, self.setting("quota")].into_iter().flatten().min();
-        let quota = quota.or(self.card.usual_quota.filter(|_| !self.is_attached));
+        let quota = quota.or(self.info.usual_quota.filter(|_| !self.is_attached));
         let size =
             DatabaseSize::of(status).map(|size| (size, settled_bytes)).or(DatabaseSize::of(told).map(|size| (size, 0)));
         let of_run = |bytes: u64, limit| Allowance { bytes: bytes.saturating_sub(self.earlier_bytes), limit };
@@ -189,7 +189,7 @@ impl Guard {
         let first_bytes = self.first_bytes(keys);
         // The first writes leave a tenth to the load.
         let first_room = bytes / 10 * 9;
-        if first_bytes > first_room && (self.card.needs_keys || self.point.preloaded_keys() > 0) {
+        if first_bytes > first_room && (self.info.needs_keys || self.point.preloaded_keys() > 0) {
             let [fit, keys] = [self.keys_within(first_room), keys].map(|count| thousands(count as f64));
             return Err(io::Error::other(format!(
                 "only {fit} of {keys} keys fit within {limit_text}, so none was written; use fewer keys or smaller values, or \
@@ -220,8 +220,8 @@ impl Guard {
         if self.memory.is_none() {
             return preloaded.saturating_mul(write_bytes(&self.point, value_bytes));
         }
-        let keys = if self.card.needs_keys { keys } else { preloaded };
-        self.card.memory.estimate(keys, preloaded, value_bytes).saturating_add(self.open_bytes())
+        let keys = if self.info.needs_keys { keys } else { preloaded };
+        self.info.memory.estimate(keys, preloaded, value_bytes).saturating_add(self.open_bytes())
     }
 
     /// Returns the most keys that take no more than `bytes` before the load, given that all keys take more.
@@ -246,7 +246,7 @@ impl Guard {
         let Some(max_bytes) = self.setting("max_open_bytes").or(usual_bytes) else { return Ok(()) };
         let clients = self.point.load.clients as u64;
         let min_bytes =
-            clients * self.card.memory.estimate_open(self.point.payloads().largest(), self.point.watchers());
+            clients * self.info.memory.estimate_open(self.point.payloads().largest(), self.point.watchers());
         if min_bytes > max_bytes {
             return Err(io::Error::other(format!(
                 "one open request of each client takes {} of a member's memory, above the {} of `{}.max_open_bytes`, so nothing \
@@ -269,7 +269,7 @@ impl Guard {
 
     fn admit_connections(&self, connections: usize) -> io::Result<()> {
         let Some(most) = self.max_connections.lock().filter(|&most| connections > most) else { return Ok(()) };
-        let setting = self.card.connection_limit.unwrap_or("its limit");
+        let setting = self.info.connection_limit.unwrap_or("its limit");
         Err(io::Error::other(format!(
             "the point needs {connections} connections to each member, which accepts only {most} from one address; \
              lower `load.clients`, or raise {setting}"
@@ -387,7 +387,7 @@ impl Guard {
 
 impl Drop for Guard {
     fn drop(&mut self) {
-        if self.is_attached && self.card.keeps_versions {
+        if self.is_attached && self.info.keeps_versions {
             *SENT_BYTES.lock().entry(self.point.cluster_name()).or_default() += self.settled_bytes();
         }
     }
@@ -406,7 +406,7 @@ mod tests {
     fn guard_of(set: &[&str]) -> Guard {
         let set: Vec<String> = set.iter().map(ToString::to_string).collect();
         let point = Spec::parse("name = 'x'", "x.toml", &set).expect("a config").points().remove(0);
-        Guard::new(&point, point.cluster.protocol.card().system.expect("a system"))
+        Guard::new(&point, point.cluster.protocol.info().system.expect("a system"))
     }
 
     fn status(database_bytes: Option<u64>, quota_bytes: Option<u64>) -> MemberStatus {
@@ -470,7 +470,7 @@ mod tests {
         let guard = guard_of(&[&[own[0].as_str(), own[1].as_str()], set].concat());
         guard.note(0, &MemberStatus::default(), &MemberStatus::default(), 0);
         let spec = Spec::parse("name = 'x'\nrun.duration = '5m'", "x.toml", &[]).expect("a config");
-        let decision = guard.admit(Growth::of(&guard.point, guard.card, spec.run()));
+        let decision = guard.admit(Growth::of(&guard.point, guard.info, spec.run()));
         (guard, decision)
     }
 

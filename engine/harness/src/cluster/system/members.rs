@@ -179,11 +179,11 @@ impl StartedMembers {
 pub fn try_hosts(points: &[Point]) -> io::Result<()> {
     let mut tried = Vec::new();
     for point in points.iter().filter(|point| point.cluster.placement == Placement::Hosts) {
-        let Some(card) = point.cluster.protocol.card().system else { continue };
+        let Some(info) = point.cluster.protocol.info().system else { continue };
         let needs = (point.cluster.protocol, point.cluster.replicas, &point.settings);
         if !tried.contains(&needs) {
             tried.push(needs);
-            StartedMembers::new(point, card.adapter, fresh_run(), &Network::default())?;
+            StartedMembers::new(point, info.adapter, fresh_run(), &Network::default())?;
         }
     }
     Ok(())

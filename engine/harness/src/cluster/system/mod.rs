@@ -24,7 +24,7 @@ use super::setup::{NodeSetup, RecordOptions};
 use crate::host::NodeCpus;
 use crate::packets::{LinkFault, LinkLoss, Network};
 use crate::process::error::DriveError;
-use crate::registry::SystemCard;
+use crate::registry::SystemInfo;
 use crate::spec::{Point, Run};
 use crate::systems::growth::Growth;
 use crate::text::console::note;
@@ -88,7 +88,7 @@ impl SystemCluster {
     /// Starts or finds the members, waits until they serve, and starts the clients. `goes_on` is called every few milliseconds.
     pub(super) fn start(
         point: &Point,
-        (card, timing): (SystemCard, Run),
+        (info, timing): (SystemInfo, Run),
         setups: &[NodeSetup],
         control: &Control,
         network: Network,
@@ -99,7 +99,7 @@ impl SystemCluster {
         let mut cluster = Self::new(point, control, network).map_err(failed)?;
         cluster.trial = trial;
         cluster.is_checked = setups.iter().any(|setup| setup.record.trace);
-        let prepared = cluster.prepare(Growth::of(point, card, timing), goes_on);
+        let prepared = cluster.prepare(Growth::of(point, info, timing), goes_on);
         prepared.map_err(|error| if goes_on() { failed(error) } else { DriveError::Interrupted })?;
         setups[point.cluster.replicas..].iter().try_for_each(|&setup| cluster.start_client(setup)).map_err(failed)?;
         Ok(cluster)
@@ -107,13 +107,13 @@ impl SystemCluster {
 
     /// Finds the members, or reserves their ports and folders.
     fn new(point: &Point, control: &Control, network: Network) -> io::Result<Self> {
-        let card = point.cluster.protocol.card().system.expect("the protocol is a system");
+        let info = point.cluster.protocol.info().system.expect("the protocol is a system");
         let run = fresh_run();
         let members =
-            (!point.is_attached()).then(|| StartedMembers::new(point, card.adapter, run, &network)).transpose()?;
+            (!point.is_attached()).then(|| StartedMembers::new(point, info.adapter, run, &network)).transpose()?;
         let addresses =
-            members.as_ref().map_or_else(|| attach::reach(point, card), |members| Ok(members.addresses()))?;
-        let mut service = Service::new(point, card, addresses, run, control);
+            members.as_ref().map_or_else(|| attach::reach(point, info), |members| Ok(members.addresses()))?;
+        let mut service = Service::new(point, info, addresses, run, control);
         if let Some(members) = &members {
             service.settings.cluster.clone_from(&members.ports);
             service.settings.driver = members.driver.as_ref().map(Driver::address);
@@ -257,7 +257,7 @@ impl SystemCluster {
         let look = &mut || check_serving(&self.service, &mut self.served_at);
         let removed = Upkeep::new(&self.service, &self.network, look).remove(has_root);
         let prefix = self.service.layout.prefix.trim_end_matches('/');
-        let remedy = self.service.card.removal_below(prefix).map(|command| format!("; `{command}` removes them"));
+        let remedy = self.service.info.removal_below(prefix).map(|command| format!("; `{command}` removes them"));
         removed.map_err(|error| {
             io::Error::other(format!(
                 "the keys below {prefix} could not be removed: {error}{}",

@@ -14,7 +14,7 @@ use super::guard::Guard;
 use super::report::{MemberRecords, RecordedOperation, RequestCounts};
 use crate::cluster::control::Control;
 use crate::cluster::event::EventKind;
-use crate::registry::SystemCard;
+use crate::registry::SystemInfo;
 use crate::spec::{Point, size_text};
 use crate::systems::address::MemberAddress;
 use crate::systems::connection::MemberConnection;
@@ -27,7 +27,7 @@ use crate::systems::{MemberStatus, SystemReply, SystemRequest, SystemSession, Sy
 #[derive(Debug)]
 pub(super) struct Service {
     pub(super) point: Point,
-    pub(super) card: SystemCard,
+    pub(super) info: SystemInfo,
     pub(super) settings: SystemSettings,
     pub(super) addresses: Vec<MemberAddress>,
     pub(super) layout: KeyLayout,
@@ -62,20 +62,20 @@ pub(super) struct Service {
 impl Service {
     pub(super) fn new(
         point: &Point,
-        card: SystemCard,
+        info: SystemInfo,
         addresses: Vec<MemberAddress>,
         run: u64,
         control: &Control,
     ) -> Self {
         Self {
             point: point.clone(),
-            card,
+            info,
             settings: SystemSettings::of(point),
             board: Mutex::new(StatusBoard::new(addresses.len(), point.is_attached())),
             addresses,
-            layout: KeyLayout::new(point, card, run),
+            layout: KeyLayout::new(point, info, run),
             control: control.clone(),
-            guard: Guard::new(point, card),
+            guard: Guard::new(point, info),
             hurry_until: Mutex::new(Instant::now()),
             hurried: Condvar::new(),
             is_closed: AtomicBool::new(false),
@@ -104,7 +104,7 @@ impl Service {
     }
 
     fn open(&self, member: usize, pool: Option<PoolSize>) -> io::Result<MemberConnection> {
-        let (adapter, settings) = (self.card.adapter, self.settings_for(member));
+        let (adapter, settings) = (self.info.adapter, self.settings_for(member));
         match pool {
             Some(size) => {
                 MemberConnection::open_pool(&self.addresses[member], Box::new(move || adapter.session(&settings)), size)
@@ -115,7 +115,7 @@ impl Service {
 
     /// Returns the connections of all clients to one member; `None` if one connection carries all of a client's requests.
     fn connections(&self) -> Option<usize> {
-        self.card.description?.http()?;
+        self.info.description?.http()?;
         self.settings.own.count(CONNECTIONS).ok().map(|count| count as usize)
     }
 
@@ -127,7 +127,7 @@ impl Service {
     /// Connects as the system's own client does: requests wait for a leader, and its timeouts apply.
     pub(super) fn connect_natively(&self, member: usize) -> io::Result<MemberConnection> {
         let settings = SystemSettings { is_native: true, ..self.settings_for(member) };
-        let connection = MemberConnection::open(&self.addresses[member], self.card.adapter.session(&settings))?;
+        let connection = MemberConnection::open(&self.addresses[member], self.info.adapter.session(&settings))?;
         // gRPC gives the timeout of its pings to TCP too.
         if let Some(keepalive) = settings.keepalive() {
             connection.set_user_timeout(keepalive.timeout)?;
@@ -262,7 +262,7 @@ impl Service {
         let until = Instant::now() + if is_refused { REFUSED_PAUSE } else { Duration::ZERO };
         let mut hurry_until = self.hurry_until.lock();
         while !self.is_closed() {
-            let slow_pause = if self.point.is_attached() { self.card.status_pause } else { SIZE_DELAY };
+            let slow_pause = if self.point.is_attached() { self.info.status_pause } else { SIZE_DELAY };
             let pause = if Instant::now() < *hurry_until { FAST_PAUSE } else { slow_pause };
             self.hurried.wait_for(&mut hurry_until, pause);
             if Instant::now() >= until {
@@ -278,7 +278,7 @@ impl Service {
 
     fn ask(&self, member: usize, kept: &mut Option<MemberConnection>) -> io::Result<MemberStatus> {
         let open = kept.take().and_then(|mut open| open.turn(true).is_ok().then_some(open));
-        let session = || self.card.adapter.status_session(&self.settings_for(member));
+        let session = || self.info.adapter.status_session(&self.settings_for(member));
         let mut connection = open.map_or_else(|| MemberConnection::open(&self.addresses[member], session()), Ok)?;
         let began = Instant::now();
         let peer = connection.peer();
@@ -320,7 +320,7 @@ impl Service {
                 _ => None,
             }
         };
-        let questions = self.card.limit_questions.iter().filter(|_| self.point.is_attached());
+        let questions = self.info.limit_questions.iter().filter(|_| self.point.is_attached());
         let answers = questions.filter_map(|question| ask(question(&self.settings_for(member))));
         let merged = answers.reduce(|first, next| MemberStatus {
             max_connections: first.max_connections.or(next.max_connections),

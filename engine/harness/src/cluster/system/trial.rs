@@ -118,7 +118,7 @@ impl Trial<'_> {
     /// Creates keys in a system that needs that before a write.
     fn create_keys(&mut self, keys: [&str; 2]) -> io::Result<()> {
         let SystemCluster { service, network, members, .. } = &mut self.cluster;
-        if !service.card.needs_keys {
+        if !service.info.needs_keys {
             return Ok(());
         }
         let look = &mut || look(members, self.goes_on);
@@ -149,7 +149,7 @@ impl Trial<'_> {
     }
 
     fn misread(&self, problem: &str, exchanges: &[String]) -> io::Error {
-        let has_http = self.cluster.service.card.description.is_some_and(|description| description.http().is_some());
+        let has_http = self.cluster.service.info.description.is_some_and(|description| description.http().is_some());
         let remedy =
             if has_http { "; check `put` and `get`, and set `found` if the body is more than the value" } else { "" };
         io::Error::other(format!("the trial {problem}{remedy}\n  {}", exchanges.join("\n  ")))
@@ -236,7 +236,7 @@ impl Trial<'_> {
 
     fn connect(&self, member: usize, transcript: &Rc<RefCell<Transcript>>) -> io::Result<MemberConnection> {
         let service = &self.cluster.service;
-        let session = service.card.adapter.session(&service.settings_for(member));
+        let session = service.info.adapter.session(&service.settings_for(member));
         let recorder = Recorder { session, transcript: Rc::clone(transcript), unread_bytes: 0 };
         MemberConnection::open(&service.addresses[member], Box::new(recorder))
     }

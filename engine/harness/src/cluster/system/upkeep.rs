@@ -34,7 +34,7 @@ impl<'a> Upkeep<'a> {
     pub(super) fn create_root(&mut self) -> io::Result<bool> {
         let (root, chroot) = (self.service.point.root(), self.service.point.chroot());
         // A closed parent refuses to create even a node that exists.
-        if !self.service.card.needs_keys || self.exists(&root) == Some(true) {
+        if !self.service.info.needs_keys || self.exists(&root) == Some(true) {
             return Ok(false);
         }
         match self.ask(&[SystemRequest::Create(&root)]) {
@@ -52,13 +52,13 @@ impl<'a> Upkeep<'a> {
 
     /// Creates the keys if the system needs that, and warms started members up, and preloads the keys.
     pub(super) fn prepare(&mut self) -> io::Result<()> {
-        let Service { point, card, layout, has_keys, .. } = self.service;
-        if card.needs_keys {
+        let Service { point, info, layout, has_keys, .. } = self.service;
+        if info.needs_keys {
             has_keys.store(true, Ordering::Relaxed);
             self.ask(&layout.parents().iter().map(|path| SystemRequest::Create(path)).collect::<Vec<_>>())?;
             self.for_keys(0..point.load.keys.count(), MAX_OPEN, |key| SystemRequest::Create(key))?;
         }
-        let warm_up_writes = if point.is_attached() { 0 } else { card.warm_up_writes };
+        let warm_up_writes = if point.is_attached() { 0 } else { info.warm_up_writes };
         let warm_up_keys = (0..point.load.keys.count()).cycle().take(warm_up_writes);
         self.for_keys(warm_up_keys, MAX_OPEN, |key| SystemRequest::Put(key, &[]))?;
         point.preload().map_or(Ok(()), |preload| self.preload(&preload))
@@ -135,9 +135,9 @@ impl<'a> Upkeep<'a> {
 
     /// Removes the keys of the run, and their parent if the run `has_root`.
     pub(super) fn remove(&mut self, has_root: bool) -> io::Result<()> {
-        let Service { point, card, layout, has_keys, .. } = self.service;
+        let Service { point, info, layout, has_keys, .. } = self.service;
         match has_keys.swap(false, Ordering::Relaxed) {
-            true if card.needs_keys => {
+            true if info.needs_keys => {
                 let end = point.load.keys.count().max(self.service.inserted_until.load(Ordering::Relaxed));
                 self.for_keys(0..end, MAX_OPEN, |key| SystemRequest::Delete(key))?;
                 if point.payloads().largest() > MAX_KEPT_VALUE_BYTES {
@@ -159,8 +159,8 @@ impl<'a> Upkeep<'a> {
     /// Frees the responses that members have cached for the removed keys below `end`, by reading empty keys in their place.
     /// Otherwise those of several runs would add up.
     fn displace_cached_reads(&mut self, end: u64) -> io::Result<()> {
-        let Service { card, layout, board, .. } = self.service;
-        let keys = 0..end.min(card.memory.cached_reads);
+        let Service { info, layout, board, .. } = self.service;
+        let keys = 0..end.min(info.memory.cached_reads);
         // This fails if the point has ended before it created their parent, and then it has read nothing.
         if self.for_keys(keys.clone(), MAX_OPEN, |key| SystemRequest::Create(key)).is_ok() {
             let paths: Vec<String> = keys.clone().map(|key| layout.path(key)).collect();
@@ -178,10 +178,10 @@ impl<'a> Upkeep<'a> {
 
     /// Frees the memory of the last large values by as many empty writes. Otherwise those of several runs would add up.
     fn displace_recent_writes(&mut self) {
-        let Service { card, layout, .. } = self.service;
+        let Service { info, layout, .. } = self.service;
         let write = SystemRequest::Put(layout.prefix.trim_end_matches('/'), &[]);
         // This fails if the point has ended before it created the node, and then it has written nothing.
-        let _ = self.ask(&vec![write; card.memory.kept_writes.unwrap_or(0)]);
+        let _ = self.ask(&vec![write; info.memory.kept_writes.unwrap_or(0)]);
     }
 
     /// Sends a request for each key, `at_once` at a time. Returns the hash of each value that was read.

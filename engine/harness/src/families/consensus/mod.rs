@@ -13,7 +13,7 @@ use quorumbench_protocols::raft::Raft;
 use quorumbench_protocols::zab::Zab;
 
 use crate::bundled::configs;
-use crate::registry::{Card, Family};
+use crate::registry::{Family, ProtocolInfo};
 
 pub(super) static FAMILY: Family = Family {
     protocols: &[&RAFT, &MULTIPAXOS, &ZAB, &PAXOS, &ECHO, &STAR],
@@ -50,22 +50,29 @@ pub(super) static TOOLS: Family = Family {
     ..Family::EMPTY
 };
 
-pub(crate) static RAFT: Card =
-    Card::checked::<Raft>("raft", "consensus: Raft, a leader replicates each batch to a majority");
-pub(crate) static MULTIPAXOS: Card =
-    Card::checked::<MultiPaxos>("multipaxos", "consensus: Multi-Paxos, slots are decided in any order by any quorum");
-pub(crate) static ZAB: Card = Card {
+pub(crate) static RAFT: ProtocolInfo =
+    ProtocolInfo::checked::<Raft>("raft", "consensus: Raft, a leader replicates each batch to a majority");
+pub(crate) static MULTIPAXOS: ProtocolInfo = ProtocolInfo::checked::<MultiPaxos>(
+    "multipaxos",
+    "consensus: Multi-Paxos, slots are decided in any order by any quorum",
+);
+pub(crate) static ZAB: ProtocolInfo = ProtocolInfo {
     elects_on_disconnect: true,
-    ..Card::checked::<Zab>(
+    ..ProtocolInfo::checked::<Zab>(
         "zab",
         "atomic broadcast: ZAB, as ZooKeeper has it: a primary proposes, a quorum acknowledges, a COMMIT follows",
     )
 };
-pub(crate) static PAXOS: Card = Card {
+pub(crate) static PAXOS: ProtocolInfo = ProtocolInfo {
     commit_notice: Some(CommitNotice::Immediate),
-    ..Card::checked::<Paxos>("paxos", "consensus: basic Paxos, every slot decided from scratch, any replica proposes")
+    ..ProtocolInfo::checked::<Paxos>(
+        "paxos",
+        "consensus: basic Paxos, every slot decided from scratch, any replica proposes",
+    )
 };
-pub(crate) static ECHO: Card =
-    Card::floor::<Echo>("echo", "baseline: one server responds to each batch, no replication");
-pub(crate) static STAR: Card =
-    Card::floor::<Star>("star", "baseline: a fixed leader and one round trip to a majority, no fault tolerance");
+pub(crate) static ECHO: ProtocolInfo =
+    ProtocolInfo::floor::<Echo>("echo", "baseline: one server responds to each batch, no replication");
+pub(crate) static STAR: ProtocolInfo = ProtocolInfo::floor::<Star>(
+    "star",
+    "baseline: a fixed leader and one round trip to a majority, no fault tolerance",
+);

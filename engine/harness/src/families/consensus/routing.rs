@@ -44,7 +44,7 @@ struct Routing {
 }
 
 fn findings(point: &Point, measured: &Measured) -> Option<Findings> {
-    let has_regions = point.network.round_trips.is_some() && point.cluster.protocol.card().reports_traffic;
+    let has_regions = point.network.round_trips.is_some() && point.cluster.protocol.info().reports_traffic;
     let has_relays = point.relays().is_some();
     if !has_regions && !has_relays {
         return None;

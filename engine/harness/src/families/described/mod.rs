@@ -1,4 +1,4 @@
-//! Systems that a user describes in a TOML file: the parser of that file, their cards, and the results that only they have.
+//! Systems that a user describes in a TOML file: the parser of that file, their descriptions, and the results that only they have.
 //!
 //! [`crate::systems::described`] starts their members and talks to them. The rules and the check of all systems apply to them too.
 
@@ -13,7 +13,7 @@ mod tests;
 use quorumbench_protocols::Feature;
 
 use crate::bundled::configs;
-use crate::registry::{Card, Family, OwnSetting, SYSTEM_SETTINGS, SettingForm, SystemCard};
+use crate::registry::{Family, OwnSetting, ProtocolInfo, SYSTEM_SETTINGS, SettingForm, SystemInfo};
 use crate::spec::conflict::Conflict;
 use crate::spec::keys::{CLIENTS, ENTRY, MODE, PAYLOAD, PROTOCOL};
 use crate::spec::{DescriptionFile, EntryName, Key, Point, ReadsMode, Spec, SpecError};
@@ -30,17 +30,17 @@ pub(super) static FAMILY: Family = Family {
     ..Family::EMPTY
 };
 
-/// Parses a description, and returns its card, which lives as long as the program.
-pub(crate) fn card_of(file: &DescriptionFile) -> Result<&'static Card, SpecError> {
+/// Parses a description, and returns its description, which lives as long as the program.
+pub(crate) fn info_of(file: &DescriptionFile) -> Result<&'static ProtocolInfo, SpecError> {
     let (description, lender) = parse::parse(file)?;
-    Ok(Box::leak(Box::new(card(Box::leak(Box::new(description)), lender))))
+    Ok(Box::leak(Box::new(info(Box::leak(Box::new(description)), lender))))
 }
 
 /// Describes a system. `lender` is the built-in one whose wire protocol it has.
-fn card(description: &'static Description, lender: Option<&Card>) -> Card {
-    let mut system = SystemCard { description: Some(description), ..SystemCard::new(description) };
-    if let Some(SystemCard { needs_keys, warm_up_writes, stale_reads, .. }) = lender.and_then(|card| card.system) {
-        system = SystemCard { needs_keys, warm_up_writes, stale_reads, ..system };
+fn info(description: &'static Description, lender: Option<&ProtocolInfo>) -> ProtocolInfo {
+    let mut system = SystemInfo { description: Some(description), ..SystemInfo::new(description) };
+    if let Some(SystemInfo { needs_keys, warm_up_writes, stale_reads, .. }) = lender.and_then(|info| info.system) {
+        system = SystemInfo { needs_keys, warm_up_writes, stale_reads, ..system };
     }
     let mut settings = SYSTEM_SETTINGS.to_vec();
     settings.extend(description.http().map(|_| CONNECTIONS_SETTING));
@@ -48,17 +48,17 @@ fn card(description: &'static Description, lender: Option<&Card>) -> Card {
         settings.push(OwnSetting::new(name, SettingForm::Axis, default, "a setting of the system's description"));
     }
     let features: &[Feature] = match lender {
-        Some(card) => {
-            card.features.iter().copied().filter(|&feature| feature != Feature::Transfer).collect::<Vec<_>>().leak()
+        Some(info) => {
+            info.features.iter().copied().filter(|&feature| feature != Feature::Transfer).collect::<Vec<_>>().leak()
         }
         None if description.http().is_some_and(|api| api.stale_get.is_none()) => &[Feature::IndexReads],
         None => &[Feature::IndexReads, Feature::StaleReads],
     };
-    Card {
+    ProtocolInfo {
         features,
         settings: settings.leak(),
         min_checked_value_bytes: MIN_UNIQUE_VALUE_BYTES,
-        ..Card::of_system(&description.name, "system: described by a file that --system names", system)
+        ..ProtocolInfo::of_system(&description.name, "system: described by a file that --system names", system)
     }
 }
 

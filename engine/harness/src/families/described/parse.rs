@@ -5,7 +5,7 @@ use std::path::{Component, Path, PathBuf};
 use super::parse_http;
 use super::reader::{Entry, Table, parse_toml};
 use super::scope::{Place, Scope};
-use crate::registry::{self, Card, SYSTEM_SETTINGS};
+use crate::registry::{self, ProtocolInfo, SYSTEM_SETTINGS};
 use crate::spec::{DescriptionFile, Durability, Source, SpecError, kind_of};
 use crate::systems::described::placeholders::{DURABILITY, ELECTION_MS, HEARTBEAT_MS, MemberList, OF_DRIVER};
 use crate::systems::described::template::Template;
@@ -15,8 +15,8 @@ use crate::text::folded;
 const KEYS: [&str; 11] =
     ["name", "start", "join", "driver", "durability", "wire", "settings", "lists", "files", "env", "http"];
 
-/// Returns a description, and the card of the built-in system whose wire protocol it has.
-pub(crate) fn parse(file: &DescriptionFile) -> Result<(Description, Option<&'static Card>), SpecError> {
+/// Returns a description, and the description of the built-in system whose wire protocol it has.
+pub(crate) fn parse(file: &DescriptionFile) -> Result<(Description, Option<&'static ProtocolInfo>), SpecError> {
     let source = Source { file: shown_path(&file.path), text: &file.text };
     let document = parse_toml(&source)?;
     let table = Entry::whole(&source, &document).table()?.only(&KEYS, &advice)?;
@@ -189,7 +189,7 @@ fn files(entry: &Entry<'_>, stem: &Path, scope: &mut Scope) -> Result<Vec<(PathB
     Ok(vec![(path, scope.template(entry, entry.text()?, Place::Member)?)])
 }
 
-fn wire(table: &Table<'_>, scope: &mut Scope) -> Result<(Wire, Option<&'static Card>), SpecError> {
+fn wire(table: &Table<'_>, scope: &mut Scope) -> Result<(Wire, Option<&'static ProtocolInfo>), SpecError> {
     let named = table.get("wire").map(|entry| Ok::<_, SpecError>((entry, folded(entry.text()?)))).transpose()?;
     let is_lines = table.get("http").is_none() && named.as_ref().is_none_or(|(_, name)| name == "lines");
     if is_lines {
@@ -206,8 +206,8 @@ fn wire(table: &Table<'_>, scope: &mut Scope) -> Result<(Wire, Option<&'static C
     if table.get("http").is_some() {
         return Err(entry.error("names another wire protocol than `[http]`", "leave one out"));
     }
-    match registry::built_in().find(|card| card.name == name).and_then(|card| Some((card, card.system?))) {
-        Some((card, system)) => Ok((Wire::Of(system.adapter), Some(card))),
+    match registry::built_in().find(|info| info.name == name).and_then(|info| Some((info, info.system?))) {
+        Some((info, system)) => Ok((Wire::Of(system.adapter), Some(info))),
         None => Err(entry.error(
             "must be \"lines\", \"http\", \"etcd\" or \"zookeeper\"",
             "a system with another protocol, such as RESP or its own gRPC, needs a `driver`",

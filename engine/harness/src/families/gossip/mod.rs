@@ -17,7 +17,7 @@ mod stream;
 mod troubles;
 
 use crate::bundled::configs;
-use crate::registry::{Card, Family, Role, Trials};
+use crate::registry::{Family, ProtocolInfo, Role, Trials};
 use crate::spec::ExperimentKind;
 use crate::trials::hosts::serve;
 
@@ -56,7 +56,7 @@ pub(super) static FAMILY: Family = Family {
     ..Family::EMPTY
 };
 
-pub(crate) static GOSSIP: Card = Card::new(
+pub(crate) static GOSSIP: ProtocolInfo = ProtocolInfo::new(
     "gossip",
     "epidemics: an update spreads from node to node, by the rules in [gossip]",
     Role::Trials(ExperimentKind::Epidemics),

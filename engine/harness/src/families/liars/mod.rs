@@ -106,7 +106,7 @@ fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Fi
     if point.liar() != LiarName::Twins {
         return Ok(None);
     }
-    let agreement = Agreement::of(&measured.trace, (point.cluster.protocol.card().bears_twins)(point));
+    let agreement = Agreement::of(&measured.trace, (point.cluster.protocol.info().bears_twins)(point));
     let violation = agreement.first_slot.map(|slot| WitnessViolation::OfFamily {
         property: "agreement",
         detail: format!("honest replicas disagree in {} slots, first in slot {slot}", agreement.disagreements),

@@ -5,7 +5,7 @@ mod troubles;
 use quorumbench_protocols::CommitNotice;
 
 use crate::bundled::configs;
-use crate::registry::{Card, Family, OwnSetting, SettingForm};
+use crate::registry::{Family, OwnSetting, ProtocolInfo, SettingForm};
 
 pub(super) static FAMILY: Family = Family {
     protocols: &[&RAFT_RS, &OMNIPAXOS, &OPENRAFT],
@@ -21,22 +21,22 @@ pub(super) static FAMILY: Family = Family {
 macro_rules! library {
     ($name:literal, $adapter:ident, $purpose:literal) => {{
         #[cfg(feature = $name)]
-        let card = Card {
+        let info = ProtocolInfo {
             version: Some(quorumbench_libraries::$adapter::VERSION),
             differences: Some(quorumbench_libraries::$adapter::DIFFERENCES),
-            ..Card::of::<quorumbench_libraries::$adapter>($name, $purpose)
+            ..ProtocolInfo::of::<quorumbench_libraries::$adapter>($name, $purpose)
         };
         // A config may ask anything of a missing library, so that the run says what is missing.
         #[cfg(not(feature = $name))]
-        let card = Card {
+        let info = ProtocolInfo {
             features: quorumbench_protocols::Feature::ALL,
-            ..Card::new($name, $purpose, crate::registry::Role::Led)
+            ..ProtocolInfo::new($name, $purpose, crate::registry::Role::Led)
         };
-        Card { is_guest: true, ..card }
+        ProtocolInfo { is_guest: true, ..info }
     }};
 }
 
-static RAFT_RS: Card = Card {
+static RAFT_RS: ProtocolInfo = ProtocolInfo {
     settings: &[OwnSetting::new(
         "batch-append",
         SettingForm::Axis,
@@ -45,11 +45,11 @@ static RAFT_RS: Card = Card {
     )],
     ..library!("raft-rs", RaftRs, "library: raft-rs, the Raft of TiKV; needs the feature libraries")
 };
-static OMNIPAXOS: Card = Card {
+static OMNIPAXOS: ProtocolInfo = ProtocolInfo {
     commit_notice: Some(CommitNotice::Immediate),
     ..library!("omnipaxos", OmniPaxos, "library: omnipaxos, Sequence Paxos; needs the feature libraries")
 };
-static OPENRAFT: Card = Card {
+static OPENRAFT: ProtocolInfo = ProtocolInfo {
     commit_notice: Some(CommitNotice::Immediate),
     ..library!("openraft", OpenRaft, "library: openraft, the Raft of Databend; needs the feature libraries")
 };

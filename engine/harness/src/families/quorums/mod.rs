@@ -11,7 +11,7 @@ mod tests;
 use quorumbench_protocols::deltas::Propagation;
 
 use crate::bundled::configs;
-use crate::registry::{Card, Family, Role};
+use crate::registry::{Family, ProtocolInfo, Role};
 
 pub(super) static FAMILY: Family = Family {
     protocols: &[&NWR],
@@ -30,10 +30,10 @@ pub(super) static FAMILY: Family = Family {
 
 const NAME: &str = "nwr";
 
-static NWR: Card = Card {
+static NWR: ProtocolInfo = ProtocolInfo {
     is_coordinated: true,
     is_quorum: Some(keys::is_quorum),
-    ..Card::new(
+    ..ProtocolInfo::new(
         NAME,
         "quorums: W of N replicas acknowledge a write, and R serve a read, by the rules in [quorum]",
         Role::Store(Propagation::Broadcast),

@@ -12,7 +12,7 @@ mod troubles;
 use quorumbench_protocols::deltas::Propagation;
 
 use crate::bundled::configs;
-use crate::registry::{Card, Family, Role, Trials};
+use crate::registry::{Family, ProtocolInfo, Role, Trials};
 use crate::spec::ExperimentKind;
 
 pub(super) static FAMILY: Family = Family {
@@ -35,22 +35,22 @@ pub(super) static FAMILY: Family = Family {
     ..Family::EMPTY
 };
 
-pub(crate) static CRDT: Card = Card::new(
+pub(crate) static CRDT: ProtocolInfo = ProtocolInfo::new(
     "crdt",
     "replicated data types: replicas reconcile by states, deltas or operations, by the rules in [crdt]",
     Role::Trials(ExperimentKind::Reconciliation),
 );
-pub(crate) static DATABASE: Card = Card::new(
+pub(crate) static DATABASE: ProtocolInfo = ProtocolInfo::new(
     "database",
     "anti-entropy: replicas of a database resolve differences, by the rules in [database]",
     Role::Trials(ExperimentKind::Reconciliation),
 );
-pub(crate) static CRDT_STORE: Card = Card::new(
+pub(crate) static CRDT_STORE: ProtocolInfo = ProtocolInfo::new(
     "crdt-store",
     "eventual consistency: each replica responds at once, and sends its writes to all others",
     Role::Store(Propagation::Broadcast),
 );
-pub(crate) static GOSSIP_STORE: Card = Card::new(
+pub(crate) static GOSSIP_STORE: ProtocolInfo = ProtocolInfo::new(
     "gossip-store",
     "eventual consistency: each replica responds at once, and exchanges writes with a random partner at each heartbeat",
     Role::Store(Propagation::AntiEntropy),

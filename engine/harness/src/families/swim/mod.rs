@@ -18,7 +18,7 @@ mod troubles;
 mod virtual_time;
 
 use crate::bundled::configs;
-use crate::registry::{Card, Checker, Family, Role, Trials};
+use crate::registry::{Checker, Family, ProtocolInfo, Role, Trials};
 use crate::spec::{ExperimentKind, ProtocolName};
 use crate::trials::hosts::serve;
 
@@ -42,9 +42,9 @@ pub(super) static FAMILY: Family = Family {
     ..Family::EMPTY
 };
 
-pub(crate) static SWIM: Card = Card {
+pub(crate) static SWIM: ProtocolInfo = ProtocolInfo {
     checker: Some(Checker::Own(check::execute)),
-    ..Card::new(
+    ..ProtocolInfo::new(
         "swim",
         "failure detection: SWIM, nodes ping each other and gossip about failures, by the rules in [swim]",
         Role::Trials(ExperimentKind::Detection),

@@ -3,7 +3,7 @@
 use quorumbench_protocols::SettingError;
 
 use super::etcd;
-use crate::registry::SystemCard;
+use crate::registry::SystemInfo;
 use crate::spec::conflict::Conflict;
 use crate::spec::keys::{
     COMMANDS, DURABILITY, EMULATION, INSTRUCTIONS, KEYS, MACHINE, MODE, PAYLOAD, PROTOCOL, UNTIL_STOPPED,
@@ -25,17 +25,17 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
             help: "name its members, as in `etcd.endpoints`, or set `run.duration` instead".into(),
         });
     }
-    let card = point.cluster.protocol.card().system?;
+    let info = point.cluster.protocol.info().system?;
     // The family of described systems refuses a running cluster by name.
-    if card.description.is_some() && point.is_attached() {
+    if info.description.is_some() && point.is_attached() {
         return None;
     }
-    unlike(point, card).or_else(|| {
-        let refusal = if point.is_attached() { of_endpoints(point, card) } else { of_members(point, card) };
+    unlike(point, info).or_else(|| {
+        let refusal = if point.is_attached() { of_endpoints(point, info) } else { of_members(point, info) };
         let SettingError { name, reason, .. } = refusal
             .and_then(|()| of_watches(point))
             .and_then(|()| of_routing(point))
-            .and_then(|()| of_prefix(point, card))
+            .and_then(|()| of_prefix(point, info))
             .err()?;
         let named = |section: &str| Spec::keys().iter().find(|key| key.section == section && key.name == name).copied();
         let key = named(point.cluster.protocol.name()).or_else(|| named("cluster")).unwrap_or(&PROTOCOL);
@@ -46,40 +46,40 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
 
 /// Refuses a program, a certificate or a password that is missing.
 pub(super) fn preflight(point: &Point) -> Result<(), String> {
-    match point.cluster.protocol.card().system {
+    match point.cluster.protocol.info().system {
         None => Ok(()),
         Some(_) if point.is_attached() => tls_of(point).and_then(|_| etcd::login(&point.settings).map(drop)),
         // Each host seeks the program itself.
         Some(_) if point.cluster.placement == Placement::Hosts => Ok(()),
-        Some(card) => card.adapter.program(&SystemSettings::of(point)).map(drop),
+        Some(info) => info.adapter.program(&SystemSettings::of(point)).map(drop),
     }
 }
 
 /// Refuses a load or a cluster that the system's row could not share with the others.
-fn unlike(point: &Point, card: SystemCard) -> Option<Conflict> {
+fn unlike(point: &Point, info: SystemInfo) -> Option<Conflict> {
     let Point { cluster, load, .. } = point;
     let refused = |key: &'static Key, why: &str, help: &str| {
         let value = point.coordinate(key).map(|value| format!(" {}", value.to_toml())).unwrap_or_default();
         let message = format!("{key}{value} with {PROTOCOL} \"{}\", {why}", cluster.protocol);
         Some(Conflict { keys: [key, &PROTOCOL], message, help: help.into() })
     };
-    let may_take_more = card.tells_value_limit && (point.is_attached() || point.system_text("args").is_some());
+    let may_take_more = info.tells_value_limit && (point.is_attached() || point.system_text("args").is_some());
     match () {
         () if cluster.machine != MachineName::Kv => {
             refused(&MACHINE, "which stores keys and values", "set it to \"kv\"")
         }
         () if point.batch.commands != 1 => refused(&COMMANDS, "which takes one command per request", "set it to 1"),
-        () if point.storage.durability != Durability::Fsync && !point.is_attached() && card.description.is_none() => {
+        () if point.storage.durability != Durability::Fsync && !point.is_attached() && info.description.is_none() => {
             refused(&DURABILITY, "which syncs its log", "set it to \"fsync\"")
         }
         () if point.read_share() > 0.0 && point.reads.mode == ReadsMode::Log => {
             refused(&MODE, "whose reads bypass its log", "set it to \"index\" or \"stale\"")
         }
-        () if load.payload > card.max_value_bytes && !may_take_more => {
-            let help = format!("it can be at most \"{}\"", size_text(card.max_value_bytes as u64));
+        () if load.payload > info.max_value_bytes && !may_take_more => {
+            let help = format!("it can be at most \"{}\"", size_text(info.max_value_bytes as u64));
             refused(&PAYLOAD, "which refuses such values with its default settings", &help)
         }
-        () if card.needs_keys && load.keys.count() > MAX_CREATED_KEYS => {
+        () if info.needs_keys && load.keys.count() > MAX_CREATED_KEYS => {
             let help = format!("there can be at most {}", thousands(MAX_CREATED_KEYS as f64));
             refused(&KEYS, "whose keys are created before each point", &help)
         }
@@ -118,13 +118,13 @@ fn of_routing(point: &Point) -> Result<(), SettingError> {
     Err(SettingError::new("routing", reason))
 }
 
-fn of_prefix(point: &Point, card: SystemCard) -> Result<(), SettingError> {
+fn of_prefix(point: &Point, info: SystemInfo) -> Result<(), SettingError> {
     let Some(prefix) = point.client_text("prefix") else { return Ok(()) };
     let is_path = prefix.starts_with('/') && point.chroot().split('/').skip(1).all(is_plain);
     let reason = match () {
         () if !point.is_attached() => "needs `endpoints`; leave it out for members that the run starts",
         () if !point.endpoints_path().is_empty() => "is set, and `endpoints` ends with a path too; leave one out",
-        () if card.needs_keys && !is_path => "is not the absolute path of a node; write it as in /team-a",
+        () if info.needs_keys && !is_path => "is not the absolute path of a node; write it as in /team-a",
         // Messages have it in a command that removes keys, which a shell must not split or expand.
         () if !prefix.chars().all(|c| c.is_alphanumeric() || "/-_.:+=@%".contains(c)) => {
             "has a character that a shell may change; use letters, digits and any of /-_.:+=@%"
@@ -138,7 +138,7 @@ fn is_plain(name: &str) -> bool {
     !["", ".", ".."].contains(&name) && !name.contains(|c: char| c.is_control() || "@`".contains(c))
 }
 
-fn of_members(point: &Point, card: SystemCard) -> Result<(), SettingError> {
+fn of_members(point: &Point, info: SystemInfo) -> Result<(), SettingError> {
     let has_login = |name: &&str| *name == "user" && etcd::user(&point.settings).is_some();
     match ["ca", "cert", "key"]
         .into_iter()
@@ -149,11 +149,11 @@ fn of_members(point: &Point, card: SystemCard) -> Result<(), SettingError> {
             name,
             "without `endpoints`: members that the run starts have no TLS and no authentication; leave it out",
         )),
-        None => card.adapter.accepts(&SystemSettings::of(point)),
+        None => info.adapter.accepts(&SystemSettings::of(point)),
     }
 }
 
-fn of_endpoints(point: &Point, card: SystemCard) -> Result<(), SettingError> {
+fn of_endpoints(point: &Point, info: SystemInfo) -> Result<(), SettingError> {
     let has = |name| point.system_text(name).is_some();
     let refuse = |name, reason: &str| Err(SettingError::new(name, reason));
     if let Some(name) = ["program", "args"].into_iter().find(|&name| has(name)) {
@@ -162,7 +162,7 @@ fn of_endpoints(point: &Point, card: SystemCard) -> Result<(), SettingError> {
     let mut seen = Vec::new();
     for (number, text) in (1..).zip(point.endpoints()) {
         let flawed = |flaw| format!("has an item, number {number}, that {flaw}; write HOST:PORT");
-        let endpoint = WrittenEndpoint::parse(text, card.usual_port)
+        let endpoint = WrittenEndpoint::parse(text, info.usual_port)
             .map_err(|flaw| SettingError::new("endpoints", flawed(flaw)))?;
         match endpoint.is_secure {
             Some(true) if point.settings.text("ca").is_err() => {

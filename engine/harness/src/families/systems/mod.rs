@@ -13,7 +13,7 @@ use crate::bundled::configs;
 use crate::registry::Family;
 
 pub(super) static FAMILY: Family = Family {
-    protocols: &[&etcd::CARD, &zookeeper::CARD],
+    protocols: &[&etcd::INFO, &zookeeper::INFO],
     conflict: conflicts::conflict,
     preflight: conflicts::preflight,
     run_notes: notes::notes,

@@ -3,7 +3,7 @@
 use std::env;
 
 use super::etcd;
-use crate::registry::SystemCard;
+use crate::registry::SystemInfo;
 use crate::sorting::SharedSort;
 use crate::spec::keys::{FOLLOWERS, RESEND};
 use crate::spec::routing::Routing;
@@ -12,7 +12,7 @@ use crate::systems::growth::{GUESSED_BYTES, Growth, TotalGrowth, USUAL_OPEN_BYTE
 use crate::text::{bytes_text, joined, thousands};
 
 /// Describes the writes of some points, given their growths, as the end of a sentence.
-type DescribeWrites = fn(SystemCard, Run, &[Growth]) -> String;
+type DescribeWrites = fn(SystemInfo, Run, &[Growth]) -> String;
 
 pub(super) fn notes(spec: &Spec) -> Vec<String> {
     notes_on(&spec.points(), spec.run(), writes_of_run)
@@ -38,36 +38,36 @@ fn notes_on(points: &[Point], run: Run, writes: DescribeWrites) -> Vec<String> {
 /// Describes the load of all points on one cluster, and its limits.
 fn growth(points: &[&Point], run: Run, writes: DescribeWrites) -> Option<String> {
     let first = points[0];
-    let (system, card) = (first.cluster.protocol, first.cluster.protocol.card().system?);
-    let growths: Vec<Growth> = points.iter().map(|point| Growth::of(point, card, run)).collect();
+    let (system, info) = (first.cluster.protocol, first.cluster.protocol.info().system?);
+    let growths: Vec<Growth> = points.iter().map(|point| Growth::of(point, info, run)).collect();
     let keys = thousands(growths.iter().map(|growth| growth.keys).max()? as f64);
     let has_inserts =
         |(point, growth): (&&Point, &Growth)| growth.total.is_none() && point.shares().of(OperationKind::Insert) > 0.0;
     let inserted = if points.iter().zip(&growths).any(has_inserts) { " and all that it inserts" } else { "" };
     let connections = growths.iter().map(|growth| growth.connections).max()?;
     let writes = if first.lasts_until_stopped() {
-        format!("writes{} until you stop the run", revisions(card))
+        format!("writes{} until you stop the run", revisions(info))
     } else {
-        writes(card, run, &growths)
+        writes(info, run, &growths)
     };
-    let whose = if card.keeps_versions { "The run" } else { "A point" };
+    let whose = if info.keeps_versions { "The run" } else { "A point" };
     let setting = |name| first.settings.count(name).ok().filter(|&bytes| bytes > 0);
     let limit = match setting("max_bytes") {
         Some(bytes) => format!("{}, or sooner at a limit that the cluster reports", size_text(bytes)),
-        None if card.usual_quota.is_some() => {
+        None if info.usual_quota.is_some() => {
             format!("half of the quota, or at {} if quota or size are unknown", size_text(GUESSED_BYTES))
         }
         None => format!("{}, or sooner at a limit that the cluster reports", size_text(GUESSED_BYTES)),
     };
-    let open = if card.keeps_versions {
+    let open = if info.keeps_versions {
         let bytes = size_text(setting("max_open_bytes").unwrap_or(USUAL_OPEN_BYTES));
         format!("Open requests take up to {bytes} of a member's memory (`{system}.max_open_bytes`).")
     } else {
         "That limit counts memory, also that of open requests.".into()
     };
-    let residue = residue_limits(first, card);
+    let residue = residue_limits(first, info);
     let root = first.root();
-    let removal = card.removal_below(&root).map(|command| format!(" After a crash, `{command}` removes the keys."));
+    let removal = info.removal_below(&root).map(|command| format!(" After a crash, `{command}` removes the keys."));
     Some(format!(
         "{system} at {} gets up to {keys} keys{inserted} below {root}, {connections} connections to each member, and {writes}. {whose} stops \
          at {limit} (`{system}.max_bytes`). {open}{residue}{}",
@@ -77,8 +77,8 @@ fn growth(points: &[&Point], run: Run, writes: DescribeWrites) -> Option<String>
 }
 
 /// Describes the limits on a member's log and on its memory of old versions; empty for a system without them.
-fn residue_limits(point: &Point, card: SystemCard) -> String {
-    let Some(log) = card.log else { return String::new() };
+fn residue_limits(point: &Point, info: SystemInfo) -> String {
+    let Some(log) = info.log else { return String::new() };
     let system = point.cluster.protocol;
     let limits =
         [("max_log_bytes", log.name()), ("max_memory_bytes", "memory")].into_iter().filter_map(|(key, name)| {
@@ -88,13 +88,13 @@ fn residue_limits(point: &Point, card: SystemCard) -> String {
     format!(" The whole run adds at most {}.", joined(&limits.collect::<Vec<_>>(), "and"))
 }
 
-fn writes_of_run(card: SystemCard, run: Run, growths: &[Growth]) -> String {
-    let revisions = revisions(card);
+fn writes_of_run(info: SystemInfo, run: Run, growths: &[Growth]) -> String {
+    let revisions = revisions(info);
     let Some(totals) = totals(growths) else { return format!("as many writes{revisions} as its speed allows") };
     let sum = |part: fn(&TotalGrowth) -> u64| {
         run.repetitions as f64 * totals.iter().map(|total| part(total) as f64).sum::<f64>()
     };
-    let memory_bytes = if card.keeps_versions {
+    let memory_bytes = if info.keeps_versions {
         sum(|total| total.memory_bytes)
     } else {
         totals.iter().map(|total| total.memory_bytes).max().unwrap_or(0) as f64
@@ -107,8 +107,8 @@ fn writes_of_run(card: SystemCard, run: Run, growths: &[Growth]) -> String {
     )
 }
 
-fn writes_of_search(card: SystemCard, _: Run, growths: &[Growth]) -> String {
-    let revisions = revisions(card);
+fn writes_of_search(info: SystemInfo, _: Run, growths: &[Growth]) -> String {
+    let revisions = revisions(info);
     let Some(totals) = totals(growths) else {
         return format!(
             "as many writes{revisions} as its speed allows, because the search overloads it again and again"
@@ -129,8 +129,8 @@ fn totals(growths: &[Growth]) -> Option<Vec<TotalGrowth>> {
     growths.iter().map(|growth| growth.total).collect()
 }
 
-fn revisions(card: SystemCard) -> &'static str {
-    if card.keeps_versions && card.has_versions { ", each a revision," } else { "" }
+fn revisions(info: SystemInfo) -> &'static str {
+    if info.keeps_versions && info.has_versions { ", each a revision," } else { "" }
 }
 
 /// Names the settings of the engine's own client that a point has changed, although it routes as the system's client does.
@@ -154,7 +154,7 @@ fn unused_by_routing(point: &Point) -> Option<String> {
 
 fn unused_variable(points: &[Point]) -> Option<String> {
     let starts_etcd =
-        points.iter().any(|point| point.cluster.protocol.name() == etcd::CARD.name && !point.is_attached());
+        points.iter().any(|point| point.cluster.protocol.name() == etcd::INFO.name && !point.is_attached());
     (starts_etcd && env::var_os(etcd::ENDPOINTS).is_some_and(|text| !text.is_empty())).then(|| {
         format!(
             "the run starts members of its own; to measure the cluster in {}, add --set etcd.endpoints=env",

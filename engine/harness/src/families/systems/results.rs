@@ -208,7 +208,7 @@ fn keys_left(point: &Point, report: &SystemReport) -> Option<String> {
     }
     let writes = Some(report.counts.abandoned).filter(|&writes| writes > 0 && point.is_attached())?;
     let root = point.root();
-    let removal = point.cluster.protocol.card().system?.removal_below(&root);
+    let removal = point.cluster.protocol.info().system?.removal_below(&root);
     let remedy = removal.map(|command| format!("; `{command}` removes them")).unwrap_or_default();
     Some(format!(
         "keys_left: an unresponsive member has {writes} writes, whose keys may still appear below {root}{remedy}"
@@ -221,7 +221,7 @@ fn throttled(point: &Point, report: &SystemReport) -> Option<String> {
     }
     let system = point.cluster.protocol;
     let commands = thousands(report.counts.throttled as f64);
-    let keys = if system.card().system?.keeps_versions {
+    let keys = if system.info().system?.keeps_versions {
         format!("`{system}.max_open_bytes`")
     } else {
         format!("`{system}.max_bytes` and `{system}.max_open_bytes`")
@@ -323,7 +323,7 @@ fn judge(
     let stale =
         format!("{reads} missed an acknowledged write, such as one of key {} at member {}", first.key, first.member);
     let leaders = measured.outcome.events.iter().filter(|event| event.kind == EventKind::Leader).count();
-    match system.card().system.and_then(|card| card.stale_reads).filter(|_| leaders > 1) {
+    match system.info().system.and_then(|info| info.stale_reads).filter(|_| leaders > 1) {
         Some(document) => Ok(Some(format!(
             "{NOT_LINEARIZABLE}: {stale}, which is documented for a deposed leader of {system} ({document}); no write was lost"
         ))),

@@ -233,7 +233,7 @@ impl System for Description {
 impl Point {
     /// Returns the description of the point's system; `None` unless `--system` has added that.
     pub(crate) fn description(&self) -> Option<&'static Description> {
-        self.cluster.protocol.card().system?.description
+        self.cluster.protocol.info().system?.description
     }
 }
 

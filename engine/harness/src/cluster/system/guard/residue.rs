@@ -54,21 +54,21 @@ impl Residue {
         if !point.is_attached() {
             return None;
         }
-        let card = point.cluster.protocol.card().system?;
-        let log_model = card.log?;
+        let info = point.cluster.protocol.info().system?;
+        let log_model = info.log?;
         let earlier = EARLIER.lock().remove(&point.cluster_name()).unwrap_or_default();
         let [max_log_bytes, max_memory_bytes] =
             [Resource::Log, Resource::Memory].map(|resource| point.settings.count(resource.key()).unwrap_or(u64::MAX));
         Some(Self {
             point: point.clone(),
             log_model,
-            memory_model: *card.memory,
-            needs_keys: card.needs_keys,
+            memory_model: *info.memory,
+            needs_keys: info.needs_keys,
             logged: LoggedWrites::default(),
             snapshot_bytes: 0,
             earlier_log_bytes: earlier.log_bytes,
             max_log_bytes,
-            memory: earlier.memory.or_else(|| card.keeps_versions.then(|| MemoryAccount::new(*card.memory, 0))),
+            memory: earlier.memory.or_else(|| info.keeps_versions.then(|| MemoryAccount::new(*info.memory, 0))),
             max_memory_bytes,
         })
     }
@@ -195,9 +195,9 @@ mod tests {
         let set: Vec<String> = set.iter().map(ToString::to_string).collect();
         let spec = Spec::parse(&config, "x.toml", &set).expect("a config");
         let point = spec.points().remove(0);
-        let card = point.cluster.protocol.card().system.expect("a system");
+        let info = point.cluster.protocol.info().system.expect("a system");
         let mut residue = Residue::new(&point).expect("a user's cluster");
-        let decision = residue.admit(Growth::of(&point, card, spec.run()));
+        let decision = residue.admit(Growth::of(&point, info, spec.run()));
         (residue, decision)
     }
 

@@ -73,9 +73,9 @@ pub fn keeper() -> Result<(), ChildError> {
 /// Carries out requests on this thread, with which the kernel ends the member.
 fn serve(assignment: &Assignment, mut inlet: Inlet, outlet: &Outlet) -> io::Result<()> {
     let Assignment { ref point, id, ref addresses } = *assignment;
-    let card = point.cluster.protocol.card().system.ok_or(io::ErrorKind::InvalidInput)?;
+    let info = point.cluster.protocol.info().system.ok_or(io::ErrorKind::InvalidInput)?;
     // Keepers that share a host have a folder each.
-    let mut members = LocalMembers::new(point, card.adapter, fresh_run(), &ports_of(addresses))?;
+    let mut members = LocalMembers::new(point, info.adapter, fresh_run(), &ports_of(addresses))?;
     answer(outlet, ())?;
     let (queue, requests) = mpsc::channel::<Request>();
     spawn_named("requests", move || {

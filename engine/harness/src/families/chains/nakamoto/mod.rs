@@ -18,7 +18,7 @@ use crate::check::witness::WitnessViolation;
 use crate::cluster::Measured;
 use crate::figures::Scale::{Number, Share};
 use crate::figures::{Figure, Needs, Table, less};
-use crate::registry::{Card, Family, Findings, LinePart, Requirement, Role};
+use crate::registry::{Family, Findings, LinePart, ProtocolInfo, Requirement, Role};
 use crate::results::doubts::{Source, Trouble, found};
 use crate::spec::conflict::{Conflict, excluded};
 use crate::spec::keys::{ELECTION_TIMEOUT, LIAR, PROTOCOL, REPLICAS, SNAPSHOT_BASIS, SNAPSHOT_SLOTS};
@@ -27,7 +27,7 @@ use crate::spec::{Point, duration_text};
 use theory::ForksTheory;
 
 pub(in crate::families) static FAMILY: Family = Family {
-    protocols: &[&CARD],
+    protocols: &[&INFO],
     conflict,
     subject: "proof of work",
     configs: configs!("forks"),
@@ -48,9 +48,9 @@ pub(in crate::families) static FAMILY: Family = Family {
     ..Family::EMPTY
 };
 
-static CARD: Card = Card {
+static INFO: ProtocolInfo = ProtocolInfo {
     role: Role::Chain { has_log: false },
-    ..Card::unchecked::<Nakamoto>(
+    ..ProtocolInfo::unchecked::<Nakamoto>(
         NAKAMOTO,
         "proof of work: the longest chain wins, and a batch is acknowledged after some confirmations",
     )

@@ -17,7 +17,7 @@ use crate::check::witness::WitnessViolation;
 use crate::cluster::Measured;
 use crate::figures::Scale::Number;
 use crate::figures::{Figure, Needs, Table, less, more};
-use crate::registry::{Card, Checker, Family, Findings, LinePart, Requirement, Role};
+use crate::registry::{Checker, Family, Findings, LinePart, ProtocolInfo, Requirement, Role};
 use crate::spec::Point;
 use crate::spec::conflict::excluded;
 use crate::spec::keys::{GROUPS, PROTOCOL};
@@ -25,7 +25,7 @@ use crate::spec::liar::LiarName;
 use cryptography::Keys;
 
 pub(in crate::families) static FAMILY: Family = Family {
-    protocols: &[&CARD],
+    protocols: &[&INFO],
     keys: keys::ROWS,
     conflict: |point| excluded(Some(point).filter(|point| is_its(point))?, &[&GROUPS], &PROTOCOL, "a chain"),
     subject: "Byzantine faults",
@@ -45,12 +45,12 @@ pub(in crate::families) static FAMILY: Family = Family {
     ..Family::EMPTY
 };
 
-static CARD: Card = Card {
+static INFO: ProtocolInfo = ProtocolInfo {
     role: Role::Chain { has_log: true },
     checker: Some(Checker::Log(referee::SIMULATOR)),
     is_quorum: Some(|point, replicas| referee::is_quorum(point.cluster.replicas, point.get(&WEIGHT), replicas)),
     bears_twins: |point| 2 * point.get::<usize>(&WEIGHT) < point.cluster.replicas - 1,
-    ..Card::unchecked::<Tendermint<Keys>>(
+    ..ProtocolInfo::unchecked::<Tendermint<Keys>>(
         TENDERMINT,
         "proof of stake: Tendermint, which tolerates Byzantine replicas with less than a third of the stake",
     )

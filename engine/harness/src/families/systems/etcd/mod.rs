@@ -1,4 +1,4 @@
-//! etcd 3.4 and later: its card, its keys and its adapter.
+//! etcd 3.4 and later: its description, its keys and its adapter.
 
 mod grpc;
 mod login;
@@ -13,7 +13,7 @@ use std::process::Command;
 
 use quorumbench_protocols::{Feature, SettingError};
 
-use crate::registry::{CLIENT_SETTINGS, Card, OwnSetting, SYSTEM_SETTINGS, SettingForm, SystemCard, flattened};
+use crate::registry::{CLIENT_SETTINGS, OwnSetting, ProtocolInfo, SYSTEM_SETTINGS, SettingForm, SystemInfo, flattened};
 use crate::spec::routing::Routing;
 use crate::systems::log::LogModel;
 use crate::systems::memory::{MemoryCost, MemoryModel};
@@ -22,14 +22,14 @@ use login::NOBODY;
 pub(super) use login::{ENDPOINTS, login, user};
 use session::EtcdSession;
 
-pub(super) static CARD: Card = Card {
+pub(super) static INFO: ProtocolInfo = ProtocolInfo {
     features: &[Feature::IndexReads, Feature::FollowerReads, Feature::StaleReads, Feature::Transfer],
     settings: flattened!(OwnSetting, [&SYSTEM_SETTINGS, &CLIENT_SETTINGS, &SETTINGS]),
     differences: Some("a whole service, which also speaks gRPC and keeps revisions in a database"),
-    ..Card::of_system(
+    ..ProtocolInfo::of_system(
         "etcd",
         "system: etcd, started by the run or at the endpoints in [etcd]",
-        SystemCard {
+        SystemInfo {
             usual_port: Some(2379),
             usual_quota: Some(2 << 30),
             // A request has at most 1.5 MiB.
@@ -43,7 +43,7 @@ pub(super) static CARD: Card = Card {
             limit_questions: &[metrics::question],
             removal: Some("etcdctl del --prefix ROOT/"),
             variables: Some(login::variables),
-            ..SystemCard::new(&Etcd)
+            ..SystemInfo::new(&Etcd)
         },
     )
 };

@@ -1,4 +1,4 @@
-//! `ZooKeeper` 3.5 and later: its card and its adapter.
+//! `ZooKeeper` 3.5 and later: its description and its adapter.
 
 mod member;
 mod memory;
@@ -12,20 +12,20 @@ use std::time::Duration;
 
 use quorumbench_protocols::{Feature, SettingError};
 
-use crate::registry::{CLIENT_SETTINGS, Card, OwnSetting, SYSTEM_SETTINGS, SettingForm, SystemCard, flattened};
+use crate::registry::{CLIENT_SETTINGS, OwnSetting, ProtocolInfo, SYSTEM_SETTINGS, SettingForm, SystemInfo, flattened};
 use crate::spec::routing::Routing;
 use crate::systems::log::{LogModel, SnapshotModel};
 use crate::systems::{MemberPlan, System, SystemSession, SystemSettings};
 
-pub(super) static CARD: Card = Card {
+pub(super) static INFO: ProtocolInfo = ProtocolInfo {
     features: &[Feature::IndexReads, Feature::SyncedReads, Feature::StaleReads],
     elects_on_disconnect: true,
     settings: flattened!(OwnSetting, [&SYSTEM_SETTINGS, &CLIENT_SETTINGS, &SETTINGS]),
     differences: Some("a whole service, which also keeps sessions and a tree of nodes, in a JVM"),
-    ..Card::of_system(
+    ..ProtocolInfo::of_system(
         "zookeeper",
         "system: ZooKeeper, started by the run or at the endpoints in [zookeeper]",
-        SystemCard {
+        SystemInfo {
             usual_port: Some(2181),
             // A request has less than 1 MiB (`jute.maxbuffer`).
             max_value_bytes: 1023 << 10,
@@ -48,7 +48,7 @@ pub(super) static CARD: Card = Card {
             status_pause: Duration::from_secs(1),
             removal: Some("zkCli.sh deleteall ROOT"),
             stale_reads: Some("ZOOKEEPER-1675"),
-            ..SystemCard::new(&ZooKeeper)
+            ..SystemInfo::new(&ZooKeeper)
         },
     )
 };

@@ -149,7 +149,7 @@ impl Evidence<'_> {
     fn remedy_for_loss(&self) -> &'static str {
         match () {
             () if self.point.is_virtual() => "Try BBR: set transport.congestion to \"bbr\", with real TCP or QUIC",
-            () if !self.point.cluster.protocol.card().uses_transports => {
+            () if !self.point.cluster.protocol.info().uses_transports => {
                 "Try BBR: set the sysctl net.ipv4.tcp_congestion_control"
             }
             () if self.has_bbr() => {

@@ -11,7 +11,7 @@ impl Evidence<'_> {
         let Self { point, .. } = self;
         let outcome = &self.measured.outcome;
         let protocol = point.cluster.protocol;
-        if !protocol.elects() || !protocol.card().uses_transports || !has_lost_a_leader(point, outcome) {
+        if !protocol.elects() || !protocol.info().uses_transports || !has_lost_a_leader(point, outcome) {
             return None;
         }
         let key = ELECTION_TIMEOUT.full();

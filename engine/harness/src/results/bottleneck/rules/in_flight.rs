@@ -163,7 +163,7 @@ impl Evidence<'_> {
     fn outstanding(&self) -> Option<Bottleneck> {
         let key = if self.point.load.arrival.is_open() { "load.in_flight_limit" } else { "load.outstanding" };
         // Transactions may wait for each other's locks, and a system for resources that it does not tell of.
-        let is_known = !self.point.has_transactions() && self.point.cluster.protocol.card().uses_transports;
+        let is_known = !self.point.has_transactions() && self.point.cluster.protocol.info().uses_transports;
         let service_ns = self.service_ns();
         let batches = Some(self.result.cost.commands_per_slot).filter(|commands| commands.is_finite());
         let batches =

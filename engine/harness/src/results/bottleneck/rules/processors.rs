@@ -50,7 +50,7 @@ impl Evidence<'_> {
         };
         let (id, share) = needed
             .max_by(|a, b| rank(a).total_cmp(&rank(b)))
-            .filter(|_| self.point.cluster.protocol.card().has_one_thread)?;
+            .filter(|_| self.point.cluster.protocol.info().has_one_thread)?;
         let name = match self.measured.nodes.each[id].role {
             NodeRole::Leader => "the leader's CPU".into(),
             _ => format!("a {}'s CPU", self.role_name(id)),
@@ -98,7 +98,7 @@ impl Evidence<'_> {
 
     pub(super) fn cores(&self) -> Option<Bottleneck> {
         let outcome = &self.measured.outcome;
-        let has_one_thread = self.point.cluster.protocol.card().has_one_thread;
+        let has_one_thread = self.point.cluster.protocol.info().has_one_thread;
         let is_shared = self.point.nodes() > outcome.cores || !has_one_thread && self.point.started_replicas() > 0;
         let is_placed = self.point.cluster.placement == Placement::Hosts;
         let polling_ns = outcome.replicas.counters.polling_cpu_ns + outcome.clients.counters.polling_cpu_ns;

@@ -21,7 +21,7 @@ use crate::systems::{System, SystemSession, SystemSettings};
 #[derive(Clone, Copy, Debug)]
 #[doc(hidden)]
 #[expect(clippy::struct_excessive_bools, reason = "independent properties")]
-pub struct Card {
+pub struct ProtocolInfo {
     pub name: &'static str,
     pub purpose: &'static str,
     pub(crate) role: Role,
@@ -65,14 +65,14 @@ pub struct Card {
     /// The smallest value by which `--check` can tell two writes apart.
     pub min_checked_value_bytes: usize,
     /// `None` unless its replicas are processes of another program.
-    pub(crate) system: Option<SystemCard>,
+    pub(crate) system: Option<SystemInfo>,
 }
 
 /// The adapter of a system, and the limits and needs of its members.
 #[derive(Clone, Copy, Debug)]
-#[expect(clippy::struct_excessive_bools, reason = "a card lists traits")]
+#[expect(clippy::struct_excessive_bools, reason = "independent properties")]
 #[doc(hidden)]
-pub struct SystemCard {
+pub struct SystemInfo {
     pub(crate) adapter: &'static dyn System,
     /// The port of an endpoint that names none.
     pub(crate) usual_port: Option<u16>,
@@ -115,7 +115,7 @@ pub struct SystemCard {
 type NewSession = fn(&SystemSettings) -> Box<dyn SystemSession>;
 type ReadVariables = fn() -> Result<Vec<(&'static str, String)>, String>;
 
-impl SystemCard {
+impl SystemInfo {
     pub const fn new(adapter: &'static dyn System) -> Self {
         Self {
             adapter,
@@ -249,7 +249,7 @@ pub(crate) const CLIENT_SETTINGS: [OwnSetting; 2] = [
     ),
 ];
 
-impl Card {
+impl ProtocolInfo {
     /// Describes a protocol without replicas of a log.
     pub(crate) const fn new(name: &'static str, purpose: &'static str, role: Role) -> Self {
         Self {
@@ -281,7 +281,7 @@ impl Card {
     }
 
     /// Describes a system.
-    pub const fn of_system(name: &'static str, purpose: &'static str, system: SystemCard) -> Self {
+    pub const fn of_system(name: &'static str, purpose: &'static str, system: SystemInfo) -> Self {
         Self {
             features: &[Feature::IndexReads, Feature::StaleReads],
             settings: &SYSTEM_SETTINGS,
