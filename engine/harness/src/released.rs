@@ -1,4 +1,4 @@
-//! Released items that name a family. They do not grow: a new protocol is a description in its family, and a new
+//! Released items that name a family. They do not grow: a new protocol is a `ProtocolInfo` in its family, and a new
 //! condition stands at its key.
 
 use serde::{Deserialize, Serialize};

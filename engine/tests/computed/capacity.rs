@@ -1,4 +1,4 @@
-//! Network cards, costs of CPU and disks in virtual time, against arithmetic and against measurements of real TCP.
+//! NICs, costs of CPU and disks in virtual time, against arithmetic and against measurements of real TCP.
 
 use std::fs;
 
@@ -31,10 +31,10 @@ fn assert_near(ran: &Answered, place: &str, expected: &[f64], tolerance: f64) {
     assert!(values.len() == expected.len() && values.iter().zip(expected).all(is_near), "{values:?}, not {expected:?}");
 }
 
-/// The throughputs are those of real TCP under `tc`, as `scripts/cards.py` measures them.
+/// The throughputs are those of real TCP under `tc`, as `scripts/nics.py` measures them.
 #[test]
 #[ignore = "long unless optimised"]
-fn the_leaders_card_is_shared_by_its_followers() {
+fn the_leaders_nic_is_shared_by_its_followers() {
     let ran = run("", &[&SATURATED, &["replicas=3,5,9"]]);
     assert_near(&ran, "/completed_per_s", &[5684.0, 2862.0, 1434.0], 0.05);
     ran.says("Bottleneck: the leader's NIC");
@@ -43,11 +43,11 @@ fn the_leaders_card_is_shared_by_its_followers() {
 
 #[test]
 #[ignore = "long unless optimised"]
-fn a_card_holds_over_links_that_lose_packets() {
+fn a_nic_holds_over_links_that_lose_packets() {
     assert_near(&run("", &[&SATURATED, &["loss=0.001", "duration=5s"]]), "/completed_per_s", &[5684.0], 0.1);
 }
 
-/// The open slots of 32 MiB take about one election timeout over a card, and those of 128 MiB four. No batch times out.
+/// The open slots of 32 MiB take about one election timeout over a NIC, and those of 128 MiB four. No batch times out.
 #[test]
 #[ignore = "long unless optimised"]
 fn every_protocol_recovers_with_large_values_in_flight_and_without_a_flood_of_copies() {
@@ -67,7 +67,7 @@ fn every_protocol_recovers_with_large_values_in_flight_and_without_a_flood_of_co
 }
 
 #[test]
-fn clients_share_the_card_of_the_replica_that_they_send_to() {
+fn clients_share_the_nic_of_the_replica_that_they_send_to() {
     let ran = run("", &[&SATURATED, &["protocol=echo", "replicas=1", "clients=8"]]);
     assert_near(&ran, "/completed_per_s", &[12.5e6 / 1039.0 * 1448.0 / 1538.0], 0.02);
     ran.says("replica 0 received at 100 % of its NIC bandwidth of 12.5 MB/s");
@@ -80,7 +80,7 @@ fn a_large_frame_on_an_idle_path_pays_for_its_bytes_once() {
 }
 
 #[test]
-fn an_overloaded_card_deposes_no_leader() {
+fn an_overloaded_nic_deposes_no_leader() {
     let ran = run("", &[&["card=100Mbit", "payload=4KiB", "rate=5000", "replicas=5"]]);
     ran.says("Bottleneck: the leader's NIC");
     assert!(
@@ -89,13 +89,13 @@ fn an_overloaded_card_deposes_no_leader() {
 }
 
 #[test]
-fn a_dead_follower_takes_none_of_the_leaders_card() {
+fn a_dead_follower_takes_none_of_the_leaders_nic() {
     let ran = run("faults = [{ at = '0s', kind = 'kill', target = 'follower' }]", &[&SATURATED]);
     assert_near(&ran, "/completed_per_s", &[2.0 * 5684.0], 0.05);
 }
 
 #[test]
-fn a_sweep_without_a_card_says_what_it_leaves_out() {
+fn a_sweep_without_a_nic_says_what_it_leaves_out() {
     run("", &[&["replicas=3,5", "rate=100"]]).says("another replica costs a sender no bandwidth; set network.nic");
     let gossip = "name = 'x'\ncluster = { protocol = 'gossip', transport = 'sim', nodes = 50 }\ngossip.trials = 2";
     Answered::of(gossip, &["fanout=1,2"]).says("a larger fan-out costs a sender no time");
@@ -103,7 +103,7 @@ fn a_sweep_without_a_card_says_what_it_leaves_out() {
 
 #[test]
 #[ignore = "long unless optimised"]
-fn a_card_gives_a_large_fanout_a_price() {
+fn a_nic_gives_a_large_fanout_a_price() {
     let config =
         "name = 'x'\ncluster = { protocol = 'gossip', transport = 'sim', nodes = 200 }\nquestion.figures = 'rounds'
         gossip = { style = 'rumor', exchange = 'push', trials = 4, fanout = 16, payload = '10KB', interval = '10ms' }";

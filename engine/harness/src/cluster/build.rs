@@ -1,4 +1,4 @@
-//! Builds a point's replicas, with the functions on its protocol's description.
+//! Builds a point's replicas, with the functions in its `ProtocolInfo`.
 
 use std::io;
 

@@ -49,8 +49,8 @@ pub(super) struct CounterSnapshot {
     pub(super) process_cpu_ns: u64,
     pub(super) counters: Counters,
     pub(super) sends: u64,
-    /// The time for which a virtual card has sent, and received.
-    pub(super) card_ns: [u64; 2],
+    /// The time for which a virtual NIC has sent, and received.
+    pub(super) nic_ns: [u64; 2],
     pub(super) stats: NodeStats,
     /// Consensus groups that the node led.
     pub(super) groups_led: u32,
@@ -74,7 +74,7 @@ impl CounterSnapshot {
             usage: Usage { cpu_ns, busiest_cpu_ns: own_cpu_ns, core_wait_ns, counters },
             process_cpu_ns: self.process_cpu_ns - before.process_cpu_ns,
             sends: self.sends - before.sends,
-            card_ns: [0, 1].map(|port| self.card_ns[port] - before.card_ns[port]),
+            nic_ns: [0, 1].map(|port| self.nic_ns[port] - before.nic_ns[port]),
             stats: self.stats.since(before.stats),
             groups_led: [before.groups_led, self.groups_led],
             ..NodeReport::default()
@@ -127,7 +127,7 @@ impl Meter {
             process_cpu_ns: process_cpu_ns(),
             counters: self.carried.counters.plus(counters()),
             sends: self.sends,
-            card_ns: [0; 2],
+            nic_ns: [0; 2],
             stats: self.carried.stats.plus(stats),
             groups_led,
         };

@@ -63,8 +63,8 @@ pub(super) struct NodeReport {
     pub(super) shared_thread_cpu_ns: Option<u64>,
     /// The time in the window that a virtual disk spent on bytes.
     pub(super) disk_ns: u64,
-    /// The time in the window for which a virtual card sent, and received.
-    pub(super) card_ns: [u64; 2],
+    /// The time in the window for which a virtual NIC sent, and received.
+    pub(super) nic_ns: [u64; 2],
     /// Peers that a replica sent to, added up over its turns in the window.
     pub(super) sends: u64,
     pub(super) peer_traffic: PeerTraffic,

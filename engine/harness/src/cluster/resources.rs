@@ -1,7 +1,7 @@
 //! The links, NICs, disks and CPUs of known speed on a batch's way, for which clients space their batches.
 
 use quorumbench_node::client::Resource;
-use quorumbench_node::virtual_time::cards::{OVERHEAD_BYTES, PACKET_BYTES};
+use quorumbench_node::virtual_time::nics::{OVERHEAD_BYTES, PACKET_BYTES};
 use quorumbench_protocols::{Head, NodeId};
 
 use super::work::Prices;
@@ -67,7 +67,7 @@ pub(super) fn resources_of(point: &Point, client: usize) -> Vec<Resource> {
         );
         resources.push(Resource { command_ns: cpu.command_ns + sharers * received * command as f64, ..cpu });
 
-        let wire_ns = byte_ns(point.card()) * (1.0 + OVERHEAD_BYTES as f64 / PACKET_BYTES as f64);
+        let wire_ns = byte_ns(point.nic()) * (1.0 + OVERHEAD_BYTES as f64 / PACKET_BYTES as f64);
         let packet_ns = OVERHEAD_BYTES as f64 * wire_ns;
         let head_ns = Head::BYTES as f64 * wire_ns + packet_ns;
         // The NIC sends each batch and a notice of its commit to every follower, and a response to the client.

@@ -147,7 +147,7 @@ pub(super) fn client(point: &Point, id: NodeId, seed: u64, record: RecordOptions
     }
     if !point.cluster.protocol.is_floor() {
         let bandwidths = (0..point.cluster.replicas).filter_map(|replica| point.way(id.0 as usize, replica).bandwidth);
-        let bandwidth = bandwidths.chain(point.card()).min().filter(|_| point.has_links());
+        let bandwidth = bandwidths.chain(point.nic()).min().filter(|_| point.has_links());
         client.probe_after(4 * point.longest_way() + registry::wait_for_blocks(point), bandwidth);
     }
     if let Some(distances) = point.distances(index, point.cluster.replicas - point.cluster.spares) {

@@ -40,11 +40,11 @@ pub struct NodeUse {
     pub sent_bytes_per_s: Option<f64>,
     pub received_bytes_per_s: Option<f64>,
     /// The share of the window for which its NIC sent; absent without `network.nic`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub card_sent: Option<f64>,
+    #[serde(default, skip_serializing_if = "Option::is_none", rename = "card_sent")]
+    pub nic_sent: Option<f64>,
     /// The same for receiving.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub card_received: Option<f64>,
+    #[serde(default, skip_serializing_if = "Option::is_none", rename = "card_received")]
+    pub nic_received: Option<f64>,
     /// Commands that it had applied at the end, and that were not on its disk yet.
     #[serde(skip)]
     pub unsynced_commands: u64,
@@ -140,7 +140,7 @@ impl NodeUse {
         let thread_busy = busy.map(|busy| node.shared_thread_cpu_ns.map_or(busy, share));
         let core_wait = usage.core_wait_ns.map(share);
         let writes = node.timings.as_ref().map(|timings| &timings.log_writes);
-        let [card_sent, card_received] = node.card_ns.map(|ns| point.card().map(|_| share(ns).min(1.0)));
+        let [nic_sent, nic_received] = node.nic_ns.map(|ns| point.nic().map(|_| share(ns).min(1.0)));
         let led = || node.leading.iter().filter(|_| matches!(role, NodeRole::Leader | NodeRole::Replica));
         Self {
             role,
@@ -150,8 +150,8 @@ impl NodeUse {
             sent_bytes_per_s: Some(per_s(usage.counters.sent_bytes)).filter(|_| protocol.info().reports_traffic),
             received_bytes_per_s: Some(per_s(usage.counters.received_bytes))
                 .filter(|_| protocol.info().reports_traffic),
-            card_sent,
-            card_received,
+            nic_sent,
+            nic_received,
             unsynced_commands: node.unsynced_commands,
             unstored: Unstored {
                 runnable: thread_busy.unwrap_or_default() + core_wait.unwrap_or_default(),

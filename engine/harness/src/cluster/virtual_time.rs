@@ -49,7 +49,7 @@ pub(super) struct World {
     /// All nodes, replicas first.
     members: Vec<Member>,
     network: Network,
-    /// Connections in place of `network`, if nodes have cards, or any link loses or reorders packets at some time.
+    /// Connections in place of `network`, if nodes have NICs, or any link loses or reorders packets at some time.
     streams: Option<Streams<Planned>>,
     /// The time from which each node is connected to each, by sender and then by receiver.
     connected_at: Vec<Nanos>,
@@ -57,7 +57,7 @@ pub(super) struct World {
     buffers: Vec<SendBuffer<Planned>>,
     record: RecordOptions,
     prices: Prices,
-    has_cards: bool,
+    has_nics: bool,
     /// Readings of all nodes when the window opened, and when it closed.
     readings: [Vec<CounterSnapshot>; 2],
     prng: Prng,
@@ -128,20 +128,18 @@ impl World {
         let bandwidth_owners = point.bandwidth_owners();
         let is_unsteady =
             point.has_unsteady_links() || faults.iter().any(|fault| matches!(fault.kind, FaultKind::Loss { .. }));
-        let streams = (is_unsteady || point.card().is_some()).then(|| {
+        let streams = (is_unsteady || point.nic().is_some()).then(|| {
             let round_trips =
                 (0..nodes * nodes).map(|link| point.round_trip(link / nodes, link % nodes, 1).as_nanos() as u64);
             let mut streams = Streams::new(nodes, links.iter().cloned().zip(round_trips), point.network.mtu);
             for (from, to) in (0..nodes * nodes).map(|link| (link / nodes, link % nodes)) {
-                if let Some(rate) = point.way(from, to).bandwidth.into_iter().chain(point.card()).min() {
+                if let Some(rate) = point.way(from, to).bandwidth.into_iter().chain(point.nic()).min() {
                     streams.set_path_rate(from, to, rate);
                 }
             }
             streams.share_links(&bandwidth_owners);
-            match point.card() {
-                Some(card) => {
-                    streams.with_cards(card, !is_unsteady, (0..nodes).map(|id| point.server_of(id)).collect())
-                }
+            match point.nic() {
+                Some(nic) => streams.with_nics(nic, !is_unsteady, (0..nodes).map(|id| point.server_of(id)).collect()),
                 None => streams,
             }
         });
@@ -157,7 +155,7 @@ impl World {
             buffers: connections::buffers(point),
             record,
             prices: Prices::of(point),
-            has_cards: point.card().is_some(),
+            has_nics: point.nic().is_some(),
             readings: Default::default(),
             prng,
             counter: None,
@@ -364,7 +362,7 @@ impl World {
         }
     }
 
-    /// Stops a replica at once. Frames that have left its card still arrive.
+    /// Stops a replica at once. Frames that have left its NIC still arrive.
     fn stop(&mut self, index: usize, closes: bool) {
         self.discard(index);
         if closes {
@@ -397,9 +395,9 @@ impl Cluster for World {
         let edges = self.control.window().into_iter().flat_map(|window| [window.from, window.until]);
         for (edge, at) in edges.enumerate() {
             if self.now >= at && self.readings[edge].is_empty() {
-                let card_ns = |index| self.streams.as_ref().map_or([0; 2], |streams| streams.card_ns(index));
+                let nic_ns = |index| self.streams.as_ref().map_or([0; 2], |streams| streams.nic_ns(index));
                 let read =
-                    |(index, member): (usize, &Member)| CounterSnapshot { card_ns: card_ns(index), ..member.read() };
+                    |(index, member): (usize, &Member)| CounterSnapshot { nic_ns: nic_ns(index), ..member.read() };
                 self.readings[edge] = self.members.iter().enumerate().map(read).collect();
             }
         }

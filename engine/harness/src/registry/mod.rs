@@ -53,7 +53,7 @@ pub(crate) fn usual_wait_ns(point: &Point) -> u64 {
 }
 
 static INFOS: OnceLock<Vec<&'static ProtocolInfo>> = OnceLock::new();
-/// The descriptions of a program and of descriptions.
+/// The protocols that a program adds, and the described systems.
 static ADDED: Mutex<Vec<&'static ProtocolInfo>> = Mutex::new(Vec::new());
 
 /// Returns the trials of a protocol; `None` if it orders commands.
@@ -62,22 +62,22 @@ pub(crate) fn trials_of(protocol: ProtocolName) -> Option<&'static Trials> {
     families().find(has_it).filter(|_| !protocol.orders())?.trials.as_ref()
 }
 
-/// Returns the descriptions of all protocols. From the first call on, none can be added.
+/// Returns all protocols. From the first call on, none can be added.
 pub(crate) fn protocols() -> &'static [&'static ProtocolInfo] {
     INFOS.get_or_init(known)
 }
 
-/// Returns the descriptions of the built-in families.
+/// Returns the protocols of the built-in families.
 pub fn built_in() -> impl Iterator<Item = &'static ProtocolInfo> {
     LISTED.iter().flat_map(|family| family.protocols).copied()
 }
 
-/// Returns the descriptions so far, while more can still be added.
+/// Returns the protocols so far, while more can still be added.
 pub fn known() -> Vec<&'static ProtocolInfo> {
     built_in().chain(ADDED.lock().iter().copied()).collect()
 }
 
-/// Adds the descriptions of a program. Returns `false` if the registry is in use already.
+/// Adds the protocols of a program. Returns `false` if the registry is in use already.
 pub fn add(infos: &[&'static ProtocolInfo]) -> bool {
     ADDED.lock().extend(infos);
     infos.is_empty() || INFOS.get().is_none()

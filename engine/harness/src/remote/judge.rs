@@ -166,7 +166,7 @@ impl Hosts {
             targets.into_iter().map(|(to, id, address, _)| (from, to, id, address, ask(address))).collect::<Vec<_>>()
         };
         let sources: Vec<usize> = (0..self.all.len()).filter(|host| places.contains(host)).chain([UNLISTED]).collect();
-        // Links that are filled at the same time would share the hosts' network cards.
+        // Links that are filled at the same time would share the hosts' NICs.
         let tried = if throughput { sources.iter().map(try_from).collect() } else { in_parallel(&sources, try_from) };
         let mut tried: Vec<_> = tried.into_iter().flatten().collect();
         tried.shared_sort_by_key(|&(from, _, id, ..)| (from, id));

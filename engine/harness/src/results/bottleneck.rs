@@ -32,7 +32,8 @@ pub enum Resource {
     Cpu,
     Link,
     /// A NIC.
-    Card,
+    #[serde(rename = "card")]
+    Nic,
     Window,
     Disk,
     /// `load.outstanding`, or in an open loop `load.in_flight_limit`.

@@ -11,9 +11,9 @@ use super::condition::Rule;
 use super::conflict::{Conflict, excluded};
 use super::key::{BATCH_BYTES, Draft, Key, MAX_POINTS};
 use super::keys::{
-    self, ARRIVAL, BASE_PORT, BIND, BLOCKING, BYTES, CARD, CLIENT_DELAY, CLIENTS, DELAY, DISK_BANDWIDTH, DURABILITY,
-    ELECTION_TIMEOUT, EMULATION, GROUPS, HEARTBEAT, HOSTS, KEYS, LOSS, MODE, OBSERVERS, ON_DISCONNECT, PAYLOAD, PHASE1,
-    PHASE2, PLACEMENT, PROPOSERS, PROTOCOL, REORDER, REPLICAS, SYNC, TRANSPORT, TURN, point_keys,
+    self, ARRIVAL, BASE_PORT, BIND, BLOCKING, BYTES, CLIENT_DELAY, CLIENTS, DELAY, DISK_BANDWIDTH, DURABILITY,
+    ELECTION_TIMEOUT, EMULATION, GROUPS, HEARTBEAT, HOSTS, KEYS, LOSS, MODE, NIC, OBSERVERS, ON_DISCONNECT, PAYLOAD,
+    PHASE1, PHASE2, PLACEMENT, PROPOSERS, PROTOCOL, REORDER, REPLICAS, SYNC, TRANSPORT, TURN, point_keys,
 };
 use super::links::{emulations, lost_from_streams};
 use super::names::{Durability, Emulation, MachineName, Placement, ProtocolName, ReadsMode, TransportName};
@@ -296,7 +296,7 @@ fn round_is_free(point: &Point) -> bool {
         (0..voters).filter(|&id| !cluster.protocol.is_floor() || point.first_leaders().any(|first| first == id));
     let here = |replica: usize| (0..point.client_places()).any(|client| there_and_back(replicas + client, replica));
     let free = leaders.any(|leader| here(leader) && ordered(leader)) || beside && (0..replicas).any(here);
-    free && work + bytes_at(point.card()) == 0
+    free && work + bytes_at(point.nic()) == 0
 }
 
 /// Requires every two quorums of the two phases to intersect. Otherwise two leaders could decide different commands for one
@@ -495,7 +495,7 @@ pub(super) fn uneven_links(
         |key: &Key| !is_overridden(key) && [&PROTOCOL, &TRANSPORT, &EMULATION].into_iter().any(&is_overridden);
     let key = points().find_map(Point::changed_link_key).filter(|key| !is_emulated && !is_passed_over(key))?;
     let transport = points().find(|point| !point.is_virtual())?.cluster.transport;
-    let remedy = if key.name == CARD.name {
+    let remedy = if key.name == NIC.name {
         "leave the key out".into()
     } else if transport.is_real() {
         format!("set {EMULATION} to \"{}\"", Emulation::Shape)

@@ -6,7 +6,7 @@
 use super::expand::{cause, hindrance};
 use super::key::Key;
 use super::keys::{
-    self, BANDWIDTH, CARD, DELAY, DISK_BANDWIDTH, DURABILITY, EMULATION, JITTER, LOSS, OUTSTANDING, PROTOCOL, RATE,
+    self, BANDWIDTH, DELAY, DISK_BANDWIDTH, DURABILITY, EMULATION, JITTER, LOSS, NIC, OUTSTANDING, PROTOCOL, RATE,
     REPETITIONS, SEND_BUFFER, SYNC, TRANSPORT, TURN, point_keys,
 };
 use super::links::emulations;
@@ -61,7 +61,7 @@ impl Ignored {
                 }
             }
             // A list of emulations asks for points without these links.
-            if count > 0 && (settings[keys::position(&EMULATION)].len() == 1 || is(key, &CARD) || is(key, &SEND_BUFFER))
+            if count > 0 && (settings[keys::position(&EMULATION)].len() == 1 || is(key, &NIC) || is(key, &SEND_BUFFER))
             {
                 let place =
                     format!("at {count} of {} points, those with {TRANSPORT} {}", points.len(), listed(&lacking));
@@ -135,7 +135,7 @@ fn counterpart(key: &Key, settings: &[Vec<Value>]) -> Option<String> {
         format!("{DURABILITY} \"{}\" writes to a real disk", Durability::Fsync)
     } else if is_real && key.section == TURN.section {
         "real nodes take the CPU time that they need".into()
-    } else if is_real && is(key, &CARD) {
+    } else if is_real && is(key, &NIC) {
         format!("real nodes have their machine's NIC, and {BANDWIDTH} limits each emulated link")
     } else if is_real && is(key, &SEND_BUFFER) {
         "without emulated packets, the sysctl net.ipv4.tcp_wmem limits TCP; `transport.window` limits QUIC".into()

@@ -108,7 +108,7 @@ pub(super) static SLO: Key = Key {
 };
 
 /// The keys that describe the links between nodes.
-pub(super) static NODE_LINK_KEYS: [&Key; 7] = [&DELAY, &JITTER, &LOSS, &REORDER, &BANDWIDTH, &ROUND_TRIPS, &CARD];
+pub(super) static NODE_LINK_KEYS: [&Key; 7] = [&DELAY, &JITTER, &LOSS, &REORDER, &BANDWIDTH, &ROUND_TRIPS, &NIC];
 
 /// All keys of a config, except those of its [lists](super::tables).
 pub(super) fn all() -> impl Iterator<Item = &'static Key> + Clone {
@@ -408,7 +408,7 @@ table! {
         BANDWIDTH = axis("bandwidth", Kind::SizeOrOff { min: 1, max: 1 << 50 }, "off")
             .only(WITH_NODE_LINKS).without_commands() => network.usual.bandwidth;
         /// NIC bandwidth: bytes per second that a node can send, and receive, over all links, packet headers included
-        CARD = Key { usual_name: Some("nic"), ..axis("card", Kind::SizeOrOff { min: 1000, max: 1 << 50 }, "off") }
+        NIC = Key { usual_name: Some("nic"), ..axis("card", Kind::SizeOrOff { min: 1000, max: 1 << 50 }, "off") }
             .only(WITH_VIRTUAL_LINKS).of_trials();
         /// the send buffer of each simulated or emulated TCP connection, as Linux's tcp_wmem; 80 % of it can be in flight
         SEND_BUFFER = axis("send_buffer", Kind::SizeOrOff { min: 4 << 10, max: 1 << 40 }, "4MiB").chosen()

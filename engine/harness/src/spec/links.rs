@@ -107,8 +107,8 @@ impl Point {
     }
 
     /// Returns the bytes a second that each node can send, and receive.
-    pub(crate) fn card(&self) -> Option<usize> {
-        self.get(&keys::CARD)
+    pub(crate) fn nic(&self) -> Option<usize> {
+        self.get(&keys::NIC)
     }
 
     /// Every distinct delay, at least once. With gossip, two nodes in each region cover all of them.

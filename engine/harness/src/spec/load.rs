@@ -98,7 +98,7 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
     } else {
         format!("set {ON_CONFLICT} to \"{}\"", OnConflict::Overwrite)
     };
-    let has_versions = !protocol.merges() && protocol.info().system.is_none_or(|card| card.has_versions);
+    let has_versions = !protocol.merges() && protocol.info().system.is_none_or(|nic| nic.has_versions);
     let has_values = matches!(point.cluster.machine, MachineName::Null | MachineName::Kv);
     match () {
         () if point.shares().exceed_one() => {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quorumbench_node::relays::{Envelope, Hop, LinkTimes, MIN_HEARTBEATS_PER_TIMEOUT, Ranking, Routes, Topology};
 use quorumbench_node::settings::units::duration_text;
-use quorumbench_node::virtual_time::cards::card_ns;
+use quorumbench_node::virtual_time::nics::nic_ns;
 use quorumbench_protocols::{NodeId, PeerSet};
 
 use super::conflict::{Conflict, excluded};
@@ -35,7 +35,7 @@ impl Point {
 
     pub(crate) fn routes(&self) -> Option<Routes> {
         let topology = self.relays()?;
-        let nic = self.card();
+        let nic = self.nic();
         let batch_bytes = (self.full_batch() * self.command_bytes()).max(self.load.payload) as u64;
         let link = |from, to| {
             if !self.has_links() {
@@ -45,7 +45,7 @@ impl Point {
             let bandwidth = way.bandwidth.into_iter().chain(nic).min();
             LinkTimes {
                 delay_ns: (way.delay + way.jitter).as_nanos() as u64,
-                batch_ns: bandwidth.map_or(0, |bandwidth| card_ns(batch_bytes, bandwidth)),
+                batch_ns: bandwidth.map_or(0, |bandwidth| nic_ns(batch_bytes, bandwidth)),
             }
         };
         let regions = (0..self.cluster.replicas).map(|id| self.region_of(id)).collect();

@@ -4,7 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use quorumbench_node::settings::units::duration_text;
-use quorumbench_node::virtual_time::cards::card_ns;
+use quorumbench_node::virtual_time::nics::nic_ns;
 use quorumbench_protocols::Head;
 
 use super::keys::{BLOCKING, COMMAND, ELECTION_TIMEOUT, SEND, SLOT};
@@ -73,8 +73,8 @@ impl Point {
         let stall = |cause, time| self.short_timeout(cause, time, parts * (self.cluster.heartbeat + time));
         let bytes = self.slot_bytes(self.max_slot_commands());
         // With several groups, each replica may send to every node, and receive from every node.
-        let nic = self.card().filter(|_| self.cluster.groups > 1);
-        let shared = nic.map(|nic| (self.nodes() as u32 - 1) * Duration::from_nanos(card_ns(bytes as u64, nic)));
+        let nic = self.nic().filter(|_| self.cluster.groups > 1);
+        let shared = nic.map(|nic| (self.nodes() as u32 - 1) * Duration::from_nanos(nic_ns(bytes as u64, nic)));
         let lossy = self.has_unsteady_links().then(|| MAX_RETRANSMISSION + self.longest_way());
         let in_nics = shared.and_then(|time| stall(Cause::SharedNics { bytes }, time));
         in_nics.or_else(|| stall(Cause::Retransmission, lossy?))
@@ -127,7 +127,7 @@ impl Point {
     /// share its NIC, and a relay passes on only whole frames.
     fn sending_time(&self, group: u16, leader: usize, bytes: usize) -> Duration {
         let hops = self.hops(group, leader);
-        let through_nic = self.card().map_or(Duration::ZERO, |nic| Duration::from_nanos(card_ns(bytes as u64, nic)));
+        let through_nic = self.nic().map_or(Duration::ZERO, |nic| Duration::from_nanos(nic_ns(bytes as u64, nic)));
         let mut arrivals = vec![Duration::ZERO; self.cluster.replicas];
         for hop in &hops {
             let [from, to] = [hop.from, hop.to].map(|id| id.0 as usize);

@@ -39,7 +39,7 @@ impl Point {
     /// Returns the commands that the slowest resource of a known speed handles in [`MAX_QUEUE`] and a few commits. With more, a
     /// short window would end before the first responses, and clients would resend.
     fn max_queue(&self, cores: usize) -> usize {
-        let bandwidths = [self.card(), self.network.usual.bandwidth, self.cost.disk_bandwidth];
+        let bandwidths = [self.nic(), self.network.usual.bandwidth, self.cost.disk_bandwidth];
         let seconds = bandwidths.into_iter().flatten().map(|bandwidth| self.command_bytes() as f64 / bandwidth as f64);
         let command_s = seconds.fold(self.get::<Duration>(&COMMAND).as_secs_f64() / cores as f64, f64::max);
         let time = MAX_QUEUE + 4 * (2 * self.longest_way() + self.cost.sync);

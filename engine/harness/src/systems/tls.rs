@@ -19,7 +19,7 @@ use crate::text::files::MAX_CONFIG;
 
 /// Returns whether a point's endpoints are reached over TLS.
 pub(crate) fn has_tls(point: &Point) -> bool {
-    let usual_port = point.cluster.protocol.info().system.and_then(|card| card.usual_port);
+    let usual_port = point.cluster.protocol.info().system.and_then(|nic| nic.usual_port);
     let mut endpoints = point.endpoints().flat_map(|text| WrittenEndpoint::parse(text, usual_port));
     point.system_text("ca").is_some() || endpoints.any(|endpoint| endpoint.is_secure == Some(true))
 }

@@ -4,7 +4,7 @@
 //! while it carries something: a new one behaves like one at rest.
 
 use hdrhistogram::Histogram;
-use quorumbench_node::virtual_time::cards::{RECEIVING, SENDING};
+use quorumbench_node::virtual_time::nics::{RECEIVING, SENDING};
 use quorumbench_node::virtual_time::queue::Queue;
 use quorumbench_protocols::gossip::message::Message;
 use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Prng};
@@ -83,7 +83,7 @@ impl Links {
             regions,
             open: FxHashMap::default(),
             most_open: FEW_LINKS,
-            nics: point.card().map(|card| Nics::new(card, point.cluster.nodes)),
+            nics: point.nic().map(|nic| Nics::new(nic, point.cluster.nodes)),
             held: Queue::new(),
             held_frames: 0,
             held_bytes: 0,

@@ -4,7 +4,7 @@
 
 use std::collections::VecDeque;
 
-use quorumbench_node::virtual_time::cards::{PACKET_BYTES, SENDING, card_ns};
+use quorumbench_node::virtual_time::nics::{PACKET_BYTES, SENDING, nic_ns};
 use quorumbench_protocols::gossip::message::Message;
 use quorumbench_protocols::{Frame, Head, Nanos, NodeId};
 use rustc_hash::FxHashMap;
@@ -59,7 +59,7 @@ impl Nics {
     }
 
     pub(super) fn time_ns(&self, bytes: u64) -> u64 {
-        card_ns(bytes, self.bytes_per_s)
+        nic_ns(bytes, self.bytes_per_s)
     }
 
     /// Passes bytes through a port, after those that it has already. Returns when they are through.

@@ -1,7 +1,7 @@
-//! TCP connections in virtual time, over links that lose and reorder packets, or through [cards](super::cards).
+//! TCP connections in virtual time, over links that lose and reorder packets, or through [NICs](super::nics).
 //!
 //! Every frame arrives, and in order. A lost packet costs a retransmission, holds up all frames behind it, and shrinks its
-//! sender's window. Each packet is acknowledged at once, over the link back. Headers take only the time of cards,
+//! sender's window. Each packet is acknowledged at once, over the link back. Headers take only the time of NICs,
 //! and acknowledgements none. The [send buffer](super::send_buffer) comes before all this.
 
 use std::collections::{BTreeMap, VecDeque};
@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, VecDeque};
 use quorumbench_protocols::Nanos;
 use quorumbench_transports::shape::{Fate, LinkState};
 
-use super::cards::{Port, RECEIVING, SENDING, burst_bytes, card_ns};
+use super::nics::{Port, RECEIVING, SENDING, burst_bytes, nic_ns};
 use super::queue::Queue;
 use super::sender::{Packet, Segment, Sender};
 
@@ -25,12 +25,12 @@ pub struct Streams<T> {
     queue: Queue<(usize, StreamEvent)>,
     /// True if no link ever loses or reorders, so that packets need no acknowledgements.
     is_steady: bool,
-    /// Bytes a second of each card.
-    card: usize,
-    /// The ports of each node's card, for sending and for receiving; none without cards. They know a stream by its index.
+    /// Bytes a second of each NIC.
+    nic: usize,
+    /// The ports of each node's NIC, for sending and for receiving; none without NICs. They know a stream by its index.
     ports: Vec<[Port; 2]>,
-    /// The node whose card each node uses.
-    card_owners: Vec<usize>,
+    /// The node whose NIC each node uses.
+    nic_owners: Vec<usize>,
 }
 
 #[derive(Debug)]
@@ -43,7 +43,7 @@ struct Stream<T> {
     items: VecDeque<(u64, T)>,
     /// The offset at which the next item begins.
     end: u64,
-    /// Packets that wait for the receiver's card.
+    /// Packets that wait for the receiver's NIC.
     incoming: VecDeque<Packet>,
     /// Future writes: the time of each, and the offset of its end.
     writes: VecDeque<(Nanos, u64)>,
@@ -58,9 +58,9 @@ struct Stream<T> {
 #[derive(Clone, Copy, Debug)]
 enum StreamEvent {
     Write,
-    /// The sender's card is free again.
+    /// The sender's NIC is free again.
     Sent,
-    /// The first byte has reached the receiver's card.
+    /// The first byte has reached the receiver's NIC.
     Approach(Packet),
     Arrival(Packet),
     Acknowledgement(Packet),
@@ -91,17 +91,17 @@ impl<T> Streams<T> {
             all: links.enumerate().map(stream).collect(),
             queue: Queue::new(),
             is_steady: false,
-            card: 0,
+            nic: 0,
             ports: Vec::new(),
-            card_owners: (0..nodes).collect(),
+            nic_owners: (0..nodes).collect(),
         }
     }
 
-    /// Gives each node a card of so many bytes a second. Nodes with the same one of `card_owners` share it.
+    /// Gives each node a NIC of so many bytes a second. Nodes with the same one of `nic_owners` share it.
     #[must_use]
-    pub fn with_cards(self, card: usize, is_steady: bool, card_owners: Vec<usize>) -> Self {
+    pub fn with_nics(self, nic: usize, is_steady: bool, nic_owners: Vec<usize>) -> Self {
         let ports = vec![[Port::new(self.all.len()), Port::new(self.all.len())]; self.nodes];
-        Self { is_steady, card, ports, card_owners, ..self }
+        Self { is_steady, nic, ports, nic_owners, ..self }
     }
 
     /// Lets the streams with the same one of `owners` share its link.
@@ -134,7 +134,7 @@ impl<T> Streams<T> {
     pub fn step(&mut self, deliver: impl FnMut(T)) {
         let Some((now, (index, event))) = self.queue.pop() else { return };
         let (from, to) = (index / self.nodes, index % self.nodes);
-        let [sending_card, receiving_card] = [from, to].map(|node| self.card_owners[node]);
+        let [sending_nic, receiving_nic] = [from, to].map(|node| self.nic_owners[node]);
         let stream = &mut self.all[index];
         match event {
             StreamEvent::Write => {
@@ -144,13 +144,13 @@ impl<T> Streams<T> {
                 stream.sender.written = end;
             }
             StreamEvent::Sent => {
-                self.ports[sending_card][SENDING].finish(stream.sender.has_data());
-                return self.send_through_card(now, sending_card);
+                self.ports[sending_nic][SENDING].finish(stream.sender.has_data());
+                return self.send_through_nic(now, sending_nic);
             }
             StreamEvent::Approach(packet) => {
                 stream.incoming.push_back(packet);
-                self.ports[receiving_card][RECEIVING].wake(index);
-                return self.receive_through_card(now, receiving_card);
+                self.ports[receiving_nic][RECEIVING].wake(index);
+                return self.receive_through_nic(now, receiving_nic);
             }
             StreamEvent::Arrival(packet) => {
                 stream.receive(packet.segment, deliver);
@@ -159,9 +159,9 @@ impl<T> Streams<T> {
                 {
                     self.queue.push(at, (index, StreamEvent::Acknowledgement(packet)));
                 }
-                if let Some(ports) = self.ports.get_mut(receiving_card) {
+                if let Some(ports) = self.ports.get_mut(receiving_nic) {
                     ports[RECEIVING].finish(!self.all[index].incoming.is_empty());
-                    self.receive_through_card(now, receiving_card);
+                    self.receive_through_nic(now, receiving_nic);
                 }
                 return;
             }
@@ -176,7 +176,7 @@ impl<T> Streams<T> {
         self.transmit(now, index);
     }
 
-    /// Forgets all that has not left its sender's card yet, from a node and to it.
+    /// Forgets all that has not left its sender's NIC yet, from a node and to it.
     pub fn discard(&mut self, node: usize) {
         for peer in 0..self.ports.len() {
             for index in [node * self.nodes + peer, peer * self.nodes + node] {
@@ -197,17 +197,17 @@ impl<T> Streams<T> {
         self.queue.next_at()
     }
 
-    /// Returns the time for which a node's card has sent so far, and received.
-    pub fn card_ns(&self, node: usize) -> [u64; 2] {
-        self.ports.get(self.card_owners[node]).map_or([0; 2], |ports| ports.each_ref().map(|port| port.busy_ns))
+    /// Returns the time for which a node's NIC has sent so far, and received.
+    pub fn nic_ns(&self, node: usize) -> [u64; 2] {
+        self.ports.get(self.nic_owners[node]).map_or([0; 2], |ports| ports.each_ref().map(|port| port.busy_ns))
     }
 
-    /// Sends the packets that a stream's window and its card allow, and sets its timer.
+    /// Sends the packets that a stream's window and its NIC allow, and sets its timer.
     fn transmit(&mut self, now: Nanos, index: usize) {
-        let card = self.card_owners[index / self.nodes];
-        if let Some(ports) = self.ports.get_mut(card) {
+        let nic = self.nic_owners[index / self.nodes];
+        if let Some(ports) = self.ports.get_mut(nic) {
             ports[SENDING].wake(index);
-            self.send_through_card(now, card);
+            self.send_through_nic(now, nic);
         } else {
             while let Some(packet) = self.all[index].sender.next_packet(now, self.segment_bytes) {
                 if let Some(packet) = self.put_on_link(now, index, packet) {
@@ -218,18 +218,18 @@ impl<T> Streams<T> {
         self.set_timer(now, index);
     }
 
-    fn send_through_card(&mut self, now: Nanos, card: usize) {
-        let port = &mut self.ports[card][SENDING];
+    fn send_through_nic(&mut self, now: Nanos, nic: usize) {
+        let port = &mut self.ports[nic][SENDING];
         let take = |index: usize| {
             let Stream { sender, items, .. } = &mut self.all[index];
             if !self.is_steady {
                 return sender.next_packet(now, self.segment_bytes);
             }
             let (end, _) = items.get(items.partition_point(|&(end, _)| end <= sender.unsent))?;
-            sender.next_burst(now, burst_bytes(end - sender.unsent, self.card))
+            sender.next_burst(now, burst_bytes(end - sender.unsent, self.nic))
         };
         let Some((index, packet)) = port.begin(take) else { return };
-        let ns = card_ns(packet.segment.bytes(), self.card);
+        let ns = nic_ns(packet.segment.bytes(), self.nic);
         port.busy_ns += ns;
         self.queue.push(now + ns, (index, StreamEvent::Sent));
         if let Some(packet) = self.put_on_link(now + ns, index, packet) {
@@ -238,10 +238,10 @@ impl<T> Streams<T> {
         self.set_timer(now, index);
     }
 
-    fn receive_through_card(&mut self, now: Nanos, card: usize) {
-        let port = &mut self.ports[card][RECEIVING];
+    fn receive_through_nic(&mut self, now: Nanos, nic: usize) {
+        let port = &mut self.ports[nic][RECEIVING];
         if let Some((index, packet)) = port.begin(|index| self.all[index].incoming.pop_front()) {
-            let ns = card_ns(packet.segment.bytes(), self.card);
+            let ns = nic_ns(packet.segment.bytes(), self.nic);
             port.busy_ns += ns;
             self.queue.push(now + ns, (index, StreamEvent::Arrival(packet)));
         }
@@ -339,10 +339,10 @@ mod tests {
         assert_eq!(ways[first..first + 3], [140 * MS, 130 * MS, 120 * MS], "RACK waits a quarter of a round trip");
     }
 
-    /// Sends the items at once through cards that move a full packet in 1 ms. Returns the microseconds at which they arrive.
-    fn through_cards(is_steady: bool, items: &[(usize, usize, u64)], dying: Option<usize>) -> Vec<u64> {
+    /// Sends the items at once through NICs that move a full packet in 1 ms. Returns the microseconds at which they arrive.
+    fn through_nics(is_steady: bool, items: &[(usize, usize, u64)], dying: Option<usize>) -> Vec<u64> {
         let links = (0..16).map(|seed| (LinkState::new(&LinkModel::late(Duration::ZERO), seed), 0));
-        let mut streams = Streams::new(4, links, 1500).with_cards(1_538_000, is_steady, vec![0, 1, 2, 3]);
+        let mut streams = Streams::new(4, links, 1500).with_nics(1_538_000, is_steady, vec![0, 1, 2, 3]);
         for (item, &(from, to, packets)) in items.iter().enumerate() {
             streams.send(Nanos(0), from, to, 1448 * packets as usize, item);
         }
@@ -357,29 +357,29 @@ mod tests {
     #[test]
     fn an_idle_path_pays_for_its_bytes_once_and_the_way_back_has_its_own_port() {
         for is_steady in [true, false] {
-            assert_eq!(through_cards(is_steady, &[(0, 1, 100), (1, 0, 100)], None), [100_000; 2]);
+            assert_eq!(through_nics(is_steady, &[(0, 1, 100), (1, 0, 100)], None), [100_000; 2]);
         }
     }
 
     #[test]
-    fn all_links_from_a_node_share_its_card_and_so_do_those_to_it() {
+    fn all_links_from_a_node_share_its_nic_and_so_do_those_to_it() {
         for is_steady in [true, false] {
             for items in [[(0, 1, 100), (0, 2, 100), (0, 3, 100)], [(1, 0, 100), (2, 0, 100), (3, 0, 100)]] {
-                assert_eq!(through_cards(is_steady, &items, None).into_iter().max(), Some(300_000));
+                assert_eq!(through_nics(is_steady, &items, None).into_iter().max(), Some(300_000));
             }
         }
     }
 
     #[test]
     fn a_backlog_holds_up_another_connection_for_one_burst() {
-        assert_eq!(through_cards(true, &[(0, 1, 100), (0, 2, 1)], None), [101_000, 11_000]);
-        assert_eq!(through_cards(true, &[(1, 0, 100), (2, 0, 1)], None), [101_000, 11_000]);
+        assert_eq!(through_nics(true, &[(0, 1, 100), (0, 2, 1)], None), [101_000, 11_000]);
+        assert_eq!(through_nics(true, &[(1, 0, 100), (2, 0, 1)], None), [101_000, 11_000]);
     }
 
     #[test]
     fn connections_that_are_idle_in_turn_starve_no_backlog() {
         let links = (0..16).map(|seed| (LinkState::new(&LinkModel::late(Duration::ZERO), seed), 0));
-        let mut streams = Streams::new(4, links, 1500).with_cards(1_538_000, true, vec![0, 1, 2, 3]);
+        let mut streams = Streams::new(4, links, 1500).with_nics(1_538_000, true, vec![0, 1, 2, 3]);
         streams.send(Nanos(0), 0, 1, 1448 * 30, true);
         (0..100).for_each(|turn| streams.send(Nanos(5 * MS * turn + 1), 0, 2 + turn as usize % 2, 1448 * 5, false));
         let mut arrived_at = Nanos::NEVER;
@@ -390,9 +390,9 @@ mod tests {
     }
 
     #[test]
-    fn only_what_has_left_a_dead_nodes_card_arrives() {
-        assert_eq!(through_cards(true, &[(0, 1, 5), (0, 1, 50)], Some(0)), [5_000, u64::MAX]);
-        assert_eq!(through_cards(true, &[(0, 1, 5), (0, 1, 50), (0, 2, 50)], Some(1))[1..], [u64::MAX, 55_000]);
+    fn only_what_has_left_a_dead_nodes_nic_arrives() {
+        assert_eq!(through_nics(true, &[(0, 1, 5), (0, 1, 50)], Some(0)), [5_000, u64::MAX]);
+        assert_eq!(through_nics(true, &[(0, 1, 5), (0, 1, 50), (0, 2, 50)], Some(1))[1..], [u64::MAX, 55_000]);
     }
 
     /// Mathis et al., *The Macroscopic Behavior of the TCP Congestion Avoidance Algorithm*, 1997.

@@ -243,7 +243,7 @@ fn simulated_bottlenecks(group: &Group) -> Vec<Caveat> {
     let mut resources: Vec<Resource> = simulated.filter_map(|curve| Some(curve.bottleneck()?.resource)).collect();
     // A stream has no `[cost]`: its CPU times are those that the user has set.
     resources.retain(|&resource| resource != Resource::Cpu || curves[0].lightest().axis("stream") != "true");
-    let caveats = [(Resource::Card, Caveat::SimulatedNic), (Resource::Cpu, Caveat::SimulatedCpu)];
+    let caveats = [(Resource::Nic, Caveat::SimulatedNic), (Resource::Cpu, Caveat::SimulatedCpu)];
     caveats.into_iter().filter(|(resource, _)| resources.contains(resource)).map(|(_, caveat)| caveat).collect()
 }
 

@@ -110,11 +110,11 @@ fn nodes(group: &Group) -> Table {
         ("window full", ReportUnit::Share, |node| node.window_full),
         ("sent per second", ReportUnit::Bytes, |node| node.sent_bytes_per_s),
         ("received per second", ReportUnit::Bytes, |node| node.received_bytes_per_s),
-        ("NIC sending", ReportUnit::Share, |node| node.card_sent),
-        ("NIC receiving", ReportUnit::Share, |node| node.card_received),
+        ("NIC sending", ReportUnit::Share, |node| node.nic_sent),
+        ("NIC receiving", ReportUnit::Share, |node| node.nic_received),
     ];
-    let has_cards = group.points.iter().any(|point| point.lines[0]["nodes"]["each"][0]["card_sent"].is_number());
-    let columns = &COLUMNS[..COLUMNS.len() - if has_cards { 0 } else { 2 }];
+    let has_nics = group.points.iter().any(|point| point.lines[0]["nodes"]["each"][0]["card_sent"].is_number());
+    let columns = &COLUMNS[..COLUMNS.len() - if has_nics { 0 } else { 2 }];
     let mut rows = Vec::new();
     for point in &group.points {
         let each = NodeUses::deserialize(&point.lines[0]["nodes"]).map(|nodes| nodes.each).unwrap_or_default();

@@ -35,8 +35,8 @@ impl World {
     /// Puts something on the connection from one member to another. Returns false if it is lost.
     fn pass(&mut self, departs: Nanos, from: usize, to: usize, bytes: usize, what: What) -> bool {
         let ids = [from, to].map(|index| NodeId(index as u32));
-        // A real sender spends none of its card on a peer that acknowledges nothing.
-        let is_deaf = self.has_cards && (self.members[to].down || self.members[to].faults.loses(ids[0], ids[1]));
+        // A real sender spends none of its NIC on a peer that acknowledges nothing.
+        let is_deaf = self.has_nics && (self.members[to].down || self.members[to].faults.loses(ids[0], ids[1]));
         let passes = departs >= self.connected_at[from * self.members.len() + to]
             && !self.members[from].faults.loses(ids[0], ids[1])
             && !is_deaf;

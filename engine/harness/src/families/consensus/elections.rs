@@ -47,7 +47,7 @@ fn concentrated_leaders(point: &Point, measured: &Measured) -> Option<String> {
     let before = groups_led.iter().map(|led| led[0]).max().filter(|&most| most > 0)?;
     let concentrated = groups_led.iter().zip(&measured.nodes.each).enumerate().filter(|(_, (led, _))| led[1] > before);
     let used = concentrated.map(|(id, (led, node))| {
-        let [nic, cpu] = [node.card_sent, node.busy].map(Option::unwrap_or_default);
+        let [nic, cpu] = [node.nic_sent, node.busy].map(Option::unwrap_or_default);
         (id, led[1], if nic > cpu { "NIC" } else { "CPU" }, nic.max(cpu))
     });
     let (id, after, resource, share) = used.max_by(|a, b| a.3.total_cmp(&b.3)).filter(|used| used.3 >= MIN_BUSY)?;

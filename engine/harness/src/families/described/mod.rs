@@ -1,4 +1,4 @@
-//! Systems that a user describes in a TOML file: the parser of that file, their descriptions, and the results that only they have.
+//! Systems that a user describes in a TOML file: the parser of that file, their `ProtocolInfo`, and the results that only they have.
 //!
 //! [`crate::systems::described`] starts their members and talks to them. The rules and the check of all systems apply to them too.
 
@@ -30,7 +30,7 @@ pub(super) static FAMILY: Family = Family {
     ..Family::EMPTY
 };
 
-/// Parses a description, and returns its description, which lives as long as the program.
+/// Parses a description, and returns its `ProtocolInfo`, which lives as long as the program.
 pub(crate) fn info_of(file: &DescriptionFile) -> Result<&'static ProtocolInfo, SpecError> {
     let (description, lender) = parse::parse(file)?;
     Ok(Box::leak(Box::new(info(Box::leak(Box::new(description)), lender))))

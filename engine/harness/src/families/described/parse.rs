@@ -15,7 +15,7 @@ use crate::text::folded;
 const KEYS: [&str; 11] =
     ["name", "start", "join", "driver", "durability", "wire", "settings", "lists", "files", "env", "http"];
 
-/// Returns a description, and the description of the built-in system whose wire protocol it has.
+/// Returns a description, and the built-in system whose wire protocol it has.
 pub(crate) fn parse(file: &DescriptionFile) -> Result<(Description, Option<&'static ProtocolInfo>), SpecError> {
     let source = Source { file: shown_path(&file.path), text: &file.text };
     let document = parse_toml(&source)?;

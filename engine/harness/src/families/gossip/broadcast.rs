@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorumbench_node::virtual_time::cards::card_ns;
+use quorumbench_node::virtual_time::nics::nic_ns;
 use quorumbench_protocols::Head;
 use quorumbench_protocols::gossip::broadcast::{BroadcastUpdate, Broadcaster};
 
@@ -94,7 +94,7 @@ impl<'a> Broadcast<'a> {
             + self.signing.as_secs_f64() / self.point.cluster.nodes as f64
             + 2.0 * (messages + announcements) * self.message_cpu.as_secs_f64();
         let seconds = [
-            self.point.card().map(|card| messages * card_ns(message as u64, card) as f64 / 1e9),
+            self.point.nic().map(|nic| messages * nic_ns(message as u64, nic) as f64 / 1e9),
             self.point
                 .network
                 .usual
@@ -113,7 +113,7 @@ impl<'a> Broadcast<'a> {
         let hops = (self.point.cluster.nodes as f64).log(branching).ceil() + 3.0;
         let round = if self.eager.is_some() { Duration::ZERO } else { gossip.interval };
         let work = self.validation + self.message_cpu.mul_f64(self.copies() + 1.0);
-        let copy_ns = self.point.card().map_or(0, |card| card_ns(self.entry_bytes() as u64, card));
+        let copy_ns = self.point.nic().map_or(0, |nic| nic_ns(self.entry_bytes() as u64, nic));
         let publishing = self.signing + (Duration::from_nanos(copy_ns) + self.message_cpu) * self.origin_fanout as u32;
         publishing + (self.point.gossip_trip() + work + round).mul_f64(hops) + round * gossip.k as u32
     }

@@ -9,7 +9,7 @@ use crate::spec::condition::Allows::{AboveDefault, Name, Names, Numbers, Switch}
 use crate::spec::condition::{Condition, when};
 use crate::spec::conditions::WITH_VIRTUAL_TIME;
 use crate::spec::key::{BATCH_BYTES, HOUR, Key, MINUTE, axis, count, duration, key, size, table};
-use crate::spec::keys::{CARD, PROTOCOL, STREAM, TRANSPORT};
+use crate::spec::keys::{NIC, PROTOCOL, STREAM, TRANSPORT};
 use crate::spec::names::transport_named;
 use crate::spec::{Applies, Kind, ProtocolName, Rounds};
 
@@ -135,7 +135,7 @@ fn is_eager(style: &str) -> bool {
 }
 
 const WITH_GOSSIP: Condition = when(&PROTOCOL, Name(ProtocolName::Gossip.name())).released_as(Applies::Gossip);
-const WITH_NIC: Condition = when(&CARD, AboveDefault).within(&WITH_GOSSIP);
+const WITH_NIC: Condition = when(&NIC, AboveDefault).within(&WITH_GOSSIP);
 const WITH_SIMULATED_CPU: Condition =
     when(&STYLE, Names(is_eager)).or(&STREAM, Switch(true)).within(&WITH_VIRTUAL_TIME);
 const WITH_COMPUTED_TRIALS: Condition =

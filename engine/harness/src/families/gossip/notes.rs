@@ -1,6 +1,6 @@
 //! Notes before a run of gossip, about settings whose results are easy to misread.
 
-use quorumbench_node::virtual_time::cards::PACKET_BYTES;
+use quorumbench_node::virtual_time::nics::PACKET_BYTES;
 
 use super::duration;
 use super::figures::TRADE_OFF;

@@ -276,11 +276,11 @@ fn utilisations(broadcast: &Broadcast<'_>, counts: &StreamCounts) -> Vec<(f64, B
         let evidence = evidence(share_text(share.min(1.0)));
         all.push((share, Bottleneck { resource, name: name.into(), evidence, remedy }));
     };
-    if let Some(card) = point.card() {
+    if let Some(nic) = point.nic() {
         let share = per_node_and_second(broadcast, counts.nic_ns) * nodes / 1e9;
         let used = if broadcast.is_mesh() { "sent or received" } else { "sent" };
-        let evidence = |share| format!("the busiest node {used} {share} of its {}/s", bytes_text(card as f64));
-        add(share, Resource::Card, "the nodes' NICs", &evidence, format!("Raise network.nic, or {fewer}"));
+        let evidence = |share| format!("the busiest node {used} {share} of its {}/s", bytes_text(nic as f64));
+        add(share, Resource::Nic, "the nodes' NICs", &evidence, format!("Raise network.nic, or {fewer}"));
     }
     if let Some(link) = point.network.usual.bandwidth {
         let share = per_node_and_second(broadcast, counts.window_bytes) / broadcast.peers() as f64 / link as f64;

@@ -57,7 +57,7 @@ pub(super) fn warnings(point: &Point, real: Option<&Real>) -> Vec<String> {
 
 /// Warns if a rate of updates that the config states is more than the NICs could carry.
 pub(super) fn nic_too_slow(point: &Point, timed: &Timed) -> Option<String> {
-    let (needed, nic) = (timed.node_bytes_per_s?.mean, point.card()? as f64);
+    let (needed, nic) = (timed.node_bytes_per_s?.mean, point.nic()? as f64);
     (needed > nic && point.coordinate(&UPDATE_RATE) != UPDATE_RATE.default_value().as_ref()).then(|| {
         let [needed, nic] = [needed, nic].map(bytes_text);
         format!(

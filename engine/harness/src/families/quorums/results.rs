@@ -218,7 +218,7 @@ fn stale_in_theory(point: &Point, NwrRules { write, read, .. }: NwrRules) -> Opt
     let usual = point.network.usual;
     let has_one_delay = point.network.round_trips.is_none()
         && point.network.links.is_empty()
-        && point.card().is_none()
+        && point.nic().is_none()
         && (usual.jitter.is_zero() && usual.loss + usual.reorder == 0.0 && usual.bandwidth.is_none());
     let is_even = point.load.clients.is_multiple_of(replicas) && point.faults().is_empty();
     let writes_per_s =

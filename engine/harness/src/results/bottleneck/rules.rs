@@ -10,8 +10,8 @@
 //!
 //! 1. The disk, if it spends 85 % of its time on bytes, syncs left out.
 //! 2. A link, if committed batches, or answers, take 85 % of its configured bandwidth.
-//! 3. The leader's card, if it sends 97 % of the time, and no follower of the quorum is as busy. With relays, also a
-//!    relay's card, or the leader's if it receives 97 % of the time. The leader's sending side wins a tie.
+//! 3. The leader's NIC, if it sends 97 % of the time, and no follower of the quorum is as busy. With relays, also a
+//!    relay's NIC, or the leader's if it receives 97 % of the time. The leader's sending side wins a tie.
 //! 4. A real connection on which data waits most of the time; or a connection's send buffer or QUIC window, if 85 % of it is
 //!    in flight; or `batch.linger`, if a closed loop's commands spend a quarter of their time on it; or `batch.window`, or the
 //!    outstanding commands, if they are used up, and the config's delays and syncs explain the time within 30 %.
@@ -23,14 +23,14 @@
 //! 8. The HTTP connections of a described system, if half of the requests wait for one; or a real connection that its
 //!    receiver holds back; or the congestion window, if a
 //!    lossy link carries half of what that allows, and no other NIC is 97 % busy; or a link between replicas or the leader's
-//!    card, if all frames take 85 % of it; or the disk, if bytes take 60 % of its time; or a connection's window, if 60 % of
+//!    NIC, if all frames take 85 % of it; or the disk, if bytes take 60 % of its time; or a connection's window, if 60 % of
 //!    it is in flight and commands queue.
-//! 9. A client's link, another card or a client's CPU, if the window has room, and the link or card is offered 85 % of
+//! 9. A client's link, another NIC or a client's CPU, if the window has room, and the link or NIC is offered 85 % of
 //!    its bandwidth, or the client is 90 % busy. One that is offered 97 % comes first.
 //!
 //! If none of these applies, it is:
 //!
-//! 1. The most utilised CPU, link, card or disk, if the whole load moves from one to the next, so that their shares add
+//! 1. The most utilised CPU, link, NIC or disk, if the whole load moves from one to the next, so that their shares add
 //!    up to 80 %, and takes five times as long as one command would. If nodes outnumber cores, these stand for any CPU.
 //! 2. `batch.window`, if it is 90 % full, batches wait for it, and commits are as quick as when idle.
 //! 3. `load.outstanding` or `load.in_flight_limit`, if it is reached, and commits are as quick as when idle.
@@ -53,11 +53,11 @@ use crate::sorting::SharedSort;
 use crate::spec::{Batch, OperationKind, Point, ProtocolName};
 use crate::text::{thousands, time_text};
 
-mod cards;
 mod connections;
 mod elections;
 mod in_flight;
 mod links;
+mod nics;
 mod processors;
 mod relays;
 
@@ -105,7 +105,7 @@ impl<'a> Evidence<'a> {
         let [disk, replica, client] = [self.disk(), self.replica(), self.client()];
         let [commits, peers, requests] =
             [self.link_with_commits(), self.link_between_replicas(), self.link_from_clients()];
-        let [card, other_card] = [self.replicating_card(), self.other_card()];
+        let [nic, other_nic] = [self.replicating_nic(), self.other_nic()];
         let connection = self.connection_window();
         let follower = self.needed(|_, node| node.busy.filter(|_| node.role == NodeRole::Follower).unwrap_or_default());
         let above = |used: &Option<Used>, min: f64| {
@@ -118,7 +118,7 @@ impl<'a> Evidence<'a> {
             .or_else(|| self.elections())
             .or_else(|| above(&disk, MIN_SATURATED))
             .or_else(|| above(&commits, MIN_SATURATED))
-            .or_else(|| above(&card, MIN_BACKLOGGED).filter(|_| follower.is_none_or(|(_, busy)| busy < MIN_BACKLOGGED)))
+            .or_else(|| above(&nic, MIN_BACKLOGGED).filter(|_| follower.is_none_or(|(_, busy)| busy < MIN_BACKLOGGED)))
             .or_else(|| self.forwarder())
             .or_else(|| self.backlogged_connection(false))
             .or_else(|| above(&connection, MIN_SATURATED))
@@ -130,22 +130,22 @@ impl<'a> Evidence<'a> {
             .or_else(|| self.cores())
             .or_else(|| self.pool())
             .or_else(|| self.backlogged_connection(true))
-            .or_else(|| self.congestion_window().filter(|_| above(&other_card, MIN_BACKLOGGED).is_none()))
+            .or_else(|| self.congestion_window().filter(|_| above(&other_nic, MIN_BACKLOGGED).is_none()))
             .or_else(|| above(&peers, MIN_SATURATED))
-            .or_else(|| above(&card, MIN_SATURATED))
+            .or_else(|| above(&nic, MIN_SATURATED))
             .or_else(|| above(&disk, MIN_WRITING))
             .or_else(|| above(&connection, MIN_WINDOW_USED))
             .or_else(|| {
                 above(&requests, MIN_BACKLOGGED)
-                    .or_else(|| above(&other_card, MIN_BACKLOGGED))
+                    .or_else(|| above(&other_nic, MIN_BACKLOGGED))
                     .or_else(|| above(&requests, MIN_SATURATED))
-                    .or_else(|| above(&other_card, MIN_SATURATED))
+                    .or_else(|| above(&other_nic, MIN_SATURATED))
                     .or_else(|| above(&client, MIN_BUSY))
                     .filter(|_| !self.is_window_full())
             })
-            .or_else(|| above(&other_card, MIN_SATURATED).filter(|_| self.has_slowed_commits()))
+            .or_else(|| above(&other_nic, MIN_SATURATED).filter(|_| self.has_slowed_commits()))
             .or_else(|| {
-                self.convoy(&[&disk, &replica, &peers, &card], &[&client, &requests, &other_card])
+                self.convoy(&[&disk, &replica, &peers, &nic], &[&client, &requests, &other_nic])
                     .map(|limit| self.or_shared_cores(limit))
             })
             .or_else(|| self.in_flight())
@@ -287,7 +287,7 @@ fn commands_text(count: f64) -> String {
 const MIN_SATURATED: f64 = 0.85;
 /// The mean commit as a multiple of the shortest, from which it waits mostly in queues.
 const MIN_SLOWDOWN: f64 = 10.0;
-/// The utilisation of a card that always has a backlog.
+/// The utilisation of a NIC that always has a backlog.
 const MIN_BACKLOGGED: f64 = 0.97;
 /// The share of its time on bytes from which a disk gains more from speed than from larger writes.
 const MIN_WRITING: f64 = 0.6;

@@ -9,7 +9,7 @@ use crate::families::gossip::keys::{
     NEWCOMERS, ORIGIN_FANOUT, PARTNERS, RUMORS, STOP, STYLE, VALIDATION,
 };
 use crate::spec::conflict::{Conflict, excluded};
-use crate::spec::keys::{ARRIVAL, BANDWIDTH, CARD, NODES, RATE, STREAM, TRANSPORT};
+use crate::spec::keys::{ARRIVAL, BANDWIDTH, NIC, NODES, RATE, STREAM, TRANSPORT};
 use crate::spec::{Key, Point, Style, TransportName, Value, size_text};
 
 pub(super) fn conflict(point: &Point) -> Option<Conflict> {
@@ -53,7 +53,7 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
         }
         () if point.has_auto_rate() && point.is_virtual() && broadcast.capacity().is_none() => {
             let own = if broadcast.eager.is_some() { &VALIDATION } else { &MAX_MESSAGE };
-            refuse([&RATE, &TRANSPORT], "nothing limits the throughput", format!("set {CARD}, {BANDWIDTH} or {own}"))
+            refuse([&RATE, &TRANSPORT], "nothing limits the throughput", format!("set {NIC}, {BANDWIDTH} or {own}"))
         }
         () if broadcast.rate.is_some() && gossip.rumors > 1 => {
             refuse([&RUMORS, &STREAM], "the rate sets the number of updates", "leave it out".into())

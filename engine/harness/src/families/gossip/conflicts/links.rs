@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorumbench_node::virtual_time::cards::card_ns;
+use quorumbench_node::virtual_time::nics::nic_ns;
 use quorumbench_protocols::Head;
 
 use crate::families::gossip::keys::{BROADCASTS, CONNECTION_LIMIT, GOSSIP_LOSS, INTERVAL, LATENCY, STYLE};
@@ -35,13 +35,13 @@ impl Point {
         let usual = &self.network.usual;
         let bytes = (Head::BYTES + self.gossip.payload) as f64;
         let line = usual.bandwidth.map_or(0.0, |bandwidth| bytes / bandwidth as f64);
-        let card_ns = self.card().map_or(0, |card| card_ns(bytes as u64, card) * self.gossip.fanout as u64);
+        let nic_ns = self.nic().map_or(0, |nic| nic_ns(bytes as u64, nic) * self.gossip.fanout as u64);
         let held_back = usual.reorder_delay.mul_f64(usual.reorder);
         let way = self.longest_way()
             + usual.jitter
             + held_back
             + Duration::from_secs_f64(line)
-            + Duration::from_nanos(card_ns);
+            + Duration::from_nanos(nic_ns);
         Duration::from_micros(way.as_nanos().div_ceil(1000) as u64)
     }
 }

@@ -129,7 +129,7 @@ impl Broadcast<'_> {
     fn takes(&self) -> Duration {
         let (gossip, nodes) = (&self.point.gossip, self.point.cluster.nodes as f64);
         let views_s = if gossip.is_partial() { 30e-6 * nodes } else { 0.0 };
-        let pieces = self.point.card().map_or(1, |_| nic_rules(self.point).pieces(self.entry_bytes() as u64));
+        let pieces = self.point.nic().map_or(1, |_| nic_rules(self.point).pieces(self.entry_bytes() as u64));
         let copy_s = if self.eager.is_some() { 1e-6 } else { 0.4e-6 } + 0.2e-6 * (pieces - 1) as f64;
         let update_s = nodes * self.copies() * copy_s * if self.idontwant { 2.0 } else { 1.0 };
         let seconds = match (self.rate, self.point.is_virtual()) {

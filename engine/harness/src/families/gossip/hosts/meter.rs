@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use hdrhistogram::Histogram;
 use quorumbench_node::measure::histogram;
-use quorumbench_node::virtual_time::cards::{RECEIVING, SENDING, card_ns};
+use quorumbench_node::virtual_time::nics::{RECEIVING, SENDING, nic_ns};
 use quorumbench_protocols::gossip::broadcast::{BroadcastUpdate, Broadcaster};
 use quorumbench_protocols::gossip::message::Message;
 use quorumbench_protocols::{Head, Nanos};
@@ -119,7 +119,7 @@ impl Meter {
             window: from..from + phases.window.as_nanos() as u64,
             counts: StreamCounts::default(),
             latencies: histogram().into(),
-            nics: point.card().map(|card| (card, vec![[0; 2]; point.cluster.nodes])),
+            nics: point.nic().map(|nic| (nic, vec![[0; 2]; point.cluster.nodes])),
             receiving_ns: vec![0; if broadcast.is_mesh() { point.cluster.nodes } else { 0 }].into(),
             cpu_before: None,
         })
@@ -166,17 +166,17 @@ impl Meter {
                 counts.outstanding -= copies.len().cast_signed() as i64;
                 let of_window = copies.iter().filter(|copy| window.contains(&copy.due)).count() as u64;
                 counts.copies += of_window;
-                if let Some(((card, _), ns)) =
+                if let Some(((nic, _), ns)) =
                     nics.as_ref().zip(receiving_ns.get_mut(Message::recipient(head).0 as usize))
                 {
-                    *ns += of_window * card_ns(message_bytes(head), *card);
+                    *ns += of_window * nic_ns(message_bytes(head), *nic);
                 }
                 if window.contains(&now) {
                     counts.window_copies += copies.len() as u64;
                     counts.window_messages += u64::from(!copies.is_empty());
                     counts.window_bytes += message_bytes(head);
-                    if let Some((card, busy_ns)) = nics {
-                        let ns = card_ns(message_bytes(head), *card);
+                    if let Some((nic, busy_ns)) = nics {
+                        let ns = nic_ns(message_bytes(head), *nic);
                         busy_ns[Message::sender(head).0 as usize][SENDING] += ns;
                         busy_ns[Message::recipient(head).0 as usize][RECEIVING] +=
                             if receiving_ns.is_empty() { 0 } else { ns };

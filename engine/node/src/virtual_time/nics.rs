@@ -1,4 +1,4 @@
-//! Network cards: all links of a node share the bytes a second that it can send, and those that it can receive.
+//! NICs: all links of a node share the bytes a second that it can send, and those that it can receive.
 //!
 //! Connections with a backlog take turns, and one without goes first, as in Linux's `fq_codel` (RFC 8290, section 3). The
 //! receiver takes a packet while its sender still sends it, so an idle path pays for its bytes once.
@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 
 use super::sender::Packet;
 
-/// The sending or the receiving side of a card. It serves one peer at a time.
+/// The sending or the receiving side of a NIC. It serves one peer at a time.
 #[derive(Clone, Debug)]
 pub(super) struct Port {
     /// Peers that were idle until their present packet.
@@ -77,7 +77,7 @@ impl Port {
 }
 
 /// Returns the bytes that travel as one, where no packet is lost: the packets up to the end of the next frame, which is so many
-/// bytes away. A fast card takes more, as its receiver would at one interrupt.
+/// bytes away. A fast NIC takes more, as its receiver would at one interrupt.
 #[inline]
 pub(super) fn burst_bytes(to_frame_end: u64, bytes_per_s: usize) -> u64 {
     to_frame_end
@@ -86,13 +86,13 @@ pub(super) fn burst_bytes(to_frame_end: u64, bytes_per_s: usize) -> u64 {
         .clamp(PACKET_BYTES, TURN_BYTES)
 }
 
-/// Returns the time that a card of `bytes_per_s` takes for so many bytes, with the headers of their packets.
-pub fn card_ns(bytes: u64, bytes_per_s: usize) -> u64 {
+/// Returns the time that a NIC of `bytes_per_s` takes for so many bytes, with the headers of their packets.
+pub fn nic_ns(bytes: u64, bytes_per_s: usize) -> u64 {
     let on_wire = bytes + bytes.div_ceil(PACKET_BYTES) * OVERHEAD_BYTES;
     (u128::from(on_wire) * 1_000_000_000).div_ceil(bytes_per_s as u128) as u64
 }
 
-/// The indices of a card's two ports.
+/// The indices of a NIC's two ports.
 pub const SENDING: usize = 0;
 #[doc(hidden)]
 pub const RECEIVING: usize = 1;

@@ -1,4 +1,4 @@
-//! The utilisation of network cards in virtual time.
+//! The utilisation of NICs in virtual time.
 
 use quorumbench_protocols::NodeId;
 
@@ -7,32 +7,32 @@ use crate::cluster::{NodeRole, NodeUse};
 use crate::text::bytes_text;
 
 impl Evidence<'_> {
-    /// Returns the fullest card that sends for a replica which clients send to. With relays, a relay's or the leader's
+    /// Returns the fullest NIC that sends for a replica which clients send to. With relays, a relay's or the leader's
     /// receiving side may be fuller.
-    pub(super) fn replicating_card(&self) -> Option<Used> {
-        let sending = self.fullest_card(self.serving().map(|(id, _)| (id, Direction::Sent)))?;
+    pub(super) fn replicating_nic(&self) -> Option<Used> {
+        let sending = self.fullest_nic(self.serving().map(|(id, _)| (id, Direction::Sent)))?;
         let relays =
             self.needed_relays(&|node| share(node, Direction::Sent)).into_iter().map(|id| (id, Direction::Sent));
         let receivers = self.routes.iter().map(|routes| routes.leader).filter(|&id| self.commits_its_input(id));
-        let others = [self.fullest_card(receivers.map(|id| (id, Direction::Received))), self.fullest_card(relays)];
+        let others = [self.fullest_nic(receivers.map(|id| (id, Direction::Received))), self.fullest_nic(relays)];
         let fuller = |first: Used, next: Used| if next.share > first.share + MAX_TIE { next } else { first };
         Some(others.into_iter().flatten().fold(sending, fuller))
     }
 
-    /// Returns the fullest other card that commands need: of a quorum, of a replica that receives them, or of a client.
-    pub(super) fn other_card(&self) -> Option<Used> {
+    /// Returns the fullest other NIC that commands need: of a quorum, of a replica that receives them, or of a client.
+    pub(super) fn other_nic(&self) -> Option<Used> {
         let both = |id: usize| [(id, Direction::Sent), (id, Direction::Received)];
         let fuller = |_, node: &NodeUse| share(node, Direction::Sent).max(share(node, Direction::Received));
         let replicas = self.serving().map(|(id, _)| id).chain(self.needed(fuller).map(|(id, _)| id));
-        let of_replicas = self.fullest_card(replicas.flat_map(both));
-        // A client's card is as full as that of a replica to which it alone sends.
-        let of_clients = self.fullest_card((self.point.cluster.replicas..self.point.nodes()).flat_map(both));
+        let of_replicas = self.fullest_nic(replicas.flat_map(both));
+        // A client's NIC is as full as that of a replica to which it alone sends.
+        let of_clients = self.fullest_nic((self.point.cluster.replicas..self.point.nodes()).flat_map(both));
         let is_fuller = of_clients.as_ref()?.share > of_replicas.as_ref().map_or(0.0, |used| used.share) + MAX_TIE;
         if is_fuller { of_clients } else { of_replicas }
     }
 
     /// Returns whether a leader receives little but committed batches and their acknowledgements. Otherwise clients fill its
-    /// card in vain.
+    /// NIC in vain.
     fn commits_its_input(&self, leader: usize) -> bool {
         let followers = self.nodes().filter(|(_, node)| node.role == NodeRole::Follower);
         let acknowledgements: f64 = followers.map(|(_, node)| node.unstored.peer_bytes_per_s).sum();
@@ -59,10 +59,10 @@ impl Evidence<'_> {
         }
     }
 
-    fn fullest_card(&self, cards: impl Iterator<Item = (usize, Direction)>) -> Option<Used> {
-        let bandwidth = bytes_text(self.point.card()? as f64);
+    fn fullest_nic(&self, nics: impl Iterator<Item = (usize, Direction)>) -> Option<Used> {
+        let bandwidth = bytes_text(self.point.nic()? as f64);
         let nodes = &self.measured.nodes.each;
-        let shares = cards.map(|(id, direction)| (id, direction, share(&nodes[id], direction)));
+        let shares = nics.map(|(id, direction)| (id, direction, share(&nodes[id], direction)));
         let (id, direction, share) = shares.max_by(|a, b| a.2.total_cmp(&b.2))?;
         let (name, node, remedy) = match nodes[id].role {
             NodeRole::Leader if direction == Direction::Sent => {
@@ -76,7 +76,7 @@ impl Evidence<'_> {
         let kind = if nodes[id].role == NodeRole::Client { "client" } else { "replica" };
         let verb = if direction == Direction::Sent { "sent" } else { "received" };
         let evidence = format!("{kind} {node} {verb} at {} of its NIC bandwidth of {bandwidth}/s", percent(share));
-        let resource = if nodes[id].role == NodeRole::Client { Resource::Generator } else { Resource::Card };
+        let resource = if nodes[id].role == NodeRole::Client { Resource::Generator } else { Resource::Nic };
         Some(Used { share, limit: Bottleneck::new(resource, &name, evidence, &self.or_fewer_bytes(remedy)) })
     }
 }
@@ -88,8 +88,8 @@ enum Direction {
 }
 
 fn share(node: &NodeUse, direction: Direction) -> f64 {
-    if direction == Direction::Sent { node.card_sent } else { node.card_received }.unwrap_or_default()
+    if direction == Direction::Sent { node.nic_sent } else { node.nic_received }.unwrap_or_default()
 }
 
-/// The difference in utilisation up to which two cards are equally full.
+/// The difference in utilisation up to which two NICs are equally full.
 const MAX_TIE: f64 = 0.02;
