@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorumbench_harness::figures::Figure;
-use quorumbench_harness::results::doubts::troubles;
+use quorumbench_harness::results::doubts::warning_kinds;
 use quorumbench_harness::results::{Coordinates, PointResult, Resource, Shortfall, setting_of};
 use quorumbench_harness::sorting::SharedSort;
 use serde_json::Value as Json;
@@ -152,7 +152,7 @@ impl<'a> Curve<'a> {
         match self.limit() {
             Some(Shortfall::Cluster) => {
                 let result = &self.lightest().results[0];
-                troubles().filter(|trouble| result.is_warned(trouble.code)).find_map(|trouble| trouble.understates)
+                warning_kinds().filter(|kind| result.is_warned(kind.code)).find_map(|kind| kind.understates)
             }
             Some(Shortfall::Generator) => Some("the load generator was the bottleneck; add load.clients or hosts"),
             Some(Shortfall::InFlightLimit) => Some("load.in_flight_limit was the bottleneck; raise it"),

@@ -1,7 +1,7 @@
 //! The doubts about the figures of a point, over its repetitions.
 
 use quorumbench_harness::figures::{Combine, Figure, Scale};
-use quorumbench_harness::results::doubts::{Doubt, FLAGGED, POLLED, Trouble, doubts, warned};
+use quorumbench_harness::results::doubts::{Doubt, FLAGGED, POLLED, WarningKind, doubts, warned};
 use quorumbench_harness::results::warning_of;
 use quorumbench_harness::results::warnings::{GENERATOR_LIMITED, OVERLOADED};
 use quorumbench_harness::spec::MIN_ROUNDS;
@@ -12,15 +12,15 @@ impl Point {
     pub(super) fn doubts(&self, figure: Figure) -> Vec<Doubt> {
         let mut doubts = doubts(&self.lines, Some(figure));
         // The worst repetition, or a sum, has all the noise in it.
-        doubts.retain(|doubt| figure.combine != Combine::Median || !self.outvotes(doubt.trouble, doubt.share));
+        doubts.retain(|doubt| figure.combine != Combine::Median || !self.outvotes(doubt.kind, doubt.share));
         doubts
     }
 
-    /// Returns true if a trouble in this share of the repetitions is noise, which the interval of a figure includes.
-    pub(super) fn outvotes(&self, trouble: &Trouble, share: f64) -> bool {
+    /// Returns true if a warning in this share of the repetitions is noise, which the interval of a figure includes.
+    pub(super) fn outvotes(&self, kind: &WarningKind, share: f64) -> bool {
         // A rate is sustained if most repetitions sustain it, however few they are.
-        let has_votes = trouble.code == OVERLOADED || self.has_noisy_windows();
-        trouble.is_noise && has_votes && share < 0.5
+        let has_votes = kind.code == OVERLOADED || self.has_noisy_windows();
+        kind.is_noise && has_votes && share < 0.5
     }
 
     /// Returns true if the point's run measures so many windows that some meet a pause of the machine.
@@ -67,13 +67,13 @@ impl Point {
     pub(super) fn warned(&self, figure: Option<Figure>) -> Vec<String> {
         let void = self.void_repetitions() > 0 && !self.trims_void_repetitions();
         let void = void.then(|| "void: no command completed in the measured window".to_owned());
-        let texts = warned(&self.lines, figure).into_iter().filter(|doubt| !self.outvotes(doubt.trouble, doubt.share));
-        void.into_iter().chain(texts.map(|doubt| format!("{}: {}", doubt.trouble.code, doubt.found.text))).collect()
+        let texts = warned(&self.lines, figure).into_iter().filter(|doubt| !self.outvotes(doubt.kind, doubt.share));
+        void.into_iter().chain(texts.map(|doubt| format!("{}: {}", doubt.kind.code, doubt.found.text))).collect()
     }
 
     /// Returns true if a figure has a doubt that its neighbours in a table need not have.
     pub(super) fn is_doubted(&self, figure: Figure) -> bool {
         let is_own = |code| [FLAGGED, POLLED].contains(&code) || code == GENERATOR_LIMITED && !self.is_closed();
-        self.doubts(figure).iter().any(|doubt| is_own(doubt.trouble.code))
+        self.doubts(figure).iter().any(|doubt| is_own(doubt.kind.code))
     }
 }

@@ -161,8 +161,8 @@ impl Limit {
         if let Some(share) = shares.find(|share| !self.admits(share.worst)) {
             return Some(Cause::Unproven { value: share.value, bound: share.worst, trials: share.trials });
         }
-        let trouble = failing(&point.lines, figure, limited)?.trouble;
-        Some(Cause::Invalid { value, doubt: trouble.mark, allowed_by: trouble.measured_by.first().copied() })
+        let kind = failing(&point.lines, figure, limited)?.kind;
+        Some(Cause::Invalid { value, doubt: kind.mark, allowed_by: kind.measured_by.first().copied() })
     }
 }
 

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use clap::Args;
 use quorumbench_harness::bundled::{self, BundledConfig};
 use quorumbench_harness::figures::{self, Figure};
-use quorumbench_harness::results::doubts::{reference as warnings, troubles};
+use quorumbench_harness::results::doubts::{reference as warnings, warning_kinds};
 use quorumbench_harness::spec::{question, reference};
 use quorumbench_harness::text::console::{CommandError, print};
 use quorumbench_harness::text::program;
@@ -85,8 +85,8 @@ fn search(word: &str) -> Option<String> {
     }
     let keys = reference::search(&word.to_lowercase(), &is_found).into_iter().map(|key| (key.full_label(), key.doc));
     let metrics = Figure::all().map(|figure| (figure.label().to_owned(), figure.definition));
-    let warnings = troubles().filter(|trouble| warnings::explanation(trouble.code).is_some());
-    let warnings = warnings.map(|trouble| (trouble.code.to_owned(), trouble.meaning));
+    let warnings = warning_kinds().filter(|kind| warnings::explanation(kind.code).is_some());
+    let warnings = warnings.map(|kind| (kind.code.to_owned(), kind.meaning));
     let is_described = |(name, text): &(String, &str)| is_found(name) || is_found(text);
     let sections = [
         ("Bundled configs", configs),

@@ -174,9 +174,9 @@ fn observed(line: &Json, point: Option<&PointResult>, slo: &Slo, aim: Aim) -> Ob
     let limited: Vec<Figure> = slo.figures().chain(lowered).collect();
     let judged = limited.iter().copied().chain([Figure::known(family.goal)]);
     let failed = judged.filter_map(|figure| failing(std::slice::from_ref(line), figure, &limited));
-    figures.extend(failed.map(|doubt| (format!("{FAILED}{}", doubt.trouble.code), 1.0)));
+    figures.extend(failed.map(|doubt| (format!("{FAILED}{}", doubt.kind.code), 1.0)));
     // Commands that wait because too many are in flight are late by the system's fault, not the generator's.
-    let late = warned(std::slice::from_ref(line), None).into_iter().find(|doubt| doubt.trouble.is_of_generator);
+    let late = warned(std::slice::from_ref(line), None).into_iter().find(|doubt| doubt.kind.is_of_generator);
     let generator = late.filter(|_| point.is_none_or(|point| point.late == 0)).map(|doubt| doubt.found.text);
     let Some(point) = point else { return Observation { figures, generator, ..Observation::default() } };
     Observation {

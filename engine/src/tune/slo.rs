@@ -77,7 +77,7 @@ pub(super) const OWN_NAMES: [(&str, &str); 4] = [
     ("residue_max", "residue-max"),
 ];
 
-/// The beginning of a name in an [`Observation`] that is no figure, but the code of a trouble for which the run keeps no limit.
+/// The beginning of a name in an [`Observation`] that is no figure, but the code of a warning for which the run keeps no limit.
 pub(super) const FAILED: &str = "failed:";
 
 /// The beginning of the name of a share's confidence bound in an [`Observation`].
@@ -287,11 +287,11 @@ impl Condition {
     }
 }
 
-/// Describes a trouble for which a run keeps no limit.
+/// Describes a warning for which a run keeps no limit.
 pub(super) fn failure(seen: &Observation) -> Option<String> {
-    let trouble = seen.figures.keys().find_map(|name| named(name.strip_prefix(FAILED)?))?;
-    let allowing = trouble.measured_by.first().map(|name| format!(", which an SLO on {name} would allow"));
-    Some(format!("{}{}", trouble.mark, allowing.unwrap_or_default()))
+    let kind = seen.figures.keys().find_map(|name| named(name.strip_prefix(FAILED)?))?;
+    let allowing = kind.measured_by.first().map(|name| format!(", which an SLO on {name} would allow"));
+    Some(format!("{}{}", kind.mark, allowing.unwrap_or_default()))
 }
 
 fn condition(text: &str, goal: Goal) -> Result<Condition, SloError> {

@@ -124,7 +124,7 @@ pub struct TuneTrial {
 pub struct Observation {
     /// Commands answered per second; 0 for gossip.
     pub throughput: f64,
-    /// Figures that an SLO can name, by metric; times are in nanoseconds. `failed:CODE` is a trouble that keeps no limit, and
+    /// Figures that an SLO can name, by metric; times are in nanoseconds. `failed:CODE` is a warning that keeps no limit, and
     /// `bound:METRIC` the confidence bound by which a share is judged.
     pub figures: BTreeMap<String, f64>,
     /// Set if less than 99 % of the offered load was answered, by more than chance explains.

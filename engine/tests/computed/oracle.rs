@@ -198,7 +198,7 @@ impl Oracle {
 
     fn check(&mut self) -> Result<(), Lie> {
         self.tops_are_true()?;
-        self.troubles_are_named()?;
+        self.warnings_are_named()?;
         self.cells.iter().try_for_each(|cell| self.is_stored(cell))?;
         list(&self.findings["problems"]).iter().try_for_each(|problem| self.has_stored_size(problem))?;
         self.slo_is_true()?;
@@ -224,7 +224,7 @@ impl Oracle {
         held.map_or(Ok(()), |(point, _)| Err(format!("{point} is not past a top")))
     }
 
-    fn troubles_are_named(&mut self) -> Result<(), Lie> {
+    fn warnings_are_named(&mut self) -> Result<(), Lie> {
         let has = |is: &dyn Fn(&Json) -> bool| self.points.values().flatten().any(is);
         let any_fault = |is: &dyn Fn(&Json) -> bool| has(&|line| faults(line).any(is));
         let is_minority = |fault: &Json| 2.0 * number(&fault["voters"]["up"]) <= number(&fault["voters"]["of"]);

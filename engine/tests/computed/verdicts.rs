@@ -1,4 +1,4 @@
-//! The effects that decide an answer, and the troubles that have no warning of their own.
+//! The effects that decide an answer, and the problems that have no stored warning.
 
 use serde_json::{Value as Json, json};
 

@@ -14,7 +14,7 @@ use crate::check::witness::{Trace, WitnessViolation};
 use crate::cluster::{Measured, Outcome};
 use crate::figures::{ResultKind, Table, TradeOff};
 use crate::results::PointResult;
-use crate::results::doubts::Trouble;
+use crate::results::doubts::WarningKind;
 use crate::runner::Runner;
 use crate::spec::conflict::Conflict;
 use crate::spec::{Key, Point, Spec};
@@ -62,7 +62,7 @@ pub struct Family {
     /// The trade-off between time and cost in those results.
     pub(crate) trade_off: Option<TradeOff>,
     /// Its warnings and harms.
-    pub(crate) troubles: &'static [Trouble],
+    pub(crate) warning_kinds: &'static [WarningKind],
     /// The figures of an answer without a question, where a point has any of its `tables`.
     pub main: &'static [&'static str],
 }
@@ -91,7 +91,7 @@ impl Family {
         title: "",
         results: &[],
         trade_off: None,
-        troubles: &[],
+        warning_kinds: &[],
         main: &[],
     };
 }

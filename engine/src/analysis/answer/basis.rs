@@ -3,7 +3,7 @@
 use std::env;
 
 use quorumbench_harness::figures::{Figure, ResultKind};
-use quorumbench_harness::results::doubts::{Telling, troubles};
+use quorumbench_harness::results::doubts::{Telling, warning_kinds};
 use quorumbench_harness::results::warnings::BUSY_MACHINE;
 use quorumbench_harness::results::{Coordinates, Resource, StoredRun, WORLD, warning_of};
 use quorumbench_harness::spec::value::AUTO;
@@ -58,8 +58,8 @@ pub(super) fn of(run: &StoredRun, groups: &[Group], compared: &Compared<'_>) -> 
             caveats.push(Caveat::Checked);
         }
     }
-    let last = troubles().filter(|trouble| trouble.telling == Telling::Last);
-    let warnings = last.filter_map(|trouble| lines().find_map(|line| warning_of(line, trouble.code)));
+    let last = warning_kinds().filter(|kind| kind.telling == Telling::Last);
+    let warnings = last.filter_map(|kind| lines().find_map(|line| warning_of(line, kind.code)));
     caveats.extend(warnings.map(|text| Caveat::Warning { text: text.into() }));
     Basis {
         systems: subjects::sentences(run),

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorumbench_harness::figures::{Combine, Figure, ResultKind};
 use quorumbench_harness::registry;
-use quorumbench_harness::results::doubts::{Doubt, LOWER_BOUNDS, Trouble, TroubleSeverity};
+use quorumbench_harness::results::doubts::{Doubt, LOWER_BOUNDS, WarningKind, WarningSeverity};
 use quorumbench_harness::results::{Coordinates, WORLD};
 use quorumbench_harness::sorting::{InsertAll, SharedSort};
 use quorumbench_harness::spec::{MAX_FIGURES, Question};
@@ -222,23 +222,23 @@ impl<'a> Cell<'a> {
 
     /// Returns false if the value is only a lower bound.
     pub(super) fn is_exact(&self) -> bool {
-        !self.is_bound && self.doubts.iter().all(|doubt| !LOWER_BOUNDS.contains(&doubt.trouble.code))
+        !self.is_bound && self.doubts.iter().all(|doubt| !LOWER_BOUNDS.contains(&doubt.kind.code))
     }
 
     pub(in crate::analysis) fn marks(&self) -> Vec<String> {
-        distinct(self.doubts.iter().map(|doubt| doubt.trouble.mark))
+        distinct(self.doubts.iter().map(|doubt| doubt.kind.mark))
     }
 
     /// Returns the mark of a doubt that `counts`, and that the rivals do not share.
-    pub(super) fn handicap(&self, rivals: &[&Self], counts: impl Fn(&Trouble) -> bool) -> Option<&'static str> {
-        let mut doubts = self.doubts.iter().filter(|doubt| counts(doubt.trouble));
-        doubts.find(|doubt| !rivals.iter().all(|rival| rival.shares(doubt))).map(|doubt| doubt.trouble.mark)
+    pub(super) fn handicap(&self, rivals: &[&Self], counts: impl Fn(&WarningKind) -> bool) -> Option<&'static str> {
+        let mut doubts = self.doubts.iter().filter(|doubt| counts(doubt.kind));
+        doubts.find(|doubt| !rivals.iter().all(|rival| rival.shares(doubt))).map(|doubt| doubt.kind.mark)
     }
 
     /// Returns whether a rival's doubt hit this cell about as much. Noise that hits some windows of each is in their interval.
     fn shares(&self, doubt: &Doubt) -> bool {
-        if doubt.trouble.is_noise && doubt.trouble.severity == TroubleSeverity::Disturbing {
-            doubt.share - self.point.share_warned(doubt.trouble.code) <= MAX_UNEQUAL_SHARE
+        if doubt.kind.is_noise && doubt.kind.severity == WarningSeverity::Disturbing {
+            doubt.share - self.point.share_warned(doubt.kind.code) <= MAX_UNEQUAL_SHARE
         } else {
             doubt.is_shared_by(&self.doubts)
         }
@@ -266,7 +266,7 @@ pub(super) struct Layout<'a> {
 const DOWNTIME: &str = "no-service";
 const TRANSPORT: &str = "transport";
 const MEMORY: &str = "mem";
-/// Troubles that the usual metrics do not show, each with the metric that does.
+/// Warnings that the usual metrics do not show, each with the metric that does.
 const MEASURES: [(&str, &str); 3] =
     [("shed", "availability"), ("dead_client", "longest-doubt"), ("dead_client", "blocked")];
 /// Values that would be read as a word of the sentence around them.
@@ -368,14 +368,14 @@ impl<'a> Layout<'a> {
             self.family.main.iter().map(|name| Figure::known(name)).partition(|figure| figure.is_of_faults());
         let is_here = |family: &&registry::Family| family.tables.iter().flat_map(|table| table.figures).any(has);
         let own = registry::families().filter(is_here).flat_map(|family| family.main).map(|name| Figure::known(name));
-        let is_troubled = |(code, _): &(&str, &str)| points.iter().any(|point| problems::has(point, code));
-        let of_troubles = MEASURES.into_iter().filter(is_troubled).map(|(_, name)| Figure::known(name));
+        let has_it = |(code, _): &(&str, &str)| points.iter().any(|point| problems::has(point, code));
+        let of_warnings = MEASURES.into_iter().filter(has_it).map(|(_, name)| Figure::known(name));
         let mut figures: Vec<Figure> = Vec::new();
         // A count of violations that an SLO limits is nothing to rank by.
         let limited = limits.into_iter().flat_map(Limits::figures).filter(|figure| figure.combine != Combine::Sum);
         for figure in limited
             .filter(|&figure| self.family.has(figure) && !figure.is_share())
-            .chain(of_troubles)
+            .chain(of_warnings)
             .chain(of_faults)
             .chain(own)
             .chain(others.into_iter().map(|figure| self.in_time(figure, &points)))

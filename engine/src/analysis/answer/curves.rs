@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorumbench_harness::figures::Figure;
-use quorumbench_harness::results::doubts::TroubleSeverity;
+use quorumbench_harness::results::doubts::WarningSeverity;
 use quorumbench_harness::results::warnings::OVERLOADED;
 use quorumbench_harness::results::{Coordinates, WORLD};
 use quorumbench_harness::sorting::InsertAll;
@@ -147,14 +147,14 @@ impl<'a> Curves<'a> {
 
 fn max_throughput_cell<'a>(curve: &Curve<'_>, point: &'a Point, limits: Option<&Limits>) -> Cell<'a> {
     let mut doubts = point.doubts(Figure::known("throughput"));
-    doubts.retain(|doubt| doubt.trouble.severity == TroubleSeverity::Disturbing && !doubt.trouble.is_of_overload);
+    doubts.retain(|doubt| doubt.kind.severity == WarningSeverity::Disturbing && !doubt.kind.is_of_overload);
     // Gossip sustains a higher rate if it misses more nodes.
     let (top, p50) = (curve.top().map(Step::point), Figure::known("p50"));
     let failure = top
         .and_then(|top| obstacles::of(top, p50, None))
         .filter(|it| it.kind == ObstacleKind::Failure && !curve.is_judged_without_faults);
     if let (Some(top), Some(failure)) = (top, failure) {
-        doubts.extend(top.doubts(p50).into_iter().filter(|doubt| doubt.trouble.mark == failure.doubt));
+        doubts.extend(top.doubts(p50).into_iter().filter(|doubt| doubt.kind.mark == failure.doubt));
     }
     Cell {
         name: String::new(),

@@ -2,7 +2,7 @@
 
 use quorumbench_harness::figures::{Figure, ResultKind};
 use quorumbench_harness::results::PointResult;
-use quorumbench_harness::results::doubts::{Doubt, TroubleSeverity, troubles};
+use quorumbench_harness::results::doubts::{Doubt, WarningSeverity, warning_kinds};
 use quorumbench_harness::results::warnings::OVERLOADED;
 
 use super::findings::{Metric, Obstacle, ObstacleKind};
@@ -19,20 +19,20 @@ pub(super) fn of(point: &Point, figure: Figure, limits: Option<&Limits>) -> Opti
     };
     // The metrics of a fault measure just the service that it cost.
     let is_failing = |doubt: &Doubt| {
-        let is_measured = figure.is_of_faults() && doubt.trouble.is_of_overload;
-        doubt.trouble.severity == TroubleSeverity::Failing && !is_measured && !is_allowed(doubt.trouble.measured_by)
+        let is_measured = figure.is_of_faults() && doubt.kind.is_of_overload;
+        doubt.kind.severity == WarningSeverity::Failing && !is_measured && !is_allowed(doubt.kind.measured_by)
     };
     let failure = || {
         let doubts = point.doubts(figure).into_iter().filter(is_failing);
-        let doubt = doubts.min_by_key(|doubt| doubt.trouble.compares_if_shared)?;
-        let is_void_if_shared = doubt.trouble.compares_if_shared && limits.is_none();
+        let doubt = doubts.min_by_key(|doubt| doubt.kind.compares_if_shared)?;
+        let is_void_if_shared = doubt.kind.compares_if_shared && limits.is_none();
         // A cluster sheds load to meet its SLO, so the nearest is the one with the best value.
-        let is_by_value = limits.is_some() && doubt.trouble.code == "shed";
+        let is_by_value = limits.is_some() && doubt.kind.code == "shed";
         Some(Obstacle {
             distance: if is_by_value { 0.0 } else { doubt.found.weight() },
             missed_conditions: limits.map_or(0, |limits| missed_by_value(point, limits)),
             is_void_if_shared,
-            ..Obstacle::new(ObstacleKind::Failure, doubt.trouble.mark)
+            ..Obstacle::new(ObstacleKind::Failure, doubt.kind.mark)
         })
     };
     violation(point, limits)
@@ -47,11 +47,11 @@ pub(super) fn of(point: &Point, figure: Figure, limits: Option<&Limits>) -> Opti
 /// Returns a violation that no condition of the SLO allows.
 pub(super) fn violation(point: &Point, limits: Option<&Limits>) -> Option<Obstacle> {
     let limited: Vec<&str> = limits.into_iter().flat_map(Limits::figures).map(|figure| figure.name).collect();
-    let violations = troubles().filter(|trouble| trouble.is_violation);
-    let mut forbidden = violations.filter(|trouble| !trouble.measured_by.iter().any(|name| limited.contains(name)));
-    let trouble = forbidden.find(|trouble| problems::has(point, trouble.code))?;
-    let mark = if trouble.mark.is_empty() { "not linearizable" } else { trouble.mark };
-    let distance = trouble.counted(&point.lines).map_or(0.0, |found| found.weight());
+    let violations = warning_kinds().filter(|kind| kind.is_violation);
+    let mut forbidden = violations.filter(|kind| !kind.measured_by.iter().any(|name| limited.contains(name)));
+    let kind = forbidden.find(|kind| problems::has(point, kind.code))?;
+    let mark = if kind.mark.is_empty() { "not linearizable" } else { kind.mark };
+    let distance = kind.counted(&point.lines).map_or(0.0, |found| found.weight());
     Some(Obstacle { distance, ..Obstacle::new(ObstacleKind::Violation, mark) })
 }
 
@@ -119,8 +119,8 @@ fn growing_queue(point: &Point, figure: Figure) -> Option<Obstacle> {
 
 /// Finds commands that timed out in a fault. Of two settings with the same downtime, one that loses none is the better.
 fn timeouts(point: &Point, figure: Figure) -> Option<Obstacle> {
-    let doubt = point.doubts(figure).into_iter().find(|doubt| doubt.trouble.code == "unanswered")?;
-    Some(Obstacle { is_void_if_shared: true, ..Obstacle::new(ObstacleKind::Doubt, doubt.trouble.mark) })
+    let doubt = point.doubts(figure).into_iter().find(|doubt| doubt.kind.code == "unanswered")?;
+    Some(Obstacle { is_void_if_shared: true, ..Obstacle::new(ObstacleKind::Doubt, doubt.kind.mark) })
 }
 
 fn lack_of_values(point: &Point, figure: Figure) -> Option<Obstacle> {

@@ -1,9 +1,9 @@
-//! The problems of a run. Each kind of trouble is sought in every point, whatever the question.
+//! The problems of a run. Each kind of warning is sought in every point, whatever the question.
 
 use std::collections::BTreeSet;
 
 use quorumbench_harness::figures::{Combine, Figure};
-use quorumbench_harness::results::doubts::{Found, Source, Telling, Trouble, named, stored_stall, troubles};
+use quorumbench_harness::results::doubts::{Found, Source, Telling, WarningKind, named, stored_stall, warning_kinds};
 use quorumbench_harness::results::warnings::NOT_LINEARIZABLE;
 use quorumbench_harness::results::{Coordinates, PointResult, StoredRun, WORLD};
 use quorumbench_node::measure::Effect;
@@ -13,34 +13,33 @@ use crate::analysis::curves::{Curve, Step};
 use crate::analysis::places::{Place, Scope};
 use crate::analysis::points::{Group, Point};
 
-/// Returns the worst case of each kind of trouble in a group. Overload past the top of one of the `curves` is no problem.
+/// Returns the worst case of each kind of warning in a group. Overload past the top of one of the `curves` is no problem.
 pub(super) fn of(group: &Group, curves: &[Curve<'_>]) -> Vec<Problem> {
     let axes = group.axes_but(&[WORLD]);
     let has_rivals = group.points.iter().any(|point| point.floor_axis().is_none());
-    let problem = |trouble: &Trouble| {
-        let Telling::First(head) = trouble.telling else { return None };
-        let expected: BTreeSet<_> = curves.iter().flat_map(|curve| expected_on(trouble, curve)).collect();
+    let problem = |kind: &WarningKind| {
+        let Telling::First(head) = kind.telling else { return None };
+        let expected: BTreeSet<_> = curves.iter().flat_map(|curve| expected_on(kind, curve)).collect();
         let unexpected = group.points.iter().filter(|point| !expected.contains(&point.at));
-        let cases: Vec<_> = unexpected.filter_map(|point| Some((point, in_point(trouble, point)?))).collect();
+        let cases: Vec<_> = unexpected.filter_map(|point| Some((point, in_point(kind, point)?))).collect();
         let (point, (worst, count)) = cases.iter().rev().max_by(|a, b| a.1.0.weight().total_cmp(&b.1.0.weight()))?;
         let some: Vec<_> = cases.iter().map(|(point, _)| &point.at).collect();
-        let checked = group.points.iter().filter(|point| is_sought(trouble, point)).map(|point| &point.at);
+        let checked = group.points.iter().filter(|point| is_sought(kind, point)).map(|point| &point.at);
         let checked: BTreeSet<_> = checked.chain(some.iter().copied()).collect();
         Some(Problem {
-            kind: trouble.code,
-            is_grave: trouble.is_violation
-                || GRAVE_EVERYWHERE.contains(&trouble.code) && cases.len() == group.points.len(),
+            kind: kind.code,
+            is_grave: kind.is_violation || GRAVE_EVERYWHERE.contains(&kind.code) && cases.len() == group.points.len(),
             is_of_baselines: has_rivals && cases.iter().all(|(point, _)| point.floor_axis().is_some()),
             description: format!("{head}{}", worst.text),
             size: worst.size,
             worst_at: Place::of(&point.at, &axes),
             repetitions: [*count, point.lines.len()],
-            is_sum: is_summed(trouble),
+            is_sum: is_summed(kind),
             scope: Scope::of(&some, &Vec::from_iter(checked), &axes),
             is_alike_everywhere: cases.iter().all(|(_, other)| other.0.text == worst.text && other.1 == *count),
         })
     };
-    troubles().filter_map(problem).collect()
+    warning_kinds().filter_map(problem).collect()
 }
 
 pub(super) fn unfinished(run: &StoredRun) -> Option<Unfinished> {
@@ -54,25 +53,25 @@ pub(super) fn has_harmless_faults(group: &Group) -> bool {
     group.results().any(|result| !result.faults.is_empty()) && group.points.iter().all(is_served)
 }
 
-/// Returns true if a point has no trouble that shows in the service of its clients.
+/// Returns true if a point has no warning that shows in the service of its clients.
 pub(super) fn is_served(point: &Point) -> bool {
     let is_of_service =
-        |trouble: &&Trouble| !trouble.is_warning() && trouble.telling != Telling::Never && trouble.code != "generator";
-    troubles().filter(is_of_service).all(|trouble| in_point(trouble, point).is_none())
+        |kind: &&WarningKind| !kind.is_stored() && kind.telling != Telling::Never && kind.code != "generator";
+    warning_kinds().filter(is_of_service).all(|kind| in_point(kind, point).is_none())
 }
 
 pub(super) fn has_outage(point: &Point) -> bool {
     ["lasting_outage", "outage", CUT_OFF].into_iter().any(|code| has(point, code))
 }
 
-/// Returns true if a point has the trouble with this code.
+/// Returns true if a point has the warning with this code.
 pub(super) fn has(point: &Point, code: &str) -> bool {
     count(point, code) > 0
 }
 
-/// Returns the number of a point's repetitions that have the trouble with this code.
+/// Returns the number of a point's repetitions that have the warning with this code.
 pub(super) fn count(point: &Point, code: &str) -> usize {
-    named(code).and_then(|trouble| in_point(trouble, point)).map_or(0, |(_, count)| count)
+    named(code).and_then(|kind| in_point(kind, point)).map_or(0, |(_, count)| count)
 }
 
 /// Returns what a point's downtime covers, if that is not an outage of the whole service.
@@ -92,50 +91,49 @@ pub(super) fn extent_of_downtime(point: &Point) -> Option<Extent> {
     }
 }
 
-/// Troubles that leave nothing to choose if every point has them.
+/// Warnings that leave nothing to choose if every point has them.
 const GRAVE_EVERYWHERE: [&str; 2] = ["void", "no_quorum"];
 /// The code of an outage on the small side of a network partition.
 const CUT_OFF: &str = "cut_off";
 
-/// Returns the points of a curve at which a trouble is no news. Near a top that the run has sought, some repetitions hold
+/// Returns the points of a curve at which a warning is no news. Near a top that the run has sought, some repetitions hold
 /// and others do not; and a rate that holds is not overloaded, whatever a stall at a window's end suggests.
-fn expected_on<'a>(trouble: &Trouble, curve: &Curve<'a>) -> Vec<&'a Coordinates> {
-    let Some(top) = curve.top().filter(|_| trouble.is_of_overload) else { return Vec::new() };
+fn expected_on<'a>(kind: &WarningKind, curve: &Curve<'a>) -> Vec<&'a Coordinates> {
+    let Some(top) = curve.top().filter(|_| kind.is_of_overload) else { return Vec::new() };
     let is_sought = curve.is_scouted() && top.point().results[0].faults.is_empty();
-    let is_by_chance = |step: &Step<'_>| 2.0 * step.rate > top.rate || step.holds() && trouble.code == "overload";
+    let is_by_chance = |step: &Step<'_>| 2.0 * step.rate > top.rate || step.holds() && kind.code == "overload";
     let steps = curve.steps.iter().filter(|step| step.rate > top.rate || is_sought && is_by_chance(step));
     steps.flat_map(|step| &step.points).map(|point| &point.at).collect()
 }
 
-fn is_sought(trouble: &Trouble, point: &Point) -> bool {
-    match trouble.source {
-        Source::Harm(_) => point.estimate(Figure::known(trouble.code)).is_some(),
+fn is_sought(kind: &WarningKind, point: &Point) -> bool {
+    match kind.source {
+        Source::Harm(_) => point.estimate(Figure::known(kind.code)).is_some(),
         // A stall that was too short for a warning is still one.
         Source::Stall(cause) => {
-            in_point(trouble, point).is_some() || point.lines.iter().all(|line| stored_stall(line, cause).is_none())
+            in_point(kind, point).is_some() || point.lines.iter().all(|line| stored_stall(line, cause).is_none())
         }
-        _ => trouble.code != NOT_LINEARIZABLE || point.results.iter().all(PointResult::is_verified),
+        _ => kind.code != NOT_LINEARIZABLE || point.results.iter().all(PointResult::is_verified),
     }
 }
 
-fn is_summed(trouble: &Trouble) -> bool {
-    matches!(trouble.source, Source::Harm(_)) && Figure::known(trouble.code).combine == Combine::Sum
+fn is_summed(kind: &WarningKind) -> bool {
+    matches!(kind.source, Source::Harm(_)) && Figure::known(kind.code).combine == Combine::Sum
 }
 
 /// Returns the worst case among a point's repetitions, and the number of those that have one.
-fn in_point(trouble: &Trouble, point: &Point) -> Option<(Found, usize)> {
+fn in_point(kind: &WarningKind, point: &Point) -> Option<(Found, usize)> {
     let all = point.lines.len();
-    if is_summed(trouble) {
-        return Some((trouble.counted(&point.lines)?, all));
+    if is_summed(kind) {
+        return Some((kind.counted(&point.lines)?, all));
     }
-    let in_repetition = |index: usize| match trouble.source {
+    let in_repetition = |index: usize| match kind.source {
         Source::Commands(find) => find(point.results.get(index)?, &point.effects[index]),
-        _ => trouble.find(&point.lines[index]),
+        _ => kind.find(&point.lines[index]),
     };
     let found: Vec<Found> = (0..all).filter_map(in_repetition).collect();
     let count = found.len();
-    if point.outvotes(trouble, count as f64 / all as f64) && (trouble.code != "void" || point.trims_void_repetitions())
-    {
+    if point.outvotes(kind, count as f64 / all as f64) && (kind.code != "void" || point.trims_void_repetitions()) {
         return None;
     }
     Some((found.into_iter().rev().max_by(|a, b| a.weight().total_cmp(&b.weight()))?, count))

@@ -2,7 +2,7 @@
 
 use quorumbench_harness::figures::Figure;
 use quorumbench_harness::results::Coordinates;
-use quorumbench_harness::results::doubts::{Trouble, TroubleSeverity};
+use quorumbench_harness::results::doubts::{WarningKind, WarningSeverity};
 use quorumbench_harness::sorting::SharedSort;
 
 use super::cells::{Cell, Cells, Row};
@@ -34,8 +34,8 @@ impl<'a> Ranking<'a> {
     /// all fail alike, unless the failure decides their values.
     pub(super) fn of_valid(cells: &Cells<'_>, row: &'a Row<'a>) -> Self {
         Self::of(cells, row, &|cell, obstacle, has_sound| {
-            let mut troubles = cell.doubts.iter().map(|doubt| doubt.trouble);
-            let is_void = troubles.any(|it| it.severity == TroubleSeverity::Failing && !it.compares_if_shared);
+            let mut kinds = cell.doubts.iter().map(|doubt| doubt.kind);
+            let is_void = kinds.any(|it| it.severity == WarningSeverity::Failing && !it.compares_if_shared);
             obstacle.kind >= ObstacleKind::Failure && (has_sound || is_void)
         })
     }
@@ -140,7 +140,7 @@ pub(super) fn difference(all: &Cells<'_>, cells: [&Cell<'_>; 2]) -> Difference {
         }
     }
     let worse = cells[usize::from(cost(all.figure, other.value) > cost(all.figure, base.value))];
-    let is_disturbed = worse.handicap(&cells, |trouble| trouble.severity == TroubleSeverity::Disturbing).is_some();
+    let is_disturbed = worse.handicap(&cells, |kind| kind.severity == WarningSeverity::Disturbing).is_some();
     let is_luck = cells[0].is_zero_by_chance(all.figure, other) || cells[1].is_zero_by_chance(all.figure, base);
     if is_luck || is_disturbed && difference.factor() < MAX_DISTURBANCE {
         difference.evidence = Evidence::Noisy;
@@ -152,12 +152,12 @@ pub(super) fn difference(all: &Cells<'_>, cells: [&Cell<'_>; 2]) -> Difference {
 fn obstacle_among(cell: &Cell<'_>, rivals: &[&Cell<'_>]) -> Option<Obstacle> {
     let is_cut_off = |cell: &&Cell<'_>| cell.extent == Some(Extent::LargeSide);
     let is_shared = |obstacle: &Obstacle| {
-        let is_same = |trouble: &Trouble| trouble.mark == obstacle.doubt;
+        let is_same = |kind: &WarningKind| kind.mark == obstacle.doubt;
         // A rival that fails in another way does not show that this obstacle can be avoided.
         let mut peers = rivals.to_vec();
         peers.retain(|rival| rival.obstacle.is_none_or(|it| it.is_void_if_shared || it.kind < ObstacleKind::Failure));
         if obstacle.kind == ObstacleKind::Doubt {
-            peers.iter().all(|peer| peer.doubts.iter().any(|doubt| is_same(doubt.trouble)))
+            peers.iter().all(|peer| peer.doubts.iter().any(|doubt| is_same(doubt.kind)))
         } else {
             cell.handicap(&peers, is_same).is_none()
         }
@@ -168,7 +168,7 @@ fn obstacle_among(cell: &Cell<'_>, rivals: &[&Cell<'_>]) -> Option<Obstacle> {
     } else if is_cut_off(&cell) && !rivals.iter().all(is_cut_off) {
         Some(Obstacle::new(ObstacleKind::Failure, "down on the small side"))
     } else {
-        let doubt = cell.handicap(rivals, |trouble| trouble.severity == TroubleSeverity::Doubtful);
+        let doubt = cell.handicap(rivals, |kind| kind.severity == WarningSeverity::Doubtful);
         doubt.map(|mark| Obstacle::new(ObstacleKind::Doubt, mark)).or(own)
     }
 }

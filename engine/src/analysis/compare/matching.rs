@@ -122,10 +122,9 @@ impl<'a> Pair<'a> {
     pub(super) fn warned(&self, metric: Metric) -> BTreeSet<String> {
         let [base, new] = [self.base, self.new].map(|lines| doubts(lines, Some(metric)));
         let sides = [(&base, &new), (&new, &base)].into_iter();
-        let doubts = sides.flat_map(|(own, other)| {
-            own.iter().filter(|doubt| doubt.trouble.is_warning() || !doubt.is_shared_by(other))
-        });
-        doubts.map(|doubt| doubt.trouble.code).filter(|&code| code != BUSY_MACHINE).map(str::to_owned).collect()
+        let doubts = sides
+            .flat_map(|(own, other)| own.iter().filter(|doubt| doubt.kind.is_stored() || !doubt.is_shared_by(other)));
+        doubts.map(|doubt| doubt.kind.code).filter(|&code| code != BUSY_MACHINE).map(str::to_owned).collect()
     }
 
     /// Returns true if the point was measured on a wall clock.

@@ -52,7 +52,7 @@ pub(super) fn doubts(runs: &[StoredRun]) -> Vec<String> {
     let mut doubtful: BTreeMap<String, Vec<&str>> = BTreeMap::new();
     for run in runs {
         let mut reasons: BTreeSet<&str> =
-            run.points.values().flat_map(|lines| warned(lines, None)).map(|doubt| doubt.trouble.code).collect();
+            run.points.values().flat_map(|lines| warned(lines, None)).map(|doubt| doubt.kind.code).collect();
         reasons.extend(run.unfinished());
         for reason in reasons {
             doubtful.entry(reason.to_owned()).or_default().push(run.started());

@@ -192,7 +192,7 @@ fn doubtful(groups: &[Group]) -> Option<Badge> {
     let lines = groups.iter().flat_map(unprovoked).flat_map(|point| &point.lines);
     let doubts: Vec<_> = lines.map(|line| warned(std::slice::from_ref(line), None)).collect();
     let doubted = doubts.iter().filter(|doubts| !doubts.is_empty()).count();
-    let codes: BTreeSet<&str> = doubts.iter().flatten().map(|doubt| doubt.trouble.code).collect();
+    let codes: BTreeSet<&str> = doubts.iter().flatten().map(|doubt| doubt.kind.code).collect();
     let why = format!("{}: their rows are in italics, and Warnings lists them", Vec::from_iter(codes).join(", "));
     let level = if doubted < all { BadgeLevel::Doubtful } else { BadgeLevel::Bad };
     (doubted > 0).then(|| badge(level, format!("{doubted} of {all} runs doubtful"), &why))

@@ -49,7 +49,7 @@ fn chart(
     for point in points {
         let bar = |(key, part): (usize, &String)| {
             let figure = (breakdown.figure)(figure, part)?;
-            let doubts = distinct(point.doubts(figure).iter().map(|doubt| doubt.trouble.mark));
+            let doubts = distinct(point.doubts(figure).iter().map(|doubt| doubt.kind.mark));
             let estimate = point.estimate(figure).filter(|estimate| estimate.value.is_finite())?;
             let range = estimate.interval.filter(|[_, high]| high.is_finite());
             Some(Bar { key, value: estimate.value, range, part: None, doubts })

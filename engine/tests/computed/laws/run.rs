@@ -4,7 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use quorumbench::spec::{Point, Spec};
-use quorumbench_harness::results::doubts::{TroubleSeverity, troubles};
+use quorumbench_harness::results::doubts::{WarningSeverity, warning_kinds};
 use serde_json::Value as Json;
 
 use crate::support::desk::Desk;
@@ -97,8 +97,8 @@ pub(super) fn number(line: &Json, place: &str) -> f64 {
 }
 
 pub(super) fn failing_warning(line: &Json) -> Option<&str> {
-    let mut failing = troubles().filter(|trouble| trouble.severity == TroubleSeverity::Failing);
-    failing.find_map(|trouble| warning(line, trouble.code))
+    let mut failing = warning_kinds().filter(|kind| kind.severity == WarningSeverity::Failing);
+    failing.find_map(|kind| warning(line, kind.code))
 }
 
 pub(super) fn warning<'a>(line: &'a Json, code: &str) -> Option<&'a str> {

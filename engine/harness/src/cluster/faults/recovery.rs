@@ -33,7 +33,7 @@ pub(super) enum Demand<'a> {
 
 /// Share of the demand that counts as back.
 const BACK: f64 = 0.9;
-/// Trouble that begins later than this after a fault's end, and after the trouble before it, is not that fault's.
+/// A disruption that begins later than this after a fault's end, and after the one before it, is not that fault's.
 const ANSWERABLE_NS: u64 = 1_000_000_000;
 /// The shortest good time that shows a recovery, unless that is over a quarter of the scope.
 const MIN_GOOD_NS: u64 = 250_000_000;
@@ -51,7 +51,7 @@ impl Aftermath<'_> {
             grown > tolerance
         };
         let back =
-            self.last_trouble(bins(&self.scope).filter(is_bad).map(|bin| (bin as u64 + 1) * BIN_NS), &|_| false)?;
+            self.last_disruption(bins(&self.scope).filter(is_bad).map(|bin| (bin as u64 + 1) * BIN_NS), &|_| false)?;
         let rest = back..self.scope.end;
         let (answered, expected) = self.sums(bins(&rest));
         // A cluster at its limit answers at its own pace, which by chance may be close to that of the arrivals for a while.
@@ -95,7 +95,7 @@ impl Aftermath<'_> {
             100 * slow > all
         };
         let moments = slices(self.scope.start).filter(is_bad).map(|slice| (slice + 1) * SLICE_NS);
-        let back = self.last_trouble(moments, &reaches_p99)?;
+        let back = self.last_disruption(moments, &reaches_p99)?;
         let rest: Vec<f64> = slices(back).filter_map(excess).collect();
         (2 * rest.iter().filter(|&&excess| excess > 0.0).count() <= rest.len()).then(|| back - self.scope.start)
     }
@@ -119,7 +119,7 @@ impl Aftermath<'_> {
 
     /// Returns the last of these bad moments, of the ends of total outages, and of the end of each partial one that `counts`. That
     /// is the start of the scope if there is none, and `None` if too little of the scope is left after it.
-    fn last_trouble(&self, moments: impl Iterator<Item = u64>, counts: &dyn Fn(&Outage) -> bool) -> Option<u64> {
+    fn last_disruption(&self, moments: impl Iterator<Item = u64>, counts: &dyn Fn(&Outage) -> bool) -> Option<u64> {
         let outages = self.outages.iter().filter(|outage| outage.of.is_empty() || counts(outage));
         let served_at = outages.map(|outage| end_of(outage)).fold(self.scope.start, u64::max);
         let mut last = served_at;
@@ -130,12 +130,12 @@ impl Aftermath<'_> {
             last = last.max(moment);
         }
         let least_ns = MIN_GOOD_NS.max(2 * self.trip_ns).min((self.scope.end - self.scope.start) / 4);
-        // The longer a fault that still lasts has made trouble, the likelier is a good spell by chance.
+        // The longer a fault that still lasts has disrupted the service, the likelier is a good spell by chance.
         let spell_ns = if self.undone >= self.scope.end { last.saturating_sub(served_at) / 3 } else { 0 };
         (last == self.scope.start || last + least_ns.max(spell_ns) <= self.scope.end).then_some(last)
     }
 
-    /// Returns the number of commands by which answers may trail the demand without any trouble.
+    /// Returns the number of commands by which answers may trail the demand without any disruption.
     fn chance(&self) -> f64 {
         let in_flight = match self.demand {
             Demand::Open(offered) => offered(self.scope.clone()) * self.trip_ns as f64 / 1e9,

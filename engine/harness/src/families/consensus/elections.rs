@@ -6,7 +6,7 @@ use serde_json::json;
 
 use crate::cluster::{EventKind, Measured};
 use crate::registry::{Findings, LinePart};
-use crate::results::doubts::{Trouble, warning};
+use crate::results::doubts::{WarningKind, warning};
 use crate::spec::Point;
 
 pub(super) const PART: LinePart = LinePart {
@@ -15,7 +15,7 @@ pub(super) const PART: LinePart = LinePart {
     schema: SchemaGenerator::subschema_for::<Elections>,
 };
 
-pub(super) const TROUBLES: &[Trouble] = &[warning(
+pub(super) const WARNING_KINDS: &[WarningKind] = &[warning(
     CONCENTRATED,
     "a busy replica ended up leading more groups than any did at first, which lowers max throughput",
     "lower the load",

@@ -18,7 +18,7 @@ use crate::registry::{Family, ProtocolInfo};
 pub(super) static FAMILY: Family = Family {
     protocols: &[&RAFT, &MULTIPAXOS, &ZAB, &PAXOS, &ECHO, &STAR],
     part: Some(routing::PART),
-    troubles: routing::TROUBLES,
+    warning_kinds: routing::WARNING_KINDS,
     subject: "latency, throughput",
     configs: configs! {
         "curves" "quickstart" "peak" "peak-long" "compare-protocols" "compare-protocols-long" "batch-sweep"
@@ -31,7 +31,7 @@ pub(super) static FAMILY: Family = Family {
 /// Further configs, which are listed under subjects of their own.
 pub(super) static FAULTS: Family = Family {
     part: Some(elections::PART),
-    troubles: elections::TROUBLES,
+    warning_kinds: elections::WARNING_KINDS,
     subject: "failover, partitions",
     configs: configs! {
         "failover" "failover-long" "slow-follower" "split-brain" "minority" "client-timeout" "overload" "lost-majority"

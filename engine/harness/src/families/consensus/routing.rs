@@ -6,7 +6,7 @@ use serde_json::json;
 
 use crate::cluster::Measured;
 use crate::registry::{Findings, LinePart};
-use crate::results::doubts::{Trouble, TroubleSeverity, warning};
+use crate::results::doubts::{WarningKind, WarningSeverity, warning};
 use crate::spec::Point;
 
 pub(super) const PART: LinePart = LinePart {
@@ -15,20 +15,20 @@ pub(super) const PART: LinePart = LinePart {
     schema: SchemaGenerator::subschema_for::<Routing>,
 };
 
-pub(super) const TROUBLES: &[Trouble] = &[
+pub(super) const WARNING_KINDS: &[WarningKind] = &[
     warning(
         "rerouted",
         "a leader bypassed a follower without a fault, so some frames did not take the routes of cluster.relays",
         "raise cluster.election_timeout",
     )
-    .marks(TroubleSeverity::Doubtful, "with bypassed relays")
+    .marks(WarningSeverity::Doubtful, "with bypassed relays")
     .told(""),
     warning(
         "nothing_relayed",
         "cluster.relays had no effect, because the leader sent each follower frames of its own",
         "send one frame to `Recipients::Peers`",
     )
-    .marks(TroubleSeverity::Doubtful, "with unused relays")
+    .marks(WarningSeverity::Doubtful, "with unused relays")
     .told(""),
 ];
 

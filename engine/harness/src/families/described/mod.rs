@@ -26,7 +26,7 @@ pub(super) static FAMILY: Family = Family {
     subject: "your own system",
     configs: configs!("system-curve" "system-failover" "system-gate"),
     part: Some(results::PART),
-    troubles: results::TROUBLES,
+    warning_kinds: results::WARNING_KINDS,
     ..Family::EMPTY
 };
 

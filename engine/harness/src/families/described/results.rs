@@ -9,8 +9,8 @@ use serde_json::json;
 use crate::check::witness::WitnessViolation;
 use crate::cluster::{Measured, SystemReport, TrialFindings};
 use crate::registry::{Findings, LinePart};
-use crate::results::doubts::TroubleSeverity::Failing;
-use crate::results::doubts::{Trouble, warning};
+use crate::results::doubts::WarningSeverity::Failing;
+use crate::results::doubts::{WarningKind, warning};
 use crate::spec::keys::{DURABILITY, ELECTION_TIMEOUT, MODE};
 use crate::spec::{Point, ReadsMode};
 use crate::text::thousands;
@@ -19,7 +19,7 @@ pub(super) const PART: LinePart =
     LinePart { key: "described", of: findings, schema: SchemaGenerator::subschema_for::<DescribedLine> };
 
 #[rustfmt::skip]
-pub(super) const TROUBLES: &[Trouble] = &[
+pub(super) const WARNING_KINDS: &[WarningKind] = &[
     warning("unreplicated", "a described system acknowledged a write while all its followers were paused",
         "acknowledge a write only once a majority has it")
         .marks(Failing, "acknowledged writes before replicating them").told("Unreplicated: ").violation(),

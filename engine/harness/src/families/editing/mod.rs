@@ -23,7 +23,7 @@ pub(super) static FAMILY: Family = Family {
     part: Some(results::PART),
     tables: results::TABLES,
     title: "Editing",
-    troubles: results::TROUBLES,
+    warning_kinds: results::WARNING_KINDS,
     main: &["throughput", "p99", "update-bytes"],
     ..Family::EMPTY
 };

@@ -13,7 +13,7 @@ use crate::figures::Scale::{Bytes, Number, Time};
 use crate::figures::{Figure, Needs, Table, less};
 use crate::registry::{Checked, Findings, LinePart, Requirement};
 use crate::results::PointResult;
-use crate::results::doubts::{Trouble, warning};
+use crate::results::doubts::{WarningKind, warning};
 use crate::spec::{MachineName, Point};
 
 pub(super) const PART: LinePart =
@@ -36,7 +36,7 @@ const FIGURES: &[Figure] = &[
     less("largest-merge", "/text/largest_merge", Number, "most updates merged at once").rank(1),
 ];
 
-pub(super) const TROUBLES: &[Trouble] = &[warning(
+pub(super) const WARNING_KINDS: &[WarningKind] = &[warning(
     "editor_waits",
     "an editor still lacked an update at the end, so its text was not checked",
     "end the faults sooner",

@@ -14,7 +14,7 @@ mod run;
 pub(crate) mod settings;
 mod simulation;
 mod stream;
-mod troubles;
+mod warnings;
 
 use crate::bundled::configs;
 use crate::registry::{Family, ProtocolInfo, Role, Trials};
@@ -29,7 +29,7 @@ pub(super) static FAMILY: Family = Family {
     tables: figures::STREAM_TABLES,
     title: "Stream of gossip",
     run_notes: notes::notes,
-    troubles: troubles::TROUBLES,
+    warning_kinds: warnings::WARNING_KINDS,
     keys: keys::ROWS,
     conflict: conflicts::conflict,
     runner: |point| {

@@ -8,7 +8,7 @@ use super::keys::{INTERVAL, UPDATE_RATE};
 use super::population::{Summary, TrialProgress};
 use super::results::EpidemicLine;
 use super::simulation::simulate;
-use super::{duration, hosts, troubles};
+use super::{duration, hosts, warnings};
 use crate::cluster::DriveError;
 use crate::results::{EPIDEMIC_SCHEMA, EpidemicResult, TrialsLine};
 use crate::runner::Runner;
@@ -56,8 +56,8 @@ fn measure(job: &mut Job<'_>, point: &Point) -> Result<TrialsLine<EpidemicLine>,
     };
     let (real, hosts) = costs.map_or((None, None), |costs| (Some(costs.real), costs.machines));
     let timed = timed.at_update_rate(&point.gossip, point.get(&UPDATE_RATE));
-    let mut warnings = troubles::warnings(point, real.as_ref());
-    warnings.extend(troubles::nic_too_slow(point, &timed));
+    let mut warnings = warnings::warnings(point, real.as_ref());
+    warnings.extend(warnings::nic_too_slow(point, &timed));
     let split = epidemic.split.filter(|&split| split > 0).map(|split| split_view(split, epidemic.trials));
     let clocks = hosts.as_ref().and_then(|hosts| hosts.warning(point.gossip.interval, &INTERVAL));
     let result = EpidemicResult {

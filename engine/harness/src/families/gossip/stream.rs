@@ -15,7 +15,7 @@ use serde_json::{Map, Value as Json, json};
 use super::broadcast::Broadcast;
 use super::hosts::{self, StreamCounts};
 use super::keys::INTERVAL;
-use super::{duration, troubles};
+use super::{duration, warnings};
 use crate::cluster::{DriveError, Memory};
 use crate::registry::LinePart;
 use crate::results::warnings::{SATURATED, Warning};
@@ -247,7 +247,7 @@ fn result(
         tcp_congestion: real.and_then(|real| real.tcp_congestion.clone()),
         floor: None,
         leaders: None,
-        warnings: troubles::warnings(point, real),
+        warnings: warnings::warnings(point, real),
         events: Vec::new(),
         faults: Vec::new(),
         transactions: None,

@@ -12,7 +12,7 @@ use crate::cluster::Measured;
 use crate::figures::Scale::Number;
 use crate::figures::{Figure, Needs, Table, less};
 use crate::registry::{Family, Findings, LinePart, Requirement};
-use crate::results::doubts::{Found, Source, Trouble, TroubleSeverity, found, harm};
+use crate::results::doubts::{Found, Source, WarningKind, WarningSeverity, found, harm};
 use crate::results::warnings::NOT_LINEARIZABLE;
 use crate::spec::Point;
 use crate::spec::conflict::{Conflict, excluded};
@@ -31,7 +31,7 @@ pub(super) static FAMILY: Family = Family {
         figures: FIGURES,
     }],
     title: "Byzantine replicas",
-    troubles: TROUBLES,
+    warning_kinds: WARNING_KINDS,
     main: &["disagreements"],
     ..Family::EMPTY
 };
@@ -48,10 +48,10 @@ const FIGURES: &[Figure] = &[
 ];
 
 #[rustfmt::skip]
-const TROUBLES: &[Trouble] = &[
+const WARNING_KINDS: &[WarningKind] = &[
     harm(&["disagreements"], Some("/agreement/slots"), "violated agreement").even_if_shared().violation(),
     found("unpromised", Source::Line(unpromised))
-        .marks(TroubleSeverity::Failing, "agreement not guaranteed")
+        .marks(WarningSeverity::Failing, "agreement not guaranteed")
         .reaches(|_, figure| figure.name == "disagreements"),
 ];
 

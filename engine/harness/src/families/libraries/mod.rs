@@ -1,6 +1,6 @@
 //! Consensus libraries of other projects, each behind a cargo feature. Every build knows their names and keys.
 
-mod troubles;
+mod warnings;
 
 use quorumbench_protocols::CommitNotice;
 
@@ -9,9 +9,9 @@ use crate::registry::{Family, OwnSetting, ProtocolInfo, SettingForm};
 
 pub(super) static FAMILY: Family = Family {
     protocols: &[&RAFT_RS, &OMNIPAXOS, &OPENRAFT],
-    note: troubles::late_replies,
-    warnings: troubles::warnings,
-    troubles: troubles::TROUBLES,
+    note: warnings::late_replies,
+    warnings: warnings::warnings,
+    warning_kinds: warnings::WARNING_KINDS,
     subject: "Raft libraries",
     configs: configs!("libraries"),
     ..Family::EMPTY

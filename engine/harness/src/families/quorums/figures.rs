@@ -1,11 +1,11 @@
-//! Figures and troubles of quorums, beside those of all commands.
+//! Figures and warnings of quorums, beside those of all commands.
 
 use super::NAME;
 use super::results::UNDECIDED;
 use crate::figures::Scale::{Share, Time};
 use crate::figures::{Figure, Needs, Table, less};
 use crate::registry::Requirement;
-use crate::results::doubts::{Trouble, warning};
+use crate::results::doubts::{WarningKind, warning};
 
 pub(super) const TABLES: &[Table] = &[Table {
     section: "quorum",
@@ -29,7 +29,7 @@ const FIGURES: &[Figure] = &[
 ];
 
 #[rustfmt::skip]
-pub(super) const TROUBLES: &[Trouble] = &[
+pub(super) const WARNING_KINDS: &[WarningKind] = &[
     warning(UNDECIDED, "the check of nwr gave up, because too many commands overlap on one key", "use more keys").told(""),
     warning("sample_full", "stale reads and the check of nwr cover only the start of the run", "lower the load, or use more keys")
         .told("The metrics "),

@@ -7,7 +7,7 @@ mod keys;
 pub(crate) mod results;
 mod run;
 pub(crate) mod settings;
-mod troubles;
+mod warnings;
 
 use quorumbench_protocols::deltas::Propagation;
 
@@ -18,7 +18,7 @@ use crate::spec::ExperimentKind;
 pub(super) static FAMILY: Family = Family {
     protocols: &[&CRDT, &DATABASE, &CRDT_STORE, &GOSSIP_STORE],
     results: &[&figures::CONVERGENCES],
-    troubles: troubles::TROUBLES,
+    warning_kinds: warnings::WARNING_KINDS,
     keys: keys::ROWS,
     conflict: conflicts::conflict,
     runner: |point| point.cluster.protocol.reconciles().then_some(&run::Reconciliation),

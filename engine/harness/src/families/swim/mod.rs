@@ -14,8 +14,8 @@ mod run;
 mod scenario;
 pub(crate) mod settings;
 mod tally;
-mod troubles;
 mod virtual_time;
+mod warnings;
 
 use crate::bundled::configs;
 use crate::registry::{Checker, Family, ProtocolInfo, Role, Trials};
@@ -25,7 +25,7 @@ use crate::trials::hosts::serve;
 pub(super) static FAMILY: Family = Family {
     protocols: &[&SWIM],
     results: &[&figures::DETECTIONS],
-    troubles: troubles::TROUBLES,
+    warning_kinds: warnings::WARNING_KINDS,
     keys: keys::ROWS,
     conflict: conflicts::conflict,
     runner: |point| (point.cluster.protocol == ProtocolName::Swim).then_some(&run::FailureDetection),

@@ -24,6 +24,6 @@ pub(super) static FAMILY: Family = Family {
     tables: watches::TABLES,
     title: "Watchers",
     main: &["p50", "p99", "watch-p99"],
-    troubles: results::TROUBLES,
+    warning_kinds: results::WARNING_KINDS,
     ..Family::EMPTY
 };

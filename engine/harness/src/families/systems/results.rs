@@ -15,7 +15,7 @@ use crate::check::witness::WitnessViolation;
 use crate::cluster::{EventKind, Measured, SystemReport};
 use crate::registry::{Findings, LinePart};
 use crate::results::Percentiles;
-use crate::results::doubts::{Trouble, warning};
+use crate::results::doubts::{WarningKind, warning};
 use crate::results::warnings::{NOT_LINEARIZABLE, UNCHECKED};
 use crate::spec::{Point, ReadsMode};
 use crate::text::{joined, thousands};
@@ -24,7 +24,7 @@ pub(super) const PART: LinePart =
     LinePart { key: "system", of: findings, schema: SchemaGenerator::subschema_for::<SystemLine<'_>> };
 
 #[rustfmt::skip]
-pub(super) const TROUBLES: &[Trouble] = &[
+pub(super) const WARNING_KINDS: &[WarningKind] = &[
     warning("endpoint_lost", "an endpoint of the service did not respond for some time", "check that member").told(""),
     warning("new_leader", "a running cluster elected a leader under the load", "unless you caused it, read the members' logs").told(""),
     warning("unknown_writes", "writes timed out at a member or lost their connection, and were sent again; some may have been applied twice",

@@ -9,7 +9,7 @@ pub(crate) mod results;
 pub(crate) mod settings;
 mod settlement;
 mod timing;
-mod troubles;
+mod warnings;
 
 use crate::bundled::configs;
 use crate::registry::Family;
@@ -25,9 +25,9 @@ pub(super) static FAMILY: Family = Family {
     settling_time: timing::settling_time,
     check: check::of_run,
     checked: check::checked,
-    warnings: troubles::warnings,
+    warnings: warnings::warnings,
     part: Some(settlement::PART),
-    troubles: troubles::TROUBLES,
+    warning_kinds: warnings::WARNING_KINDS,
     main: &["throughput", "p50", "refused"],
     ..Family::EMPTY
 };

@@ -1,10 +1,10 @@
-//! The troubles that faults cause: a lost majority, an outage, less throughput.
+//! The warnings that faults cause: a lost majority, an outage, less throughput.
 
 use quorumbench_node::measure::{Effect, MIN_WAIT_NS, Outage};
 use serde::Deserialize;
 use serde_json::{Map, Value as Json};
 
-use super::trouble::Found;
+use super::kind::Found;
 use crate::cluster::OBSERVED;
 use crate::figures::Figure;
 use crate::results::{FaultLine, PointResult};

@@ -7,19 +7,19 @@ use crate::results::warnings::{GENERATOR_LIMITED, UNCHECKED, is_mostly_lag};
 use crate::results::{Percentiles, PointResult, code_of};
 
 mod faults;
+mod kind;
 pub mod reference;
 mod table;
-mod trouble;
 
-pub use table::{ENDLESS, FLAGGED, LOWER_BOUNDS, POLLED, is_cut_short, named, troubles};
-pub use trouble::{Found, Source, Telling, Trouble, TroubleSeverity, stored_stall};
-pub(crate) use trouble::{found, harm, warning};
+pub use kind::{Found, Source, Telling, WarningKind, WarningSeverity, stored_stall};
+pub(crate) use kind::{found, harm, warning};
+pub use table::{ENDLESS, FLAGGED, LOWER_BOUNDS, POLLED, is_cut_short, named, warning_kinds};
 
-/// A trouble that reaches a figure.
+/// A warning that reaches a figure.
 #[derive(Clone)]
 #[doc(hidden)]
 pub struct Doubt {
-    pub trouble: &'static Trouble,
+    pub kind: &'static WarningKind,
     /// Its worst case.
     pub found: Found,
     /// The share of the repetitions that have it.
@@ -28,46 +28,46 @@ pub struct Doubt {
 
 /// Returns the doubts about a figure in the repetitions of a point, the gravest first; without a figure, those about any.
 pub fn doubts(lines: &[Json], figure: Option<Figure>) -> Vec<Doubt> {
-    // Counts have a run of their own, which no trouble of the measured one reaches.
+    // Counts have a run of their own, which no warning of the measured one reaches.
     if figure.is_some_and(Figure::is_counted) {
         return Vec::new();
     }
-    let doubt = |trouble: &'static Trouble| {
+    let doubt = |kind: &'static WarningKind| {
         let reaches = |line: &&Json| match figure {
-            Some(figure) => !trouble.measured_by.contains(&figure.name) && (trouble.reaches)(line, figure),
-            None => !matches!(trouble.source, Source::Figure),
+            Some(figure) => !kind.measured_by.contains(&figure.name) && (kind.reaches)(line, figure),
+            None => !matches!(kind.source, Source::Figure),
         };
-        let found: Vec<Found> = lines.iter().filter(reaches).filter_map(|line| trouble.find(line)).collect();
+        let found: Vec<Found> = lines.iter().filter(reaches).filter_map(|line| kind.find(line)).collect();
         // Fewer late repetitions leave the median among the others.
-        let is_outvoted = trouble.code == GENERATOR_LIMITED && 2 * found.len() < lines.len();
+        let is_outvoted = kind.code == GENERATOR_LIMITED && 2 * found.len() < lines.len();
         let share = found.len() as f64 / lines.len() as f64;
         let found = found.into_iter().rev().max_by(|a, b| a.weight().total_cmp(&b.weight()))?;
-        (!is_outvoted).then_some(Doubt { trouble, found, share })
+        (!is_outvoted).then_some(Doubt { kind, found, share })
     };
-    troubles().filter(|trouble| trouble.severity > TroubleSeverity::Note).filter_map(doubt).collect()
+    warning_kinds().filter(|kind| kind.severity > WarningSeverity::Note).filter_map(doubt).collect()
 }
 
 /// Returns the doubts that come from warnings. A harm is a result, and no doubt about the measurement.
 pub fn warned(lines: &[Json], figure: Option<Figure>) -> Vec<Doubt> {
-    doubts(lines, figure).into_iter().filter(|doubt| doubt.trouble.is_warning()).collect()
+    doubts(lines, figure).into_iter().filter(|doubt| doubt.kind.is_stored()).collect()
 }
 
 /// Returns the first doubt for which a figure keeps no limit, in an SLO that limits these figures.
 pub fn failing(lines: &[Json], figure: Figure, limited: &[Figure]) -> Option<Doubt> {
-    doubts(lines, Some(figure)).into_iter().find(|Doubt { trouble, .. }| {
-        let is_allowed = limited.iter().any(|limited| trouble.measured_by.contains(&limited.name));
+    doubts(lines, Some(figure)).into_iter().find(|Doubt { kind, .. }| {
+        let is_allowed = limited.iter().any(|limited| kind.measured_by.contains(&limited.name));
         // The figures of a fault measure just the service that it cost.
-        let is_measured = figure.is_of_faults() && trouble.is_of_overload;
-        trouble.severity == TroubleSeverity::Failing && !is_allowed && !is_measured
+        let is_measured = figure.is_of_faults() && kind.is_of_overload;
+        kind.severity == WarningSeverity::Failing && !is_allowed && !is_measured
     })
 }
 
 impl Doubt {
-    /// Returns whether these other doubts have at least half as much of the same trouble, and so still compare.
+    /// Returns whether these other doubts have at least half as much of the same warning, and so still compare.
     pub fn is_shared_by(&self, others: &[Self]) -> bool {
         let is_like =
-            |other: &Self| other.trouble.code == self.trouble.code && 2.0 * other.found.weight() >= self.found.weight();
-        self.trouble.compares_if_shared && others.iter().any(is_like)
+            |other: &Self| other.kind.code == self.kind.code && 2.0 * other.found.weight() >= self.found.weight();
+        self.kind.compares_if_shared && others.iter().any(is_like)
     }
 }
 
@@ -86,7 +86,7 @@ impl PointResult {
     /// Returns the warnings that the run's configured faults do not explain.
     #[doc(hidden)]
     pub fn doubts(&self) -> impl Iterator<Item = &String> {
-        let is_expected = |trouble: &Trouble| self.faults.iter().any(trouble.follows_from);
+        let is_expected = |kind: &WarningKind| self.faults.iter().any(kind.follows_from);
         self.warnings.iter().filter(move |warning| !named(code_of(warning)).is_some_and(is_expected))
     }
 

@@ -2,8 +2,8 @@
 
 use std::fmt::Write as _;
 
-use super::table::troubles;
-use super::trouble::{Source, Trouble, TroubleSeverity};
+use super::kind::{Source, WarningKind, WarningSeverity};
+use super::table::warning_kinds;
 use crate::figures::Figure;
 use crate::sorting::SharedSort;
 use crate::text::{joined, table_cell};
@@ -11,8 +11,8 @@ use crate::text::{joined, table_cell};
 /// Lists all warnings with their meanings.
 pub fn list() -> String {
     let mut text = "Warnings:\n".to_owned();
-    let width = warnings().iter().map(|trouble| trouble.code.len()).max().unwrap_or_default();
-    for Trouble { code, meaning, .. } in warnings() {
+    let width = warnings().iter().map(|kind| kind.code.len()).max().unwrap_or_default();
+    for WarningKind { code, meaning, .. } in warnings() {
         let _ = writeln!(text, "  {code:width$}  {meaning}");
     }
     text + "\n`quorumbench list CODE` shows the effect and the remedy of a warning."
@@ -21,11 +21,11 @@ pub fn list() -> String {
 /// Explains a warning or a harm; `None` for any other name.
 pub fn explanation(name: &str) -> Option<String> {
     let name = name.to_lowercase().replace('-', "_");
-    let is_listed = |trouble: &&Trouble| trouble.is_warning() || matches!(trouble.source, Source::Harm(_));
-    let trouble = troubles().filter(is_listed).find(|trouble| trouble.code.replace('-', "_") == name)?;
-    let Trouble { code, meaning, remedy, severity, .. } = *trouble;
-    let effect = format!("{}: {}", effect(trouble), consequence(severity));
-    Some(if trouble.is_warning() {
+    let is_listed = |kind: &&WarningKind| kind.is_stored() || matches!(kind.source, Source::Harm(_));
+    let kind = warning_kinds().filter(is_listed).find(|kind| kind.code.replace('-', "_") == name)?;
+    let WarningKind { code, meaning, remedy, severity, .. } = *kind;
+    let effect = format!("{}: {}", effect(kind), consequence(severity));
+    Some(if kind.is_stored() {
         format!("{code}\n  meaning  {meaning}\n  effect   {effect}\n  remedy   {remedy}")
     } else {
         format!("{code}\n  meaning  {}\n  effect   {effect}", Figure::known(code).definition)
@@ -36,51 +36,48 @@ pub fn explanation(name: &str) -> Option<String> {
 pub fn page() -> String {
     let mut text = INTRODUCTION.to_owned();
     for severity in
-        [TroubleSeverity::Note, TroubleSeverity::Doubtful, TroubleSeverity::Disturbing, TroubleSeverity::Failing]
+        [WarningSeverity::Note, WarningSeverity::Doubtful, WarningSeverity::Disturbing, WarningSeverity::Failing]
     {
         let _ = writeln!(text, "| {} | {} |", name(severity), consequence(severity));
     }
     text += RULES;
-    for trouble in warnings() {
-        let [meaning, remedy] = [trouble.meaning, trouble.remedy].map(table_cell);
-        let _ = writeln!(text, "| `{}` | {meaning} | {} | {remedy} |", trouble.code, effect(trouble));
+    for kind in warnings() {
+        let [meaning, remedy] = [kind.meaning, kind.remedy].map(table_cell);
+        let _ = writeln!(text, "| `{}` | {meaning} | {} | {remedy} |", kind.code, effect(kind));
     }
     text += HARMS;
-    for trouble in troubles().filter(|trouble| matches!(trouble.source, Source::Harm(_))) {
-        let _ =
-            writeln!(text, "| `{}` | {} | {} |", trouble.code, Figure::known(trouble.code).definition, effect(trouble));
+    for kind in warning_kinds().filter(|kind| matches!(kind.source, Source::Harm(_))) {
+        let _ = writeln!(text, "| `{}` | {} | {} |", kind.code, Figure::known(kind.code).definition, effect(kind));
     }
     text
 }
 
-fn warnings() -> Vec<&'static Trouble> {
-    let mut warnings: Vec<_> = troubles().filter(|trouble| trouble.is_warning()).collect();
-    warnings.shared_sort_by_key(|trouble| trouble.code);
+fn warnings() -> Vec<&'static WarningKind> {
+    let mut warnings: Vec<_> = warning_kinds().filter(|kind| kind.is_stored()).collect();
+    warnings.shared_sort_by_key(|kind| kind.code);
     warnings
 }
 
-fn effect(trouble: &Trouble) -> String {
-    let mut words = vec![name(trouble.severity)];
-    words.extend(trouble.compares_if_shared.then(|| "unless shared".into()));
-    words.extend(trouble.is_of_generator.then(|| "of the generator".into()));
-    words.extend(
-        trouble.measured_by.first().map(|_| format!("allowed by an SLO on {}", joined(trouble.measured_by, "or"))),
-    );
+fn effect(kind: &WarningKind) -> String {
+    let mut words = vec![name(kind.severity)];
+    words.extend(kind.compares_if_shared.then(|| "unless shared".into()));
+    words.extend(kind.is_of_generator.then(|| "of the generator".into()));
+    words.extend(kind.measured_by.first().map(|_| format!("allowed by an SLO on {}", joined(kind.measured_by, "or"))));
     words.join(", ")
 }
 
-fn name(severity: TroubleSeverity) -> String {
+fn name(severity: WarningSeverity) -> String {
     format!("{severity:?}").to_lowercase()
 }
 
-const fn consequence(severity: TroubleSeverity) -> &'static str {
+const fn consequence(severity: WarningSeverity) -> &'static str {
     match severity {
-        TroubleSeverity::Note => "it changes no verdict",
-        TroubleSeverity::Doubtful => "the point cannot win, and reports, compare and history mark it",
-        TroubleSeverity::Disturbing => {
+        WarningSeverity::Note => "it changes no verdict",
+        WarningSeverity::Doubtful => "the point cannot win, and reports, compare and history mark it",
+        WarningSeverity::Disturbing => {
             "no winner is named among the point and the other candidates, and reports, compare and history mark it"
         }
-        TroubleSeverity::Failing => {
+        WarningSeverity::Failing => {
             "the point does not compete, misses every SLO of --slo or tune, and reports, compare and history mark it"
         }
     }

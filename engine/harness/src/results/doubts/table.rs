@@ -1,12 +1,12 @@
-//! The table of troubles. Families add their own rows.
+//! The table of warnings. Families add their own rows.
 
 use quorumbench_node::measure::Effect;
 use serde_json::Value as Json;
 
 use super::faults;
-use super::trouble::Source::{self, Commands, Line};
-use super::trouble::TroubleSeverity::{Disturbing, Doubtful, Failing};
-use super::trouble::{Found, Trouble, found, harm, warning};
+use super::kind::Source::{self, Commands, Line};
+use super::kind::WarningSeverity::{Disturbing, Doubtful, Failing};
+use super::kind::{Found, WarningKind, found, harm, warning};
 use crate::cluster::{EventKind, StallCause};
 use crate::figures::{Figure, void};
 use crate::registry;
@@ -20,14 +20,14 @@ use crate::results::{Bottleneck, FaultLine, PointResult, Resource, warning_of};
 use crate::spec::FaultName;
 use crate::text::rate_text;
 
-/// Returns all kinds of trouble, the gravest first.
-pub fn troubles() -> impl Iterator<Item = &'static Trouble> {
-    SERVICE.iter().chain(registry::families().flat_map(|family| family.troubles)).chain(MEASUREMENT).chain(NOTES)
+/// Returns all kinds of warning, the gravest first.
+pub fn warning_kinds() -> impl Iterator<Item = &'static WarningKind> {
+    SERVICE.iter().chain(registry::families().flat_map(|family| family.warning_kinds)).chain(MEASUREMENT).chain(NOTES)
 }
 
 #[doc(hidden)]
-pub fn named(code: &str) -> Option<&'static Trouble> {
-    troubles().find(|trouble| trouble.code == code)
+pub fn named(code: &str) -> Option<&'static WarningKind> {
+    warning_kinds().find(|kind| kind.code == code)
 }
 
 /// The code of a figure that stands over a doubtful floor, or leaves out the slowest cases.
@@ -47,9 +47,9 @@ const UNANSWERED: &str = "left commands without a response";
 const DISTURBED: &str = "disturbed";
 const LESS_LOAD: &str = "lower load.rate, or let \"auto\" find the max throughput";
 
-/// Troubles of the service, which come before those that families add.
+/// Warnings of the service, which come before those that families add.
 #[rustfmt::skip]
-const SERVICE: &[Trouble] = &[
+const SERVICE: &[WarningKind] = &[
     warning(VIOLATED, "--check found a violation in a running cluster, so the run is invalid", "read the members' logs")
         .marks(Failing, "invalid").told("Invalid: ").violation(),
     warning(PARTIAL, "a point on a running cluster was interrupted or failed, and has the results up to then",
@@ -133,9 +133,9 @@ const SERVICE: &[Trouble] = &[
         .marks(Doubtful, "with a client beside its replica").unless_shared().told(""),
 ];
 
-/// Troubles of the machine and of the measurement.
+/// Warnings of the machine and of the measurement.
 #[rustfmt::skip]
-const MEASUREMENT: &[Trouble] = &[
+const MEASUREMENT: &[WarningKind] = &[
     warning(BUSY_MACHINE, "other programs, or the hypervisor, took at least 10 % of the CPU time of the cores in use",
         "measure on an idle machine")
         .marks(Disturbing, DISTURBED).unless_shared().noise().told("The machine was disturbed: "),
@@ -162,7 +162,7 @@ const MEASUREMENT: &[Trouble] = &[
 
 /// Warnings that change no verdict.
 #[rustfmt::skip]
-const NOTES: &[Trouble] = &[
+const NOTES: &[WarningKind] = &[
     warning("leader_changed", "another replica became the leader in the measured window",
         "without a fault, raise cluster.election_timeout")
         .after(|fault| fault.leader_ns.is_some()),
@@ -202,11 +202,11 @@ const NOTES: &[Trouble] = &[
     warning("debug_build", "the program was built without optimisation", "build it with --release"),
 ];
 
-const fn stall(cause: StallCause, meaning: &'static str, remedy: &'static str) -> Trouble {
-    Trouble { source: Source::Stall(cause), ..warning(cause.code(), meaning, remedy) }.told("").of_overload()
+const fn stall(cause: StallCause, meaning: &'static str, remedy: &'static str) -> WarningKind {
+    WarningKind { source: Source::Stall(cause), ..warning(cause.code(), meaning, remedy) }.told("").of_overload()
 }
 
-impl Trouble {
+impl WarningKind {
     const fn after(self, follows_from: fn(&FaultLine) -> bool) -> Self {
         Self { follows_from, ..self }
     }
@@ -316,7 +316,7 @@ mod tests {
         for is_lower_bound in [false, true] {
             let line = json!({"timeline": {}, "longest_wait": {"length_ns": 600, "is_lower_bound": is_lower_bound}});
             assert_eq!(downtime.limited_value(&line), Some(600.0));
-            let code = failing(&[line], downtime, &[downtime]).map(|doubt| doubt.trouble.code);
+            let code = failing(&[line], downtime, &[downtime]).map(|doubt| doubt.kind.code);
             assert_eq!(code, is_lower_bound.then_some(ENDLESS));
         }
     }

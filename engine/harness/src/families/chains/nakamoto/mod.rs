@@ -19,7 +19,7 @@ use crate::cluster::Measured;
 use crate::figures::Scale::{Number, Share};
 use crate::figures::{Figure, Needs, Table, less};
 use crate::registry::{Family, Findings, LinePart, ProtocolInfo, Requirement, Role};
-use crate::results::doubts::{Source, Trouble, found};
+use crate::results::doubts::{Source, WarningKind, found};
 use crate::spec::conflict::{Conflict, excluded};
 use crate::spec::keys::{ELECTION_TIMEOUT, LIAR, PROTOCOL, REPLICAS, SNAPSHOT_BASIS, SNAPSHOT_SLOTS};
 use crate::spec::liar::LiarName;
@@ -43,7 +43,7 @@ pub(in crate::families) static FAMILY: Family = Family {
         figures: FIGURES,
     }],
     title: "Proof of work",
-    troubles: TROUBLES,
+    warning_kinds: WARNING_KINDS,
     main: &["p50", "stale-blocks", "double-spends"],
     ..Family::EMPTY
 };
@@ -70,7 +70,7 @@ const FIGURES: &[Figure] = &[
         .rank(1).summed().unless_zero(),
 ];
 
-const TROUBLES: &[Trouble] = &[found("reverted", Source::Harm(Some("/forks/blocks")))];
+const WARNING_KINDS: &[WarningKind] = &[found("reverted", Source::Harm(Some("/forks/blocks")))];
 
 /// The blocks that were mined in the window. The chain is the longest one of an honest replica.
 #[derive(Serialize, JsonSchema)]

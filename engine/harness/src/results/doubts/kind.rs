@@ -1,4 +1,4 @@
-//! A row of the table of troubles: a warning or a harm, and what it does to the figures of its point.
+//! A row of the table of warnings: a warning or a harm, and what it does to the figures of its point.
 
 use quorumbench_node::measure::Effect;
 use serde::Deserialize;
@@ -9,16 +9,16 @@ use crate::figures::Figure;
 use crate::results::{FaultLine, PointResult, warning_of};
 use crate::text::thousands;
 
-/// A kind of trouble.
+/// A kind of warning.
 #[doc(hidden)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a property of its own")]
-pub struct Trouble {
+pub struct WarningKind {
     /// The code of the warning, or the name of the harm's figure.
     pub code: &'static str,
     pub source: Source,
     pub meaning: &'static str,
     pub(super) remedy: &'static str,
-    pub severity: TroubleSeverity,
+    pub severity: WarningSeverity,
     /// A few words for the figures that it reaches.
     pub mark: &'static str,
     /// True if rivals still compare when each has at least half as much of it.
@@ -41,7 +41,7 @@ pub struct Trouble {
     pub(crate) follows_from: fn(&FaultLine) -> bool,
 }
 
-/// The place where a trouble shows.
+/// The place where a warning shows.
 #[derive(Clone, Copy)]
 #[doc(hidden)]
 pub enum Source {
@@ -57,10 +57,10 @@ pub enum Source {
     Commands(fn(&PointResult, &[Effect]) -> Option<Found>),
 }
 
-/// The effect of a trouble on a figure. Reports, `compare` and `history` mark all but the first.
+/// The effect of a warning on a figure. Reports, `compare` and `history` mark all but the first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[doc(hidden)]
-pub enum TroubleSeverity {
+pub enum WarningSeverity {
     Note,
     /// The figure does not win.
     Doubtful,
@@ -70,7 +70,7 @@ pub enum TroubleSeverity {
     Failing,
 }
 
-/// The sentence of a trouble in an answer.
+/// The sentence of a warning in an answer.
 #[derive(Clone, Copy, PartialEq, Eq)]
 #[doc(hidden)]
 pub enum Telling {
@@ -81,7 +81,7 @@ pub enum Telling {
     Last,
 }
 
-/// A trouble in one repetition.
+/// A warning in one repetition.
 #[derive(Clone)]
 #[doc(hidden)]
 pub struct Found {
@@ -90,23 +90,27 @@ pub struct Found {
     pub text: String,
 }
 
-pub(crate) const fn warning(code: &'static str, meaning: &'static str, remedy: &'static str) -> Trouble {
-    Trouble { meaning, remedy, telling: Telling::Never, ..found(code, Source::Warning) }
+pub(crate) const fn warning(code: &'static str, meaning: &'static str, remedy: &'static str) -> WarningKind {
+    WarningKind { meaning, remedy, telling: Telling::Never, ..found(code, Source::Warning) }
 }
 
 /// Describes a harm by the figures that measure it. The first of them counts it.
-pub(crate) const fn harm(figures: &'static [&'static str], whole: Option<&'static str>, mark: &'static str) -> Trouble {
-    found(figures[0], Source::Harm(whole)).marks(TroubleSeverity::Failing, mark).unless_shared().measured_by(figures)
+pub(crate) const fn harm(
+    figures: &'static [&'static str],
+    whole: Option<&'static str>,
+    mark: &'static str,
+) -> WarningKind {
+    found(figures[0], Source::Harm(whole)).marks(WarningSeverity::Failing, mark).unless_shared().measured_by(figures)
 }
 
-/// Describes a trouble that is found in the figures of a line, and told.
-pub(crate) const fn found(code: &'static str, source: Source) -> Trouble {
-    Trouble {
+/// Describes a warning that is found in the figures of a line, and told.
+pub(crate) const fn found(code: &'static str, source: Source) -> WarningKind {
+    WarningKind {
         code,
         source,
         meaning: "",
         remedy: "",
-        severity: TroubleSeverity::Note,
+        severity: WarningSeverity::Note,
         mark: "",
         compares_if_shared: false,
         measured_by: &[],
@@ -121,8 +125,8 @@ pub(crate) const fn found(code: &'static str, source: Source) -> Trouble {
     }
 }
 
-impl Trouble {
-    pub(crate) const fn marks(self, severity: TroubleSeverity, mark: &'static str) -> Self {
+impl WarningKind {
+    pub(crate) const fn marks(self, severity: WarningSeverity, mark: &'static str) -> Self {
         Self { severity, mark, ..self }
     }
 
@@ -170,11 +174,12 @@ impl Trouble {
         Self { is_noise: true, ..self }
     }
 
-    pub fn is_warning(&self) -> bool {
+    /// Returns whether lines store it among their `warnings`. Other kinds are derived from a line's numbers.
+    pub fn is_stored(&self) -> bool {
         matches!(self.source, Source::Warning | Source::Stall(_))
     }
 
-    /// Finds the trouble in a line. The text of a warning is that after its code.
+    /// Finds the warning in a line. The text of a warning is that after its code.
     pub fn find(&self, line: &Json) -> Option<Found> {
         let warned = |size| Some(Found { size, text: warning_of(line, self.code)?.into() });
         match self.source {

@@ -1,10 +1,10 @@
-//! Troubles of failure detection, which every answer names.
+//! Warnings of failure detection, which every answer names.
 
 use serde_json::Value as Json;
 
-use crate::results::doubts::{Found, Source, Trouble, found, harm};
+use crate::results::doubts::{Found, Source, WarningKind, found, harm};
 
-pub(super) const TROUBLES: &[Trouble] = &[
+pub(super) const WARNING_KINDS: &[WarningKind] = &[
     harm(&["false-deaths"], None, "declared live nodes dead"),
     found("unknown_crashes", Source::Line(unknown_crashes)),
     found("unhealed", Source::Line(unhealed)),

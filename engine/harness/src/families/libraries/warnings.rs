@@ -3,15 +3,15 @@
 use std::time::Duration;
 
 use crate::results::PointResult;
-use crate::results::doubts::{Trouble, TroubleSeverity, warning};
+use crate::results::doubts::{WarningKind, WarningSeverity, warning};
 use crate::spec::{Point, duration_text};
 
-pub(super) const TROUBLES: &[Trouble] = &[warning(
+pub(super) const WARNING_KINDS: &[WarningKind] = &[warning(
     "late_heartbeats",
     "a round trip is longer than a library waits for the reply to a heartbeat",
     "raise cluster.heartbeat for openraft, and cluster.election_timeout",
 )
-.marks(TroubleSeverity::Doubtful, "with heartbeats that time out")
+.marks(WarningSeverity::Doubtful, "with heartbeats that time out")
 .told("")];
 
 pub(super) fn warnings(point: &Point, _: &PointResult) -> Vec<String> {

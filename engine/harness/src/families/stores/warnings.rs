@@ -1,13 +1,13 @@
-//! Troubles of replicas that reconcile, which every answer names.
+//! Warnings of replicas that reconcile, which every answer names.
 
 use serde_json::Value as Json;
 
-use crate::results::doubts::{Found, Source, Trouble, TroubleSeverity, found, harm};
+use crate::results::doubts::{Found, Source, WarningKind, WarningSeverity, found, harm};
 
-pub(super) const TROUBLES: &[Trouble] = &[
+pub(super) const WARNING_KINDS: &[WarningKind] = &[
     harm(&["resurrected"], None, "brought deleted items back").violation(),
     found("no_agreement", Source::Line(no_agreement))
-        .marks(TroubleSeverity::Failing, "did not always converge")
+        .marks(WarningSeverity::Failing, "did not always converge")
         .unless_shared()
         .measured_by(&["agreed-trials"]),
 ];

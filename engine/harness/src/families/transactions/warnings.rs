@@ -1,15 +1,15 @@
-//! Troubles of transactions, which every answer names, and warnings about their timeouts.
+//! Warnings of transactions: those that every answer names, and those about their timeouts.
 
 use quorumbench_protocols::commit::Scheme;
 
 use super::timing::Transfer;
 use crate::results::PointResult;
-use crate::results::doubts::{Trouble, harm, warning};
+use crate::results::doubts::{WarningKind, harm, warning};
 use crate::spec::{Point, Transactions, duration_text};
 use crate::text::{thousands, time_text};
 
 #[rustfmt::skip]
-pub(super) const TROUBLES: &[Trouble] = &[
+pub(super) const WARNING_KINDS: &[WarningKind] = &[
     warning("short_vote_timeout", "votes take longer than their timeout, so attempts abort", "raise transactions.vote_timeout").told(""),
     warning("short_recheck", "many transactions take so long that other clients treat them as abandoned",
         "raise transactions.recheck").told_last(),

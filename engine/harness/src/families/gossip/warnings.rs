@@ -1,4 +1,4 @@
-//! Troubles of epidemics, which every answer names.
+//! Warnings of epidemics, which every answer names.
 
 use serde_json::Value as Json;
 
@@ -7,19 +7,19 @@ use super::keys::UPDATE_RATE;
 use super::results::Timed;
 use crate::figures::Figure;
 use crate::results::Real;
-use crate::results::doubts::{Found, Source, Trouble, TroubleSeverity, found, harm, warning};
+use crate::results::doubts::{Found, Source, WarningKind, WarningSeverity, found, harm, warning};
 use crate::results::warnings::{SATURATED, Warning, of_epidemic};
 use crate::spec::Point;
 use crate::text::{bytes_text, share_text};
 
 #[rustfmt::skip]
-pub(super) const TROUBLES: &[Trouble] = &[
+pub(super) const WARNING_KINDS: &[WarningKind] = &[
     harm(REACH, None, "missed nodes"),
     found("never-started", Source::Harm(Some("/epidemic/trials"))),
     warning("split_view", "the overlay was not connected, so some nodes could not be reached", "raise gossip.view_size")
         .told(""),
     found("stream-residue", Source::Line(missed_by_stream))
-        .marks(TroubleSeverity::Failing, "missed nodes").unless_shared().measured_by(&["stream-residue"]).reaches(hides_missed_nodes),
+        .marks(WarningSeverity::Failing, "missed nodes").unless_shared().measured_by(&["stream-residue"]).reaches(hides_missed_nodes),
     warning("local_hops", "over a tenth of the messages of eager push stayed within a worker, where they take no time",
         "raise cluster.hosts, or set network.emulation and a delay").told_last(),
     warning("nic_too_slow", "gossip.updates_per_second needs more bandwidth than a NIC has; the times are those of a single update",
