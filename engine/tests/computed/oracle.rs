@@ -137,7 +137,11 @@ fn tune_recommends_no_harm_unless_a_limit_allows_it() {
         let document: Json = serde_json::from_str(&said.out).expect("one document");
         let scheme = document["outcome"]["finding"]["settings"]["transactions.scheme"].as_str().unwrap_or("2pc");
         let config = CONFIG.replace("['2pc', 'notify']", &format!("'{scheme}'")) + "\nload.rate = 500";
-        assert_eq!(Oracle::of(&config, None).points.values().flatten().any(has_harm), is_harmful, "{slo}: {scheme}");
+        assert_eq!(
+            Oracle::of(&config, None).points.values().flatten().any(has_loss_or_violation),
+            is_harmful,
+            "{slo}: {scheme}"
+        );
     }
 }
 
@@ -187,7 +191,7 @@ impl Oracle {
         let misses = |line: &Json| {
             let keeps =
                 number(&line["response_ns"]["p99"]) < limit_ns && number(&line["response_ns"]["count"]) >= 100.0;
-            !keeps || number(&line["errors"]) > 0.0 || is_overloaded(line) || has_harm(line)
+            !keeps || number(&line["errors"]) > 0.0 || is_overloaded(line) || has_loss_or_violation(line)
         };
         // A lag in answers or in a replica has no sharp border.
         let may_miss = |line: &Json| lacks_answers(line, 0.99) || faults(line).count() > 0 || is_slow(line);
@@ -362,7 +366,7 @@ fn is_slow(line: &Json) -> bool {
     line["axes"]["turn"] == "4ms" || line["agreement"].is_object()
 }
 
-fn has_harm(line: &Json) -> bool {
+fn has_loss_or_violation(line: &Json) -> bool {
     let places = ["/agreement/disagreements", "/transactions/counts/anomalies", "/transactions/split"];
     let counts = places.iter().filter_map(|place| line.pointer(place)).chain(faults(line).map(|fault| &fault["lost"]));
     counts.map(number).any(|count| count > 0.0)

@@ -95,7 +95,7 @@ pub enum Scale {
 #[doc(hidden)]
 pub enum Combine {
     Median,
-    /// For counts of harm, which a median would hide.
+    /// For counts of losses or violations, which a median would hide.
     Sum,
     /// For upper limits.
     Worst,

@@ -47,7 +47,7 @@ pub(super) fn of(point: &Point, figure: Figure, limits: Option<&Limits>) -> Opti
 /// Returns a violation that no condition of the SLO allows.
 pub(super) fn violation(point: &Point, limits: Option<&Limits>) -> Option<Obstacle> {
     let limited: Vec<&str> = limits.into_iter().flat_map(Limits::figures).map(|figure| figure.name).collect();
-    let violations = warning_kinds().filter(|kind| kind.is_violation);
+    let violations = warning_kinds().filter(|kind| kind.breaks_safety);
     let mut forbidden = violations.filter(|kind| !kind.measured_by.iter().any(|name| limited.contains(name)));
     let kind = forbidden.find(|kind| problems::has(point, kind.code))?;
     let mark = if kind.mark.is_empty() { "not linearizable" } else { kind.mark };

@@ -28,7 +28,7 @@ pub(super) fn of(group: &Group, curves: &[Curve<'_>]) -> Vec<Problem> {
         let checked: BTreeSet<_> = checked.chain(some.iter().copied()).collect();
         Some(Problem {
             kind: kind.code,
-            is_grave: kind.is_violation || GRAVE_EVERYWHERE.contains(&kind.code) && cases.len() == group.points.len(),
+            is_grave: kind.breaks_safety || GRAVE_EVERYWHERE.contains(&kind.code) && cases.len() == group.points.len(),
             is_of_baselines: has_rivals && cases.iter().all(|(point, _)| point.floor_axis().is_some()),
             description: format!("{head}{}", worst.text),
             size: worst.size,
@@ -108,7 +108,7 @@ fn expected_on<'a>(kind: &WarningKind, curve: &Curve<'a>) -> Vec<&'a Coordinates
 
 fn is_sought(kind: &WarningKind, point: &Point) -> bool {
     match kind.source {
-        Source::Harm(_) => point.estimate(Figure::known(kind.code)).is_some(),
+        Source::LossOrViolation(_) => point.estimate(Figure::known(kind.code)).is_some(),
         // A stall that was too short for a warning is still one.
         Source::Stall(cause) => {
             in_point(kind, point).is_some() || point.lines.iter().all(|line| stored_stall(line, cause).is_none())
@@ -118,7 +118,7 @@ fn is_sought(kind: &WarningKind, point: &Point) -> bool {
 }
 
 fn is_summed(kind: &WarningKind) -> bool {
-    matches!(kind.source, Source::Harm(_)) && Figure::known(kind.code).combine == Combine::Sum
+    matches!(kind.source, Source::LossOrViolation(_)) && Figure::known(kind.code).combine == Combine::Sum
 }
 
 /// Returns the worst case among a point's repetitions, and the number of those that have one.

@@ -101,7 +101,7 @@ fn subjects_of(runs: &[StoredRun; 2]) -> Vec<String> {
     base.iter().map(|text| format!("Base: {text}")).chain(new.iter().map(|text| format!("New: {text}"))).collect()
 }
 
-/// Returns the figures that are compared by default, that the new run's question asks for, or that count some harm.
+/// Returns the figures that are compared by default, that the new run's question asks for, or that count losses or violations.
 fn usual_metrics(runs: &[StoredRun; 2]) -> Vec<Metric> {
     let asked = Question::in_resolved(&runs[1].manifest["spec"]).figures;
     // Simulated CPU time only prices the turns and frames that other settings bring about, and shorter waits take more turns.
@@ -109,11 +109,13 @@ fn usual_metrics(runs: &[StoredRun; 2]) -> Vec<Metric> {
         runs.iter().flat_map(|run| run.points.keys()).all(|at| at.get(WORLD).is_some_and(|it| it == "virtual"));
     let is_priced = is_simulated && !differences(runs.each_ref()).is_empty();
     let is_usual = |metric: Metric| metric.by_default && !(is_priced && metric.name == "cpu");
-    Metric::all().filter(|&metric| is_usual(metric) || asked.contains(&metric) || is_harm(metric, runs)).collect()
+    Metric::all()
+        .filter(|&metric| is_usual(metric) || asked.contains(&metric) || is_loss_or_violation(metric, runs))
+        .collect()
 }
 
-/// Returns true for a count of harm that is above zero in some run.
-pub(crate) fn is_harm(metric: Metric, runs: &[StoredRun]) -> bool {
+/// Returns true for a count of losses or violations that is above zero in some run.
+pub(crate) fn is_loss_or_violation(metric: Metric, runs: &[StoredRun]) -> bool {
     let mut lines = runs.iter().flat_map(|run| run.points.values().flatten());
     metric.combine == Combine::Sum && !metric.more_is_better && lines.any(|line| metric.of(line) > Some(0.0))
 }

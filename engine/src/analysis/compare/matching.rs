@@ -117,7 +117,7 @@ impl<'a> Pair<'a> {
         self.base.iter().filter_map(move |base| Some((base, *new.get(&repetition(base))?)))
     }
 
-    /// Returns the codes of the doubts about a metric on either side, but no harm that both share. [`BUSY_MACHINE`] is left out,
+    /// Returns the codes of the doubts about a metric on either side, but no loss or violation that both share. [`BUSY_MACHINE`] is left out,
     /// because disturbances are judged by how they differ between both sides.
     pub(super) fn warned(&self, metric: Metric) -> BTreeSet<String> {
         let [base, new] = [self.base, self.new].map(|lines| doubts(lines, Some(metric)));

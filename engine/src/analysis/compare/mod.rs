@@ -92,7 +92,7 @@ pub struct ComparisonRow {
     pub judged: Judged,
     /// True if a repetition on either side is unfit as a reference, or the machine was disturbed.
     pub doubtful: bool,
-    /// Codes of the warnings and harms that put the metric in doubt, and `changed_default` if a default of the program
+    /// Codes of the warnings, losses and violations that put the metric in doubt, and `changed_default` if a default of the program
     /// can explain the row's change. With that, the row has no verdict. `lower_bound_in_base` and `lower_bound_in_new` mark
     /// a value that is only a lower bound.
     pub warned: BTreeSet<String>,

@@ -20,7 +20,7 @@ use super::verdict::{Change, Tracked, Verdict};
 use super::words::is_in_action;
 use crate::analysis::compare::Metric;
 use crate::analysis::compare::cli::{FailOn, metric, percent};
-use crate::analysis::compare::judgement::is_harm;
+use crate::analysis::compare::judgement::is_loss_or_violation;
 use crate::analysis::compare::statistics::median;
 use crate::analysis::lists::{bounds, listed};
 use crate::analysis::runs;
@@ -146,8 +146,9 @@ impl TrackingArgs {
         let mut metrics = metrics.to_vec();
         if metrics.is_empty() {
             metrics.extend(RESULT_KINDS.iter().flat_map(|kind| kind.history).filter_map(|name| Metric::named(name)));
-            let harms: Vec<Metric> = Metric::all().filter(|it| !metrics.contains(it) && is_harm(*it, runs)).collect();
-            metrics.extend(harms);
+            let losses_and_violations: Vec<Metric> =
+                Metric::all().filter(|it| !metrics.contains(it) && is_loss_or_violation(*it, runs)).collect();
+            metrics.extend(losses_and_violations);
             if runs.iter().any(is_imported) {
                 metrics.extend(imported::METRICS);
             }

@@ -30,7 +30,7 @@ pub struct RunValue {
     pub started: String,
     /// Commit that was measured; empty if unknown.
     pub commit: String,
-    /// Median over the repetitions, or the sum of a count of harm. Repetitions that answered nothing count as the worst times and costs.
+    /// Median over the repetitions, or the sum of a count of losses or violations. Repetitions that answered nothing count as the worst times and costs.
     pub value: f64,
 }
 

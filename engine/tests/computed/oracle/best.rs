@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value as Json;
 
-use super::{Lie, Points, combined, has_harm, is_overloaded, lacks_answers, list, number};
+use super::{Lie, Points, combined, has_loss_or_violation, is_overloaded, lacks_answers, list, number};
 
 /// Checks the findings under an SLO on p99, and returns the kinds of statements among them.
 pub(super) fn check(findings: &Json, points: &Points, limit_ns: Option<f64>) -> Result<Vec<&'static str>, Lie> {
@@ -65,7 +65,7 @@ fn is_best(best: &Json, row: &[&[Json]], limit_ns: Option<f64>) -> Result<&'stat
     }
     let own = row.iter().find(|lines| is_at(&lines[0]["axes"], &best["at"])).ok_or("it is no point")?;
     let misses_slo = |line: &Json| limit_ns.is_some_and(|limit_ns| number(&line["response_ns"]["p99"]) >= limit_ns);
-    if own.iter().any(|line| has_harm(line) || misses_slo(line)) || own.iter().all(is_overloaded) {
+    if own.iter().any(|line| has_loss_or_violation(line) || misses_slo(line)) || own.iter().all(is_overloaded) {
         return Err("it is not eligible".into());
     }
     let own = cost(&figure, own).ok_or("it has no value")?;
@@ -91,7 +91,7 @@ fn is_flawless(line: &Json, limit_ns: Option<f64>) -> bool {
     let has_lasted = list(&line["effects"]).iter().any(|effect| effect["outage"]["lasted"] == true);
     let misses_nobody = line.pointer("/epidemic/residue/mean").is_none_or(|residue| *residue == 0.0);
     list(&line["warnings"]).iter().all(is_harmless)
-        && !(has_harm(line) || is_split || has_lasted)
+        && !(has_loss_or_violation(line) || is_split || has_lasted)
         && if has_commands { is_served } else { line.get("epidemic").is_some() && misses_nobody }
         && limit_ns.is_none_or(|limit_ns| number(&line["response_ns"]["p99"]) < limit_ns)
 }

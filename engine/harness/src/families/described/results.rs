@@ -22,7 +22,7 @@ pub(super) const PART: LinePart =
 pub(super) const WARNING_KINDS: &[WarningKind] = &[
     warning("unreplicated", "a described system acknowledged a write while all its followers were paused",
         "acknowledge a write only once a majority has it")
-        .marks(Failing, "acknowledged writes before replicating them").told("Unreplicated: ").violation(),
+        .marks(Failing, "acknowledged writes before replicating them").told("Unreplicated: ").breaks_safety(),
     warning("local_reads", "a described system served a read while all its followers were paused, so it has a lease, or its reads may be stale",
         "ask for consistent reads in the description, or run with --check and a paused leader"),
     warning("serial_server", "a described system handles the requests of a connection one after another, which limits its throughput",

@@ -7,15 +7,15 @@ use super::keys::UPDATE_RATE;
 use super::results::Timed;
 use crate::figures::Figure;
 use crate::results::Real;
-use crate::results::doubts::{Found, Source, WarningKind, WarningSeverity, found, harm, warning};
+use crate::results::doubts::{Found, Source, WarningKind, WarningSeverity, found, loss_or_violation, warning};
 use crate::results::warnings::{SATURATED, Warning, of_epidemic};
 use crate::spec::Point;
 use crate::text::{bytes_text, share_text};
 
 #[rustfmt::skip]
 pub(super) const WARNING_KINDS: &[WarningKind] = &[
-    harm(REACH, None, "missed nodes"),
-    found("never-started", Source::Harm(Some("/epidemic/trials"))),
+    loss_or_violation(REACH, None, "missed nodes"),
+    found("never-started", Source::LossOrViolation(Some("/epidemic/trials"))),
     warning("split_view", "the overlay was not connected, so some nodes could not be reached", "raise gossip.view_size")
         .told(""),
     found("stream-residue", Source::Line(missed_by_stream))

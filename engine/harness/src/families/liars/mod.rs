@@ -12,7 +12,7 @@ use crate::cluster::Measured;
 use crate::figures::Scale::Number;
 use crate::figures::{Figure, Needs, Table, less};
 use crate::registry::{Family, Findings, LinePart, Requirement};
-use crate::results::doubts::{Found, Source, WarningKind, WarningSeverity, found, harm};
+use crate::results::doubts::{Found, Source, WarningKind, WarningSeverity, found, loss_or_violation};
 use crate::results::warnings::NOT_LINEARIZABLE;
 use crate::spec::Point;
 use crate::spec::conflict::{Conflict, excluded};
@@ -49,7 +49,7 @@ const FIGURES: &[Figure] = &[
 
 #[rustfmt::skip]
 const WARNING_KINDS: &[WarningKind] = &[
-    harm(&["disagreements"], Some("/agreement/slots"), "violated agreement").even_if_shared().violation(),
+    loss_or_violation(&["disagreements"], Some("/agreement/slots"), "violated agreement").even_if_shared().breaks_safety(),
     found("unpromised", Source::Line(unpromised))
         .marks(WarningSeverity::Failing, "agreement not guaranteed")
         .reaches(|_, figure| figure.name == "disagreements"),

@@ -2,10 +2,10 @@
 
 use serde_json::Value as Json;
 
-use crate::results::doubts::{Found, Source, WarningKind, WarningSeverity, found, harm};
+use crate::results::doubts::{Found, Source, WarningKind, WarningSeverity, found, loss_or_violation};
 
 pub(super) const WARNING_KINDS: &[WarningKind] = &[
-    harm(&["resurrected"], None, "brought deleted items back").violation(),
+    loss_or_violation(&["resurrected"], None, "brought deleted items back").breaks_safety(),
     found("no_agreement", Source::Line(no_agreement))
         .marks(WarningSeverity::Failing, "did not always converge")
         .unless_shared()

@@ -2,10 +2,10 @@
 
 use serde_json::Value as Json;
 
-use crate::results::doubts::{Found, Source, WarningKind, found, harm};
+use crate::results::doubts::{Found, Source, WarningKind, found, loss_or_violation};
 
 pub(super) const WARNING_KINDS: &[WarningKind] = &[
-    harm(&["false-deaths"], None, "declared live nodes dead"),
+    loss_or_violation(&["false-deaths"], None, "declared live nodes dead"),
     found("unknown_crashes", Source::Line(unknown_crashes)),
     found("unhealed", Source::Line(unhealed)),
     found("unjoined", Source::Line(unjoined)),

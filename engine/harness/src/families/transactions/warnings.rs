@@ -4,7 +4,7 @@ use quorumbench_protocols::commit::Scheme;
 
 use super::timing::Transfer;
 use crate::results::PointResult;
-use crate::results::doubts::{WarningKind, harm, warning};
+use crate::results::doubts::{WarningKind, loss_or_violation, warning};
 use crate::spec::{Point, Transactions, duration_text};
 use crate::text::{thousands, time_text};
 
@@ -13,8 +13,8 @@ pub(super) const WARNING_KINDS: &[WarningKind] = &[
     warning("short_vote_timeout", "votes take longer than their timeout, so attempts abort", "raise transactions.vote_timeout").told(""),
     warning("short_recheck", "many transactions take so long that other clients treat them as abandoned",
         "raise transactions.recheck").told_last(),
-    harm(&["lost-notices"], None, "lost notifications"),
-    harm(&["manual"], None, "needed manual repair"),
+    loss_or_violation(&["lost-notices"], None, "lost notifications"),
+    loss_or_violation(&["manual"], None, "needed manual repair"),
 ];
 
 pub(super) fn warnings(point: &Point, result: &PointResult) -> Vec<String> {

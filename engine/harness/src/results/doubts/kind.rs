@@ -1,4 +1,4 @@
-//! A row of the table of warnings: a warning or a harm, and what it does to the figures of its point.
+//! A row of the table of warnings: a warning, a loss or a violation, and what it does to the figures of its point.
 
 use quorumbench_node::measure::Effect;
 use serde::Deserialize;
@@ -13,7 +13,7 @@ use crate::text::thousands;
 #[doc(hidden)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a property of its own")]
 pub struct WarningKind {
-    /// The code of the warning, or the name of the harm's figure.
+    /// The code of the warning, or the name of the loss or violation's figure.
     pub code: &'static str,
     pub source: Source,
     pub meaning: &'static str,
@@ -28,7 +28,7 @@ pub struct WarningKind {
     pub(super) reaches: fn(&Json, Figure) -> bool,
     pub telling: Telling,
     /// True if it breaks a safety property, which an answer reports before anything else.
-    pub is_violation: bool,
+    pub breaks_safety: bool,
     /// True if overload brings it about, so that it is no news past the top of a curve.
     pub is_of_overload: bool,
     /// True if a pause of the machine brings it about in some windows, whatever is measured. Many repetitions outvote those.
@@ -48,8 +48,8 @@ pub enum Source {
     Warning,
     /// A warning about a stall, which is the worse the longer it was.
     Stall(StallCause),
-    /// The harm's figure above zero, and the place of the count that it is a part of.
-    Harm(Option<&'static str>),
+    /// The loss or violation's figure above zero, and the place of the count that it is a part of.
+    LossOrViolation(Option<&'static str>),
     Line(fn(&Json) -> Option<Found>),
     /// The figures that it reaches, and nothing else.
     Figure,
@@ -94,13 +94,16 @@ pub(crate) const fn warning(code: &'static str, meaning: &'static str, remedy: &
     WarningKind { meaning, remedy, telling: Telling::Never, ..found(code, Source::Warning) }
 }
 
-/// Describes a harm by the figures that measure it. The first of them counts it.
-pub(crate) const fn harm(
+/// Describes a loss or violation by the figures that measure it. The first of them counts it.
+pub(crate) const fn loss_or_violation(
     figures: &'static [&'static str],
     whole: Option<&'static str>,
     mark: &'static str,
 ) -> WarningKind {
-    found(figures[0], Source::Harm(whole)).marks(WarningSeverity::Failing, mark).unless_shared().measured_by(figures)
+    found(figures[0], Source::LossOrViolation(whole))
+        .marks(WarningSeverity::Failing, mark)
+        .unless_shared()
+        .measured_by(figures)
 }
 
 /// Describes a warning that is found in the figures of a line, and told.
@@ -116,7 +119,7 @@ pub(crate) const fn found(code: &'static str, source: Source) -> WarningKind {
         measured_by: &[],
         reaches: |_, _| true,
         telling: Telling::First(""),
-        is_violation: false,
+        breaks_safety: false,
         is_of_overload: false,
         is_noise: false,
         is_of_generator: false,
@@ -162,8 +165,8 @@ impl WarningKind {
         Self { understates: Some(reason), ..self }
     }
 
-    pub(crate) const fn violation(self) -> Self {
-        Self { is_violation: true, ..self }
+    pub(crate) const fn breaks_safety(self) -> Self {
+        Self { breaks_safety: true, ..self }
     }
 
     pub(crate) const fn of_overload(self) -> Self {
@@ -185,16 +188,16 @@ impl WarningKind {
         match self.source {
             Source::Warning => warned(None),
             Source::Stall(cause) => warned(stored_stall(line, cause).map(|stall| stall.longest_ns as f64)),
-            Source::Harm(_) => self.counted(std::slice::from_ref(line)),
+            Source::LossOrViolation(_) => self.counted(std::slice::from_ref(line)),
             Source::Line(find) => find(line),
             Source::Figure => Some(Found { size: None, text: self.mark.into() }),
             Source::Commands(_) => None,
         }
     }
 
-    /// Returns the sum of a harm in these lines.
+    /// Returns the sum of a loss or violation in these lines.
     pub fn counted(&self, lines: &[Json]) -> Option<Found> {
-        let Source::Harm(whole) = self.source else { return None };
+        let Source::LossOrViolation(whole) = self.source else { return None };
         let figure = Figure::known(self.code);
         let size = Some(lines.iter().filter_map(|line| figure.of(line)).sum::<f64>()).filter(|&sum| sum > 0.0)?;
         let whole = whole.map(|place| lines.iter().filter_map(|line| line.pointer(place)?.as_f64()).sum::<f64>());

@@ -12,7 +12,7 @@ pub mod reference;
 mod table;
 
 pub use kind::{Found, Source, Telling, WarningKind, WarningSeverity, stored_stall};
-pub(crate) use kind::{found, harm, warning};
+pub(crate) use kind::{found, loss_or_violation, warning};
 pub use table::{ENDLESS, FLAGGED, LOWER_BOUNDS, POLLED, is_cut_short, named, warning_kinds};
 
 /// A warning that reaches a figure.
@@ -47,7 +47,7 @@ pub fn doubts(lines: &[Json], figure: Option<Figure>) -> Vec<Doubt> {
     warning_kinds().filter(|kind| kind.severity > WarningSeverity::Note).filter_map(doubt).collect()
 }
 
-/// Returns the doubts that come from warnings. A harm is a result, and no doubt about the measurement.
+/// Returns the doubts that come from warnings. A loss or violation is a result, and no doubt about the measurement.
 pub fn warned(lines: &[Json], figure: Option<Figure>) -> Vec<Doubt> {
     doubts(lines, figure).into_iter().filter(|doubt| doubt.kind.is_stored()).collect()
 }

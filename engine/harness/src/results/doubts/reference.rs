@@ -1,4 +1,4 @@
-//! The reference of warnings and harms, for `quorumbench list` and as a page.
+//! The reference of warnings, losses and violations, for `quorumbench list` and as a page.
 
 use std::fmt::Write as _;
 
@@ -18,10 +18,10 @@ pub fn list() -> String {
     text + "\n`quorumbench list CODE` shows the effect and the remedy of a warning."
 }
 
-/// Explains a warning or a harm; `None` for any other name.
+/// Explains a warning, a loss or a violation; `None` for any other name.
 pub fn explanation(name: &str) -> Option<String> {
     let name = name.to_lowercase().replace('-', "_");
-    let is_listed = |kind: &&WarningKind| kind.is_stored() || matches!(kind.source, Source::Harm(_));
+    let is_listed = |kind: &&WarningKind| kind.is_stored() || matches!(kind.source, Source::LossOrViolation(_));
     let kind = warning_kinds().filter(is_listed).find(|kind| kind.code.replace('-', "_") == name)?;
     let WarningKind { code, meaning, remedy, severity, .. } = *kind;
     let effect = format!("{}: {}", effect(kind), consequence(severity));
@@ -45,8 +45,8 @@ pub fn page() -> String {
         let [meaning, remedy] = [kind.meaning, kind.remedy].map(table_cell);
         let _ = writeln!(text, "| `{}` | {meaning} | {} | {remedy} |", kind.code, effect(kind));
     }
-    text += HARMS;
-    for kind in warning_kinds().filter(|kind| matches!(kind.source, Source::Harm(_))) {
+    text += LOSSES_AND_VIOLATIONS;
+    for kind in warning_kinds().filter(|kind| matches!(kind.source, Source::LossOrViolation(_))) {
         let _ = writeln!(text, "| `{}` | {} | {} |", kind.code, Figure::known(kind.code).definition, effect(kind));
     }
     text
@@ -108,7 +108,7 @@ const RULES: &str = "
 |---|---|---|---|
 ";
 
-const HARMS: &str = "
+const LOSSES_AND_VIOLATIONS: &str = "
 ## Losses and violations
 
 These [metrics](figures.md) count errors, losses and violations. If one is above zero in any repetition, its effect

@@ -6,7 +6,7 @@ use serde_json::Value as Json;
 use super::faults;
 use super::kind::Source::{self, Commands, Line};
 use super::kind::WarningSeverity::{Disturbing, Doubtful, Failing};
-use super::kind::{Found, WarningKind, found, harm, warning};
+use super::kind::{Found, WarningKind, found, loss_or_violation, warning};
 use crate::cluster::{EventKind, StallCause};
 use crate::figures::{Figure, void};
 use crate::registry;
@@ -51,7 +51,7 @@ const LESS_LOAD: &str = "lower load.rate, or let \"auto\" find the max throughpu
 #[rustfmt::skip]
 const SERVICE: &[WarningKind] = &[
     warning(VIOLATED, "--check found a violation in a running cluster, so the run is invalid", "read the members' logs")
-        .marks(Failing, "invalid").told("Invalid: ").violation(),
+        .marks(Failing, "invalid").told("Invalid: ").breaks_safety(),
     warning(PARTIAL, "a point on a running cluster was interrupted or failed, and has the results up to then",
         "to end a drill with Ctrl-C, add --until-stopped")
         .marks(Doubtful, "partial").told("Partial result: "),
@@ -76,12 +76,12 @@ const SERVICE: &[WarningKind] = &[
     found("void", Line(no_result)).marks(Failing, "without a valid result").of_overload().noise(),
     warning(NOT_LINEARIZABLE, "--check found a violation that the point's settings allow",
         "use settings that guarantee linearizability")
-        .told("Not linearizable: ").violation(),
+        .told("Not linearizable: ").breaks_safety(),
     warning(UNCHECKED, "--check found nothing that it can verify", "use a protocol with a log, or a load with reads that are not stale")
         .told("Not checked: "),
-    harm(&["lost"], None, "lost writes").violation(),
-    harm(&["split"], None, "violated atomicity").violation(),
-    harm(&["anomalies"], Some("/transactions/counts/audits"), "failed audits").violation(),
+    loss_or_violation(&["lost"], None, "lost writes").breaks_safety(),
+    loss_or_violation(&["split"], None, "violated atomicity").breaks_safety(),
+    loss_or_violation(&["anomalies"], Some("/transactions/counts/audits"), "failed audits").breaks_safety(),
     found("overload", Commands(overload)).of_overload().noise(),
     warning(OVERLOADED,
         "the rate was not sustained: a queue kept growing, so latencies depend on the length of the run", LESS_LOAD)
@@ -89,13 +89,13 @@ const SERVICE: &[WarningKind] = &[
     warning("early_overload", "the cluster fell behind before the first fault", LESS_LOAD)
         .marks(Failing, OVERLOADED).told("Overloaded: ").of_overload(),
     found("dead_client", Commands(faults::dead_client)),
-    harm(ERRORS, Some("/commands"), UNANSWERED).of_overload(),
+    loss_or_violation(ERRORS, Some("/commands"), UNANSWERED).of_overload(),
     warning("unanswered", "commands timed out; their latency is counted up to that moment",
         "raise load.timeout, or lower the load")
         .marks(Failing, UNANSWERED).unless_shared().measured_by(ERRORS).of_overload(),
-    harm(&["shed", "availability"], Some("/commands"), "rejected commands").of_overload(),
+    loss_or_violation(&["shed", "availability"], Some("/commands"), "rejected commands").of_overload(),
     found(GIVEN_UP, Source::Figure).marks(Failing, "includes commands that timed out").reaches(is_given_up).untold(),
-    harm(&["unsettled"], None, "left transactions unsettled").of_overload(),
+    loss_or_violation(&["unsettled"], None, "left transactions unsettled").of_overload(),
     found("fell", Commands(faults::fell)),
     found("unfinished", Commands(faults::unfinished)),
     found("behind", Line(faults::not_caught_up)),

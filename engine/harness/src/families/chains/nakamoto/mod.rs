@@ -70,7 +70,7 @@ const FIGURES: &[Figure] = &[
         .rank(1).summed().unless_zero(),
 ];
 
-const WARNING_KINDS: &[WarningKind] = &[found("reverted", Source::Harm(Some("/forks/blocks")))];
+const WARNING_KINDS: &[WarningKind] = &[found("reverted", Source::LossOrViolation(Some("/forks/blocks")))];
 
 /// The blocks that were mined in the window. The chain is the longest one of an honest replica.
 #[derive(Serialize, JsonSchema)]
