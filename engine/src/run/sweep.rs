@@ -151,8 +151,9 @@ impl Sweep<'_> {
                 self.add_rates(None, interrupted, observer)?;
             }
             let (order, points) = (RunOrder::of(&self.spec, self.dir.manifest()), self.spec.points());
-            let has_rivals = points.iter().any(|point| !point.cluster.protocol.is_floor());
-            let is_baseline = |&index: &usize| is_scouted && has_rivals && points[index].cluster.protocol.is_floor();
+            let has_candidates = points.iter().any(|point| !point.cluster.protocol.is_floor());
+            let is_baseline =
+                |&index: &usize| is_scouted && has_candidates && points[index].cluster.protocol.is_floor();
             let baselines: BTreeSet<usize> = (0..points.len()).filter(is_baseline).collect();
             let lines = self.finished.lines();
             let rounds = rounds_in(&lines);

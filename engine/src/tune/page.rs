@@ -144,8 +144,11 @@ impl Searched<'_> {
 
     fn charts(&self) -> Charts {
         let finalists = self.contenders();
-        let mut legend: Vec<LegendEntry> =
-            finalists.iter().enumerate().map(|(at, each)| LegendEntry::rival(self.name(&each.settings), at)).collect();
+        let mut legend: Vec<LegendEntry> = finalists
+            .iter()
+            .enumerate()
+            .map(|(at, each)| LegendEntry::candidate(self.name(&each.settings), at))
+            .collect();
         let mut series = Vec::new();
         for (settings, steps) in self.tried().into_iter().rev() {
             let key = finalists.iter().position(|each| each.settings == *settings).unwrap_or(finalists.len());

@@ -317,7 +317,7 @@ const POLICIES: &str = "name = 'x'
     question.metrics = ['p99']";
 
 #[test]
-fn policies_that_all_shed_load_are_ranked_although_a_rival_collapses_without_rejecting() {
+fn policies_that_all_shed_load_are_ranked_although_a_candidate_collapses_without_rejecting() {
     let best = findings(POLICIES, &[])["best"][0].take();
     assert_eq!((&best["at"], &best["obstacle"]), (&json!({"policy": "rate"}), &Json::Null));
 }

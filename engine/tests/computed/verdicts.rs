@@ -6,15 +6,15 @@ use super::answered::{Answered, CLUSTER, FOLLOWERS_DIE, OPEN};
 use crate::support::desk::Desk;
 use crate::support::set_arguments;
 
-/// Returns a run in which basic Paxos takes a round trip more than its rivals.
-fn rivals(set: &[&str]) -> Answered {
+/// Returns a run in which basic Paxos takes a round trip more than its candidates.
+fn candidates(set: &[&str]) -> Answered {
     Answered::of_cluster("", &[&["protocol=raft,paxos", "delay=1ms", "rate=50", "duration=500ms"], set].concat())
 }
 
 #[test]
 #[ignore = "long unless optimised"]
 fn a_winner_has_its_lead_and_one_seed_says_that_it_is_one() {
-    for (ran, is_single) in [(rivals(&[]), true), (rivals(&["repetitions=4"]), false)] {
+    for (ran, is_single) in [(candidates(&[]), true), (candidates(&["repetitions=4"]), false)] {
         assert_eq!(
             [&ran.best()["at"], &ran.best()["next"]["at"]],
             [&json!({"protocol": "raft"}), &json!({"protocol": "paxos"})]
@@ -27,7 +27,7 @@ fn a_winner_has_its_lead_and_one_seed_says_that_it_is_one() {
 
 #[test]
 fn a_tie_needs_evidence() {
-    let ran = rivals(&["protocol=raft,zab", "repetitions=4"]);
+    let ran = candidates(&["protocol=raft,zab", "repetitions=4"]);
     let zab = json!([{"protocol": "zab"}]);
     assert!(ran.best()["tied"] == zab && ran.best()["within"].as_f64() < Some(0.01), "{}", ran.best());
     let findings = ran.findings_after(|_, line| {
@@ -143,7 +143,7 @@ fn a_replica_that_stays_behind_is_named() {
 fn a_disturbance_takes_a_winner_away_only_if_it_is_unequal() {
     let busy = json!(["busy_machine: other programs took 80 % of the cores"]);
     for (disturbed, is_decided) in [([4, 4], true), ([0, 2], true), ([0, 3], false)] {
-        let findings = rivals(&["repetitions=4"]).findings_after(|_, line| {
+        let findings = candidates(&["repetitions=4"]).findings_after(|_, line| {
             if line["repetition"].as_u64() < Some(disturbed[usize::from(line["axes"]["protocol"] == "paxos")]) {
                 line["warnings"] = busy.clone();
             }

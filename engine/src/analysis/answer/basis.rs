@@ -92,7 +92,7 @@ pub(super) fn inequalities(run: &StoredRun, groups: &[Group], compared: &Compare
             if name == CONGESTION && group.axis("quic_congestion").is_some() {
                 continue;
             }
-            let values = |row: &Row<'_>| distinct(row.rivals().iter().filter_map(|cell| choice(cell.point, name)));
+            let values = |row: &Row<'_>| distinct(row.candidates().iter().filter_map(|cell| choice(cell.point, name)));
             if !asked().flat_map(|cells| &cells.rows).any(|row| values(row).len() > 1) {
                 continue;
             }
@@ -108,7 +108,7 @@ pub(super) fn inequalities(run: &StoredRun, groups: &[Group], compared: &Compare
         found.extend(ignored_conditions(group, &points));
         let compares_quic = |row: &Row<'_>| {
             let has = |transports: &[&str]| {
-                row.rivals().iter().any(|cell| transports.contains(&cell.point.axis("transport")))
+                row.candidates().iter().any(|cell| transports.contains(&cell.point.axis("transport")))
             };
             has(&["quic"]) && has(&["uring", "tokio-tcp"])
         };

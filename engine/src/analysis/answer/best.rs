@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use quorumbench_harness::results::Coordinates;
 
 use super::cells::{Cell, Cells, Row};
-use super::findings::{Best, Metric, Obstacle, ObstacleKind, Rival, RuledOut, Sacrifice, TieBreak, Verdict};
+use super::findings::{Best, Candidate, Metric, Obstacle, ObstacleKind, RuledOut, Sacrifice, TieBreak, Verdict};
 use super::ranking::{Ranking, cost};
 use crate::analysis::evidence::{Difference, Evidence};
 use crate::analysis::lists::grouped;
@@ -37,7 +37,7 @@ impl<'a> Contest<'a> {
         let mut metrics: Vec<Cells<'a>> = metrics.iter().map(|cells| cells.along(&settings)).collect();
         metrics[..=deciding].rotate_right(1);
         settings.retain(|axis| axis.name != LED_BY);
-        metrics[0].stated().iter().any(|row| row.rivals().len() > 1).then_some(Self { metrics, settings })
+        metrics[0].stated().iter().any(|row| row.candidates().len() > 1).then_some(Self { metrics, settings })
     }
 
     /// Returns the point of each row that the findings name.
@@ -119,7 +119,7 @@ impl<'a> Contest<'a> {
             tie_break: self.tie_break(outcomes, &level).filter(|_| undecided.is_empty()),
             ruled_out: self.passed_over(outcomes),
             sacrifices: sacrifices(level.iter().copied().chain(&undecided), ranking.row),
-            has_effect: outcomes.iter().any(|outcome| outcome.leading.len() < outcome.ranking.row.rivals().len()),
+            has_effect: outcomes.iter().any(|outcome| outcome.leading.len() < outcome.ranking.row.candidates().len()),
             extremes: None,
             values: Vec::new(),
             next: None,
@@ -139,7 +139,7 @@ impl<'a> Contest<'a> {
                 self.metrics.iter().filter_map(|cells| Some((cells.figure, cells.of_point(only.first().point)?)));
             best.values = cells.map(|(figure, cell)| (Metric(figure), cell.found())).collect();
             let next = ranking.others().find(|(cell, _)| !only.leading.contains(&self.place(cell)));
-            best.next = next.map(|(cell, difference)| Rival {
+            best.next = next.map(|(cell, difference)| Candidate {
                 at: self.place(cell),
                 value: cell.found(),
                 ratio: Some(difference.ratio).filter(|ratio| ratio.is_normal()),
@@ -231,15 +231,15 @@ fn always_level(outcomes: &[&Outcome<'_>]) -> Vec<Place> {
     level
 }
 
-/// Returns the guarantees that some of these settings give up, and that some rival keeps.
+/// Returns the guarantees that some of these settings give up, and that some candidate keeps.
 fn sacrifices<'p>(leaders: impl Iterator<Item = &'p Place>, row: &Row<'_>) -> Vec<Sacrifice> {
     let settings: BTreeSet<&(String, String)> = leaders.flat_map(|place| &place.0).collect();
     let mut found = Vec::new();
     for (axis, value) in settings {
-        let rivals = row.rivals();
-        let own = rivals.iter().find(|rival| rival.point.axis(axis) == value);
+        let candidates = row.candidates();
+        let own = candidates.iter().find(|candidate| candidate.point.axis(axis) == value);
         let Some(consequence) = own.and_then(|own| sacrifice(axis, own.point)) else { continue };
-        if rivals.iter().any(|rival| sacrifice(axis, rival.point) != Some(consequence)) {
+        if candidates.iter().any(|candidate| sacrifice(axis, candidate.point) != Some(consequence)) {
             found.push(Sacrifice { axis: axis.clone(), value: value.clone(), consequence });
         }
     }

@@ -13,12 +13,12 @@ use crate::analysis::places::{Place, Scope};
 use crate::analysis::points::{Group, RATE, Varied, amount, contenders};
 
 pub(super) fn of(group: &Group, curves: &Curves<'_>) -> Vec<Saturation> {
-    let rivals = contenders(&curves.all, |curve| curve.lightest());
-    let all: Vec<_> = rivals.iter().map(|curve| &curve.at).collect();
-    let of_curves = rivals.iter().filter_map(|curve| Some((&curve.at, curve.bottleneck()?)));
+    let candidates = contenders(&curves.all, |curve| curve.lightest());
+    let all: Vec<_> = candidates.iter().map(|curve| &curve.at).collect();
+    let of_curves = candidates.iter().filter_map(|curve| Some((&curve.at, curve.bottleneck()?)));
     let mut found = by_kind(of_curves.collect(), &all, &curves.axes);
     let bounded =
-        rivals.iter().filter(|curve| curve.top().is_some()).filter_map(|it| Some((it.why_at_least()?, &it.at)));
+        candidates.iter().filter(|curve| curve.top().is_some()).filter_map(|it| Some((it.why_at_least()?, &it.at)));
     for (why, alike) in grouped(bounded, |&(why, _)| why) {
         let some: Vec<_> = alike.into_iter().map(|(_, place)| place).collect();
         found.push(Saturation::LowerBound { why, scope: Scope::of(&some, &all, &curves.axes) });

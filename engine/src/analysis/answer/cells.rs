@@ -108,22 +108,22 @@ impl<'a> Cells<'a> {
         self.figure.name == DOWNTIME && self.all().all(|cell| cell.extent == Some(Extent::NoOutage))
     }
 
-    /// Returns the compared axis, if its values are amounts and no rivals.
+    /// Returns the compared axis, if its values are amounts and no candidates.
     pub(super) fn quantity(&self) -> Option<&str> {
         quantity(&self.layout.compared)
     }
 
     /// Returns the rows about which the answer says something. Rows of floors count only where there are no others.
     pub(super) fn stated(&self) -> Vec<&Row<'a>> {
-        let rows = self.rows.iter().filter_map(|row| Some((row, row.first_rival()?.point)));
+        let rows = self.rows.iter().filter_map(|row| Some((row, row.first_candidate()?.point)));
         if self.is_chance() { Vec::new() } else { contenders(rows, |row| row.1).into_iter().map(|row| row.0).collect() }
     }
 
-    /// Returns the number of comparisons that may be stated. Any rival may turn out the best, so all pairs count. An amount is
+    /// Returns the number of comparisons that may be stated. Any candidate may turn out the best, so all pairs count. An amount is
     /// compared with the smallest.
     pub(super) fn count_comparisons(&self) -> usize {
         let pairs = |row: &Row<'_>| {
-            let others = row.rivals().len().saturating_sub(1);
+            let others = row.candidates().len().saturating_sub(1);
             if self.quantity().is_some() { others } else { others * (others + 1) / 2 }
         };
         self.stated().into_iter().map(pairs).sum()
@@ -152,17 +152,17 @@ impl<'a> Row<'a> {
     }
 
     /// Returns the first cell that has a value and is no floor.
-    pub(super) fn first_rival(&self) -> Option<&Cell<'a>> {
-        self.rivals().first().copied()
+    pub(super) fn first_candidate(&self) -> Option<&Cell<'a>> {
+        self.candidates().first().copied()
     }
 
     /// Returns the cells that have a value and are no floors. Beside two real transports, `mem` is a floor too.
-    pub(super) fn rivals(&self) -> Vec<&Cell<'a>> {
-        let mut rivals = contenders(self.cells.iter().filter(|cell| cell.estimate.is_some()), |cell| cell.point);
-        if distinct(rivals.iter().map(|cell| cell.point.axis(TRANSPORT))).len() > 2 {
-            rivals.retain(|cell| cell.point.axis(TRANSPORT) != MEMORY);
+    pub(super) fn candidates(&self) -> Vec<&Cell<'a>> {
+        let mut candidates = contenders(self.cells.iter().filter(|cell| cell.estimate.is_some()), |cell| cell.point);
+        if distinct(candidates.iter().map(|cell| cell.point.axis(TRANSPORT))).len() > 2 {
+            candidates.retain(|cell| cell.point.axis(TRANSPORT) != MEMORY);
         }
-        rivals
+        candidates
     }
 }
 
@@ -229,13 +229,13 @@ impl<'a> Cell<'a> {
         distinct(self.doubts.iter().map(|doubt| doubt.kind.mark))
     }
 
-    /// Returns the mark of a doubt that `counts`, and that the rivals do not share.
-    pub(super) fn handicap(&self, rivals: &[&Self], counts: impl Fn(&WarningKind) -> bool) -> Option<&'static str> {
+    /// Returns the mark of a doubt that `counts`, and that the candidates do not share.
+    pub(super) fn handicap(&self, candidates: &[&Self], counts: impl Fn(&WarningKind) -> bool) -> Option<&'static str> {
         let mut doubts = self.doubts.iter().filter(|doubt| counts(doubt.kind));
-        doubts.find(|doubt| !rivals.iter().all(|rival| rival.shares(doubt))).map(|doubt| doubt.kind.mark)
+        doubts.find(|doubt| !candidates.iter().all(|candidate| candidate.shares(doubt))).map(|doubt| doubt.kind.mark)
     }
 
-    /// Returns whether a rival's doubt hit this cell about as much. Noise that hits some windows of each is in their interval.
+    /// Returns whether a candidate's doubt hit this cell about as much. Noise that hits some windows of each is in their interval.
     fn shares(&self, doubt: &Doubt) -> bool {
         if doubt.kind.is_noise && doubt.kind.severity == WarningSeverity::Disturbing {
             doubt.share - self.point.share_warned(doubt.kind.code) <= MAX_UNEQUAL_SHARE
@@ -271,7 +271,7 @@ const MEASURES: [(&str, &str); 3] =
     [("shed", "availability"), ("dead_client", "longest-doubt"), ("dead_client", "blocked")];
 /// Values that would be read as a word of the sentence around them.
 const PLAIN_WORDS: [&str; 9] = ["true", "false", "none", "off", "on", "auto", "all", "any", "never"];
-/// The largest share of the repetitions by which noise may hit one rival more often than another.
+/// The largest share of the repetitions by which noise may hit one candidate more often than another.
 const MAX_UNEQUAL_SHARE: f64 = 0.5;
 /// Most cells of a figure if the config does not name the axes.
 const MAX_CELLS: usize = 24;
@@ -327,13 +327,13 @@ impl<'a> Layout<'a> {
 
     /// Returns the axes that users choose. The transport is one only among real networks.
     pub(super) fn settings(&self) -> Vec<&'a Varied> {
-        let rivals = contenders(self.points.iter().copied(), |point| point);
-        let measured = rivals.iter().filter(|point| !point.is_virtual() && point.axis(TRANSPORT) != MEMORY);
+        let candidates = contenders(self.points.iter().copied(), |point| point);
+        let measured = candidates.iter().filter(|point| !point.is_virtual() && point.axis(TRANSPORT) != MEMORY);
         let has_networks = distinct(measured.map(|point| point.axis(TRANSPORT))).len() > 1;
-        let has_one_world = rivals.iter().all(|point| point.is_virtual() == rivals[0].is_virtual());
+        let has_one_world = candidates.iter().all(|point| point.is_virtual() == candidates[0].is_virtual());
         let is_chosen =
             |axis: &&Varied| !is_condition(&axis.name) && (has_networks && has_one_world || axis.name != TRANSPORT);
-        self.axes.iter().copied().filter(|axis| is_chosen(axis) && axis.varies(&rivals)).collect()
+        self.axes.iter().copied().filter(|axis| is_chosen(axis) && axis.varies(&candidates)).collect()
     }
 
     /// Returns the points without those floors whose axis is not shown.
@@ -463,14 +463,14 @@ impl<'a> Layout<'a> {
     }
 
     fn row(&self, cell_of: &dyn Fn(&'a Point) -> Cell<'a>, points: &[&'a Point], is_shown: bool) -> Row<'a> {
-        let rivals: Vec<&Point> = points.iter().copied().filter(|point| point.floor_axis().is_none()).collect();
+        let candidates: Vec<&Point> = points.iter().copied().filter(|point| point.floor_axis().is_none()).collect();
         let cell = |&point: &&'a Point| Cell { name: self.name(point), ..cell_of(point) };
         let mut conditions = Coordinates::new();
         let mut text = |axes: &[&Varied]| {
             let said = axes.iter().filter_map(|axis| {
                 let value = points.iter().find_map(|point| point.at.get(&axis.name))?;
                 conditions.insert(axis.name.clone(), value.clone());
-                Some(coordinate(&axis.name, &[value]) + &self.limited_to(&axis.name, &rivals))
+                Some(coordinate(&axis.name, &[value]) + &self.limited_to(&axis.name, &candidates))
             });
             said.collect::<Vec<_>>().join(", ")
         };
@@ -527,11 +527,11 @@ fn without<'a>(axes: &[&'a Varied], others: &[&Varied]) -> Vec<&'a Varied> {
 /// Returns the axes for a config that names none, as many as make a small table: names before quantities, and the load last.
 /// An axis on which only floors differ counts if there is no other.
 fn usual_axes<'a>(axes: &[&'a Varied], points: &[&Point]) -> Vec<&'a Varied> {
-    let rivals: Vec<&Point> = points.iter().copied().filter(|point| point.floor_axis().is_none()).collect();
+    let candidates: Vec<&Point> = points.iter().copied().filter(|point| point.floor_axis().is_none()).collect();
     let varying = |points: &[&Point]| -> Vec<&Varied> {
         axes.iter().copied().filter(|axis| axis.name != LED_BY && axis.varies(points)).collect()
     };
-    let mut usual = Some(varying(&rivals)).filter(|axes| !axes.is_empty()).unwrap_or_else(|| varying(points));
+    let mut usual = Some(varying(&candidates)).filter(|axes| !axes.is_empty()).unwrap_or_else(|| varying(points));
     usual.shared_sort_by_key(|axis| (LOAD.contains(&axis.name.as_str()), axis.is_quantity()));
     let mut cells = 1;
     let fitting = usual.iter().take_while(|axis| {

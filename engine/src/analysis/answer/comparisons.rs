@@ -178,7 +178,7 @@ pub(super) fn compared_pairs<'a>(cells: &Cells<'_>, ranking: &Ranking<'a>) -> Ve
 /// Returns the cells of a row's least certain ratio, and its precision. In an answer without any ratio, a value stands for it.
 fn precision<'a>(cells: &Cells<'_>, row: &'a Row<'a>) -> Option<(Vec<&'a Cell<'a>>, f64)> {
     if cells.comparisons == 0 {
-        let cell = row.first_rival()?;
+        let cell = row.first_candidate()?;
         return Some((vec![cell], cell.estimate.as_ref()?.precision(cells.figure)?));
     }
     let pairs = compared_pairs(cells, &Ranking::of_valid(cells, row));

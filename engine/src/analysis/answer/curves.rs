@@ -29,7 +29,7 @@ pub(in crate::analysis) struct Curves<'a> {
     pub(in crate::analysis) all: Vec<Curve<'a>>,
     /// The axes on which they differ.
     pub(in crate::analysis) axes: Vec<&'a Varied>,
-    /// Those of the axes whose values are rivals.
+    /// Those of the axes whose values are candidates.
     pub(in crate::analysis) compared: Vec<&'a Varied>,
 }
 
@@ -62,7 +62,7 @@ impl<'a> Curves<'a> {
     }
 
     /// Groups the curves that differ only in the compared axes, under the coordinates that they share.
-    pub(in crate::analysis) fn rivals(&self) -> Vec<(Coordinates, Vec<&Curve<'a>>)> {
+    pub(in crate::analysis) fn candidates(&self) -> Vec<(Coordinates, Vec<&Curve<'a>>)> {
         let is_among = |axes: &[&Varied], name: &str| axes.iter().any(|axis| axis.name == name);
         grouped(&self.all, |curve| {
             let mut shared = curve.at.clone();
@@ -73,11 +73,11 @@ impl<'a> Curves<'a> {
 
     /// Returns the highest rate that all curves of a world have sustained, if possible well below their knees.
     pub(in crate::analysis) fn equal_load(curves: &[&Curve<'_>]) -> Option<f64> {
-        let rivals = contenders(curves.iter().filter(|curve| curve.top().is_some()), |curve| curve.lightest());
-        let lowest_top = rivals.iter().map(|curve| curve.highest_rate()).reduce(f64::min)?;
-        let rates = rivals[0].steps.iter().map(|step| step.rate);
+        let candidates = contenders(curves.iter().filter(|curve| curve.top().is_some()), |curve| curve.lightest());
+        let lowest_top = candidates.iter().map(|curve| curve.highest_rate()).reduce(f64::min)?;
+        let rates = candidates[0].steps.iter().map(|step| step.rate);
         let common: Vec<f64> =
-            rates.filter(|&rate| rivals.iter().all(|curve| curve.sustained(rate).is_some())).collect();
+            rates.filter(|&rate| candidates.iter().all(|curve| curve.sustained(rate).is_some())).collect();
         common.iter().rfind(|&&rate| rate <= MAX_EQUAL_LOAD * lowest_top).or(common.first()).copied()
     }
 

@@ -35,7 +35,7 @@ pub(super) fn of(study: &Study<'_>, winners: &[&Point]) -> Vec<Axis> {
 fn largest(cells: &Cells<'_>, winners: &[&Point]) -> Option<(f64, Span)> {
     let winners: BTreeSet<&Coordinates> = winners.iter().map(|point| &point.at).collect();
     let mut rows = cells.stated();
-    rows.retain(|row| row.rivals().len() > 1);
+    rows.retain(|row| row.candidates().len() > 1);
     rows.shared_sort_by_cached_key(|row| sort_key(&row.conditions));
     let rankings = rows.into_iter().map(|row| Ranking::of_valid(cells, row)).filter(|it| !it.ranked.is_empty());
     let has_winner = |it: &Ranking<'_>| it.row.cells.iter().any(|cell| winners.contains(&cell.point.at));
@@ -96,7 +96,7 @@ fn missing_slo(cells: &Cells<'_>, ranking: &Ranking<'_>) -> Vec<RuledOut> {
 
 /// Returns the best candidates and the comparisons of all rows; `None` if there is neither.
 fn effect(cells: &Cells<'_>) -> Option<Effect> {
-    let rows = cells.stated().into_iter().filter(|row| row.rivals().len() > 1);
+    let rows = cells.stated().into_iter().filter(|row| row.candidates().len() > 1);
     let rankings: Vec<Ranking<'_>> = rows.map(|row| Ranking::of_valid(cells, row)).collect();
     let all: Vec<&Coordinates> = rankings.iter().map(|ranking| &ranking.row.conditions).collect();
     let axes = cells.layout.conditions();

@@ -242,7 +242,7 @@ pub(super) struct Best {
     pub(super) extremes: Option<[Value; 2]>,
     /// The value of each metric, and the best of the other settings. Only a scope of one condition has them.
     pub(super) values: Vec<(Metric, Value)>,
-    pub(super) next: Option<Rival>,
+    pub(super) next: Option<Candidate>,
     /// Candidates that have a better value, and are not eligible.
     pub(super) ruled_out: Vec<RuledOut>,
     pub(super) sacrifices: Vec<Sacrifice>,
@@ -265,7 +265,7 @@ pub(super) struct TieBreak {
 
 /// Other settings, with their value over the best.
 #[derive(Debug, Serialize)]
-pub(super) struct Rival {
+pub(super) struct Candidate {
     pub(super) at: Place,
     pub(super) value: Value,
     pub(super) ratio: Option<f64>,

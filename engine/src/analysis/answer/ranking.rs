@@ -66,14 +66,15 @@ impl<'a> Ranking<'a> {
     }
 
     fn of(cells: &Cells<'_>, row: &'a Row<'a>, rules_out: &dyn Fn(&Cell<'_>, &Obstacle, bool) -> bool) -> Self {
-        let mut rivals = row.rivals();
+        let mut candidates = row.candidates();
         // Equal values go by their settings, the smaller first, and not by the order in which a config lists them.
-        rivals.shared_sort_by_cached_key(|cell| sort_key(&cell.point.at));
-        rivals.shared_sort_by(|a, b| cost(cells.figure, a.size()).total_cmp(&cost(cells.figure, b.size())));
+        candidates.shared_sort_by_cached_key(|cell| sort_key(&cell.point.at));
+        candidates.shared_sort_by(|a, b| cost(cells.figure, a.size()).total_cmp(&cost(cells.figure, b.size())));
         let (mut ranked, mut ruled_out) = (Vec::new(), Vec::new());
-        let obstacles: Vec<Option<Obstacle>> = rivals.iter().map(|cell| obstacle_among(cell, &rivals)).collect();
+        let obstacles: Vec<Option<Obstacle>> =
+            candidates.iter().map(|cell| obstacle_among(cell, &candidates)).collect();
         let has_sound = obstacles.iter().any(|obstacle| obstacle.is_none_or(|it| it.kind < ObstacleKind::Failure));
-        for (&cell, obstacle) in rivals.iter().zip(obstacles) {
+        for (&cell, obstacle) in candidates.iter().zip(obstacles) {
             match obstacle.filter(|obstacle| rules_out(cell, obstacle, has_sound)) {
                 Some(obstacle) => ruled_out.push((cell, obstacle)),
                 None => ranked.push(cell),
@@ -148,14 +149,16 @@ pub(super) fn difference(all: &Cells<'_>, cells: [&Cell<'_>; 2]) -> Difference {
     difference
 }
 
-/// Returns the obstacle of a cell: its own, or a doubt that not all of its rivals share.
-fn obstacle_among(cell: &Cell<'_>, rivals: &[&Cell<'_>]) -> Option<Obstacle> {
+/// Returns the obstacle of a cell: its own, or a doubt that not all of its candidates share.
+fn obstacle_among(cell: &Cell<'_>, candidates: &[&Cell<'_>]) -> Option<Obstacle> {
     let is_cut_off = |cell: &&Cell<'_>| cell.extent == Some(Extent::LargeSide);
     let is_shared = |obstacle: &Obstacle| {
         let is_same = |kind: &WarningKind| kind.mark == obstacle.doubt;
-        // A rival that fails in another way does not show that this obstacle can be avoided.
-        let mut peers = rivals.to_vec();
-        peers.retain(|rival| rival.obstacle.is_none_or(|it| it.is_void_if_shared || it.kind < ObstacleKind::Failure));
+        // A candidate that fails in another way does not show that this obstacle can be avoided.
+        let mut peers = candidates.to_vec();
+        peers.retain(|candidate| {
+            candidate.obstacle.is_none_or(|it| it.is_void_if_shared || it.kind < ObstacleKind::Failure)
+        });
         if obstacle.kind == ObstacleKind::Doubt {
             peers.iter().all(|peer| peer.doubts.iter().any(|doubt| is_same(doubt.kind)))
         } else {
@@ -165,10 +168,10 @@ fn obstacle_among(cell: &Cell<'_>, rivals: &[&Cell<'_>]) -> Option<Obstacle> {
     let own = cell.obstacle.filter(|obstacle| !(obstacle.is_void_if_shared && is_shared(obstacle)));
     if own.is_some_and(|obstacle| obstacle.kind >= ObstacleKind::Failure) {
         own
-    } else if is_cut_off(&cell) && !rivals.iter().all(is_cut_off) {
+    } else if is_cut_off(&cell) && !candidates.iter().all(is_cut_off) {
         Some(Obstacle::new(ObstacleKind::Failure, "down on the small side"))
     } else {
-        let doubt = cell.handicap(rivals, |kind| kind.severity == WarningSeverity::Doubtful);
+        let doubt = cell.handicap(candidates, |kind| kind.severity == WarningSeverity::Doubtful);
         doubt.map(|mark| Obstacle::new(ObstacleKind::Doubt, mark)).or(own)
     }
 }

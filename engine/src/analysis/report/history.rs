@@ -53,7 +53,7 @@ fn charts(series: &[&Tracked]) -> Charts {
         title: place,
         priority: series.iter().map(priority).max().unwrap_or_default(),
         legend: vec![
-            LegendEntry::rival("runs".into(), 0),
+            LegendEntry::candidate("runs".into(), 0),
             LegendEntry { name: "level".into(), ..LegendEntry::theories() },
         ],
         drawn: series.iter().map(|tracked| chart(tracked)).collect(),

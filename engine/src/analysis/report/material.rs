@@ -141,13 +141,14 @@ impl<'a> Roles<'a> {
     /// Returns the entry of each line by its ranks, so that a line looks the same in all groups.
     fn entries(&self, points: &[&Point]) -> BTreeMap<Vec<usize>, LegendEntry> {
         let lines: BTreeMap<_, _> = points.iter().map(|point| (ranks(point, &self.lines), point)).insert_all();
-        let (floors, rivals): (Vec<_>, Vec<_>) = lines.into_iter().partition(|(_, point)| point.floor_axis().is_some());
+        let (floors, candidates): (Vec<_>, Vec<_>) =
+            lines.into_iter().partition(|(_, point)| point.floor_axis().is_some());
         let mut entries = BTreeMap::new();
         for (index, (ranks, point)) in floors.into_iter().enumerate() {
             entries.insert(ranks, LegendEntry::floor(&self.name(point), index));
         }
-        for (index, (ranks, point)) in rivals.into_iter().enumerate() {
-            entries.insert(ranks, LegendEntry::rival(self.name(point), index));
+        for (index, (ranks, point)) in candidates.into_iter().enumerate() {
+            entries.insert(ranks, LegendEntry::candidate(self.name(point), index));
         }
         entries
     }

@@ -16,8 +16,8 @@ pub(super) struct Style {
 
 impl LegendEntry {
     /// Creates the entry of a compared line. `index` counts these from 0.
-    pub(crate) fn rival(name: String, index: usize) -> Self {
-        Self { name, colour: index % COLOURS, dash: OF_RIVALS[index % OF_RIVALS.len()] }
+    pub(crate) fn candidate(name: String, index: usize) -> Self {
+        Self { name, colour: index % COLOURS, dash: OF_CANDIDATES[index % OF_CANDIDATES.len()] }
     }
 
     /// Creates the entry of a floor. `index` counts these from 0.
@@ -67,7 +67,7 @@ pub(super) const COLOURS: usize = 8;
 const DASHES: [&[f64]; 8] =
     [&[], &[7.0, 4.0], &[2.0, 3.0], &[8.0, 4.0], &[2.5, 3.5], &[9.0, 3.0, 2.0, 3.0], &[4.5, 5.5], &[1.2, 2.0]];
 /// Dashes of compared lines. Their number has no factor in common with [`COLOURS`], so a repeated colour gets others.
-const OF_RIVALS: [usize; 5] = [0, 3, 4, 5, 6];
+const OF_CANDIDATES: [usize; 5] = [0, 3, 4, 5, 6];
 const THEORY: usize = 7;
 
 /// A circle, a square, triangles, diamonds and a star of about the same area.

@@ -75,7 +75,7 @@ fn plots(arrangement: &mut Arrangement<'_>, runs: &[StoredRun], intervals: &[Int
         return Vec::new();
     }
     // Each row has its name, so all look alike.
-    arrangement.legend = arrangement.legend.drain(..).map(|entry| LegendEntry::rival(entry.name, 0)).collect();
+    arrangement.legend = arrangement.legend.drain(..).map(|entry| LegendEntry::candidate(entry.name, 0)).collect();
     if rows.iter().any(|row| row.lines.len() > 1) {
         arrangement.legend.push(LegendEntry::background("later repetitions"));
     }

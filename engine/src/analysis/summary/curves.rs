@@ -30,9 +30,9 @@ pub(super) fn texts(curves: &Curves<'_>, asked: &[Figure], width: usize) -> Vec<
 
 fn plots(curves: &Curves<'_>, figure: Figure, width: usize) -> Vec<String> {
     let mut plots = Vec::new();
-    for (shared, mut rivals) in curves.rivals() {
-        rivals.retain(|curve| curve.steps.iter().filter(|step| step.holds()).count() > 1);
-        for some in rivals.chunks(MAX_LINES) {
+    for (shared, mut candidates) in curves.candidates() {
+        candidates.retain(|curve| curve.steps.iter().filter(|step| step.holds()).count() > 1);
+        for some in candidates.chunks(MAX_LINES) {
             let mut title = vec![
                 format!("Latency ({}) over throughput ({})", figure.name, some[0].lightest().rate_unit()),
                 Place::of(&shared, &curves.axes).to_string(),
@@ -82,7 +82,7 @@ fn table(curves: &Curves<'_>, asked: &[Figure], width: usize) -> String {
 /// Returns the columns, and whether some value has a mark. Several curves have their latencies at equal load, and a single one at
 /// its highest sustained rate.
 fn columns(curves: &Curves<'_>, asked: &[Figure]) -> (Vec<Column>, bool) {
-    let rows: Vec<&Curve<'_>> = curves.rivals().into_iter().flat_map(|(_, rivals)| rivals).collect();
+    let rows: Vec<&Curve<'_>> = curves.candidates().into_iter().flat_map(|(_, candidates)| candidates).collect();
     let axes = distinct(["protocol"].into_iter().chain(curves.axes.iter().map(|axis| axis.name.as_str())));
     let names = |axis: &String| Column::names(axis_text(axis), rows.iter().map(|curve| name(curve.lightest(), axis)));
     let mut columns: Vec<Column> = axes.iter().map(names).collect();

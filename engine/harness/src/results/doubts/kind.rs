@@ -21,7 +21,7 @@ pub struct WarningKind {
     pub severity: WarningSeverity,
     /// A few words for the figures that it reaches.
     pub mark: &'static str,
-    /// True if rivals still compare when each has at least half as much of it.
+    /// True if candidates still compare when each has at least half as much of it.
     pub compares_if_shared: bool,
     /// The figures that measure it. It does not reach them, and a limit on one of them allows it.
     pub measured_by: &'static [&'static str],
@@ -64,7 +64,7 @@ pub enum WarningSeverity {
     Note,
     /// The figure does not win.
     Doubtful,
-    /// The figure may be worse than the protocol is, so no rival wins against it either. A limit that it keeps is kept.
+    /// The figure may be worse than the protocol is, so no candidate wins against it either. A limit that it keeps is kept.
     Disturbing,
     /// The figure may look better than the service was. It does not compete, and keeps no limit.
     Failing,

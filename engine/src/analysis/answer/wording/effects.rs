@@ -6,7 +6,7 @@ use quorumbench_harness::text::{joined, percent_text, thousands};
 
 use super::values::{amount, amount_with_interval, best_end, name, with_unit};
 use crate::analysis::answer::findings::{
-    Best, Extent, Findings, Metric, Obstacle, ObstacleKind, Rival, RuledOut, Span, TieBreak, Value, Verdict,
+    Best, Candidate, Extent, Findings, Metric, Obstacle, ObstacleKind, RuledOut, Span, TieBreak, Value, Verdict,
 };
 use crate::analysis::lines::{Entry, Role};
 use crate::analysis::lists::{bounds, distinct, grouped, listed};
@@ -112,7 +112,7 @@ fn leaders(best: &Best, findings: &Findings) -> String {
     clauses.join("; ")
 }
 
-fn runner_up(figure: Figure, Rival { at, value, ratio, verdict }: &Rival) -> String {
+fn runner_up(figure: Figure, Candidate { at, value, ratio, verdict }: &Candidate) -> String {
     let distance = match ratio.filter(|_| has_telling_ratios(figure)) {
         Some(ratio) => size(ratio),
         None => amount(figure, value),

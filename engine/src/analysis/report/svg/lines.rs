@@ -170,11 +170,11 @@ impl Plane<'_> {
         }
     }
 
-    /// Returns the dots that get a marker. Dense lines take turns, and need none without a rival.
+    /// Returns the dots that get a marker. Dense lines take turns, and need none without a candidate.
     fn marked<'s>(&self, series: &'s ChartSeries) -> impl Iterator<Item = &'s Dot> {
         let count = series.dots.len();
-        let is_rival = |other: &ChartSeries| other.key != series.key && self.styles[other.key].marker.is_some();
-        let is_told_apart = !series.dense || self.chart.series.iter().any(is_rival);
+        let is_candidate = |other: &ChartSeries| other.key != series.key && self.styles[other.key].marker.is_some();
+        let is_told_apart = !series.dense || self.chart.series.iter().any(is_candidate);
         let has_markers = count == 1 || is_told_apart && self.styles[series.key].marker.is_some();
         let step = if series.dense { count.div_ceil(MAX_DENSE_MARKERS).max(1) } else { 1 };
         series.dots.iter().skip(series.key % step).step_by(step).filter(move |_| has_markers)
