@@ -21,11 +21,11 @@ pub(super) fn resources_of(point: &Point, client: usize) -> Vec<Resource> {
     };
     let groups = f64::from(point.cluster.groups);
     // Leaders of several groups are spread over the replicas.
-    let lanes = (groups / point.cluster.replicas as f64).max(1.0);
-    let sharers = lanes * point.load.clients as f64;
+    let sessions = (groups / point.cluster.replicas as f64).max(1.0);
+    let sharers = sessions * point.load.clients as f64;
     // The cores of a replica share its links, its disk and its NIC.
     let cores = point.cores() as f64;
-    let mut resources = vec![resource(cores * lanes, 0.0, byte_ns(point.way(client, leader).bandwidth), 0.0)];
+    let mut resources = vec![resource(cores * sessions, 0.0, byte_ns(point.way(client, leader).bandwidth), 0.0)];
     let followers = followers(point, leader);
     let routes = point.route_links(0, leader);
     let envelope_bytes = point.envelope_bytes() as f64;
@@ -52,7 +52,7 @@ pub(super) fn resources_of(point: &Point, client: usize) -> Vec<Resource> {
         let copies = if has_followers { (0..point.cluster.replicas).map(sent_by).fold(0.0, f64::max) } else { 0.0 };
         let acknowledgements = followers.len() as f64;
         // For each group that a replica leads, it follows in so many others.
-        let followed = if has_followers { (logs / lanes - 1.0).max(0.0) } else { 0.0 };
+        let followed = if has_followers { (logs / sessions - 1.0).max(0.0) } else { 0.0 };
         let received = 1.0 + followed;
 
         // Acknowledgements, notices of commits and responses can serve several batches, but only once the CPU is saturated and

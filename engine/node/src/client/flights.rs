@@ -13,8 +13,8 @@ use crate::measure::{ClientTimes, Ending};
 
 /// Batches from the first unanswered one on.
 #[derive(Debug, Default)]
-pub(super) struct Flights {
-    batches: VecDeque<Flight>,
+pub(super) struct InFlightBatches {
+    batches: VecDeque<InFlightBatch>,
     /// The bytes of each burst in `batches`, with the sequence after its last batch.
     bursts: VecDeque<(u64, Bytes)>,
     /// The sequence of the first batch kept. Every earlier one was answered or given up.
@@ -27,7 +27,7 @@ pub(super) struct Flights {
 
 /// A batch in flight, or answered and waiting for earlier ones.
 #[derive(Debug)]
-pub(super) struct Flight {
+pub(super) struct InFlightBatch {
     pub(super) body: Body,
     pub(super) commands: u32,
     /// The batch consists of reads that are answered without the log.
@@ -86,7 +86,7 @@ impl Body {
     }
 }
 
-impl Flight {
+impl InFlightBatch {
     /// Creates a batch that is sent now.
     pub(super) fn new(body: Body, commands: u32, reads: bool, sent: Nanos, retry_at: Nanos) -> Self {
         Self {
@@ -112,17 +112,17 @@ impl Flight {
     }
 }
 
-impl Flights {
+impl InFlightBatches {
     #[inline]
-    pub(super) fn push(&mut self, flight: Flight) {
+    pub(super) fn push(&mut self, flight: InFlightBatch) {
         let first_command = self.intended_from + self.intended.len() as u64;
-        self.batches.push_back(Flight { first_command, ..flight });
+        self.batches.push_back(InFlightBatch { first_command, ..flight });
     }
 
     /// Adds a burst of batches, which leave together with the last batch and have as many commands. Each ends at one of `ends`.
     #[inline]
     pub(super) fn repeat_last(&mut self, bytes: Bytes, ends: &[usize], have_intended_times: bool) {
-        let Some(&Flight { commands, to, sent, retry_at, .. }) = self.batches.back() else { return };
+        let Some(&InFlightBatch { commands, to, sent, retry_at, .. }) = self.batches.back() else { return };
         let step = if have_intended_times { u64::from(commands) } else { 0 };
         let mut next_command = self.intended_from + self.intended.len() as u64;
         let mut start = 0;
@@ -130,7 +130,7 @@ impl Flights {
             let body = Body::InBurst(std::mem::replace(&mut start, end)..end);
             let first_command = next_command;
             next_command += step;
-            Flight { to, first_command, ..Flight::new(body, commands, false, sent, retry_at) }
+            InFlightBatch { to, first_command, ..InFlightBatch::new(body, commands, false, sent, retry_at) }
         }));
         self.bursts.push_back((self.next_sequence(), bytes));
     }
@@ -140,7 +140,7 @@ impl Flights {
     #[inline]
     pub(super) fn answer(&mut self, sequences: &Range<u64>, reads: bool) -> Option<Answered> {
         let start = sequences.start.checked_sub(self.settled)? as usize;
-        let Flight { sent, commands, .. } = *self.batches.get(start)?;
+        let InFlightBatch { sent, commands, .. } = *self.batches.get(start)?;
         let end = self.batches.len().min((sequences.end - self.settled) as usize);
         let mut batches = 0;
         for flight in self.batches.range_mut(start..end) {
@@ -184,7 +184,7 @@ impl Flights {
 
     /// The batch of a sequence that is sent and not settled.
     #[inline]
-    pub(super) fn get(&self, sequence: u64) -> &Flight {
+    pub(super) fn get(&self, sequence: u64) -> &InFlightBatch {
         &self.batches[(sequence - self.settled) as usize]
     }
 
@@ -201,23 +201,23 @@ impl Flights {
 
     /// Describes how a batch ends that is sent and not settled.
     pub(super) fn ending(&self, sequence: u64) -> Ending {
-        let Flight { answered, refusals, .. } = *self.get(sequence);
+        let InFlightBatch { answered, refusals, .. } = *self.get(sequence);
         let body = self.body(sequence);
         Ending { answered, refused: refusals > 0, writes: has_any(&body, false), reads: has_any(&body, true) }
     }
 
     /// The batch of this sequence, unless it is settled or was never sent.
-    pub(super) fn get_mut(&mut self, sequence: u64) -> Option<&mut Flight> {
+    pub(super) fn get_mut(&mut self, sequence: u64) -> Option<&mut InFlightBatch> {
         self.batches.get_mut(sequence.checked_sub(self.settled)? as usize)
     }
 
     /// Lists the unanswered batches with their sequences.
-    pub(super) fn unanswered(&self) -> impl Iterator<Item = (u64, &Flight)> {
+    pub(super) fn unanswered(&self) -> impl Iterator<Item = (u64, &InFlightBatch)> {
         (self.settled..).zip(&self.batches).filter(|(_, flight)| !flight.answered)
     }
 
     /// The first batch, with the intended time of its first command.
-    pub(super) fn oldest(&self) -> Option<(&Flight, Nanos)> {
+    pub(super) fn oldest(&self) -> Option<(&InFlightBatch, Nanos)> {
         self.batches.front().map(|flight| (flight, self.intended.front().copied().unwrap_or(flight.sent)))
     }
 
@@ -249,7 +249,7 @@ impl Flights {
     /// Returns the times of a batch that ends now.
     #[inline(never)]
     pub(super) fn times(&self, sequence: u64, now: Nanos) -> ClientTimes {
-        let Flight { commands, reads, sent, copies, redirects, .. } = *self.get(sequence);
+        let InFlightBatch { commands, reads, sent, copies, redirects, .. } = *self.get(sequence);
         let mut lag_ns = 0;
         self.each_intended(sequence, |intended, commands| lag_ns += sent.saturating_since(intended) * commands);
         ClientTimes {

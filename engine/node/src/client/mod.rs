@@ -24,7 +24,7 @@ use crate::measure::{Answers, OperationRecording, Past, Recorder, Recording, Win
 use crate::settings::{OperationKind, Shares};
 
 mod flights;
-mod lane;
+mod group_session;
 mod liveness;
 mod retries;
 mod route;
@@ -34,7 +34,7 @@ mod spacing;
 pub mod trace;
 mod workload;
 
-pub use lane::Lane;
+pub use group_session::GroupSession;
 pub use shared::{Setback, Shared, Stage};
 use spacing::Limits;
 pub use spacing::Resource;
@@ -47,7 +47,7 @@ pub struct Client {
     /// Frames received since the last turn, which empties the list.
     pub inbox: Vec<Frame>,
     /// Sessions, one for each consensus group.
-    lanes: Vec<Lane>,
+    sessions: Vec<GroupSession>,
     /// The group that gets the next batch.
     next: usize,
     shared: Shared,
@@ -134,10 +134,10 @@ impl Client {
         let chunk_bytes = CHUNK_BYTES.max(2 * reserve);
         let commands = if options.reads.is_some() { commands.with_reads_apart() } else { commands };
         let commands = commands.with_shared_batch(fit.min(options.batch_commands));
-        let lanes = (0..options.groups).map(|group| Lane::new(group, &options, &commands)).collect();
+        let sessions = (0..options.groups).map(|group| GroupSession::new(group, &options, &commands)).collect();
         Self {
             inbox: Vec::new(),
-            lanes,
+            sessions,
             next: 0,
             shared: Shared::new(options, full_batch),
             operations: None,
@@ -173,14 +173,14 @@ impl Client {
     /// replicas after it, in turn.
     #[must_use]
     pub fn at_home_at(mut self, home: NodeId) -> Self {
-        self.lanes.iter_mut().for_each(|lane| lane.settle_at(home, &self.shared.options));
+        self.sessions.iter_mut().for_each(|session| session.settle_at(home, &self.shared.options));
         self
     }
 
     /// Searches at replica 0 instead of the home, so that proposers begin to compete only under load.
     #[doc(hidden)]
     pub fn search_at_first(&mut self) {
-        self.lanes.iter_mut().for_each(|lane| lane.route.target = NodeId(0));
+        self.sessions.iter_mut().for_each(|session| session.route.target = NodeId(0));
     }
 
     /// Gives up a batch once `timeout` has passed since its first command was meant to be sent. Its commands count as
@@ -217,7 +217,7 @@ impl Client {
     /// Prefers near replicas where any may serve a batch, by the round trip to each. Call it before [`at_home_at`](Self::at_home_at).
     #[doc(hidden)]
     pub fn prefer_near(&mut self, distances: &[Duration]) {
-        self.lanes.iter_mut().for_each(|lane| lane.route.prefer_near(distances));
+        self.sessions.iter_mut().for_each(|session| session.route.prefer_near(distances));
     }
 
     /// Lets a batch fail that its leader turns away, instead of sending it again.
@@ -241,13 +241,13 @@ impl Client {
     /// Sends a group's batches only to these replicas, and first to `leader`.
     #[doc(hidden)]
     pub fn place(&mut self, group: u16, replicas: PeerSet, leader: NodeId) {
-        self.lanes[usize::from(group)].route.place(replicas, leader);
+        self.sessions[usize::from(group)].route.place(replicas, leader);
     }
 
     /// Takes the news that the connection to a replica has opened (`up`) or closed. This may add transmits.
     #[doc(hidden)]
     pub fn connection(&mut self, now: Nanos, peer: NodeId, up: bool) {
-        self.lanes.iter_mut().for_each(|lane| lane.on_connection(now, peer, up, &mut self.shared));
+        self.sessions.iter_mut().for_each(|session| session.on_connection(now, peer, up, &mut self.shared));
     }
 
     /// Begins or ends a change of an open loop's rate.
@@ -276,13 +276,13 @@ impl Client {
     /// Sends each batch for the log to `replica` first, even if it does not lead, as long as it answers.
     #[must_use]
     pub fn entering_at(mut self, replica: NodeId) -> Self {
-        self.lanes.iter_mut().for_each(|lane| lane.route.enter_at(replica));
+        self.sessions.iter_mut().for_each(|session| session.route.enter_at(replica));
         self
     }
 
     /// Records every batch from now on. Call this before the first turn.
     pub fn keep_trace(&mut self) {
-        self.lanes.iter_mut().for_each(|lane| lane.keep_trace(&self.shared.options));
+        self.sessions.iter_mut().for_each(|session| session.keep_trace(&self.shared.options));
     }
 
     /// Keeps a timeline of the window. Call this before [`start`](Self::start).
@@ -297,7 +297,7 @@ impl Client {
 
     /// Takes the traces so far, one for each group, if they were kept.
     pub fn take_traces(&mut self) -> Vec<ClientTrace> {
-        self.lanes.iter_mut().filter_map(Lane::take_trace).collect()
+        self.sessions.iter_mut().filter_map(GroupSession::take_trace).collect()
     }
 
     /// Processes all input, and sends the batches that are due.
@@ -307,28 +307,28 @@ impl Client {
         }
         // An answer that is taken after the limit is too late.
         if let Some(timeout_ns) = self.timeout_ns() {
-            self.lanes.iter_mut().for_each(|lane| lane.expire(now, timeout_ns, &mut self.shared));
+            self.sessions.iter_mut().for_each(|session| session.expire(now, timeout_ns, &mut self.shared));
         }
         let in_flight = self.shared.in_flight;
         let mut inbox = std::mem::take(&mut self.inbox);
         for frame in inbox.drain(..) {
             // Frames of an unknown group are ignored.
-            if let Some(lane) = self.lanes.get_mut(frame.head.group as usize) {
-                lane.on_frame(now, &frame, &mut self.shared);
+            if let Some(session) = self.sessions.get_mut(frame.head.group as usize) {
+                session.on_frame(now, &frame, &mut self.shared);
             }
         }
         self.inbox = inbox;
         if self.shared.in_flight < in_flight {
             self.shared.on_responses(now);
         }
-        self.lanes.iter_mut().for_each(Lane::forget_settled);
+        self.sessions.iter_mut().for_each(GroupSession::forget_settled);
         match &self.shared.stage {
             Stage::Searching => self.search(now),
             Stage::Loading { .. } => self.load(now),
         }
         if now >= self.shared.retry_at {
             self.shared.retry_at = Nanos::NEVER;
-            self.lanes.iter_mut().for_each(|lane| lane.resend(now, &mut self.shared));
+            self.sessions.iter_mut().for_each(|session| session.resend(now, &mut self.shared));
         }
         if now >= self.shared.probe_at {
             self.probe(now);
@@ -342,18 +342,19 @@ impl Client {
         let due = match &self.shared.stage {
             Stage::Loading { pace: Pace::Open(arrivals), window, .. } => {
                 let next = Some(arrivals.next()).filter(|&next| self.room() > 0 && next < window.until);
-                let leaving = self.lanes.iter().map(|lane| lane.leaves_at(&self.shared)).min();
+                let leaving = self.sessions.iter().map(|session| session.leaves_at(&self.shared)).min();
                 [lingering, next, leaving].into_iter().flatten().min().unwrap_or(Nanos::NEVER)
             }
             Stage::Loading { pace: Pace::Closed { .. }, .. } => lingering.unwrap_or(Nanos::NEVER),
-            Stage::Searching if self.lanes.iter().any(Lane::is_to_search) => Nanos::ZERO,
+            Stage::Searching if self.sessions.iter().any(GroupSession::is_to_search) => Nanos::ZERO,
             Stage::Searching => Nanos::NEVER,
         };
         let give_up = match self.shared.stage {
             Stage::Loading { give_up_at, .. } => give_up_at,
             Stage::Searching => Nanos::NEVER,
         };
-        let expiry = self.timeout_ns().and_then(|limit| self.lanes.iter().map(|lane| lane.expires_at(limit)).min());
+        let expiry =
+            self.timeout_ns().and_then(|limit| self.sessions.iter().map(|session| session.expires_at(limit)).min());
         let next = due.min(self.shared.retry_at).min(self.shared.probe_at).min(expiry.unwrap_or(Nanos::NEVER));
         match (&self.workload, &self.shared.stage) {
             (Some(workload), Stage::Loading { .. }) => workload.deadline(next).min(give_up),
@@ -373,7 +374,7 @@ impl Client {
 
     /// Returns whether every consensus group has answered.
     pub fn ready(&self) -> bool {
-        matches!(self.shared.stage, Stage::Searching) && self.lanes.iter().all(Lane::has_answered)
+        matches!(self.shared.stage, Stage::Searching) && self.sessions.iter().all(GroupSession::has_answered)
     }
 
     /// Lets a closed loop wait up to this long after its window, for as long as responses arrive.
@@ -384,7 +385,7 @@ impl Client {
 
     /// Starts the load. Commands intended inside `window` are recorded; those not answered by `give_up_at` are given up.
     pub fn start(&mut self, pace: Pace, window: Window, give_up_at: Nanos) {
-        self.lanes.iter_mut().for_each(|lane| lane.route.go_home());
+        self.sessions.iter_mut().for_each(|session| session.route.go_home());
         let mut recorder = Recorder::new(window).showing(self.slot.take());
         recorder.operations = self.operations.take();
         let recorder = if matches!(pace, Pace::Closed { .. }) { recorder.of_closed_loop() } else { recorder };
@@ -406,13 +407,13 @@ impl Client {
     /// Gives up all batches in flight. Their commands count as unanswered, and whether they were executed stays unknown. The
     /// next batch tells the replicas.
     pub fn give_up(&mut self, now: Nanos) {
-        self.lanes.iter_mut().for_each(|lane| lane.give_up(now, &mut self.shared));
+        self.sessions.iter_mut().for_each(|session| session.give_up(now, &mut self.shared));
     }
 
     /// The number of batches in flight, including answered ones after the first that is not.
     #[doc(hidden)]
     pub fn batches_in_flight(&self) -> usize {
-        self.lanes.iter().map(|lane| lane.flights.len()).sum()
+        self.sessions.iter().map(|session| session.flights.len()).sum()
     }
 
     /// Takes the completed intervals, if any ended since the last call.
@@ -454,9 +455,9 @@ impl Client {
             workload.end(now, &mut self.shared);
         }
         self.give_up(now);
-        self.lanes.iter().for_each(|lane| lane.end_waits(now, &mut self.shared));
+        self.sessions.iter().for_each(|session| session.end_waits(now, &mut self.shared));
         let Stage::Loading { pace, mut recorder, window, .. } = self.shared.stage else { return None };
-        self.lanes.iter().for_each(|lane| lane.give_up_due(now, &mut recorder));
+        self.sessions.iter().for_each(|session| session.give_up_due(now, &mut recorder));
         self.due.iter().for_each(|&intended| recorder.gave_up_undrawn(now, intended, 1));
         if let Pace::Open(arrivals) = pace {
             give_up_unsent(&mut recorder, arrivals, window, now);
@@ -467,9 +468,11 @@ impl Client {
     /// Spaces the batches of an open loop for its present rate.
     fn keep_distance(&mut self) {
         if let (Stage::Loading { pace: Pace::Open(arrivals), .. }, Some(limits)) = (&self.shared.stage, &self.limits) {
-            let arrival_ns = arrivals.mean_gap_ns() * self.lanes.len() as f64;
-            let is_even = arrivals.is_constant() && self.lanes.len() == 1;
-            self.lanes.iter_mut().for_each(|lane| lane.keep_distance(limits, arrival_ns, is_even, &self.shared));
+            let arrival_ns = arrivals.mean_gap_ns() * self.sessions.len() as f64;
+            let is_even = arrivals.is_constant() && self.sessions.len() == 1;
+            self.sessions
+                .iter_mut()
+                .for_each(|session| session.keep_distance(limits, arrival_ns, is_even, &self.shared));
         }
     }
 
@@ -477,7 +480,7 @@ impl Client {
     fn probe(&mut self, now: Nanos) {
         self.shared.probe_at = if self.batches_in_flight() > 0 { now + PROBE_PAUSE_NS } else { Nanos::NEVER };
         if let Some(usual_wait_ns) = self.shared.usual_wait_ns {
-            self.lanes.iter_mut().for_each(|lane| lane.probe(now, usual_wait_ns, &mut self.shared));
+            self.sessions.iter_mut().for_each(|session| session.probe(now, usual_wait_ns, &mut self.shared));
         }
     }
 
@@ -497,22 +500,22 @@ impl Client {
     }
 
     /// Returns whether the group has as many batches in flight as allowed.
-    fn is_far_ahead(&self, lane: usize) -> bool {
-        self.lanes[lane].next_sequence().is_none()
+    fn is_far_ahead(&self, session: usize) -> bool {
+        self.sessions[session].next_sequence().is_none()
     }
 
     /// Sends an empty batch to every group that was not asked yet.
     fn search(&mut self, now: Nanos) {
-        for lane in 0..self.lanes.len() {
-            if self.lanes[lane].is_to_search() {
-                self.send_batch(now, lane, 0);
+        for session in 0..self.sessions.len() {
+            if self.sessions[session].is_to_search() {
+                self.send_batch(now, session, 0);
             }
         }
     }
 
     fn load(&mut self, now: Nanos) {
         if let Some(workload) = &mut self.workload {
-            return workload.load(now, &mut self.lanes, &mut self.shared);
+            return workload.load(now, &mut self.sessions, &mut self.shared);
         }
         let Stage::Loading { pace, window, .. } = &mut self.shared.stage else { return };
         match pace {

@@ -53,19 +53,19 @@ impl Client {
                 continue;
             }
             // With several groups, they take turns batch by batch.
-            let batch = if linger == 0 && self.lanes.len() == 1 { self.due.len() } else { batch };
+            let batch = if linger == 0 && self.sessions.len() == 1 { self.due.len() } else { batch };
             self.shared.in_flight += batch;
-            self.lanes[self.next].take_due(now, self.due.drain(..batch));
-            self.next = (self.next + 1) % self.lanes.len();
+            self.sessions[self.next].take_due(now, self.due.drain(..batch));
+            self.next = (self.next + 1) % self.sessions.len();
         }
-        for lane in 0..self.lanes.len() {
-            while self.lanes[lane].leaves_at(&self.shared) <= now && !self.is_far_ahead(lane) {
-                let commands = self.lanes[lane].due().len().min(self.shared.options.batch_commands);
+        for session in 0..self.sessions.len() {
+            while self.sessions[session].leaves_at(&self.shared) <= now && !self.is_far_ahead(session) {
+                let commands = self.sessions[session].due().len().min(self.shared.options.batch_commands);
                 let is_planned = self.shared.planner.is_some();
-                if !if is_planned { self.send_planned(now, lane) } else { self.send_batch(now, lane, commands) } {
+                if !if is_planned { self.send_planned(now, session) } else { self.send_batch(now, session, commands) } {
                     return;
                 }
-                self.send_burst(now, self.lanes[lane].due().len());
+                self.send_burst(now, self.sessions[session].due().len());
             }
         }
     }
@@ -75,11 +75,11 @@ impl Client {
     #[doc(hidden)]
     pub fn send_next(&mut self, now: Nanos, commands: usize) -> bool {
         if self.shared.planner.is_some() {
-            return self.plan(now, commands).is_some_and(|lane| self.send_planned(now, lane));
+            return self.plan(now, commands).is_some_and(|session| self.send_planned(now, session));
         }
         let sent = !self.is_far_ahead(self.next) && self.send_batch(now, self.next, commands);
-        if sent && self.lanes.len() > 1 {
-            self.next = (self.next + 1) % self.lanes.len();
+        if sent && self.sessions.len() > 1 {
+            self.next = (self.next + 1) % self.sessions.len();
         }
         sent
     }
@@ -87,18 +87,18 @@ impl Client {
     /// Builds and sends a batch of at most `commands` commands. Without a free chunk, nothing is sent and the commands stay
     /// due.
     #[inline(always)]
-    pub(super) fn send_batch(&mut self, now: Nanos, lane: usize, commands: usize) -> bool {
-        let Self { lanes, shared, pool, .. } = self;
+    pub(super) fn send_batch(&mut self, now: Nanos, session: usize, commands: usize) -> bool {
+        let Self { sessions, shared, pool, .. } = self;
         if self.chunk.is_none() {
             self.chunk = pool.take();
         }
         let Some(chunk) = &mut self.chunk else { return false };
-        let lane = &mut lanes[lane];
-        let (body, commands, reads) = lane.build(chunk, commands, &shared.options);
+        let session = &mut sessions[session];
+        let (body, commands, reads) = session.build(chunk, commands, &shared.options);
         if let Some(full) = self.chunk.take_if(|chunk| chunk.capacity() < self.reserve) {
             pool.give(full);
         }
-        lane.send(now, (body, commands, reads), shared);
+        session.send(now, (body, commands, reads), shared);
         if let Stage::Loading { recorder, .. } = &mut shared.stage {
             recorder.sent(now, commands.into());
         }
@@ -109,7 +109,7 @@ impl Client {
     #[inline(always)]
     #[doc(hidden)]
     pub fn send_burst(&mut self, now: Nanos, commands: usize) {
-        let Self { lanes, shared, pool, .. } = self;
+        let Self { sessions, shared, pool, .. } = self;
         let per_batch = shared.options.batch_commands;
         if per_batch > MAX_BURST_BATCH_COMMANDS || self.reserve > MAX_BURST_BATCH_BYTES || commands < 2 * per_batch {
             return;
@@ -118,8 +118,8 @@ impl Client {
         if self.reserve >= shared.options.batch_bytes || shared.planner.is_some() {
             return;
         }
-        let ([lane], Some(chunk)) = (lanes.as_mut_slice(), &mut self.chunk) else { return };
-        let sent = lane.send_burst((commands / per_batch).min(chunk.capacity() / self.reserve), chunk, shared);
+        let ([session], Some(chunk)) = (sessions.as_mut_slice(), &mut self.chunk) else { return };
+        let sent = session.send_burst((commands / per_batch).min(chunk.capacity() / self.reserve), chunk, shared);
         if let Some(full) = self.chunk.take_if(|chunk| chunk.capacity() < self.reserve) {
             pool.give(full);
         }
@@ -132,30 +132,30 @@ impl Client {
     /// due ones.
     #[inline(never)]
     fn plan(&mut self, now: Nanos, most: usize) -> Option<usize> {
-        let (lane, operations) = self.shared.planner.as_mut()?.next_batch(most);
+        let (session, operations) = self.shared.planner.as_mut()?.next_batch(most);
         self.shared.in_flight += operations.len();
-        self.lanes[lane]
+        self.sessions[session]
             .take_planned(now, operations.map(|operation| (operation, self.due.pop_front().unwrap_or(now))));
-        Some(lane)
+        Some(session)
     }
 
     /// Sends the next commands of a closed loop's operations.
     #[inline]
     pub(super) fn continue_planned(&mut self, now: Nanos) {
-        for lane in 0..if self.shared.planner.is_some() { self.lanes.len() } else { 0 } {
-            while !self.lanes[lane].due().is_empty() && self.send_planned(now, lane) {}
+        for session in 0..if self.shared.planner.is_some() { self.sessions.len() } else { 0 } {
+            while !self.sessions[session].due().is_empty() && self.send_planned(now, session) {}
         }
     }
 
     /// Sends a group's next due operations; reads beside the log and the writes among them leave as two batches. Returns `false` if
     /// they have to wait for answers.
     #[inline(never)]
-    fn send_planned(&mut self, now: Nanos, lane: usize) -> bool {
+    fn send_planned(&mut self, now: Nanos, session: usize) -> bool {
         loop {
-            let is_far_ahead = self.is_far_ahead(lane);
+            let is_far_ahead = self.is_far_ahead(session);
             self.chunk = self.chunk.take().or_else(|| self.pool.take());
             let Some(chunk) = self.chunk.as_mut().filter(|_| !is_far_ahead) else { return false };
-            let has_passed = self.lanes[lane].send_planned(now, chunk, &mut self.shared);
+            let has_passed = self.sessions[session].send_planned(now, chunk, &mut self.shared);
             if let Some(full) = self.chunk.take_if(|chunk| chunk.capacity() < self.reserve) {
                 self.pool.give(full);
             }

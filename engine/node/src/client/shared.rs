@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quorumbench_protocols::{Nanos, Payload, Transmit};
 
-use super::flights::{Body, Flight};
+use super::flights::{Body, InFlightBatch};
 use super::{ClientOptions, Pace, SEARCH_PAUSE_NS};
 use crate::load::planner::Planner;
 use crate::measure::{Recorder, Window};
@@ -48,7 +48,7 @@ pub struct Shared {
     longest_gap_ns: u64,
     /// True if a batch fails that its leader turns away. Otherwise it is sent again.
     pub(super) sheds: bool,
-    /// The source of all commands, in place of the lanes' streams.
+    /// The source of all commands, in place of the sessions' streams.
     pub(super) planner: Option<Box<Planner>>,
     /// The bytes of each value, if the kinds of the streams' commands are recorded.
     pub(super) value_bytes: Option<usize>,
@@ -128,7 +128,7 @@ impl Shared {
     }
 
     /// Notes the setback of a batch whose commands are a workload's, so that it counts for their users.
-    pub(super) fn note(&mut self, setback: Setback, flight: &Flight) {
+    pub(super) fn note(&mut self, setback: Setback, flight: &InFlightBatch) {
         if flight.commands == 0
             && matches!(self.stage, Stage::Loading { .. })
             && let Body::Own(body) = &flight.body

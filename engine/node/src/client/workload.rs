@@ -4,7 +4,7 @@ use std::fmt::Debug;
 
 use quorumbench_protocols::{Frame, Nanos};
 
-use super::lane::Lane;
+use super::group_session::GroupSession;
 use super::shared::Shared;
 
 /// The source of all of a client's commands. It admits and measures users, and the client's sessions carry its batches.
@@ -14,7 +14,7 @@ pub trait Workload: Debug + Send + Sync {
     fn receive(&mut self, now: Nanos, inbox: &mut Vec<Frame>) -> bool;
 
     /// Answers users, admits new ones, and sends their commands.
-    fn load(&mut self, now: Nanos, lanes: &mut [Lane], shared: &mut Shared);
+    fn load(&mut self, now: Nanos, sessions: &mut [GroupSession], shared: &mut Shared);
 
     /// Forgets everything but the measurements, as a process that is killed does. Its users get no answer.
     fn forget(&mut self, now: Nanos, shared: &mut Shared);

@@ -7,7 +7,9 @@
 use std::collections::BTreeSet;
 
 use bytes::BytesMut;
-use quorumbench_node::client::{CHUNK_BYTES, Health, Lane, Pace, Setback, Shared, Stage, TURN_COMMANDS, Workload};
+use quorumbench_node::client::{
+    CHUNK_BYTES, GroupSession, Health, Pace, Setback, Shared, Stage, TURN_COMMANDS, Workload,
+};
 use quorumbench_node::load::batch::{BatchHead, Commands};
 use quorumbench_node::load::request::Request;
 use quorumbench_node::measure::Ending;
@@ -106,7 +108,7 @@ impl Workload for TransactionManager {
         self.is_running()
     }
 
-    fn load(&mut self, now: Nanos, lanes: &mut [Lane], shared: &mut Shared) {
+    fn load(&mut self, now: Nanos, sessions: &mut [GroupSession], shared: &mut Shared) {
         self.coordinators.on_time(now);
         self.count_setbacks(now, shared);
         self.dismiss_all(now, shared);
@@ -115,9 +117,9 @@ impl Workload for TransactionManager {
         if now >= self.poll_at {
             self.poll(now, shared);
         }
-        for (group, lane) in (0..).zip(lanes) {
-            self.send(now, group, false, lane, shared);
-            self.send(now, group, true, lane, shared);
+        for (group, session) in (0..).zip(sessions) {
+            self.send(now, group, false, session, shared);
+            self.send(now, group, true, session, shared);
         }
     }
 
@@ -264,13 +266,13 @@ impl TransactionManager {
     }
 
     /// Sends a group its commands, or its questions if `reads` is set.
-    fn send(&mut self, now: Nanos, to: u16, reads: bool, lane: &mut Lane, shared: &mut Shared) {
+    fn send(&mut self, now: Nanos, to: u16, reads: bool, session: &mut GroupSession, shared: &mut Shared) {
         let Group { awaited, silent_since, .. } = &mut self.groups[usize::from(to)];
         let command_bytes = BatchHead::PREFIX + MAX_COMMAND_BYTES;
         while let queue = self.coordinators.outgoing[usize::from(to)].queue(reads)
             && !queue.is_empty()
             && (reads || awaited.len() < self.window || queue.len() >= shared.full_batch)
-            && let Some(sequence) = lane.next_sequence()
+            && let Some(sequence) = session.next_sequence()
         {
             let count = queue.len().min(shared.full_batch);
             if self.chunk.capacity() < BatchHead::BYTES + count * command_bytes {
@@ -280,13 +282,13 @@ impl TransactionManager {
                 *silent_since = now;
             }
             awaited.insert(sequence);
-            let mut writer = lane.begin_batch(&mut self.chunk, reads, &shared.options);
+            let mut writer = session.begin_batch(&mut self.chunk, reads, &shared.options);
             queue.move_to(&mut writer, count);
             let body = writer.finish();
             if !reads {
                 self.coordinators.note(|| Note::Batch(to, body.to_vec()));
             }
-            lane.send_unmeasured(now, (body.into(), count as u32, reads), shared);
+            session.send_unmeasured(now, (body.into(), count as u32, reads), shared);
         }
     }
 }

@@ -5,9 +5,9 @@
 
 use quorumbench_protocols::{Head, Nanos, NodeId, Payload, PeerSet, ReadMode, Recipients, Slot, Transmit};
 
-use super::Lane;
+use super::GroupSession;
 use super::kinds::EndedBatch;
-use crate::client::flights::{Copies, Flight};
+use crate::client::flights::{Copies, InFlightBatch};
 use crate::client::{MAX_REDIRECTS, PROBE_PAUSE_NS, SEARCH_PAUSE_NS, Setback, Shared, Stage};
 use crate::load::probe::{LeaderProbe, PING};
 use crate::measure::Ending;
@@ -17,7 +17,7 @@ const PINGS_PER_RESEND: u64 = 10;
 /// The longest wait for an answer, as a multiple of that time. An outage would otherwise lengthen the next one.
 const MAX_BACKOFF: u64 = 16;
 
-impl Lane {
+impl GroupSession {
     /// Handles a replica that does not lead, or that leads and lacks this batch. Resends the batch at once if the leader is
     /// known, otherwise after a pause and to the next replica.
     pub(super) fn on_redirect(
@@ -42,7 +42,7 @@ impl Lane {
         }
         // A batch that waits to be sent again ignores what becomes of its other copies: each would be sent on, for ever if
         // replicas redirect to each other.
-        let is_under_way = |flight: &&mut Flight| !flight.answered && !flight.refused;
+        let is_under_way = |flight: &&mut InFlightBatch| !flight.answered && !flight.refused;
         let Some(flight) = self.flights.get_mut(sequence).filter(is_under_way) else { return };
         if flight.refusals == 0 {
             shared.note(Setback::Refused, flight);
@@ -63,7 +63,8 @@ impl Lane {
     #[cold]
     pub(super) fn on_busy(&mut self, now: Nanos, from: NodeId, sequence: u64, shared: &mut Shared) {
         self.route.on_answer(from);
-        let fails = |flight: &&mut Flight| shared.sheds && !flight.answered && !flight.reads && flight.commands > 0;
+        let fails =
+            |flight: &&mut InFlightBatch| shared.sheds && !flight.answered && !flight.reads && flight.commands > 0;
         let (Some(flight), Stage::Loading { recorder, .. }) =
             (self.flights.get_mut(sequence).filter(fails), &mut shared.stage)
         else {
@@ -71,7 +72,7 @@ impl Lane {
         };
         flight.refusals = flight.refusals.saturating_add(1);
         flight.answered = true;
-        let Flight { sent, commands, .. } = *flight;
+        let InFlightBatch { sent, commands, .. } = *flight;
         if shared.keeps_fates {
             let ending = Ending { answered: false, ..self.flights.ending(sequence) };
             recorder.ended(now, shared.options.id, sent, commands, ending);
@@ -110,7 +111,7 @@ impl Lane {
         let is_new = self.leader.replace(leader).is_some_and(|before| before != leader);
         if is_new || was_leaderless {
             let anywhere = shared.options.anywhere;
-            let waits = |flight: &Flight| flight.refused || is_new && flight.to != leader;
+            let waits = |flight: &InFlightBatch| flight.refused || is_new && flight.to != leader;
             self.resend_all(now, |flight| waits(flight) && flight.needs_leader(anywhere), shared);
         }
     }
@@ -143,7 +144,7 @@ impl Lane {
             return;
         }
         // Forwarded writes may have found the new leader, while reads still wait at the old one.
-        let is_stray_read = |flight: &mut Flight| !flight.answered && flight.reads && flight.to != from;
+        let is_stray_read = |flight: &mut InFlightBatch| !flight.answered && flight.reads && flight.to != from;
         let has_stray_read =
             probe.sent > self.resent_at && self.flights.get_mut(probe.sequence).is_some_and(is_stray_read);
         let is_new = self.leader.replace(from) != Some(from) || has_stray_read;
@@ -159,8 +160,8 @@ impl Lane {
         }
         let is_lost = is_lost && forwarder.is_none();
         if is_lost || is_new || was_leaderless {
-            let is_elsewhere = |flight: &Flight| is_new && (flight.reads || Some(flight.to) != forwarder);
-            let waits = |flight: &Flight| is_lost || flight.refused || is_elsewhere(flight);
+            let is_elsewhere = |flight: &InFlightBatch| is_new && (flight.reads || Some(flight.to) != forwarder);
+            let waits = |flight: &InFlightBatch| is_lost || flight.refused || is_elsewhere(flight);
             self.resend_all(now, |flight| waits(flight) && flight.needs_leader(anywhere), shared);
         }
     }
@@ -282,7 +283,8 @@ impl Lane {
         let timed_out = self.take_timed_out(now, pause, shared);
         // A refusal is an answer, and may have named another replica to try.
         let anywhere = shared.options.anywhere;
-        let silent = |flight: &Flight| now >= flight.sent + pause && !flight.refused && flight.needs_leader(anywhere);
+        let silent =
+            |flight: &InFlightBatch| now >= flight.sent + pause && !flight.refused && flight.needs_leader(anywhere);
         if now >= self.route.trusted_at + pause
             && timed_out.iter().any(|&sequence| self.flights.get_mut(sequence).is_some_and(|flight| silent(flight)))
         {
@@ -311,7 +313,7 @@ impl Lane {
 
     /// Resends the unanswered batches that are `lost`, without waiting for their time-outs.
     #[cold]
-    fn resend_all(&mut self, now: Nanos, lost: impl Fn(&Flight) -> bool, shared: &mut Shared) {
+    fn resend_all(&mut self, now: Nanos, lost: impl Fn(&InFlightBatch) -> bool, shared: &mut Shared) {
         self.resent_at = now;
         let lost = self.flights.unanswered().filter(|(_, flight)| lost(flight));
         let lost: Vec<_> = lost.map(|(sequence, flight)| (sequence, flight.refused || flight.refusals > 0)).collect();
@@ -347,7 +349,7 @@ impl Lane {
         let Some(flight) = self.flights.get_mut(sequence) else { return };
         let is_for_leader = flight.needs_leader(shared.options.anywhere);
         flight.to = to.unwrap_or_else(|| if is_for_leader { self.route.target } else { self.route.next_reader() });
-        let Flight { to, reads, .. } = *flight;
+        let InFlightBatch { to, reads, .. } = *flight;
         self.transmit(to, self.flights.body(sequence).into_owned(), reads, shared);
     }
 

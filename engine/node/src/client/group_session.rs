@@ -6,7 +6,7 @@ use std::ops::Range;
 use bytes::BytesMut;
 use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Payload, PeerSet, ReadMode, Recipients, Slot, Transmit};
 
-use super::flights::{Answered, Body, Flight, Flights};
+use super::flights::{Answered, Body, InFlightBatch, InFlightBatches};
 use super::liveness::Liveness;
 use super::retries::Retries;
 use super::route::Route;
@@ -33,7 +33,7 @@ use planned::Planned;
 
 /// A client's session with one consensus group. Batches are numbered from 0.
 #[derive(Debug)]
-pub struct Lane {
+pub struct GroupSession {
     group: u16,
     commands: CommandStream,
     pub(super) route: Route,
@@ -50,7 +50,7 @@ pub struct Lane {
     home_slot: Slot,
     /// Set once the group has answered the search.
     answered: bool,
-    pub(super) flights: Flights,
+    pub(super) flights: InFlightBatches,
     retries: Retries,
     /// The wait that the cluster's present delays explain: twice the last one, or twice the last time-out.
     backoff_ns: u64,
@@ -89,7 +89,7 @@ pub struct Lane {
     waits: [WaitTimer; 2],
 }
 
-impl Lane {
+impl GroupSession {
     /// Creates a session with a group that was not contacted yet. The search begins at a different replica for each group,
     /// as the groups' first leaders do.
     pub(super) fn new(group: u16, options: &ClientOptions, commands: &CommandStream) -> Self {
@@ -105,7 +105,7 @@ impl Lane {
             away_since: None,
             home_slot: Slot::ZERO,
             answered: false,
-            flights: Flights::default(),
+            flights: InFlightBatches::default(),
             retries: Retries::default(),
             backoff_ns: 0,
             progress: None,
@@ -298,7 +298,7 @@ impl Lane {
             _ => self.route.target,
         };
         self.transmit(to, body.clone(), reads, shared);
-        let mut flight = Flight::new(Body::Own(body), commands, reads, now, retry_at);
+        let mut flight = InFlightBatch::new(Body::Own(body), commands, reads, now, retry_at);
         (flight.held_ns, flight.to) = (held_ns, to);
         self.flights.push(flight);
         self.waits[usize::from(reads)].sent(now);

@@ -5,13 +5,13 @@ use std::mem::ManuallyDrop;
 use bytes::{Buf, BytesMut};
 use quorumbench_protocols::{Head, Payload, Recipients, Transmit};
 
-use super::Lane;
+use super::GroupSession;
 use crate::client::Shared;
-use crate::client::flights::Flight;
+use crate::client::flights::InFlightBatch;
 use crate::load::batch::BatchHead;
 use crate::load::request::Request;
 
-impl Lane {
+impl GroupSession {
     /// Sends up to `max_batches` further batches like the one that was just sent for the log. The empty `chunk` has room for them.
     /// Returns the number of their commands.
     pub(in crate::client) fn send_burst(
@@ -26,7 +26,7 @@ impl Lane {
         }
         let batches = max_batches.min(BatchHead::MAX_AHEAD as usize - 1 - self.flights.len());
         let first = self.flights.next_sequence();
-        let Flight { commands, to, sent, retry_at, .. } = *self.flights.get(first - 1);
+        let InFlightBatch { commands, to, sent, retry_at, .. } = *self.flights.get(first - 1);
         let last = BatchHead::next(shared.options.id.0, first - 1, self.flights.settled(), None);
         self.commands.write_batches(BatchHead { commands, ..last }, batches, chunk, &mut shared.batch_ends);
         let bytes = chunk.split().freeze();

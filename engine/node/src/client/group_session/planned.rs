@@ -1,4 +1,4 @@
-//! The operations of a [`Planner`](crate::load::planner::Planner) on their way through a lane. A read-modify-write takes several commands, and is timed from
+//! The operations of a [`Planner`](crate::load::planner::Planner) on their way through a session. A read-modify-write takes several commands, and is timed from
 //! when it was due until the last answer.
 
 use std::collections::VecDeque;
@@ -7,7 +7,7 @@ use bytes::BytesMut;
 use quorumbench_protocols::{Nanos, Payload};
 use rustc_hash::FxHashMap;
 
-use super::Lane;
+use super::GroupSession;
 use crate::client::{Shared, Stage};
 use crate::load::batch::BatchHead;
 use crate::load::command::Verb;
@@ -16,10 +16,10 @@ use crate::load::outcomes::outcomes;
 use crate::load::planner::Operation;
 use crate::measure::{OutcomeCounts, Recorder};
 
-/// The operations of a lane.
+/// The operations of a session.
 #[derive(Debug, Default)]
 pub(super) struct Planned {
-    /// Operations whose intended times are due in the lane, in the same order.
+    /// Operations whose intended times are due in the session, in the same order.
     due: VecDeque<Progress>,
     /// The number of them whose next command is a read.
     due_reads: usize,
@@ -41,7 +41,7 @@ struct Start {
     held_ns: u64,
 }
 
-impl Lane {
+impl GroupSession {
     /// Adds due operations, each with its intended time.
     pub(in crate::client) fn take_planned(&mut self, now: Nanos, due: impl Iterator<Item = (Operation, Nanos)>) {
         due.for_each(|(operation, intended)| self.add_due(now, Progress { operation, intended, start: None }));

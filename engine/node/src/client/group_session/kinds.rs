@@ -3,7 +3,7 @@
 
 use quorumbench_protocols::{Nanos, Payload};
 
-use crate::client::flights::Flights;
+use crate::client::flights::InFlightBatches;
 use crate::load::batch::{BatchHead, Commands};
 use crate::load::kv::{RESULT_OVERHEAD, Status};
 use crate::load::outcomes::outcomes;
@@ -13,7 +13,7 @@ use crate::settings::OperationKind::{self, Read, Write};
 
 /// A batch that ends now.
 pub(super) struct EndedBatch<'a> {
-    pub(super) flights: &'a Flights,
+    pub(super) flights: &'a InFlightBatches,
     pub(super) group: u16,
     pub(super) sequence: u64,
     pub(super) value_bytes: usize,
