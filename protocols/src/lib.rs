@@ -20,7 +20,7 @@
 //! that need no agreement are in [`crdt`], and the protocols that synchronize their replicas in [`reconcile`]. [`swim`]
 //! detects failures.
 //! [`commit`] has transactions over several consensus groups. [`tendermint`] and [`nakamoto`] order blocks among replicas
-//! that may lie, and [`twins`] makes a liar of any protocol.
+//! that may lie, and [`twins`] makes a Byzantine replica of any protocol.
 //!
 //! Replicas that answer their clients alone exchange their writes by [`deltas`]. [`nwr`] adds quorums to that.
 //!

@@ -1,4 +1,4 @@
-//! A liar for any protocol: two correct copies under one identity (Bano, Sonnino, Chursin, Perelman, Li, Ching & Malkhi,
+//! A Byzantine replica for any protocol: two correct copies under one identity (Bano, Sonnino, Chursin, Perelman, Li, Ching & Malkhi,
 //! *Twins: BFT Systems Made Robust*, OPODIS 2021).
 //!
 //! Both copies hear everything, and each speaks to its own half of the peers. The second gets only every other batch, so the
@@ -36,7 +36,7 @@ struct Second<P> {
 
 /// The replica that lies.
 pub const LIAR: NodeId = NodeId(0);
-/// A switch among the [`Settings`] that keeps the liar honest.
+/// A switch among the [`Settings`] that keeps the Byzantine replica honest.
 #[doc(hidden)]
 pub const IS_HONEST: &str = "twins.honest";
 /// A duration among the [`Settings`], after which the halves are drawn again at random.

@@ -21,7 +21,7 @@ use quorumbench_harness::runner::Runner;
 use quorumbench_harness::runner::finished::{Finished, RunError};
 use quorumbench_harness::runner::job::{Experiment, Job, PointRun};
 use quorumbench_harness::runner::references::References;
-use quorumbench_harness::spec::liar::LiarName;
+use quorumbench_harness::spec::byzantine::ByzantineName;
 use quorumbench_harness::spec::{Placement, Point, curve_id};
 use quorumbench_node::measure::live::Live;
 use quorumbench_protocols::ReadMode;
@@ -200,7 +200,7 @@ pub(super) fn measure(
     let probe = || if is_elsewhere { 0.0 } else { host::core_round_trip_ns() };
     let before = probe();
     let check = has_log_to_check(experiment, point);
-    let extras = Extras { traced: check || point.liar() == LiarName::Twins, live };
+    let extras = Extras { traced: check || point.byzantine() == ByzantineName::Twins, live };
     let run = run_of(experiment.spec, point);
     let measured = cluster::measure_partly(point, run, point_run.seed, point.faults(), extras, interrupted, progress);
     let mut measured = measured.map_err(failed)?;

@@ -110,9 +110,9 @@ fn planted_lies_are_found() {
     ];
     for (truth, place, lie) in lies {
         assert_eq!(truth.clone().check(), Ok(()));
-        let mut liar = truth.clone();
-        *liar.findings.pointer_mut(&place).expect("such a finding") = lie.clone();
-        assert!(liar.check().is_err(), "{place} = {lie}: {:#?}", truth.answer);
+        let mut byzantine = truth.clone();
+        *byzantine.findings.pointer_mut(&place).expect("such a finding") = lie.clone();
+        assert!(byzantine.check().is_err(), "{place} = {lie}: {:#?}", truth.answer);
     }
     for truth in [calm, dead, slow] {
         assert!(Oracle { has_held: !truth.has_held, ..truth }.check().is_err());

@@ -20,10 +20,10 @@ use crate::settings::{SettingError, Settings};
 use crate::twins::LIAR;
 use crate::wire::{Frame, Malformed, Nanos, NodeId, Payload, PeerSet, Slot, reject, within_reach};
 
-mod liar;
+mod byzantine;
 mod tree;
 
-use liar::{Liar, Strategy};
+use byzantine::{ByzantineMiner, Strategy};
 use tree::{Block, Name, Tree};
 
 /// A miner. Drive it as described in [`Protocol`]; it writes no records.
@@ -40,7 +40,7 @@ pub struct Nakamoto {
     site: Site,
     pool: Pool,
     tree: Tree,
-    liar: Option<Liar>,
+    byzantine: Option<ByzantineMiner>,
     confirmations: u64,
     /// The mean time between two own blocks.
     mean_ns: f64,
@@ -122,28 +122,28 @@ impl Nakamoto {
         Ok(())
     }
 
-    /// Takes a peer's block, to which a liar may reply.
+    /// Takes a peer's block, to which a Byzantine miner may reply.
     fn add(&mut self, now: Nanos, block: Block, out: &mut Outbox) {
         let before = self.tree.tip().height;
         self.tree.add(block);
-        if let Some(liar) = self.liar.as_mut().filter(|_| self.tree.tip().height > before) {
-            let published = liar.on_public(self.tree.tip(), self.tree.window.contains(&now));
+        if let Some(byzantine) = self.byzantine.as_mut().filter(|_| self.tree.tip().height > before) {
+            let published = byzantine.on_public(self.tree.tip(), self.tree.window.contains(&now));
             self.publish(published, out);
         }
     }
 
     fn mine(&mut self, now: Nanos, out: &mut Outbox) {
         let tip = self.tree.tip();
-        let secret = self.liar.as_ref().and_then(Liar::last_secret);
-        let parent = self.liar.as_ref().and_then(Liar::head).unwrap_or(tip);
+        let secret = self.byzantine.as_ref().and_then(ByzantineMiner::last_secret);
+        let parent = self.byzantine.as_ref().and_then(ByzantineMiner::head).unwrap_or(tip);
         let included = secret.or_else(|| self.tree.get(parent)).map_or(&[][..], Block::included);
         let included = if included.is_empty() { &[0; PeerSet::CAPACITY][..self.site.replicas()] } else { included };
         let name = Name { height: parent.height + 1, id: 1 + (self.prng.next_u64() >> ID_SHIFT) };
         let batches = self.pool.batches_after(included, Pool::MAX_BLOCK_BYTES);
         let mut block = Block::new(name, parent.id, self.site.id, now, batches);
         block.follow(included, self.site.replicas());
-        let published = match &mut self.liar {
-            Some(liar) => liar.on_mined(block, tip, self.tree.window.contains(&now)),
+        let published = match &mut self.byzantine {
+            Some(byzantine) => byzantine.on_mined(block, tip, self.tree.window.contains(&now)),
             None => vec![block],
         };
         self.publish(published, out);
@@ -209,7 +209,7 @@ impl Protocol for Nakamoto {
             site,
             pool: Pool::new(site, config.window),
             tree: Tree::new(site.replicas(), config.mutant),
-            liar: None,
+            byzantine: None,
             confirmations: 1,
             mean_ns: config.election_timeout.0 as f64 * site.replicas() as f64,
             mines_at: Nanos::ZERO,
@@ -242,7 +242,7 @@ impl Protocol for Nakamoto {
             Ok("double-spend") => Some(Strategy::DoubleSpend { confirmations: self.confirmations }),
             _ => None,
         };
-        self.liar = strategy.filter(|_| self.site.id == LIAR).map(Liar::new);
+        self.byzantine = strategy.filter(|_| self.site.id == LIAR).map(ByzantineMiner::new);
         Ok(())
     }
 
@@ -307,7 +307,8 @@ impl Protocol for Nakamoto {
     }
 
     fn notes(&self) -> Vec<u8> {
-        let [attempts, successes] = self.liar.as_ref().map_or([0; 2], |liar| [liar.attempts, liar.successes]);
+        let [attempts, successes] =
+            self.byzantine.as_ref().map_or([0; 2], |byzantine| [byzantine.attempts, byzantine.successes]);
         let NakamotoCounts { reverted, ever_reverted, .. } = self.counts;
         NakamotoCounts { reverted, ever_reverted, attempts, successes, ..self.tree.counts }.as_bytes().into()
     }

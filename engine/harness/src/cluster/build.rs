@@ -19,8 +19,8 @@ use super::orders::AppliedSlots;
 use super::replica::{MeasuredStore, Replica};
 use super::setup::NodeSetup;
 use super::work::Prices;
+use crate::spec::byzantine::ByzantineName;
 use crate::spec::keys::{BLOCKING, MAX_BURST, MAX_QUEUE, MAX_RATE, POLICY};
-use crate::spec::liar::LiarName;
 use crate::spec::shedding::Policy;
 use crate::spec::{Batch, EntryName, MachineName, Point};
 
@@ -154,7 +154,7 @@ pub(super) fn keep_records(point: &Point, replica: &mut dyn Replica) {
 }
 
 fn has_twin(point: &Point, id: NodeId) -> bool {
-    id == LIAR && point.liar() == LiarName::Twins
+    id == LIAR && point.byzantine() == ByzantineName::Twins
 }
 
 /// Makes the replica that lies. It has one group, and no transactions.

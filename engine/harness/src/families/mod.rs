@@ -1,5 +1,6 @@
 //! The families of protocols, a folder each. Only the registry and the released names import them.
 
+mod byzantine;
 mod chains;
 pub(crate) mod consensus;
 pub(crate) mod described;
@@ -7,7 +8,6 @@ mod editing;
 #[cfg(feature = "fuzzing")]
 pub mod fuzzing;
 pub(crate) mod gossip;
-mod liars;
 mod libraries;
 mod quorums;
 pub(crate) mod stores;
@@ -26,7 +26,7 @@ pub(crate) const FAMILIES: &[&Family] = &[
     &stores::FAMILY,
     &swim::FAMILY,
     &quorums::FAMILY,
-    &liars::FAMILY,
+    &byzantine::FAMILY,
     &chains::tendermint::FAMILY,
     &chains::nakamoto::FAMILY,
     &editing::FAMILY,

@@ -4,7 +4,7 @@ use quorumbench_protocols::NodeId;
 
 use crate::cluster::{EventKind, Measured};
 use crate::sorting::SharedSort;
-use crate::spec::liar::LiarName;
+use crate::spec::byzantine::ByzantineName;
 use crate::spec::{FaultKind, Point, ProtocolName, Way};
 use crate::text::thousands;
 
@@ -43,7 +43,7 @@ fn lags(point: &Point, measured: &Measured) -> Vec<Lag> {
     let Measured { outcome, hosts, nodes, .. } = measured;
     let stored = |id: usize| outcome.totals[id].commands.saturating_sub(nodes.each[id].unsynced_commands);
     let protocol = point.cluster.protocol;
-    let has_one_log = protocol.has_log() && protocol.info().reports_log && point.liar() == LiarName::None;
+    let has_one_log = protocol.has_log() && protocol.info().reports_log && point.byzantine() == ByzantineName::None;
     let hits_any =
         |kind| matches!(kind, FaultKind::Cut { .. } | FaultKind::Split { .. } | FaultKind::Reconfigure { .. });
     if protocol == ProtocolName::Echo

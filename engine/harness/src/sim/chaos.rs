@@ -458,8 +458,8 @@ impl<P: CheckedProtocol> World<P> {
             }
         }
         broken.into_iter().for_each(|at| self.break_for_good(NodeId(at as u32), &lasting, &healthy));
-        let liars = self.referee.as_ref().map_or(PeerSet::EMPTY, |referee| referee.liars());
-        healthy.retain(|&at| !liars.contains(NodeId(at as u32)));
+        let byzantine = self.referee.as_ref().map_or(PeerSet::EMPTY, |referee| referee.byzantine());
+        healthy.retain(|&at| !byzantine.contains(NodeId(at as u32)));
         self.healthy = healthy;
         self.clients.iter_mut().for_each(Client::stop_faults);
         Ok(())

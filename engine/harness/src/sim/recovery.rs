@@ -29,7 +29,7 @@ impl<P: CheckedProtocol> World<P> {
         let mut world = Self::of(scenario::<P>(&self.scenario), Variant::PLAIN, self.replicas[0].guest.as_ref(), None);
         let all = PeerSet::first(world.replicas.len());
         let suffice = |nodes| match &self.referee {
-            Some(referee) => referee.liars().is_empty() && referee.suffice(nodes),
+            Some(referee) => referee.byzantine().is_empty() && referee.suffice(nodes),
             None => world.suffice(nodes),
         };
         if !all.iter().all(|id| suffice(all.without(id))) {

@@ -15,7 +15,7 @@ pub(crate) trait Referee: Debug + Send + Sync {
     fn on_records(&mut self, node: NodeId, records: &[Record]) -> Result<(), Violation>;
 
     /// The nodes that lie. They need not make progress.
-    fn liars(&self) -> PeerSet;
+    fn byzantine(&self) -> PeerSet;
 
     /// Returns whether these nodes can make progress without the others.
     fn suffice(&self, nodes: PeerSet) -> bool;

@@ -60,7 +60,7 @@ pub(crate) const WITH_QUORUMS: Condition =
 pub(crate) const WITH_LOG: Condition =
     when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(ProtocolName::has_log)))
         .released_as(Applies::Log);
-pub(crate) const WITH_LIARS: Condition =
+pub(crate) const WITH_BYZANTINE: Condition =
     when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(|each| each.has_log() || each.is_chain())));
 pub(crate) const WITH_DISK: Condition =
     when(&DURABILITY, Names(|name| name != Durability::None.name())).released_as(Applies::Disk);

@@ -9,11 +9,12 @@ use std::time::Duration;
 use quorumbench_node::settings::{OnConflict, Payloads, SyncTimes};
 use serde_json::{Map, Value as Json};
 
+use super::byzantine::ByzantineName;
 use super::condition::Allows::{Auto, Name, Names};
 use super::conditions::{
-    WITH_CLIENT_LINKS, WITH_CLOSED_LOOP, WITH_COMMIT_NOTICE, WITH_DISCONNECTS, WITH_DISK, WITH_ELECTIONS,
-    WITH_ENCRYPTION, WITH_GROUPS, WITH_HOSTS, WITH_JITTER, WITH_KV, WITH_LEADER, WITH_LEADER_DISK, WITH_LEADER_READS,
-    WITH_LIARS, WITH_LOG, WITH_LOSS, WITH_NODE_LINKS, WITH_NODE_SOCKETS, WITH_OBSERVERS, WITH_OPEN_LOOP,
+    WITH_BYZANTINE, WITH_CLIENT_LINKS, WITH_CLOSED_LOOP, WITH_COMMIT_NOTICE, WITH_DISCONNECTS, WITH_DISK,
+    WITH_ELECTIONS, WITH_ENCRYPTION, WITH_GROUPS, WITH_HOSTS, WITH_JITTER, WITH_KV, WITH_LEADER, WITH_LEADER_DISK,
+    WITH_LEADER_READS, WITH_LOG, WITH_LOSS, WITH_NODE_LINKS, WITH_NODE_SOCKETS, WITH_OBSERVERS, WITH_OPEN_LOOP,
     WITH_OWN_LEADER, WITH_PACKETS, WITH_PROPOSERS, WITH_QUIC, WITH_QUORUMS, WITH_REAL_LINKS, WITH_REAL_TIME,
     WITH_REGIONS, WITH_RELAYS, WITH_REORDER, WITH_SEND_BUFFER, WITH_SHEDDING, WITH_SOCKETS, WITH_STREAMS, WITH_SYNCS,
     WITH_TCP, WITH_TRIALS, WITH_URING, WITH_VIRTUAL_LINKS, WITH_VIRTUAL_TIME,
@@ -24,7 +25,6 @@ use super::key::{
     BATCH_BYTES, BATCH_COMMANDS, DAY, HOUR, Key, MAX_ROUNDS, MAX_SLOTS, MIN_ROUNDS, MINUTE, SECOND, Syntax, axis,
     count, duration, key, places, size, sync_times, table,
 };
-use super::liar::LiarName;
 use super::names::{
     ArrivalName, Cipher, CounterName, Durability, Emulation, EntryName, JitterDistribution, MachineName, Mover, Pin,
     Placement, ProtocolName, QuicCongestion, QuicStreams, ReadsMode, SnapshotBasis, TCP, TRANSPORTS, ThreadsName, Wait,
@@ -191,7 +191,7 @@ table! {
         /// the mean pause of a proposer that was preempted; with 0us proposers may compete for ever
         BACKOFF = axis("backoff", duration(Duration::ZERO, MINUTE), "1ms").only(WITH_PROPOSERS) => cluster.backoff;
         /// the Byzantine behaviour of replica 0, from the start
-        LIAR = axis("liar", Kind::Choice(LiarName::CHOICES), "none").given().only(WITH_LIARS).of_family();
+        BYZANTINE = axis("liar", Kind::Choice(ByzantineName::CHOICES), "none").given().only(WITH_BYZANTINE).of_family();
         /// the routes on which followers pass the leader's frames on, so that it sends fewer copies
         RELAYS = axis("relays", Kind::Label { max: 16 }, "off").written_as(Syntax::Relays).only(WITH_RELAYS).of_family();
     }

@@ -92,6 +92,7 @@ mod tcp;
 // Properties derived from a point, and checks that name its keys.
 mod auto_rate;
 mod auto_repetitions;
+pub mod byzantine;
 mod caps;
 pub(crate) mod conflict;
 mod congestion;
@@ -102,7 +103,6 @@ mod estimate;
 mod fault;
 mod guesses;
 mod leader;
-pub mod liar;
 mod links;
 mod load;
 mod netem;

@@ -8,7 +8,7 @@ use quorumbench_node::virtual_time::nics::nic_ns;
 use quorumbench_protocols::{NodeId, PeerSet};
 
 use super::conflict::{Conflict, excluded};
-use super::keys::{ELECTION_TIMEOUT, HEARTBEAT, LIAR, RELAYS, ROUND_TRIPS};
+use super::keys::{BYZANTINE, ELECTION_TIMEOUT, HEARTBEAT, RELAYS, ROUND_TRIPS};
 use super::point::Point;
 
 /// A link that carries a leader's batches.
@@ -113,7 +113,7 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
             help: format!("name them in {ROUND_TRIPS}"),
         });
     }
-    excluded(point, &[&LIAR], &RELAYS, &format!("{relays}, whose relays are trusted"))
+    excluded(point, &[&BYZANTINE], &RELAYS, &format!("{relays}, whose relays are trusted"))
         .or_else(|| short_timeout(point, &relays))
 }
 

@@ -51,7 +51,7 @@ fn is_chain(protocol: &str) -> bool {
 fn set_weight(to: &mut Draft, value: &Value) {
     set(to, TENDERMINT, "weight", value.to_setting());
     set(to, NAKAMOTO, "weight", value.to_setting());
-    set(to, NAKAMOTO, "liar", Setting::Text(to.point.liar().name().into()));
+    set(to, NAKAMOTO, "liar", Setting::Text(to.point.byzantine().name().into()));
     set(to, NAKAMOTO, "kept-bytes", Setting::Count(to.point.cluster.snapshot_bytes));
 }
 

@@ -283,8 +283,8 @@ pub(super) mod tests {
         let hasty = NodeView { trimmed: Slot(1), last: Slot(1), ..NodeView::default() };
         let seen = Logs::new(1).observe(0, &hasty, &[], |_| None).map_err(|violation| violation.property);
         assert_eq!(seen, Err(property::ACKNOWLEDGED_IS_KEPT));
-        let liar = NodeView { last: Slot(1), ..NodeView::default() };
-        let seen = Logs::new(1).observe(0, &liar, &[], |_| None).map_err(|violation| violation.property);
+        let byzantine = NodeView { last: Slot(1), ..NodeView::default() };
+        let seen = Logs::new(1).observe(0, &byzantine, &[], |_| None).map_err(|violation| violation.property);
         assert_eq!(seen, Err(property::LOG_MATCHING));
     }
 

@@ -20,9 +20,9 @@ use crate::figures::Scale::{Number, Share};
 use crate::figures::{Figure, Needs, Table, less};
 use crate::registry::{Family, Findings, LinePart, ProtocolInfo, Requirement, Role};
 use crate::results::doubts::{Source, WarningKind, found};
+use crate::spec::byzantine::ByzantineName;
 use crate::spec::conflict::{Conflict, excluded};
-use crate::spec::keys::{ELECTION_TIMEOUT, LIAR, PROTOCOL, REPLICAS, SNAPSHOT_BASIS, SNAPSHOT_SLOTS};
-use crate::spec::liar::LiarName;
+use crate::spec::keys::{BYZANTINE, ELECTION_TIMEOUT, PROTOCOL, REPLICAS, SNAPSHOT_BASIS, SNAPSHOT_SLOTS};
 use crate::spec::{Point, duration_text};
 use theory::ForksTheory;
 
@@ -80,7 +80,8 @@ struct Forks {
     /// Share of them that is not in the chain.
     stale_blocks: Option<f64>,
     /// Share of the chain that replica 0 mined, whether it lies or not.
-    liar_share: Option<f64>,
+    #[serde(rename = "liar_share")]
+    byzantine_share: Option<f64>,
     /// The most blocks that one honest replica delivered, and then saw leave its chain.
     reverted: u64,
     /// Attempts at a double spend that ended.
@@ -94,18 +95,20 @@ fn is_its(point: &Point) -> bool {
     point.cluster.protocol.name() == NAKAMOTO
 }
 
-/// Returns the mean time of a batch's confirmations. A liar's power may not add to the chain.
+/// Returns the mean time of a batch's confirmations. A Byzantine miner's power may not add to the chain.
 fn usual_wait(point: &Point) -> Duration {
-    let honest = if point.liar() == LiarName::None { 1.0 } else { 1.0 - first_share(point) };
+    let honest = if point.byzantine() == ByzantineName::None { 1.0 } else { 1.0 - first_share(point) };
     (point.get::<u32>(&CONFIRMATIONS) * point.get::<Duration>(&INTERVAL)).div_f64(honest)
 }
 
 fn conflict(point: &Point) -> Option<Conflict> {
-    let liar = is_its(point).then(|| point.liar())?;
-    if liar != LiarName::None && first_share(point) >= 0.5 {
+    let byzantine = is_its(point).then(|| point.byzantine())?;
+    if byzantine != ByzantineName::None && first_share(point) >= 0.5 {
         return Some(Conflict {
-            keys: [&WEIGHT, &LIAR],
-            message: format!("{LIAR} \"{liar}\" with half of the mining power or more, with which it always wins"),
+            keys: [&WEIGHT, &BYZANTINE],
+            message: format!(
+                "{BYZANTINE} \"{byzantine}\" with half of the mining power or more, with which it always wins"
+            ),
             help: format!("{WEIGHT} must be below the number of the other {REPLICAS}, {}", point.cluster.replicas - 1),
         });
     }
@@ -130,7 +133,7 @@ fn findings(point: &Point, measured: &Measured, _: bool) -> Result<Option<Findin
     }
     let all: Vec<_> =
         measured.notes.iter().map(|notes| NakamotoCounts::read_from_bytes(notes).unwrap_or_default()).collect();
-    let honest = || all.iter().skip(usize::from(point.liar() != LiarName::None));
+    let honest = || all.iter().skip(usize::from(point.byzantine() != ByzantineName::None));
     let longest = honest().max_by_key(|counts| counts.in_chain).copied().unwrap_or_default();
     let share = |part: u64, whole: u64| (whole > 0).then(|| part as f64 / whole as f64);
     // A branch that lost during a split is never fetched, and a killed process leaves no counts.
@@ -138,7 +141,7 @@ fn findings(point: &Point, measured: &Measured, _: bool) -> Result<Option<Findin
     let forks = Forks {
         blocks,
         stale_blocks: share(blocks.saturating_sub(longest.in_chain), blocks),
-        liar_share: share(longest.of_first, longest.in_chain),
+        byzantine_share: share(longest.of_first, longest.in_chain),
         reverted: honest().map(|counts| counts.reverted).max().unwrap_or(0),
         attempts: all[0].attempts,
         double_spends: share(all[0].successes, all[0].attempts),

@@ -14,13 +14,13 @@ use super::theory::{double_spend, selfish_share};
 const INTERVAL_NS: u64 = 1_000_000;
 const MINERS: u32 = 4;
 
-fn miner(id: u32, liar: &str, mutant: Switch) -> Nakamoto {
+fn miner(id: u32, byzantine: &str, mutant: Switch) -> Nakamoto {
     let config = Config { heartbeat: Nanos(20 * INTERVAL_NS), mutant, ..Config::new(NodeId(id), MINERS as usize) };
     let settings = Settings::default()
         .with("interval", Setting::Duration(Duration::from_nanos(INTERVAL_NS)))
         .with("confirmations", Setting::Count(6))
         .with("kept-bytes", Setting::Count(100))
-        .with("liar", Setting::Text(liar.into()));
+        .with("liar", Setting::Text(byzantine.into()));
     let mut miner = Nakamoto::new(&config, id.into());
     miner.configure(&settings).expect("valid settings");
     miner.count_during(Nanos::ZERO..Nanos::NEVER);
@@ -42,13 +42,13 @@ enum Links {
     Poor,
 }
 
-fn mine(blocks: u64, links: Links, liar: &str, mutant: Switch) -> Mined {
+fn mine(blocks: u64, links: Links, byzantine: &str, mutant: Switch) -> Mined {
     const BATCH: u8 = 1;
     let (delay_ns, lost) = match links {
         Links::Quick => (1, None),
         Links::Poor => (INTERVAL_NS / 4, Some(BATCH)),
     };
-    let mut miners: Vec<_> = (0..MINERS).map(|id| miner(id, liar, mutant)).collect();
+    let mut miners: Vec<_> = (0..MINERS).map(|id| miner(id, byzantine, mutant)).collect();
     let mut frames: VecDeque<(Nanos, NodeId, Frame)> = VecDeque::new();
     let mut out = Outbox::default();
     let (mut now, mut answered, mut submitted) = (Nanos(1), 0_u64, 0_u64);

@@ -7,15 +7,16 @@ use serde::Serialize;
 
 use super::super::keys::{CONFIRMATIONS, INTERVAL, first_share};
 use crate::spec::Point;
-use crate::spec::liar::LiarName;
+use crate::spec::byzantine::ByzantineName;
 
 /// Predictions from the config, in virtual time and without faults; null where there is none.
 #[derive(Default, Serialize, JsonSchema)]
 pub(super) struct ForksTheory {
-    /// `x / (1 + x)` without a liar, where x is the mean delay between the miners of two blocks, in intervals, and at most 0.25.
+    /// `x / (1 + x)` without a Byzantine miner, where x is the mean delay between the miners of two blocks, in intervals, and at most 0.25.
     stale_blocks: Option<f64>,
     /// The mining power, or the revenue of selfish mining by Eyal and Sirer. Both need delays far below the interval.
-    liar_share: Option<f64>,
+    #[serde(rename = "liar_share")]
+    byzantine_share: Option<f64>,
     /// Rosenfeld's chance of a double spend, likewise.
     double_spends: Option<f64>,
 }
@@ -34,21 +35,21 @@ impl ForksTheory {
         let x: f64 =
             pairs().map(|(from, to)| power(from) * power(to) * delay(from, to).div_duration_f64(interval)).sum();
         let is_quick = x <= MAX_QUICK_DELAY;
-        match point.liar() {
-            LiarName::Selfish => {
-                // Honest miners that see the liar's answer to a block before the block itself.
+        match point.byzantine() {
+            ByzantineName::Selfish => {
+                // Honest miners that see the Byzantine miner's answer to a block before the block itself.
                 let misled =
                     pairs().filter(|&(from, to)| from > 0 && to > 0 && delay(from, 0) + delay(0, to) < delay(from, to));
                 let gamma = misled.count() as f64 / (replicas - 1).pow(2) as f64;
-                Self { liar_share: is_quick.then(|| selfish_share(first, gamma)), ..Self::default() }
+                Self { byzantine_share: is_quick.then(|| selfish_share(first, gamma)), ..Self::default() }
             }
-            LiarName::DoubleSpend => Self {
+            ByzantineName::DoubleSpend => Self {
                 double_spends: is_quick.then(|| double_spend(first, point.get(&CONFIRMATIONS))),
                 ..Self::default()
             },
-            LiarName::None | LiarName::Twins => Self {
+            ByzantineName::None | ByzantineName::Twins => Self {
                 stale_blocks: (x <= MAX_DELAY).then_some(x / (1.0 + x)),
-                liar_share: is_quick.then_some(first),
+                byzantine_share: is_quick.then_some(first),
                 double_spends: None,
             },
         }
@@ -62,7 +63,7 @@ pub(super) fn selfish_share(alpha: f64, gamma: f64) -> f64 {
 }
 
 /// Rosenfeld, *Analysis of hashrate-based double-spending*, 2014, equation 1. It equals the regularized beta function
-/// `I(4q(1 - q); z, 1/2)`, and is twice the chance that the liar mines z blocks before the others do.
+/// `I(4q(1 - q); z, 1/2)`, and is twice the chance that the Byzantine miner mines z blocks before the others do.
 pub(super) fn double_spend(power: f64, confirmations: u32) -> f64 {
     let z = f64::from(confirmations);
     let logarithm = |others: f64| {

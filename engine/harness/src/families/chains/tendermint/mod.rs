@@ -19,9 +19,9 @@ use crate::figures::Scale::Number;
 use crate::figures::{Figure, Needs, Table, less, more};
 use crate::registry::{Checker, Family, Findings, LinePart, ProtocolInfo, Requirement, Role};
 use crate::spec::Point;
+use crate::spec::byzantine::ByzantineName;
 use crate::spec::conflict::excluded;
 use crate::spec::keys::{GROUPS, PROTOCOL};
-use crate::spec::liar::LiarName;
 use cryptography::Keys;
 
 pub(in crate::families) static FAMILY: Family = Family {
@@ -86,7 +86,7 @@ struct Heights {
 /// Predictions from the config; null where there is none.
 #[derive(Serialize, JsonSchema)]
 struct HeightsTheory {
-    /// `(n - 1)(2n + 1)` with equal weights, and without a fault or a liar.
+    /// `(n - 1)(2n + 1)` with equal weights, and without a fault or a Byzantine replica.
     messages: Option<f64>,
 }
 
@@ -101,7 +101,7 @@ fn findings(point: &Point, measured: &Measured, _: bool) -> Result<Option<Findin
     }
     let all: Vec<_> =
         measured.notes.iter().map(|notes| TendermintCounts::read_from_bytes(notes).unwrap_or_default()).collect();
-    let is_honest = point.liar() == LiarName::None;
+    let is_honest = point.byzantine() == ByzantineName::None;
     let honest = || all.iter().skip(usize::from(!is_honest));
     let most = honest().max_by_key(|counts| counts.heights).copied().unwrap_or_default();
     let for_each = |sum: u64| (most.heights > 0).then(|| sum as f64 / most.heights as f64);

@@ -39,7 +39,7 @@ struct Votes {
     replicas: usize,
     /// The weight of replica 0.
     weight: usize,
-    liars: PeerSet,
+    byzantine: PeerSet,
     /// The signers, by height and then by round, step and block.
     heights: BTreeMap<u64, BTreeMap<Ballot, PeerSet>>,
     /// The highest height that a validator has reached.
@@ -48,7 +48,7 @@ struct Votes {
 
 type Ballot = (u32, VoteKind, Option<BlockId>);
 
-/// Draws a cluster that can have a liar, and in most seeds twins with less than a third of the weight.
+/// Draws a cluster that can have a Byzantine replica, and in most seeds twins with less than a third of the weight.
 fn run(
     seed: u64,
     overrides: &ScenarioOverrides,
@@ -67,8 +67,8 @@ fn run(
         .with("weight", Setting::Count(weight as u64))
         .with(IS_HONEST, Setting::Switch(!lies))
         .with(REDRAW, Setting::Duration(Duration::from_nanos(cluster.election_timeout_ns * prng.below(4))));
-    let liars = lies.then_some(LIAR).into_iter().collect();
-    let votes = Votes { replicas, weight, liars, heights: BTreeMap::new(), reached: 1 };
+    let byzantine = lies.then_some(LIAR).into_iter().collect();
+    let votes = Votes { replicas, weight, byzantine, heights: BTreeMap::new(), reached: 1 };
     let overrides = ScenarioOverrides { cluster: Some(cluster), ..overrides.clone() };
     run_refereed::<Validator>(seed, &overrides, Some(&settings), Some(Box::new(votes)), print)
 }
@@ -81,7 +81,7 @@ impl Votes {
         let all = &self.heights[&height];
         let own = || {
             all.iter()
-                .filter(|(_, signers)| signers.contains(signer) && !self.liars.contains(signer))
+                .filter(|(_, signers)| signers.contains(signer) && !self.byzantine.contains(signer))
                 .map(|(&ballot, _)| ballot)
         };
         if own().any(|(its_round, its_kind, other)| (its_round, its_kind) == (round, kind) && other != block) {
@@ -92,7 +92,7 @@ impl Votes {
         }
         let has_prevotes =
             |round| all.get(&(round, Prevote, block)).is_some_and(|&signers| self.is_quorum_at(signer, signers));
-        if kind == Precommit && block.is_some() && !self.liars.contains(signer) && !has_prevotes(round) {
+        if kind == Precommit && block.is_some() && !self.byzantine.contains(signer) && !has_prevotes(round) {
             let detail = format!("{signer} precommits a block without a quorum in round {round} of height {height}");
             return Err(Violation::new(PREVOTES_FIRST, detail));
         }
@@ -162,19 +162,19 @@ impl Referee for Votes {
         records.iter().try_for_each(|record| self.check_certificate(node, &record.head, &record.body))
     }
 
-    fn liars(&self) -> PeerSet {
-        self.liars
+    fn byzantine(&self) -> PeerSet {
+        self.byzantine
     }
 
     fn suffice(&self, nodes: PeerSet) -> bool {
-        is_quorum(self.replicas, self.weight, nodes.minus(self.liars))
+        is_quorum(self.replicas, self.weight, nodes.minus(self.byzantine))
     }
 
     /// A validator may be the only one that is locked, and then only its own proposal can win. Its turn comes once in a cycle of
     /// proposers, and each of the three timeouts of a round grows with the round (section III of the paper).
     fn timeouts_to_decide(&self) -> u64 {
         let ballots = self.heights.values().next_back().into_iter().flatten();
-        let honest = ballots.filter(|(_, signers)| !signers.minus(self.liars).is_empty());
+        let honest = ballots.filter(|(_, signers)| !signers.minus(self.byzantine).is_empty());
         let latest = honest.map(|(&(round, ..), _)| u64::from(round)).max().unwrap_or(0);
         let cycle = (self.replicas - 1 + self.weight) as u64;
         (latest..=latest + cycle).map(|round| 3 * (round + 1)).sum()

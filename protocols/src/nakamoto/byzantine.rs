@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use super::tree::{Block, Name};
 
 #[derive(Debug)]
-pub(super) struct Liar {
+pub(super) struct ByzantineMiner {
     strategy: Strategy,
     /// The end of its own branch; `None` while it mines on the public tip.
     head: Option<Name>,
@@ -25,7 +25,7 @@ pub(super) enum Strategy {
     DoubleSpend { confirmations: u64 },
 }
 
-impl Liar {
+impl ByzantineMiner {
     pub(super) fn new(strategy: Strategy) -> Self {
         Self { strategy, head: None, fork: 0, secret: VecDeque::new(), attempts: 0, successes: 0 }
     }

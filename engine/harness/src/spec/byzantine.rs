@@ -1,12 +1,12 @@
 //! The ways in which replica 0 may lie.
 
-use super::keys::LIAR;
+use super::keys::BYZANTINE;
 use super::names::choices;
 use super::point::Point;
 
 quorumbench_protocols::names! {
     /// The behaviour of replica 0.
-    LiarName {
+    ByzantineName {
         None = "none": "every replica follows the protocol",
         Twins = "twins": "replica 0 runs twice, and sends conflicting messages to the two halves of its peers",
         Selfish = "selfish": "replica 0 mines in secret, and publishes so that the others waste their blocks",
@@ -14,11 +14,11 @@ quorumbench_protocols::names! {
     }
 }
 
-choices!(LiarName);
+choices!(ByzantineName);
 
 impl Point {
     #[doc(hidden)]
-    pub fn liar(&self) -> LiarName {
-        self.get(&LIAR)
+    pub fn byzantine(&self) -> ByzantineName {
+        self.get(&BYZANTINE)
     }
 }

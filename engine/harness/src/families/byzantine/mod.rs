@@ -1,4 +1,4 @@
-//! A liar among the replicas of any protocol with a log, and the slots in which the honest ones then differ.
+//! A Byzantine replica among the replicas of any protocol with a log, and the slots in which the honest ones then differ.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,9 +15,9 @@ use crate::registry::{Family, Findings, LinePart, Requirement};
 use crate::results::doubts::{Found, Source, WarningKind, WarningSeverity, found, loss_or_violation};
 use crate::results::warnings::NOT_LINEARIZABLE;
 use crate::spec::Point;
+use crate::spec::byzantine::ByzantineName;
 use crate::spec::conflict::{Conflict, excluded};
-use crate::spec::keys::{GROUPS, LIAR, MACHINE, PROTOCOL, REPLICAS};
-use crate::spec::liar::LiarName;
+use crate::spec::keys::{BYZANTINE, GROUPS, MACHINE, PROTOCOL, REPLICAS};
 use crate::text::share_text;
 
 pub(super) static FAMILY: Family = Family {
@@ -37,7 +37,7 @@ pub(super) static FAMILY: Family = Family {
 };
 
 const HAS_TWINS: Requirement =
-    Requirement { text: "cluster.liar \"twins\"", is_met: |point| point.liar() == LiarName::Twins };
+    Requirement { text: "cluster.liar \"twins\"", is_met: |point| point.byzantine() == ByzantineName::Twins };
 
 const FIGURES: &[Figure] = &[
     less("disagreements", "/agreement/disagreements", Number, "slots in which honest replicas disagree")
@@ -64,7 +64,7 @@ struct Agreement {
     disagreements: u64,
     /// The first of these; null if agreement was kept.
     first_slot: Option<u64>,
-    /// True if the protocol promises agreement beside this liar. A disagreement then fails the point.
+    /// True if the protocol promises agreement beside this Byzantine replica. A disagreement then fails the point.
     promised: bool,
 }
 
@@ -81,29 +81,29 @@ fn unpromised(line: &Json) -> Option<Found> {
 }
 
 fn conflict(point: &Point) -> Option<Conflict> {
-    let (liar, protocol) = (point.liar(), point.cluster.protocol);
-    let with = format!("{LIAR} \"{liar}\"");
-    let (key, wrong, help) = match liar {
-        LiarName::None => return None,
-        LiarName::Twins if !protocol.has_log() => {
+    let (byzantine, protocol) = (point.byzantine(), point.cluster.protocol);
+    let with = format!("{BYZANTINE} \"{byzantine}\"");
+    let (key, wrong, help) = match byzantine {
+        ByzantineName::None => return None,
+        ByzantineName::Twins if !protocol.has_log() => {
             (&PROTOCOL, format!("\"{protocol}\""), "use \"selfish\" or \"double-spend\"")
         }
-        LiarName::Selfish | LiarName::DoubleSpend if protocol.has_log() => {
+        ByzantineName::Selfish | ByzantineName::DoubleSpend if protocol.has_log() => {
             (&PROTOCOL, format!("\"{protocol}\", which mines nothing"), "use \"twins\", or \"nakamoto\"")
         }
-        LiarName::Twins if point.voters() < 3 => (
+        ByzantineName::Twins if point.voters() < 3 => (
             &REPLICAS,
             format!("{}: too few for two honest voters to disagree", point.cluster.replicas),
             "use at least 3 voters",
         ),
         _ if point.has_transactions() => (&MACHINE, format!("\"{}\"", point.cluster.machine), "use \"null\" or \"kv\""),
-        _ => return excluded(point, &[&GROUPS], &LIAR, &with),
+        _ => return excluded(point, &[&GROUPS], &BYZANTINE, &with),
     };
-    Some(Conflict { keys: [&LIAR, key], message: format!("{with} with {key} {wrong}"), help: help.into() })
+    Some(Conflict { keys: [&BYZANTINE, key], message: format!("{with} with {key} {wrong}"), help: help.into() })
 }
 
 fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Findings>, WitnessViolation> {
-    if point.liar() != LiarName::Twins {
+    if point.byzantine() != ByzantineName::Twins {
         return Ok(None);
     }
     let agreement = Agreement::of(&measured.trace, (point.cluster.protocol.info().bears_twins)(point));
