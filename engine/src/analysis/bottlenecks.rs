@@ -34,10 +34,11 @@ impl Point {
 }
 
 impl Curve<'_> {
-    /// Returns the bottleneck of the rate that measures the max throughput, or else of the lowest past the top that names one.
+    /// Returns the bottleneck of the rate that measures the max throughput, or else of the lowest past the max throughput that names one.
     pub(super) fn bottleneck(&self) -> Option<Bottleneck> {
-        let all = self.saturated().into_iter().chain(self.past_top()).filter_map(|step| step.point().bottleneck());
-        let lines = self.past_top().iter().flat_map(|step| &step.point().lines);
+        let all =
+            self.saturated().into_iter().chain(self.past_max_throughput()).filter_map(|step| step.point().bottleneck());
+        let lines = self.past_max_throughput().iter().flat_map(|step| &step.point().lines);
         let saturated = lines.filter_map(|line| Bottleneck::deserialize(line.get("saturated")?).ok());
         all.chain(saturated).min_by_key(|bottleneck| bottleneck.resource == Resource::Unknown)
     }

@@ -59,8 +59,8 @@ impl Group {
 
 /// Returns the places of the points that a run has overloaded on purpose, to find the max throughput of these curves.
 pub(super) fn provoked_overloads<'a>(curves: &[Curve<'a>]) -> BTreeSet<&'a Coordinates> {
-    let scouted = curves.iter().filter(|curve| curve.is_scouted() && curve.top().is_some());
-    scouted.flat_map(Curve::past_top).flat_map(|step| &step.points).map(|point| &point.at).collect()
+    let scouted = curves.iter().filter(|curve| curve.is_scouted() && curve.highest_sustained().is_some());
+    scouted.flat_map(Curve::past_max_throughput).flat_map(|step| &step.points).map(|point| &point.at).collect()
 }
 
 /// Returns the coordinates that a point shares with the others of its curve.
@@ -96,7 +96,7 @@ impl<'a> Curve<'a> {
     }
 
     /// Returns the highest step that held.
-    pub(super) fn top(&self) -> Option<&Step<'a>> {
+    pub(super) fn highest_sustained(&self) -> Option<&Step<'a>> {
         self.steps.iter().rfind(|step| step.holds())
     }
 
@@ -109,9 +109,9 @@ impl<'a> Curve<'a> {
         self.lightest().is_scouted
     }
 
-    /// Returns the rate of the top; 0 without one.
+    /// Returns the rate of the max throughput; 0 without one.
     pub(super) fn highest_rate(&self) -> f64 {
-        self.top().map_or(0.0, |top| top.rate)
+        self.highest_sustained().map_or(0.0, |highest| highest.rate)
     }
 
     /// Returns the highest rate that held in each repetition that all rates have; 0 where none did.
@@ -130,24 +130,24 @@ impl<'a> Curve<'a> {
         highest.into_values().collect()
     }
 
-    /// Returns the step from which a figure stays at twice its value under the lightest load, or more, up to the top.
+    /// Returns the step from which a figure stays at twice its value under the lightest load, or more, up to the max throughput.
     pub(super) fn doubles_from(&self, figure: Figure) -> Option<&Step<'a>> {
         let twice = 2.0 * self.lightest().value(figure).filter(|&value| value > 0.0)?;
         let held = self.steps.iter().rev().filter(|step| step.holds());
         held.take_while(|step| step.point().value(figure) >= Some(twice)).last()
     }
 
-    /// Returns the steps above the top: all, if none held.
-    pub(super) fn past_top(&self) -> &[Step<'a>] {
-        &self.steps[self.steps.iter().rposition(Step::holds).map_or(0, |top| top + 1)..]
+    /// Returns the steps above the max throughput: all, if none held.
+    pub(super) fn past_max_throughput(&self) -> &[Step<'a>] {
+        &self.steps[self.steps.iter().rposition(Step::holds).map_or(0, |highest| highest + 1)..]
     }
 
     /// Returns what ended the curve; `None` if its highest rate held.
     pub(super) fn limit(&self) -> Option<Shortfall> {
-        self.past_top().first()?.shortfall
+        self.past_max_throughput().first()?.shortfall
     }
 
-    /// Says why the top is only a lower bound, with the remedy; `None` if it is that of the cluster on its machines.
+    /// Says why the max throughput is only a lower bound, with the remedy; `None` if it is that of the cluster on its machines.
     pub(super) fn why_at_least(&self) -> Option<&'static str> {
         match self.limit() {
             Some(Shortfall::Cluster) => {

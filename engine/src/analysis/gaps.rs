@@ -1,4 +1,4 @@
-//! The rates that measured curves lack: where a top or the highest rate within an SLO may still lie, and one that overloads.
+//! The rates that measured curves lack: where a max throughput or the highest rate within an SLO may still lie, and one that overloads.
 
 use quorumbench_harness::results::StoredRun;
 use quorumbench_harness::spec::curve_id;
@@ -34,7 +34,7 @@ pub(crate) fn gaps(run: &StoredRun, limits: Option<&Limits>) -> Result<Vec<Gap>,
             (high.is_some() || passed.point().scouted_end.is_some()).then_some(gap)
         };
         let within = limits.and_then(|limits| limits.highest_within(&curve));
-        gaps.extend(curve.top().into_iter().chain(within).filter_map(gap));
+        gaps.extend(curve.highest_sustained().into_iter().chain(within).filter_map(gap));
         let near = |rate| Gap { curve: curve_id(&curve.lightest().results[0].axes), wanted: Wanted::Near(rate) };
         gaps.extend(curve.lacking_rates().into_iter().chain(curve.lacking_overload).map(near));
     }

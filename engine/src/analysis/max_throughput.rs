@@ -28,14 +28,14 @@ pub(super) const SLO_RATE: Figure = more("slo-rate", "/slo_rate", Scale::PerSeco
 impl<'a> Curve<'a> {
     /// Returns the max throughput; `None` if no rate was sustained. It has no interval if it is only a lower bound.
     pub(super) fn max_throughput(&self) -> Option<Estimate> {
-        let top = self.top()?.rate;
+        let highest = self.highest_sustained()?.rate;
         if self.limit() != Some(Shortfall::Cluster) {
-            return Some(Estimate::without_values(top, None));
+            return Some(Estimate::without_values(highest, None));
         }
-        let bracket = [top, self.past_top()[0].rate];
+        let bracket = [highest, self.past_max_throughput()[0].rate];
         // Windows that complete far less than a sustained rate have met a stall, and say nothing about the maximum.
-        let Some(estimate) = self.overloaded_throughput().filter(|it| it.value * MEASURED_TOLERANCE >= top) else {
-            return Some(Estimate::without_values(top, Some(bracket)));
+        let Some(estimate) = self.overloaded_throughput().filter(|it| it.value * MEASURED_TOLERANCE >= highest) else {
+            return Some(Estimate::without_values(highest, Some(bracket)));
         };
         let [low, high] = match LogSample::of(&estimate.values) {
             Some(logs) => logs.interval(),
@@ -46,9 +46,9 @@ impl<'a> Curve<'a> {
             }
             None => bracket,
         };
-        let high = high.max(estimate.value * (1.0 + self.unanswered_writes())).max(top);
+        let high = high.max(estimate.value * (1.0 + self.unanswered_writes())).max(highest);
         // A short window may complete less than a rate that other windows have sustained.
-        let value = estimate.value.max(top);
+        let value = estimate.value.max(highest);
         Some(Estimate { value, interval: Some([low.min(estimate.value), high]), ..estimate })
     }
 
@@ -80,7 +80,7 @@ impl<'a> Curve<'a> {
         } else {
             // A lower bound gets no further rounds, so one stall of the generator in the first three must not make it one.
             self.lightest().has_auto_repetitions
-                && self.past_top().iter().any(|step| step.shortfall == Some(Shortfall::Cluster))
+                && self.past_max_throughput().iter().any(|step| step.shortfall == Some(Shortfall::Cluster))
         };
         if is_cluster_limited {
             for index in 1..self.steps.len() {
@@ -110,26 +110,27 @@ impl<'a> Curve<'a> {
     }
 
     fn find_saturated(&self) -> Option<usize> {
-        let top = self.top()?;
-        if self.past_top().is_empty() || !self.lightest().results[0].faults.is_empty() {
+        let highest = self.highest_sustained()?;
+        if self.past_max_throughput().is_empty() || !self.lightest().results[0].faults.is_empty() {
             None
         } else if self.lightest().is_virtual() {
-            self.simulated_overload(top)
+            self.simulated_overload(highest)
         } else {
-            self.measured_overload(top)
+            self.measured_overload(highest)
         }
     }
 
-    fn simulated_overload(&self, top: &Step<'_>) -> Option<usize> {
-        let past = self.past_top();
+    fn simulated_overload(&self, highest: &Step<'_>) -> Option<usize> {
+        let past = self.past_max_throughput();
         let index = self.first_saturated(past);
         let throughput = median(&self.early_throughputs(&past[index..=index]))?;
-        let agrees = (top.rate / SIMULATED_TOLERANCE..=past[index].rate * SIMULATED_TOLERANCE).contains(&throughput);
+        let agrees =
+            (highest.rate / SIMULATED_TOLERANCE..=past[index].rate * SIMULATED_TOLERANCE).contains(&throughput);
         agrees.then_some(self.steps.len() - past.len() + index)
     }
 
-    fn measured_overload(&self, top: &Step<'_>) -> Option<usize> {
-        let (past, rough) = (self.steps.len() - self.past_top().len(), self.rough_throughput()?);
+    fn measured_overload(&self, highest: &Step<'_>) -> Option<usize> {
+        let (past, rough) = (self.steps.len() - self.past_max_throughput().len(), self.rough_throughput()?);
         let distance = |index: usize| (self.steps[index].rate / rough / OVERLOAD).ln().abs();
         let index = match self.steps.iter().rposition(|step| self.has_further_rounds(step)) {
             Some(current) => self.successor(current).unwrap_or(current),
@@ -139,7 +140,7 @@ impl<'a> Curve<'a> {
         // are added, the first three do not decide.
         let step = &self.steps[index];
         let [least, most] = bounds(step.results().map(|result| result.completed_per_s));
-        let agrees = most >= top.rate / MEASURED_TOLERANCE && least <= self.steps[past].rate * MEASURED_TOLERANCE;
+        let agrees = most >= highest.rate / MEASURED_TOLERANCE && least <= self.steps[past].rate * MEASURED_TOLERANCE;
         let is_on_trial = step.point().has_auto_repetitions && step.results().count() < MIN_ROUNDS;
         (agrees || is_on_trial).then_some(index)
     }
@@ -185,7 +186,7 @@ impl<'a> Curve<'a> {
         past.windows(2).take_while(|pair| is_delivered(pair)).count()
     }
 
-    /// Returns the rates that a curve lacks because its scouted top was off: one at its knee, and one that measures its max
+    /// Returns the rates that a curve lacks because its scouted max throughput was off: one at its knee, and one that measures its max
     /// throughput. That must be too high to be sustained, and not so high that long queues slow the cluster down.
     pub(super) fn lacking_rates(&self) -> Vec<f64> {
         if self.limit() != Some(Shortfall::Cluster) {
@@ -193,7 +194,7 @@ impl<'a> Curve<'a> {
         }
         // A rate that failed only in a longer probe shows no bottleneck.
         let is_sustained = |step: &Step<'_>| step.results().all(|result| result.shortfall().is_none());
-        if self.lightest().is_virtual() && self.past_top().iter().all(is_sustained) {
+        if self.lightest().is_virtual() && self.past_max_throughput().iter().all(is_sustained) {
             return self.steps.last().map(|last| last.rate * ONE_STEP).into_iter().collect();
         }
         let Some(saturated) = self.saturated() else { return Vec::new() };
@@ -217,9 +218,9 @@ impl<'a> Curve<'a> {
             .collect()
     }
 
-    /// Returns the median throughput of the windows past the top of a measured curve.
+    /// Returns the median throughput of the windows past the max throughput of a measured curve.
     fn rough_throughput(&self) -> Option<f64> {
-        if self.lightest().is_virtual() { None } else { median(&self.early_throughputs(self.past_top())) }
+        if self.lightest().is_virtual() { None } else { median(&self.early_throughputs(self.past_max_throughput())) }
     }
 
     /// Returns the throughput of these steps in the rounds that all rates have. Later rounds may have met a faster machine.

@@ -18,6 +18,7 @@ pub(crate) mod lines;
 pub(crate) mod lists;
 mod markdown;
 mod max_throughput;
+mod max_throughput_of_runs;
 mod places;
 mod points;
 pub(crate) mod ratios;
@@ -28,7 +29,6 @@ mod runs;
 mod shares;
 mod subjects;
 pub mod summary;
-mod tops;
 pub(crate) mod uncertain_rates;
 
 pub(crate) use points::amount;

@@ -56,7 +56,7 @@ enum View {
     Screen(Box<Screen>),
 }
 
-/// News of the search for a curve's top.
+/// News of the search for a curve's max throughput.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Scouting<'a> {
     /// A probe runs at this rate, or in a closed loop. Told every few milliseconds.
@@ -107,7 +107,7 @@ impl<'a> Progress<'a> {
         }
     }
 
-    /// Shows the search for the top of the curve with this label.
+    /// Shows the search for the max throughput of the curve with this label.
     pub(crate) fn scouting(&mut self, label: &str, news: Scouting<'_>) {
         match news {
             Scouting::Probing(_) if self.shown.elapsed() < PAUSE => {}

@@ -510,7 +510,7 @@ fn build_failure(side: &str, why: &str) -> String {
     format!("cannot measure the {side} build: {why}")
 }
 
-/// Steps around this build's top. A faster base can show on them that it holds two more.
+/// Steps around this build's max throughput. A faster base can show on them that it holds two more.
 const STEPS_FOR_BOTH: &[i32] = &[-2, -1, 0, 1, 2, 3];
 
 /// Refuses to resume work that another machine or build began, or only notes the `differences` if that `is_allowed`.

@@ -67,7 +67,7 @@ impl Runner for Commands {
         // The disk is probed while no cluster uses it.
         job.references.disk_under(job.point)?;
         let Job { experiment, point, point_run, label, interrupted, .. } = job;
-        let mut retries = if is_far_below_the_top(&job) { MAX_STALL_RETRIES } else { 0 };
+        let mut retries = if is_far_below_the_max_throughput(&job) { MAX_STALL_RETRIES } else { 0 };
         loop {
             let live = job.observer.live();
             let progress = &mut |phase| job.observer.phase(phase);
@@ -100,10 +100,16 @@ impl Runner for Commands {
 
 /// Returns true for a measured rate of a curve that only a stall of the machine can overload: at most half of one that a probe has
 /// sustained.
-fn is_far_below_the_top(Job { point, dir, .. }: &Job<'_>) -> bool {
+fn is_far_below_the_max_throughput(Job { point, dir, .. }: &Job<'_>) -> bool {
     let curves = ScoutedCurve::all_in(dir.manifest()).unwrap_or_default();
-    let top = curves.iter().find(|curve| curve_id(&curve.axes) == point.curve_id()).and_then(|curve| curve.top);
-    let is_light = point.load.arrival.rate().zip(top).is_some_and(|(rate, top)| 2.0 * rate <= top);
+    let max_throughput =
+        curves.iter().find(|curve| curve_id(&curve.axes) == point.curve_id()).and_then(|curve| curve.max_throughput);
+    let is_light = point
+        .load
+        .arrival
+        .rate()
+        .zip(max_throughput)
+        .is_some_and(|(rate, max_throughput)| 2.0 * rate <= max_throughput);
     is_light && !point.is_virtual() && point.faults().is_empty()
 }
 

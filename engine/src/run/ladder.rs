@@ -1,4 +1,4 @@
-//! The ladder of rates, the search for a curve's top on it, and the choice of the rates to measure.
+//! The ladder of rates, the search for a curve's max throughput on it, and the choice of the rates to measure.
 //!
 //! The rates are the R20 numbers of ISO 3, about 12 % apart. Unlike shares of a measured peak, they are the same for all curves
 //! and runs, whose points therefore match. Step 0 is one command a second.
@@ -14,7 +14,7 @@ const R20: [u32; DECADE as usize] =
 const DECADE: i32 = 20;
 /// Steps that double the rate.
 pub(super) const DOUBLE: i32 = 6;
-/// Steps from a top to a rate 1.4 times as high, which overloads a cluster although windows vary by a fifth.
+/// Steps from a max throughput to a rate 1.4 times as high, which overloads a cluster although windows vary by a fifth.
 pub(super) const SATURATING: i32 = 3;
 /// Distance of the steps that all curves share.
 const GRID: i32 = 4;
@@ -42,13 +42,13 @@ pub(super) struct Search {
     pub(super) guess: i32,
     /// The first move up or down. Further ones grow to [`DOUBLE`], until the verdict changes.
     pub(super) stride: i32,
-    /// Failures that the step above the top must have. A stall looks like one.
+    /// Failures that the step above the max throughput must have. A stall looks like one.
     pub(super) failures: usize,
 }
 
 impl Search {
-    /// Returns the top; `None` if no step `holds`.
-    pub(super) fn top<E>(mut self, mut holds: impl FnMut(i32) -> Result<bool, E>) -> Result<Option<i32>, E> {
+    /// Returns the max throughput; `None` if no step `holds`.
+    pub(super) fn max_step<E>(mut self, mut holds: impl FnMut(i32) -> Result<bool, E>) -> Result<Option<i32>, E> {
         let (guess, tries) = (rate(self.guess), self.failures);
         Ok(bracket(&mut self, guess, tries, &mut |rate| holds(step(rate)))?.low.map(step))
     }
@@ -72,14 +72,14 @@ impl RateScale for Search {
     }
 }
 
-/// Chooses the steps of a curve: every fourth from a tenth of the `lowest_top` of all curves, one ten times lower for the idle
-/// response time, and those at these distances `around` the top. Only the latter may be below `lightest`.
-pub(super) fn choose(top: i32, lowest_top: i32, lightest: i32, around: &[i32]) -> BTreeSet<i32> {
+/// Chooses the steps of a curve: every fourth from a tenth of the `lowest_max_step` of all curves, one ten times lower for the idle
+/// response time, and those at these distances `around` the max throughput. Only the latter may be below `lightest`.
+pub(super) fn choose(max_step: i32, lowest_max_step: i32, lightest: i32, around: &[i32]) -> BTreeSet<i32> {
     let on_grid = |step: i32| step + (-step).rem_euclid(GRID);
-    let first = on_grid((lowest_top - DECADE).max(lightest));
+    let first = on_grid((lowest_max_step - DECADE).max(lightest));
     let idle = on_grid((first - DECADE).max(lightest));
-    let shared = (first..top).step_by(GRID as usize).chain((idle < top).then_some(idle));
-    shared.chain(around.iter().map(|distance| top + distance)).filter(|step| STEPS.contains(step)).collect()
+    let shared = (first..max_step).step_by(GRID as usize).chain((idle < max_step).then_some(idle));
+    shared.chain(around.iter().map(|distance| max_step + distance)).filter(|step| STEPS.contains(step)).collect()
 }
 
 /// Returns the step to measure next between a rate that passed and the next higher one, if there is any.
@@ -95,12 +95,12 @@ mod tests {
 
     use super::*;
 
-    /// Searches as in real time, with a false failure of the probe `stalled`. Returns the top and the number of probes.
-    fn search(guess: i32, top: i32, stalled: Option<usize>) -> (Option<i32>, usize) {
+    /// Searches as in real time, with a false failure of the probe `stalled`. Returns the max throughput and the number of probes.
+    fn search(guess: i32, max_step: i32, stalled: Option<usize>) -> (Option<i32>, usize) {
         let mut probes = 0;
-        let Ok(found) = Search { guess, stride: DOUBLE, failures: 2 }.top(|step| {
+        let Ok(found) = Search { guess, stride: DOUBLE, failures: 2 }.max_step(|step| {
             probes += 1;
-            Ok::<_, Infallible>(step <= top && Some(probes) != stalled)
+            Ok::<_, Infallible>(step <= max_step && Some(probes) != stalled)
         });
         (found, probes)
     }
@@ -119,8 +119,8 @@ mod tests {
     #[test]
     fn a_guess_that_is_off_by_eight_times_takes_at_most_ten_probes() {
         for guess in 80 - 3 * DOUBLE..=80 + 3 * DOUBLE {
-            let (top, probes) = search(guess, 80, None);
-            assert!(top == Some(80) && probes <= 10, "from {guess}: {top:?} in {probes}");
+            let (max_step, probes) = search(guess, 80, None);
+            assert!(max_step == Some(80) && probes <= 10, "from {guess}: {max_step:?} in {probes}");
         }
     }
 
@@ -133,7 +133,10 @@ mod tests {
 
     #[test]
     fn a_search_stays_on_the_ladder() {
-        assert_eq!([-99, -20, -7, 999].map(|top| search(50, top, None).0), [None, Some(-20), Some(-7), Some(180)]);
+        assert_eq!(
+            [-99, -20, -7, 999].map(|max_step| search(50, max_step, None).0),
+            [None, Some(-20), Some(-7), Some(180)]
+        );
     }
 
     #[test]

@@ -1,8 +1,8 @@
-//! Finds the top of a curve by short probes, each on a fresh cluster and without faults.
+//! Finds the max throughput of a curve by short probes, each on a fresh cluster and without faults.
 //!
-//! A closed loop gives a guess. Probes double or halve it, and then bisect. In real time, the step above the top must
+//! A closed loop gives a guess. Probes double or halve it, and then bisect. In real time, the step above the max throughput must
 //! fail twice. If it reached `load.in_flight_limit`, it is tried with a higher one. Where probes are shorter than
-//! 300 ms, a few that overload the cluster correct the top by their throughput.
+//! 300 ms, a few that overload the cluster correct the max throughput by their throughput.
 //!
 //! A probe lasts a fifth of `run.duration`, but at least 300 ms and 50 round trips. In real time, a shorter `run.duration`
 //! replaces the 300 ms, down to 50 ms. At low rates, the last probes wait
@@ -45,20 +45,20 @@ pub(super) fn scout(
         return scout.by_whole_points(prober);
     }
     scout.round_trip = scout.idle_round_trip()?;
-    // A stall can fail a measured probe. Short ones need no second try, because others correct their top.
+    // A stall can fail a measured probe. Short ones need no second try, because others correct their max throughput.
     let failures = if point.is_virtual() || usual_length(point, spec.run()) < MIN_LENGTH { 1 } else { 2 };
     let search = Search { guess: scout.guess()?, stride: DOUBLE, failures };
-    let mut top = search.top(|step| scout.holds(step, MIN_COMMANDS))?;
+    let mut max_step = search.max_step(|step| scout.holds(step, MIN_COMMANDS))?;
     let is_rough = |&step: &i32| scout.length(step, MIN_FINAL_COMMANDS) > scout.length(step, MIN_COMMANDS);
-    if let Some(guess) = top.filter(is_rough) {
-        top = Search { guess, stride: 1, ..search }.top(|step| scout.holds(step, MIN_FINAL_COMMANDS))?;
+    if let Some(guess) = max_step.filter(is_rough) {
+        max_step = Search { guess, stride: 1, ..search }.max_step(|step| scout.holds(step, MIN_FINAL_COMMANDS))?;
     }
-    if let Some(rough) = top.filter(|_| scout.has_short_windows()) {
-        top = Some(scout.saturate(rough)?);
+    if let Some(rough) = max_step.filter(|_| scout.has_short_windows()) {
+        max_step = Some(scout.saturate(rough)?);
     }
-    let end = top.map(|top| scout.end_at(top + 1)).transpose()?.flatten();
+    let end = max_step.map(|max_step| scout.end_at(max_step + 1)).transpose()?.flatten();
     let probes = scout.probed.iter().map(|probed| probed.probe).collect();
-    Ok(ScoutedCurve { axes: point.axes(), probes, top: top.map(ladder::rate), end })
+    Ok(ScoutedCurve { axes: point.axes(), probes, max_throughput: max_step.map(ladder::rate), end })
 }
 
 /// Returns the config with these rates.
@@ -99,15 +99,15 @@ impl Scout<'_> {
     fn by_whole_points(&mut self, prober: &dyn Prober) -> Result<ScoutedCurve, DriveError> {
         let (stride, failures) = if self.point.is_virtual() { (1, 1) } else { (DOUBLE, 2) };
         let mut probes = Vec::new();
-        let top = Search { guess: ladder::step(prober.guess(self.point)), stride, failures }.top(|step| {
+        let max_step = Search { guess: ladder::step(prober.guess(self.point)), stride, failures }.max_step(|step| {
             let rate = ladder::rate(step);
             let point = self.point_at(rate)?;
             let result = prober.probe(&point, self.run.seed, self.interrupted, &mut || (self.probing)(Some(rate)))?;
             probes.push(Probe { rate, window_ns: result.window_ns, shortfall: result.shortfall() });
             Ok::<_, DriveError>(result.shortfall().is_none())
         })?;
-        let end = probes.iter().rfind(|probe| Some(ladder::step(probe.rate) - 1) == top).copied();
-        Ok(ScoutedCurve { axes: self.point.axes(), probes, top: top.map(ladder::rate), end })
+        let end = probes.iter().rfind(|probe| Some(ladder::step(probe.rate) - 1) == max_step).copied();
+        Ok(ScoutedCurve { axes: self.point.axes(), probes, max_throughput: max_step.map(ladder::rate), end })
     }
 
     fn idle_round_trip(&mut self) -> Result<Duration, DriveError> {
@@ -155,12 +155,12 @@ impl Scout<'_> {
         !self.point.is_virtual() && end.is_some_and(|end| u128::from(end.probe.window_ns) < MIN_LENGTH.as_nanos())
     }
 
-    /// Corrects a top that a few slow windows may have set. Overloads the cluster several times, and returns the step of the
+    /// Corrects a max throughput that a few slow windows may have set. Overloads the cluster several times, and returns the step of the
     /// median throughput.
     fn saturate(&mut self, rough: i32) -> Result<i32, DriveError> {
-        let (mut top, mut throughputs) = (rough, Vec::new());
+        let (mut max_step, mut throughputs) = (rough, Vec::new());
         for _ in 0..MAX_SATURATING_PROBES {
-            let step = (top + SATURATING).min(*STEPS.end());
+            let step = (max_step + SATURATING).min(*STEPS.end());
             let rate = ladder::rate(step);
             let result = match self.open_loop(&self.point_at(rate)?, self.length(step, MIN_COMMANDS)) {
                 Err(error) if !matches!(error, DriveError::Interrupted) => return Ok(rough),
@@ -169,13 +169,13 @@ impl Scout<'_> {
             let probe = Probe { rate, window_ns: result.window_ns, shortfall: result.shortfall() };
             self.probed.push(Probed { step, probe, was_full: result.late + result.errors > 0 });
             throughputs.push(result.completed_per_s);
-            // A cluster that collapses under overload keeps the top that it sustained.
-            top = ladder::step(median(&throughputs)).max(rough);
+            // A cluster that collapses under overload keeps the max throughput that it sustained.
+            max_step = ladder::step(median(&throughputs)).max(rough);
             if throughputs.len() >= MIN_SATURATING_PROBES && probe.shortfall.is_some() {
                 break;
             }
         }
-        Ok(top)
+        Ok(max_step)
     }
 
     fn has_held_below(&self, step: i32) -> bool {
@@ -252,7 +252,7 @@ impl Scout<'_> {
         length.max(round_trips)
     }
 
-    /// Returns whether a whole point at a probe's rate can be computed in reasonable time. Without costs, virtual time has no top.
+    /// Returns whether a whole point at a probe's rate can be computed in reasonable time. Without costs, virtual time has no max throughput.
     fn is_computable(&self, probe: &PointResult) -> bool {
         if probe.is_virtual() && probe.response_ns.max == 0 {
             return probe.offered_per_s <= Some(MAX_TIMELESS_RATE);

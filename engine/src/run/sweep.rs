@@ -67,7 +67,7 @@ impl Sweep<'_> {
         self.finished.failure = adopted.err();
     }
 
-    /// Measures the planned points. Scouted curves then get further rates, until their tops and their highest rates within the
+    /// Measures the planned points. Scouted curves then get further rates, until their max throughputs and their highest rates within the
     /// `limits` are known to a step. With `run.repetitions = "auto"`, further rounds follow.
     pub(super) fn run(
         mut self,
@@ -110,7 +110,7 @@ impl Sweep<'_> {
         for narrowing in 0..if is_noisy { MAX_NOISY_NARROWINGS } else { MAX_NARROWINGS } {
             let run = self.stored(self.finished.lines());
             let mut gaps = gaps(&run, limits).unwrap_or_default();
-            // A measured top moves by more than a step, so the stretch above it is halved only once. With many rounds, the
+            // A measured max throughput moves by more than a step, so the stretch above it is halved only once. With many rounds, the
             // estimate of the max throughput is finer than any step, and those rounds need the time.
             let halves = !is_noisy || narrowing == 0 && self.spec.stopping_rule().is_none();
             gaps.retain(|gap| halves || !matches!(gap.wanted, Wanted::Between(_, Some(_))));
@@ -371,5 +371,5 @@ const RATE_ROUNDS: u32 = 10;
 const MAX_UNWATCHED_ROUNDS: usize = 15;
 /// Most times that rates are added. Five narrow a whole decade to a step.
 const MAX_NARROWINGS: usize = 8;
-/// The same for tops in real time, which move from one measurement to the next.
+/// The same for max throughputs in real time, which move from one measurement to the next.
 const MAX_NOISY_NARROWINGS: usize = 3;

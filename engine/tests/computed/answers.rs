@@ -121,10 +121,10 @@ fn overload_at_the_end_of_a_sweep_is_its_finding() {
 }
 
 #[test]
-fn a_stall_at_the_end_of_a_window_is_not_the_top_of_a_curve() {
+fn a_stall_at_the_end_of_a_window_is_not_the_max_throughput_of_a_curve() {
     let ran = Answered::of_cluster("", &["rate=[100,200]", "duration=1s"]);
     let run = ran.desk.only_run("results");
-    for (p90_ns, is_top) in [(1_000_000, false), (80_000_000, true)] {
+    for (p90_ns, is_max_throughput) in [(1_000_000, false), (80_000_000, true)] {
         edit_points(&run, |_, line| {
             if line["axes"]["rate"] == 200 {
                 line["completed_per_s"] = json!(line["commands"].as_f64().map(|commands| 0.91 * commands));
@@ -134,7 +134,7 @@ fn a_stall_at_the_end_of_a_window_is_not_the_top_of_a_curve() {
             }
         });
         assert_eq!(ran.desk.run(&["report", &run.to_string_lossy()]).code, Some(0));
-        assert_eq!(answer_of(&run).join(" ").contains("Sustained: up to 100/s"), is_top);
+        assert_eq!(answer_of(&run).join(" ").contains("Sustained: up to 100/s"), is_max_throughput);
     }
 }
 

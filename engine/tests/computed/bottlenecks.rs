@@ -154,7 +154,7 @@ fn bottleneck(out: &str) -> &str {
 
 #[test]
 #[ignore = "long"]
-fn a_curve_whose_top_only_a_probe_found_has_a_limit_too() {
+fn a_curve_whose_max_throughput_only_a_probe_found_has_a_limit_too() {
     for seed in 1..4 {
         let said = Desk::new(&format!(
             "name = 'x'\ncluster.transport = 'sim'\ncost.disk_bandwidth = '2MB'\nload = {{ rate = 'auto', payload = '1000B' }}
@@ -167,7 +167,7 @@ fn a_curve_whose_top_only_a_probe_found_has_a_limit_too() {
 
 #[test]
 #[ignore = "long"]
-fn a_curve_names_the_limit_of_its_top() {
+fn a_curve_names_the_limit_of_its_max_throughput() {
     let config = "name = 'x'\ncluster.transport = 'sim'\nnetwork.delay = '5ms'\nbatch = { window = 4, commands = 1 }
         cost.frame = ['1us', '1ms']\nload.rate = 'auto'\nrun = { warmup = '200ms', duration = '2s', repetitions = 1 }";
     let said = Desk::new(config).run(&["run", "x.toml", "--quiet"]);

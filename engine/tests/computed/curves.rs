@@ -1,4 +1,4 @@
-//! `load.rate = "auto"` in virtual time: tops against arithmetic, and the commands that take such runs.
+//! `load.rate = "auto"` in virtual time: max throughputs against arithmetic, and the commands that take such runs.
 
 use std::fs;
 use std::path::PathBuf;
@@ -34,35 +34,35 @@ fn folder(desk: &Desk, document: &Json) -> PathBuf {
 
 /// Checks that the only curve ends at one of these steps, because of the cluster, and that this is all the news.
 #[track_caller]
-fn assert_top(set: &[&str], steps: [f64; 2]) {
+fn assert_max_throughput(set: &[&str], steps: [f64; 2]) {
     let document = document(&Desk::new(CONFIG), &[], set);
     let (curve, answer) = (&document["curves"][0], &document["answer"]);
     assert!(steps.iter().any(|&step| curve["highest_rate"] == step) && curve["limit"] == "cluster", "{curve}");
-    let [top, max] = ["highest_rate", "max_throughput"].map(|field| curve[field].as_f64().expect("a rate"));
-    assert!((0.97..1.15).contains(&(max / top)), "{curve}");
+    let [max_throughput, max] = ["highest_rate", "max_throughput"].map(|field| curve[field].as_f64().expect("a rate"));
+    assert!((0.97..1.15).contains(&(max / max_throughput)), "{curve}");
     assert!(answer[0].as_str().is_some_and(|first| first.starts_with("Max throughput: ")), "{answer}");
     assert_eq!(document["findings"]["metrics"][0]["rows"][0]["values"][0]["is_lower_bound"], false, "{answer}");
 }
 
 #[test]
 #[ignore = "long"]
-fn three_frames_a_command_set_a_top_that_no_closed_loop_reaches() {
-    assert_top(&["frame=5us", "commands=1", "window=2048", "delay=50us"], [56_000.0, 63_000.0]);
+fn three_frames_a_command_set_a_max_throughput_that_no_closed_loop_reaches() {
+    assert_max_throughput(&["frame=5us", "commands=1", "window=2048", "delay=50us"], [56_000.0, 63_000.0]);
 }
 
 #[test]
 #[ignore = "long"]
-fn a_window_in_each_round_trip_sets_the_top_however_short_the_run_is() {
-    assert_top(&["delay=20ms", "window=64", "commands=4"], [5_600.0, 6_300.0]);
-    assert_top(&["delay=200ms", "window=64", "commands=4", "duration=1s"], [560.0, 630.0]);
-    assert_top(&["delay=47ms", "window=1", "commands=1", "duration=5s"], [9.0, 10.0]);
+fn a_window_in_each_round_trip_sets_the_max_throughput_however_short_the_run_is() {
+    assert_max_throughput(&["delay=20ms", "window=64", "commands=4"], [5_600.0, 6_300.0]);
+    assert_max_throughput(&["delay=200ms", "window=64", "commands=4", "duration=1s"], [560.0, 630.0]);
+    assert_max_throughput(&["delay=47ms", "window=1", "commands=1", "duration=5s"], [9.0, 10.0]);
 }
 
 #[test]
 #[ignore = "long"]
-fn a_disks_bandwidth_sets_the_top() {
+fn a_disks_bandwidth_sets_the_max_throughput() {
     let disk = ["sync=1ms", "disk_bandwidth=20MiB", "payload=1KiB", "commands=16", "window=128", "delay=50us"];
-    assert_top(&disk, [18_000.0, 20_000.0]);
+    assert_max_throughput(&disk, [18_000.0, 20_000.0]);
 }
 
 #[test]
@@ -71,8 +71,8 @@ fn a_narrow_link_has_the_curve_of_pollaczek_and_khinchine() {
     let desk = Desk::new(&format!("{CONFIG}links = [{{ from = 'clients', bandwidth = '1MB' }}]"));
     let free = ["protocol=echo", "delay=0", "client_delay=0", "turn=0", "frame=0", "kib=0", "window=2048"];
     let document = document(&desk, &[], &[&free[..], &["payload=900B", "commands=1", "duration=60s"]].concat());
-    let top = &document["curves"][0]["highest_rate"];
-    assert!(*top == 900.0 || *top == 1000.0, "{top}");
+    let max_throughput = &document["curves"][0]["highest_rate"];
+    assert!(*max_throughput == 900.0 || *max_throughput == 1000.0, "{max_throughput}");
     let points = document["points"].as_array().expect("points");
     for rate in [100.0, 400.0, 800.0] {
         let point = points.iter().find(|point| point["offered_per_s"] == rate).expect("a step of the curve");
@@ -85,11 +85,12 @@ fn a_narrow_link_has_the_curve_of_pollaczek_and_khinchine() {
 
 #[test]
 #[ignore = "long unless optimised"]
-fn each_curve_has_its_own_top_its_own_letter_and_one_row() {
+fn each_curve_has_its_own_max_throughput_its_own_letter_and_one_row() {
     let desk = Desk::new(CONFIG);
     let said = run(&desk, &[], &["window=[1,4]"]);
-    let has_row =
-        |top: &str| said.out.lines().filter(|line| line.starts_with(" raft ") && line.contains(top)).count() == 1;
+    let has_row = |max_throughput: &str| {
+        said.out.lines().filter(|line| line.starts_with(" raft ") && line.contains(max_throughput)).count() == 1
+    };
     assert!(said.code == Some(0) && has_row(" 15,100/s ±") && has_row(" 60,800/s ±"), "{}", said.out);
     for part in [" a ", " b\n", "a: window=1   b: window=4", "window=4 has the highest max throughput: 60,800/s ±2 %"]
     {
@@ -115,7 +116,7 @@ fn a_limit_of_the_client_is_never_told_as_the_protocols() {
         assert_eq!(document["curves"][0]["limit"], limit);
         assert!(document["answer"][0].to_string().contains("Max throughput: at least "), "{}", document["answer"]);
     }
-    assert_top(&["in_flight_limit=1000"], [50_000.0, 56_000.0]);
+    assert_max_throughput(&["in_flight_limit=1000"], [50_000.0, 56_000.0]);
 }
 
 #[test]
@@ -186,7 +187,7 @@ fn a_dry_run_counts_curves_and_a_point_is_one_of_them() {
 
 #[test]
 #[ignore = "long"]
-fn a_fault_that_costs_answers_at_every_rate_is_told_and_leaves_the_top_to_the_probes() {
+fn a_fault_that_costs_answers_at_every_rate_is_told_and_leaves_the_max_throughput_to_the_probes() {
     let desk = Desk::new(&format!("{CONFIG}faults = [{{ at = '100ms', kind = 'pause', for = '100ms' }}]"));
     let document = document(&desk, &["--slo", "no-service<1s"], &["load.timeout=30ms"]);
     let (curve, answer) = (&document["curves"][0], document["answer"].to_string());
@@ -245,7 +246,7 @@ fn a_resumed_run_keeps_its_rates_and_scouts_only_if_it_has_none() {
 
 #[test]
 #[ignore = "long"]
-fn a_top_that_is_two_steps_lower_is_worse_and_rates_of_one_run_are_no_mismatch() {
+fn a_max_throughput_that_is_two_steps_lower_is_worse_and_rates_of_one_run_are_no_mismatch() {
     let desk = Desk::new(CONFIG);
     let [base, one_step, two_steps] = ["delay=2100us", "delay=2400us", "delay=2650us"].map(|delay| {
         let dir = folder(&desk, &document(&desk, &[], &[delay]));

@@ -201,7 +201,7 @@ impl Oracle {
     }
 
     fn check(&mut self) -> Result<(), Lie> {
-        self.tops_are_true()?;
+        self.max_throughputs_are_true()?;
         self.warnings_are_named()?;
         self.cells.iter().try_for_each(|cell| self.is_stored(cell))?;
         list(&self.findings["problems"]).iter().try_for_each(|problem| self.has_stored_size(problem))?;
@@ -212,18 +212,18 @@ impl Oracle {
     }
 
     /// Returns whether the answer gives the rate below that of a line as the highest of its curve.
-    fn is_past_top(&self, line: &Json) -> bool {
+    fn is_past_max_throughput(&self, line: &Json) -> bool {
         let is_on =
             |curve: &&Json| curve["axes"].as_object().expect("axes").iter().all(|(axis, at)| line["axes"][axis] == *at);
         line["axes"]["rate"] == 400 && self.curves.iter().filter(is_on).any(|curve| curve["highest_rate"] == 200.0)
     }
 
-    fn tops_are_true(&self) -> Result<(), Lie> {
+    fn max_throughputs_are_true(&self) -> Result<(), Lie> {
         let lacks_answers = |line: &&Json| {
             let answered = number(&line["completed_per_s"]) * number(&line["window_ns"]) / 1e9;
             faults(line).count() == 0 && (answered < 0.99 * number(&line["commands"]) || number(&line["errors"]) > 0.0)
         };
-        let mut ended = self.points.iter().filter(|(_, lines)| self.is_past_top(&lines[0]));
+        let mut ended = self.points.iter().filter(|(_, lines)| self.is_past_max_throughput(&lines[0]));
         let held = ended.find(|(_, lines)| 2 * lines.iter().filter(lacks_answers).count() < lines.len());
         held.map_or(Ok(()), |(point, _)| Err(format!("{point} is not past a top")))
     }
@@ -256,10 +256,10 @@ impl Oracle {
             ("majority", any_fault(&is_minority) || has(&lacks_quorum), &["no_quorum"][..]),
             ("outage", has(&|line| !is_served(line) && !has_pauses(line) && has_silence(line)), &OUTAGES),
             ("partial outage", has(&|line| is_lost_for_good(line) && is_served(line)), &OUTAGES),
-            ("errors", has(&|line| number(&line["errors"]) > 0.0 && !self.is_past_top(line)), &["errors"]),
+            ("errors", has(&|line| number(&line["errors"]) > 0.0 && !self.is_past_max_throughput(line)), &["errors"]),
             (
                 "overload",
-                has(&|line| is_overloaded(line) && !is_void(line) && !self.is_past_top(line)),
+                has(&|line| is_overloaded(line) && !is_void(line) && !self.is_past_max_throughput(line)),
                 &["overload", "early_overload", "lasting_outage", "outage", "cut_off", "other_outage"],
             ),
             ("lost", any_fault(&|fault| number(&fault["lost"]) > 0.0), &["lost"]),
@@ -267,7 +267,7 @@ impl Oracle {
             ("harm", has(&|line| number(&line["transactions"]["counts"]["anomalies"]) > 0.0), &["anomalies"]),
             (
                 "unsettled",
-                has(&|line| number(&line["transactions"]["unsettled"]) > 0.0 && !self.is_past_top(line)),
+                has(&|line| number(&line["transactions"]["unsettled"]) > 0.0 && !self.is_past_max_throughput(line)),
                 &["unsettled"],
             ),
         ];
@@ -322,7 +322,7 @@ impl Oracle {
                 all().flat_map(lengths).collect()
             }
             "errors" => {
-                let points = self.points.values().filter(|lines| !self.is_past_top(&lines[0]));
+                let points = self.points.values().filter(|lines| !self.is_past_max_throughput(&lines[0]));
                 vec![points.filter_map(|lines| combined("errors", lines)).fold(0.0, f64::max)]
             }
             "overload" if number(&problem["size"]) <= 0.0 => return Err(format!("{problem}: no response is missing")),

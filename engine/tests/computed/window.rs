@@ -13,7 +13,7 @@ struct Drawn {
     settings: String,
     commit_us: f64,
     /// The rate that its disk, links and CPU allow, by arithmetic.
-    top: f64,
+    max_throughput: f64,
 }
 
 fn between(prng: &mut Prng, low: f64, high: f64) -> f64 {
@@ -38,7 +38,11 @@ fn draw(prng: &mut Prng, payloads: &[u64]) -> Drawn {
         batch.window = {WINDOWS}
         "
     );
-    Drawn { settings, commit_us: 2.0 * delay + 1.5 * sync + 110.0, top: megabytes * 1e6 / (payload + 6) as f64 }
+    Drawn {
+        settings,
+        commit_us: 2.0 * delay + 1.5 * sync + 110.0,
+        max_throughput: megabytes * 1e6 / (payload + 6) as f64,
+    }
 }
 
 fn is_default(point: &PointResult) -> bool {
@@ -50,9 +54,10 @@ fn is_default(point: &PointResult) -> bool {
 fn no_window_answers_a_twentieth_sooner_than_the_default() {
     for seed in 0..tries(40, 8) {
         let mut prng = Prng::new(seed);
-        let Drawn { settings, commit_us, top } = draw(&mut prng, &[16, 100, 1024, 8192]);
+        let Drawn { settings, commit_us, max_throughput } = draw(&mut prng, &[16, 100, 1024, 8192]);
         // Higher rates take long to compute.
-        let rate = (top * between(&mut prng, 10.0, 700.0) / 1000.0).min(2e9 / commit_us).min(500_000.0).ceil();
+        let rate =
+            (max_throughput * between(&mut prng, 10.0, 700.0) / 1000.0).min(2e9 / commit_us).min(500_000.0).ceil();
         let duration_us = (50.0 * commit_us).max(20_000e6 / rate).round();
         let run = format!("load.rate = {rate}\nrun = {{ warmup = '{duration_us}us', duration = '{duration_us}us' }}");
         let points = run_spec(&spec(&format!("{settings}{run}"))).finished.points;
@@ -69,14 +74,18 @@ fn no_window_answers_a_twentieth_sooner_than_the_default() {
 #[ignore = "long"]
 fn no_window_holds_a_higher_rate_than_the_default() {
     for seed in 0..tries(4, 1) {
-        let Drawn { settings, top, .. } = draw(&mut Prng::new(seed), &[1024, 8192]);
+        let Drawn { settings, max_throughput, .. } = draw(&mut Prng::new(seed), &[1024, 8192]);
         let config = format!("name = 'x'\n{settings}load.rate = 'auto'\nrun = {{ warmup = '300ms', duration = '1s' }}");
         let said = Desk::new(&config).run(&["run", "x.toml", "--json", "--quiet", "--set", "window=[0, 16, 65536]"]);
-        let tops: Vec<_> = (0..3).map(|curve| whole(&said.out)["curves"][curve]["highest_rate"].as_f64()).collect();
-        let [small, default, large] = tops[..] else { panic!("three windows") };
-        assert!(default >= small && default >= large, "{config}\n{tops:?}");
+        let max_throughputs: Vec<_> =
+            (0..3).map(|curve| whole(&said.out)["curves"][curve]["highest_rate"].as_f64()).collect();
+        let [small, default, large] = max_throughputs[..] else { panic!("three windows") };
+        assert!(default >= small && default >= large, "{config}\n{max_throughputs:?}");
         let max = whole(&said.out)["curves"][1]["max_throughput"].as_f64();
-        assert!(max > Some(0.8 * top) && max < Some(1.05 * top), "{config}\n{max:?} of {top}");
+        assert!(
+            max > Some(0.8 * max_throughput) && max < Some(1.05 * max_throughput),
+            "{config}\n{max:?} of {max_throughput}"
+        );
     }
 }
 

@@ -67,7 +67,7 @@ pub struct PointLine<'a> {
     /// The bottleneck; absent with faults, and for an open loop that kept up.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub limit: Option<Bottleneck>,
-    /// A resource that is saturated in an open loop that kept up. It names the limit of a curve whose top was found by a probe.
+    /// A resource that is saturated in an open loop that kept up. It names the limit of a curve whose max throughput was found by a probe.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub saturated: Option<Bottleneck>,
     /// The hosts of the nodes; absent on one machine.

@@ -8,7 +8,7 @@ use super::shortfall::Shortfall;
 /// Key of the [curves](ScoutedCurve) in a manifest.
 pub const SCOUTED: &str = "scouted";
 
-/// The search for the top of one curve.
+/// The search for the max throughput of one curve.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[doc(hidden)]
 pub struct ScoutedCurve {
@@ -16,8 +16,9 @@ pub struct ScoutedCurve {
     pub axes: Map<String, Json>,
     pub probes: Vec<Probe>,
     /// The highest rate that held.
-    pub top: Option<f64>,
-    /// The probe above the top; `None` if the search ended before a rate failed.
+    #[serde(rename = "top")]
+    pub max_throughput: Option<f64>,
+    /// The probe above the max throughput; `None` if the search ended before a rate failed.
     pub end: Option<Probe>,
 }
 

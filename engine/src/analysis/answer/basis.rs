@@ -42,8 +42,9 @@ pub(super) fn of(run: &StoredRun, groups: &[Group], compared: &Compared<'_>) -> 
     if compared.curves.iter().flat_map(|curves| &curves.all).any(|curve| curve.is_judged_without_faults) {
         caveats.push(Caveat::MaxThroughputWithoutFaults);
     }
-    let mut tops = compared.curves.iter().flat_map(|curves| &curves.all).filter_map(Curve::top);
-    if tops.any(|top| top.point().results[0].is_warned("shared_cores")) {
+    let mut max_throughputs =
+        compared.curves.iter().flat_map(|curves| &curves.all).filter_map(Curve::highest_sustained);
+    if max_throughputs.any(|highest| highest.point().results[0].is_warned("shared_cores")) {
         caveats.push(Caveat::SharedCores);
     }
     for group in groups {

@@ -17,8 +17,10 @@ pub(super) fn of(group: &Group, curves: &Curves<'_>) -> Vec<Saturation> {
     let all: Vec<_> = candidates.iter().map(|curve| &curve.at).collect();
     let of_curves = candidates.iter().filter_map(|curve| Some((&curve.at, curve.bottleneck()?)));
     let mut found = by_kind(of_curves.collect(), &all, &curves.axes);
-    let bounded =
-        candidates.iter().filter(|curve| curve.top().is_some()).filter_map(|it| Some((it.why_at_least()?, &it.at)));
+    let bounded = candidates
+        .iter()
+        .filter(|curve| curve.highest_sustained().is_some())
+        .filter_map(|it| Some((it.why_at_least()?, &it.at)));
     for (why, alike) in grouped(bounded, |&(why, _)| why) {
         let some: Vec<_> = alike.into_iter().map(|(_, place)| place).collect();
         found.push(Saturation::LowerBound { why, scope: Scope::of(&some, &all, &curves.axes) });

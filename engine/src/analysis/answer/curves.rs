@@ -43,12 +43,13 @@ pub(super) struct CurveCells<'a> {
 }
 
 impl<'a> Curves<'a> {
-    /// Takes all scouted curves. Listed rates count only if they go past some top, and only without faults and shedding, under
+    /// Takes all scouted curves. Listed rates count only if they go past some max throughput, and only without faults and shedding, under
     /// which a rate may fail for other causes than the cluster's capacity.
     pub(in crate::analysis) fn of(group: &'a Group, question: &Question) -> Self {
         let mut all = group.curves();
         all.retain(|curve| curve.is_scouted() || curve.lightest().results[0].faults.is_empty());
-        let has_end = |curve: &Curve<'_>| curve.is_scouted() || curve.top().is_some() && curve.limit().is_some();
+        let has_end =
+            |curve: &Curve<'_>| curve.is_scouted() || curve.highest_sustained().is_some() && curve.limit().is_some();
         if !all.iter().any(has_end) || group.results().any(|result| result.shed > 0) {
             all.clear();
         }
@@ -73,12 +74,13 @@ impl<'a> Curves<'a> {
 
     /// Returns the highest rate that all curves of a world have sustained, if possible well below their knees.
     pub(in crate::analysis) fn equal_load(curves: &[&Curve<'_>]) -> Option<f64> {
-        let candidates = contenders(curves.iter().filter(|curve| curve.top().is_some()), |curve| curve.lightest());
-        let lowest_top = candidates.iter().map(|curve| curve.highest_rate()).reduce(f64::min)?;
+        let candidates =
+            contenders(curves.iter().filter(|curve| curve.highest_sustained().is_some()), |curve| curve.lightest());
+        let lowest_max = candidates.iter().map(|curve| curve.highest_rate()).reduce(f64::min)?;
         let rates = candidates[0].steps.iter().map(|step| step.rate);
         let common: Vec<f64> =
             rates.filter(|&rate| candidates.iter().all(|curve| curve.sustained(rate).is_some())).collect();
-        common.iter().rfind(|&&rate| rate <= MAX_EQUAL_LOAD * lowest_top).or(common.first()).copied()
+        common.iter().rfind(|&&rate| rate <= MAX_EQUAL_LOAD * lowest_max).or(common.first()).copied()
     }
 
     /// Returns the cells of all curves. Measured and simulated curves do not compare, and have their own.
@@ -93,7 +95,7 @@ impl<'a> Curves<'a> {
             let layout = |points, part| Layout::of_curves(group, points, [&self.axes, &self.compared], part);
             // More rounds go to a cell's point, so it is the one that measures the max throughput.
             let point = |curve: &&Curve<'a>| {
-                curve.saturated().or(curve.past_top().first()).map_or(curve.lightest(), Step::point)
+                curve.saturated().or(curve.past_max_throughput().first()).map_or(curve.lightest(), Step::point)
             };
             let by_point: BTreeMap<_, _> = curves.iter().map(|curve| (&point(curve).at, *curve)).insert_all();
             let of_curves = layout(curves.iter().map(point).collect(), world.into());
@@ -116,11 +118,11 @@ impl<'a> Curves<'a> {
     /// Returns the knee of the only curve.
     pub(super) fn knee(&self) -> Option<Knee> {
         let [only] = &self.all[..] else { return None };
-        let (top, p99) = (only.top()?, Figure::known("p99"));
+        let (highest, p99) = (only.highest_sustained()?, Figure::known("p99"));
         Some(Knee {
-            rate: top.rate,
-            p99_ns: top.point().value(p99)?,
-            p99_interval: top.point().estimate(p99)?.interval,
+            rate: highest.rate,
+            p99_ns: highest.point().value(p99)?,
+            p99_interval: highest.point().estimate(p99)?.interval,
             p99_doubles_from: only.doubles_from(p99).map(|step| step.rate),
         })
     }
@@ -132,13 +134,13 @@ impl<'a> Curves<'a> {
             json!({
                 "axes": stored_axes(curve.lightest(), &self.axes),
                 "rates": curve.steps.iter().map(|step| step.rate).collect::<Vec<_>>(),
-                "highest_rate": curve.top().map(|top| top.rate),
+                "highest_rate": curve.highest_sustained().map(|highest| highest.rate),
                 "max_throughput": max.as_ref().map(|max| max.value),
                 "max_throughput_interval": max.and_then(|max| max.interval),
                 "limit": curve.limit(),
                 "bottleneck": curve.bottleneck(),
                 "lightest_p50_ns": curve.lightest().value(p50),
-                "highest_p99_ns": curve.top().and_then(|top| top.point().value(p99)),
+                "highest_p99_ns": curve.highest_sustained().and_then(|highest| highest.point().value(p99)),
                 "p99_doubles_from": curve.doubles_from(p99).map(|step| step.rate),
             })
         })
@@ -149,12 +151,12 @@ fn max_throughput_cell<'a>(curve: &Curve<'_>, point: &'a Point, limits: Option<&
     let mut doubts = point.doubts(Figure::known("throughput"));
     doubts.retain(|doubt| doubt.kind.severity == WarningSeverity::Disturbing && !doubt.kind.is_of_overload);
     // Gossip sustains a higher rate if it misses more nodes.
-    let (top, p50) = (curve.top().map(Step::point), Figure::known("p50"));
-    let failure = top
-        .and_then(|top| obstacles::of(top, p50, None))
+    let (highest, p50) = (curve.highest_sustained().map(Step::point), Figure::known("p50"));
+    let failure = highest
+        .and_then(|highest| obstacles::of(highest, p50, None))
         .filter(|it| it.kind == ObstacleKind::Failure && !curve.is_judged_without_faults);
-    if let (Some(top), Some(failure)) = (top, failure) {
-        doubts.extend(top.doubts(p50).into_iter().filter(|doubt| doubt.kind.mark == failure.doubt));
+    if let (Some(highest), Some(failure)) = (highest, failure) {
+        doubts.extend(highest.doubts(p50).into_iter().filter(|doubt| doubt.kind.mark == failure.doubt));
     }
     Cell {
         name: String::new(),

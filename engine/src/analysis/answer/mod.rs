@@ -56,7 +56,7 @@ pub(crate) struct Answer {
     pub(crate) curves: Vec<Json>,
     pub(crate) comparisons: Vec<Json>,
     pub(crate) slo: Option<Json>,
-    /// Repetitions that answered nothing, and leave the run valid: the run itself chose a rate past the top, or they are so few of
+    /// Repetitions that answered nothing, and leave the run valid: the run itself chose a rate past the max throughput, or they are so few of
     /// many that they are trimmed.
     pub(crate) excused: usize,
 }

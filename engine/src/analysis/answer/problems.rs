@@ -13,7 +13,7 @@ use crate::analysis::curves::{Curve, Step};
 use crate::analysis::places::{Place, Scope};
 use crate::analysis::points::{Group, Point};
 
-/// Returns the worst case of each kind of warning in a group. Overload past the top of one of the `curves` is no problem.
+/// Returns the worst case of each kind of warning in a group. Overload past the max throughput of one of the `curves` is no problem.
 pub(super) fn of(group: &Group, curves: &[Curve<'_>]) -> Vec<Problem> {
     let axes = group.axes_but(&[WORLD]);
     let has_candidates = group.points.iter().any(|point| point.floor_axis().is_none());
@@ -96,13 +96,13 @@ const GRAVE_EVERYWHERE: [&str; 2] = ["void", "no_quorum"];
 /// The code of an outage on the small side of a network partition.
 const CUT_OFF: &str = "cut_off";
 
-/// Returns the points of a curve at which a warning is no news. Near a top that the run has sought, some repetitions hold
+/// Returns the points of a curve at which a warning is no news. Near a max throughput that the run has sought, some repetitions hold
 /// and others do not; and a rate that holds is not overloaded, whatever a stall at a window's end suggests.
 fn expected_on<'a>(kind: &WarningKind, curve: &Curve<'a>) -> Vec<&'a Coordinates> {
-    let Some(top) = curve.top().filter(|_| kind.is_of_overload) else { return Vec::new() };
-    let is_sought = curve.is_scouted() && top.point().results[0].faults.is_empty();
-    let is_by_chance = |step: &Step<'_>| 2.0 * step.rate > top.rate || step.holds() && kind.code == "overload";
-    let steps = curve.steps.iter().filter(|step| step.rate > top.rate || is_sought && is_by_chance(step));
+    let Some(highest) = curve.highest_sustained().filter(|_| kind.is_of_overload) else { return Vec::new() };
+    let is_sought = curve.is_scouted() && highest.point().results[0].faults.is_empty();
+    let is_by_chance = |step: &Step<'_>| 2.0 * step.rate > highest.rate || step.holds() && kind.code == "overload";
+    let steps = curve.steps.iter().filter(|step| step.rate > highest.rate || is_sought && is_by_chance(step));
     steps.flat_map(|step| &step.points).map(|point| &point.at).collect()
 }
 

@@ -85,8 +85,8 @@ fn by_parts(breakdown: &Breakdown, group: &Group, curves: &Curves<'_>, question:
     let heavier = curves.all.iter().flat_map(|curve| &curve.steps[1..]).flat_map(|step| &step.points);
     let mut heavier: BTreeSet<_> = heavier.map(|point| &point.at).collect();
     if breakdown.is_told_under_load {
-        for top in curves.all.iter().filter_map(Curve::top) {
-            heavier.remove(&top.point().at);
+        for highest in curves.all.iter().filter_map(Curve::highest_sustained) {
+            heavier.remove(&highest.point().at);
         }
     }
     let points = contenders(group.points.iter().filter(|point| !heavier.contains(&point.at)), |point| point);

@@ -32,8 +32,8 @@ use quorumbench_harness::sorting::SharedSort;
 use crate::analysis::curves::TWO_STEPS;
 use crate::analysis::defaults::Defaults;
 use crate::analysis::lists::{bounds, listed};
+use crate::analysis::max_throughput_of_runs::{HIGHEST_RATE, MaxThroughputs};
 use crate::analysis::points::amount;
-use crate::analysis::tops::{HIGHEST_RATE, Tops};
 
 pub mod cli;
 mod curves;
@@ -155,7 +155,7 @@ pub struct Judged {
     /// 95 % interval of the ratio.
     pub interval: [f64; 2],
     /// Chance that two samples from one distribution are as far apart, corrected for all tests that are judged together.
-    /// Not a number for counts of instructions that need no test, and for the tops of curves.
+    /// Not a number for counts of instructions that need no test, and for the max throughputs of curves.
     pub p: f64,
     /// Verdict from these figures.
     pub verdict: ComparisonVerdict,
@@ -293,9 +293,9 @@ impl Comparison {
         let shown: BTreeSet<&str> =
             axes.shared.iter().copied().filter(|axis| base.varies(axis) || new.varies(axis)).collect();
         let design = design(base, new, &mut notes);
-        let tops = runs.each_ref().map(Tops::of);
-        let mut curves = CurvePair::all(&tops, &axes);
-        let [base, new] = &at_shared_rates(&runs, &tops, &curves, &axes);
+        let max_throughputs = runs.each_ref().map(MaxThroughputs::of);
+        let mut curves = CurvePair::all(&max_throughputs, &axes);
+        let [base, new] = &at_shared_rates(&runs, &max_throughputs, &curves, &axes);
         curves.retain(|_| !metrics.iter().all(|metric| metric.is_counted()));
         let mut pairs = pairs(base, new, &axes, &mut notes);
         // The bits of a positive number are ordered like the number.
@@ -324,8 +324,8 @@ impl Comparison {
         let (counted, measured): (Vec<_>, Vec<_>) =
             samples[curves.len()..].iter().partition(|sample| sample.metric.is_counted());
         let mut of_counted = judge_samples(design, &counted, counted_threshold).into_iter();
-        let of_tops = curves.iter().map(|curve| judge_tops(curve, terms.threshold));
-        let mut of_measured = of_tops.chain(judge_samples(design, &measured, terms.threshold));
+        let of_max_throughputs = curves.iter().map(|curve| judge_max_throughputs(curve, terms.threshold));
+        let mut of_measured = of_max_throughputs.chain(judge_samples(design, &measured, terms.threshold));
         let on_virtual_machine = |run: &StoredRun| run.manifest.pointer("/host/virtual_machine") == Some(&true.into());
         let drifts = design == Design::Samples && [base, new].into_iter().any(on_virtual_machine);
         let mut beyond_doubt = 0;
@@ -467,14 +467,15 @@ pub fn judge(design: Design, samples: &[(Metric, &[f64], &[f64])], threshold: f6
     samples.iter().zip(corrected).map(judge).collect()
 }
 
-/// Judges the tops of a curve by the windows that measure them, if both runs have many. Otherwise they differ if they are two steps
+/// Judges the max throughputs of a curve by the windows that measure them, if both runs have many. Otherwise they differ if they are two steps
 /// apart, and the ranges of their repetitions do not meet.
-fn judge_tops(curve: &CurvePair<'_>, threshold: f64) -> Judged {
+fn judge_max_throughputs(curve: &CurvePair<'_>, threshold: f64) -> Judged {
     if let Some([base, new]) = curve.windows() {
         return judge(Design::Samples, &[(HIGHEST_RATE, base, new)], threshold)[0];
     }
-    let ([base, new], ratio) = (curve.tops, curve.ratio());
-    let [[least, most], [low, high]] = curve.tops.map(|top| bounds(top.rates.iter().copied()));
+    let ([base, new], ratio) = (curve.max_throughputs, curve.ratio());
+    let [[least, most], [low, high]] =
+        curve.max_throughputs.map(|max_throughput| bounds(max_throughput.rates.iter().copied()));
     let verdict = match () {
         () if (TWO_STEPS.recip()..TWO_STEPS).contains(&ratio) || (ratio - 1.0).abs() <= threshold => {
             ComparisonVerdict::Same

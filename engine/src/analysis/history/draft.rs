@@ -15,7 +15,7 @@ use super::verdict::{CERTAIN_RATIO, MIN_SETTLED, Tracked, Verdict, worsening};
 use crate::analysis::compare::{COUNTED_THRESHOLD, Metric, THRESHOLD};
 use crate::analysis::curves::TWO_STEPS;
 use crate::analysis::defaults::Defaults;
-use crate::analysis::tops::HIGHEST_RATE;
+use crate::analysis::max_throughput_of_runs::HIGHEST_RATE;
 
 /// Metrics to track, and the strictness of the verdicts.
 #[derive(Clone, Debug)]

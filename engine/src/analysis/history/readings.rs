@@ -16,21 +16,24 @@ use crate::analysis::compare::statistics::{median, ratio};
 use crate::analysis::compare::{Metric, failed_share, gated_value, is_exact};
 use crate::analysis::estimate::Estimate;
 use crate::analysis::lists::grouped;
+use crate::analysis::max_throughput_of_runs::{HIGHEST_RATE, MaxThroughputs};
 use crate::analysis::points::RATE;
 use crate::analysis::subjects::is_unreplicated;
-use crate::analysis::tops::{HIGHEST_RATE, Tops};
 
 /// Returns the values of a metric in a run, each with its point. The throughput of a scouted curve is its highest rate.
 pub(super) fn readings<'a>(
     run: &'a StoredRun,
     number: usize,
-    tops: &'a Tops,
+    max_throughputs: &'a MaxThroughputs,
     metric: Metric,
 ) -> Vec<(&'a Coordinates, Reading<'a>)> {
     let mut readings = Vec::new();
-    let is_of_curves = metric.name == "throughput" && !tops.0.is_empty();
-    for (curve, top) in tops.0.iter().filter(|_| is_of_curves) {
-        readings.push((curve, Reading::new(run, HIGHEST_RATE, &Vec::from_iter(&top.lines), top.value())));
+    let is_of_curves = metric.name == "throughput" && !max_throughputs.0.is_empty();
+    for (curve, max_throughput) in max_throughputs.0.iter().filter(|_| is_of_curves) {
+        readings.push((
+            curve,
+            Reading::new(run, HIGHEST_RATE, &Vec::from_iter(&max_throughput.lines), max_throughput.value()),
+        ));
     }
     for (point, lines) in run.points.iter().filter(|(point, _)| !is_of_curves || !point.contains_key(RATE)) {
         if metric.is_counted() {

@@ -17,7 +17,7 @@ use super::{notes, reference};
 use crate::analysis::compare::{COUNTED_THRESHOLD, changed_settings, set_described_defaults_aside};
 use crate::analysis::defaults::Defaults;
 use crate::analysis::lists::grouped;
-use crate::analysis::tops::Tops;
+use crate::analysis::max_throughput_of_runs::MaxThroughputs;
 
 /// The series of some runs.
 #[derive(Clone, Debug)]
@@ -42,8 +42,10 @@ impl Tracking {
         let defaults = Defaults::align(&mut runs);
         let bases = runs.split_off(runs.len() - numbers.len());
         let bases: BTreeMap<usize, StoredRun> = numbers.into_iter().zip(bases).insert_all();
-        let tops: Vec<Tops> = runs.iter().map(Tops::of).collect();
-        runs.iter_mut().zip(&tops).for_each(|(run, tops)| run.points.retain(|point, _| !tops.is_past(point)));
+        let max_throughputs: Vec<MaxThroughputs> = runs.iter().map(MaxThroughputs::of).collect();
+        runs.iter_mut()
+            .zip(&max_throughputs)
+            .for_each(|(run, max_throughputs)| run.points.retain(|point, _| !max_throughputs.is_past(point)));
         notes.extend(runs.iter().filter_map(notes::came_to_nothing));
         notes.extend(notes::doubts(&runs));
         let experiments: BTreeMap<_, _> =
@@ -51,7 +53,9 @@ impl Tracking {
         let (mut series, mut later_notes) = (Vec::new(), BTreeSet::new());
         let (mut alone, mut begun) = (0, 0);
         let places = Places::of(&runs, criteria.across_hosts);
-        for (name, drafts) in grouped(drafts(&runs, &bases, &tops, &places, criteria), |draft| draft.last.run.name()) {
+        for (name, drafts) in
+            grouped(drafts(&runs, &bases, &max_throughputs, &places, criteria), |draft| draft.last.run.name())
+        {
             let (found, begun_before) = (levels_of(&drafts, criteria), begun);
             let parts = drafts.into_iter().zip(&found);
             let parts: Vec<Draft<'_>> =
@@ -116,17 +120,17 @@ impl Tracking {
 fn drafts<'a>(
     runs: &'a [StoredRun],
     bases: &'a BTreeMap<usize, StoredRun>,
-    tops: &'a [Tops],
+    max_throughputs: &'a [MaxThroughputs],
     places: &Places<'_>,
     criteria: &Criteria,
 ) -> Vec<Draft<'a>> {
     let mut all: BTreeMap<_, Vec<Reading<'_>>> = BTreeMap::new();
     let mut last_measured = BTreeMap::new();
     let profiles = other_profiles(runs);
-    for (number, ((run, place), tops)) in runs.iter().zip(&places.of_runs).zip(tops).enumerate() {
+    for (number, ((run, place), max_throughputs)) in runs.iter().zip(&places.of_runs).zip(max_throughputs).enumerate() {
         last_measured.insert((run.name(), &run.commit), number);
         for (index, &metric) in criteria.metrics.iter().enumerate() {
-            for (point, mut reading) in readings(run, number, tops, metric) {
+            for (point, mut reading) in readings(run, number, max_throughputs, metric) {
                 let mut shown = places.shown(run, place, point);
                 if let Some(base) = bases.get(&number) {
                     reading.pair =

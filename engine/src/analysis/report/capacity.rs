@@ -17,7 +17,7 @@ use crate::analysis::points::{Group, LED_BY, LOAD, RATE};
 /// Curves by the coordinates of their lightest points.
 type Curves<'a> = BTreeMap<&'a Coordinates, Curve<'a>>;
 
-/// Returns the section, if some curve was measured past its top.
+/// Returns the section, if some curve was measured past its max throughput.
 pub(super) fn section(group: &Group, layout: &mut PageLayout) -> Option<Section> {
     let curves: Curves<'_> = group.curves().into_iter().map(|curve| (&curve.lightest().at, curve)).insert_all();
     curves.values().find_map(Curve::limit)?;
@@ -51,14 +51,16 @@ fn plot(arrangement: &Arrangement<'_>, quantity: &Quantity<'_>, curves: &Curves<
 }
 
 fn dot(curve: &Curve<'_>, x: f64) -> Dot {
-    let doubt = match (curve.top(), curve.limit()) {
+    let doubt = match (curve.highest_sustained(), curve.limit()) {
         (None, _) => Some("lower_bound: no rate was sustained".into()),
         (_, None) => Some("lower_bound: no higher rate was offered".into()),
         (_, Some(Shortfall::Cluster)) => None,
         (_, Some(shortfall)) => Some(format!("lower_bound: {}", cause(shortfall))),
     };
-    let next =
-        curve.past_top().first().map(|step| format!("did not sustain {}", ReportUnit::PerSecond.text(step.rate)));
+    let next = curve
+        .past_max_throughput()
+        .first()
+        .map(|step| format!("did not sustain {}", ReportUnit::PerSecond.text(step.rate)));
     let (y, y_range) = curve.max_throughput().map_or((0.0, None), |max| (max.value, max.interval));
     Dot { x, y, y_range, label: next.unwrap_or_default(), doubts: Vec::from_iter(doubt), ..Dot::default() }
 }

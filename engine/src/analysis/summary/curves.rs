@@ -97,7 +97,11 @@ fn columns(curves: &Curves<'_>, asked: &[Figure]) -> (Vec<Column>, bool) {
     };
     columns.push(Column::figures("max throughput", 0, rows.iter().map(|curve| max_throughput(curve))));
     columns.push(Column::figures("sustained", 2, rows.iter().map(|curve| highest(curve))));
-    let rate = if let [only] = rows[..] { only.top().map(|top| top.rate) } else { Curves::equal_load(&rows) };
+    let rate = if let [only] = rows[..] {
+        only.highest_sustained().map(|highest| highest.rate)
+    } else {
+        Curves::equal_load(&rows)
+    };
     let further = asked.iter().map(|figure| figure.name).filter(|&name| name != "throughput");
     for name in distinct(["p50", "p99"].into_iter().chain(further)) {
         let (Some(rate), Some(figure)) = (rate, Figure::named(&name)) else { continue };
@@ -126,7 +130,7 @@ fn max_throughput(curve: &Curve<'_>) -> String {
 }
 
 fn highest(curve: &Curve<'_>) -> String {
-    curve.top().map_or_else(|| NONE.into(), |top| format!("{}/s", top.text()))
+    curve.highest_sustained().map_or_else(|| NONE.into(), |highest| format!("{}/s", highest.text()))
 }
 
 const MAX_PLOTS: usize = 3;

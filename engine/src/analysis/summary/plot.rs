@@ -236,9 +236,9 @@ const SEVERAL: char = '*';
 mod tests {
     use super::*;
 
-    fn line(name: &str, top: f64, ns: f64) -> Line {
-        let dots = vec![(top / 100.0, ns), (top * 0.6, ns), (top * 0.9, 4.0 * ns)];
-        Line { name: name.into(), dots, leaves_at: Some(top) }
+    fn line(name: &str, max_rate: f64, ns: f64) -> Line {
+        let dots = vec![(max_rate / 100.0, ns), (max_rate * 0.6, ns), (max_rate * 0.9, 4.0 * ns)];
+        Line { name: name.into(), dots, leaves_at: Some(max_rate) }
     }
 
     #[test]
@@ -263,8 +263,8 @@ mod tests {
 
     #[test]
     fn any_lines_fit_the_width() {
-        for (width, top, ns) in [(40, 0.1, 0.0), (80, 1e9, 1e12), (60, 7.0, 33.0)] {
-            let text = plot(&[line("x=1", top, ns), line("x=2", 10.0, 1e6)], width, false).expect("a plot");
+        for (width, max_rate, ns) in [(40, 0.1, 0.0), (80, 1e9, 1e12), (60, 7.0, 33.0)] {
+            let text = plot(&[line("x=1", max_rate, ns), line("x=2", 10.0, 1e6)], width, false).expect("a plot");
             assert!(text.lines().all(|row| row.chars().count() <= width), "{text}");
             assert!(text.lines().next().is_some_and(|row| row.contains('a') && row.contains('b')), "{text}");
         }

@@ -78,8 +78,9 @@ fn a_wild_repetition_is_marked_and_does_not_stretch_the_axis() {
 fn the_highest_rate_is_drawn_over_the_replicas() {
     let report = report(&[&sizes().finished.dir]);
     let chart = &section(&report, "capacity").figures[0].charts[0];
-    let tops: Vec<[f64; 2]> = chart.series.iter().flat_map(|line| &line.dots).map(|dot| [dot.x, dot.y]).collect();
-    assert_eq!(tops, [[3.0, 616.0], [9.0, 100.0], [3.0, 584.0], [9.0, 100.0]]);
+    let max_throughputs: Vec<[f64; 2]> =
+        chart.series.iter().flat_map(|line| &line.dots).map(|dot| [dot.x, dot.y]).collect();
+    assert_eq!(max_throughputs, [[3.0, 616.0], [9.0, 100.0], [3.0, 584.0], [9.0, 100.0]]);
     assert_eq!(chart.series[0].dots[0].label, "did not sustain 2,000 /s");
 }
 

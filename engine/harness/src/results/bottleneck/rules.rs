@@ -1,7 +1,7 @@
 //! Names the resource that limits the throughput of a point.
 //!
 //! A busy resource is not yet the limit. One that gets more than a later one can take is saturated in vain, a leader that batches
-//! is busy long before its top, and any slow follower fills the window. So the rules go against the way of a batch, and the first
+//! is busy long before its max throughput, and any slow follower fills the window. So the rules go against the way of a batch, and the first
 //! that applies decides.
 //!
 //! Only replicas and links that a quorum needs count, and a follower needs the relays on its route.

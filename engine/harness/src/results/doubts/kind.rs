@@ -29,7 +29,7 @@ pub struct WarningKind {
     pub telling: Telling,
     /// True if it breaks a safety property, which an answer reports before anything else.
     pub breaks_safety: bool,
-    /// True if overload brings it about, so that it is no news past the top of a curve.
+    /// True if overload brings it about, so that it is no news past the max throughput of a curve.
     pub is_of_overload: bool,
     /// True if a pause of the machine brings it about in some windows, whatever is measured. Many repetitions outvote those.
     pub is_noise: bool,

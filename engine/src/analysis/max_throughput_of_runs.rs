@@ -1,4 +1,4 @@
-//! The tops of a run's scouted curves, as a figure that compares between runs.
+//! The max throughputs of a run's scouted curves, as a figure that compares between runs.
 
 use std::collections::BTreeMap;
 
@@ -17,12 +17,12 @@ use super::points::{Group, RATE, stored_groups};
 pub(super) const HIGHEST_RATE: Figure =
     more("highest-rate", "/highest_rate", Scale::PerSecond, "highest sustained rate");
 
-/// The top of each scouted curve of a run, by the curve's coordinates.
+/// The max throughput of each scouted curve of a run, by the curve's coordinates.
 #[derive(Debug, Default)]
-pub(super) struct Tops(pub(super) BTreeMap<Coordinates, Top>);
+pub(super) struct MaxThroughputs(pub(super) BTreeMap<Coordinates, MaxThroughput>);
 
 #[derive(Debug)]
-pub(super) struct Top {
+pub(super) struct MaxThroughput {
     /// The highest rate that held; 0 if none did.
     pub(super) rate: f64,
     /// The same for each repetition.
@@ -31,28 +31,35 @@ pub(super) struct Top {
     pub(super) failed: Option<f64>,
     /// The max throughput, if many measured windows estimate it. It is finer and steadier than the rate.
     pub(super) measured: Option<Estimate>,
-    /// The lines of the top, or else of the lightest rate.
+    /// The lines of the max throughput, or else of the lightest rate.
     pub(super) lines: Vec<Json>,
 }
 
-impl Tops {
+impl MaxThroughputs {
     /// Returns none for a run with listed rates, and for one that may lack rates because it did not finish.
     pub(super) fn of(run: &StoredRun) -> Self {
         if run.manifest.get(SCOUTED).is_none() || run.unfinished().is_some() {
             return Self::default();
         }
         let groups = stored_groups(std::slice::from_ref(run)).unwrap_or_default();
-        Self(groups.iter().flat_map(Group::curves).map(|curve| (curve.at.clone(), Top::of(&curve))).insert_all())
+        Self(
+            groups
+                .iter()
+                .flat_map(Group::curves)
+                .map(|curve| (curve.at.clone(), MaxThroughput::of(&curve)))
+                .insert_all(),
+        )
     }
 
-    /// Returns whether a point is past the top of its curve. Its figures then tell how long it ran.
+    /// Returns whether a point is past the max throughput of its curve. Its figures then tell how long it ran.
     pub(super) fn is_past(&self, point: &Coordinates) -> bool {
         let rate = point.get(RATE).and_then(|rate| rate.parse::<f64>().ok());
-        !self.0.is_empty() && self.0.get(&curve_of(point)).is_some_and(|top| rate > Some(top.rate))
+        !self.0.is_empty()
+            && self.0.get(&curve_of(point)).is_some_and(|max_throughput| rate > Some(max_throughput.rate))
     }
 }
 
-impl Top {
+impl MaxThroughput {
     /// Returns the best estimate of the highest rate that is sustained.
     pub(super) fn value(&self) -> f64 {
         self.measured.as_ref().map_or(self.rate, |max| max.value)
@@ -65,8 +72,12 @@ impl Top {
             measured: curve
                 .max_throughput()
                 .filter(|max| !curve.lightest().is_virtual() && max.values.len() >= MIN_ROUNDS),
-            failed: curve.past_top().first().filter(|_| curve.why_at_least().is_none()).map(|step| step.rate),
-            lines: curve.top().unwrap_or(&curve.steps[0]).point().lines.clone(),
+            failed: curve
+                .past_max_throughput()
+                .first()
+                .filter(|_| curve.why_at_least().is_none())
+                .map(|step| step.rate),
+            lines: curve.highest_sustained().unwrap_or(&curve.steps[0]).point().lines.clone(),
         }
     }
 }
