@@ -42,10 +42,10 @@ pub(super) struct Step<'a> {
 }
 
 impl Group {
-    /// Returns the curves in the order of the axes; none unless the rate varies or was scouted.
+    /// Returns the curves in the order of the axes; none unless the rate varies or was searched.
     pub(super) fn curves(&self) -> Vec<Curve<'_>> {
         let varies = self.axis(RATE).is_some();
-        let open = self.points.iter().filter(|point| (varies || point.is_scouted) && !point.results.is_empty());
+        let open = self.points.iter().filter(|point| (varies || point.is_searched) && !point.results.is_empty());
         let rated = open.filter_map(|point| Some((point.axis(RATE).parse::<f64>().ok()?, point)));
         let places = grouped(rated, |(_, point)| curve_of(&point.at));
         let mut curves: Vec<_> = places.into_iter().map(|(at, points)| Curve::of(at, points)).collect();
@@ -59,8 +59,8 @@ impl Group {
 
 /// Returns the places of the points that a run has overloaded on purpose, to find the max throughput of these curves.
 pub(super) fn provoked_overloads<'a>(curves: &[Curve<'a>]) -> BTreeSet<&'a Coordinates> {
-    let scouted = curves.iter().filter(|curve| curve.is_scouted() && curve.highest_sustained().is_some());
-    scouted.flat_map(Curve::past_max_throughput).flat_map(|step| &step.points).map(|point| &point.at).collect()
+    let searched = curves.iter().filter(|curve| curve.is_searched() && curve.highest_sustained().is_some());
+    searched.flat_map(Curve::past_max_throughput).flat_map(|step| &step.points).map(|point| &point.at).collect()
 }
 
 /// Returns the coordinates that a point shares with the others of its curve.
@@ -82,7 +82,7 @@ impl<'a> Curve<'a> {
         }
         let lightest = steps[0].point();
         let is_spoilt = !lightest.results[0].faults.is_empty() && !steps.iter().any(Step::holds);
-        let end = lightest.scouted_end.filter(|_| is_spoilt);
+        let end = lightest.search_end.filter(|_| is_spoilt);
         if let Some(end) = end {
             steps.iter_mut().for_each(|step| step.shortfall = end.shortfall.filter(|_| step.rate >= end.rate));
         }
@@ -105,8 +105,8 @@ impl<'a> Curve<'a> {
         self.steps.iter().find(|step| step.rate.total_cmp(&rate).is_eq() && step.holds())
     }
 
-    pub(super) fn is_scouted(&self) -> bool {
-        self.lightest().is_scouted
+    pub(super) fn is_searched(&self) -> bool {
+        self.lightest().is_searched
     }
 
     /// Returns the rate of the max throughput; 0 without one.
@@ -189,7 +189,7 @@ impl<'a> Step<'a> {
         let factor = if result.is_virtual() { 1 } else { 2 };
         let longer = self
             .point()
-            .scouted_end
+            .search_end
             .filter(|probe| probe.rate <= self.rate && probe.window_ns / factor >= result.window_ns);
         match longer {
             Some(probe) if result.faults.is_empty() => probe.shortfall,
@@ -217,8 +217,8 @@ impl<'a> Step<'a> {
             Some(Resource::Cpu | Resource::Elections) if commonest == Shortfall::Generator => Shortfall::Cluster,
             _ => commonest,
         };
-        // The scout has tried a higher limit.
-        let is_capped = match self.point().scouted_end {
+        // The search has tried a higher limit.
+        let is_capped = match self.point().search_end {
             Some(probe) => probe.shortfall == Some(Shortfall::InFlightLimit),
             None => held.is_some_and(|held| self.is_capped(held)),
         };

@@ -18,7 +18,7 @@ pub(crate) struct Gap {
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Wanted {
     /// A rate between the highest that passed, and the next that was measured. There is no next if the highest was sustained,
-    /// although the scout saw it fail.
+    /// although the search saw it fail.
     Between(f64, Option<f64>),
     /// About this rate.
     Near(f64),
@@ -31,7 +31,7 @@ pub(crate) fn gaps(run: &StoredRun, limits: Option<&Limits>) -> Result<Vec<Gap>,
             let high = curve.steps.iter().map(|step| step.rate).find(|&rate| rate > passed.rate);
             let gap =
                 Gap { curve: curve_id(&passed.point().results[0].axes), wanted: Wanted::Between(passed.rate, high) };
-            (high.is_some() || passed.point().scouted_end.is_some()).then_some(gap)
+            (high.is_some() || passed.point().search_end.is_some()).then_some(gap)
         };
         let within = limits.and_then(|limits| limits.highest_within(&curve));
         gaps.extend(curve.highest_sustained().into_iter().chain(within).filter_map(gap));

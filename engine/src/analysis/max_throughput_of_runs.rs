@@ -1,9 +1,9 @@
-//! The max throughputs of a run's scouted curves, as a figure that compares between runs.
+//! The max throughputs of a run's searched curves, as a figure that compares between runs.
 
 use std::collections::BTreeMap;
 
 use quorumbench_harness::figures::{Figure, Scale, more};
-use quorumbench_harness::results::scouted::SCOUTED;
+use quorumbench_harness::results::searched::SEARCHED;
 use quorumbench_harness::results::{Coordinates, StoredRun};
 use quorumbench_harness::sorting::InsertAll;
 use quorumbench_harness::spec::MIN_ROUNDS;
@@ -17,7 +17,7 @@ use super::points::{Group, RATE, stored_groups};
 pub(super) const HIGHEST_RATE: Figure =
     more("highest-rate", "/highest_rate", Scale::PerSecond, "highest sustained rate");
 
-/// The max throughput of each scouted curve of a run, by the curve's coordinates.
+/// The max throughput of each searched curve of a run, by the curve's coordinates.
 #[derive(Debug, Default)]
 pub(super) struct MaxThroughputs(pub(super) BTreeMap<Coordinates, MaxThroughput>);
 
@@ -38,7 +38,7 @@ pub(super) struct MaxThroughput {
 impl MaxThroughputs {
     /// Returns none for a run with listed rates, and for one that may lack rates because it did not finish.
     pub(super) fn of(run: &StoredRun) -> Self {
-        if run.manifest.get(SCOUTED).is_none() || run.unfinished().is_some() {
+        if run.manifest.get(SEARCHED).is_none() || run.unfinished().is_some() {
             return Self::default();
         }
         let groups = stored_groups(std::slice::from_ref(run)).unwrap_or_default();

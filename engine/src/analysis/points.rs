@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorumbench_harness::figures::{COMMANDS, Figure, RESULT_KINDS, ResultKind};
-use quorumbench_harness::results::scouted::{Probe, ScoutedCurve};
+use quorumbench_harness::results::searched::{Probe, SearchedCurve};
 use quorumbench_harness::results::{Coordinates, PointResult, StoredRun, WORLD, warnings_of};
 use quorumbench_harness::sorting::{InsertAll, SharedSort};
 use quorumbench_harness::spec::value::AUTO;
@@ -65,9 +65,9 @@ pub(super) struct Point {
     /// True if the run chose the number of repetitions itself.
     pub(super) has_auto_repetitions: bool,
     /// True if the run found the point's rate itself.
-    pub(super) is_scouted: bool,
-    /// The probe that ended the scouting of the point's curve.
-    pub(super) scouted_end: Option<Probe>,
+    pub(super) is_searched: bool,
+    /// The probe that ended the search of the point's curve.
+    pub(super) search_end: Option<Probe>,
 }
 
 /// Error for a result line that does not match its schema.
@@ -114,7 +114,7 @@ impl Group {
                     points.push(Point { lines: lines.clone(), ..point });
                 }
             }
-            mark_scouted(&mut points[first..], run);
+            mark_searched(&mut points[first..], run);
             let is_auto = StoppingRule::is_in_resolved(&run.manifest["spec"]);
             points[first..].iter_mut().for_each(|point| point.has_auto_repetitions = is_auto);
         }
@@ -237,13 +237,13 @@ pub(super) fn contenders<T>(items: impl IntoIterator<Item = T>, point: impl Fn(&
     if others.is_empty() { floors } else { others }
 }
 
-fn mark_scouted(points: &mut [Point], run: &StoredRun) {
-    let Some(curves) = ScoutedCurve::all_in(&run.manifest) else { return };
+fn mark_searched(points: &mut [Point], run: &StoredRun) {
+    let Some(curves) = SearchedCurve::all_in(&run.manifest) else { return };
     let ends: BTreeMap<String, Probe> =
         curves.iter().filter_map(|curve| Some((curve_id(&curve.axes), curve.end?))).insert_all();
     for point in points.iter_mut().filter(|point| point.at.contains_key(RATE)) {
-        point.is_scouted = true;
-        point.scouted_end = point.results.first().and_then(|result| ends.get(&curve_id(&result.axes))).copied();
+        point.is_searched = true;
+        point.search_end = point.results.first().and_then(|result| ends.get(&curve_id(&result.axes))).copied();
     }
 }
 

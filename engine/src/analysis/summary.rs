@@ -43,9 +43,9 @@ impl Summary {
                 summary.warnings.extend(doubts::by_kind(group));
                 continue;
             }
-            // Measured and computed times have separate tables. Those of scouted curves are left to the report.
+            // Measured and computed times have separate tables. Those of searched curves are left to the report.
             let (computed, measured): (Vec<&Point>, Vec<&Point>) =
-                group.points.iter().filter(|point| !point.is_scouted).partition(|point| point.is_virtual());
+                group.points.iter().filter(|point| !point.is_searched).partition(|point| point.is_virtual());
             summary.tables.extend(Tables::new(group, measured, asked, width).all());
             let mut tables = Tables::new(group, computed, asked, width).all();
             if let Some(first) = tables.first_mut() {

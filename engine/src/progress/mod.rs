@@ -58,7 +58,7 @@ enum View {
 
 /// News of the search for a curve's max throughput.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Scouting<'a> {
+pub(crate) enum SearchProgress<'a> {
     /// A probe runs at this rate, or in a closed loop. Told every few milliseconds.
     Probing(Option<f64>),
     Found(&'a str),
@@ -108,15 +108,15 @@ impl<'a> Progress<'a> {
     }
 
     /// Shows the search for the max throughput of the curve with this label.
-    pub(crate) fn scouting(&mut self, label: &str, news: Scouting<'_>) {
+    pub(crate) fn show_search(&mut self, label: &str, news: SearchProgress<'_>) {
         match news {
-            Scouting::Probing(_) if self.shown.elapsed() < PAUSE => {}
-            Scouting::Probing(rate) => {
+            SearchProgress::Probing(_) if self.shown.elapsed() < PAUSE => {}
+            SearchProgress::Probing(rate) => {
                 let rate = rate.map(|rate| format!(" at {}/s", thousands(rate))).unwrap_or_default();
                 self.status.label = format!("searching {label}{rate}");
                 self.show(true);
             }
-            Scouting::Found(text) => self.say(&format!("  searched {label}: {text}")),
+            SearchProgress::Found(text) => self.say(&format!("  searched {label}: {text}")),
         }
     }
 

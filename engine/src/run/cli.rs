@@ -389,7 +389,7 @@ impl RunArgs {
             _ => Progress::new(self.quiet, metrics),
         };
         let finished = open(&mut progress).map(|mut sweep| {
-            sweep.scout(interrupted, &mut |label, news| progress.scouting(label, news));
+            sweep.search_rates(interrupted, &mut |label, news| progress.show_search(label, news));
             sweep.run(slo, interrupted, &mut progress)
         });
         progress.clear();
@@ -421,9 +421,9 @@ impl RunArgs {
         }
         let out = results::stamped_folder(&self.out, &format!("{}-interleaved", spec.name()), SystemTime::now())?;
         let builds = self.builds(&out)?;
-        let scouted = spec.has_auto_rate().then(|| self.scout_for_both(spec, &out, interrupted)).transpose()?;
-        overrides.extend(scouted.iter().map(|spec| spec.override_of(&RATE)));
-        let spec = scouted.as_ref().unwrap_or(spec);
+        let searched = spec.has_auto_rate().then(|| self.search_for_both(spec, &out, interrupted)).transpose()?;
+        overrides.extend(searched.iter().map(|spec| spec.override_of(&RATE)));
+        let spec = searched.as_ref().unwrap_or(spec);
         let chosen = spec.chosen().map(|places| places.iter().map(|place| place + 1).collect());
         let points: Vec<usize> = chosen.unwrap_or_else(|| (1..=spec.points().len()).collect());
         let plan = Interleaving {
@@ -458,7 +458,7 @@ impl RunArgs {
         let request = Request { metrics: self.compared.clone(), threshold: self.threshold, ..Request::default() };
         let precisions = &|base: &_, new: &_| request.precisions(base, new);
         let until = spec.stopping_rule().map(|rule| UntilKnown { rule, precisions, began: started });
-        let sides = interleave_rates(&plan, &builds, scouted.is_some(), until, &out, interrupted, progress);
+        let sides = interleave_rates(&plan, &builds, searched.is_some(), until, &out, interrupted, progress);
         let sides = sides.map_err(|InterleaveFailure { error, side }| CommandError {
             message: match (side, &error) {
                 (None, _) | (_, InterleaveError::Invalid { .. }) => error.to_string(),
@@ -490,19 +490,19 @@ impl RunArgs {
         Ok([Build { systems, commit }, Build { systems: self.systems.paths(), commit: measured_commit() }])
     }
 
-    /// Scouts with this build, and returns the config with the rates at which both builds are measured.
-    fn scout_for_both(&self, spec: &Spec, out: &Path, interrupted: &AtomicBool) -> Result<Spec, CommandError> {
+    /// Searches with this build, and returns the config with the rates at which both builds are measured.
+    fn search_for_both(&self, spec: &Spec, out: &Path, interrupted: &AtomicBool) -> Result<Spec, CommandError> {
         let mut specs = [spec.clone()];
         let _hosts = self.hosts.connect(&specs, None, self.quiet)?;
         settle_tcp(&mut specs);
         let (logs, mut progress) = (out.join(LOGS), Progress::new(self.quiet, None));
         let points = with_logs(specs[0].points(), &logs);
-        let scouted = rates::scouted(&specs[0], &points, Some(STEPS_FOR_BOTH), interrupted, &mut |label, news| {
-            progress.scouting(label, news);
+        let searched = rates::searched(&specs[0], &points, Some(STEPS_FOR_BOTH), interrupted, &mut |label, news| {
+            progress.show_search(label, news);
         });
         progress.clear();
         let _ = std::fs::remove_dir(logs);
-        Ok(scouted?.0)
+        Ok(searched?.0)
     }
 }
 

@@ -9,7 +9,7 @@ use quorumbench_harness::host;
 use quorumbench_harness::host::instructions::Instructions;
 use quorumbench_harness::registry::{self, Findings};
 use quorumbench_harness::results::doubts::named;
-use quorumbench_harness::results::scouted::ScoutedCurve;
+use quorumbench_harness::results::searched::SearchedCurve;
 use quorumbench_harness::results::warnings::{
     LIVELOCK, NOT_LINEARIZABLE, OVERLOADED, PARTIAL, UNCHECKED, VIOLATED, Warning, early_overload, warnings,
 };
@@ -101,7 +101,7 @@ impl Runner for Commands {
 /// Returns true for a measured rate of a curve that only a stall of the machine can overload: at most half of one that a probe has
 /// sustained.
 fn is_far_below_the_max_throughput(Job { point, dir, .. }: &Job<'_>) -> bool {
-    let curves = ScoutedCurve::all_in(dir.manifest()).unwrap_or_default();
+    let curves = SearchedCurve::all_in(dir.manifest()).unwrap_or_default();
     let max_throughput =
         curves.iter().find(|curve| curve_id(&curve.axes) == point.curve_id()).and_then(|curve| curve.max_throughput);
     let is_light = point

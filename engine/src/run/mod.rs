@@ -28,9 +28,9 @@ mod order;
 mod output;
 mod placed;
 mod plan;
+mod rate_search;
 mod rates;
 mod resume;
-mod scout;
 pub(crate) mod search;
 mod settings;
 mod stalls;
@@ -74,7 +74,7 @@ pub(crate) fn run_to_prove(
     observer: &mut dyn Observer,
 ) -> Result<Finished, RunError> {
     let mut sweep = Sweep { to_prove, ..begin(experiment, interrupted, observer)? };
-    sweep.scout(interrupted, &mut |_, _| ());
+    sweep.search_rates(interrupted, &mut |_, _| ());
     Ok(sweep.run(None, interrupted, observer))
 }
 

@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use quorumbench_harness::cluster;
-use quorumbench_harness::results::scouted::SCOUTED;
+use quorumbench_harness::results::searched::SEARCHED;
 use quorumbench_harness::runner::job::PointRun;
 use quorumbench_harness::runner::references::without_protocol;
 use quorumbench_harness::sorting::SharedSort;
@@ -54,7 +54,7 @@ impl RunOrder {
         for (index, point) in points.iter().enumerate() {
             neighbours.entry(without_protocol(point)).or_default().push(index);
             let is_shared = manifest[SHARED_SEEDS] == true && is_virtual(point);
-            let seeds = if manifest.get(SCOUTED).is_some() {
+            let seeds = if manifest.get(SEARCHED).is_some() {
                 // These seeds stay the same when curves get further rates.
                 let curve = if is_shared { 0 } else { curves.range(..point.curve_id()).count() };
                 seeds.fork(curve as u64).fork(point.load.arrival.rate().unwrap_or_default().to_bits())
@@ -130,9 +130,9 @@ fn label(axes: &Map<String, Json>, varied: &[&str]) -> String {
 
 /// Returns the number of rounds that all points get. An answer compares curves only by their max throughput, so with `auto` their
 /// other rates need no more than a majority.
-pub(super) fn first_rounds(spec: &Spec, is_scouted: bool) -> usize {
-    const SCOUTED_ROUNDS: usize = 3;
-    if is_scouted && spec.stopping_rule().is_some() { SCOUTED_ROUNDS } else { spec.run().repetitions }
+pub(super) fn first_rounds(spec: &Spec, is_searched: bool) -> usize {
+    const SEARCHED_ROUNDS: usize = 3;
+    if is_searched && spec.stopping_rule().is_some() { SEARCHED_ROUNDS } else { spec.run().repetitions }
 }
 
 /// Returns the number of rounds that these lines have begun.

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use quorumbench_harness::figures::Figure;
 use quorumbench_harness::remote;
-use quorumbench_harness::results::scouted::SCOUTED;
+use quorumbench_harness::results::searched::SEARCHED;
 use quorumbench_harness::results::warnings::PARTIAL;
 use quorumbench_harness::results::{PointResult, RUN_SCHEMA, StoredRun, read_manifest};
 use quorumbench_harness::spec::Spec;
@@ -37,8 +37,8 @@ pub(super) fn show(
     // Only the stored manifest has the machine, the rates that the run found, and the settings that a resumed run has dropped.
     if let Ok(stored) = read_manifest(&finished.dir) {
         [IGNORED, "host"].into_iter().for_each(|key| manifest[key] = stored[key].clone());
-        if stored.get(SCOUTED).is_some() {
-            ["spec", SCOUTED].into_iter().for_each(|key| manifest[key] = stored[key].clone());
+        if stored.get(SEARCHED).is_some() {
+            ["spec", SEARCHED].into_iter().for_each(|key| manifest[key] = stored[key].clone());
         }
     }
     super::guests::add_guests(&mut manifest, &spec.points());

@@ -14,8 +14,8 @@ use serde_json::{Map, Value as Json};
 
 use super::commands::runner_of;
 use super::order::{first_rounds, lasts};
+use super::rate_search;
 use super::rates::USUAL_RATES;
-use super::scout;
 use crate::analysis::limits::{Limit, Limits};
 
 /// Returns a summary for one screen: the settings that are not the defaults, and where the nodes go. `on_hosts` has the places
@@ -138,7 +138,7 @@ fn lengths(points: &[Point], run: Run) -> Vec<Duration> {
 /// Returns the time of all repetitions of a point, or of the curve that it stands for.
 fn whole_time(point: &Point, length: Duration, run: Run) -> Duration {
     let repeated = length.saturating_mul(run.repetitions as u32);
-    if point.has_auto_rate() { scout::lasts(point, run) + USUAL_RATES * repeated } else { repeated }
+    if point.has_auto_rate() { rate_search::lasts(point, run) + USUAL_RATES * repeated } else { repeated }
 }
 
 fn count_text(points: &[Point]) -> String {

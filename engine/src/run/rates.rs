@@ -1,4 +1,4 @@
-//! The rates of a run with `load.rate = "auto"`: those around the scouted max throughputs, and those that close gaps afterwards.
+//! The rates of a run with `load.rate = "auto"`: those around the searched max throughputs, and those that close gaps afterwards.
 //!
 //! A curve gets every fourth step from a tenth of the lowest max throughput among the curves; one ten times lower, for the idle
 //! latency; and its max throughput, two steps below it and one above. Light rates with fewer than 20 commands in a window are left
@@ -12,7 +12,7 @@ use std::sync::atomic::AtomicBool;
 use quorumbench_harness::cluster::DriveError;
 use quorumbench_harness::figures::Figure;
 use quorumbench_harness::results::Shortfall;
-use quorumbench_harness::results::scouted::ScoutedCurve;
+use quorumbench_harness::results::searched::SearchedCurve;
 use quorumbench_harness::runner::finished::RunError;
 use quorumbench_harness::spec::{CurveRates, Point, Run, Spec};
 use quorumbench_harness::text::three_digits;
@@ -20,24 +20,24 @@ use serde_json::json;
 
 use super::ahead::{Ahead, threads_for};
 use super::ladder::{self, SATURATING};
-use super::scout::{self, scout};
+use super::rate_search::{self, search_rates};
 use crate::analysis::gaps::{Gap, Wanted};
-use crate::progress::Scouting;
+use crate::progress::SearchProgress;
 
 /// Usual number of rates of a curve.
 pub(super) const USUAL_RATES: u32 = 10;
 
-/// Scouts the curves among `points`, which are those of `spec` with a folder for their logs. Returns the config with the rates
+/// Searches the curves among `points`, which are those of `spec` with a folder for their logs. Returns the config with the rates
 /// of each curve. Those near its max throughput are at the distances `around` it, or else at the usual ones.
-pub(super) fn scouted(
+pub(super) fn searched(
     spec: &Spec,
     points: &[Point],
     around: Option<&[i32]>,
     interrupted: &AtomicBool,
-    tell: &mut dyn FnMut(&str, Scouting<'_>),
-) -> Result<(Spec, Vec<ScoutedCurve>), RunError> {
+    tell: &mut dyn FnMut(&str, SearchProgress<'_>),
+) -> Result<(Spec, Vec<SearchedCurve>), RunError> {
     let curves: Vec<&Point> = points.iter().filter(|point| point.has_auto_rate()).collect();
-    let found: Vec<_> = curves.iter().copied().zip(scout_all(spec, &curves, interrupted, tell)?).collect();
+    let found: Vec<_> = curves.iter().copied().zip(search_all(spec, &curves, interrupted, tell)?).collect();
     // A point that waits for answers would wait long at a light rate.
     let window_s = if points[0].until_answered.is_some() { 1.0 } else { spec.run().duration.as_secs_f64() };
     let lightest = ladder::step(MIN_COMMANDS / window_s);
@@ -67,31 +67,32 @@ pub(super) fn scouted(
     Ok((with_rates(spec, &rates)?, found.into_iter().map(|(_, curve)| curve).collect()))
 }
 
-/// Scouts each curve; those in virtual time on all cores, if no other is among them.
-fn scout_all(
+/// Searches each curve; those in virtual time on all cores, if no other is among them.
+fn search_all(
     spec: &Spec,
     curves: &[&Point],
     interrupted: &AtomicBool,
-    tell: &mut dyn FnMut(&str, Scouting<'_>),
-) -> Result<Vec<ScoutedCurve>, RunError> {
+    tell: &mut dyn FnMut(&str, SearchProgress<'_>),
+) -> Result<Vec<SearchedCurve>, RunError> {
     let is_virtual = curves.iter().all(|point| point.is_virtual());
     let threads = if is_virtual { threads_for(curves.iter().copied(), spec.run()) } else { 0 };
-    let compute = |at, stop: &AtomicBool, probing: &mut dyn FnMut(Option<f64>)| scout(spec, curves[at], stop, probing);
+    let compute =
+        |at, stop: &AtomicBool, probing: &mut dyn FnMut(Option<f64>)| search_rates(spec, curves[at], stop, probing);
     Ahead::scope(curves.len(), threads, &compute, |ahead| {
         let mut found = Vec::new();
         for (at, point) in curves.iter().enumerate() {
             let label = Some(spec.label(point)).filter(|label| !label.is_empty()).unwrap_or_else(|| spec.name().into());
-            let probing = &mut |rate| tell(&label, Scouting::Probing(rate));
-            let scouted =
+            let probing = &mut |rate| tell(&label, SearchProgress::Probing(rate));
+            let searched =
                 if is_virtual { ahead.take(at, interrupted, probing) } else { compute(at, interrupted, probing) };
-            let (text, curve) = match scouted {
+            let (text, curve) = match searched {
                 Ok(curve) => (finding(&curve, spec.run()), curve),
                 Err(DriveError::Interrupted) => return Err(RunError::Interrupted),
                 Err(error) => {
-                    (format!("failed: {error}"), ScoutedCurve { axes: point.axes(), ..ScoutedCurve::default() })
+                    (format!("failed: {error}"), SearchedCurve { axes: point.axes(), ..SearchedCurve::default() })
                 }
             };
-            tell(&label, Scouting::Found(&text));
+            tell(&label, SearchProgress::Found(&text));
             found.push(curve);
         }
         Ok(found)
@@ -115,10 +116,10 @@ pub(super) fn narrowed(spec: &Spec, gaps: &[Gap]) -> Result<Option<Spec>, RunErr
 }
 
 fn with_rates(spec: &Spec, rates: &CurveRates) -> Result<Spec, RunError> {
-    scout::with_rates(spec, rates).map_err(|error| RunError::of_point("", error))
+    rate_search::with_rates(spec, rates).map_err(|error| RunError::of_point("", error))
 }
 
-fn finding(curve: &ScoutedCurve, run: Run) -> String {
+fn finding(curve: &SearchedCurve, run: Run) -> String {
     let probes = curve.probes.len();
     let Some(max_throughput) = curve.max_throughput else { return format!("no rate was sustained in {probes} probes") };
     let about = if curve.end.and_then(|end| end.shortfall) == Some(Shortfall::Cluster) { "about" } else { "at least" };

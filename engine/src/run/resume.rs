@@ -8,7 +8,7 @@ use std::time::{Instant, SystemTime};
 
 use quorumbench_harness::host::doctor::{doubts, findings_of};
 use quorumbench_harness::host::fingerprint::differences_to;
-use quorumbench_harness::results::scouted::SCOUTED;
+use quorumbench_harness::results::searched::SEARCHED;
 use quorumbench_harness::results::{ReadError, RunDir, read_lines, read_manifest};
 use quorumbench_harness::runner::job::PointRun;
 use quorumbench_harness::spec::{Point, Spec};
@@ -95,7 +95,7 @@ impl StoppedRun {
     /// [`ResumeError`] if the run cannot be resumed. Later failures are part of [`Finished`].
     pub fn resume(&self, interrupted: &AtomicBool, observer: &mut dyn Observer) -> Result<Finished, ResumeError> {
         let mut sweep = self.reopen(observer)?;
-        sweep.scout(interrupted, &mut |_, _| ());
+        sweep.search_rates(interrupted, &mut |_, _| ());
         Ok(sweep.run(None, interrupted, observer))
     }
 
@@ -146,7 +146,7 @@ impl StoppedRun {
     fn restore(&self, lines: Vec<Json>) -> Result<Restored, ReadError> {
         let (path, points) = (self.dir.join("points.jsonl"), self.spec.points());
         let (order, least) =
-            (RunOrder::of(&self.spec, &self.manifest), first_rounds(&self.spec, self.manifest.get(SCOUTED).is_some()));
+            (RunOrder::of(&self.spec, &self.manifest), first_rounds(&self.spec, self.manifest.get(SEARCHED).is_some()));
         let rounds = if self.spec.stopping_rule().is_some() { least.max(rounds_in(&lines)) } else { least };
         let mut plan = order.plan(0..rounds);
         let stored = order.matching(&plan, &lines);

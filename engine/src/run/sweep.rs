@@ -1,4 +1,4 @@
-//! An open run: it scouts its curves, measures and stores its points, and records how it ended.
+//! An open run: it searches its curves, measures and stores its points, and records how it ended.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -10,7 +10,7 @@ use quorumbench_harness::cluster::Phase;
 use quorumbench_harness::figures::described_figures;
 use quorumbench_harness::host::doctor::Watch;
 use quorumbench_harness::remote::{self, Hosts};
-use quorumbench_harness::results::scouted::SCOUTED;
+use quorumbench_harness::results::searched::SEARCHED;
 use quorumbench_harness::results::{Ending, RunDir, StoredRun};
 use quorumbench_harness::runner::finished::{Finished, RunError};
 use quorumbench_harness::runner::job::{Experiment, Job, PointRun, WantedTrials};
@@ -29,9 +29,9 @@ use crate::analysis::gaps::{Wanted, gaps};
 use crate::analysis::limits::{Limit, Limits, wanted_trials};
 use crate::analysis::ratios::next_check;
 use crate::analysis::uncertain_rates::UncertainRates;
-use crate::progress::{Observer, Planned, Scouting};
+use crate::progress::{Observer, Planned, SearchProgress};
 
-/// Open run, with the points that are left to measure. [`scout`](Self::scout) it, and then [`run`](Self::run) it.
+/// Open run, with the points that are left to measure. [`search_rates`](Self::search_rates) it, and then [`run`](Self::run) it.
 pub(super) struct Sweep<'a> {
     pub(super) experiment: Experiment<'a>,
     /// The experiment's config, with the rates that were found for it.
@@ -51,7 +51,7 @@ pub(super) struct Sweep<'a> {
 
 impl Sweep<'_> {
     /// Prepares for measuring, and finds the rates if the config leaves them to the run.
-    pub(super) fn scout(&mut self, interrupted: &AtomicBool, tell: &mut dyn FnMut(&str, Scouting<'_>)) {
+    pub(super) fn search_rates(&mut self, interrupted: &AtomicBool, tell: &mut dyn FnMut(&str, SearchProgress<'_>)) {
         if !self.spec.points().iter().all(Point::is_computed) {
             super::allocator::keep_freed_memory();
         }
@@ -59,15 +59,16 @@ impl Sweep<'_> {
             return;
         }
         self.plan.clear();
-        let adopted = rates::scouted(&self.spec, &self.points(), None, interrupted, tell).and_then(|(spec, curves)| {
-            self.dir.note(SCOUTED, json!(curves));
-            self.finished.planned = 0;
-            self.adopt(spec, &BTreeSet::new())
-        });
+        let adopted =
+            rates::searched(&self.spec, &self.points(), None, interrupted, tell).and_then(|(spec, curves)| {
+                self.dir.note(SEARCHED, json!(curves));
+                self.finished.planned = 0;
+                self.adopt(spec, &BTreeSet::new())
+            });
         self.finished.failure = adopted.err();
     }
 
-    /// Measures the planned points. Scouted curves then get further rates, until their max throughputs and their highest rates within the
+    /// Measures the planned points. Searched curves then get further rates, until their max throughputs and their highest rates within the
     /// `limits` are known to a step. With `run.repetitions = "auto"`, further rounds follow.
     pub(super) fn run(
         mut self,
@@ -91,7 +92,7 @@ impl Sweep<'_> {
         observer: &mut dyn Observer,
     ) -> Result<(), RunError> {
         self.measure(interrupted, observer)?;
-        if self.dir.manifest().get(SCOUTED).is_some() && !self.finished.ended_early() {
+        if self.dir.manifest().get(SEARCHED).is_some() && !self.finished.ended_early() {
             self.add_rates(limits, interrupted, observer)?;
         }
         match self.spec.stopping_rule() {
@@ -142,24 +143,24 @@ impl Sweep<'_> {
         interrupted: &AtomicBool,
         observer: &mut dyn Observer,
     ) -> Result<(), RunError> {
-        let is_scouted = self.dir.manifest().get(SCOUTED).is_some();
+        let is_searched = self.dir.manifest().get(SEARCHED).is_some();
         let mut round_time = Duration::ZERO;
         // More rounds do not mend a point that fails.
         while self.finished.failure.is_none() {
             // The last rounds may have sustained a rate that was meant to overload the cluster.
-            if is_scouted && !round_time.is_zero() && self.began.elapsed() + RATE_ROUNDS * round_time < rule.budget {
+            if is_searched && !round_time.is_zero() && self.began.elapsed() + RATE_ROUNDS * round_time < rule.budget {
                 self.add_rates(None, interrupted, observer)?;
             }
             let (order, points) = (RunOrder::of(&self.spec, self.dir.manifest()), self.spec.points());
             let has_candidates = points.iter().any(|point| !point.cluster.protocol.is_floor());
             let is_baseline =
-                |&index: &usize| is_scouted && has_candidates && points[index].cluster.protocol.is_floor();
+                |&index: &usize| is_searched && has_candidates && points[index].cluster.protocol.is_floor();
             let baselines: BTreeSet<usize> = (0..points.len()).filter(is_baseline).collect();
             let lines = self.finished.lines();
             let rounds = rounds_in(&lines);
             let run = self.stored(lines);
             let mut rows = precisions(&run).unwrap_or_default();
-            let refines = is_scouted && rounds >= MIN_ROUNDS;
+            let refines = is_searched && rounds >= MIN_ROUNDS;
             let mut uncertain =
                 if refines { UncertainRates::of(&run, rule.precision) } else { UncertainRates::default() };
             let worst = rows.iter().map(|row| row.precision).fold(0.0, f64::max);
@@ -175,7 +176,7 @@ impl Sweep<'_> {
                 break;
             }
             // A machine that gets faster must not sustain the overload for long.
-            let is_watched = is_scouted && !points.iter().all(Point::is_computed);
+            let is_watched = is_searched && !points.iter().all(Point::is_computed);
             for round in further.take(if is_watched { MAX_UNWATCHED_ROUNDS } else { usize::MAX }) {
                 if interrupted.load(Ordering::Relaxed) {
                     return Err(RunError::Interrupted);

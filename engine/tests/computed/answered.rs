@@ -56,10 +56,10 @@ impl Answered {
             values
         };
         let drawn = distinct(bars.filter_map(|bar| bar["value"].as_f64()).collect());
-        // A scouted curve has a bar for its max throughput, and none for its single rates.
-        let is_scouted = crate::support::manifest(&self.desk.only_run("results")).get("scouted").is_some();
-        let curves = if is_scouted { list(&self.document["curves"]) } else { Vec::new() };
-        let cells = self.cells().iter().filter(|cell| !is_scouted || cell["axes"].get("rate").is_none());
+        // A searched curve has a bar for its max throughput, and none for its single rates.
+        let is_searched = crate::support::manifest(&self.desk.only_run("results")).get("scouted").is_some();
+        let curves = if is_searched { list(&self.document["curves"]) } else { Vec::new() };
+        let cells = self.cells().iter().filter(|cell| !is_searched || cell["axes"].get("rate").is_none());
         let values = cells.map(|cell| &cell["value"]).chain(curves.iter().map(|curve| &curve["max_throughput"]));
         assert_eq!(drawn, distinct(values.filter_map(Json::as_f64).collect()));
     }

@@ -157,7 +157,7 @@ fn the_interval_of_a_disk_has_its_bandwidth_although_short_windows_underrate_it(
 
 #[test]
 #[ignore = "long"]
-fn an_slo_fails_a_scouted_curve_only_if_no_rate_keeps_it_and_a_listed_one_at_any_rate() {
+fn an_slo_fails_a_searched_curve_only_if_no_rate_keeps_it_and_a_listed_one_at_any_rate() {
     let desk = Desk::new(CONFIG);
     for (slo, rate, code, words) in [
         ("p99<50ms", "rate=auto", 0, "met up to 56,000/s with raft"),
@@ -224,7 +224,7 @@ fn auto_is_refused_where_it_would_harm_or_mislead() {
 
 #[test]
 #[ignore = "long"]
-fn a_resumed_run_keeps_its_rates_and_scouts_only_if_it_has_none() {
+fn a_resumed_run_keeps_its_rates_and_searches_only_if_it_has_none() {
     let desk = Desk::new(CONFIG);
     let first = document(&desk, &[], &[]);
     let dir = folder(&desk, &first);

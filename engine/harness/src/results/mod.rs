@@ -16,7 +16,7 @@ mod operations;
 mod percentiles;
 mod point;
 mod regions;
-pub mod scouted;
+pub mod searched;
 mod shortfall;
 pub mod store;
 mod stored;

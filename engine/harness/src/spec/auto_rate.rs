@@ -69,7 +69,7 @@ fn is_auto(written: &str) -> bool {
     written.trim_matches(|letter: char| !letter.is_alphanumeric()).eq_ignore_ascii_case(AUTO)
 }
 
-/// Refuses curves that cannot be scouted, and too many of them.
+/// Refuses curves that cannot be searched, and too many of them.
 pub(super) fn conflict(drafts: &[Draft]) -> Option<Conflict> {
     let mut curves = drafts.iter().map(|draft| &draft.point).filter(|point| point.has_auto_rate());
     let count = curves.clone().count();

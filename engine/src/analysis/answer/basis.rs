@@ -233,7 +233,7 @@ fn mean_interference(group: &Group) -> f64 {
 
 fn slow_baseline(group: &Group) -> Option<Caveat> {
     // The single rates of a measured curve are not compared with the baseline's, and have too few windows for that.
-    let compared = group.points.iter().filter(|point| point.is_virtual() || !point.is_scouted);
+    let compared = group.points.iter().filter(|point| point.is_virtual() || !point.is_searched);
     let points = compared.filter(|point| point.share_warned("slow_floor") > 0.5).count();
     (points > 0).then_some(Caveat::SlowBaseline { points })
 }

@@ -58,6 +58,6 @@ fn by_kind(found: Vec<(&Coordinates, Bottleneck)>, all: &[&Coordinates], axes: &
 /// Returns the highest of several listed rates, if all were sustained.
 fn unsaturated(group: &Group) -> Option<Saturation> {
     let highest_rate = amount(group.axis(RATE)?.values.last()?)?;
-    let all_held = group.curves().iter().all(|curve| curve.limit().is_none() && !curve.is_scouted());
+    let all_held = group.curves().iter().all(|curve| curve.limit().is_none() && !curve.is_searched());
     (all_held && group.points.iter().all(is_served)).then_some(Saturation::NotReached { highest_rate })
 }

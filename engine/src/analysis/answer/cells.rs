@@ -95,8 +95,8 @@ impl<'a> Cells<'a> {
     }
 
     /// Returns true for the single rates of curves, which the run chose and the config did not ask for.
-    pub(super) fn is_scouted(&self) -> bool {
-        self.shown().flat_map(|row| &row.cells).any(|cell| cell.point.is_scouted)
+    pub(super) fn is_searched(&self) -> bool {
+        self.shown().flat_map(|row| &row.cells).any(|cell| cell.point.is_searched)
     }
 
     pub(super) fn has_noisy_windows(&self) -> bool {

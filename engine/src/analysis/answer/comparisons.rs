@@ -48,10 +48,10 @@ impl<'a> Compared<'a> {
         let asks_for_throughput = question.figures.first().is_none_or(|figure| figure.name == "throughput");
         for (curves, group) in curves.iter().zip(groups) {
             for cells in curves.cells(group, question, limits) {
-                let is_scouted = cells.max_throughput.is_scouted();
+                let is_searched = cells.max_throughput.is_searched();
                 let capacity = cells.within_slo.into_iter().chain([cells.max_throughput]).collect();
                 // A config that lists its rates and its metrics asks about those.
-                studies.push(Study::of(capacity, 0, is_scouted || asks_for_throughput));
+                studies.push(Study::of(capacity, 0, is_searched || asks_for_throughput));
                 let Some(first) = cells.at_equal_load.first() else { continue };
                 if first.has_noisy_windows() {
                     // A measured curve spends its rounds on the max throughput, so other rates have too few for a verdict.
@@ -61,7 +61,7 @@ impl<'a> Compared<'a> {
                 }
             }
         }
-        for part in parts.into_iter().filter(|part| !part[0].is_scouted()) {
+        for part in parts.into_iter().filter(|part| !part[0].is_searched()) {
             let deciding = deciding(&part, question, limits);
             studies.push(Study::of(part, deciding, true));
         }

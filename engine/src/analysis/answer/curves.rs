@@ -43,13 +43,13 @@ pub(super) struct CurveCells<'a> {
 }
 
 impl<'a> Curves<'a> {
-    /// Takes all scouted curves. Listed rates count only if they go past some max throughput, and only without faults and shedding, under
+    /// Takes all searched curves. Listed rates count only if they go past some max throughput, and only without faults and shedding, under
     /// which a rate may fail for other causes than the cluster's capacity.
     pub(in crate::analysis) fn of(group: &'a Group, question: &Question) -> Self {
         let mut all = group.curves();
-        all.retain(|curve| curve.is_scouted() || curve.lightest().results[0].faults.is_empty());
+        all.retain(|curve| curve.is_searched() || curve.lightest().results[0].faults.is_empty());
         let has_end =
-            |curve: &Curve<'_>| curve.is_scouted() || curve.highest_sustained().is_some() && curve.limit().is_some();
+            |curve: &Curve<'_>| curve.is_searched() || curve.highest_sustained().is_some() && curve.limit().is_some();
         if !all.iter().any(has_end) || group.results().any(|result| result.shed > 0) {
             all.clear();
         }
@@ -104,7 +104,7 @@ impl<'a> Curves<'a> {
                 of_curves.cells_of(SLO_RATE, &|point| slo_rate_cell(by_point[&point.at], max_cell(point), limits))
             });
             let mut at_equal_load = Vec::new();
-            if let Some(rate) = Self::equal_load(curves).filter(|_| curves.len() > 1 && curves[0].is_scouted()) {
+            if let Some(rate) = Self::equal_load(curves).filter(|_| curves.len() > 1 && curves[0].is_searched()) {
                 let points = curves.iter().filter_map(|curve| curve.sustained(rate)).map(Step::point).collect();
                 let layout = layout(points, format!("at {}/s {world}", thousands(rate)).trim_end().into());
                 let figures = layout.figures(question, limits).into_iter().filter(|it| it.name != "throughput");

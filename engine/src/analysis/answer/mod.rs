@@ -215,7 +215,7 @@ pub(super) fn parts<'a>(groups: &'a [Group], question: &Question, limits: Option
 
 /// Makes the tables show the best point, also where the question leaves out some of its settings.
 fn show_the_best(metrics: &mut [Cells<'_>], question: &Question, limits: Option<&Limits>) {
-    if metrics[0].is_scouted() || metrics[0].layout.fixed.iter().all(|axis| is_condition(&axis.name)) {
+    if metrics[0].is_searched() || metrics[0].layout.fixed.iter().all(|axis| is_condition(&axis.name)) {
         return;
     }
     let contest = Contest::of(metrics, deciding(metrics, question, limits));
@@ -224,13 +224,13 @@ fn show_the_best(metrics: &mut [Cells<'_>], question: &Question, limits: Option<
     }
 }
 
-/// Returns the cells that a report draws as bars. A scouted curve has its max throughput in place of its single rates.
+/// Returns the cells that a report draws as bars. A searched curve has its max throughput in place of its single rates.
 pub(super) fn charted<'a>(groups: &'a [Group], question: &Question, mut parts: Vec<Vec<Cells<'a>>>) -> Vec<Cells<'a>> {
-    parts.retain(|part| !part[0].is_scouted());
+    parts.retain(|part| !part[0].is_searched());
     let mut charted = Vec::new();
     for group in groups {
         let curves = Curves::of(group, question);
-        if curves.all.iter().any(Curve::is_scouted) {
+        if curves.all.iter().any(Curve::is_searched) {
             charted.extend(curves.cells(group, question, None).into_iter().map(|cells| cells.max_throughput));
         }
     }

@@ -100,7 +100,7 @@ const CUT_OFF: &str = "cut_off";
 /// and others do not; and a rate that holds is not overloaded, whatever a stall at a window's end suggests.
 fn expected_on<'a>(kind: &WarningKind, curve: &Curve<'a>) -> Vec<&'a Coordinates> {
     let Some(highest) = curve.highest_sustained().filter(|_| kind.is_of_overload) else { return Vec::new() };
-    let is_sought = curve.is_scouted() && highest.point().results[0].faults.is_empty();
+    let is_sought = curve.is_searched() && highest.point().results[0].faults.is_empty();
     let is_by_chance = |step: &Step<'_>| 2.0 * step.rate > highest.rate || step.holds() && kind.code == "overload";
     let steps = curve.steps.iter().filter(|step| step.rate > highest.rate || is_sought && is_by_chance(step));
     steps.flat_map(|step| &step.points).map(|point| &point.at).collect()

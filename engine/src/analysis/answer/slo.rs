@@ -14,7 +14,7 @@ use crate::analysis::places::{Place, Scope, curve_name, stored_axes};
 use crate::analysis::points::{Group, LED_BY, Point, RATE, contenders};
 use crate::analysis::ratios::LogSample;
 
-/// Judges each limit at all points of its family. Floors count only where there is nothing else. A scouted curve is overloaded on
+/// Judges each limit at all points of its family. Floors count only where there is nothing else. A searched curve is overloaded on
 /// purpose, and needs only one rate that meets all limits.
 pub(super) fn judge(limits: &Limits, groups: &[Group]) -> Slo {
     let mut misses = Vec::new();
@@ -31,8 +31,8 @@ pub(super) fn judge(limits: &Limits, groups: &[Group]) -> Slo {
     for group in groups {
         let curves = group.curves();
         rates.extend(curves.iter().map(|curve| highest_rate(limits, group, curve)));
-        let scouted = contenders(&curves, |curve| curve.lightest()).into_iter().filter(|curve| curve.is_scouted());
-        let missing = scouted.filter(|curve| limits.highest_within(curve).is_none());
+        let searched = contenders(&curves, |curve| curve.lightest()).into_iter().filter(|curve| curve.is_searched());
+        let missing = searched.filter(|curve| limits.highest_within(curve).is_none());
         misses.extend(missing.map(|curve| closest_miss(limits, group, curve)));
     }
     let met_at = groups.iter().find_map(|group| {
@@ -85,7 +85,7 @@ fn quoted_misses(limits: &Limits, limit: &Limit, group: &Group) -> Vec<Miss> {
         let (cause, at, scope) = (Cause::NotMeasured, Place::default(), Some(Scope::of(&[], &[], &axes)));
         return vec![Miss { metric, cause, is_lower_bound: false, at, repetitions: 0, scope }];
     }
-    judged.retain(|point| !point.is_scouted);
+    judged.retain(|point| !point.is_searched);
     let all: Vec<_> = judged.iter().map(|point| &point.at).collect();
     let worst = |missing: Vec<(&Point, Cause)>| {
         let values = missing.iter().filter(|(_, cause)| matches!(cause, Cause::Value { .. } | Cause::Invalid { .. }));
@@ -121,7 +121,7 @@ fn excess(figure: Figure, cause: Cause) -> f64 {
 /// Returns the points that meet all limits, and those that are judged.
 fn met<'a>(limits: &Limits, group: &'a Group) -> [Vec<&'a Point>; 2] {
     let is_limited = |point: &&Point| limits.figures().any(|figure| !figure.is_of_absent_operation(&point.lines[0]));
-    let all = contenders(group.points.iter().filter(|point| !point.is_scouted).filter(is_limited), |point| point);
+    let all = contenders(group.points.iter().filter(|point| !point.is_searched).filter(is_limited), |point| point);
     let meets = |point: &&Point| limits.limits().iter().all(|limit| limits.missed_by(limit, point).is_none());
     [all.iter().copied().filter(meets).collect(), all]
 }

@@ -122,19 +122,19 @@ pub fn interleave(
     interleave_rates(plan, &builds, false, None, out, interrupted, progress).map_err(|failure| failure.error)
 }
 
-/// Measures like [`interleave`]. If the rates `are_scouted`, the last override of `load.rate` lists them, and some are meant
+/// Measures like [`interleave`]. If the rates `are_searched`, the last override of `load.rate` lists them, and some are meant
 /// to overload. With `until`, further rounds follow those of the plan.
 pub(crate) fn interleave_rates(
     plan: &Interleaving<'_>,
     builds: &[Build; 2],
-    are_scouted: bool,
+    are_searched: bool,
     until: Option<UntilKnown<'_>>,
     out: &Path,
     interrupted: &AtomicBool,
     progress: &mut dyn FnMut(usize, usize),
 ) -> Result<[PathBuf; 2], InterleaveFailure> {
     let paths = SIDES.map(|side| out.join(side));
-    let mut sides = [0, 1].map(|side| Side::new(paths[side].clone(), builds[side].commit.clone(), are_scouted));
+    let mut sides = [0, 1].map(|side| Side::new(paths[side].clone(), builds[side].commit.clone(), are_searched));
     let mut heard = StderrLines::default();
     let measured = measure((plan, builds), until, out, &mut sides, &mut heard, interrupted, progress);
     heard.lines().iter().for_each(|line| note(line));
@@ -210,7 +210,7 @@ fn measure(
         let own = builds[side].systems.iter().find(|path| !builds[1 - side].systems.contains(path));
         let name = own.map_or(plan.programs[side], PathBuf::as_path);
         let mut once = |command: &mut Command| {
-            let run = measure_once(command, name, side, sides[side].is_scouted, &scratch, heard, interrupted);
+            let run = measure_once(command, name, side, sides[side].is_searched, &scratch, heard, interrupted);
             sides[side].has_failed = run.is_err() && !interrupted.load(Ordering::Relaxed);
             run
         };

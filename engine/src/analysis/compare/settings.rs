@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use quorumbench_harness::results::scouted::SCOUTED;
+use quorumbench_harness::results::searched::SEARCHED;
 use quorumbench_harness::results::{Coordinates, StoredRun, THREADS, WORLD};
 use quorumbench_harness::sorting::InsertAll;
 use quorumbench_harness::spec::{Key, Spec};
@@ -60,8 +60,8 @@ pub(crate) fn differences(runs: [&StoredRun; 2]) -> Vec<Difference> {
     }
     let mut named: BTreeSet<&str> = described.iter().map(|setting| setting.axis.as_str()).collect();
     // Rates that both runs have found themselves are results.
-    let are_scouted = runs.iter().all(|run| run.manifest.get(SCOUTED).is_some());
-    for key in Spec::keys().iter().filter(|key| !(is_incidental(key) || are_scouted && key.coordinate == RATE)) {
+    let are_searched = runs.iter().all(|run| run.manifest.get(SEARCHED).is_some());
+    for key in Spec::keys().iter().filter(|key| !(is_incidental(key) || are_searched && key.coordinate == RATE)) {
         let values = runs.map(|run| run.manifest["spec"][key.section].get(key.name));
         if let ([Some(base), Some(new)], false) = (values, runs.iter().all(|run| default_in(run, key).is_some())) {
             named.extend((base != new).then_some(key.coordinate));

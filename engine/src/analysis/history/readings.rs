@@ -20,7 +20,7 @@ use crate::analysis::max_throughput_of_runs::{HIGHEST_RATE, MaxThroughputs};
 use crate::analysis::points::RATE;
 use crate::analysis::subjects::is_unreplicated;
 
-/// Returns the values of a metric in a run, each with its point. The throughput of a scouted curve is its highest rate.
+/// Returns the values of a metric in a run, each with its point. The throughput of a searched curve is its highest rate.
 pub(super) fn readings<'a>(
     run: &'a StoredRun,
     number: usize,

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorumbench_harness::figures::Combine;
 use quorumbench_harness::host::fingerprint::CARGO_PROFILE;
-use quorumbench_harness::results::scouted::SCOUTED;
+use quorumbench_harness::results::searched::SEARCHED;
 use quorumbench_harness::results::{SIDES, StoredRun};
 use quorumbench_harness::sorting::SharedSort;
 
@@ -163,7 +163,7 @@ pub(super) fn bases(runs: &[StoredRun], across_hosts: bool, notes: &mut Vec<Stri
     for (number, run) in runs.iter().enumerate() {
         let path = run.path.with_file_name(SIDES[0]);
         let is_paired = run.manifest.get(INTERLEAVED).is_some() && run.path.ends_with(SIDES[1]) && path.is_dir();
-        if !is_paired || run.is_computed() || run.manifest.get(SCOUTED).is_some() {
+        if !is_paired || run.is_computed() || run.manifest.get(SEARCHED).is_some() {
             continue;
         }
         match StoredRun::read(&path) {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorumbench_harness::results::StoredRun;
-use quorumbench_harness::results::scouted::SCOUTED;
+use quorumbench_harness::results::searched::SEARCHED;
 use quorumbench_harness::sorting::SharedSort;
 
 use super::draft::{Criteria, Draft};
@@ -72,7 +72,7 @@ impl Succession<'_> {
         for (start, mut ended) in grouped(0..self.drafts.len(), end) {
             let Some(mut begun) = begun.remove(&start) else { continue };
             successors.extend(ended.iter().filter_map(|&old| Some((old, begun.remove(&self.key(old))?))));
-            ended.retain(|old| !successors.contains_key(old) && !is_scouted(self.drafts[*old].last.run));
+            ended.retain(|old| !successors.contains_key(old) && !is_searched(self.drafts[*old].last.run));
             let mut begun: Vec<usize> = begun.into_values().collect();
             let badness = |reading: &Reading<'_>| worsening(reading.metric, 1.0, reading.value).to_bits();
             ended.shared_sort_by_key(|&old| badness(&self.drafts[old].last));
@@ -153,7 +153,7 @@ impl Succession<'_> {
         let (number, newest) = self.runs[self.runs.len() - 1];
         self.criteria.accepted <= Some(draft.last.number)
             && self.have_same_conditions(draft.last.number, number)
-            && !is_scouted(newest)
+            && !is_searched(newest)
     }
 
     fn have_same_conditions(&self, one: usize, other: usize) -> bool {
@@ -178,8 +178,8 @@ fn is_as_new(run: &StoredRun, newest: &StoredRun) -> bool {
     std::ptr::eq(run, newest) || is_beside && day(run) == day(newest)
 }
 
-fn is_scouted(run: &StoredRun) -> bool {
-    run.manifest.get(SCOUTED).is_some()
+fn is_searched(run: &StoredRun) -> bool {
+    run.manifest.get(SEARCHED).is_some()
 }
 
 /// Returns the median of the last few readings.

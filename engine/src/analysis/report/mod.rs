@@ -151,7 +151,7 @@ impl Report {
         let document = answer::document(runs, &groups, sections.into_iter().flatten().collect(), &mut layout)?;
         let curves = runs.iter().map(curve_table).collect::<Result<_, _>>()?;
         let mut unsaved = BTreeSet::new();
-        if commands.points.iter().any(|point| point.is_scouted) {
+        if commands.points.iter().any(|point| point.is_searched) {
             let repeats = document.sections.iter().flat_map(|section| layout.at_other_rates(&section.figures));
             unsaved.extend(repeats.map(|group| group.id.clone()));
         }

@@ -73,8 +73,8 @@ pub(in crate::analysis) fn rows(curves: &Curves<'_>, asked: &[Figure]) -> Vec<Ve
 fn table(curves: &Curves<'_>, asked: &[Figure], width: usize) -> String {
     let (columns, has_doubted) = columns(curves, asked);
     let table = terminal::table(columns, width);
-    let scouted = curves.all.iter().filter(|curve| curve.is_scouted());
-    let points: Vec<&Point> = scouted.flat_map(|curve| &curve.steps).flat_map(|step| step.points.clone()).collect();
+    let searched = curves.all.iter().filter(|curve| curve.is_searched());
+    let points: Vec<&Point> = searched.flat_map(|curve| &curve.steps).flat_map(|step| step.points.clone()).collect();
     let notes = in_brief(&points, has_doubted);
     notes.iter().fold(table, |text, note| format!("{text}\n{}", wrap(&visible(note), width, "   ")))
 }

@@ -6,7 +6,7 @@ use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use quorumbench_harness::results::scouted::SCOUTED;
+use quorumbench_harness::results::searched::SEARCHED;
 use quorumbench_harness::results::{Ending, write_manifest};
 use quorumbench_harness::text::files::MAX_RECORD;
 use serde_json::{Value as Json, json};
@@ -25,16 +25,16 @@ pub(super) struct Side {
     finished: usize,
     /// Start of the first part, since the interleaving began.
     start: Duration,
-    /// True if the rates were found by scouting.
-    pub(super) is_scouted: bool,
+    /// True if the rates were found by a search.
+    pub(super) is_searched: bool,
     /// True if this build has ended the interleaving by failing.
     pub(super) has_failed: bool,
 }
 
 impl Side {
     /// Creates an empty run at `path`. Files are written once a part is added.
-    pub(super) fn new(path: PathBuf, commit: Option<String>, is_scouted: bool) -> Self {
-        Self { path, commit, manifest: Json::Null, finished: 0, start: Duration::ZERO, is_scouted, has_failed: false }
+    pub(super) fn new(path: PathBuf, commit: Option<String>, is_searched: bool) -> Self {
+        Self { path, commit, manifest: Json::Null, finished: 0, start: Duration::ZERO, is_searched, has_failed: false }
     }
 
     /// Adds the part that a build has stored at `run`. `began` is its start, since the interleaving began.
@@ -110,9 +110,9 @@ impl Side {
         if let Some(commit) = &self.commit {
             manifest["commit"] = json!(commit);
         }
-        if self.is_scouted {
+        if self.is_searched {
             // Only one build was probed, and both must be judged alike.
-            manifest[SCOUTED] = json!([]);
+            manifest[SEARCHED] = json!([]);
         }
         manifest["config"] = json!(plan.config.display().to_string());
         manifest["command_line"] = json!(plan.command_line);

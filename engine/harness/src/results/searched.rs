@@ -5,13 +5,13 @@ use serde_json::{Map, Value as Json};
 
 use super::shortfall::Shortfall;
 
-/// Key of the [curves](ScoutedCurve) in a manifest.
-pub const SCOUTED: &str = "scouted";
+/// Key of the [curves](SearchedCurve) in a manifest.
+pub const SEARCHED: &str = "scouted";
 
 /// The search for the max throughput of one curve.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[doc(hidden)]
-pub struct ScoutedCurve {
+pub struct SearchedCurve {
     /// The axes of its points, with the rate `auto`.
     pub axes: Map<String, Json>,
     pub probes: Vec<Probe>,
@@ -32,9 +32,9 @@ pub struct Probe {
     pub shortfall: Option<Shortfall>,
 }
 
-impl ScoutedCurve {
+impl SearchedCurve {
     /// Returns the curves in a manifest; `None` if the config listed its rates.
     pub fn all_in(manifest: &Json) -> Option<Vec<Self>> {
-        Vec::deserialize(manifest.get(SCOUTED)?).ok()
+        Vec::deserialize(manifest.get(SEARCHED)?).ok()
     }
 }

@@ -13,7 +13,7 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use quorumbench_harness::cluster::{self, DriveError, Extras, Measured};
-use quorumbench_harness::results::scouted::{Probe, ScoutedCurve};
+use quorumbench_harness::results::searched::{Probe, SearchedCurve};
 use quorumbench_harness::results::warnings::warnings;
 use quorumbench_harness::results::{PointResult, Shortfall};
 use quorumbench_harness::runner::Prober;
@@ -25,14 +25,14 @@ use super::figures;
 use super::ladder::{self, DOUBLE, SATURATING, STEPS, Search};
 use crate::analysis::compare::statistics::median;
 
-/// Scouts the curve that a point of `spec` stands for. `probing` receives the rate of the current probe, every few milliseconds.
-pub(super) fn scout(
+/// Searches the curve that a point of `spec` stands for. `probing` receives the rate of the current probe, every few milliseconds.
+pub(super) fn search_rates(
     spec: &Spec,
     point: &Point,
     interrupted: &AtomicBool,
     probing: &mut dyn FnMut(Option<f64>),
-) -> Result<ScoutedCurve, DriveError> {
-    let mut scout = Scout {
+) -> Result<SearchedCurve, DriveError> {
+    let mut rate_search = RateSearch {
         spec,
         point,
         run: super::hosts::run_of(spec, point),
@@ -42,23 +42,24 @@ pub(super) fn scout(
         probed: Vec::new(),
     };
     if let Some(prober) = runner_of(point).prober() {
-        return scout.by_whole_points(prober);
+        return rate_search.by_whole_points(prober);
     }
-    scout.round_trip = scout.idle_round_trip()?;
+    rate_search.round_trip = rate_search.idle_round_trip()?;
     // A stall can fail a measured probe. Short ones need no second try, because others correct their max throughput.
     let failures = if point.is_virtual() || usual_length(point, spec.run()) < MIN_LENGTH { 1 } else { 2 };
-    let search = Search { guess: scout.guess()?, stride: DOUBLE, failures };
-    let mut max_step = search.max_step(|step| scout.holds(step, MIN_COMMANDS))?;
-    let is_rough = |&step: &i32| scout.length(step, MIN_FINAL_COMMANDS) > scout.length(step, MIN_COMMANDS);
+    let search = Search { guess: rate_search.guess()?, stride: DOUBLE, failures };
+    let mut max_step = search.max_step(|step| rate_search.holds(step, MIN_COMMANDS))?;
+    let is_rough = |&step: &i32| rate_search.length(step, MIN_FINAL_COMMANDS) > rate_search.length(step, MIN_COMMANDS);
     if let Some(guess) = max_step.filter(is_rough) {
-        max_step = Search { guess, stride: 1, ..search }.max_step(|step| scout.holds(step, MIN_FINAL_COMMANDS))?;
+        max_step =
+            Search { guess, stride: 1, ..search }.max_step(|step| rate_search.holds(step, MIN_FINAL_COMMANDS))?;
     }
-    if let Some(rough) = max_step.filter(|_| scout.has_short_windows()) {
-        max_step = Some(scout.saturate(rough)?);
+    if let Some(rough) = max_step.filter(|_| rate_search.has_short_windows()) {
+        max_step = Some(rate_search.saturate(rough)?);
     }
-    let end = max_step.map(|max_step| scout.end_at(max_step + 1)).transpose()?.flatten();
-    let probes = scout.probed.iter().map(|probed| probed.probe).collect();
-    Ok(ScoutedCurve { axes: point.axes(), probes, max_throughput: max_step.map(ladder::rate), end })
+    let end = max_step.map(|max_step| rate_search.end_at(max_step + 1)).transpose()?.flatten();
+    let probes = rate_search.probed.iter().map(|probed| probed.probe).collect();
+    Ok(SearchedCurve { axes: point.axes(), probes, max_throughput: max_step.map(ladder::rate), end })
 }
 
 /// Returns the config with these rates.
@@ -75,7 +76,7 @@ pub(super) fn lasts(point: &Point, run: Run) -> Duration {
     USUAL_PROBES * (warmup(point, run, length) + length)
 }
 
-struct Scout<'a> {
+struct RateSearch<'a> {
     spec: &'a Spec,
     point: &'a Point,
     run: Run,
@@ -94,9 +95,9 @@ struct Probed {
     was_full: bool,
 }
 
-impl Scout<'_> {
-    /// Scouts a curve without clients. In virtual time, the guess comes from arithmetic, and is close.
-    fn by_whole_points(&mut self, prober: &dyn Prober) -> Result<ScoutedCurve, DriveError> {
+impl RateSearch<'_> {
+    /// Searches a curve without clients. In virtual time, the guess comes from arithmetic, and is close.
+    fn by_whole_points(&mut self, prober: &dyn Prober) -> Result<SearchedCurve, DriveError> {
         let (stride, failures) = if self.point.is_virtual() { (1, 1) } else { (DOUBLE, 2) };
         let mut probes = Vec::new();
         let max_step = Search { guess: ladder::step(prober.guess(self.point)), stride, failures }.max_step(|step| {
@@ -107,7 +108,7 @@ impl Scout<'_> {
             Ok::<_, DriveError>(result.shortfall().is_none())
         })?;
         let end = probes.iter().rfind(|probe| Some(ladder::step(probe.rate) - 1) == max_step).copied();
-        Ok(ScoutedCurve { axes: self.point.axes(), probes, max_throughput: max_step.map(ladder::rate), end })
+        Ok(SearchedCurve { axes: self.point.axes(), probes, max_throughput: max_step.map(ladder::rate), end })
     }
 
     fn idle_round_trip(&mut self) -> Result<Duration, DriveError> {
