@@ -337,7 +337,7 @@ fn findings_touch_the_experiments_that_they_can_change() {
     let mem = point("[cluster]\ntransport = 'mem'");
     let bbr = point("[cluster]\ntransport = 'tokio-tcp'\nwait = 'spin'\n[transport]\ncongestion = 'bbr'");
     let quic = point("[cluster]\ntransport = 'quic'\n[storage]\ndurability = 'fsync'");
-    let computed = point("[cluster]\ntransport = 'sim'");
+    let simulated = point("[cluster]\ntransport = 'sim'");
     let population = point("[cluster]\nprotocol = 'gossip'\ntransport = 'population'");
     let cases = [
         (Touches::Timed, vec![&uring, &mem, &bbr, &quic]),
@@ -351,7 +351,7 @@ fn findings_touch_the_experiments_that_they_can_change() {
         (Touches::OtherHosts, vec![]),
     ];
     for (touches, expected) in cases {
-        let all = [&uring, &mem, &bbr, &quic, &computed, &population];
+        let all = [&uring, &mem, &bbr, &quic, &simulated, &population];
         let concerned: Vec<_> = all.into_iter().filter(|point| touches.concerns(point)).collect();
         assert_eq!(concerned, expected, "{touches:?}");
     }

@@ -151,8 +151,8 @@ fn a_finished_run_is_shown_and_stays_as_it_is() {
 
 #[test]
 #[ignore = "long"]
-fn only_computed_figures_go_on_elsewhere_unless_told_to() {
-    for (config, computed) in [(real().as_str(), false), (GOSSIP, true)] {
+fn only_simulated_figures_go_on_elsewhere_unless_told_to() {
+    for (config, simulated) in [(real().as_str(), false), (GOSSIP, true)] {
         for (place, what) in [("/host/kernel", "kernel: "), ("/host/build/commit", "commit: ")] {
             let desk = finished(config, &[]);
             let run = desk.only_run("results");
@@ -160,7 +160,7 @@ fn only_computed_figures_go_on_elsewhere_unless_told_to() {
             edit_manifest(&run, |manifest| *manifest.pointer_mut(place).expect("it is said") = "another".into());
             let before = text(&run.join("points.jsonl"));
             let said = resume(&desk, &run, &[]);
-            if computed {
+            if simulated {
                 assert!(said.code == Some(0) && said.err.contains(what), "{said:?}");
             } else {
                 fails(&said, 2, &["another machine or by another build", what, "--across-hosts"]);

@@ -538,9 +538,9 @@ fn ctrl_c_keeps_everything_and_the_rest_is_done_later() {
             &["another machine or by another build", what, "begin a new search"],
         );
         fs::write(dir.join("tune.json"), document.to_string()).expect("written");
-        let computed = desk.run(&["tune", "--resume", &name, "--quiet", "--json"]);
-        assert!(computed.err.contains("another machine or by another build"), "{computed:?}");
-        assert_eq!(whole(&computed.out)["outcome"], straight["outcome"]);
+        let simulated = desk.run(&["tune", "--resume", &name, "--quiet", "--json"]);
+        assert!(simulated.err.contains("another machine or by another build"), "{simulated:?}");
+        assert_eq!(whole(&simulated.out)["outcome"], straight["outcome"]);
     }
 }
 

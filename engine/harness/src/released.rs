@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::families::{self, consensus, stores, swim};
 use crate::registry::ProtocolInfo;
-use crate::spec::RegisteredProtocol;
+use crate::spec::{Point, RegisteredProtocol};
 
 pub use stores::crdt;
 
@@ -47,6 +47,13 @@ pub(crate) mod results {
 
 pub(crate) mod sim {
     pub use crate::families::swim::properties as swim;
+}
+
+impl Point {
+    /// Returns whether the results are simulated, and hence the same on every machine.
+    pub fn is_computed(&self) -> bool {
+        self.is_simulated()
+    }
 }
 
 /// Declares the protocols that have a variant of their own, each with its description.

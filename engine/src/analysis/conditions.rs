@@ -51,7 +51,7 @@ impl Conditions {
             at.retain(|axis, _| !LOADS.contains(&axis.as_str()) && tuned.iter().all(|key| key.coordinate != axis));
             places.push(at);
         }
-        let simulated = points.iter().all(Point::is_computed);
+        let simulated = points.iter().all(Point::is_simulated);
         Self {
             measured: !simulated,
             simulated,

@@ -43,11 +43,11 @@ impl Summary {
                 summary.warnings.extend(doubts::by_kind(group));
                 continue;
             }
-            // Measured and computed times have separate tables. Those of searched curves are left to the report.
-            let (computed, measured): (Vec<&Point>, Vec<&Point>) =
+            // Measured and simulated times have separate tables. Those of searched curves are left to the report.
+            let (simulated, measured): (Vec<&Point>, Vec<&Point>) =
                 group.points.iter().filter(|point| !point.is_searched).partition(|point| point.is_virtual());
             summary.tables.extend(Tables::new(group, measured, asked, width).all());
-            let mut tables = Tables::new(group, computed, asked, width).all();
+            let mut tables = Tables::new(group, simulated, asked, width).all();
             if let Some(first) = tables.first_mut() {
                 first.insert_str(0, "Simulated, and not comparable with measured results:\n");
             }

@@ -49,7 +49,7 @@ impl RunOrder {
         let curves: BTreeSet<String> = points.iter().map(Point::curve_id).collect();
         let mut neighbours: BTreeMap<String, Vec<usize>> = BTreeMap::new();
         let mut ordered = Vec::new();
-        let is_sorted = manifest[SORTED_SEEDS] == true && points.iter().all(Point::is_computed);
+        let is_sorted = manifest[SORTED_SEEDS] == true && points.iter().all(Point::is_simulated);
         let places = if is_sorted { sorted_places(&points, &varied) } else { (0..points.len()).collect() };
         for (index, point) in points.iter().enumerate() {
             neighbours.entry(without_protocol(point)).or_default().push(index);

@@ -116,7 +116,7 @@ fn heading(spec: &Spec, width: usize) -> String {
 fn lengths(points: &[Point], run: Run) -> Vec<Duration> {
     let mut lengths: Vec<Duration> = points.iter().map(|point| lasts(point, run)).collect();
     let mut order: Vec<usize> =
-        (0..points.len()).filter(|&at| points[at].is_computed() && points[at].estimate().is_some()).collect();
+        (0..points.len()).filter(|&at| points[at].is_simulated() && points[at].estimate().is_some()).collect();
     if order.iter().map(|&at| lengths[at]).sum::<Duration>() * (run.repetitions as u32) < MIN_SAMPLED_RUN {
         return lengths;
     }
@@ -176,7 +176,7 @@ fn on_this_machine(point: &Point, cores: &[usize]) -> String {
         () if cluster.protocol.orders() && point.is_virtual() => {
             format!("{} simulated replicas", point.servers())
         }
-        () if point.is_computed() => "simulated on this machine".into(),
+        () if point.is_simulated() => "simulated on this machine".into(),
         () if !cluster.protocol.orders() => {
             format!("nodes spread over {} {tasks} on this machine", point.on_cores(1, cores.len()).cluster.replicas)
         }

@@ -253,7 +253,7 @@ impl RateSearch<'_> {
         length.max(round_trips)
     }
 
-    /// Returns whether a whole point at a probe's rate can be computed in reasonable time. Without costs, virtual time has no max throughput.
+    /// Returns whether a whole point at a probe's rate can be simulated in reasonable time. Without costs, virtual time has no max throughput.
     fn is_computable(&self, probe: &PointResult) -> bool {
         if probe.is_virtual() && probe.response_ns.max == 0 {
             return probe.offered_per_s <= Some(MAX_TIMELESS_RATE);

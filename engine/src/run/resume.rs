@@ -71,9 +71,9 @@ impl StoppedRun {
             .concat()
     }
 
-    /// Returns true if all figures are computed, and so equal on every machine.
+    /// Returns true if all figures are simulated, and so equal on every machine.
     pub fn is_computed(&self) -> bool {
-        self.spec.points().iter().all(Point::is_computed)
+        self.spec.points().iter().all(Point::is_simulated)
     }
 
     /// Returns the results if the run is complete; `None` if points are missing. Writes nothing.

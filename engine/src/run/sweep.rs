@@ -52,7 +52,7 @@ pub(super) struct Sweep<'a> {
 impl Sweep<'_> {
     /// Prepares for measuring, and finds the rates if the config leaves them to the run.
     pub(super) fn search_rates(&mut self, interrupted: &AtomicBool, tell: &mut dyn FnMut(&str, SearchProgress<'_>)) {
-        if !self.spec.points().iter().all(Point::is_computed) {
+        if !self.spec.points().iter().all(Point::is_simulated) {
             super::allocator::keep_freed_memory();
         }
         if !self.spec.has_auto_rate() {
@@ -107,7 +107,7 @@ impl Sweep<'_> {
         interrupted: &AtomicBool,
         observer: &mut dyn Observer,
     ) -> Result<(), RunError> {
-        let is_noisy = limits.is_none() && !self.spec.points().iter().all(Point::is_computed);
+        let is_noisy = limits.is_none() && !self.spec.points().iter().all(Point::is_simulated);
         for narrowing in 0..if is_noisy { MAX_NOISY_NARROWINGS } else { MAX_NARROWINGS } {
             let run = self.stored(self.finished.lines());
             let mut gaps = gaps(&run, limits).unwrap_or_default();
@@ -176,7 +176,7 @@ impl Sweep<'_> {
                 break;
             }
             // A machine that gets faster must not sustain the overload for long.
-            let is_watched = is_searched && !points.iter().all(Point::is_computed);
+            let is_watched = is_searched && !points.iter().all(Point::is_simulated);
             for round in further.take(if is_watched { MAX_UNWATCHED_ROUNDS } else { usize::MAX }) {
                 if interrupted.load(Ordering::Relaxed) {
                     return Err(RunError::Interrupted);
@@ -219,7 +219,7 @@ impl Sweep<'_> {
         let labels: Vec<String> = points.iter().map(|point| self.spec.label(point)).collect();
         let is_virtual = |point_run: &PointRun| commands::is_virtual(&points[point_run.point]);
         let mut begun = 0;
-        // Nothing is computed while a point in real time is measured.
+        // Nothing is simulated while a point in real time is measured.
         for stretch in plan.chunk_by(|one, next| is_virtual(one) == is_virtual(next)) {
             let of_stretch = stretch.iter().map(|point_run| &points[point_run.point]);
             let threads = is_virtual(&stretch[0]).then(|| threads_for(of_stretch, run)).filter(|&threads| threads > 1);
@@ -235,8 +235,8 @@ impl Sweep<'_> {
                         continue;
                     }
                     observer.begin(begun - 1, total, label);
-                    let computed = threads.map(|_| ahead.take(at, interrupted, &mut |phase| observer.phase(phase)));
-                    self.point(point, (point_run, label), computed, interrupted, observer)?;
+                    let simulated = threads.map(|_| ahead.take(at, interrupted, &mut |phase| observer.phase(phase)));
+                    self.point(point, (point_run, label), simulated, interrupted, observer)?;
                     if interrupted.load(Ordering::Relaxed) && begun < total {
                         return Err(RunError::Interrupted);
                     }
@@ -251,12 +251,12 @@ impl Sweep<'_> {
         with_logs(points_in(&self.spec, &self.folder), &self.dir.path().join(LOGS))
     }
 
-    /// Stores one repetition of a point, after measuring it unless another thread has `computed` it.
+    /// Stores one repetition of a point, after measuring it unless another thread has `simulated` it.
     fn point(
         &mut self,
         point: &Point,
         (point_run, label): (PointRun, &str),
-        computed: Option<Result<Examined, RunError>>,
+        simulated: Option<Result<Examined, RunError>>,
         interrupted: &AtomicBool,
         observer: &mut dyn Observer,
     ) -> Result<(), RunError> {
@@ -275,8 +275,8 @@ impl Sweep<'_> {
             references,
             wanted_trials,
         };
-        let stored = match computed {
-            Some(computed) => computed.and_then(|examined| commands::store(job, examined)),
+        let stored = match simulated {
+            Some(simulated) => simulated.and_then(|examined| commands::store(job, examined)),
             None => commands::runner_of(point).run(job),
         };
         match stored {

@@ -161,7 +161,7 @@ impl TuneArgs {
         let spec = &space.spec;
         if let Some(Folder { path, document }) = &before {
             let differences = differences_to(document, &described(&spec.points()));
-            check_origin(path, &differences, spec.points().iter().all(Point::is_computed), "begin a new search")?;
+            check_origin(path, &differences, spec.points().iter().all(Point::is_simulated), "begin a new search")?;
         }
         announce(&space);
         cluster::gain_privileges(&spec.points());

@@ -94,7 +94,7 @@ impl Space {
         let second =
             trade_off.map(|trade_off| second_figure(trade_off, &spec, &tuned, aim, rules)).transpose()?.flatten();
         let objective = Objective { aim, rate: own_rate(&spec, aim)?, second };
-        let is_fine = !traded.is_empty() && spec.points().iter().all(Point::is_computed);
+        let is_fine = !traded.is_empty() && spec.points().iter().all(Point::is_simulated);
         let usual_window = Value::Count(if rules.has_auto_window { 0 } else { 32 });
         let mut axes = Vec::new();
         let mut default = Settings::default();

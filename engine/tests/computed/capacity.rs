@@ -172,7 +172,7 @@ fn a_config_with_real_logs_runs_in_virtual_time_and_says_what_syncs_take() {
 
 #[test]
 #[ignore = "long unless optimised"]
-fn a_calibration_on_computed_runs_returns_their_costs() {
+fn a_calibration_on_simulated_runs_returns_their_costs() {
     let costs =
         ["turn=70us", "frame=1500ns", "kib=2us", "send=30us", "slot=9us", "command=4us", "disk_bandwidth=125MB"];
     let set = [&costs[..], &["transport=sim", "sync=p50 1ms, p99 8ms", "warmup=20ms", "duration=200ms"]].concat();

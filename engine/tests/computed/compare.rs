@@ -493,7 +493,7 @@ fn the_folder_of_logs_is_no_axis_unless_it_is_a_list() {
 }
 
 #[test]
-fn computed_figures_compare_across_machines_and_measured_ones_across_patches() {
+fn simulated_figures_compare_across_machines_and_measured_ones_across_patches() {
     let at = tempfile::tempdir().expect("a folder");
     for (world, kernel, code) in
         [("virtual", "Linux 7.1.0", 0), ("real", "Linux 6.8.0-9", 0), ("real", "Linux 7.1.0", 2)]

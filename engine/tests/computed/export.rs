@@ -409,9 +409,9 @@ fn hostile_names_stay_text_in_every_format() {
 
         for table in [text(Format::Csv), text(Format::Otava), wide(std::slice::from_ref(&run)).remove(0).text] {
             let rows = read_csv(&table);
-            let is_computed = |cell: &String| cell.starts_with(['=', '+', '-', '@', '\t', '\r', '\n']);
-            let computed = rows.iter().flatten().find(|cell| is_computed(cell) && cell.parse::<f64>().is_err());
-            assert_eq!(computed, None, "{seed}");
+            let is_formula = |cell: &String| cell.starts_with(['=', '+', '-', '@', '\t', '\r', '\n']);
+            let formula = rows.iter().flatten().find(|cell| is_formula(cell) && cell.parse::<f64>().is_err());
+            assert_eq!(formula, None, "{seed}");
         }
         assert_eq!(read_csv(&wide(std::slice::from_ref(&run)).remove(0).text).len(), points + 1, "{seed}");
 

@@ -60,7 +60,7 @@ pub struct Outcome {
     pub cores: usize,
     /// Length of the window.
     pub window_ns: u64,
-    /// Time when the window closed; in virtual time, when it was computed.
+    /// Time when the window closed; in virtual time, when it was simulated.
     pub window_closed: SystemTime,
 }
 

@@ -16,7 +16,7 @@ impl Machines {
     /// Returns the name of the kind of machine that measured a run: its processor and cores, with a number if another
     /// kind has the same.
     pub fn name(&mut self, run: &StoredRun) -> String {
-        if run.is_computed() {
+        if run.is_simulated() {
             return "computed".to_owned();
         }
         let mut fingerprint = run.fingerprint.clone();

@@ -23,7 +23,7 @@ pub struct PointResult {
     pub name: String,
     /// Number of the repetition, from 0.
     pub repetition: usize,
-    /// `"real"`: measured on a wall clock. `"virtual"`: computed in virtual time. The two cannot be compared.
+    /// `"real"`: measured on a wall clock. `"virtual"`: simulated in virtual time. The two cannot be compared.
     pub world: String,
     /// The seed of this repetition.
     pub seed: u64,
@@ -403,7 +403,7 @@ pub struct Histograms {
 }
 
 impl PointResult {
-    /// Returns true for results computed in virtual time, which never compare with measured ones.
+    /// Returns true for results simulated in virtual time, which never compare with measured ones.
     pub fn is_virtual(&self) -> bool {
         self.world == "virtual"
     }

@@ -109,20 +109,20 @@ impl StoredRun {
     }
 
     /// Returns the properties in which the fingerprints of two runs differ, with both values. Memory may differ by a
-    /// few percent and the kernel by its patch level, and a property that only one run has is not compared. Computed
+    /// few percent and the kernel by its patch level, and a property that only one run has is not compared. Simulated
     /// figures are the same on every machine.
     pub fn differences(&self, other: &Self) -> Vec<(String, [String; 2])> {
-        if self.is_computed() && other.is_computed() {
+        if self.is_simulated() && other.is_simulated() {
             return Vec::new();
         }
         differences(&self.fingerprint, &other.fingerprint)
     }
 
-    /// Returns true if all figures were computed, and none measured on a wall clock.
+    /// Returns true if all figures were simulated, and none measured on a wall clock.
     #[doc(hidden)]
-    pub fn is_computed(&self) -> bool {
-        let is_computed = |point: &Coordinates| point.get(WORLD).is_some_and(|world| world != "real");
-        !self.points.is_empty() && self.points.keys().all(is_computed)
+    pub fn is_simulated(&self) -> bool {
+        let is_simulated = |point: &Coordinates| point.get(WORLD).is_some_and(|world| world != "real");
+        !self.points.is_empty() && self.points.keys().all(is_simulated)
     }
 
     /// Returns true if both are the same run, read from different folders.
@@ -135,7 +135,7 @@ impl StoredRun {
     /// Returns the kernel of the run's host, if it matters to the figures.
     #[doc(hidden)]
     pub fn kernel(&self) -> Option<&str> {
-        self.fingerprint.get(KERNEL).filter(|_| !self.is_computed()).map(String::as_str)
+        self.fingerprint.get(KERNEL).filter(|_| !self.is_simulated()).map(String::as_str)
     }
 
     /// Returns the settings that define an experiment besides its axes, with null for unset ones; `None` if the
@@ -300,7 +300,7 @@ const FIGURES: [&str; 9] = [
 /// Upper limit of any count or time: 30 years in nanoseconds.
 const MAX_FIGURE: f64 = 1e18;
 
-/// Coordinate that separates measured from computed figures, which never compare.
+/// Coordinate that separates measured from simulated figures, which never compare.
 pub const WORLD: &str = "world";
 
 fn coordinates(line: &Json) -> Result<Coordinates, String> {

@@ -213,7 +213,7 @@ pub fn warnings(point: &Point, outcome: &Outcome, disk: Option<&Disk>, core_roun
     .collect()
 }
 
-/// Returns all warnings about a gossip point; `real` is `None` if it was computed.
+/// Returns all warnings about a gossip point; `real` is `None` if it was simulated.
 pub fn of_epidemic(real: Option<&Real>) -> Vec<Warning> {
     let Some(real) = real else { return Vec::new() };
     let late = real.late_turns as f64 / real.turns.max(1) as f64;

@@ -116,8 +116,9 @@ impl Point {
         self.cluster.transport == TransportName::Sim
     }
 
-    /// Returns whether the results are computed, and hence the same on every machine.
-    pub fn is_computed(&self) -> bool {
+    /// Returns whether the results are simulated, and hence the same on every machine.
+    #[doc(hidden)]
+    pub fn is_simulated(&self) -> bool {
         !self.cluster.transport.is_real() || self.cluster.protocol.reconciles()
     }
 

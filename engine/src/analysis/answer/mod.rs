@@ -188,7 +188,7 @@ fn excused(group: &Group, curves: &Curves<'_>) -> usize {
 }
 
 /// Returns the cells of each figure, for each part of a run whose points compare. Those of commands do not between open and
-/// closed loops, nor between measured and computed results.
+/// closed loops, nor between measured and simulated results.
 pub(super) fn parts<'a>(groups: &'a [Group], question: &Question, limits: Option<&Limits>) -> Vec<Vec<Cells<'a>>> {
     let mut parts = Vec::new();
     for group in groups {

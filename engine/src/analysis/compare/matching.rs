@@ -285,7 +285,7 @@ pub(super) fn circumstances(base: &StoredRun, new: &StoredRun) -> Vec<String> {
             notes.push(format!("the {name} run is not complete: {state}{why}"));
         }
     }
-    if base.is_copy_of(new) && !(base.manifest.get(INTERLEAVED).is_some() && base.is_computed()) {
+    if base.is_copy_of(new) && !(base.manifest.get(INTERLEAVED).is_some() && base.is_simulated()) {
         notes.push("base and new are the same run: this says nothing about a change".into());
     }
     if let (Some(of_base), Some(of_new)) = (base.kernel(), new.kernel())

@@ -230,7 +230,7 @@ pub enum Incomparable {
     /// The run with this name has no points.
     #[error("the {0} run has no points: it ended before its first point finished")]
     Empty(&'static str),
-    /// The figures of one run were measured, those of the other computed.
+    /// The figures of one run were measured, those of the other simulated.
     #[error(
         "the base run is {} and the new one {}: simulated and measured results cannot be compared",
         .0[0], .0[1]
@@ -517,7 +517,7 @@ fn judge_exact(base: f64, new: f64, threshold: f64) -> Judged {
 }
 
 /// Returns true if the difference is known to be within the threshold. With fewer than five observations, the
-/// interval is too narrow to prove it. Values that are equal, all or repetition by repetition, were computed.
+/// interval is too narrow to prove it. Values that are equal, all or repetition by repetition, were simulated.
 fn says_the_same(base: &[f64], new: &[f64], interval: [f64; 2], threshold: f64) -> bool {
     let alike = base.iter().chain(new).all(|value| value.total_cmp(&base[0]).is_eq());
     let is_replay = base.iter().map(|value| value.to_bits()).eq(new.iter().map(|value| value.to_bits()));

@@ -88,8 +88,8 @@ fn column(metric: Metric) -> String {
 /// Returns a text that spreadsheets do not evaluate: an apostrophe precedes any that would begin a formula.
 pub(super) fn as_text(text: &str) -> String {
     let is_number = text.parse::<f64>().is_ok();
-    let is_computed = text.starts_with(['=', '+', '-', '@', '\t', '\r', '\n']);
-    if is_computed && !is_number { format!("'{text}") } else { text.to_owned() }
+    let is_formula = text.starts_with(['=', '+', '-', '@', '\t', '\r', '\n']);
+    if is_formula && !is_number { format!("'{text}") } else { text.to_owned() }
 }
 
 fn documents(table: &[Vec<String>]) -> Vec<ExportFile> {

@@ -163,7 +163,7 @@ pub(super) fn bases(runs: &[StoredRun], across_hosts: bool, notes: &mut Vec<Stri
     for (number, run) in runs.iter().enumerate() {
         let path = run.path.with_file_name(SIDES[0]);
         let is_paired = run.manifest.get(INTERLEAVED).is_some() && run.path.ends_with(SIDES[1]) && path.is_dir();
-        if !is_paired || run.is_computed() || run.manifest.get(SEARCHED).is_some() {
+        if !is_paired || run.is_simulated() || run.manifest.get(SEARCHED).is_some() {
             continue;
         }
         match StoredRun::read(&path) {

@@ -29,12 +29,12 @@ fn rounds_and_traffic_are_those_of_virtual_time() {
         );
         let Some(said) = lab(&script) else { return };
         assert_eq!(said.code, Some(0), "{said:?}");
-        let [computed, real] = [0, 1].map(|line| whole(said.out.lines().nth(line).expect("a run"))["points"].clone());
+        let [simulated, real] = [0, 1].map(|line| whole(said.out.lines().nth(line).expect("a run"))["points"].clone());
         for point in real.as_array().expect("points") {
             assert_eq!(point["hosts"]["names"].as_array().expect("names")[..4], ["n1", "n2", "n3", "n4"], "{point}");
             // A host that stood still has moved the rounds, and the point says so.
             if point["real"]["stalls"] == 0 {
-                places.iter().for_each(|place| assert_agree(place, point, &computed[0]));
+                places.iter().for_each(|place| assert_agree(place, point, &simulated[0]));
             }
         }
     }

@@ -13,7 +13,7 @@ use crate::spec::{Arrival, Point, Spec, TransportName};
 
 /// Times a few trials, among fewer nodes if one would take long, and scales that up to the whole point.
 pub(super) fn of_trials(point: &Point) -> Option<Duration> {
-    if !point.is_computed() {
+    if !point.is_simulated() {
         return None;
     }
     let mut sample = point.with_trials(1);

@@ -138,7 +138,7 @@ const WITH_GOSSIP: Condition = when(&PROTOCOL, Name(ProtocolName::Gossip.name())
 const WITH_NIC: Condition = when(&NIC, AboveDefault).within(&WITH_GOSSIP);
 const WITH_SIMULATED_CPU: Condition =
     when(&STYLE, Names(is_eager)).or(&STREAM, Switch(true)).within(&WITH_VIRTUAL_TIME);
-const WITH_COMPUTED_TRIALS: Condition =
+const WITH_SIMULATED_TRIALS: Condition =
     when(&TRANSPORT, Names(|name| transport_named(name).is_some_and(|each| !each.is_real())));
 const WITH_CONTACTS: Condition =
     when(&STYLE, Names(|name| Style::named(name).is_some_and(Style::has_contacts))).released_as(Applies::Epidemic);
@@ -157,7 +157,7 @@ const WITH_GROWN_TREE: Condition =
         .released_as(Applies::Grown);
 const WITH_CYCLES: Condition = when(&ROUNDS, Name(Rounds::Synchronous.name())).released_as(Applies::Cycles);
 const WITH_DELAYS: Condition =
-    when(&ROUNDS, Name(Rounds::Asynchronous.name())).within(&WITH_COMPUTED_TRIALS).released_as(Applies::Delayed);
+    when(&ROUNDS, Name(Rounds::Asynchronous.name())).within(&WITH_SIMULATED_TRIALS).released_as(Applies::Delayed);
 const WITH_VIEWS: Condition = when(&VIEW, Name(View::Partial.name()))
     .or(&STYLE, Names(|name| [Style::Plumtree.name(), EagerStyle::Mesh.name()].contains(&name)))
     .released_as(Applies::PartialView);

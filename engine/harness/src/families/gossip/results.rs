@@ -19,7 +19,7 @@ pub struct EpidemicResult {
     pub name: String,
     /// Number of the repetition, from 0.
     pub repetition: usize,
-    /// `"population"`: computed in rounds. `"virtual"`: state machines in virtual time. `"real"`: the same state
+    /// `"population"`: simulated in rounds. `"virtual"`: state machines in virtual time. `"real"`: the same state
     /// machines on a real transport.
     pub world: String,
     /// The seed of this repetition.

@@ -1,4 +1,4 @@
-//! Gossip: trials in which updates spread. Computed trials use all cores.
+//! Gossip: trials in which updates spread. Simulated trials use all cores.
 
 use std::time::Duration;
 

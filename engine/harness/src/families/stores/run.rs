@@ -1,4 +1,4 @@
-//! CRDTs and databases: trials in which replicas reconcile. Computed trials use all cores.
+//! CRDTs and databases: trials in which replicas reconcile. Simulated trials use all cores.
 
 use serde_json::Value as Json;
 

@@ -1,4 +1,4 @@
-//! Failure detection: trials in which members crash. Computed trials use all cores.
+//! Failure detection: trials in which members crash. Simulated trials use all cores.
 
 use serde_json::Value as Json;
 

@@ -40,7 +40,7 @@ pub enum Severity {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Touches {
-    /// Experiments timed by a wall clock, as opposed to computed ones.
+    /// Experiments timed by a wall clock, as opposed to simulated ones.
     Timed,
     /// Timed experiments whose nodes sleep until something arrives.
     Sleeping,
@@ -64,7 +64,7 @@ impl Touches {
     /// Returns true if the finding affects this point.
     pub fn concerns(self, point: &Point) -> bool {
         let transport = point.cluster.transport;
-        !point.is_computed()
+        !point.is_simulated()
             && match self {
                 Self::Timed => true,
                 Self::Sleeping => !point.cluster.wait.polls(),

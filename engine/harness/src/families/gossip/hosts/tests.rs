@@ -83,8 +83,8 @@ fn agree_under_churn(nodes: usize, trials: usize) {
         assert_eq!((real.malformed, real.dropped_frames, real.late_turns, real.stalls), (0, 0, 0, 0), "{rules}");
         // On hosts, a tree only has its first broadcast.
         let gossip = gossip.replace("'plumtree'", "'plumtree', broadcasts = 1");
-        let computed = point(&format!("transport = 'sim', nodes = {nodes}"), "", &gossip);
-        let expected = epidemic(nodes, &computed.gossip, 2, 1, &AtomicBool::new(false), &mut |_| ()).expect("it ends");
+        let simulated = point(&format!("transport = 'sim', nodes = {nodes}"), "", &gossip);
+        let expected = epidemic(nodes, &simulated.gossip, 2, 1, &AtomicBool::new(false), &mut |_| ()).expect("it ends");
         assert_agree(rules, &seen.epidemic(), &expected);
     }
 }
@@ -130,15 +130,15 @@ fn links_in_virtual_time_are_those_of_hosts() {
     let network = "delay = '15ms', loss = 0.2";
     let gossip = "style = 'anti-entropy', exchange = 'push-pull', trials = 30";
     let seen = run(&point("transport = 'mem', nodes = 40, hosts = 3", network, gossip)).epidemic();
-    let computed = |network: &str| {
+    let simulated = |network: &str| {
         let point = parse(&format!(
             "cluster = {{ protocol = 'gossip', transport = 'sim', nodes = 40 }}\nnetwork = {{ {network} }}\n\
              gossip = {{ interval = '20ms', {gossip} }}"
         ));
         in_virtual_time(&point, 2, 1, &AtomicBool::new(false), &mut |_| ()).expect("it ends").epidemic
     };
-    assert_agree(network, &seen, &computed(network));
-    assert!(seen.rounds_last.mean > 1.5 * computed("").rounds_last.mean, "{seen:?}");
+    assert_agree(network, &seen, &simulated(network));
+    assert!(seen.rounds_last.mean > 1.5 * simulated("").rounds_last.mean, "{seen:?}");
 }
 
 #[test]

@@ -35,9 +35,9 @@ fn hosts_detect_a_crash_when_virtual_time_does() {
     let trials = Trials::<FailureDetection>::run(&point("transport = 'mem', hosts = 3", ""), &Conditions::default());
     let seen = trials.detection();
     // A node's choices follow from the seed and its id, wherever it lives.
-    let computed = point("transport = 'sim'", "");
+    let simulated = point("transport = 'sim'", "");
     let expected =
-        in_virtual_time(&computed, SEED, 1, &AtomicBool::new(false), &mut |_| ()).expect("it ends").detection();
+        in_virtual_time(&simulated, SEED, 1, &AtomicBool::new(false), &mut |_| ()).expect("it ends").detection();
     assert_eq!((seen.first_detection, seen.declared_dead), (expected.first_detection, expected.declared_dead));
     assert_eq!((seen.crashes, seen.unfinished, seen.false_alarms.max), (5, 0, 0.0));
     let real = trials.real();
