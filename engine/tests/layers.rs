@@ -18,6 +18,7 @@ const LAYERS: [(&str, &[&str]); 3] = [
             "sorting",
             "text",
             "threading",
+            "fault_kinds",
             "figures",
             "spec",
             "bundled",

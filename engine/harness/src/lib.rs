@@ -9,6 +9,7 @@
 //! | [`sorting`] | sorts that are cheap to compile |
 //! | [`text`] | numbers and durations as text, limits of files, and output to a terminal |
 //! | `threading` | threads that are cheap to compile |
+//! | [`fault_kinds`] | the table of faults: name, keys and effect of each |
 //! | [`figures`] | the table of figures: name, definition, unit and stored place of each |
 //! | [`spec`] | a config: keys, parsing, points |
 //! | [`bundled`] | the configs that come with the program |
@@ -32,6 +33,7 @@ pub mod sorting;
 pub mod text;
 mod threading;
 
+pub mod fault_kinds;
 pub mod figures;
 
 pub mod spec;

@@ -1,5 +1,6 @@
 //! Events while a point is measured, and the voters that they leave.
 
+use crate::fault_kinds::FaultEffect;
 use crate::spec::{FaultKind, Point};
 use quorumbench_protocols::quorum::majority;
 use quorumbench_protocols::{NodeId, PeerSet};
@@ -89,21 +90,17 @@ pub enum EventKind {
 impl EventKind {
     /// Returns the event that marks the start of a fault (`on`), or its end. Its sets of replicas are empty.
     pub(super) fn of_fault(kind: FaultKind, on: bool) -> Self {
-        let [begins, ends] = match kind {
-            FaultKind::Kill | FaultKind::Restart | FaultKind::PowerOff => [Self::Killed, Self::Restarted],
-            FaultKind::Pause => [Self::Paused, Self::Resumed],
-            FaultKind::Partition => [Self::Isolated, Self::Healed],
-            FaultKind::SlowDisk { .. } | FaultKind::SlowLink { .. } | FaultKind::Slow { .. } => {
-                [Self::Slowed, Self::Recovered]
-            }
-            FaultKind::Transfer => [Self::Transfer; 2],
-            FaultKind::Split { .. } => [Self::Split { side: PeerSet::EMPTY }, Self::Joined],
-            FaultKind::Reconfigure { .. } => [Self::Reconfiguring, Self::Reconfigured { voters: PeerSet::EMPTY }],
-            FaultKind::Cut { .. } => {
-                [Self::Cut { ends: [PeerSet::EMPTY; 2] }, Self::Mended { ends: [PeerSet::EMPTY; 2] }]
-            }
-            FaultKind::Loss { .. } => [Self::LossChanged; 2],
-            FaultKind::Load { .. } => [Self::LoadChanged; 2],
+        let [begins, ends] = match kind.info().effect {
+            FaultEffect::Crash => [Self::Killed, Self::Restarted],
+            FaultEffect::Pause => [Self::Paused, Self::Resumed],
+            FaultEffect::Isolation => [Self::Isolated, Self::Healed],
+            FaultEffect::Slowdown => [Self::Slowed, Self::Recovered],
+            FaultEffect::Transfer => [Self::Transfer; 2],
+            FaultEffect::Split => [Self::Split { side: PeerSet::EMPTY }, Self::Joined],
+            FaultEffect::Membership => [Self::Reconfiguring, Self::Reconfigured { voters: PeerSet::EMPTY }],
+            FaultEffect::Cut => [Self::Cut { ends: [PeerSet::EMPTY; 2] }, Self::Mended { ends: [PeerSet::EMPTY; 2] }],
+            FaultEffect::Loss => [Self::LossChanged; 2],
+            FaultEffect::Load => [Self::LoadChanged; 2],
         };
         if on { begins } else { ends }
     }

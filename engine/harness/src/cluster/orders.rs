@@ -14,6 +14,7 @@ use super::control::Control;
 use super::endpoint::Shaped;
 use super::node_report::NodeReport;
 use super::setup::NodeSetup;
+use crate::fault_kinds::FaultEffect;
 use crate::spec::{FaultKind, Placement, Point};
 
 /// An order from the conductor to a replica's thread.
@@ -40,8 +41,7 @@ pub(super) enum Order {
 impl Order {
     /// Returns the order that begins (`on`) or ends a fault of a replica that lives on; `None` for other kinds.
     pub(super) fn of_fault(kind: FaultKind, on: bool) -> Option<Self> {
-        use FaultKind::{Partition, Pause, Slow, SlowDisk, SlowLink};
-        matches!(kind, Pause | Partition | SlowDisk { .. } | SlowLink { .. } | Slow { .. })
+        matches!(kind.info().effect, FaultEffect::Pause | FaultEffect::Isolation | FaultEffect::Slowdown)
             .then_some(Self::Fault { kind, on })
     }
 }

@@ -19,7 +19,7 @@ use quorumbench_transports::ConnectionChange;
 
 use super::control::{Begun, Control, Notice};
 use super::event::EventKind;
-use super::faults::{ActiveFaults, FaultTarget, set_client_fault};
+use super::faults::{ActiveFaults, FaultTarget, Slowdowns, set_client_fault};
 use super::meter::CounterSnapshot;
 use super::orders::{Order, ReplicaStatus};
 use super::outcome::ClusterReport;
@@ -310,7 +310,9 @@ impl World {
         let slots = slots_before.map_or(0, |before| member.actor.slots() - before);
         let work = Work { turns: 1, frames: frames + sent, bytes: bytes + sent_bytes, sends, slots, commands };
         let cost = self.prices.cpu_ns(&work);
-        let cost = cost * u64::from(1 + member.faults.slowdown);
+        // The disk is slowed down when the order arrives.
+        let Slowdowns { cpu: slowdown, link: link_extra, disk: _ } = member.faults.slowdowns;
+        let cost = cost * u64::from(1 + slowdown);
         member.busy_until = now + cost;
         if let Actor::Replica(replica) = &mut member.actor {
             replica.end_turn(now + cost);
@@ -340,7 +342,7 @@ impl World {
             member.intake.as_mut().is_some_and(|intake| intake.refill(&work, deadline <= now, member.actor.inbox()));
         let deadline = if member.changes.is_empty() && !has_frames { deadline } else { now };
         member.changes.drain(..).for_each(|change| member.actor.connection(now, change));
-        let leaves = departs + member.faults.link_extra.as_nanos() as u64;
+        let leaves = departs + link_extra.as_nanos() as u64;
         if let Some(written) = written {
             self.plan(departs, index, What::Write(written));
         }
@@ -526,7 +528,7 @@ impl FaultTarget for World {
             member.turn_at = Nanos::NEVER;
         }
         if let Some(disk) = &mut member.disk {
-            disk.slow_down(member.faults.disk_extra);
+            disk.slow_down(member.faults.slowdowns.disk);
         }
         for (from, bytes) in std::mem::take(&mut member.unread) {
             self.acknowledge(from, index, bytes);

@@ -6,6 +6,7 @@ use super::figure::Scale::{Bytes, Number, PerSecond, Percent, Share, Time, Times
 use super::figure::{Figure, ON_REQUEST, less, more};
 use super::kind::{Needs, ResultKind, Table};
 use super::operations;
+use crate::fault_kinds::{FaultEffect, FaultInfo, FaultName};
 use crate::registry::{self, flattened};
 
 /// The version of a line of `points.jsonl`.
@@ -277,7 +278,11 @@ fn has_baseline(line: &Json, fault: usize, key: &str) -> bool {
 }
 
 fn is_change(line: &Json, fault: usize) -> bool {
-    matches!(line["faults"][fault]["kind"].as_str(), Some("add" | "remove" | "replace"))
+    info_of(&line["faults"][fault]).is_some_and(|info| info.effect == FaultEffect::Membership)
+}
+
+fn info_of(fault: &Json) -> Option<FaultInfo> {
+    FaultInfo::named(fault["kind"].as_str()?)
 }
 
 /// Returns whether a replica had to catch up after the last fault. After an earlier one, the next may end the measuring.
@@ -285,9 +290,9 @@ fn left_behind(line: &Json, index: usize) -> bool {
     let fault = &line["faults"][index];
     let mut starts = line["faults"].as_array().into_iter().flatten().map(|other| other["at_ns"].as_i64());
     // A system tells no lag, but a member that was down has one.
-    let was_down = ["kill", "restart", "pause", "power-off", "partition"].iter().any(|kind| fault["kind"] == *kind);
+    let was_down = info_of(fault).is_some_and(FaultInfo::stops_target);
     let had_lag = fault["lag_slots"].as_u64() > Some(0) || was_down && line["described"]["tells_applied"] == true;
     let has_returned = fault["until_ns"].is_number() && had_lag;
-    let is_behind = if is_change(line, index) { fault["kind"] != "remove" } else { has_returned };
+    let is_behind = if is_change(line, index) { fault["kind"] != FaultName::Remove.name() } else { has_returned };
     is_behind && starts.all(|start| start <= fault["at_ns"].as_i64())
 }

@@ -44,8 +44,7 @@ fn lags(point: &Point, measured: &Measured) -> Vec<Lag> {
     let stored = |id: usize| outcome.totals[id].commands.saturating_sub(nodes.each[id].unsynced_commands);
     let protocol = point.cluster.protocol;
     let has_one_log = protocol.has_log() && protocol.info().reports_log && point.byzantine() == ByzantineName::None;
-    let hits_any =
-        |kind| matches!(kind, FaultKind::Cut { .. } | FaultKind::Split { .. } | FaultKind::Reconfigure { .. });
+    let hits_any = |kind: FaultKind| kind.info().cuts_links() || kind.info().needs_voter();
     if protocol == ProtocolName::Echo
         || hosts.is_none() && !has_one_log
         || outcome.faults.iter().any(|fault| hits_any(fault.kind))

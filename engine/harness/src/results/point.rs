@@ -10,6 +10,7 @@ use super::EpidemicResult;
 use super::POINT_SCHEMA;
 use super::{Percentiles, TransactionResult, percentiles};
 use crate::cluster::{LinkCounts, LinkLine, Memory, SplitReport, VotersUp};
+use crate::fault_kinds::{FaultEffect, FaultInfo};
 use crate::host::Interference;
 use crate::spec::{Mover, ProtocolName};
 use crate::text::json_text;
@@ -387,6 +388,12 @@ pub struct FaultLine {
 }
 
 impl FaultLine {
+    /// Returns the effect of its kind; `None` for a fault that was only observed.
+    #[doc(hidden)]
+    pub fn effect(&self) -> Option<FaultEffect> {
+        FaultInfo::named(&self.kind).map(|info| info.effect)
+    }
+
     /// Returns the voters that were up, if they were no majority.
     pub fn minority(&self) -> Option<VotersUp> {
         self.voters.filter(|voters| !voters.is_majority())

@@ -1,7 +1,7 @@
 //! `[[faults]]`: faults injected into the cluster during the measurement.
 
-use super::fault_kinds::Fault;
 use super::point::Point;
+use crate::fault_kinds::Fault;
 
 mod axes;
 mod check;

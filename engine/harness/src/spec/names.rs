@@ -7,6 +7,8 @@ pub use quorumbench_transports::Wait;
 pub use quorumbench_transports::quic::{Cipher, Congestion as QuicCongestion, Streams as QuicStreams};
 pub use quorumbench_transports::shape::Distribution as JitterDistribution;
 
+use crate::fault_kinds::FaultName;
+
 pub use super::protocol::{ExperimentKind, ProtocolName};
 pub use quorumbench_node::settings::{MachineName, SnapshotBasis};
 
@@ -19,7 +21,7 @@ macro_rules! choices {
 pub(crate) use choices;
 
 choices!(ProtocolName, Wait, Cipher, QuicCongestion, QuicStreams, JitterDistribution);
-choices!(MachineName, SnapshotBasis, OnConflict);
+choices!(MachineName, SnapshotBasis, OnConflict, FaultName);
 
 /// Declares an enum of names that keys choose between, and that can be stored in results.
 macro_rules! names {

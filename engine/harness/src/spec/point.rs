@@ -12,7 +12,6 @@ use quorumbench_protocols::quorum::{self, Quorums};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::fault_kinds::Fault;
 use super::names::{
     ArrivalName, Cipher, CounterName, Durability, Emulation, EntryName, MachineName, Mover, Pin, Placement,
     ProtocolName, QuicCongestion, QuicStreams, ReadsMode, SnapshotBasis, ThreadsName, TransportName, Wait,
@@ -20,6 +19,7 @@ use super::names::{
 use super::network::Network;
 use super::operations::Operations;
 use super::value::{FromValue, Value};
+use crate::fault_kinds::Fault;
 use crate::released::spec::{Crdt, Database, Gossip, Replication, Swim, Transactions};
 
 /// A combination of the values that a config lists.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use quorumbench_harness::fault_kinds::{FaultEffect, FaultName};
 use quorumbench_harness::results::{EventLine, FaultLine, PointResult};
 
 use super::document::Mark;
@@ -11,7 +12,6 @@ use crate::analysis::lists::listed;
 const MAX_GAP_NS: u64 = 50_000_000;
 /// Most replicas that a label names.
 const MAX_NAMED: usize = 3;
-const POWER_OFF: &str = "power-off";
 
 /// Returns the events inside the window. Those that happen together have one text, such as `#0, #3 powered off`.
 pub(super) fn marks(key: usize, repetition: usize, result: &PointResult) -> Vec<Mark> {
@@ -41,14 +41,14 @@ pub(super) fn marks(key: usize, repetition: usize, result: &PointResult) -> Vec<
 fn verb(event: &EventLine, faults: &[FaultLine]) -> String {
     match event.kind.as_str() {
         "leader" => "leads".into(),
-        "killed" if cause_of_death(event, faults) == Some(POWER_OFF) => "powered off".into(),
+        "killed" if cause_of_death(event, faults) == Some(FaultName::PowerOff.name()) => "powered off".into(),
         kind => kind.replace('-', " "),
     }
 }
 
 /// Returns the kind of the fault that ended a replica, since all such faults store the same event.
 fn cause_of_death<'a>(event: &EventLine, faults: &'a [FaultLine]) -> Option<&'a str> {
-    let deadly = faults.iter().filter(|fault| ["kill", "restart", POWER_OFF].contains(&fault.kind.as_str()));
+    let deadly = faults.iter().filter(|fault| fault.effect() == Some(FaultEffect::Crash));
     let distance = |fault: &&FaultLine| {
         (fault.at_ns.map_or(u64::MAX, |at_ns| at_ns.abs_diff(event.at_ns)), fault.target != Some(event.node))
     };

@@ -176,8 +176,7 @@ impl Evidence<'_> {
         let mut since = served_since;
         for (index, report) in self.faults.iter().enumerate() {
             let Some(at) = self.start(index).filter(|&at| at < wait.during.end) else { continue };
-            let is_instant =
-                report.kind.keeps_down() || matches!(report.kind, FaultKind::Restart | FaultKind::Transfer);
+            let is_instant = report.kind.info().keeps_down || report.kind.info().is_instant();
             let is_behind = report.catch_up_ns.is_none() && !self.done[index].1.catching_up.is_empty();
             let end = if is_behind { u64::MAX } else { self.end(index) + report.catch_up_ns.unwrap_or_default() };
             since = since.max(if is_instant && self.end(index) >= wait.during.end { at } else { end });
@@ -317,7 +316,7 @@ impl Evidence<'_> {
         }
         let dead = |index: usize| {
             let fault = &self.faults[index];
-            let is_final = fault.kind.keeps_down() && fault.at_ns.is_some() && fault.until_ns.is_none();
+            let is_final = fault.kind.info().keeps_down && fault.at_ns.is_some() && fault.until_ns.is_none();
             if is_final { self.done[index].1.hit.replicas } else { PeerSet::EMPTY }
         };
         let survivors = (0..self.faults.len()).map(dead).fold(PeerSet::first(self.writes.len()), PeerSet::minus);

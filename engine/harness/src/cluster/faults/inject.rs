@@ -28,16 +28,22 @@ pub(crate) struct ActiveFaults {
     sides: Option<Sides>,
     /// Loses frames over these links.
     cuts: Vec<Links>,
-    /// Extra delay of outgoing frames.
-    pub(crate) link_extra: Duration,
-    /// Extra time of each sync.
-    pub(crate) disk_extra: Duration,
-    /// Extra time of each turn, in multiples of its own.
-    pub(crate) slowdown: u32,
+    pub(crate) slowdowns: Slowdowns,
     /// Bytes received when the last fault ended.
     pub(crate) received: u64,
     /// Each fault has a target of its own, because another may end before the replica has reached the first.
     pub(crate) behind: Vec<CatchUpTarget>,
+}
+
+/// The ways in which a replica is slowed down. Real and virtual time each name all fields, so that neither can miss a new one.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Slowdowns {
+    /// Extra delay of outgoing frames.
+    pub(crate) link: Duration,
+    /// Extra time of each sync.
+    pub(crate) disk: Duration,
+    /// Extra time of each turn, in multiples of its own.
+    pub(crate) cpu: u32,
 }
 
 /// The slot that other replicas had reached when a fault ended, and the bytes that this one had received.
@@ -114,11 +120,19 @@ impl ActiveFaults {
             FaultKind::Pause if !on && !self.paused => return None,
             FaultKind::Pause => self.paused = on,
             FaultKind::Partition => self.isolated = on,
-            FaultKind::SlowLink { extra } => self.link_extra = if on { extra } else { Duration::ZERO },
-            FaultKind::SlowDisk { extra } => self.disk_extra = if on { extra } else { Duration::ZERO },
-            FaultKind::Slow { factor } => self.slowdown = if on { factor.saturating_sub(1) } else { 0 },
+            FaultKind::SlowLink { extra } => self.slowdowns.link = if on { extra } else { Duration::ZERO },
+            FaultKind::SlowDisk { extra } => self.slowdowns.disk = if on { extra } else { Duration::ZERO },
+            FaultKind::Slow { factor } => self.slowdowns.cpu = if on { factor.saturating_sub(1) } else { 0 },
             FaultKind::PowerOff => (self.paused, self.is_off) = (on, on),
-            _ => {}
+            // These have orders of their own, or do not reach a replica.
+            FaultKind::Kill
+            | FaultKind::Restart
+            | FaultKind::Transfer
+            | FaultKind::Split { .. }
+            | FaultKind::Reconfigure { .. }
+            | FaultKind::Cut { .. }
+            | FaultKind::Loss { .. }
+            | FaultKind::Load { .. } => {}
         }
         Some(EventKind::of_fault(kind, on))
     }
@@ -172,11 +186,12 @@ impl<'a> FaultInjector<'a> {
         let others = (0..self.shared.nodes as u32).map(NodeId).filter(|&other| other != self.id);
         let unreached = others.clone().filter(|&other| self.faults.loses(self.id, other)).collect();
         self.link.cut_directions(unreached, others.filter(|&other| self.faults.loses(other, self.id)).collect());
-        self.link.delay(self.faults.link_extra);
+        let Slowdowns { link, disk, cpu } = self.faults.slowdowns;
+        self.link.delay(link);
         if let Some(log) = log {
-            log.slow_down(self.faults.disk_extra);
+            log.slow_down(disk);
         }
-        if self.faults.slowdown == 0 {
+        if cpu == 0 {
             self.rest_ns = 0;
         }
         if order == Order::Die { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
@@ -194,14 +209,14 @@ impl<'a> FaultInjector<'a> {
                 }
             }
         }
-        if self.faults.slowdown > 0 {
+        if self.faults.slowdowns.cpu > 0 {
             self.rest(self.shared.control.clock().now().saturating_since(began));
         }
     }
 
     /// Sleeps for a turn of `took_ns`, as the slowdown factor demands. Short sleeps are saved up.
     fn rest(&mut self, took_ns: u64) {
-        self.rest_ns += (took_ns * u64::from(self.faults.slowdown)).cast_signed();
+        self.rest_ns += (took_ns * u64::from(self.faults.slowdowns.cpu)).cast_signed();
         while self.rest_ns >= SHORTEST_REST_NS && !self.shared.control.stopped() {
             let before = self.shared.control.clock().now();
             thread::sleep(Duration::from_nanos(self.rest_ns.cast_unsigned().min(LOOK_NS)));

@@ -14,7 +14,7 @@ mod roster;
 
 pub(super) use clients::set_client_fault;
 pub(super) use effects::Evidence;
-pub(super) use inject::{ActiveFaults, FaultInjector};
+pub(super) use inject::{ActiveFaults, FaultInjector, Slowdowns};
 pub use observed::OBSERVED;
 pub(super) use offer::Offer;
 pub(super) use pacing::{Pacer, Progress};

@@ -100,12 +100,9 @@ fn has_recovered(fault: &Fault, done: &Done, plan: &FaultPlan, events: &[Event])
 
 /// Returns whether a fault other than `own` may keep a node from obeying, or from catching up.
 fn is_held_up(node: NodeId, own: &Done, plan: &FaultPlan) -> bool {
-    in_progress(plan).filter(|(_, done)| !std::ptr::eq(*done, own)).any(|(fault, done)| match fault.kind {
-        FaultKind::Kill | FaultKind::PowerOff | FaultKind::Pause | FaultKind::Partition => {
-            done.hit.node == Some(node) || done.hit.replicas.contains(node)
-        }
-        FaultKind::Split { .. } | FaultKind::Cut { .. } => true,
-        _ => false,
+    in_progress(plan).filter(|(_, done)| !std::ptr::eq(*done, own)).any(|(fault, done)| {
+        let is_hit = done.hit.node == Some(node) || done.hit.replicas.contains(node);
+        fault.kind.info().stops_target() && is_hit || fault.kind.info().cuts_links()
     })
 }
 

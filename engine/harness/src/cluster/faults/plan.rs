@@ -307,7 +307,8 @@ impl FaultPlan {
                 kind => Order::of_fault(kind, true).filter(|_| done.hit.replicas.contains(id)),
             };
             // A fault of single replicas has its catching up ended by the next fault.
-            let is_awaited = done.catching_up.contains(id) && (fault.kind.needs_voter() || done.hit.links.is_some());
+            let is_awaited =
+                done.catching_up.contains(id) && (fault.kind.info().needs_voter() || done.hit.links.is_some());
             let catch_up = done.behind.filter(|_| is_awaited).map(|slot| Order::CatchUp { slot });
             going_on
                 .filter(|_| done.is_in_progress())
@@ -422,9 +423,9 @@ impl FaultPlan {
     /// Returns whether a fault of several replicas names one that is down, and will restart.
     fn awaits_restart(&self, index: usize) -> bool {
         let Target::Several(nodes) = self.faults[index].target else { return false };
-        let is_of_replicas = self.faults[index].kind.name().takes_target();
+        let is_of_replicas = self.faults[index].kind.info().takes_target();
         let is_down = |&(_, other): &(Nanos, usize)| {
-            self.faults[other].kind.keeps_down()
+            self.faults[other].kind.info().keeps_down
                 && !both(self.done[other].hit.replicas, nodes.replicas(&self.point)).is_empty()
         };
         is_of_replicas && self.ends.iter().any(is_down)

@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::done::{Done, Sample};
 use crate::cluster::event::{Event, EventKind, VotersUp, voters_up};
 use crate::cluster::orders::Sides;
+use crate::fault_kinds::FaultEffect;
 use crate::sorting::SharedSort;
 use crate::spec::{Fault, FaultKind, Point};
 
@@ -134,7 +135,7 @@ impl Times {
         for index in order {
             let (fault, done) = &faults[index];
             let since = |at: Nanos| at.0.cast_signed() - window.from.0.cast_signed();
-            let is_of_cluster = fault.kind.needs_voter() || done.hit.replicas.is_empty();
+            let is_of_cluster = fault.kind.info().needs_voter() || done.hit.replicas.is_empty();
             let nodes: Vec<NodeId> =
                 if is_of_cluster { Vec::from_iter(done.hit.node) } else { done.hit.replicas.iter().collect() };
             let mut take = |kind: EventKind, ordered: Nanos| {
@@ -215,7 +216,8 @@ impl FaultReport {
         // Another fault may have ended shortly before or after; its slot tells them apart.
         let is_its = |kind| matches!(kind, EventKind::CaughtUp { slot, .. } if Some(slot) == done.behind);
         // Faults of single replicas do not end one of the whole cluster.
-        let end = if self.kind.needs_voter() || done.hit.links.is_some() { i64::MAX } else { scope.end.cast_signed() };
+        let end =
+            if self.kind.info().needs_voter() || done.hit.links.is_some() { i64::MAX } else { scope.end.cast_signed() };
         let all = done.catching_up.iter().try_fold((0, 0), |(longest, sum), node| {
             let event = first(from - times.early_ns..end, &|event| is_its(event.kind) && event.node == node)?;
             let EventKind::CaughtUp { bytes, .. } = event.kind else { return None };
@@ -232,7 +234,7 @@ impl FaultReport {
         self.others_kept_bytes = inside.iter().map(|sample| sample.others_kept_bytes).max();
         let slack = usual_lag(inside, point);
         let grows = |samples: &[Sample]| grows(&samples.iter().map(|sample| sample.lag).collect::<Vec<_>>(), slack);
-        if EventKind::of_fault(self.kind, true) == EventKind::Slowed {
+        if self.kind.info().effect == FaultEffect::Slowdown {
             self.lag_grows = grows(&inside[..before(scope.undone.min(scope.end))]);
         }
         if done.catching_up.is_empty() || done.sides.is_some() || done.hit.links.is_some() {

@@ -52,7 +52,7 @@ impl Roster {
     /// Chooses the nodes of a fault that is due; `None` if it must wait for them. `leader` is the replica that led last.
     pub(super) fn hit(&mut self, fault: Fault, leader: Option<NodeId>, point: &Point) -> Option<Hit> {
         let first_client = point.cluster.replicas as u32;
-        let members = if fault.kind.needs_voter() { self.voters } else { self.members() };
+        let members = if fault.kind.info().needs_voter() { self.voters } else { self.members() };
         match (fault.kind, fault.target) {
             (FaultKind::Load { .. }, _) => Some(Hit::default()),
             (FaultKind::Cut { to, one_way } | FaultKind::Loss { to, one_way, .. }, from) => {
@@ -65,7 +65,9 @@ impl Roster {
             (FaultKind::Reconfigure { .. }, target @ (Target::Id(_) | Target::Several(_))) => {
                 Hit::of_replicas(both(self.end(target, leader, point)?.replicas, members), point)
             }
-            (kind, Target::Id(id)) if !kind.needs_voter() => Hit::of_replicas(only(NodeId(id)).minus(self.down), point),
+            (kind, Target::Id(id)) if !kind.info().needs_voter() => {
+                Hit::of_replicas(only(NodeId(id)).minus(self.down), point)
+            }
             (_, Target::Any) => {
                 let living: Vec<NodeId> = members.minus(self.down).iter().collect();
                 let drawn = (!living.is_empty()).then(|| living[self.prng.below(living.len() as u64) as usize])?;

@@ -223,7 +223,7 @@ impl SystemCluster {
         let at = |node: NodeId| self.faults.get(node.0 as usize);
         let fault = |(from, to)| LinkFault {
             is_cut: [from, to].into_iter().filter_map(at).any(|faults| faults.loses(from, to)),
-            extra_ns: at(from).map_or(0, |faults| faults.link_extra.as_nanos() as u64),
+            extra_ns: at(from).map_or(0, |faults| faults.slowdowns.link.as_nanos() as u64),
         };
         let pairs = nodes.clone().flat_map(|from| nodes.clone().map(move |to| (from, to)));
         self.network.set_faults(pairs.map(fault).collect());

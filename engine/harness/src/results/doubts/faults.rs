@@ -6,10 +6,10 @@ use serde_json::{Map, Value as Json};
 
 use super::kind::Found;
 use crate::cluster::OBSERVED;
+use crate::fault_kinds::{FaultEffect, FaultInfo, FaultName, FaultText};
 use crate::figures::Figure;
 use crate::results::{FaultLine, PointResult};
 use crate::sorting::SharedSort;
-use crate::spec::FaultName;
 use crate::text::{joined, rate_text, time_text};
 
 pub(super) fn no_quorum(result: &PointResult, effects: &[Effect]) -> Option<Found> {
@@ -30,7 +30,7 @@ pub(super) fn no_quorum(result: &PointResult, effects: &[Effect]) -> Option<Foun
     let (group, after) = (group.unwrap_or_default(), event(result, effects, index));
     let groups = effects.iter().map(|effect| effect.groups_without_quorum).max().filter(|&groups| groups > 1);
     let groups = groups.map(|groups| format!(", and up to {groups} groups had none")).unwrap_or_default();
-    let were = if result.faults[index].kind == FaultName::Cut.name() { "were connected" } else { "were up" };
+    let were = if result.faults[index].effect() == Some(FaultEffect::Cut) { "were connected" } else { "were up" };
     Some(Found { size: None, text: format!("no {quorum}{group}: {up} of {of} voters {were} after {after}{groups}") })
 }
 
@@ -113,7 +113,7 @@ pub(super) fn fell(result: &PointResult, effects: &[Effect]) -> Option<Found> {
     let rates = fallen.filter_map(|(index, effect)| Some((index, effect.expected_per_s?, effect.completed_per_s?)));
     let (index, from, to) = rates.min_by(|a, b| a.2.total_cmp(&b.2))?;
     let (expected, completed, after) = (rate_text(from), rate_text(to), event(result, effects, index));
-    let text = if result.faults.iter().any(|fault| fault.kind == FaultName::Load.name()) {
+    let text = if result.faults.iter().any(|fault| fault.effect() == Some(FaultEffect::Load)) {
         format!("only {completed} of {expected} commands/s completed after {after}")
     } else {
         format!("throughput fell from {expected} to {completed} commands/s after {after}")
@@ -125,7 +125,9 @@ pub(super) fn fell(result: &PointResult, effects: &[Effect]) -> Option<Found> {
 pub(super) fn unfinished(result: &PointResult, _: &[Effect]) -> Option<Found> {
     let text = |(fault, number): (&FaultLine, usize)| match (fault.at_ns, fault.until_ns) {
         (None, _) => Some(format!("fault {number} never began: it waited for its target, or for an earlier fault")),
-        (_, None) if is_change(fault) => Some(format!("the membership change (fault {number}) never finished")),
+        (_, None) if fault.effect() == Some(FaultEffect::Membership) => {
+            Some(format!("the membership change (fault {number}) never finished"))
+        }
         _ => None,
     };
     result.faults.iter().zip(1..).find_map(text).map(|text| Found { size: None, text })
@@ -191,32 +193,16 @@ fn event(result: &PointResult, effects: &[Effect], index: usize) -> String {
         _ if ["", "1"].contains(&&*result.axis("groups")) && !result.chosen.contains_key("groups") => "the leader",
         _ => "a leader",
     };
-    let event = match FaultName::named(&fault.kind) {
-        Some(FaultName::Kill) => format!("{whom} died"),
-        Some(FaultName::Restart) => format!("{whom} restarted"),
-        Some(FaultName::Pause) => format!("{whom} was paused"),
-        Some(FaultName::Partition) => format!("{whom} was cut off"),
-        Some(FaultName::SlowDisk) if !subject.is_empty() => format!("the disk of {whom} was slowed"),
-        Some(FaultName::SlowLink) if !subject.is_empty() => format!("the link of {whom} was slowed"),
-        Some(FaultName::SlowDisk) => format!("{whom}'s disk was slowed"),
-        Some(FaultName::SlowLink) => format!("{whom}'s link was slowed"),
-        Some(FaultName::Slow) => format!("{whom} was slowed"),
-        Some(FaultName::Transfer) => format!("{whom} was asked to transfer leadership"),
-        Some(FaultName::Split) => "the network partition".to_owned(),
-        Some(FaultName::PowerOff) => format!("{whom} lost power"),
-        Some(FaultName::Cut) if whom.starts_with("each link") => {
+    let event = match FaultInfo::named(&fault.kind).map(|info| (info.effect, info.text)) {
+        Some((FaultEffect::Cut, _)) if whom.starts_with("each link") => {
             whom.replacen("each link", "the links", 1) + " were cut"
         }
-        Some(FaultName::Cut) => format!("{whom} was cut"),
-        Some(FaultName::Loss) => format!("{whom} began to lose packets"),
-        Some(FaultName::Load) => "the load changed".to_owned(),
-        _ if fault.kind == OBSERVED => whom.to_owned(),
-        _ if is_change(fault) => "a membership change began".to_owned(),
-        _ => format!("the fault {}", fault.kind),
+        Some((_, FaultText::Verb(verb))) => format!("{whom} {verb}"),
+        Some((_, FaultText::OfPart(part, verb))) if subject.is_empty() => format!("{whom}'s {part} {verb}"),
+        Some((_, FaultText::OfPart(part, verb))) => format!("the {part} of {whom} {verb}"),
+        Some((_, FaultText::Fixed(text))) => text.to_owned(),
+        None if fault.kind == OBSERVED => whom.to_owned(),
+        None => format!("the fault {}", fault.kind),
     };
     if result.faults.len() > 1 { format!("{event} (fault {} of {})", index + 1, result.faults.len()) } else { event }
-}
-
-fn is_change(fault: &FaultLine) -> bool {
-    matches!(FaultName::named(&fault.kind), Some(FaultName::Add | FaultName::Remove | FaultName::Replace))
 }

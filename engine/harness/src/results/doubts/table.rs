@@ -8,6 +8,7 @@ use super::kind::Source::{self, Commands, Line};
 use super::kind::WarningSeverity::{Disturbing, Doubtful, Failing};
 use super::kind::{Found, WarningKind, found, loss_or_violation, warning};
 use crate::cluster::{EventKind, StallCause};
+use crate::fault_kinds::FaultInfo;
 use crate::figures::{Figure, void};
 use crate::registry;
 use crate::results::elections::TIMEOUT_TOO_SHORT;
@@ -17,7 +18,6 @@ use crate::results::warnings::{
     UNSETTLED, VIOLATED, commands_beyond, is_mostly_lag,
 };
 use crate::results::{Bottleneck, FaultLine, PointResult, Resource, warning_of};
-use crate::spec::FaultName;
 use crate::text::rate_text;
 
 /// Returns all kinds of warning, the gravest first.
@@ -217,8 +217,7 @@ impl WarningKind {
 }
 
 fn cuts_off(fault: &FaultLine) -> bool {
-    use FaultName::{Cut, Kill, Partition, Pause, PowerOff, Restart, Split};
-    matches!(FaultName::named(&fault.kind), Some(Kill | PowerOff | Restart | Pause | Partition | Cut | Split))
+    FaultInfo::named(&fault.kind).is_some_and(FaultInfo::cuts_off)
 }
 
 fn loses_side(fault: &FaultLine) -> bool {

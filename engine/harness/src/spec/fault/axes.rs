@@ -9,8 +9,8 @@ use parking_lot::Mutex;
 use serde_json::Value as Json;
 
 use super::setting::{CASE, KEYS, KIND, LIST, TARGET};
+use crate::fault_kinds::FaultName;
 use crate::spec::error::{Complaint, Source, SpecError};
-use crate::spec::fault_kinds::FaultName;
 use crate::spec::key::Key;
 use crate::spec::tables::{Given, Row, Written};
 use crate::spec::value::Value;
@@ -128,7 +128,7 @@ pub(in crate::spec) fn assume_targets(faults: &mut [Given<'_>]) {
     for Given { row, .. } in
         faults.iter_mut().filter(|fault| fault.row.value(&TARGET).is_none() && !fault.row.is_empty_case())
     {
-        if row.values(&KIND).iter().all(|kind| kind.get::<FaultName>().takes_target()) {
+        if row.values(&KIND).iter().all(|kind| kind.get::<FaultName>().info().takes_target()) {
             row.set(&TARGET, Vec::from_iter(TARGET.default_value()));
         }
     }

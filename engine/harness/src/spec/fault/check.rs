@@ -10,9 +10,9 @@ use super::setting::{
     TIMES, TO, Wrong,
 };
 use super::{members, network, nodes, shards, systems};
+use crate::fault_kinds::{Fault, FaultEffect, FaultKey, FaultName, Target};
 use crate::registry;
 use crate::spec::error::{Complaint, Mistakes, SpecError};
-use crate::spec::fault_kinds::{Fault, FaultName, Target};
 use crate::spec::key::{Draft, Key, MAX_POINTS};
 use crate::spec::keys::{self, DURABILITY, DURATION, PLACEMENT, PROTOCOL, SYNC};
 use crate::spec::names::{Durability, Placement, ProtocolName};
@@ -75,25 +75,26 @@ fn with_faults(draft: &Draft, scenario: &Scenario) -> Result<Draft, Vec<(usize, 
     Ok(draft)
 }
 
-/// Keys that only some kinds take: the key, these kinds, whether they need it, and what other kinds lack.
-static OWN_KEYS: [(&Key, &[FaultName], bool, &str); 8] = [
-    (&JOINT, &[FaultName::Add, FaultName::Remove, FaultName::Replace], false, "changes no member"),
-    (&EXTRA, &[FaultName::SlowDisk, FaultName::SlowLink], true, "has no such amount"),
-    (&FACTOR, &[FaultName::Slow, FaultName::Load], true, "has no such number"),
-    (&RAMP, &[FaultName::Load], false, "begins at once"),
-    (&LOSS, &[FaultName::Loss], true, "has no such share"),
-    (&FROM, &[FaultName::Cut, FaultName::Loss], false, "has no two ends"),
-    (&TO, &[FaultName::Cut, FaultName::Loss], false, "has no two ends"),
-    (&ONE_WAY, &[FaultName::Cut, FaultName::Loss], false, "has no two ends"),
+/// Keys that only some kinds take, each with what other kinds lack.
+static OWN_KEYS: [(&Key, FaultKey, &str); 8] = [
+    (&JOINT, FaultKey::Joint, "changes no member"),
+    (&EXTRA, FaultKey::Extra, "has no such amount"),
+    (&FACTOR, FaultKey::Factor, "has no such number"),
+    (&RAMP, FaultKey::Ramp, "begins at once"),
+    (&LOSS, FaultKey::Share, "has no such share"),
+    (&FROM, FaultKey::Ends, "has no two ends"),
+    (&TO, FaultKey::Ends, "has no two ends"),
+    (&ONE_WAY, FaultKey::Ends, "has no two ends"),
 ];
 
 /// Finds a key that the fault's kind does not take, or needs.
 fn misplaced(setting: &Setting<'_>) -> Option<Wrong> {
     let kind = setting.name();
-    OWN_KEYS.iter().find_map(|&(key, kinds, is_needed, why)| match (setting.value(key), kinds.contains(&kind)) {
-        (None, true) if is_needed => Some((&KIND, without(kind, key))),
-        (Some(_), false) => {
-            let kinds: Vec<_> = kinds.iter().map(|kind| format!("\"{kind}\"")).collect();
+    OWN_KEYS.iter().find_map(|&(key, own, why)| match setting.value(key) {
+        None if kind.info().required_keys.contains(&own) => Some((&KIND, without(kind, key))),
+        Some(_) if !kind.info().has_key(own) => {
+            let kinds = FaultName::ALL.iter().filter(|kind| kind.info().has_key(own));
+            let kinds: Vec<_> = kinds.map(|kind| format!("\"{kind}\"")).collect();
             Some((key, with(kind, key, why).help(format!("it belongs to {}", joined(&kinds, "and")))))
         }
         _ => None,
@@ -113,17 +114,19 @@ fn without(kind: FaultName, key: &Key) -> Complaint {
 fn by_itself(setting: &Setting<'_>) -> Option<Wrong> {
     let (kind, has) = (setting.name(), |key: &Key| setting.value(key).is_some());
     let with = |key: &Key, why: &str| with(kind, key, why);
-    let reconfigures = matches!(kind, FaultName::Add | FaultName::Remove | FaultName::Replace);
-    let at_once = reconfigures || matches!(kind, FaultName::Restart | FaultName::Transfer);
+    let info = kind.info();
+    let reconfigures = info.effect == FaultEffect::Membership;
+    let at_once = reconfigures || info.is_instant();
     let (every, _) = setting.repeats();
     let lasts = setting.first().lasts.unwrap_or_default();
     match () {
         () if reconfigures && has(&FOR) => Some((&FOR, with(&FOR, "is never undone").help("leave it out"))),
-        () if !kind.takes_target() && has(&TARGET) => {
-            let help = if kind == FaultName::Load { "leave it out".into() } else { format!("use {FROM} and {TO}") };
+        () if !info.takes_target() && has(&TARGET) => {
+            let help =
+                if info.has_key(FaultKey::Ends) { format!("use {FROM} and {TO}") } else { "leave it out".into() };
             Some((&TARGET, with(&TARGET, "hits no replica").help(help)))
         }
-        () if !reconfigures && kind != FaultName::Split && has(&REPLICAS) => {
+        () if !info.has_key(FaultKey::Replicas) && has(&REPLICAS) => {
             Some((&REPLICAS, with(&REPLICAS, "counts none").help(format!("name several in {TARGET}, such as [0, 2]"))))
         }
         () if has(&REPLICAS) && setting.targeted_voters().is_some() => {
@@ -191,16 +194,6 @@ fn at_point(setting: &Setting<'_>, point: &Point, spares: usize) -> Option<Wrong
     let (kind, target, cluster) = (setting.name(), setting.first().target, &point.cluster);
     let (protocol, replicas) = (cluster.protocol, cluster.replicas);
     let of_protocol = |key: &Key, value: &str| format!("{key} \"{value}\" with {PROTOCOL} \"{protocol}\"");
-    let loses = matches!(
-        kind,
-        FaultName::Kill
-            | FaultName::PowerOff
-            | FaultName::Restart
-            | FaultName::Partition
-            | FaultName::Cut
-            | FaultName::Split
-            | FaultName::Transfer
-    );
     if let Some(wrong) = systems::at_point(setting) {
         return Some(wrong);
     }
@@ -214,15 +207,15 @@ fn at_point(setting: &Setting<'_>, point: &Point, spares: usize) -> Option<Wrong
         return Some(wrong);
     }
     match target {
-        Target::Id(id) if setting.first().kind.needs_voter() && (point.voters()..replicas).contains(&(id as usize)) => {
+        Target::Id(id) if kind.info().needs_voter() && (point.voters()..replicas).contains(&(id as usize)) => {
             let complaint = Complaint::new(format!("{TARGET} {id} of \"{kind}\" is an observer"));
             Some((&TARGET, complaint.help(format!("voters are from 0 to {}", point.voters() - 1))))
         }
-        _ if setting.first().kind.needs_voter() && setting.targeted_voters() == Some(0) => {
+        _ if kind.info().needs_voter() && setting.targeted_voters() == Some(0) => {
             let complaint = Complaint::new(format!("{TARGET} of \"{kind}\" has only observers"));
             Some((&TARGET, complaint.help(format!("voters are from 0 to {}", point.voters() - 1))))
         }
-        _ if protocol.is_floor() && loses => {
+        _ if protocol.is_floor() && kind.info().needs_tolerance() => {
             let complaint =
                 Complaint::new(format!("{}, a baseline, which tolerates no fault", of_protocol(&KIND, kind.name())));
             Some((&KIND, complaint.help("leave the baselines out, or use a kind that loses nothing")))
@@ -255,7 +248,7 @@ fn at_point(setting: &Setting<'_>, point: &Point, spares: usize) -> Option<Wrong
             };
             Some((&KIND, complaint.help(help)))
         }
-        _ if kind == FaultName::SlowDisk && !has_disk(point) => {
+        _ if kind.info().needs_disk && !has_disk(point) => {
             let complaint = Complaint::new(format!("{KIND} \"{kind}\" of a replica without a disk"));
             let help = if point.is_virtual() {
                 format!("set {SYNC} above 0us")

@@ -3,9 +3,9 @@
 use quorumbench_protocols::PeerSet;
 
 use super::setting::{KIND, REPLICAS, Setting, Wrong};
+use crate::fault_kinds::{Fault, FaultKind, Nodes, Target};
 use crate::sorting::SharedSort;
 use crate::spec::error::Complaint;
-use crate::spec::fault_kinds::{Fault, FaultKind, Nodes, Target};
 use crate::spec::keys;
 use crate::spec::names::{ProtocolName, ReadsMode};
 use crate::spec::point::Point;
@@ -23,7 +23,7 @@ pub(crate) fn fewest_voters(point: &Point, faults: &[Fault]) -> usize {
 
 /// Checks one of `all` faults against the voters that the earlier ones leave.
 pub(super) fn at_point(setting: &Setting<'_>, all: &[Fault], point: &Point) -> Option<Wrong> {
-    if !setting.first().kind.needs_voter() {
+    if !setting.first().kind.info().needs_voter() {
         return None;
     }
     let mut own = voters_before(point, all).filter(|(fault, _)| setting.faults().any(|own| own == *fault));

@@ -1,8 +1,8 @@
 //! Checks of the faults that hit no replica: those of links, and changes of the load.
 
 use super::setting::{FACTOR, FOR, FROM, KIND, RAMP, Setting, TO, Wrong};
+use crate::fault_kinds::{FaultName, Nodes, Target};
 use crate::spec::error::Complaint;
-use crate::spec::fault_kinds::{FaultName, Nodes, Target};
 use crate::spec::keys::{ARRIVAL, EMULATION, MOVER, TRANSPORT};
 use crate::spec::names::{Emulation, Mover};
 

@@ -3,8 +3,8 @@
 use quorumbench_protocols::{NodeId, PeerSet};
 
 use super::setting::{ANY, CLIENT, CLIENTS, EVERY_REPLICA, FOLLOWER, FROM, LEADER, Setting, TARGET, TO, Wrong};
+use crate::fault_kinds::{Nodes, Target};
 use crate::spec::error::{Complaint, nearest};
-use crate::spec::fault_kinds::{Nodes, Target};
 use crate::spec::key::Key;
 use crate::spec::keys::{self, ROUND_TRIPS};
 use crate::spec::point::Point;

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use crate::fault_kinds::{Fault, FaultKey, FaultKind, FaultName, FaultValues, Nodes, Target};
 use crate::spec::error::Complaint;
-use crate::spec::fault_kinds::{Fault, FaultKind, FaultName, Nodes, Ratio, Target};
 use crate::spec::key::{self, DAY, Key, MINUTE};
 use crate::spec::keys;
 use crate::spec::point::Point;
@@ -33,42 +33,28 @@ impl Setting<'_> {
     }
 
     pub(super) fn first(&self) -> Fault {
-        let target = match self.name() {
-            FaultName::Cut | FaultName::Loss => self.nodes(&FROM),
-            FaultName::Load => Target::Several(Nodes::Clients),
-            _ => self.nodes(&TARGET),
+        let info = self.name().info();
+        let target = if info.has_key(FaultKey::Ends) {
+            self.nodes(&FROM)
+        } else if info.takes_target() {
+            self.nodes(&TARGET)
+        } else {
+            Target::Several(Nodes::Clients)
         };
         Fault { at: self.row.get(&AT).expect("it was checked"), kind: self.kind(), target, lasts: self.row.get(&FOR) }
     }
 
     fn kind(&self) -> FaultKind {
-        let extra = self.row.get(&EXTRA).unwrap_or_default();
-        let replicas = self.targeted_voters().or(self.row.get(&REPLICAS));
-        let count = replicas.unwrap_or(1);
-        let joint = self.row.get(&JOINT).unwrap_or_default();
-        let (to, one_way) = (self.nodes(&TO), self.row.get(&ONE_WAY).unwrap_or_default());
-        match self.name() {
-            FaultName::Kill => FaultKind::Kill,
-            FaultName::Restart => FaultKind::Restart,
-            FaultName::Pause => FaultKind::Pause,
-            FaultName::Partition => FaultKind::Partition,
-            FaultName::SlowDisk => FaultKind::SlowDisk { extra },
-            FaultName::SlowLink => FaultKind::SlowLink { extra },
-            FaultName::Slow => FaultKind::Slow { factor: self.factor() as u32 },
-            FaultName::Transfer => FaultKind::Transfer,
-            FaultName::Split => FaultKind::Split { replicas },
-            FaultName::Add => FaultKind::Reconfigure { add: count, remove: 0, joint },
-            FaultName::Remove => FaultKind::Reconfigure { add: 0, remove: count, joint },
-            FaultName::Replace => FaultKind::Reconfigure { add: count, remove: count, joint },
-            FaultName::PowerOff => FaultKind::PowerOff,
-            FaultName::Cut => FaultKind::Cut { to, one_way },
-            FaultName::Loss => {
-                FaultKind::Loss { to, one_way, share: Ratio::new(self.row.get(&LOSS).unwrap_or_default()) }
-            }
-            FaultName::Load => {
-                FaultKind::Load { factor: Ratio::new(self.factor()), ramp: self.row.get(&RAMP).unwrap_or_default() }
-            }
-        }
+        (self.name().info().build)(&FaultValues {
+            extra: self.row.get(&EXTRA).unwrap_or_default(),
+            factor: self.factor(),
+            ramp: self.row.get(&RAMP).unwrap_or_default(),
+            loss: self.row.get(&LOSS).unwrap_or_default(),
+            to: self.nodes(&TO),
+            one_way: self.row.get(&ONE_WAY).unwrap_or_default(),
+            replicas: self.targeted_voters().or(self.row.get(&REPLICAS)),
+            joint: self.row.get(&JOINT).unwrap_or_default(),
+        })
     }
 
     pub(super) fn factor(&self) -> f64 {

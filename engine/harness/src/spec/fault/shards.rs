@@ -1,8 +1,8 @@
 //! Checks of faults that hit a client, or a cluster whose consensus groups are on different replicas.
 
 use super::setting::{CLIENT, FOR, KIND, Setting, TARGET, TO, Wrong};
+use crate::fault_kinds::{FaultKind, Target};
 use crate::spec::error::Complaint;
-use crate::spec::fault_kinds::{FaultKind, Target};
 use crate::spec::keys;
 use crate::spec::names::MachineName;
 use crate::spec::point::Point;
@@ -13,7 +13,7 @@ pub(super) fn of_client(setting: &Setting<'_>, point: &Point) -> Option<Wrong> {
     let (wrong, help) = if !point.has_transactions() {
         let help = format!("set {} to \"{}\"", &keys::MACHINE, MachineName::Bank);
         ("without transactions: no other node depends on it".into(), help)
-    } else if !matches!(fault.kind, FaultKind::Kill | FaultKind::Restart | FaultKind::Pause) {
+    } else if !fault.kind.info().hits_clients {
         (format!("with {} \"{}\"", &KIND, setting.name()), "it can be \"kill\", \"restart\" or \"pause\"".into())
     } else if fault.kind == FaultKind::Kill && !fault.returns() && point.load.clients == 1 {
         let help = format!("set {} to at least 2, or set {}", &keys::CLIENTS, &FOR);

@@ -1,8 +1,8 @@
 //! Checks of the faults of a system, which the run can only signal, and whose packets it can touch.
 
 use super::setting::{FROM, KIND, Setting, TARGET, TO, Wrong};
+use crate::fault_kinds::{OnSystems, Target};
 use crate::spec::error::Complaint;
-use crate::spec::fault_kinds::{FaultName, Target};
 use crate::spec::key::Key;
 use crate::spec::keys::{EMULATION, MOVER, PROTOCOL};
 use crate::spec::names::{Emulation, Mover};
@@ -17,20 +17,16 @@ pub(super) fn at_point(setting: &Setting<'_>) -> Option<Wrong> {
             Complaint::new(wrong).help("name a member by its id, or add `http.status` to the description"),
         ));
     }
-    let (wrong, help) = match kind {
+    let (wrong, help) = match kind.info().on_systems {
         _ if point.is_attached() => (
             format!("`{system}.endpoints`: no fault is injected into a running cluster"),
             "leave out the faults, or the endpoints so that the run starts members".to_owned(),
         ),
-        FaultName::Partition | FaultName::Cut | FaultName::Split | FaultName::SlowLink | FaultName::Loss
-            if !point.moves_packets() =>
-        {
-            (
-                format!("{PROTOCOL} \"{system}\", over links whose packets the run cannot touch"),
-                format!("as root, set {EMULATION} to \"{}\", with {MOVER} \"{}\"", Emulation::Packets, Mover::Tun),
-            )
-        }
-        FaultName::Slow | FaultName::SlowDisk | FaultName::Add | FaultName::Remove | FaultName::Replace => (
+        OnSystems::ByPackets if !point.moves_packets() => (
+            format!("{PROTOCOL} \"{system}\", over links whose packets the run cannot touch"),
+            format!("as root, set {EMULATION} to \"{}\", with {MOVER} \"{}\"", Emulation::Packets, Mover::Tun),
+        ),
+        OnSystems::Unsupported => (
             format!("{PROTOCOL} \"{system}\", which is another program"),
             "its members can be killed, paused and restarted, and their links cut or slowed down".to_owned(),
         ),
@@ -41,7 +37,7 @@ pub(super) fn at_point(setting: &Setting<'_>) -> Option<Wrong> {
 
 /// Returns whether a key of a fault names the leader or a follower of a system without a status.
 fn names_unknown_role(setting: &Setting<'_>, key: &Key) -> bool {
-    let has_target = !matches!(setting.name(), FaultName::Cut | FaultName::Loss | FaultName::Load);
+    let has_target = setting.name().info().takes_target();
     setting.point.description().is_some_and(|description| !description.has_status())
         && (has_target || key.name != TARGET.name)
         && matches!(setting.nodes(key), Target::Leader | Target::Follower)
