@@ -7,6 +7,8 @@ use crate::families::{self, consensus, stores, swim};
 use crate::registry::ProtocolInfo;
 use crate::spec::{Point, RegisteredProtocol};
 
+mod point_result;
+
 pub use stores::crdt;
 
 /// Epidemics among nodes: over bitsets by the million, as state machines in virtual time, and on real transports.
@@ -35,6 +37,7 @@ pub(crate) mod check {
 }
 
 pub(crate) mod results {
+    pub use super::point_result::PointResult;
     pub use crate::families::gossip::results::EpidemicLine;
     pub use crate::families::gossip::results::{EPIDEMIC_SCHEMA, Epidemic, EpidemicResult, Newcomers, Theory};
     pub use crate::families::stores::results::{

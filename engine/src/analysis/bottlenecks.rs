@@ -3,7 +3,6 @@
 use quorumbench_harness::cluster::Stages;
 use quorumbench_harness::results::{Bottleneck, Resource};
 use quorumbench_harness::sorting::SharedSort;
-use serde::Deserialize;
 use serde_json::Value as Json;
 
 use super::curves::Curve;
@@ -26,8 +25,7 @@ impl Point {
 
     /// Returns the stages of the repetition with the median mean. Medians of each stage would not add up.
     pub(super) fn stages(&self) -> Option<Stages> {
-        let mut all: Vec<Stages> =
-            self.lines.iter().filter_map(|line| Stages::deserialize(&line["stages"]).ok()).collect();
+        let mut all: Vec<Stages> = self.results.iter().filter_map(|result| result.stages).collect();
         all.shared_sort_by(|a, b| a.mean.sum().total_cmp(&b.mean.sum()));
         all.get(all.len() / 2).copied().filter(|stages| stages.samples > 0)
     }
@@ -38,8 +36,8 @@ impl Curve<'_> {
     pub(super) fn bottleneck(&self) -> Option<Bottleneck> {
         let all =
             self.saturated().into_iter().chain(self.past_max_throughput()).filter_map(|step| step.point().bottleneck());
-        let lines = self.past_max_throughput().iter().flat_map(|step| &step.point().lines);
-        let saturated = lines.filter_map(|line| Bottleneck::deserialize(line.get("saturated")?).ok());
+        let results = self.past_max_throughput().iter().flat_map(|step| &step.point().results);
+        let saturated = results.filter_map(|result| result.saturated.clone());
         all.chain(saturated).min_by_key(|bottleneck| bottleneck.resource == Resource::Unknown)
     }
 }

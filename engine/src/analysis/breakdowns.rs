@@ -1,10 +1,8 @@
 //! The ways to divide a point's commands into parts that have latencies of their own.
 
 use quorumbench_harness::figures::Figure;
-use quorumbench_harness::results::ByRegion;
 use quorumbench_harness::sorting::SharedSort;
 use quorumbench_harness::spec::OperationKind;
-use serde::Deserialize;
 
 use super::points::Point;
 
@@ -69,10 +67,10 @@ pub(super) const BREAKDOWNS: [Breakdown; 3] = [
 impl Point {
     /// Returns the names of the regions with clients, in the order of these; none unless there are several.
     pub(super) fn client_regions(&self) -> Vec<String> {
-        let Ok(regions) = ByRegion::deserialize(&self.lines[0]["regions"]) else { return Vec::new() };
-        let mut all: Vec<_> = regions.each.into_values().collect();
+        let Some(regions) = self.results.first().and_then(|result| result.regions.as_ref()) else { return Vec::new() };
+        let mut all: Vec<_> = regions.each.values().collect();
         all.shared_sort_by_key(|region| region.clients.first().copied());
-        all.into_iter().map(|region| region.name).collect()
+        all.into_iter().map(|region| region.name.clone()).collect()
     }
 
     /// Returns the endpoints of a running cluster.

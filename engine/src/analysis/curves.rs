@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorumbench_harness::figures::Figure;
 use quorumbench_harness::results::doubts::warning_kinds;
-use quorumbench_harness::results::{Coordinates, PointResult, Resource, Shortfall, setting_of};
+use quorumbench_harness::results::{Coordinates, PointRecord, Resource, Shortfall, setting_of};
 use quorumbench_harness::sorting::SharedSort;
 use serde_json::Value as Json;
 
@@ -185,7 +185,7 @@ impl<'a> Step<'a> {
     /// Returns the shortfall of a repetition. A longer probe may have seen a queue for which its window was too short. In real
     /// time, where probes fail by stalls too, it must be twice as long. Probes have no faults, and a fault can raise the max
     /// throughput: a dead follower takes none of the leader's bandwidth.
-    fn shortfall_of(&self, result: &PointResult) -> Option<Shortfall> {
+    fn shortfall_of(&self, result: &PointRecord) -> Option<Shortfall> {
         let factor = if result.is_virtual() { 1 } else { 2 };
         let longer = self
             .point()
@@ -197,7 +197,7 @@ impl<'a> Step<'a> {
         }
     }
 
-    pub(super) fn results(&self) -> impl Iterator<Item = &'a PointResult> {
+    pub(super) fn results(&self) -> impl Iterator<Item = &'a PointRecord> {
         self.points.iter().flat_map(|point| &point.results)
     }
 

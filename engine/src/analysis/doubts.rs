@@ -1,8 +1,8 @@
 //! The doubts about the figures of a point, over its repetitions.
 
 use quorumbench_harness::figures::{Combine, Figure, Scale};
+use quorumbench_harness::results::PointWarning;
 use quorumbench_harness::results::doubts::{Doubt, FLAGGED, POLLED, WarningKind, doubts, warned};
-use quorumbench_harness::results::warning_of;
 use quorumbench_harness::results::warnings::{GENERATOR_LIMITED, OVERLOADED};
 use quorumbench_harness::spec::MIN_ROUNDS;
 
@@ -49,7 +49,8 @@ impl Point {
 
     /// Returns the share of the repetitions with a warning.
     pub(super) fn share_warned(&self, code: &str) -> f64 {
-        self.lines.iter().filter(|line| warning_of(line, code).is_some()).count() as f64 / self.lines.len() as f64
+        self.lines.iter().filter(|line| PointWarning::text_in(line, code).is_some()).count() as f64
+            / self.lines.len() as f64
     }
 
     /// Returns the number of repetitions in which nothing was answered.
@@ -63,12 +64,12 @@ impl Point {
         self.has_noisy_windows() && self.void_repetitions() <= most
     }
 
-    /// Returns the stored text of the warnings that put a figure in doubt, or without one the point.
-    pub(super) fn warned(&self, figure: Option<Figure>) -> Vec<String> {
+    /// Returns the warnings that put a figure in doubt, or without one the point.
+    pub(super) fn warned(&self, figure: Option<Figure>) -> Vec<PointWarning> {
         let void = self.void_repetitions() > 0 && !self.trims_void_repetitions();
-        let void = void.then(|| "void: no command completed in the measured window".to_owned());
-        let texts = warned(&self.lines, figure).into_iter().filter(|doubt| !self.outvotes(doubt.kind, doubt.share));
-        void.into_iter().chain(texts.map(|doubt| format!("{}: {}", doubt.kind.code, doubt.found.text))).collect()
+        let void = void.then(|| PointWarning::new("void", "no command completed in the measured window"));
+        let doubts = warned(&self.lines, figure).into_iter().filter(|doubt| !self.outvotes(doubt.kind, doubt.share));
+        void.into_iter().chain(doubts.map(|doubt| PointWarning::new(doubt.kind.code, doubt.found.text))).collect()
     }
 
     /// Returns true if a figure has a doubt that its neighbours in a table need not have.

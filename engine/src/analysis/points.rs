@@ -4,14 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorumbench_harness::figures::{COMMANDS, Figure, RESULT_KINDS, ResultKind};
 use quorumbench_harness::results::searched::{Probe, SearchedCurve};
-use quorumbench_harness::results::{Coordinates, PointResult, StoredRun, WORLD, warnings_of};
+use quorumbench_harness::results::{Coordinates, PointRecord, PointWarning, StoredRun, WORLD};
 use quorumbench_harness::sorting::{InsertAll, SharedSort};
 use quorumbench_harness::spec::value::AUTO;
 use quorumbench_harness::spec::{
     ProtocolName, Spec, StoppingRule, SyncTimes, curve_id, duration_ns, fault_values, size_bytes,
 };
 use quorumbench_harness::text::{json_text, shortened, thousands};
-use quorumbench_node::measure::Effect;
 use serde::Deserialize;
 use serde_json::Value as Json;
 
@@ -55,9 +54,7 @@ pub(super) struct Point {
     /// Stored lines of the repetitions.
     pub(super) lines: Vec<Json>,
     /// Parsed lines of the repetitions, if the point has commands.
-    pub(super) results: Vec<PointResult>,
-    /// For each of these results, the service after each fault; empty in lines of older versions.
-    pub(super) effects: Vec<Vec<Effect>>,
+    pub(super) results: Vec<PointRecord>,
     /// Repetitions under any leader.
     pub(super) repetitions: usize,
     /// Index of the run.
@@ -146,7 +143,7 @@ impl Group {
     }
 
     /// Returns the repetitions of all points with commands.
-    pub(super) fn results(&self) -> impl Iterator<Item = &PointResult> {
+    pub(super) fn results(&self) -> impl Iterator<Item = &PointRecord> {
         self.points.iter().flat_map(|point| &point.results)
     }
 }
@@ -207,23 +204,21 @@ impl Point {
     }
 
     /// Returns the stored warnings of all repetitions.
-    pub(super) fn warnings(&self) -> impl Iterator<Item = &str> {
-        self.lines.iter().flat_map(warnings_of)
+    pub(super) fn warnings(&self) -> impl Iterator<Item = PointWarning> {
+        self.lines.iter().flat_map(PointWarning::all_in)
     }
 
     /// Adds lines with commands to this point, or to a copy for each leader.
     fn by_leader(self, lines: &[Json]) -> serde_json::Result<Vec<Self>> {
         let mut points: BTreeMap<Option<String>, Self> = BTreeMap::new();
         for line in lines {
-            let result = PointResult::deserialize(line)?;
+            let mut result = PointRecord::deserialize(line)?;
             let point = points.entry(result.led_by()).or_insert_with_key(|leader| {
                 let led_by = leader.clone().map(|leader| (LED_BY.to_owned(), leader));
                 let at = self.at.clone().into_iter().chain(led_by).collect();
                 Self { at, repetitions: self.repetitions, run: self.run, ..Self::default() }
             });
-            let mut effects: Vec<Effect> = Option::deserialize(&line["effects"])?.unwrap_or_default();
-            effects.truncate(result.faults.len());
-            point.effects.push(effects);
+            result.effects.truncate(result.faults.len());
             point.lines.push(line.clone());
             point.results.push(result);
         }

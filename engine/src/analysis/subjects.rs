@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use quorumbench_harness::results::{Coordinates, StoredRun, warning_of};
+use quorumbench_harness::results::{Coordinates, PointWarning, StoredRun};
 use quorumbench_harness::sorting::{InsertAll, SharedSort};
 use quorumbench_harness::spec::Placement;
 use quorumbench_harness::spec::value::AUTO;
@@ -99,7 +99,7 @@ impl<'a> Subject<'a> {
 
 /// Returns true if a described system acknowledged a write without its followers, in the trial of any of these lines.
 pub(super) fn is_unreplicated<'a>(lines: impl IntoIterator<Item = &'a Json>) -> bool {
-    lines.into_iter().any(|line| warning_of(line, "unreplicated").is_some())
+    lines.into_iter().any(|line| PointWarning::text_in(line, "unreplicated").is_some())
 }
 
 /// Returns a sentence for each system that a run has measured.

@@ -16,7 +16,6 @@ mod typed;
 
 use quorumbench_harness::cluster::CpuLayout;
 pub use quorumbench_harness::text::{thousands, time_text};
-use serde::Deserialize;
 use tables::Tables;
 pub use typed::{
     SummaryRow, convergence_table, epidemic_table, epidemic_warnings, fault_table, rows, table, verdict, warnings_text,
@@ -70,7 +69,7 @@ impl Summary {
 /// Names the CPUs of the largest cluster whose nodes had one each.
 fn layout(group: &Group) -> Option<String> {
     let of_point = |point: &Point| {
-        let layout = CpuLayout::deserialize(&point.lines[0]["layout"]).ok().filter(CpuLayout::is_spread)?;
+        let layout = point.results.first()?.layout.clone().filter(CpuLayout::is_spread)?;
         Some((layout, point.axis("replicas").parse().ok()?, point.axis("cores").parse().unwrap_or(1)))
     };
     let (layout, replicas, cores) =

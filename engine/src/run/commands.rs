@@ -14,7 +14,7 @@ use quorumbench_harness::results::warnings::{
     LIVELOCK, NOT_LINEARIZABLE, OVERLOADED, PARTIAL, UNCHECKED, VIOLATED, Warning, early_overload, warnings,
 };
 use quorumbench_harness::results::{
-    Bottleneck, ByOperation, ByRegion, FamilyParts, OwnCount, PointLine, PointResult, Resource, code_of, hot_key,
+    Bottleneck, ByOperation, ByRegion, FamilyParts, OwnCount, PointLine, PointRecord, PointWarning, Resource, hot_key,
     lagging_replica, timeout_too_short,
 };
 use quorumbench_harness::runner::Runner;
@@ -56,7 +56,8 @@ impl Examined {
     /// Returns true if the point was overloaded, and neither failed nor violated a property.
     fn has_only_fallen_behind(&self, point: &Point) -> bool {
         let warnings = warnings(point, &self.measured.outcome, None, self.round_trip);
-        let is_overloaded = warnings.iter().any(|warning| code_of(&warning.to_string()) == OVERLOADED);
+        let is_overloaded =
+            warnings.iter().any(|warning| matches!(warning, Warning::Overloaded { .. } | Warning::NoneInTime { .. }));
         is_overloaded && self.measured.failure.is_none() && self.found.violation.is_none()
     }
 }
@@ -86,14 +87,14 @@ impl Runner for Commands {
         finished: &mut Finished,
         references: &mut References,
     ) -> serde_json::Result<()> {
-        let result: PointResult = serde_json::from_value(line)?;
+        let result: PointRecord = serde_json::from_value(line)?;
         if result.is_warned(VIOLATED) {
             let breach =
                 WitnessViolation::OfFamily { property: "safety", detail: "a stored point has failed its check".into() };
             finished.failure = Some(RunError::Unsafe { label: String::new(), breach: Box::new(breach) });
         }
         references.remember(point, &result);
-        finished.points.push(result);
+        finished.points.push((&result).into());
         Ok(())
     }
 }
@@ -135,25 +136,25 @@ pub(super) fn store(mut job: Job<'_>, mut examined: Examined) -> Result<(), RunE
         measured;
     let host_cpus = hosts.as_ref().map(|hosts| hosts.cpus.clone()).unwrap_or_default();
     let hosts = hosts.map(|hosts| placed::line(job.point, &hosts));
-    let mut line = PointLine::of(&result, &outcome.recording, hosts);
-    line.instructions = instructions;
-    line.stalls = stalls;
-    line.connections = connections;
-    line.counters = OwnCount::all(&counts, outcome.recording.tally.completed);
-    line.regions = ByRegion::of(&regions);
-    line.operations = operations.map(|operations| ByOperation::of(job.point, &operations, &outcome.recording));
-    (line.stages, line.nodes, line.layout, line.host_cpus) = (stages, Some(nodes), layout, host_cpus);
+    result.add_timeline(&outcome.recording);
+    result.hosts = hosts;
+    result.instructions = instructions;
+    result.stalls = stalls;
+    result.connections = connections;
+    result.counters = OwnCount::all(&counts, outcome.recording.tally.completed);
+    result.regions = ByRegion::of(&regions);
+    result.operations = operations.map(|operations| ByOperation::of(job.point, &operations, &outcome.recording));
+    (result.stages, result.nodes, result.layout, result.host_cpus) = (stages, Some(nodes), layout, host_cpus);
     if !job.point.load.arrival.is_open() || result.is_behind() && result.commands > 0 {
-        line.limit = limit;
+        result.limit = limit;
     } else {
-        line.saturated = limit.filter(|limit| limit.resource != Resource::Unknown);
+        result.saturated = limit.filter(|limit| limit.resource != Resource::Unknown);
     }
-    line.other_outage = other_outage;
-    line.longest_wait = measured.longest_wait;
-    line.parts = parts;
+    result.other_outage = other_outage;
+    result.longest_wait = measured.longest_wait;
+    let line = PointLine { record: &result, parts };
     job.dir.append_point(job.finished.count(), &line, job.label, &outcome.recording, outcome.window_closed)?;
-    job.observer.finished(&result);
-    job.finished.points.push(result);
+    job.add_finished(&result);
     match (violation, failure) {
         (Some(breach), _) => Err(RunError::Unsafe { label: job.label.into(), breach: Box::new(breach) }),
         (None, Some(error)) => Err(RunError::of_point(job.label, error)),
@@ -162,21 +163,23 @@ pub(super) fn store(mut job: Job<'_>, mut examined: Examined) -> Result<(), RunE
 }
 
 /// Adds the warnings of a result whose point has ended badly.
-fn mark_partial(result: &mut PointResult, failure: Option<&DriveError>, violation: Option<&WitnessViolation>) {
+fn mark_partial(result: &mut PointRecord, failure: Option<&DriveError>, violation: Option<&WitnessViolation>) {
     let ending = match (failure, violation) {
         (Some(DriveError::Interrupted), _) => "was interrupted".into(),
         (Some(error), _) => format!("failed: {error}"),
         (None, Some(_)) => "failed its check".into(),
         (None, None) => return,
     };
-    result.warnings.push(format!("{PARTIAL}: after {:.1} s, the point {ending}", result.window_ns as f64 / 1e9));
+    result
+        .warnings
+        .push(PointWarning::new(PARTIAL, format!("after {:.1} s, the point {ending}", result.window_ns as f64 / 1e9)));
     if let Some(violation) = violation {
         result.checked = false;
-        result.warnings.push(format!("{VIOLATED}: {violation}"));
+        result.warnings.push(PointWarning::new(VIOLATED, violation.to_string()));
     }
 }
 
-const LIMIT_REACHED: &str = "limit_reached: run.duration ended the window while the point waited for run.until_answered, \
+const LIMIT_REACHED: &str = "run.duration ended the window while the point waited for run.until_answered, \
                              or for a fault; raise the duration";
 
 /// Returns the instructions of the point, which its first repetition counts.
@@ -226,7 +229,7 @@ fn has_log_to_check(experiment: &Experiment<'_>, point: &Point) -> bool {
 }
 
 /// Returns a point's figures with their warnings.
-fn evaluate(job: &mut Job<'_>, examined: Examined) -> Result<(PointResult, Measured, FamilyParts), RunError> {
+fn evaluate(job: &mut Job<'_>, examined: Examined) -> Result<(PointRecord, Measured, FamilyParts), RunError> {
     let Job { experiment, point, point_run, ref mut references, .. } = *job;
     let Examined { measured, parts, found, tcp_congestion, round_trip } = examined;
     let Measured { outcome, hosts, stalls, .. } = &measured;
@@ -235,7 +238,7 @@ fn evaluate(job: &mut Job<'_>, examined: Examined) -> Result<(PointResult, Measu
     let warnings = warnings(point, outcome, disk.as_ref(), round_trip);
     let mut result = figures::result(experiment.spec.name(), point, point_run, outcome, &warnings);
     if point.until_answered.is_some() && u128::from(outcome.window_ns) == run.duration.as_nanos() {
-        result.warnings.push(LIMIT_REACHED.into());
+        result.warnings.push(PointWarning::new("limit_reached", LIMIT_REACHED));
     }
     figures::settle_warnings(point, &measured, &mut result);
     result.tcp_congestion = tcp_congestion;
@@ -254,7 +257,7 @@ fn evaluate(job: &mut Job<'_>, examined: Examined) -> Result<(PointResult, Measu
     result.warnings.extend(hot_key(point, &measured));
     result.warnings.extend(lagging_replica(point, &measured));
     result.warnings.extend(result.unsettled_connection(point, &measured));
-    let own: Vec<String> = registry::families().flat_map(|family| (family.warnings)(point, &result)).collect();
+    let own: Vec<_> = registry::families().flat_map(|family| (family.warnings)(point, &result)).collect();
     result.warnings.extend(own);
     result.warnings.extend(settings::warnings(point, outcome, &result));
     result.warnings.extend(settings::capped_setting(experiment.spec, point));
@@ -265,18 +268,18 @@ fn evaluate(job: &mut Job<'_>, examined: Examined) -> Result<(PointResult, Measu
     references.compare(point, &mut result);
     result.storage =
         disk.filter(|_| point.cluster.protocol.info().reports_log).map(|disk| figures::storage(&disk, outcome));
-    debug_assert!(result.warnings.iter().all(|warning| named(code_of(warning)).is_some()), "{:?}", result.warnings);
+    debug_assert!(result.warnings.iter().all(|warning| named(warning.code()).is_some()), "{:?}", result.warnings);
     Ok((result, measured, parts))
 }
 
 /// Warns apart of the one disturbance that no fault explains.
-fn malformed_frames(warning: &Warning) -> Option<String> {
+fn malformed_frames(warning: &Warning) -> Option<PointWarning> {
     let Warning::Disturbed { malformed: frames @ 1.., .. } = warning else { return None };
-    Some(format!("malformed_frames: {frames} frames could not be read"))
+    Some(PointWarning::new("malformed_frames", format!("{frames} frames could not be read")))
 }
 
 /// Warns if a check has verified nothing.
-fn unchecked(point: &Point, result: &PointResult) -> Option<String> {
+fn unchecked(point: &Point, result: &PointRecord) -> Option<PointWarning> {
     let why = match () {
         () if !result.checked => "the check has no rule for this protocol and load",
         () if point.load.reads >= 1.0 && point.reads_apart() == Some(ReadMode::Stale) => {
@@ -285,7 +288,7 @@ fn unchecked(point: &Point, result: &PointResult) -> Option<String> {
         () if result.checked_commands == 0 => "no command was recorded",
         () => return None,
     };
-    Some(format!("{UNCHECKED}: {why}"))
+    Some(PointWarning::new(UNCHECKED, why))
 }
 
 /// Returns the families' parts of the line, and the sum of all findings. The logs are verified if the run `has_logs` to check;
@@ -315,8 +318,8 @@ fn examine(
             Err(violation) if sum.excuses => {
                 sum.checked_commands = Some(claim.answered);
                 // A family's own words come first: it knows which replicas are honest.
-                if !sum.warnings.iter().any(|warning| warning.starts_with(NOT_LINEARIZABLE)) {
-                    sum.warnings.push(format!("{NOT_LINEARIZABLE}: {violation}"));
+                if !sum.warnings.iter().any(|warning| warning.code() == NOT_LINEARIZABLE) {
+                    sum.warnings.push(PointWarning::new(NOT_LINEARIZABLE, violation.to_string()));
                 }
             }
             Err(violation) => return Err(violation),

@@ -6,8 +6,8 @@ use quorumbench_harness::cluster::{self, Event, FaultReport, LinkLine, Measured,
 use quorumbench_harness::host::disk::Disk;
 use quorumbench_harness::results::warnings::{CPU_QUOTA, GENERATOR_LIMITED, OVERLOADED, Warning};
 use quorumbench_harness::results::{
-    CommandCost, EventLine, FaultLine, Histograms, Leaders, LinkStats, POINT_SCHEMA, Packets, Percentiles, PointResult,
-    Polling, StorageStats, TransactionResult, code_of, encode_histogram,
+    CommandCost, EventLine, FaultLine, Histograms, Leaders, LinkStats, POINT_SCHEMA, Packets, Percentiles, PointRecord,
+    PointWarning, Polling, StorageStats, TransactionResult, encode_histogram,
 };
 use quorumbench_harness::runner::job::PointRun;
 use quorumbench_harness::spec::keys::{CLIENT_LOSS, CONGESTION, GROUPS, OUTSTANDING, PRELOAD};
@@ -23,7 +23,7 @@ pub(super) fn result(
     point_run: PointRun,
     outcome: &Outcome,
     warnings: &[Warning],
-) -> PointResult {
+) -> PointRecord {
     let recording = &outcome.recording;
     let tally = recording.tally;
     // If all commands were given up, their times only tell how long the run was.
@@ -31,7 +31,7 @@ pub(super) fn result(
     let event =
         |event: &cluster::Event| EventLine { at_ns: event.at_ns, kind: event.kind.name().into(), node: event.node.0 };
     let effects = recording.timeline.as_ref().map_or(&[][..], |timeline| &timeline.effects);
-    PointResult {
+    PointRecord {
         schema: POINT_SCHEMA.into(),
         name: name.into(),
         repetition: point_run.repetition,
@@ -47,8 +47,6 @@ pub(super) fn result(
         shed: outcome.shed(point),
         late: tally.late,
         resent: tally.resent,
-        checked: false,
-        checked_commands: 0,
         window_ns: outcome.window_ns,
         response_ns: times(&recording.response),
         service_ns: times(&recording.service),
@@ -58,26 +56,23 @@ pub(super) fn result(
         client_core_wait: outcome.client_core_wait(),
         cost: known_cost(point, cost(point, outcome)),
         polling: polling(point, outcome),
-        storage: None,
         link: (point.network.emulation != Emulation::None).then(|| link(point, outcome)),
         memory: outcome.memory,
         interference: outcome.interference,
-        tcp_congestion: None,
-        floor: None,
         leaders: Some(leaders(point, outcome)),
-        warnings: warnings.iter().map(|warning| warning_text(warning, outcome, effects)).collect(),
+        warnings: warnings.iter().map(|warning| with_group(warning, outcome, effects)).collect(),
         events: outcome.events.iter().filter(|event| !is_of_further_core(point, event)).map(event).collect(),
         faults: outcome.faults.iter().zip(effects).map(|(fault, effect)| fault_line(point, fault, effect)).collect(),
         transactions: recording
             .transactions
             .as_ref()
             .map(|recorded| TransactionResult::of(point, recorded, outcome.window_ns)),
-        core_round_trip_ns: [0.0; 2],
         histograms: Histograms {
             response: encode_histogram(&recording.response),
             service: encode_histogram(&recording.service),
             send_lag: encode_histogram(&recording.send_lag),
         },
+        ..PointRecord::default()
     }
 }
 
@@ -100,16 +95,19 @@ fn availability(point: &Point, outcome: &Outcome) -> Option<f64> {
     Some((1.0 - failed * weight).max(0.0) * (1.0 - down).clamp(0.0, 1.0))
 }
 
-/// Formats a warning. One about a lost majority names the group, if each has voters of its own.
-fn warning_text(warning: &Warning, outcome: &Outcome, effects: &[Effect]) -> String {
-    let Warning::NoMajority { up, .. } = *warning else { return warning.to_string() };
+/// Converts a warning. One about a lost majority names the group, if each has voters of its own.
+fn with_group(warning: &Warning, outcome: &Outcome, effects: &[Effect]) -> PointWarning {
+    let plain = PointWarning::from(warning);
+    let Warning::NoMajority { up, .. } = *warning else { return plain };
     let worst =
         outcome.faults.iter().zip(effects).find(|(fault, _)| fault.voters.is_some_and(|voters| voters.up == up));
     match worst.and_then(|(_, effect)| effect.group) {
-        Some(group) => format!("{warning}, in group {group}"),
-        None => warning.to_string(),
+        Some(group) => PointWarning::new(NO_MAJORITY, format!("{}, in group {group}", plain.text())),
+        None => plain,
     }
 }
+
+const NO_MAJORITY: &str = "no_majority";
 
 /// Returns the settings that the program or the protocol chose, unless they are axes, and the number of threads that nodes shared.
 fn chosen(point: &Point, outcome: &Outcome) -> Map<String, Json> {
@@ -136,7 +134,7 @@ fn chosen(point: &Point, outcome: &Outcome) -> Map<String, Json> {
 }
 
 /// Records the congestion control of a point whose config leaves it open.
-pub(super) fn add_chosen_congestion(point: &Point, result: &mut PointResult) {
+pub(super) fn add_chosen_congestion(point: &Point, result: &mut PointRecord) {
     if point.coordinate(&CONGESTION).is_some() && !result.axes.contains_key(CONGESTION.coordinate) {
         let of_quic = || quic_congestion_name(point.transport_options.quic_congestion.name()).to_owned();
         result
@@ -187,13 +185,14 @@ fn fault_line(point: &Point, fault: &FaultReport, effect: &Effect) -> FaultLine 
 }
 
 /// Adds the warnings that need more than an outcome, and makes `overloaded` say whether the rate was sustained.
-pub(super) fn settle_warnings(point: &Point, measured: &Measured, result: &mut PointResult) {
+pub(super) fn settle_warnings(point: &Point, measured: &Measured, result: &mut PointRecord) {
     if let Some(quota) = measured.quota {
         // A throttled client waits like all other nodes.
-        result.warnings.retain(|warning| code_of(warning) != GENERATOR_LIMITED || point.load.arrival.is_open());
-        result
-            .warnings
-            .push(format!("{CPU_QUOTA}: the nodes used up their quota of {} cores", three_digits(quota.cores)));
+        result.warnings.retain(|warning| warning.code() != GENERATOR_LIMITED || point.load.arrival.is_open());
+        result.warnings.push(PointWarning::new(
+            CPU_QUOTA,
+            format!("the nodes used up their quota of {} cores", three_digits(quota.cores)),
+        ));
     }
     // Faults, time-outs and the bursts of a chain explain missing answers in ways of their own.
     let is_plain = result.faults.is_empty() && result.errors == 0 && !point.cluster.protocol.is_chain();
@@ -201,10 +200,10 @@ pub(super) fn settle_warnings(point: &Point, measured: &Measured, result: &mut P
         return;
     }
     if !result.is_behind() {
-        result.warnings.retain(|warning| code_of(warning) != OVERLOADED);
-    } else if !result.is_warned(OVERLOADED) && !result.is_warned("no_majority") {
+        result.warnings.retain(|warning| warning.code() != OVERLOADED);
+    } else if !result.is_warned(OVERLOADED) && !result.is_warned(NO_MAJORITY) {
         let due = (result.commands - result.shed.min(result.commands)) as f64 * 1e9 / result.window_ns as f64;
-        result.warnings.push(Warning::Overloaded { share: result.completed_per_s / due.max(1.0) }.to_string());
+        result.warnings.push((&Warning::Overloaded { share: result.completed_per_s / due.max(1.0) }).into());
     }
 }
 

@@ -8,7 +8,7 @@ use quorumbench_harness::figures::Figure;
 use quorumbench_harness::remote;
 use quorumbench_harness::results::searched::SEARCHED;
 use quorumbench_harness::results::warnings::PARTIAL;
-use quorumbench_harness::results::{PointResult, RUN_SCHEMA, StoredRun, read_manifest};
+use quorumbench_harness::results::{PointRecord, PointResult, RUN_SCHEMA, StoredRun, read_manifest};
 use quorumbench_harness::spec::Spec;
 use quorumbench_harness::text::console::{CommandError, exit, note, print, print_coloured, say};
 use quorumbench_harness::text::program;
@@ -147,7 +147,7 @@ fn conclude(finished: &Finished, excused: usize) -> u8 {
         if finished.ended_early() {
             say(failure);
         }
-        let partial = finished.points.iter().filter(|point| point.is_warned(PARTIAL)).count();
+        let partial = finished.points.iter().filter(|point| PointRecord::from(*point).is_warned(PARTIAL)).count();
         let (done, planned, dir) = (finished.count() - partial, finished.planned, finished.dir.display());
         let is_violated = matches!(failure, RunError::Unsafe { .. });
         if finished.dir.join("points.jsonl").exists() {

@@ -2,7 +2,7 @@
 
 use quorumbench_harness::cluster::{EventKind, Outcome};
 use quorumbench_harness::remote::{HostsReport, LOOSE_NS, UNLISTED};
-use quorumbench_harness::results::HostsLine;
+use quorumbench_harness::results::{HostsLine, PointWarning};
 use quorumbench_harness::spec::{Point, ProtocolName};
 use quorumbench_harness::text::time_text;
 use quorumbench_transports::quic::QuicOptions;
@@ -34,7 +34,7 @@ pub(super) fn chosen(point: &Point, hosts: &HostsReport) -> Map<String, Json> {
 }
 
 /// Returns the warnings about the hosts of a point, which was verified if it `is_checked`.
-pub(super) fn warnings(point: &Point, outcome: &Outcome, hosts: &HostsReport, is_checked: bool) -> Vec<String> {
+pub(super) fn warnings(point: &Point, outcome: &Outcome, hosts: &HostsReport, is_checked: bool) -> Vec<PointWarning> {
     let checks_clocks = is_checked && !point.cluster.protocol.info().has_clients_here;
     let compares_clocks = checks_clocks || !outcome.faults.is_empty() || outcome.staleness.is_some();
     let warnings = [
@@ -46,21 +46,24 @@ pub(super) fn warnings(point: &Point, outcome: &Outcome, hosts: &HostsReport, is
     warnings.into_iter().flatten().collect()
 }
 
-fn shared_hosts(point: &Point, hosts: &HostsReport) -> Option<String> {
+fn shared_hosts(point: &Point, hosts: &HostsReport) -> Option<PointWarning> {
     let places = &hosts.places[..point.servers()];
     let count = (0..places.len()).filter(|&id| !places[..id].contains(&places[id])).count();
     (count < places.len()).then(|| {
-        format!(
-            "shared_hosts: {} replicas shared {count} of the hosts, so that some had no network between them; give each \
+        PointWarning::new(
+            "shared_hosts",
+            format!(
+                "{} replicas shared {count} of the hosts, so that some had no network between them; give each \
              replica a host{}",
-            places.len(),
-            if point.cluster.protocol.info().has_clients_here { "" } else { ", and the clients one more" }
+                places.len(),
+                if point.cluster.protocol.info().has_clients_here { "" } else { ", and the clients one more" }
+            ),
         )
     })
 }
 
 /// Warns if a client ran on the host of a replica, and more gravely if that replica served it.
-fn beside_a_replica(point: &Point, outcome: &Outcome, hosts: &HostsReport) -> Option<String> {
+fn beside_a_replica(point: &Point, outcome: &Outcome, hosts: &HostsReport) -> Option<PointWarning> {
     let (replicas, clients) = hosts.places.split_at(point.cluster.replicas);
     let mut beside = (0..replicas.len()).filter(|&id| clients.contains(&replicas[id]));
     let remedy = if point.cluster.protocol.info().has_clients_here {
@@ -70,10 +73,16 @@ fn beside_a_replica(point: &Point, outcome: &Outcome, hosts: &HostsReport) -> Op
     };
     Some(if let Some(id) = beside.clone().find(|&id| has_served(point, outcome, id)) {
         let (host, id) = (&hosts.names[id], id % point.servers());
-        format!("local_client: replica {id} served a client on its own host, {host}, without the network; {remedy}")
+        PointWarning::new(
+            "local_client",
+            format!("replica {id} served a client on its own host, {host}, without the network; {remedy}"),
+        )
     } else {
         let host = &hosts.names[beside.next()?];
-        format!("client_beside_replica: clients shared the cores of {host} with a replica; {remedy}")
+        PointWarning::new(
+            "client_beside_replica",
+            format!("clients shared the cores of {host} with a replica; {remedy}"),
+        )
     })
 }
 
@@ -96,19 +105,27 @@ fn has_served(point: &Point, outcome: &Outcome, id: usize) -> bool {
 }
 
 /// Warns if datagrams stayed far below an `mtu` that the config has set.
-fn small_datagrams(point: &Point, hosts: &HostsReport) -> Option<String> {
+fn small_datagrams(point: &Point, hosts: &HostsReport) -> Option<PointWarning> {
     let (reached, mtu) = (usize::from(hosts.datagram_bytes?), point.transport_options.mtu);
     (mtu != usize::from(QuicOptions::default().mtu) && reached < mtu * 9 / 10).then(|| {
-        format!("small_datagrams: datagrams reached {reached} bytes, and transport.mtu is {mtu}; lower it, or raise the network's MTU")
+        PointWarning::new(
+            "small_datagrams",
+            format!(
+                "datagrams reached {reached} bytes, and transport.mtu is {mtu}; lower it, or raise the network's MTU"
+            ),
+        )
     })
 }
 
-fn loose_clocks(hosts: &HostsReport) -> Option<String> {
+fn loose_clocks(hosts: &HostsReport) -> Option<PointWarning> {
     (hosts.clock_error_ns > LOOSE_NS).then(|| {
-        format!(
-            "loose_clocks: the hosts' clocks are known only to within {}, and so are times of faults, staleness and \
+        PointWarning::new(
+            "loose_clocks",
+            format!(
+                "the hosts' clocks are known only to within {}, and so are times of faults, staleness and \
              the order that --check verifies; run quorumbench on one of the hosts, or close to them",
-            time_text(hosts.clock_error_ns as f64)
+                time_text(hosts.clock_error_ns as f64)
+            ),
         )
     })
 }

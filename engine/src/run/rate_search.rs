@@ -15,7 +15,7 @@ use std::time::Duration;
 use quorumbench_harness::cluster::{self, DriveError, Extras, Measured};
 use quorumbench_harness::results::searched::{Probe, SearchedCurve};
 use quorumbench_harness::results::warnings::warnings;
-use quorumbench_harness::results::{PointResult, Shortfall};
+use quorumbench_harness::results::{PointRecord, Shortfall};
 use quorumbench_harness::runner::Prober;
 use quorumbench_harness::runner::job::PointRun;
 use quorumbench_harness::spec::{Arrival, CurveRates, Point, Run, Spec};
@@ -224,7 +224,7 @@ impl RateSearch<'_> {
         Ok(point)
     }
 
-    fn open_loop(&mut self, point: &Point, length: Duration) -> Result<PointResult, DriveError> {
+    fn open_loop(&mut self, point: &Point, length: Duration) -> Result<PointRecord, DriveError> {
         let measured = self.measure(point, warmup(point, self.run, length), length)?;
         let point_run = PointRun { point: 0, repetition: 0, seed: self.run.seed };
         let warnings = warnings(point, &measured.outcome, None, [0.0; 2]);
@@ -254,7 +254,7 @@ impl RateSearch<'_> {
     }
 
     /// Returns whether a whole point at a probe's rate can be simulated in reasonable time. Without costs, virtual time has no max throughput.
-    fn is_computable(&self, probe: &PointResult) -> bool {
+    fn is_computable(&self, probe: &PointRecord) -> bool {
         if probe.is_virtual() && probe.response_ns.max == 0 {
             return probe.offered_per_s <= Some(MAX_TIMELESS_RATE);
         }

@@ -1,15 +1,19 @@
 //! Warnings about stalls of nodes.
 
 use quorumbench_harness::cluster::{Stall, StallCause};
+use quorumbench_harness::results::PointWarning;
 use quorumbench_harness::spec::Point;
 use quorumbench_harness::text::{thousands, time_text};
 
 /// Returns a warning for each stall that is long, or stands out from the median response time.
-pub(super) fn warnings(point: &Point, stalls: &[Stall], p50_ns: u64) -> impl Iterator<Item = String> {
-    stalls.iter().filter(move |stall| stall.longest_ns > MAX_UNNAMED_NS.min(2 * p50_ns)).map(|stall| text(point, stall))
+pub(super) fn warnings(point: &Point, stalls: &[Stall], p50_ns: u64) -> impl Iterator<Item = PointWarning> {
+    stalls
+        .iter()
+        .filter(move |stall| stall.longest_ns > MAX_UNNAMED_NS.min(2 * p50_ns))
+        .map(|stall| warning(point, stall))
 }
 
-fn text(point: &Point, stall: &Stall) -> String {
+fn warning(point: &Point, stall: &Stall) -> PointWarning {
     let Stall { cause, replica, count, .. } = *stall;
     let code = cause.code();
     let thing = match cause {
@@ -26,7 +30,10 @@ fn text(point: &Point, stall: &Stall) -> String {
     let length = time_text(stall.longest_ns as f64);
     let longest =
         if count > 1 { format!(", the longest of {} stalls", thousands(count as f64)) } else { String::new() };
-    format!("{code}: {thing} stalled {node} for {length}; it began at {:.2} s{longest}", stall.at_ns as f64 / 1e9)
+    PointWarning::new(
+        code,
+        format!("{thing} stalled {node} for {length}; it began at {:.2} s{longest}", stall.at_ns as f64 / 1e9),
+    )
 }
 
 /// The longest stall without a warning. Frequent stalls raise the median itself.
@@ -51,7 +58,7 @@ mod tests {
         }];
         let expected = "machine_stall: the state machine, with 64 commands, stalled replica 2 for 12.0 ms; it began at \
                         1.50 s, the longest of 3 stalls";
-        assert_eq!(warnings(point, &stalls, 100_000).collect::<Vec<_>>(), [expected]);
+        assert_eq!(warnings(point, &stalls, 100_000).map(|it| it.to_string()).collect::<Vec<_>>(), [expected]);
         assert_eq!(warnings(point, &stalls, 6_000_000).count(), 0);
         assert_eq!(warnings(point, &[Stall { longest_ns: 21_000_000, ..stalls[0] }], 100_000_000).count(), 1);
     }

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use quorumbench_harness::figures::{Figure, ResultKind};
-use quorumbench_harness::results::PointResult;
+use quorumbench_harness::results::PointRecord;
 use quorumbench_harness::results::doubts::{failing, warned};
 use quorumbench_harness::spec::SpecError;
 use quorumbench_harness::text::console::{note, shown, typed};
@@ -112,7 +112,12 @@ impl Bench for Measured<'_> {
             return Err(TrialError::Run(failure));
         }
         let stored = finished.lines().into_iter().next().expect("a successful run has a point");
-        let mut seen = observed(&stored, finished.points.first(), self.slo, self.space.objective.aim);
+        let mut seen = observed(
+            &stored,
+            finished.points.first().map(PointRecord::from).as_ref(),
+            self.slo,
+            self.space.objective.aim,
+        );
         seen.figures.extend(proof.cloned().unwrap_or_default());
         for limit in &to_prove {
             if let Some(share) = limit.share_in(&stored) {
@@ -154,7 +159,7 @@ fn line(step: usize, trial: &TuneTrial, seen: &Observation, figures: &[Figure; 2
 }
 
 /// Returns every figure of a stored line, and under their names in a search the goal and its delay.
-fn observed(line: &Json, point: Option<&PointResult>, slo: &Slo, aim: Aim) -> Observation {
+fn observed(line: &Json, point: Option<&PointRecord>, slo: &Slo, aim: Aim) -> Observation {
     let lowered = if let Aim::Metric(figure) = aim { Some(figure) } else { None };
     let family = ResultKind::of(line);
     let own = OWN_NAMES

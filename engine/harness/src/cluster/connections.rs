@@ -52,7 +52,7 @@ pub struct Connection {
 }
 
 /// The connections of a point, as they are stored.
-#[derive(Debug, Serialize, JsonSchema)]
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
 #[doc(hidden)]
 pub struct Connections {
     /// The retransmits of all connections.

@@ -2,7 +2,7 @@
 
 use quorumbench_node::measure::{Outage, Wait, Window};
 use schemars::JsonSchema;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::event::EventKind;
 use super::outcome::Outcome;
@@ -10,7 +10,7 @@ use crate::registry::wait_for_blocks;
 use crate::spec::Point;
 
 /// The longest time in which commands waited and none succeeded, whether or not that counts as an outage.
-#[derive(Clone, Copy, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize, JsonSchema)]
 #[doc(hidden)]
 pub struct LongestWait {
     /// The length within the window; 0 below 25 ms. Waits on the small side of a partition are left out.

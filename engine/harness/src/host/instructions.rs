@@ -10,7 +10,7 @@ use std::process::{Command, Stdio};
 use perf_event::Builder;
 use perf_event::events::Hardware;
 use schemars::JsonSchema;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::dumps::DumpKeeper;
 use crate::spec::CounterName;
@@ -18,12 +18,12 @@ use crate::text::console::note;
 
 /// Instructions in user space for each answered command. They compare only where `counter`, `architecture` and `optimised`
 /// are equal.
-#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct Instructions {
     /// `"hardware"` or `"valgrind"`.
-    counter: &'static str,
+    counter: String,
     /// The processor's instruction set.
-    architecture: &'static str,
+    architecture: String,
     /// False for a debug build of quorumbench; null for other programs.
     pub(crate) optimised: Option<bool>,
     /// Commands answered while instructions were counted.
@@ -46,8 +46,8 @@ impl Instructions {
     /// Divides a count among the commands, without roles.
     pub fn new(counter: CounterName, count: u64, commands: u64) -> Self {
         Self {
-            counter: counter.name(),
-            architecture: std::env::consts::ARCH,
+            counter: counter.name().into(),
+            architecture: std::env::consts::ARCH.into(),
             optimised: None,
             commands,
             all: count as f64 / commands as f64,

@@ -13,8 +13,8 @@ use crate::bundled::BundledConfig;
 use crate::check::witness::{Trace, WitnessViolation};
 use crate::cluster::{Measured, Outcome};
 use crate::figures::{ResultKind, Table, TradeOff};
-use crate::results::PointResult;
 use crate::results::doubts::WarningKind;
+use crate::results::{PointRecord, PointWarning};
 use crate::runner::Runner;
 use crate::spec::conflict::Conflict;
 use crate::spec::{Key, Point, Spec};
@@ -48,9 +48,9 @@ pub struct Family {
     /// Verifies its own properties of a run with commands, after those of the logs.
     pub check: fn(&Point, &Outcome, &Trace) -> Result<(), WitnessViolation>,
     /// Says what the check has shown of these runs, if any is its own.
-    pub checked: fn(&[&PointResult]) -> Option<Checked>,
+    pub checked: fn(&[&PointRecord]) -> Option<Checked>,
     /// Returns its warnings about a result of commands.
-    pub warnings: fn(&Point, &PointResult) -> Vec<String>,
+    pub warnings: fn(&Point, &PointRecord) -> Vec<PointWarning>,
     /// The part that it adds to the result lines of commands.
     pub part: Option<LinePart>,
     /// Figures that it adds to the results of commands.
@@ -128,7 +128,7 @@ type Examine = fn(&Point, &Measured, bool) -> Result<Option<Findings>, WitnessVi
 pub struct Findings {
     /// The value of its part of the line.
     pub value: Json,
-    pub warnings: Vec<String>,
+    pub warnings: Vec<PointWarning>,
     /// The commands that it has checked in place of a log.
     pub checked_commands: Option<u64>,
     /// True if the run's settings do not promise linearizability. A violation is then a warning, and no failure.

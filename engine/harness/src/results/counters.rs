@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use quorumbench_node::replica::node::Counts;
 use schemars::JsonSchema;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::figures::counter_name;
 
 /// The increase of one counter in the window, over all replicas.
-#[derive(Debug, Default, Serialize, JsonSchema)]
+#[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct OwnCount {
     count: u64,
     /// The count for each command answered in the window; null without any.

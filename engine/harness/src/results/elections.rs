@@ -3,17 +3,20 @@
 use quorumbench_protocols::NodeId;
 
 use crate::cluster::{Measured, Outcome};
+use crate::results::PointWarning;
 use crate::spec::{Point, ShortTimeout};
 
 /// The code of a point whose election timeout expires although no replica has failed.
 pub(super) const TIMEOUT_TOO_SHORT: &str = "timeout_too_short";
 
 /// Warns if one slot or one election takes longer than the election timeout.
-pub fn timeout_too_short(point: &Point, measured: &Measured) -> Option<String> {
+pub fn timeout_too_short(point: &Point, measured: &Measured) -> Option<PointWarning> {
     let is_rerouted = measured.outcome.faults.is_empty() && measured.peer_traffic.reroutes > 0;
     // A leader bypasses a relay after a third of the timeout.
     let of_relays = || if is_rerouted { point.timeout_at_worst(3) } else { None };
-    short_timeout(point, &measured.outcome).or_else(of_relays).map(|short| format!("{TIMEOUT_TOO_SHORT}: {short}"))
+    short_timeout(point, &measured.outcome)
+        .or_else(of_relays)
+        .map(|short| PointWarning::new(TIMEOUT_TOO_SHORT, short.to_string()))
 }
 
 pub(super) fn short_timeout(point: &Point, outcome: &Outcome) -> Option<ShortTimeout> {

@@ -3,6 +3,7 @@
 use quorumbench_protocols::NodeId;
 
 use crate::cluster::{EventKind, Measured};
+use crate::results::PointWarning;
 use crate::sorting::SharedSort;
 use crate::spec::byzantine::ByzantineName;
 use crate::spec::{FaultKind, Point, ProtocolName, Way};
@@ -18,7 +19,7 @@ struct Lag {
 }
 
 /// Warns of a replica that stored far fewer commands than a quorum. If it is as fast as the others, the warning is only a note.
-pub fn lagging_replica(point: &Point, measured: &Measured) -> Option<String> {
+pub fn lagging_replica(point: &Point, measured: &Measured) -> Option<PointWarning> {
     let lags = lags(point, measured);
     let slow = lags.iter().find(|lag| !lag.is_by_chance(point, measured));
     let Lag { replica, stored, of_quorum, waits_for_disk } = *slow.or(lags.first())?;
@@ -26,15 +27,21 @@ pub fn lagging_replica(point: &Point, measured: &Measured) -> Option<String> {
     let [stored, of_quorum] = [stored, of_quorum].map(thousands);
     let replica = point.replica_name(replica);
     Some(if slow.is_some() {
-        format!(
-            "replica_behind: {replica}{host} fell behind, and stored only {stored} of {of_quorum} commands, so the \
+        PointWarning::new(
+            "replica_behind",
+            format!(
+                "{replica}{host} fell behind, and stored only {stored} of {of_quorum} commands, so the \
              results are those of a smaller cluster; check that replica and its {}",
-            if waits_for_disk { "disk" } else { "links" }
+                if waits_for_disk { "disk" } else { "links" }
+            ),
         )
     } else {
-        format!(
-            "replica_lagged: {replica}{host} had stored {stored} of {of_quorum} commands at the end; a quorum did \
+        PointWarning::new(
+            "replica_lagged",
+            format!(
+                "{replica}{host} had stored {stored} of {of_quorum} commands at the end; a quorum did \
              not need it, and its disk and links are like the others'"
+            ),
         )
     })
 }

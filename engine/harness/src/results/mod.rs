@@ -15,6 +15,8 @@ mod machines;
 mod operations;
 mod percentiles;
 mod point;
+mod point_warning;
+mod record;
 mod regions;
 pub mod searched;
 mod shortfall;
@@ -30,19 +32,20 @@ pub use encode::{decode_histogram, encode_histogram};
 pub use encode::{log_head, log_line};
 pub use lag::lagging_replica;
 pub use latest::{RESULTS, latest_runs};
-pub use line::{FamilyParts, HostsLine, PointLine, Steps};
+pub use line::{FamilyParts, PointLine};
 pub use machines::Machines;
 pub use operations::{ByOperation, hot_key};
 pub use percentiles::Percentiles;
 pub(crate) use percentiles::number_or_nan;
 pub(crate) use point::axis_text;
+pub use point::setting_of;
 pub use point::{
-    CommandCost, EventLine, FaultLine, Floor, Histograms, Leaders, LinkStats, Packets, PointResult, Polling,
-    StorageStats,
+    CommandCost, EventLine, FaultLine, Floor, Histograms, Leaders, LinkStats, Packets, Polling, StorageStats,
 };
 #[doc(hidden)]
 pub use point::{CommandCost as Cost, LinkStats as Link, StorageStats as Storage};
-pub use point::{code_of, setting_of, warning_of, warnings_of};
+pub use point_warning::PointWarning;
+pub use record::{HostsLine, PointRecord, Steps};
 pub use regions::ByRegion;
 pub use shortfall::Shortfall;
 pub use store::{Ending, RunDir, StoreError};

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Percentiles, encode_histogram};
 use crate::cluster::Measured;
+use crate::results::PointWarning;
 use crate::sorting::InsertAll;
 use crate::spec::Point;
 
@@ -77,15 +78,13 @@ impl ByOperation {
 
 /// Warns if read-modify-writes timed out without a fault, while most swaps conflicted. Of all swaps on one version of a key, only one
 /// succeeds, whatever the protocol.
-pub fn hot_key(point: &Point, measured: &Measured) -> Option<String> {
+pub fn hot_key(point: &Point, measured: &Measured) -> Option<PointWarning> {
     let OutcomeCounts { swaps, conflicts, .. } = measured.operations.as_ref()?.outcomes;
     let is_retried = point.shares().of(OperationKind::Rmw) > 0.0 && point.on_conflict() == OnConflict::Retry;
     let is_starved = measured.outcome.faults.is_empty() && measured.outcome.recording.tally.unanswered > 0;
     (is_retried && is_starved && 2 * conflicts > swaps).then(|| {
-        format!(
-            "{HOT_KEY}: {} % of all swaps conflicted, and some read-modify-writes retried until they timed out; set load.on_conflict \
+        PointWarning::new(HOT_KEY, format!("{} % of all swaps conflicted, and some read-modify-writes retried until they timed out; set load.on_conflict \
              to \"fail\", or spread load.keys",
-            100 * conflicts / swaps
-        )
+            100 * conflicts / swaps))
     })
 }

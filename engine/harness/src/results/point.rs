@@ -1,126 +1,14 @@
-//! Results of points with commands: the lines they add to `points.jsonl`.
+//! Parts of a point's result: its costs, links, leaders and faults.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json};
 
-#[cfg(doc)]
-use super::EpidemicResult;
-#[cfg(doc)]
-use super::POINT_SCHEMA;
-use super::{Percentiles, TransactionResult, percentiles};
-use crate::cluster::{LinkCounts, LinkLine, Memory, SplitReport, VotersUp};
+use super::{Percentiles, percentiles};
+use crate::cluster::{LinkCounts, LinkLine, SplitReport, VotersUp};
 use crate::fault_kinds::{FaultEffect, FaultInfo};
-use crate::host::Interference;
-use crate::spec::{Mover, ProtocolName};
+use crate::spec::Mover;
 use crate::text::json_text;
-
-/// A line of `points.jsonl`: one repetition of one point. Points of gossip have [`EpidemicResult`]s instead.
-#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
-pub struct PointResult {
-    /// Version of this format: [`POINT_SCHEMA`].
-    pub schema: String,
-    /// The experiment's name.
-    pub name: String,
-    /// Number of the repetition, from 0.
-    pub repetition: usize,
-    /// `"real"`: measured on a wall clock. `"virtual"`: simulated in virtual time. The two cannot be compared.
-    pub world: String,
-    /// The seed of this repetition.
-    pub seed: u64,
-    /// The point's value on every axis, including those that the experiment does not vary.
-    pub axes: Map<String, Json>,
-    /// The program's choice for keys that the config leaves open: `window` and `pin`, and the number of `threads` if nodes
-    /// shared them. Over hosts also the `leader_host`, and whether each `client_host` is their `own` or `shared` with a replica,
-    /// or is `here`: the machine of the run, which is none of the hosts.
-    #[serde(default, skip_serializing_if = "Map::is_empty")]
-    pub chosen: Map<String, Json>,
-    /// Commands a second that the open loop was to send, on average; null in a closed loop, which offers nothing.
-    pub offered_per_s: Option<f64>,
-    /// Commands a second that were answered inside the window.
-    pub completed_per_s: f64,
-    /// Commands in the histograms: those due in the measured window, and in a closed loop also those in flight
-    /// throughout it.
-    pub commands: u64,
-    /// The part of `commands` that was never answered. The time until each was given up is in the histograms.
-    pub errors: u64,
-    /// Share of `commands` that were answered within `load.timeout`, and not shed; absent without either limit. In a closed loop,
-    /// each weighs as much as the time that it took.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub availability: Option<f64>,
-    /// Commands that a leader turned away, and whose clients did not send them again. They have no response time.
-    pub shed: u64,
-    /// Commands that were due while too many were in flight, and went out later.
-    pub late: u64,
-    /// Batches sent again.
-    pub resent: u64,
-    /// True if the whole measured run was verified to be linearizable, with slot order as the witness. A run that was
-    /// not linearizable is not stored.
-    #[serde(default)]
-    pub checked: bool,
-    /// Commands verified, including those outside the window; 0 without a check, and in results of older versions.
-    #[serde(default)]
-    pub checked_commands: u64,
-    /// The measured window's length.
-    pub window_ns: u64,
-    /// From the intended send to the answer. Like `service_ns`, without a sample where no command was ever answered.
-    pub response_ns: Percentiles,
-    /// From the actual send to the answer.
-    pub service_ns: Percentiles,
-    /// From the intended to the actual send: the generator's own delay.
-    pub send_lag_ns: Percentiles,
-    /// From a write's acceptance at one replica to its merge at another, for each write of the window and each other
-    /// replica. Only replicas that merge have it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub staleness_ns: Option<Percentiles>,
-    /// Share of these merges that happened before the point ended. The others are missing from `staleness_ns`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub merged_share: Option<f64>,
-    /// Largest share of the window that any client's thread waited for a core, which delays its answers. Null in
-    /// virtual time, and if the kernel does not report it.
-    #[serde(default)]
-    pub client_core_wait: Option<f64>,
-    /// The cost of a command.
-    pub cost: CommandCost,
-    /// The cost of polling before a sleep, which `cost` and `client_core_wait` leave out.
-    #[serde(default)]
-    pub polling: Polling,
-    /// Statistics of the logs; null without logs on a disk.
-    #[serde(default)]
-    pub storage: Option<StorageStats>,
-    /// Statistics of the emulated links; null without emulation.
-    #[serde(default)]
-    pub link: Option<LinkStats>,
-    /// Memory of the processes.
-    #[serde(default)]
-    pub memory: Memory,
-    /// CPU time lost to other programs or the hypervisor in the window; null in virtual time, and where the kernel does
-    /// not say.
-    #[serde(default)]
-    pub interference: Option<Interference>,
-    /// The congestion control that its TCP sockets had; null without any.
-    #[serde(default)]
-    pub tcp_congestion: Option<String>,
-    /// Ratios of this point to its floors in the same run and repetition; null where the run has none.
-    pub floor: Option<Floor>,
-    /// Consensus groups led by each replica; null in results from before there were several.
-    #[serde(default)]
-    pub leaders: Option<Leaders>,
-    /// Reasons to doubt the numbers, each `code: explanation`.
-    pub warnings: Vec<String>,
-    /// Elections and faults.
-    pub events: Vec<EventLine>,
-    /// Results of the faults, in the order of the config, each as often as it was to happen.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub faults: Vec<FaultLine>,
-    /// Figures of transactions; absent where clients send single commands.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub transactions: Option<TransactionResult>,
-    /// Round trip of a cache line between two cores, before and after: a virtual machine's cores move.
-    pub core_round_trip_ns: [f64; 2],
-    /// The full histograms.
-    pub histograms: Histograms,
-}
 
 /// The cost of polling before a sleep, in the window, by nodes that wait by `block`. Times are estimates.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -401,7 +289,7 @@ impl FaultLine {
 }
 
 /// HDR histograms in base64 of their V2-deflate form.
-#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[allow(missing_docs)]
 pub struct Histograms {
     pub response: String,
@@ -409,56 +297,9 @@ pub struct Histograms {
     pub send_lag: String,
 }
 
-impl PointResult {
-    /// Returns true for results simulated in virtual time, which never compare with measured ones.
-    pub fn is_virtual(&self) -> bool {
-        self.world == "virtual"
-    }
-
-    /// Returns the leaders that the figures depend on; `None` if any other leader would have given the same figures,
-    /// or none leads.
-    pub fn led_by(&self) -> Option<String> {
-        self.leaders_if_led()?.that_matter(!self.faults.is_empty())
-    }
-
-    /// Returns [`leaders`](Self::leaders) if the protocol has leaders.
-    pub fn leaders_if_led(&self) -> Option<&Leaders> {
-        // The protocol may be that of another program. It has this axis if it has leaders.
-        let protocol = ProtocolName::named(&self.axis("protocol"));
-        let has_leader = protocol.map_or(self.axes.contains_key("leader"), |protocol| !protocol.is_leaderless());
-        self.leaders.as_ref().filter(|_| has_leader)
-    }
-
-    /// Returns a coordinate as the config writes it; empty where the axis does not apply.
-    pub fn axis(&self, name: &str) -> String {
-        axis_text(&self.axes, name)
-    }
-
-    /// Returns the coordinates in `axes` for people and for tags, such as `protocol=raft/rate=20000`.
-    pub fn label(&self, axes: &[&str]) -> String {
-        let named = |axis: &&str| Some(format!("{axis}={}", self.axis(axis))).filter(|_| self.axes.contains_key(*axis));
-        axes.iter().filter_map(named).collect::<Vec<_>>().join("/")
-    }
-}
-
-/// Returns the part of a warning before its colon.
-pub fn code_of(warning: &str) -> &str {
-    warning.split(':').next().unwrap_or(warning)
-}
-
 /// Returns the value of a key in a stored line, be it set or chosen by the program.
 pub fn setting_of<'a>(line: &'a Json, name: &str) -> Option<&'a Json> {
     ["axes", "chosen"].iter().find_map(|part| line[part].get(name).filter(|value| !value.is_null()))
-}
-
-/// Returns the warnings of a stored line.
-pub fn warnings_of(line: &Json) -> impl Iterator<Item = &str> {
-    line["warnings"].as_array().into_iter().flatten().filter_map(Json::as_str)
-}
-
-/// Returns the text of a stored line's warning after its code.
-pub fn warning_of<'a>(line: &'a Json, code: &str) -> Option<&'a str> {
-    warnings_of(line).find_map(|warning| warning.strip_prefix(code)?.strip_prefix(": "))
 }
 
 pub(crate) fn axis_text(axes: &Map<String, Json>, name: &str) -> String {

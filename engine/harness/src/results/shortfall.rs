@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::percentiles::Percentiles;
-use super::point::{PointResult, code_of};
+use super::record::PointRecord;
 use super::warnings::{CPU_QUOTA, OVERLOADED, SATURATED};
 
 /// The cause for which a rate did not hold. Only the first says anything about the protocol.
@@ -19,7 +19,7 @@ pub enum Shortfall {
     Emulation,
 }
 
-impl PointResult {
+impl PointRecord {
     /// Returns why an open loop did not sustain its rate; `None` if it did. A rate is sustained if every command completes, and
     /// the cluster [does not fall behind](Self::is_behind).
     #[doc(hidden)]
@@ -52,11 +52,6 @@ impl PointResult {
         self.axes.get("stream").is_some_and(|stream| *stream == true)
     }
 
-    #[doc(hidden)]
-    pub fn is_warned(&self, code: &str) -> bool {
-        self.warnings.iter().any(|warning| code_of(warning) == code)
-    }
-
     /// Returns the commands due in the window that no leader turned away.
     fn taken(&self) -> u64 {
         self.commands.saturating_sub(self.shed)
@@ -69,7 +64,7 @@ impl PointResult {
 
     /// Returns whether response times grew as the missing answers imply. Answers are also missing after a short stall at the
     /// window's end, which delays few commands, and after a warm-up shorter than a round trip, which delays none.
-    fn has_growing_queue(&self) -> bool {
+    pub(crate) fn has_growing_queue(&self) -> bool {
         let backlog_ns = self.window_ns as f64 * self.missing_share();
         let Percentiles { p50, p90, max, .. } = self.response_ns;
         // A queue that grows evenly has twice this between its median and its end.
@@ -100,7 +95,7 @@ impl PointResult {
 /// and more were in flight at its end than chance explains. Like batches that arrive at random, the commands in flight vary
 /// by the root of the mean number of batches, times their size. Near its capacity a queue is longer at times and gets short
 /// again; a queue that only grows is longest at the end.
-fn falls_behind(point: &PointResult) -> bool {
+fn falls_behind(point: &PointRecord) -> bool {
     let (sent, answered) = (point.taken() as f64, point.completed_per_s * point.window_ns as f64 / 1e9);
     // Little's law.
     let in_flight = point.completed_per_s * point.response_ns.mean / 1e9;

@@ -14,9 +14,7 @@ use serde::Serialize;
 use serde_json::{Value as Json, json};
 
 use super::stored::{ReadError, read_lines, read_manifest};
-use super::{
-    ConvergenceResult, DetectionResult, EpidemicResult, Percentiles, PointLine, PointResult, TrialsLine, encode,
-};
+use super::{ConvergenceResult, DetectionResult, EpidemicResult, Percentiles, PointLine, TrialsLine, encode};
 use crate::spec::SpecError;
 use crate::text::files::MAX_RECORD;
 use crate::text::terminal::harmless;
@@ -160,20 +158,7 @@ impl RunDir {
         self.manifest[key] = value;
     }
 
-    /// Appends the results of a measured point. `index` counts the lines before it, `label` describes the point to
-    /// people, and `ended` is the time at which its window closed.
-    pub fn append(
-        &mut self,
-        index: usize,
-        result: &PointResult,
-        label: &str,
-        recording: &Recording,
-        ended: SystemTime,
-    ) -> Result<(), StoreError> {
-        self.append_point(index, &PointLine::of(result, recording, None), label, recording, ended)
-    }
-
-    /// Appends like [`append`](Self::append), with all that the stored line has besides the result.
+    /// Appends the line of a point with commands, and its intervals and histograms.
     #[doc(hidden)]
     pub fn append_point(
         &mut self,
@@ -183,7 +168,7 @@ impl RunDir {
         recording: &Recording,
         ended: SystemTime,
     ) -> Result<(), StoreError> {
-        let result = stored.result;
+        let result = stored.record;
         let began = self.since_start(ended).saturating_sub(Duration::from_nanos(result.window_ns));
         let (mut csv, mut hlog) = (String::new(), Vec::new());
         for (second, interval) in recording.intervals.iter().enumerate() {

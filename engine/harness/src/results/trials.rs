@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::percentiles::{Percentiles, number_or_nan};
 use crate::host::Interference;
+use crate::results::PointWarning;
 use crate::sorting::SharedSort;
 use crate::spec::Key;
 use crate::text::time_text;
@@ -33,13 +34,16 @@ pub(crate) struct NodeHosts {
 
 impl NodeHosts {
     /// Warns if the clocks' error is more than a tenth of a cycle, whose length `key` sets.
-    pub(crate) fn warning(&self, cycle: Duration, key: &Key) -> Option<String> {
+    pub(crate) fn warning(&self, cycle: Duration, key: &Key) -> Option<PointWarning> {
         (u128::from(self.clock_error_ns) > cycle.as_nanos() / 10).then(|| {
-            format!(
-                "loose_clocks: the hosts' clocks agree only to within {}, and rounds and times have the same error; \
+            PointWarning::new(
+                "loose_clocks",
+                format!(
+                    "the hosts' clocks agree only to within {}, and rounds and times have the same error; \
                  raise {}, or run quorumbench close to the hosts",
-                time_text(self.clock_error_ns as f64),
-                key.full()
+                    time_text(self.clock_error_ns as f64),
+                    key.full()
+                ),
             )
         })
     }

@@ -7,8 +7,8 @@ use crate::cluster::{Event, FaultReport, Outcome, voters_up};
 use crate::host::Interference;
 use crate::host::disk::Disk;
 use crate::registry::{self, usual_wait_ns};
-use crate::results::Real;
-use crate::spec::{Point, ProtocolName, Wait};
+use crate::results::{PointWarning, Real};
+use crate::spec::{Key, Point, ProtocolName, Wait};
 use crate::text::{bytes_text, rate_text, thousands, time_or_none, time_text};
 
 // The codes that several files name. `analysis::doubts` has the table of all.
@@ -147,17 +147,10 @@ pub enum Warning {
     )]
     FastSync { p50_ns: u64 },
     /// Gossip nodes began their turns in time, but their host stalled in between.
-    #[error(
-        "stalled_hosts: a worker thread stalled {stalls} times for more than half a cycle, which delayed messages; \
-         use a longer gossip.interval, or an idle machine"
-    )]
+    #[error("{}", stalled_hosts(*stalls, GOSSIP_INTERVAL))]
     StalledHosts { stalls: u64 },
     /// Gossip nodes began their turns so late that others were in their next cycle already, or nearly.
-    #[error(
-        "late_rounds: {:.2} % of the nodes' rounds began more than half a cycle late; this machine needs a longer \
-         gossip.interval",
-        share * 100.0
-    )]
+    #[error("{}", late_rounds(*share, GOSSIP_INTERVAL))]
     LateRounds { share: f64 },
     /// A baseline (`echo` or `star`) was slower than the protocol, so something disturbed the baseline itself.
     #[error(
@@ -170,6 +163,42 @@ pub enum Warning {
     /// The program was built without optimisation.
     #[error("debug_build: built without optimisation; use cargo run --release")]
     DebugBuild,
+}
+
+impl Warning {
+    /// Converts a warning about trials whose cycle is set by the key `interval`.
+    pub(crate) fn with_interval(&self, interval: &Key) -> PointWarning {
+        match *self {
+            Self::StalledHosts { stalls } => stalled_hosts(stalls, &interval.full()),
+            Self::LateRounds { share } => late_rounds(share, &interval.full()),
+            _ => self.into(),
+        }
+    }
+}
+
+impl From<&Warning> for PointWarning {
+    fn from(warning: &Warning) -> Self {
+        // The released `Display` is the stored form.
+        Self::parse(&warning.to_string())
+    }
+}
+
+const GOSSIP_INTERVAL: &str = "gossip.interval";
+
+fn stalled_hosts(stalls: u64, interval: &str) -> PointWarning {
+    let text = format!(
+        "a worker thread stalled {stalls} times for more than half a cycle, which delayed messages; use a longer \
+         {interval}, or an idle machine"
+    );
+    PointWarning::new("stalled_hosts", text)
+}
+
+fn late_rounds(share: f64, interval: &str) -> PointWarning {
+    let text = format!(
+        "{:.2} % of the nodes' rounds began more than half a cycle late; this machine needs a longer {interval}",
+        share * 100.0
+    );
+    PointWarning::new("late_rounds", text)
 }
 
 /// The code of a result that was stored although its point failed or was interrupted.
@@ -312,7 +341,7 @@ fn is_short(count: f64, due: f64) -> bool {
 }
 
 /// Warns if an open loop lacked answers in both halves of the time before its first fault.
-pub fn early_overload(point: &Point, outcome: &Outcome) -> Option<String> {
+pub fn early_overload(point: &Point, outcome: &Outcome) -> Option<PointWarning> {
     let timeline =
         outcome.recording.timeline.as_ref().filter(|_| point.load.arrival.is_open() && usual_wait_ns(point) == 0)?;
     let first_ns =
@@ -325,7 +354,10 @@ pub fn early_overload(point: &Point, outcome: &Outcome) -> Option<String> {
     [early, late].iter().all(|&[answered, due]| is_short(answered, due)).then(|| {
         let [answered, due] =
             [0, 1].map(|at| rate_text((early[at] + late[at]) * 1e9 / (2 * half as u64 * BIN_NS) as f64));
-        format!("early_overload: only {answered} of {due} commands/s completed before the first fault")
+        PointWarning::new(
+            "early_overload",
+            format!("only {answered} of {due} commands/s completed before the first fault"),
+        )
     })
 }
 

@@ -11,7 +11,7 @@ use super::finished::{Finished, RunError};
 use super::observer::Observer;
 use super::references::References;
 use crate::cluster::DriveError;
-use crate::results::RunDir;
+use crate::results::{PointRecord, RunDir};
 use crate::spec::{Point, Spec};
 
 /// Experiment to run, and where to store its results.
@@ -57,6 +57,13 @@ pub struct Job<'a> {
 pub type WantedTrials<'a> = dyn Fn(&Json) -> Option<usize> + 'a;
 
 impl Job<'_> {
+    /// Hands the stored result of a point with commands to the observer and to the finished run.
+    pub fn add_finished(&mut self, record: &PointRecord) {
+        let result = record.into();
+        self.observer.finished(&result);
+        self.finished.points.push(result);
+    }
+
     /// Measures the trials of the point, and starts again with more for as long as more are wanted and affordable.
     pub(crate) fn with_enough_trials<L: Serialize>(
         &mut self,

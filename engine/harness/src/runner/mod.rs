@@ -9,7 +9,7 @@ use self::finished::{Finished, RunError};
 use self::job::Job;
 use self::references::References;
 use crate::cluster::DriveError;
-use crate::results::PointResult;
+use crate::results::PointRecord;
 use crate::spec::Point;
 
 pub mod finished;
@@ -54,5 +54,5 @@ pub trait Prober {
         seed: u64,
         interrupted: &AtomicBool,
         progress: &mut dyn FnMut(),
-    ) -> Result<PointResult, DriveError>;
+    ) -> Result<PointRecord, DriveError>;
 }

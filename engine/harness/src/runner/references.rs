@@ -12,7 +12,7 @@ use crate::host::instructions::Instructions;
 use crate::remote;
 use crate::results::doubts::warned;
 use crate::results::warnings::Warning;
-use crate::results::{Floor, Percentiles, PointResult};
+use crate::results::{Floor, Percentiles, PointRecord};
 use crate::spec::{Durability, FirstLeader, Point, ProtocolName, Spec};
 
 /// Reference measurements, made once and stored with each point.
@@ -66,7 +66,7 @@ impl References {
     }
 
     /// Keeps `result` for the points above it, if it is a floor.
-    pub fn remember(&mut self, point: &Point, result: &PointResult) {
+    pub fn remember(&mut self, point: &Point, result: &PointRecord) {
         let protocol = point.cluster.protocol;
         if protocol.is_floor() {
             let alike = self.floors.entry((protocol, result.repetition, without_protocol(point))).or_default();
@@ -76,7 +76,7 @@ impl References {
 
     /// Adds the ratios to its floors to `result`, with a warning for each slower floor. Keeps `result` if it is a
     /// floor itself.
-    pub fn compare(&mut self, point: &Point, result: &mut PointResult) {
+    pub fn compare(&mut self, point: &Point, result: &mut PointRecord) {
         self.remember(point, result);
         let (protocol, shared, own) = (point.cluster.protocol, without_protocol(point), Figures::of(result));
         let floor = |name: ProtocolName| {
@@ -98,7 +98,7 @@ impl References {
             let Some(floor) = floor else { return Ratios::default() };
             if own.is_faster_than(&floor, noise) {
                 let (per_s, p50_ns) = (floor.completed_per_s, floor.times.map(|times| times.p50));
-                result.warnings.push(Warning::SlowFloor { floor: name, per_s, p50_ns }.to_string());
+                result.warnings.push((&Warning::SlowFloor { floor: name, per_s, p50_ns }).into());
                 return Ratios::default();
             }
             own.over(&floor)
@@ -117,7 +117,7 @@ impl References {
 }
 
 impl Figures {
-    fn of(result: &PointResult) -> Self {
+    fn of(result: &PointRecord) -> Self {
         let (completed_per_s, times) = (result.completed_per_s, result.response_ns.if_any());
         let doubtful = !warned(&[serde_json::json!(result)], Some(Figure::known("p50"))).is_empty();
         Self { completed_per_s, times, doubtful }

@@ -5,7 +5,7 @@ use std::env;
 use quorumbench_harness::figures::{Figure, ResultKind};
 use quorumbench_harness::results::doubts::{Telling, warning_kinds};
 use quorumbench_harness::results::warnings::BUSY_MACHINE;
-use quorumbench_harness::results::{Coordinates, Resource, StoredRun, WORLD, warning_of};
+use quorumbench_harness::results::{Coordinates, PointWarning, Resource, StoredRun, WORLD};
 use quorumbench_harness::spec::value::AUTO;
 use quorumbench_harness::spec::{MAX_ROUNDS, ProtocolName};
 use serde_json::Value as Json;
@@ -60,7 +60,7 @@ pub(super) fn of(run: &StoredRun, groups: &[Group], compared: &Compared<'_>) -> 
         }
     }
     let last = warning_kinds().filter(|kind| kind.telling == Telling::Last);
-    let warnings = last.filter_map(|kind| lines().find_map(|line| warning_of(line, kind.code)));
+    let warnings = last.filter_map(|kind| lines().find_map(|line| PointWarning::text_in(line, kind.code)));
     caveats.extend(warnings.map(|text| Caveat::Warning { text: text.into() }));
     Basis {
         systems: subjects::sentences(run),

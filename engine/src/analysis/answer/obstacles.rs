@@ -1,7 +1,7 @@
 //! The reasons for which a point cannot be the best: it violates a property, does not carry its load, or misses the SLO.
 
 use quorumbench_harness::figures::{Figure, ResultKind};
-use quorumbench_harness::results::PointResult;
+use quorumbench_harness::results::PointRecord;
 use quorumbench_harness::results::doubts::{Doubt, WarningSeverity, warning_kinds};
 use quorumbench_harness::results::warnings::OVERLOADED;
 
@@ -108,7 +108,7 @@ fn growing_queue(point: &Point, figure: Figure) -> Option<Obstacle> {
     if figure.name != "availability" || point.is_closed() {
         return None;
     }
-    let growth = |result: &PointResult| {
+    let growth = |result: &PointRecord| {
         let answered = result.commands.saturating_sub(result.errors + result.shed) as f64;
         let in_window = result.completed_per_s * result.window_ns as f64 / 1e9;
         result.faults.is_empty().then(|| 1.0 - in_window / answered)

@@ -5,8 +5,7 @@ use std::collections::BTreeSet;
 use quorumbench_harness::figures::{Combine, Figure};
 use quorumbench_harness::results::doubts::{Found, Source, Telling, WarningKind, named, stored_stall, warning_kinds};
 use quorumbench_harness::results::warnings::NOT_LINEARIZABLE;
-use quorumbench_harness::results::{Coordinates, PointResult, StoredRun, WORLD};
-use quorumbench_node::measure::Effect;
+use quorumbench_harness::results::{Coordinates, PointRecord, StoredRun, WORLD};
 
 use super::findings::{Extent, Problem, Unfinished};
 use crate::analysis::curves::{Curve, Step};
@@ -76,13 +75,13 @@ pub(super) fn count(point: &Point, code: &str) -> usize {
 
 /// Returns what a point's downtime covers, if that is not an outage of the whole service.
 pub(super) fn extent_of_downtime(point: &Point) -> Option<Extent> {
-    let is_of_writes = |effects: &&Vec<Effect>| {
-        let longest = effects.iter().filter_map(|effect| effect.outage.as_ref()).max_by_key(|it| it.length_ns);
+    let is_of_writes = |result: &&PointRecord| {
+        let longest = result.effects.iter().filter_map(|effect| effect.outage.as_ref()).max_by_key(|it| it.length_ns);
         longest.is_some_and(|outage| outage.of == "writes")
     };
     if has(point, CUT_OFF) {
         Some(Extent::LargeSide)
-    } else if 2 * point.effects.iter().filter(is_of_writes).count() > point.effects.len() {
+    } else if 2 * point.results.iter().filter(is_of_writes).count() > point.results.len() {
         Some(Extent::Writes)
     } else if has_outage(point) {
         None
@@ -113,7 +112,7 @@ fn is_sought(kind: &WarningKind, point: &Point) -> bool {
         Source::Stall(cause) => {
             in_point(kind, point).is_some() || point.lines.iter().all(|line| stored_stall(line, cause).is_none())
         }
-        _ => kind.code != NOT_LINEARIZABLE || point.results.iter().all(PointResult::is_verified),
+        _ => kind.code != NOT_LINEARIZABLE || point.results.iter().all(PointRecord::is_verified),
     }
 }
 
@@ -128,7 +127,7 @@ fn in_point(kind: &WarningKind, point: &Point) -> Option<(Found, usize)> {
         return Some((kind.counted(&point.lines)?, all));
     }
     let in_repetition = |index: usize| match kind.source {
-        Source::Commands(find) => find(point.results.get(index)?, &point.effects[index]),
+        Source::Commands(find) => find(point.results.get(index)?),
         _ => kind.find(&point.lines[index]),
     };
     let found: Vec<Found> = (0..all).filter_map(in_repetition).collect();

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use quorumbench_harness::figures::Combine;
 use quorumbench_harness::host::Interference;
 use quorumbench_harness::results::warnings::BUSY_MACHINE;
-use quorumbench_harness::results::{Coordinates, StoredRun, WORLD, counter_of, warning_of};
+use quorumbench_harness::results::{Coordinates, PointWarning, StoredRun, WORLD, counter_of};
 use quorumbench_harness::sorting::{InsertAll, SharedSort};
 use serde::Deserialize;
 use serde_json::Value as Json;
@@ -196,7 +196,7 @@ impl<'a> Reading<'a> {
 
 /// Returns the greatest ratio to a quiet run that others explain, if they took much of the cores' time.
 fn disturbance(line: &Json) -> Option<f64> {
-    if warning_of(line, BUSY_MACHINE).is_some() {
+    if PointWarning::text_in(line, BUSY_MACHINE).is_some() {
         return Some(MAX_DISTURBANCE);
     }
     // Measured programs have no warnings about the machine.

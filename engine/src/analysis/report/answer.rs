@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use quorumbench_harness::results::doubts::warned;
-use quorumbench_harness::results::{PointResult, StoredRun, WORLD};
+use quorumbench_harness::results::{PointRecord, StoredRun, WORLD};
 use quorumbench_harness::text::joined;
 use serde_json::Value as Json;
 
@@ -126,7 +126,7 @@ fn badges(runs: &[StoredRun], groups: &[Group]) -> Vec<Badge> {
         });
     }
     let results = || commands.results();
-    if !commands.points.is_empty() && results().all(PointResult::is_verified) {
+    if !commands.points.is_empty() && results().all(PointRecord::is_verified) {
         let checked = checked(&results().collect::<Vec<_>>());
         if let Some(checked) = checked.filter(|checked| !checked.is_linearizable) {
             badges.push(badge(BadgeLevel::Plain, "checked".into(), &checked.properties));

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorumbench_harness::figures::Figure;
-use quorumbench_harness::results::{Coordinates, PointResult, Shortfall, code_of};
+use quorumbench_harness::results::{Coordinates, PointRecord, PointWarning, Shortfall};
 use quorumbench_harness::sorting::InsertAll;
 
 use super::document::Dot;
@@ -30,28 +30,30 @@ impl<'a> Overloads<'a> {
     }
 
     /// Returns the doubt about a point that does not hold its rate.
-    pub(super) fn doubt(&self, point: &Point) -> Option<String> {
-        self.shortfalls.get(&point.at)?.map(|shortfall| format!("{OVERLOADED}: {}", cause(shortfall)))
+    pub(super) fn doubt(&self, point: &Point) -> Option<PointWarning> {
+        self.shortfalls.get(&point.at)?.map(|shortfall| PointWarning::new(OVERLOADED, cause(shortfall)))
     }
 
     /// Returns all reasons to doubt a figure of a point.
     pub(super) fn all_doubts(&self, point: &Point, figure: Figure) -> Vec<String> {
         let mut doubts = Vec::from_iter(self.doubt(point));
         // One repetition's warning does not make its point overloaded.
-        doubts.extend(point.warned(Some(figure)).into_iter().map(|doubt| match doubt.strip_prefix(OVERLOADED) {
-            Some(text) => format!("fell_behind{text}"),
-            None => doubt,
+        doubts.extend(point.warned(Some(figure)).into_iter().map(|doubt| {
+            if doubt.code() == OVERLOADED { PointWarning::new("fell_behind", doubt.text()) } else { doubt }
         }));
         if let Some([count, needed]) = point.too_few(figure) {
-            doubts.push(format!("too_few_samples: {} from {count} commands; it needs {needed}", figure.name));
+            doubts.push(PointWarning::new(
+                "too_few_samples",
+                format!("{} from {count} commands; it needs {needed}", figure.name),
+            ));
         }
-        doubts
+        PointWarning::to_stored(&doubts)
     }
 }
 
 impl Dot {
     pub(super) fn is_overloaded(&self) -> bool {
-        self.doubts.iter().any(|doubt| code_of(doubt) == OVERLOADED)
+        self.doubts.iter().any(|doubt| PointWarning::parse(doubt).code() == OVERLOADED)
     }
 }
 
@@ -66,6 +68,6 @@ pub(super) fn cause(shortfall: Shortfall) -> &'static str {
 
 /// Returns the shortfall of a point at the only rate, if all its repetitions fell behind without a fault.
 fn without_curve(point: &Point) -> Option<Shortfall> {
-    let of = |result: &PointResult| result.shortfall().filter(|_| result.faults.is_empty() && result.is_overloaded());
+    let of = |result: &PointRecord| result.shortfall().filter(|_| result.faults.is_empty() && result.is_overloaded());
     point.results.iter().map(of).min()?
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use quorumbench_harness::fault_kinds::{FaultEffect, FaultName};
-use quorumbench_harness::results::{EventLine, FaultLine, PointResult};
+use quorumbench_harness::results::{EventLine, FaultLine, PointRecord};
 
 use super::document::Mark;
 use crate::analysis::lists::listed;
@@ -14,7 +14,7 @@ const MAX_GAP_NS: u64 = 50_000_000;
 const MAX_NAMED: usize = 3;
 
 /// Returns the events inside the window. Those that happen together have one text, such as `#0, #3 powered off`.
-pub(super) fn marks(key: usize, repetition: usize, result: &PointResult) -> Vec<Mark> {
+pub(super) fn marks(key: usize, repetition: usize, result: &PointRecord) -> Vec<Mark> {
     let inside = result.events.iter().filter(|event| (0..=result.window_ns.cast_signed()).contains(&event.at_ns));
     let events: Vec<(&EventLine, String)> = inside.map(|event| (event, verb(event, &result.faults))).collect();
     let together = events.chunk_by(|(earlier, one), (later, other)| {

@@ -189,7 +189,7 @@ impl GroupLayout {
 /// Returns the number of points, or 0 if some line has only overloaded ones. An answer begins with the longest outage, so its
 /// milliseconds are added.
 fn priority(arrangement: &Arrangement<'_>) -> u64 {
-    let effects = arrangement.points().flat_map(|point| point.effects.iter().flatten());
+    let effects = arrangement.points().flat_map(|point| point.results.iter().flat_map(|result| &result.effects));
     let longest_ns = effects.filter_map(|effect| effect.outage.as_ref()).map(|outage| outage.length_ns).max();
     let points = if arrangement.lines().any(|line| line.is_overloaded) { 0 } else { arrangement.points().count() };
     points as u64 + longest_ns.unwrap_or_default() / 1_000_000

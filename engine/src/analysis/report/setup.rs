@@ -1,12 +1,13 @@
 //! Conditions of the runs: warnings, the config with its defaults, the host, and the doctor's findings.
 
-use quorumbench_harness::results::{StoredRun, code_of};
+use quorumbench_harness::results::StoredRun;
 use quorumbench_harness::sorting::InsertAll;
 use quorumbench_harness::spec::Spec;
 use serde_json::Value as Json;
 
 use super::document::{Cell, Column, ReportUnit, Section, Table, TableRow};
 use super::tables;
+use crate::analysis::lists::listed;
 use crate::analysis::lists::{distinct, grouped};
 use crate::analysis::points::{Group, Point, run_names};
 
@@ -18,9 +19,9 @@ const OF_DISKS: [&str; 2] = ["disk.", "io_pressure"];
 /// Returns the kinds of warnings, and the doubtful points.
 pub(super) fn warnings(groups: &[Group]) -> Option<Section> {
     let warnings = groups.iter().flat_map(|group| &group.points).flat_map(Point::warnings);
-    let rows = grouped(warnings, |warning| code_of(warning))
+    let rows = grouped(warnings, |warning| warning.code().to_owned())
         .into_iter()
-        .map(|(code, all)| row(vec![code.into()], [Cell::of(Some(all.len() as f64)), Cell::text(all[0])]));
+        .map(|(code, all)| row(vec![code], [Cell::of(Some(all.len() as f64)), Cell::text(all[0].to_string())]));
     let note = "Each kind of warning, the number of repetitions that have it, and its first occurrence.";
     let kinds = table("Kinds of warnings", note, vec!["warning".into()], &["runs", "for example"], rows.collect());
     let tables = kinds.into_iter().chain(groups.iter().filter_map(doubtful)).collect();
@@ -30,7 +31,9 @@ pub(super) fn warnings(groups: &[Group]) -> Option<Section> {
 /// Lists the points that are unfit as a reference for others.
 fn doubtful(group: &Group) -> Option<Table> {
     let doubted = group.points.iter().filter(|point| !point.warned(None).is_empty());
-    let rows = doubted.map(|point| row(tables::names(group, point), [Cell::text(point.warned(None).join("; "))]));
+    let rows = doubted.map(|point| {
+        row(tables::names(group, point), [Cell::text(listed(point.warned(None), |warning| warning.to_string(), "; "))])
+    });
     table(
         "Doubtful points",
         "Their dots are hollow, and their rows in italics.",

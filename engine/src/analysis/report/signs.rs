@@ -1,6 +1,6 @@
 //! The note below a plot: what its signs mean, and which lines cover each other.
 
-use quorumbench_harness::results::code_of;
+use quorumbench_harness::results::PointWarning;
 use quorumbench_harness::text::joined;
 
 use super::document::{Chart, Dot, LegendEntry};
@@ -23,7 +23,7 @@ pub(super) fn of(plot: &Plot, legend: &[LegendEntry]) -> String {
     for (is_dense, sign) in [(false, "Hollow"), (true, "Pale")] {
         let dots = series.clone().filter(|series| series.dense == is_dense).flat_map(|series| &series.dots);
         let doubts = dots.filter(|dot| !dot.is_overloaded()).flat_map(|dot| &dot.doubts);
-        let codes = distinct(doubts.map(|doubt| code_of(doubt).replace('_', " ")));
+        let codes = distinct(doubts.map(|doubt| PointWarning::parse(doubt).code().replace('_', " ")));
         signs.extend((!codes.is_empty()).then(|| format!("{sign}: {}.", joined(&codes, "or"))));
     }
     if plot.charts.iter().any(is_cut_off) {

@@ -1,7 +1,6 @@
 //! The stages of response times as stacked bars, and tables of the bottlenecks and the nodes.
 
-use quorumbench_harness::cluster::{NodeUse, NodeUses, StageTimes, Stages};
-use serde::Deserialize;
+use quorumbench_harness::cluster::{NodeUse, StageTimes, Stages};
 
 use super::document::{Bar, BarGroup, Bars, Cell, Column, LegendEntry, ReportUnit, Section, Table, TableRow};
 use super::doubts::Overloads;
@@ -26,7 +25,7 @@ pub(super) fn section(group: &Group) -> Option<Section> {
                 let times = if is_slowest { stages.slowest? } else { stages.mean };
                 let name = if rows.is_empty() { point.axis("protocol").into() } else { label(point, &rows) };
                 let disk_ns = if is_slowest { None } else { stages.commit.map(|commit| commit.disk_ns) };
-                Some(Stack { name, times, disk_ns, overload: overloads.doubt(point) })
+                Some(Stack { name, times, disk_ns, overload: overloads.doubt(point).map(|doubt| doubt.to_string()) })
             };
             let stacks: Vec<Stack> = staged.iter().filter_map(stack).collect();
             let id = format!("{STAGES}-{}", bars.len() + 1);
@@ -117,7 +116,7 @@ fn nodes(group: &Group) -> Table {
     let columns = &COLUMNS[..COLUMNS.len() - if has_nics { 0 } else { 2 }];
     let mut rows = Vec::new();
     for point in &group.points {
-        let each = NodeUses::deserialize(&point.lines[0]["nodes"]).map(|nodes| nodes.each).unwrap_or_default();
+        let each = point.results.first().and_then(|result| result.nodes.as_ref()).map_or(&[][..], |nodes| &nodes.each);
         rows.extend(each.iter().enumerate().map(|(id, node)| TableRow {
             names: names(group, point).into_iter().chain([id.to_string(), node.role.name().into()]).collect(),
             cells: columns.iter().map(|(_, _, value)| Cell::of(value(node))).collect(),

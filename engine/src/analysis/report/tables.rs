@@ -100,7 +100,13 @@ fn filled(group: &Group, precedence: &Precedence, table: &figures::Table) -> Opt
                 .chain(has_faults.then(|| row.fault.clone()))
                 .collect(),
             cells: figures.iter().map(cell).collect(),
-            doubts: row.point.warned(None).into_iter().chain(unfinished(row.point, table.figures, answered)).collect(),
+            doubts: row
+                .point
+                .warned(None)
+                .iter()
+                .map(ToString::to_string)
+                .chain(unfinished(row.point, table.figures, answered))
+                .collect(),
         }
     };
     let column = |&(figure, is_theory): &(Figure, bool)| Column {

@@ -8,7 +8,7 @@ use std::fs::File;
 use std::io;
 use std::path::Path;
 
-use quorumbench_harness::results::{PointResult, Steps, StoredRun};
+use quorumbench_harness::results::{PointRecord, Steps, StoredRun};
 use quorumbench_harness::text::files::{MAX_RECORD, is_absent};
 use quorumbench_node::measure::INTERVAL_NS;
 use serde::Deserialize;
@@ -202,7 +202,7 @@ fn intervals(path: &Path) -> io::Result<Intervals> {
     Ok(intervals)
 }
 
-fn seconds(intervals: &Intervals, run: &StoredRun, result: &PointResult) -> Vec<Step> {
+fn seconds(intervals: &Intervals, run: &StoredRun, result: &PointRecord) -> Vec<Step> {
     let varied = run.manifest.get("varied").and_then(|varied| varied.as_array()).into_iter().flatten();
     let varied: Vec<&str> = varied.filter_map(|axis| axis.as_str()).collect();
     let rows = intervals.get(&(result.label(&varied), result.repetition)).map(Vec::as_slice).unwrap_or_default();

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use quorumbench_harness::figures::Figure;
 use quorumbench_harness::registry::{self, Checked};
 use quorumbench_harness::results::warnings::{GENERATOR_LIMITED, NOT_LINEARIZABLE, UNCHECKED};
-use quorumbench_harness::results::{Percentiles, PointResult, WORLD, code_of};
+use quorumbench_harness::results::{Percentiles, PointRecord, PointWarning, WORLD};
 use quorumbench_harness::text::prefix;
 use quorumbench_harness::text::terminal::wrap;
 
@@ -39,7 +39,7 @@ impl Marks {
 struct WarningGroup<'a> {
     code: &'a str,
     /// First warning of this kind.
-    example: &'a str,
+    example: &'a PointWarning,
     /// Number of repetitions with the warning.
     runs: usize,
     /// Letter that marks rows; none if all rows share the warning, or marks at single figures show it.
@@ -48,9 +48,9 @@ struct WarningGroup<'a> {
 
 impl<'a> Doubts<'a> {
     pub(super) fn of(rows: &'a [&'a Point]) -> Self {
-        let warnings = rows.iter().flat_map(|row| &row.results).flat_map(PointResult::doubts);
+        let warnings = rows.iter().flat_map(|row| &row.results).flat_map(PointRecord::doubts);
         let mut letters = 'a'..='z';
-        let kinds = grouped(warnings, |warning| code_of(warning)).into_iter().map(|(code, alike)| {
+        let kinds = grouped(warnings, |warning| warning.code()).into_iter().map(|(code, alike)| {
             let noted = rows.iter().filter(|row| is_noted(row, code)).count();
             let letter = if noted > 0 && noted < rows.len() { letters.next() } else { None };
             WarningGroup { code, example: alike[0], runs: alike.len(), letter }
@@ -118,7 +118,7 @@ const DOUBTED: &str = " ? mostly the load generator's own delay, or over a basel
 /// Returns the notes under a table that sums up many points: its marks, the warnings that hold at any load, and the check.
 pub(super) fn in_brief(points: &[&Point], has_doubted: bool) -> Vec<String> {
     let mut notes = Vec::from_iter(has_doubted.then(|| DOUBTED.to_owned()));
-    let first = |code: &str| points.iter().flat_map(|point| point.warnings()).find(|warning| code_of(warning) == code);
+    let first = |code: &str| points.iter().flat_map(|point| point.warnings()).find(|warning| warning.code() == code);
     notes.extend(first("debug_build").map(|warning| format!(" {warning}")));
     notes.extend(
         first("shared_cores")
@@ -156,8 +156,8 @@ fn say_checked(rows: &[&Point], say: &mut dyn FnMut(&str)) {
 }
 
 /// Says what the check of these runs has shown, unless that is plain linearizability.
-pub(in crate::analysis) fn checked(runs: &[&PointResult]) -> Option<Checked> {
-    let is_violated = |run: &&&PointResult| run.warnings.iter().any(|warning| code_of(warning) == NOT_LINEARIZABLE);
+pub(in crate::analysis) fn checked(runs: &[&PointRecord]) -> Option<Checked> {
+    let is_violated = |run: &&&PointRecord| run.is_warned(NOT_LINEARIZABLE);
     match runs.iter().filter(is_violated).count() {
         0 => registry::families().find_map(|family| (family.checked)(runs)),
         violated => Some(Checked {
@@ -176,18 +176,18 @@ fn is_noted(row: &Point, code: &str) -> bool {
     match code {
         "too_few_samples" | UNCHECKED => false,
         GENERATOR_LIMITED if ["p50", "p99"].iter().any(|name| row.is_doubted(Figure::known(name))) => false,
-        _ => row.results.iter().any(|run| run.doubts().any(|warning| code_of(warning) == code)),
+        _ => row.results.iter().any(|run| run.doubts().any(|warning| warning.code() == code)),
     }
 }
 
 /// Returns a line for each kind of warning in a group, with the first point that has it and the number of points.
 pub(super) fn by_kind(group: &Group) -> Vec<String> {
     let all = group.points.iter().flat_map(|point| point.warnings().map(move |warning| (point, warning)));
-    let line = |(_, alike): (&str, Vec<(&Point, &str)>)| {
-        let (point, warning) = alike[0];
+    let line = |(_, alike): (String, Vec<(&Point, PointWarning)>)| {
+        let (point, warning) = &alike[0];
         let place = listed(group.axes_but(&[WORLD]), |axis| format!("{}={}", axis.name, point.axis(&axis.name)), " ");
         let count = if alike.len() > 1 { format!(" (the first of {} points)", alike.len()) } else { String::new() };
         format!("warning: {}{warning}{count}", prefix(&place))
     };
-    grouped(all, |(_, warning)| code_of(warning)).into_iter().map(line).collect()
+    grouped(all, |(_, warning)| warning.code().to_owned()).into_iter().map(line).collect()
 }

@@ -2,7 +2,9 @@
 
 use std::path::Path;
 
-use quorumbench_harness::results::{ConvergenceResult, EpidemicResult, PointResult, StoredRun, code_of, named};
+use quorumbench_harness::results::{
+    ConvergenceResult, EpidemicResult, PointRecord, PointResult, PointWarning, StoredRun, named,
+};
 use quorumbench_harness::sorting::{InsertAll, SharedSort};
 use quorumbench_harness::spec::Spec;
 use serde::Serialize;
@@ -30,7 +32,7 @@ impl SummaryRow<'_> {
 
     /// Returns true if any repetition has a warning with this code.
     pub fn warned(&self, code: &str) -> bool {
-        self.runs.iter().any(|run| run.warnings.iter().any(|warning| code_of(warning) == code))
+        self.runs.iter().any(|run| run.warnings.iter().any(|warning| PointWarning::parse(warning).code() == code))
     }
 }
 
@@ -39,8 +41,8 @@ pub fn rows<'a>(points: &'a [PointResult], spec: &Spec) -> Vec<SummaryRow<'a>> {
     let place = |result: &PointResult| (named(&result.axes).collect::<Vec<_>>(), result.led_by());
     let mut alike: std::collections::BTreeMap<_, _> = grouped(points, |result| place(result)).into_iter().insert_all();
     let Some(group) = group(points, &spec.resolved()) else { return Vec::new() };
-    let mut row = |result: &PointResult| {
-        let mut runs = alike.remove(&place(result))?;
+    let mut row = |record: &PointRecord| {
+        let mut runs = alike.remove(&place(&record.into()))?;
         runs.shared_sort_by_key(|run| run.repetition);
         Some(SummaryRow { runs })
     };

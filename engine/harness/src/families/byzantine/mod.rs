@@ -12,6 +12,7 @@ use crate::cluster::Measured;
 use crate::figures::Scale::Number;
 use crate::figures::{Figure, Needs, Table, less};
 use crate::registry::{Family, Findings, LinePart, Requirement};
+use crate::results::PointWarning;
 use crate::results::doubts::{Found, Source, WarningKind, WarningSeverity, found, loss_or_violation};
 use crate::results::warnings::NOT_LINEARIZABLE;
 use crate::spec::Point;
@@ -113,7 +114,7 @@ fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Fi
     });
     let warnings = match violation {
         Some(violation) if agreement.promised => return Err(violation),
-        Some(violation) if check => vec![format!("{NOT_LINEARIZABLE}: {violation}")],
+        Some(violation) if check => vec![PointWarning::new(NOT_LINEARIZABLE, violation.to_string())],
         _ => Vec::new(),
     };
     Ok(Some(Findings { excuses: !agreement.promised, value: json!(agreement), warnings, ..Findings::default() }))

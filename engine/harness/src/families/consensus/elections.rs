@@ -6,6 +6,7 @@ use serde_json::json;
 
 use crate::cluster::{EventKind, Measured};
 use crate::registry::{Findings, LinePart};
+use crate::results::PointWarning;
 use crate::results::doubts::{WarningKind, warning};
 use crate::spec::Point;
 
@@ -42,7 +43,7 @@ fn findings(point: &Point, measured: &Measured) -> Option<Findings> {
 }
 
 /// Warns if a busy replica has come to lead more groups than any did at first.
-fn concentrated_leaders(point: &Point, measured: &Measured) -> Option<String> {
+fn concentrated_leaders(point: &Point, measured: &Measured) -> Option<PointWarning> {
     let groups_led = &measured.outcome.groups_led;
     let before = groups_led.iter().map(|led| led[0]).max().filter(|&most| most > 0)?;
     let concentrated = groups_led.iter().zip(&measured.nodes.each).enumerate().filter(|(_, (led, _))| led[1] > before);
@@ -51,11 +52,14 @@ fn concentrated_leaders(point: &Point, measured: &Measured) -> Option<String> {
         (id, led[1], if nic > cpu { "NIC" } else { "CPU" }, nic.max(cpu))
     });
     let (id, after, resource, share) = used.max_by(|a, b| a.3.total_cmp(&b.3)).filter(|used| used.3 >= MIN_BUSY)?;
-    Some(format!(
-        "{CONCENTRATED}: {} ended up leading {after} groups, where none led more than {before} at first, and its \
+    Some(PointWarning::new(
+        CONCENTRATED,
+        format!(
+            "{} ended up leading {after} groups, where none led more than {before} at first, and its \
          {resource} was {:.0} % busy; leaders are not rebalanced, so lower the load",
-        point.replica_name(id),
-        100.0 * share
+            point.replica_name(id),
+            100.0 * share
+        ),
     ))
 }
 

@@ -6,6 +6,7 @@ use serde_json::json;
 
 use crate::cluster::Measured;
 use crate::registry::{Findings, LinePart};
+use crate::results::PointWarning;
 use crate::results::doubts::{WarningKind, WarningSeverity, warning};
 use crate::spec::Point;
 
@@ -65,23 +66,29 @@ fn findings(point: &Point, measured: &Measured) -> Option<Findings> {
 }
 
 /// Returns a warning if frames did not take their routes, and no fault explains that.
-fn off_route(point: &Point, measured: &Measured) -> Option<String> {
+fn off_route(point: &Point, measured: &Measured) -> Option<PointWarning> {
     let topology = point.relays()?;
     let leader = point.first_leader(0)?;
     if !measured.outcome.faults.is_empty() {
         return None;
     }
     if measured.peer_traffic.reroutes > 0 {
-        return Some(format!(
-            "rerouted: the leader left the routes of cluster.relays \"{topology}\" without a fault, because a follower \
+        return Some(PointWarning::new(
+            "rerouted",
+            format!(
+                "the leader left the routes of cluster.relays \"{topology}\" without a fault, because a follower \
              stalled for a third of cluster.election_timeout; raise that timeout"
+            ),
         ));
     }
     let needs_relays = point.route_links(0, leader).iter().any(|link| link.from != leader);
     (needs_relays && measured.peer_traffic.relayed_frames == 0 && measured.outcome.busiest.slots > 0).then(|| {
-        format!(
-            "nothing_relayed: cluster.relays \"{topology}\" had no effect, because no frame of the leader had enough \
+        PointWarning::new(
+            "nothing_relayed",
+            format!(
+                "cluster.relays \"{topology}\" had no effect, because no frame of the leader had enough \
              recipients; the protocol must send one frame to `Recipients::Peers`"
+            ),
         )
     })
 }

@@ -9,6 +9,7 @@ use serde_json::json;
 use crate::check::witness::WitnessViolation;
 use crate::cluster::{Measured, SystemReport, TrialFindings};
 use crate::registry::{Findings, LinePart};
+use crate::results::PointWarning;
 use crate::results::doubts::WarningSeverity::Failing;
 use crate::results::doubts::{WarningKind, warning};
 use crate::spec::keys::{DURABILITY, ELECTION_TIMEOUT, MODE};
@@ -67,15 +68,19 @@ fn findings(point: &Point, measured: &Measured, _: bool) -> Result<Option<Findin
 }
 
 /// Warns of error replies. A failover brings some about, so with faults they must be most of all replies.
-fn server_errors(point: &Point, report: &SystemReport) -> Option<String> {
+fn server_errors(point: &Point, report: &SystemReport) -> Option<PointWarning> {
     let SystemReport { counts, last_error, .. } = report;
     let explained = if point.faults().is_empty() { 0 } else { counts.all / 2 };
     let [errors, all] = [counts.errors, counts.all].map(|count| thousands(count as f64));
-    (counts.errors > explained)
-        .then(|| format!("server_errors: {errors} of {all} requests got an error; the last one: {last_error}"))
+    (counts.errors > explained).then(|| {
+        PointWarning::new(
+            "server_errors",
+            format!("{errors} of {all} requests got an error; the last one: {last_error}"),
+        )
+    })
 }
 
-fn warnings(system: &str, trial: TrialFindings) -> Vec<String> {
+fn warnings(system: &str, trial: TrialFindings) -> Vec<PointWarning> {
     let all = [
         (
             trial.is_unreplicated,
@@ -100,6 +105,6 @@ fn warnings(system: &str, trial: TrialFindings) -> Vec<String> {
     ];
     all.into_iter()
         .filter(|(is_found, ..)| *is_found)
-        .map(|(_, code, text)| format!("{code}: {system} {text}"))
+        .map(|(_, code, text)| PointWarning::new(code, format!("{system} {text}")))
         .collect()
 }

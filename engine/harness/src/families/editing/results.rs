@@ -12,8 +12,8 @@ use crate::cluster::Measured;
 use crate::figures::Scale::{Bytes, Number, Time};
 use crate::figures::{Figure, Needs, Table, less};
 use crate::registry::{Checked, Findings, LinePart, Requirement};
-use crate::results::PointResult;
 use crate::results::doubts::{WarningKind, warning};
+use crate::results::{PointRecord, PointWarning};
 use crate::spec::{MachineName, Point};
 
 pub(super) const PART: LinePart =
@@ -76,7 +76,10 @@ fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Fi
         largest_merge: notes().map(|notes| notes.largest_merge).max().unwrap_or(0),
     };
     let waiting = all.iter().find(|(_, notes)| notes.is_waiting).map(|(replica, _)| {
-        format!("editor_waits: replica {replica} still lacked an update at the end, so its text was not checked")
+        PointWarning::new(
+            "editor_waits",
+            format!("replica {replica} still lacked an update at the end, so its text was not checked"),
+        )
     });
     let checked = notes().filter(|notes| check && !notes.is_waiting).map(|notes| notes.known_edits).max();
     Ok(Some(Findings {
@@ -88,7 +91,7 @@ fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Fi
 }
 
 /// Says what the check has shown of these runs, if one is of editing.
-pub(super) fn checked(runs: &[&PointResult]) -> Option<Checked> {
+pub(super) fn checked(runs: &[&PointRecord]) -> Option<Checked> {
     runs.iter().any(|run| run.axis("machine") == MachineName::Text.name()).then(|| Checked {
         properties: "each replica's text is the result of the edits that it merged".into(),
         is_linearizable: false,

@@ -10,7 +10,7 @@ use super::results::EpidemicLine;
 use super::simulation::simulate;
 use super::{duration, hosts, warnings};
 use crate::cluster::DriveError;
-use crate::results::{EPIDEMIC_SCHEMA, EpidemicResult, TrialsLine};
+use crate::results::{EPIDEMIC_SCHEMA, EpidemicResult, PointWarning, TrialsLine};
 use crate::runner::Runner;
 use crate::runner::finished::{Finished, RunError};
 use crate::runner::job::{Job, PointRun};
@@ -43,7 +43,7 @@ fn measure(job: &mut Job<'_>, point: &Point) -> Result<TrialsLine<EpidemicLine>,
     let progress = &mut |so_far: TrialProgress| {
         observer.trials(so_far.finished, point.gossip.trials);
         if so_far.split > 0 && !std::mem::replace(&mut is_told, true) {
-            observer.warn(&split_view(so_far.split, so_far.finished));
+            observer.warn(&split_view(so_far.split, so_far.finished).to_string());
         }
     };
     let (world, Summary { epidemic, reach, timed }, costs) = match point.cluster.transport {
@@ -60,6 +60,7 @@ fn measure(job: &mut Job<'_>, point: &Point) -> Result<TrialsLine<EpidemicLine>,
     warnings.extend(warnings::nic_too_slow(point, &timed));
     let split = epidemic.split.filter(|&split| split > 0).map(|split| split_view(split, epidemic.trials));
     let clocks = hosts.as_ref().and_then(|hosts| hosts.warning(point.gossip.interval, &INTERVAL));
+    let warnings: Vec<_> = split.into_iter().chain(warnings).chain(clocks).collect();
     let result = EpidemicResult {
         schema: EPIDEMIC_SCHEMA.into(),
         name: job.experiment.spec.name().into(),
@@ -67,16 +68,19 @@ fn measure(job: &mut Job<'_>, point: &Point) -> Result<TrialsLine<EpidemicLine>,
         world: world.into(),
         seed,
         axes: point.axes(),
-        warnings: split.into_iter().chain(warnings).chain(clocks).collect(),
+        warnings: PointWarning::to_stored(&warnings),
         epidemic,
         real,
     };
     Ok(TrialsLine { result: EpidemicLine { result, reach: Some(reach), timed: Some(timed) }, hosts })
 }
 
-fn split_view(split: usize, trials: usize) -> String {
-    format!(
-        "split_view: in {split} of {trials} trials the overlay was not connected, so some nodes could not be \
+fn split_view(split: usize, trials: usize) -> PointWarning {
+    PointWarning::new(
+        "split_view",
+        format!(
+            "in {split} of {trials} trials the overlay was not connected, so some nodes could not be \
          reached at all"
+        ),
     )
 }

@@ -16,12 +16,12 @@ use super::broadcast::Broadcast;
 use super::hosts::{self, StreamCounts};
 use super::keys::INTERVAL;
 use super::{duration, warnings};
-use crate::cluster::{DriveError, Memory};
+use crate::cluster::DriveError;
 use crate::registry::LinePart;
 use crate::results::warnings::{SATURATED, Warning};
 use crate::results::{
-    Bottleneck, CommandCost, Histograms, NodeHosts, POINT_SCHEMA, Percentiles, PointLine, PointResult, Polling, Real,
-    Resource, encode_histogram,
+    Bottleneck, CommandCost, FamilyParts, Histograms, NodeHosts, POINT_SCHEMA, Percentiles, PointLine, PointRecord,
+    PointWarning, Real, Resource, encode_histogram,
 };
 use crate::runner::finished::{Finished, RunError};
 use crate::runner::job::Job;
@@ -56,29 +56,28 @@ struct StreamLine {
 pub(super) struct Streams;
 
 struct MeasuredStream {
-    result: PointResult,
+    result: PointRecord,
     recording: Recording,
     own: StreamLine,
     bottleneck: Bottleneck,
 }
 
 impl Runner for Streams {
-    fn run(&self, job: Job<'_>) -> Result<(), RunError> {
+    fn run(&self, mut job: Job<'_>) -> Result<(), RunError> {
         let measured = measure(job.point, job.point_run.seed, job.interrupted, &mut || job.observer.trials(0, 1));
         let MeasuredStream { mut result, recording, own, bottleneck } =
             measured.map_err(|source| RunError::of_point(job.label, source))?;
         result.name = job.experiment.spec.name().into();
         result.repetition = job.point_run.repetition;
-        let mut line = PointLine::of(&result, &recording, None);
-        line.parts.add(PART.key, json!(own));
         if result.shortfall().is_some() && result.commands > 0 {
-            line.limit = Some(bottleneck);
+            result.limit = Some(bottleneck);
         } else if bottleneck.resource != Resource::Unknown {
-            line.saturated = Some(bottleneck);
+            result.saturated = Some(bottleneck);
         }
+        let mut line = PointLine { record: &result, parts: FamilyParts::default() };
+        line.parts.add(PART.key, json!(own));
         job.dir.append_point(job.finished.count(), &line, job.label, &recording, SystemTime::now())?;
-        job.observer.finished(&result);
-        job.finished.points.push(result);
+        job.add_finished(&result);
         Ok(())
     }
 
@@ -112,7 +111,7 @@ impl Prober for Streams {
         seed: u64,
         interrupted: &AtomicBool,
         progress: &mut dyn FnMut(),
-    ) -> Result<PointResult, DriveError> {
+    ) -> Result<PointRecord, DriveError> {
         measure(point, seed, interrupted, progress).map(|measured| measured.result)
     }
 }
@@ -158,20 +157,14 @@ fn measure(
     // By the utilisation law, the offered rate needs more than all of a resource, even if this window drew fewer updates.
     let of_offered = result.completed_per_s / broadcast.rate.unwrap_or_default();
     if let Some((_, full)) = fullest.as_ref().filter(|(share, _)| *share >= FULL && share.min(1.0) > of_offered) {
-        result.warnings.push(format!("{SATURATED}: {}", full.evidence));
+        result.warnings.push(PointWarning::new(SATURATED, format!("{}", full.evidence)));
     }
     // The same law tells a burst from an overload where the config states every resource.
     let has_room =
         point.is_virtual() && fullest.as_ref().is_some_and(|(share, _)| *share < MAX_SAFE_LOAD * of_offered.min(1.0));
-    if result.commands > 0
-        && !has_room
-        && (result.is_behind() || misses_more_than_by_chance(&broadcast, &result, completed))
-    {
-        result.warnings.push(Warning::Overloaded { share: completed.min(of_offered) }.to_string());
-        // With the warning, this asks only whether latencies grew as the missing work implies.
-        if !result.is_behind() {
-            result.warnings.pop();
-        }
+    let lacks_updates = misses_more_than_by_chance(&broadcast, &result, completed) && result.has_growing_queue();
+    if result.commands > 0 && !has_room && (result.is_behind() || lacks_updates) {
+        result.warnings.push((&Warning::Overloaded { share: completed.min(of_offered) }).into());
     }
     let bottleneck = match fullest {
         Some((share, bottleneck)) if share >= BUSY => bottleneck,
@@ -182,7 +175,7 @@ fn measure(
 
 /// Returns whether the share of the window's updates that was `completed` is too low for a sustained rate. The work under way
 /// differs between the window's ends like a Poisson count, and by up to a round.
-fn misses_more_than_by_chance(broadcast: &Broadcast<'_>, result: &PointResult, completed: f64) -> bool {
+fn misses_more_than_by_chance(broadcast: &Broadcast<'_>, result: &PointRecord, completed: f64) -> bool {
     let gossip = &broadcast.point.gossip;
     let round_s = if broadcast.eager.is_some() { 0.0 } else { gossip.interval.as_secs_f64() };
     let under_way = result.completed_per_s * (result.response_ns.mean / 1e9 + gossip.k as f64 * round_s);
@@ -196,7 +189,7 @@ fn result(
     counts: &StreamCounts,
     recording: &Recording,
     real: Option<&Real>,
-) -> PointResult {
+) -> PointRecord {
     let point = broadcast.point;
     let window = broadcast.phases().window;
     let most_copies = broadcast.copies() * point.cluster.nodes as f64 * (1.0 - point.network.usual.loss);
@@ -213,10 +206,9 @@ fn result(
     }
     let bytes_per_s = per_node_and_second(broadcast, counts.window_bytes) * point.cluster.nodes as f64;
     let latencies = encode_histogram(&recording.response);
-    PointResult {
+    PointRecord {
         schema: POINT_SCHEMA.into(),
         name: String::new(),
-        repetition: 0,
         world: if point.is_virtual() { "virtual" } else { "real" }.into(),
         seed,
         axes: point.axes(),
@@ -225,38 +217,19 @@ fn result(
         completed_per_s,
         commands: counts.published + counts.unpublished,
         errors,
-        availability: None,
-        shed: 0,
-        late: 0,
-        resent: 0,
-        checked: false,
-        checked_commands: 0,
         window_ns: window.as_nanos() as u64,
         response_ns: Percentiles::from(&recording.response),
         service_ns: Percentiles::from(&recording.service),
-        send_lag_ns: Percentiles::default(),
-        staleness_ns: None,
-        merged_share: None,
-        client_core_wait: None,
         cost: CommandCost { wire_bytes_per_command: bytes_per_s / completed_per_s, ..UNKNOWN_COST },
-        polling: Polling::default(),
-        storage: None,
-        link: None,
-        memory: Memory::default(),
         interference: real.and_then(|real| real.interference),
         tcp_congestion: real.and_then(|real| real.tcp_congestion.clone()),
-        floor: None,
-        leaders: None,
         warnings: warnings::warnings(point, real),
-        events: Vec::new(),
-        faults: Vec::new(),
-        transactions: None,
-        core_round_trip_ns: [0.0; 2],
         histograms: Histograms {
             service: latencies.clone(),
             response: latencies,
             send_lag: encode_histogram(&recording.send_lag),
         },
+        ..PointRecord::default()
     }
 }
 

@@ -6,9 +6,9 @@ use super::broadcast::Broadcast;
 use super::keys::UPDATE_RATE;
 use super::results::Timed;
 use crate::figures::Figure;
-use crate::results::Real;
 use crate::results::doubts::{Found, Source, WarningKind, WarningSeverity, found, loss_or_violation, warning};
 use crate::results::warnings::{SATURATED, Warning, of_epidemic};
+use crate::results::{PointWarning, Real};
 use crate::spec::Point;
 use crate::text::{bytes_text, share_text};
 
@@ -38,31 +38,35 @@ const REACH: &[&str] = &[
 ];
 
 /// Returns the warnings about a point on a real transport.
-pub(super) fn warnings(point: &Point, real: Option<&Real>) -> Vec<String> {
+pub(super) fn warnings(point: &Point, real: Option<&Real>) -> Vec<PointWarning> {
     let is_eager = Broadcast::of(point).is_some_and(|broadcast| broadcast.eager.is_some());
     let mut warnings = of_epidemic(real);
     if is_eager || point.is_stream() {
         // These workers are late by their own load, which is what their times measure.
         warnings.retain(|warning| !matches!(warning, Warning::StalledHosts { .. } | Warning::LateRounds { .. }));
     }
-    let mut texts: Vec<String> = warnings.iter().map(ToString::to_string).collect();
+    let mut warnings: Vec<_> = warnings.iter().map(PointWarning::from).collect();
     if is_eager && real.is_some_and(|real| real.link.is_none() && real.travelled < MIN_TRAVELLED) {
-        texts.push(
-            "local_hops: messages within a worker overtake those on the transport, so times are too short; raise cluster.hosts, \
-             or set network.emulation and a delay".into(),
-        );
+        warnings.push(PointWarning::new(
+            "local_hops",
+            "messages within a worker overtake those on the transport, so times are too short; raise cluster.hosts, \
+             or set network.emulation and a delay",
+        ));
     }
-    texts
+    warnings
 }
 
 /// Warns if a rate of updates that the config states is more than the NICs could carry.
-pub(super) fn nic_too_slow(point: &Point, timed: &Timed) -> Option<String> {
+pub(super) fn nic_too_slow(point: &Point, timed: &Timed) -> Option<PointWarning> {
     let (needed, nic) = (timed.node_bytes_per_s?.mean, point.nic()? as f64);
     (needed > nic && point.coordinate(&UPDATE_RATE) != UPDATE_RATE.default_value().as_ref()).then(|| {
         let [needed, nic] = [needed, nic].map(bytes_text);
-        format!(
-            "nic_too_slow: {UPDATE_RATE} needs {needed}/s of a NIC that has {nic}/s; the times are those of a single update, \
+        PointWarning::new(
+            "nic_too_slow",
+            format!(
+                "{UPDATE_RATE} needs {needed}/s of a NIC that has {nic}/s; the times are those of a single update, \
              so measure that rate with load.stream"
+            ),
         )
     })
 }

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use crate::results::PointResult;
 use crate::results::doubts::{WarningKind, WarningSeverity, warning};
+use crate::results::{PointRecord, PointWarning};
 use crate::spec::{Point, duration_text};
 
 pub(super) const WARNING_KINDS: &[WarningKind] = &[warning(
@@ -14,8 +14,8 @@ pub(super) const WARNING_KINDS: &[WarningKind] = &[warning(
 .marks(WarningSeverity::Doubtful, "with heartbeats that time out")
 .told("")];
 
-pub(super) fn warnings(point: &Point, _: &PointResult) -> Vec<String> {
-    late_replies(point).map(|why| format!("late_heartbeats: {why}")).into_iter().collect()
+pub(super) fn warnings(point: &Point, _: &PointRecord) -> Vec<PointWarning> {
+    late_replies(point).map(|why| PointWarning::new("late_heartbeats", why)).into_iter().collect()
 }
 
 /// Names the timer of a library that ends before a reply can come, and the remedy.

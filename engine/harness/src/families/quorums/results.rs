@@ -16,6 +16,7 @@ use crate::check::witness::WitnessViolation;
 use crate::check::{History, Op, Operation, OperationOutcome};
 use crate::cluster::Measured;
 use crate::registry::{Findings, LinePart};
+use crate::results::PointWarning;
 use crate::results::warnings::NOT_LINEARIZABLE;
 use crate::spec::{Keys, OperationKind, Point};
 use crate::text::{thousands, time_text};
@@ -79,8 +80,9 @@ fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Fi
         None => None,
         Some(Verdict::Linearizable) => Some(true),
         Some(Verdict::Unknown) => {
-            warnings.push(format!(
-                "{UNDECIDED}: the check gave up, because too many commands overlap on one key; use more keys"
+            warnings.push(PointWarning::new(
+                UNDECIDED,
+                "the check gave up, because too many commands overlap on one key; use more keys",
             ));
             None
         }
@@ -88,12 +90,15 @@ fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Fi
             return Err(WitnessViolation::OfFamily { property: "linearizability", detail: violation.detail() });
         }
         Some(_) => {
-            warnings.push(format!(
-                "{NOT_LINEARIZABLE}: of {} reads, {} missed a completed write and {} returned an older value than an \
+            warnings.push(PointWarning::new(
+                NOT_LINEARIZABLE,
+                format!(
+                    "of {} reads, {} missed a completed write and {} returned an older value than an \
                  earlier read; only quorum.confirm rules both out",
-                thousands(reads.all as f64),
-                thousands(reads.stale as f64),
-                thousands(reads.inverted as f64)
+                    thousands(reads.all as f64),
+                    thousands(reads.stale as f64),
+                    thousands(reads.inverted as f64)
+                ),
             ));
             Some(false)
         }
@@ -164,14 +169,17 @@ impl Samples {
     }
 
     /// Warns if the sample was full before the window ended.
-    fn shortfall(&self, window_ns: u64) -> Option<String> {
+    fn shortfall(&self, window_ns: u64) -> Option<PointWarning> {
         let full_at_ns = self.summaries.iter().map(|summary| summary.full_at_ns).min()?;
         let length_ns = full_at_ns - self.commands.iter().map(|command| command.began_ns).min()?;
         (length_ns < window_ns).then(|| {
-            format!(
-                "sample_full: stale-reads, inverted-reads and the check cover only the first {}; lower the load, or use \
+            PointWarning::new(
+                "sample_full",
+                format!(
+                    "stale-reads, inverted-reads and the check cover only the first {}; lower the load, or use \
                  hundreds of uniform keys",
-                time_text(length_ns as f64)
+                    time_text(length_ns as f64)
+                ),
             )
         })
     }

@@ -9,7 +9,7 @@ use super::virtual_time::in_virtual_time;
 use crate::cluster::DriveError;
 use crate::host::cores;
 use crate::results::warnings::{Warning, of_epidemic};
-use crate::results::{DETECTION_SCHEMA, Detection, DetectionResult, TrialsLine};
+use crate::results::{DETECTION_SCHEMA, Detection, DetectionResult, PointWarning, TrialsLine};
 use crate::runner::Runner;
 use crate::runner::finished::{Finished, RunError};
 use crate::runner::job::{Job, PointRun};
@@ -47,9 +47,9 @@ fn measure(job: &mut Job<'_>, point: &Point) -> Result<TrialsLine<DetectionLine>
     if real.is_none() && tally.dropped_frames > 0 {
         warnings.push(Warning::DroppedFrames { frames: tally.dropped_frames });
     }
-    // The warnings are shared with gossip, but SWIM sets the length of a cycle by another key.
-    let warnings = warnings.iter().map(|warning| warning.to_string().replace("gossip.interval", "swim.period"));
+    let warnings = warnings.iter().map(|warning| warning.with_interval(&PERIOD));
     let clocks = hosts.as_ref().and_then(|hosts| hosts.warning(point.swim.period, &PERIOD));
+    let warnings: Vec<_> = warnings.chain(clocks).chain(unfinished(&detection)).collect();
     let result = DetectionResult {
         schema: DETECTION_SCHEMA.into(),
         name: job.experiment.spec.name().into(),
@@ -57,18 +57,21 @@ fn measure(job: &mut Job<'_>, point: &Point) -> Result<TrialsLine<DetectionLine>
         world: if real.is_some() { "real" } else { "virtual" }.into(),
         seed,
         axes: point.axes(),
-        warnings: warnings.chain(clocks).chain(unfinished(&detection)).collect(),
+        warnings: PointWarning::to_stored(&warnings),
         detection,
         real,
     };
     Ok(TrialsLine { result: DetectionLine { result, timed: Some(tally.timed()), healing, joining }, hosts })
 }
 
-fn unfinished(&Detection { unfinished, crashes, .. }: &Detection) -> Option<String> {
+fn unfinished(&Detection { unfinished, crashes, .. }: &Detection) -> Option<PointWarning> {
     (unfinished > 0).then(|| {
-        format!(
-            "unfinished: {unfinished} of {crashes} crashes are missing from the time until all members knew: their \
+        PointWarning::new(
+            "unfinished",
+            format!(
+                "{unfinished} of {crashes} crashes are missing from the time until all members knew: their \
              trial ended first (see swim.periods_after), or no member remained"
+            ),
         )
     })
 }

@@ -14,9 +14,9 @@ use crate::check::linearizability::Verdict;
 use crate::check::witness::WitnessViolation;
 use crate::cluster::{EventKind, Measured, SystemReport};
 use crate::registry::{Findings, LinePart};
-use crate::results::Percentiles;
 use crate::results::doubts::{WarningKind, warning};
 use crate::results::warnings::{NOT_LINEARIZABLE, UNCHECKED};
+use crate::results::{Percentiles, PointWarning};
 use crate::spec::{Point, ReadsMode};
 use crate::text::{joined, thousands};
 
@@ -127,8 +127,9 @@ fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Fi
         lost_writes = drill::lost_writes(report, &found.lost_writes);
         lost = drill::lost_by_fault(&lost_writes, &measured.outcome.faults);
         if found.verdict == Some(Verdict::Unknown) {
-            warnings.push(format!(
-                "{UNCHECKED}: linearizability is undecided, because too many commands overlap on one key; use more keys"
+            warnings.push(PointWarning::new(
+                UNCHECKED,
+                "linearizability is undecided, because too many commands overlap on one key; use more keys",
             ));
         }
         violation = watch_violation.flatten();
@@ -144,7 +145,8 @@ fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Fi
     }
     if report.lacks_last_reads {
         lost.fill(None);
-        warnings.push(format!("{UNCHECKED}: the keys could not be read back, so writes may have been lost unseen"));
+        warnings
+            .push(PointWarning::new(UNCHECKED, "the keys could not be read back, so writes may have been lost unseen"));
     }
     lost_writes.truncate(MAX_LISTED_LOST_WRITES);
     let check = found.map(|found| SystemCheckLine {
@@ -170,52 +172,55 @@ fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Fi
     Ok(Some(Findings { value: json!(line), warnings, checked_commands, violation, lost, ..Findings::default() }))
 }
 
-fn events_missing(watch: &WatchLine, report: &SystemReport) -> Option<String> {
+fn events_missing(watch: &WatchLine, report: &SystemReport) -> Option<PointWarning> {
     if watch.missing == 0 {
         return None;
     }
     let count = thousands(watch.missing as f64);
     Some(match report.watchers.iter().find_map(|watcher| watcher.failure.as_ref()) {
-        Some(cause) => format!(
-            "events_missing: {count} events are unchecked, because a watcher could not keep its watch open: {cause}"
+        Some(cause) => PointWarning::new(
+            "events_missing",
+            format!("{count} events are unchecked, because a watcher could not keep its watch open: {cause}"),
         ),
-        None => format!("events_missing: {count} events never reached their watchers"),
+        None => PointWarning::new("events_missing", format!("{count} events never reached their watchers")),
     })
 }
 
-fn unknown_writes(report: &SystemReport) -> Option<String> {
+fn unknown_writes(report: &SystemReport) -> Option<PointWarning> {
     let window = report.window?;
     let writes = match report.by_member.unknown.iter().filter(|&&sent_at| window.contains(sent_at)).count() {
         0 => return None,
         1 => "1 write was".into(),
         count => format!("{} writes were", thousands(count as f64)),
     };
-    Some(format!(
-        "unknown_writes: {writes} sent again after a timeout or a lost connection, and may have been applied twice"
+    Some(PointWarning::new(
+        "unknown_writes",
+        format!("{writes} sent again after a timeout or a lost connection, and may have been applied twice"),
     ))
 }
 
-fn cached_reads(point: &Point, report: &SystemReport) -> Option<String> {
+fn cached_reads(point: &Point, report: &SystemReport) -> Option<PointWarning> {
     let has_stale_reads = point.read_share() > 0.0 && point.reads.mode == ReadsMode::Stale;
-    let warning = "cached_reads: a proxy may have served the stale reads from its cache, as etcd's gRPC proxy does; name the \
+    let text = "a proxy may have served the stale reads from its cache, as etcd's gRPC proxy does; name the \
                    members to measure them";
-    (has_stale_reads && !report.proxies.is_empty()).then(|| warning.into())
+    (has_stale_reads && !report.proxies.is_empty()).then(|| PointWarning::new("cached_reads", text))
 }
 
-fn keys_left(point: &Point, report: &SystemReport) -> Option<String> {
+fn keys_left(point: &Point, report: &SystemReport) -> Option<PointWarning> {
     if let Some(message) = &report.keys_left {
-        return Some(format!("keys_left: {message}"));
+        return Some(PointWarning::new("keys_left", message));
     }
     let writes = Some(report.counts.abandoned).filter(|&writes| writes > 0 && point.is_attached())?;
     let root = point.root();
     let removal = point.cluster.protocol.info().system?.removal_below(&root);
     let remedy = removal.map(|command| format!("; `{command}` removes them")).unwrap_or_default();
-    Some(format!(
-        "keys_left: an unresponsive member has {writes} writes, whose keys may still appear below {root}{remedy}"
+    Some(PointWarning::new(
+        "keys_left",
+        format!("an unresponsive member has {writes} writes, whose keys may still appear below {root}{remedy}"),
     ))
 }
 
-fn throttled(point: &Point, report: &SystemReport) -> Option<String> {
+fn throttled(point: &Point, report: &SystemReport) -> Option<PointWarning> {
     if report.counts.throttled == 0 {
         return None;
     }
@@ -226,9 +231,12 @@ fn throttled(point: &Point, report: &SystemReport) -> Option<String> {
     } else {
         format!("`{system}.max_bytes` and `{system}.max_open_bytes`")
     };
-    Some(format!(
-        "throttled: {commands} commands waited in the client to protect the members' memory, which counts as latency and downtime; \
+    Some(PointWarning::new(
+        "throttled",
+        format!(
+            "{commands} commands waited in the client to protect the members' memory, which counts as latency and downtime; \
          if they have more to spare, raise {keys}"
+        ),
     ))
 }
 
@@ -245,7 +253,7 @@ fn watch_line(point: &Point, report: &SystemReport) -> (WatchLine, Option<Witnes
 }
 
 /// Returns the warnings about the way to the members, and about all that happened to them.
-fn warnings(report: &SystemReport) -> Vec<String> {
+fn warnings(report: &SystemReport) -> Vec<PointWarning> {
     let SystemReport { endpoints, counts, .. } = report;
     let start = report.window.map_or(Nanos::ZERO, |window| window.from);
     let time = |at: Nanos| format!("{:.2} s", at.saturating_since(start) as f64 / 1e9);
@@ -259,21 +267,27 @@ fn warnings(report: &SystemReport) -> Vec<String> {
         format!("{leader} at {} in term {}", time(election.at), election.term)
     });
     let proxies = report.proxies.iter().map(|&proxy| endpoints[proxy].clone());
-    let forwarded =
-        "forwarded: the leader is not among the endpoints, so each write took one more round trip; name all members";
-    let unknown = "role_unknown: this user may not ask for the members' status, so the leader is unknown, and writes may have taken \
+    let forwarded = "the leader is not among the endpoints, so each write took one more round trip; name all members";
+    let unknown = "this user may not ask for the members' status, so the leader is unknown, and writes may have taken \
                    one more round trip";
-    let expired = format!(
-        "login_expired: {} requests were sent again because their authentication token had expired",
-        thousands(counts.expired as f64)
+    let expired = PointWarning::new(
+        "login_expired",
+        format!(
+            "{} requests were sent again because their authentication token had expired",
+            thousands(counts.expired as f64)
+        ),
     );
     let warnings = [
-        report.is_forwarded.then(|| forwarded.into()),
-        listed(absences).map(|absences| format!("endpoint_lost: no response from {absences}")),
-        listed(elections).map(|elections| format!("new_leader: the cluster elected {elections}")),
-        listed(proxies)
-            .map(|proxies| format!("proxied: several members respond at {proxies}, so the latencies include a proxy")),
-        report.is_denied.then(|| unknown.into()),
+        report.is_forwarded.then(|| PointWarning::new("forwarded", forwarded)),
+        listed(absences).map(|absences| PointWarning::new("endpoint_lost", format!("no response from {absences}"))),
+        listed(elections).map(|elections| PointWarning::new("new_leader", format!("the cluster elected {elections}"))),
+        listed(proxies).map(|proxies| {
+            PointWarning::new(
+                "proxied",
+                format!("several members respond at {proxies}, so the latencies include a proxy"),
+            )
+        }),
+        report.is_denied.then(|| PointWarning::new("role_unknown", unknown)),
         (counts.expired > 0).then_some(expired),
     ];
     warnings.into_iter().flatten().collect()
@@ -294,7 +308,7 @@ fn judge(
     measured: &Measured,
     found: &HistoryFindings,
     lost: &[LostWrite],
-) -> Result<Option<String>, WitnessViolation> {
+) -> Result<Option<PointWarning>, WitnessViolation> {
     let system = point.cluster.protocol;
     let violated = |property, detail| Err(WitnessViolation::OfFamily { property, detail });
     if let Some((first, last)) = lost.first().zip(lost.last()) {
@@ -324,8 +338,9 @@ fn judge(
         format!("{reads} missed an acknowledged write, such as one of key {} at member {}", first.key, first.member);
     let leaders = measured.outcome.events.iter().filter(|event| event.kind == EventKind::Leader).count();
     match system.info().system.and_then(|info| info.stale_reads).filter(|_| leaders > 1) {
-        Some(document) => Ok(Some(format!(
-            "{NOT_LINEARIZABLE}: {stale}, which is documented for a deposed leader of {system} ({document}); no write was lost"
+        Some(document) => Ok(Some(PointWarning::new(
+            NOT_LINEARIZABLE,
+            format!("{stale}, which is documented for a deposed leader of {system} ({document}); no write was lost"),
         ))),
         None => violated("linearizability", stale),
     }
@@ -345,7 +360,9 @@ mod tests {
         report.by_member.unknown.push(Nanos(5));
         assert_eq!(unknown_writes(&report), None);
         report.by_member.unknown.extend([Nanos(11), Nanos(12)]);
-        assert!(unknown_writes(&report).is_some_and(|text| text.starts_with("unknown_writes: 2 writes")));
+        assert!(
+            unknown_writes(&report).is_some_and(|warning| warning.to_string().starts_with("unknown_writes: 2 writes"))
+        );
     }
 
     #[test]

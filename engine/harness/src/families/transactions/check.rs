@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use crate::check::witness::{Applied, Asked, Trace, WitnessViolation, content, digest};
 use crate::cluster::Outcome;
 use crate::registry::Checked;
-use crate::results::PointResult;
+use crate::results::PointRecord;
 use crate::spec::Point;
 use crate::text::joined;
 
@@ -38,7 +38,7 @@ pub(super) fn of_run(point: &Point, outcome: &Outcome, trace: &Trace) -> Result<
 }
 
 /// Says what the schemes of these runs promise, which their check has shown.
-pub(super) fn checked(runs: &[&PointResult]) -> Option<Checked> {
+pub(super) fn checked(runs: &[&PointRecord]) -> Option<Checked> {
     let unsettled = runs.iter().filter_map(|run| Some(run.transactions.as_ref()?.unsettled)).reduce(|a, b| a + b)?;
     let is_run = |scheme: &Scheme| runs.iter().any(|run| run.axis("scheme") == scheme.name());
     let schemes: Vec<Scheme> = Scheme::ALL.iter().copied().filter(is_run).collect();

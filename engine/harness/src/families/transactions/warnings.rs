@@ -3,8 +3,8 @@
 use quorumbench_protocols::commit::Scheme;
 
 use super::timing::Transfer;
-use crate::results::PointResult;
 use crate::results::doubts::{WarningKind, loss_or_violation, warning};
+use crate::results::{PointRecord, PointWarning};
 use crate::spec::{Point, Transactions, duration_text};
 use crate::text::{thousands, time_text};
 
@@ -17,7 +17,7 @@ pub(super) const WARNING_KINDS: &[WarningKind] = &[
     loss_or_violation(&["manual"], None, "needed manual repair"),
 ];
 
-pub(super) fn warnings(point: &Point, result: &PointResult) -> Vec<String> {
+pub(super) fn warnings(point: &Point, result: &PointRecord) -> Vec<PointWarning> {
     let Some(transactions) = &result.transactions else { return Vec::new() };
     let Transactions { recheck, vote_timeout, rules, .. } = point.transactions;
     let slowest = Transfer::of(point).slowest();
@@ -25,26 +25,35 @@ pub(super) fn warnings(point: &Point, result: &PointResult) -> Vec<String> {
         |count: u64| result.faults.is_empty() && count as f64 > MAX_LATE_SHARE * transactions.counts.users as f64;
     let mut warnings = Vec::new();
     if slowest.voted >= vote_timeout {
-        warnings.push(format!(
-            "short_vote_timeout: transactions.vote_timeout is {}, but votes take {}, so that attempts abort; raise it",
-            duration_text(vote_timeout),
-            time_text(slowest.voted.as_nanos() as f64)
+        warnings.push(PointWarning::new(
+            "short_vote_timeout",
+            format!(
+                "transactions.vote_timeout is {}, but votes take {}, so that attempts abort; raise it",
+                duration_text(vote_timeout),
+                time_text(slowest.voted.as_nanos() as f64)
+            ),
         ));
     } else if is_common(transactions.counts.timeouts) {
-        warnings.push(format!(
-            "short_vote_timeout: without any fault, {} attempts still lacked a vote after transactions.vote_timeout, \
+        warnings.push(PointWarning::new(
+            "short_vote_timeout",
+            format!(
+                "without any fault, {} attempts still lacked a vote after transactions.vote_timeout, \
              {}; raise it",
-            thousands(transactions.counts.timeouts as f64),
-            duration_text(vote_timeout)
+                thousands(transactions.counts.timeouts as f64),
+                duration_text(vote_timeout)
+            ),
         ));
     }
     let is_slow = result.faults.is_empty() && u128::from(transactions.settled_ns.p50) > recheck.as_nanos()
         || is_common(transactions.in_doubt);
     if rules.scheme != Scheme::None && (is_slow || slowest.settled > recheck) {
-        warnings.push(format!(
-            "short_recheck: transactions.recheck is {}, which is shorter than many transactions, so other clients \
+        warnings.push(PointWarning::new(
+            "short_recheck",
+            format!(
+                "transactions.recheck is {}, which is shorter than many transactions, so other clients \
              would treat them as abandoned; raise it",
-            duration_text(recheck)
+                duration_text(recheck)
+            ),
         ));
     }
     warnings

@@ -47,7 +47,8 @@ use quorumbench_protocols::Head;
 use super::{Bottleneck, Resource};
 use crate::cluster::{Measured, NodeRole, NodeUse, Stages};
 use crate::host::disk::Disk;
-use crate::results::point::PointResult;
+use crate::results::PointWarning;
+use crate::results::record::PointRecord;
 use crate::results::shortfall::Shortfall;
 use crate::sorting::SharedSort;
 use crate::spec::{Batch, OperationKind, Point, ProtocolName};
@@ -65,7 +66,7 @@ mod relays;
 struct Evidence<'a> {
     point: &'a Point,
     measured: &'a Measured,
-    result: &'a PointResult,
+    result: &'a PointRecord,
     disk: Option<&'a Disk>,
     /// The routes of each consensus group; none without relays.
     routes: Vec<relays::GroupRoutes>,
@@ -79,7 +80,7 @@ struct Used {
 
 impl Bottleneck {
     /// Returns the resource that would limit a point, even if it kept up; `None` with faults.
-    pub fn find(point: &Point, measured: &Measured, result: &PointResult, disk: Option<&Disk>) -> Option<Self> {
+    pub fn find(point: &Point, measured: &Measured, result: &PointRecord, disk: Option<&Disk>) -> Option<Self> {
         result
             .faults
             .is_empty()
@@ -87,10 +88,10 @@ impl Bottleneck {
     }
 }
 
-impl PointResult {
+impl PointRecord {
     /// Warns if the figures are those of a connection's start, and not of its steady state.
     #[doc(hidden)]
-    pub fn unsettled_connection(&self, point: &Point, measured: &Measured) -> Option<String> {
+    pub fn unsettled_connection(&self, point: &Point, measured: &Measured) -> Option<PointWarning> {
         let has_losses = point.has_links() && point.has_unsteady_links();
         if !self.faults.is_empty() || !has_losses && measured.connections.is_empty() {
             return None;

@@ -1,6 +1,6 @@
 //! The warnings that faults cause: a lost majority, an outage, less throughput.
 
-use quorumbench_node::measure::{Effect, MIN_WAIT_NS, Outage};
+use quorumbench_node::measure::{MIN_WAIT_NS, Outage};
 use serde::Deserialize;
 use serde_json::{Map, Value as Json};
 
@@ -8,13 +8,13 @@ use super::kind::Found;
 use crate::cluster::OBSERVED;
 use crate::fault_kinds::{FaultEffect, FaultInfo, FaultName, FaultText};
 use crate::figures::Figure;
-use crate::results::{FaultLine, PointResult};
+use crate::results::{FaultLine, PointRecord};
 use crate::sorting::SharedSort;
 use crate::text::{joined, rate_text, time_text};
 
-pub(super) fn no_quorum(result: &PointResult, effects: &[Effect]) -> Option<Found> {
+pub(super) fn no_quorum(result: &PointRecord) -> Option<Found> {
     let lacking = result.faults.iter().enumerate().filter_map(|(index, fault)| {
-        let effect = effects.get(index);
+        let effect = result.effects.get(index);
         let weighted = effect.and_then(|effect| effect.no_quorum).map(|voters| ("quorum".into(), voters));
         let flexible = fault.voters.filter(|_| effect.is_some_and(|it| it.outage.is_some())).and_then(|voters| {
             let (key, size) = unreachable_quorum(&result.axes, voters.up as u64)?;
@@ -26,9 +26,9 @@ pub(super) fn no_quorum(result: &PointResult, effects: &[Effect]) -> Option<Foun
     // Faults at the same time leave the same voters, and the last of them took the majority.
     let (index, (quorum, [up, of])) =
         lacking.min_by_key(|&(index, _)| (result.faults[index].at_ns, std::cmp::Reverse(index)))?;
-    let group = effects.get(index).and_then(|effect| effect.group).map(|group| format!(" in group {group}"));
-    let (group, after) = (group.unwrap_or_default(), event(result, effects, index));
-    let groups = effects.iter().map(|effect| effect.groups_without_quorum).max().filter(|&groups| groups > 1);
+    let group = result.effects.get(index).and_then(|effect| effect.group).map(|group| format!(" in group {group}"));
+    let (group, after) = (group.unwrap_or_default(), event(result, index));
+    let groups = result.effects.iter().map(|effect| effect.groups_without_quorum).max().filter(|&groups| groups > 1);
     let groups = groups.map(|groups| format!(", and up to {groups} groups had none")).unwrap_or_default();
     let were = if result.faults[index].effect() == Some(FaultEffect::Cut) { "were connected" } else { "were up" };
     Some(Found { size: None, text: format!("no {quorum}{group}: {up} of {of} voters {were} after {after}{groups}") })
@@ -53,12 +53,12 @@ fn unreachable_quorum(axes: &Map<String, Json>, up: u64) -> Option<(&'static str
     sizes.into_iter().flatten().find(|&(_, size)| size > up)
 }
 
-pub(super) fn lasting_outage(result: &PointResult, effects: &[Effect]) -> Option<Found> {
-    longest(result, effects, outages(result, effects).filter(|(_, outage)| outage.lasted), "downtime of")
+pub(super) fn lasting_outage(result: &PointRecord) -> Option<Found> {
+    longest(result, outages(result).filter(|(_, outage)| outage.lasted), "downtime of")
 }
 
-pub(super) fn outage(result: &PointResult, effects: &[Effect]) -> Option<Found> {
-    longest(result, effects, outages(result, effects).filter(|(_, outage)| !outage.lasted), "downtime of")
+pub(super) fn outage(result: &PointRecord) -> Option<Found> {
+    longest(result, outages(result).filter(|(_, outage)| !outage.lasted), "downtime of")
 }
 
 /// Finds an outage that no fault began.
@@ -71,7 +71,7 @@ pub(super) fn other_outage(line: &Json) -> Option<Found> {
     Some(Found { size: Some(length_ns as f64), text })
 }
 
-pub(super) fn dead_client(result: &PointResult, _: &[Effect]) -> Option<Found> {
+pub(super) fn dead_client(result: &PointRecord) -> Option<Found> {
     let replicas = result.leaders.as_ref()?.start.len();
     let is_dead = |fault: &FaultLine| fault.kind == FaultName::Kill.name() && fault.target >= Some(replicas as u32);
     let text = "a client died, and the commands that it would have sent count as errors".into();
@@ -84,15 +84,15 @@ pub(super) fn not_caught_up(line: &Json) -> Option<Found> {
 }
 
 /// Returns the outage that each fault began, with the fault's index.
-fn outages(result: &PointResult, effects: &[Effect]) -> impl Iterator<Item = (usize, Outage)> {
-    let found = effects.iter().enumerate().filter_map(|(index, effect)| Some((index, effect.outage.clone()?)));
+fn outages(result: &PointRecord) -> impl Iterator<Item = (usize, Outage)> {
+    let found = result.effects.iter().enumerate().filter_map(|(index, effect)| Some((index, effect.outage.clone()?)));
     let found: Vec<_> = found.collect();
-    let gap = longest_gap(result, effects).filter(|_| found.is_empty());
+    let gap = longest_gap(result).filter(|_| found.is_empty());
     found.into_iter().chain(gap)
 }
 
-pub(super) fn cut_off(result: &PointResult, effects: &[Effect]) -> Option<Found> {
-    let outages = effects.iter().enumerate().filter_map(|(split, effect)| {
+pub(super) fn cut_off(result: &PointRecord) -> Option<Found> {
+    let outages = result.effects.iter().enumerate().filter_map(|(split, effect)| {
         let outage = effect.cut_off.clone()?;
         // A later fault may have begun the outage, on a side that had service.
         let began =
@@ -103,16 +103,16 @@ pub(super) fn cut_off(result: &PointResult, effects: &[Effect]) -> Option<Found>
         let of = if outage.of.starts_with("writes") { "writes".into() } else { String::new() };
         Some((cause.unwrap_or(split), Outage { of, ..outage }))
     });
-    longest(result, effects, outages, "on the small side, downtime of")
+    longest(result, outages, "on the small side, downtime of")
 }
 
 /// Finds throughput that fell, unless commands were left unanswered anyway.
-pub(super) fn fell(result: &PointResult, effects: &[Effect]) -> Option<Found> {
+pub(super) fn fell(result: &PointRecord) -> Option<Found> {
     let is_told = result.offered_per_s.is_some() && result.errors + result.shed > 0;
-    let fallen = effects.iter().enumerate().filter(|(_, effect)| effect.fell && !is_told);
+    let fallen = result.effects.iter().enumerate().filter(|(_, effect)| effect.fell && !is_told);
     let rates = fallen.filter_map(|(index, effect)| Some((index, effect.expected_per_s?, effect.completed_per_s?)));
     let (index, from, to) = rates.min_by(|a, b| a.2.total_cmp(&b.2))?;
-    let (expected, completed, after) = (rate_text(from), rate_text(to), event(result, effects, index));
+    let (expected, completed, after) = (rate_text(from), rate_text(to), event(result, index));
     let text = if result.faults.iter().any(|fault| fault.effect() == Some(FaultEffect::Load)) {
         format!("only {completed} of {expected} commands/s completed after {after}")
     } else {
@@ -122,7 +122,7 @@ pub(super) fn fell(result: &PointResult, effects: &[Effect]) -> Option<Found> {
 }
 
 /// Finds a fault that never began, or a change of members that never ended.
-pub(super) fn unfinished(result: &PointResult, _: &[Effect]) -> Option<Found> {
+pub(super) fn unfinished(result: &PointRecord) -> Option<Found> {
     let text = |(fault, number): (&FaultLine, usize)| match (fault.at_ns, fault.until_ns) {
         (None, _) => Some(format!("fault {number} never began: it waited for its target, or for an earlier fault")),
         (_, None) if fault.effect() == Some(FaultEffect::Membership) => {
@@ -134,12 +134,7 @@ pub(super) fn unfinished(result: &PointResult, _: &[Effect]) -> Option<Found> {
 }
 
 /// Describes the longest of the outages that each fault began, and lists the next ones.
-fn longest(
-    result: &PointResult,
-    effects: &[Effect],
-    outages: impl IntoIterator<Item = (usize, Outage)>,
-    head: &str,
-) -> Option<Found> {
+fn longest(result: &PointRecord, outages: impl IntoIterator<Item = (usize, Outage)>, head: &str) -> Option<Found> {
     const MAX_OTHERS: usize = 4;
     let mut outages = Vec::from_iter(outages);
     outages.shared_sort_by_key(|(_, outage)| std::cmp::Reverse(outage.length_ns));
@@ -155,24 +150,24 @@ fn longest(
     let ahead_ns = result.faults[*index].at_ns.unwrap_or_default() as f64 - worst.at_ns as f64;
     let is_older = ahead_ns > (MIN_WAIT_NS + result.response_ns.p50) as f64 + usual_gap_ns(result);
     let when = if is_older { "starting before" } else { "after" };
-    let text = format!("{head} {}{whom}{end} {when} {}{others}", length(worst), event(result, effects, *index));
+    let text = format!("{head} {}{whom}{end} {when} {}{others}", length(worst), event(result, *index));
     Some(Found { size: Some(worst.length_ns as f64), text })
 }
 
 /// Returns the longest gap between any two answers as the outage of its fault, if chance does not explain it. Lines of older
 /// versions have no other sign of an outage, and neither has a run whose clients are all dead.
-fn longest_gap(result: &PointResult, effects: &[Effect]) -> Option<(usize, Outage)> {
+fn longest_gap(result: &PointRecord) -> Option<(usize, Outage)> {
     let length_ns = result.faults.iter().filter_map(|fault| fault.gap_ns).max()?;
     let index = result.faults.iter().position(|fault| fault.gap_ns == Some(length_ns))?;
     let at_ns = result.faults[index].at_ns?.max(0).cast_unsigned();
     let outage =
         Outage { at_ns, length_ns, lasted: at_ns.saturating_add(length_ns) >= result.window_ns, of: String::new() };
-    let usual_ns = effects.get(index).map_or(0, |effect| effect.usual_wait_ns);
+    let usual_ns = result.effects.get(index).map_or(0, |effect| effect.usual_wait_ns);
     (length_ns >= MIN_WAIT_NS.max(usual_ns) && length_ns as f64 > usual_gap_ns(result)).then_some((index, outage))
 }
 
 /// Returns twice the longest gap between answers that needs no fault.
-fn usual_gap_ns(result: &PointResult) -> f64 {
+fn usual_gap_ns(result: &PointRecord) -> f64 {
     let commands = result.commands.max(1) as f64;
     // Random arrivals have a longer gap in one run of a hundred. A closed loop waits for two answers at most.
     let by_chance = result.window_ns as f64 / commands * (100.0 * commands).ln();
@@ -180,12 +175,12 @@ fn usual_gap_ns(result: &PointResult) -> f64 {
 }
 
 /// Describes a fault by the role that its target had when it began.
-fn event(result: &PointResult, effects: &[Effect], index: usize) -> String {
+fn event(result: &PointRecord, index: usize) -> String {
     let fault = &result.faults[index];
     let elections = result.events.iter().filter(|event| event.kind == "leader" && Some(event.at_ns) <= fault.at_ns);
     let leader = elections.max_by_key(|event| event.at_ns).map(|event| event.node);
     let replicas = result.leaders.as_ref().map_or(usize::MAX, |leaders| leaders.start.len());
-    let subject = effects.get(index).map_or("", |effect| &effect.subject);
+    let subject = result.effects.get(index).map_or("", |effect| &effect.subject);
     let whom = match fault.target {
         _ if !subject.is_empty() => subject,
         Some(target) if target as usize >= replicas => "a client",

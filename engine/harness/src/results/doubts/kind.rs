@@ -1,12 +1,11 @@
 //! A row of the table of warnings: a warning, a loss or a violation, and what it does to the figures of its point.
 
-use quorumbench_node::measure::Effect;
 use serde::Deserialize;
 use serde_json::Value as Json;
 
 use crate::cluster::{Stall, StallCause};
 use crate::figures::Figure;
-use crate::results::{FaultLine, PointResult, warning_of};
+use crate::results::{FaultLine, PointRecord, PointWarning};
 use crate::text::thousands;
 
 /// A kind of warning.
@@ -54,7 +53,7 @@ pub enum Source {
     /// The figures that it reaches, and nothing else.
     Figure,
     /// A source for sentences only.
-    Commands(fn(&PointResult, &[Effect]) -> Option<Found>),
+    Commands(fn(&PointRecord) -> Option<Found>),
 }
 
 /// The effect of a warning on a figure. Reports, `compare` and `history` mark all but the first.
@@ -184,7 +183,7 @@ impl WarningKind {
 
     /// Finds the warning in a line. The text of a warning is that after its code.
     pub fn find(&self, line: &Json) -> Option<Found> {
-        let warned = |size| Some(Found { size, text: warning_of(line, self.code)?.into() });
+        let warned = |size| Some(Found { size, text: PointWarning::text_in(line, self.code)?.into() });
         match self.source {
             Source::Warning => warned(None),
             Source::Stall(cause) => warned(stored_stall(line, cause).map(|stall| stall.longest_ns as f64)),

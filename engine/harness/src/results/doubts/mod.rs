@@ -4,7 +4,7 @@ use serde_json::{Value as Json, json};
 
 use crate::figures::Figure;
 use crate::results::warnings::{GENERATOR_LIMITED, UNCHECKED, is_mostly_lag};
-use crate::results::{Percentiles, PointResult, code_of};
+use crate::results::{Percentiles, PointRecord, PointWarning};
 
 mod faults;
 mod kind;
@@ -71,7 +71,7 @@ impl Doubt {
     }
 }
 
-impl PointResult {
+impl PointRecord {
     /// Returns true if other points cannot be judged by this one, because a warning puts its figures in doubt.
     pub fn is_doubtful(&self) -> bool {
         !warned(&[json!({"warnings": self.warnings})], None).is_empty()
@@ -85,9 +85,9 @@ impl PointResult {
 
     /// Returns the warnings that the run's configured faults do not explain.
     #[doc(hidden)]
-    pub fn doubts(&self) -> impl Iterator<Item = &String> {
+    pub fn doubts(&self) -> impl Iterator<Item = &PointWarning> {
         let is_expected = |kind: &WarningKind| self.faults.iter().any(kind.follows_from);
-        self.warnings.iter().filter(move |warning| !named(code_of(warning)).is_some_and(is_expected))
+        self.warnings.iter().filter(move |warning| !named(warning.code()).is_some_and(is_expected))
     }
 
     /// Returns true if the generator's own delay makes up most of a response time, at the percentile that `of` takes.

@@ -17,7 +17,7 @@ use crate::results::warnings::{
     BUSY_MACHINE, CPU_QUOTA, GENERATOR_LIMITED, LIVELOCK, NOT_LINEARIZABLE, OVERLOADED, PARTIAL, SLOW_START, UNCHECKED,
     UNSETTLED, VIOLATED, commands_beyond, is_mostly_lag,
 };
-use crate::results::{Bottleneck, FaultLine, PointResult, Resource, warning_of};
+use crate::results::{Bottleneck, FaultLine, PointRecord, PointWarning, Resource};
 use crate::text::rate_text;
 
 /// Returns all kinds of warning, the gravest first.
@@ -229,16 +229,17 @@ fn no_result(line: &Json) -> Option<Found> {
 }
 
 /// Finds a load that was too high. An outage that lasted explains the missing answers better.
-fn overload(result: &PointResult, effects: &[Effect]) -> Option<Found> {
-    let offered =
-        result.offered_per_s.filter(|_| result.is_warned(OVERLOADED) && !effects.iter().any(Effect::has_lasted))?;
+fn overload(result: &PointRecord) -> Option<Found> {
+    let offered = result
+        .offered_per_s
+        .filter(|_| result.is_warned(OVERLOADED) && !result.effects.iter().any(Effect::has_lasted))?;
     let [answered, of] = [result.completed_per_s, offered].map(rate_text);
     let load = if result.is_stream() { "updates" } else { "commands" };
     let text = format!("{OVERLOADED}: only {answered} of {of} {load}/s completed");
     Some(Found { size: Some(1.0 - result.completed_per_s / offered), text })
 }
 
-fn deposed(result: &PointResult, _: &[Effect]) -> Option<Found> {
+fn deposed(result: &PointRecord) -> Option<Found> {
     let elections = || result.events.iter().filter(|event| event.kind == EventKind::Leader.name());
     let is_reelected =
         elections().zip(elections().skip(1)).any(|(last, next)| next.at_ns >= 0 && next.node == last.node);
@@ -253,7 +254,7 @@ fn deposed(result: &PointResult, _: &[Effect]) -> Option<Found> {
 
 /// Finds a generator that limited throughput, or made up most of the median response time.
 fn late_generator(line: &Json) -> Option<Found> {
-    let why = warning_of(line, GENERATOR_LIMITED).filter(|_| is_late(line, Figure::known("p50")))?;
+    let why = PointWarning::text_in(line, GENERATOR_LIMITED).filter(|_| is_late(line, Figure::known("p50")))?;
     let is_limit = Bottleneck::in_line(line).is_none_or(|limit| limit.resource == Resource::Generator);
     Some(Found {
         size: None,
