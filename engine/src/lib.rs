@@ -70,6 +70,7 @@ mod calibrate;
 
 pub mod cli;
 mod program;
+mod released;
 pub mod schema;
 
 #[cfg(feature = "fuzzing")]

@@ -1,7 +1,6 @@
 //! Conditions on other keys, under which a key has an effect. Elsewhere its values make no points, and it keeps its default.
 
 use super::key::Key;
-use crate::released::Applies;
 
 /// A condition of one or two rules, of which at least one must hold.
 #[derive(Clone, Copy, Debug)]
@@ -10,7 +9,6 @@ pub(crate) struct Condition {
     alternative: Option<Rule>,
     /// A wider condition that must hold too.
     pub(super) outer: Option<&'static Self>,
-    pub(super) name: Applies,
 }
 
 /// A condition on the value of another key.
@@ -42,7 +40,7 @@ pub(crate) enum Allows {
 
 /// Creates the condition that `key` has one of these values.
 pub(crate) const fn when(key: &'static Key, allows: Allows) -> Condition {
-    Condition { rule: Rule { key, allows }, alternative: None, outer: None, name: Applies::Always }
+    Condition { rule: Rule { key, allows }, alternative: None, outer: None }
 }
 
 impl Condition {
@@ -53,11 +51,6 @@ impl Condition {
 
     pub(crate) const fn within(self, outer: &'static Self) -> Self {
         Self { outer: Some(outer), ..self }
-    }
-
-    /// Gives the condition the name that [`Key::applies`] has had for it. A new condition has none.
-    pub(crate) const fn released_as(self, name: Applies) -> Self {
-        Self { name, ..self }
     }
 
     pub(super) fn rules(self) -> impl Iterator<Item = Rule> {

@@ -11,15 +11,12 @@ use super::keys::{
 use super::names::{
     ArrivalName, Durability, Emulation, MachineName, ProtocolName, ReadsMode, TransportName, transport_named,
 };
-use crate::released::Applies;
 
 pub(crate) const WITH_COMMANDS: Condition =
-    when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(ProtocolName::orders)))
-        .released_as(Applies::Ordered);
+    when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(ProtocolName::orders)));
 pub(crate) const WITH_LOAD: Condition = WITH_COMMANDS.or(&STREAM, Switch(true));
 pub(crate) const WITH_TRIALS: Condition =
-    when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(|each| !each.orders())))
-        .released_as(Applies::Unordered);
+    when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(|each| !each.orders())));
 const WITH_SHARED_HOSTS: Condition =
     when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(ProtocolName::shares_hosts)));
 pub(crate) const WITH_PROPOSERS: Condition = when(
@@ -27,17 +24,13 @@ pub(crate) const WITH_PROPOSERS: Condition = when(
     Names(|name| {
         ProtocolName::named(name).is_some_and(|each| each.is_leaderless() && each.has_log() && !each.is_chain())
     }),
-)
-.released_as(Applies::Leaderless);
+);
 pub(crate) const WITH_LEADER: Condition =
-    when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(ProtocolName::has_leader)))
-        .released_as(Applies::Led);
+    when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(ProtocolName::has_leader)));
 pub(crate) const WITH_ELECTIONS: Condition =
-    when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(ProtocolName::elects)))
-        .released_as(Applies::Elected);
+    when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(ProtocolName::elects)));
 pub(crate) const WITH_OBSERVERS: Condition =
-    when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(ProtocolName::has_observers)))
-        .released_as(Applies::Observers);
+    when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(ProtocolName::has_observers)));
 pub(crate) const WITH_COMMIT_NOTICE: Condition = when(
     &PROTOCOL,
     Names(|name| {
@@ -55,82 +48,63 @@ pub(crate) const WITH_OWN_LEADER: Condition = when(
 pub(crate) const WITH_RELAYS: Condition =
     when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(ProtocolName::takes_relays)));
 pub(crate) const WITH_QUORUMS: Condition =
-    when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(ProtocolName::has_quorums)))
-        .released_as(Applies::Quorums);
+    when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(ProtocolName::has_quorums)));
 pub(crate) const WITH_LOG: Condition =
-    when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(ProtocolName::has_log)))
-        .released_as(Applies::Log);
+    when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(ProtocolName::has_log)));
 pub(crate) const WITH_BYZANTINE: Condition =
     when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(|each| each.has_log() || each.is_chain())));
-pub(crate) const WITH_DISK: Condition =
-    when(&DURABILITY, Names(|name| name != Durability::None.name())).released_as(Applies::Disk);
+pub(crate) const WITH_DISK: Condition = when(&DURABILITY, Names(|name| name != Durability::None.name()));
 /// The leader is a node of this program, and can have a real or a simulated disk.
 pub(crate) const WITH_LEADER_DISK: Condition = when(&DURABILITY, Names(|name| name != Durability::None.name()))
     .or(&TRANSPORT, Name(TransportName::Sim.name()))
     .within(&WITH_OWN_LEADER);
-pub(crate) const WITH_SYNCS: Condition = when(&DURABILITY, Name(Durability::Fsync.name())).released_as(Applies::Synced);
-pub(crate) const WITH_GROUPS: Condition = when(&GROUPS, AboveDefault).released_as(Applies::ManyGroups);
-pub(crate) const WITH_OPEN_LOOP: Condition =
-    when(&ARRIVAL, Names(|name| name != ArrivalName::Closed.name())).released_as(Applies::OpenLoop);
+pub(crate) const WITH_SYNCS: Condition = when(&DURABILITY, Name(Durability::Fsync.name()));
+pub(crate) const WITH_GROUPS: Condition = when(&GROUPS, AboveDefault);
+pub(crate) const WITH_OPEN_LOOP: Condition = when(&ARRIVAL, Names(|name| name != ArrivalName::Closed.name()));
 pub(crate) const WITH_SHEDDING: Condition = when(
     &PROTOCOL,
     Names(|name| ProtocolName::named(name).is_some_and(|each| each.elects() && each.info().uses_transports)),
 )
 .within(&WITH_OPEN_LOOP);
-pub(crate) const WITH_CLOSED_LOOP: Condition =
-    when(&ARRIVAL, Name(ArrivalName::Closed.name())).released_as(Applies::ClosedLoop);
-pub(crate) const WITH_KV: Condition = when(&MACHINE, Name(MachineName::Kv.name())).released_as(Applies::Kv);
+pub(crate) const WITH_CLOSED_LOOP: Condition = when(&ARRIVAL, Name(ArrivalName::Closed.name()));
+pub(crate) const WITH_KV: Condition = when(&MACHINE, Name(MachineName::Kv.name()));
 const WITH_CONFIRMED_READS: Condition =
     when(&MODE, Names(|name| [ReadsMode::Index.name(), ReadsMode::Lease.name()].contains(&name)));
 pub(crate) const WITH_LEADER_READS: Condition =
     when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(|each| each.has(Feature::FollowerReads))))
-        .within(&WITH_CONFIRMED_READS)
-        .released_as(Applies::LeaderReads);
+        .within(&WITH_CONFIRMED_READS);
 pub(crate) const WITH_SOCKETS: Condition =
-    when(&TRANSPORT, Names(|name| transport_named(name).is_some_and(TransportName::has_sockets)))
-        .released_as(Applies::Sockets);
+    when(&TRANSPORT, Names(|name| transport_named(name).is_some_and(TransportName::has_sockets)));
 pub(crate) const WITH_NODE_SOCKETS: Condition = WITH_SOCKETS.within(&WITH_MESSAGES);
 pub(crate) const WITH_TCP: Condition =
-    when(&TRANSPORT, Names(|name| transport_named(name).is_some_and(TransportName::is_tcp))).released_as(Applies::Tcp);
-pub(crate) const WITH_QUIC: Condition = when(&TRANSPORT, Name(TransportName::Quic.name())).released_as(Applies::Quic);
+    when(&TRANSPORT, Names(|name| transport_named(name).is_some_and(TransportName::is_tcp)));
+pub(crate) const WITH_QUIC: Condition = when(&TRANSPORT, Name(TransportName::Quic.name()));
 pub(crate) const WITH_ENCRYPTION: Condition = WITH_QUIC.or(&TLS, Switch(true));
-pub(crate) const WITH_STREAMS: Condition =
-    when(&TRANSPORT, Name(TransportName::Quic.name())).within(&WITH_GROUPS).released_as(Applies::Streams);
+pub(crate) const WITH_STREAMS: Condition = when(&TRANSPORT, Name(TransportName::Quic.name())).within(&WITH_GROUPS);
 pub(crate) const WITH_URING: Condition =
-    when(&TRANSPORT, Names(|name| transport_named(name) == Some(TransportName::Uring))).released_as(Applies::Uring);
+    when(&TRANSPORT, Names(|name| transport_named(name) == Some(TransportName::Uring)));
 pub(crate) const WITH_REAL_TIME: Condition =
-    when(&TRANSPORT, Names(|name| transport_named(name).is_some_and(TransportName::is_real)))
-        .released_as(Applies::Threads);
+    when(&TRANSPORT, Names(|name| transport_named(name).is_some_and(TransportName::is_real)));
 pub(crate) const WITH_HOSTS: Condition =
     when(&TRANSPORT, Names(|name| transport_named(name).is_some_and(TransportName::is_real)))
-        .within(&WITH_SHARED_HOSTS)
-        .released_as(Applies::Hosts);
-pub(crate) const WITH_VIRTUAL_TIME: Condition =
-    when(&TRANSPORT, Name(TransportName::Sim.name())).released_as(Applies::Sim);
+        .within(&WITH_SHARED_HOSTS);
+pub(crate) const WITH_VIRTUAL_TIME: Condition = when(&TRANSPORT, Name(TransportName::Sim.name()));
 const WITH_MESSAGES: Condition =
     when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(ProtocolName::sends_messages)));
 pub(crate) const WITH_REAL_LINKS: Condition =
-    when(&TRANSPORT, Names(|name| transport_named(name).is_some_and(TransportName::is_real)))
-        .within(&WITH_MESSAGES)
-        .released_as(Applies::Emulable);
-pub(crate) const WITH_PACKETS: Condition =
-    when(&EMULATION, Name(Emulation::Packets.name())).released_as(Applies::Packets);
+    when(&TRANSPORT, Names(|name| transport_named(name).is_some_and(TransportName::is_real))).within(&WITH_MESSAGES);
+pub(crate) const WITH_PACKETS: Condition = when(&EMULATION, Name(Emulation::Packets.name()));
 const WITHOUT_QUIC: Condition = when(&TRANSPORT, Names(|name| name != TransportName::Quic.name()));
 pub(crate) const WITH_SEND_BUFFER: Condition =
     WITH_VIRTUAL_TIME.or(&EMULATION, Name(Emulation::Packets.name())).within(&WITHOUT_QUIC);
-pub(crate) const WITH_CLIENT_LINKS: Condition = when(&TRANSPORT, Name(TransportName::Sim.name()))
-    .or(&EMULATION, Names(|name| name != Emulation::None.name()))
-    .released_as(Applies::Links);
+pub(crate) const WITH_CLIENT_LINKS: Condition =
+    when(&TRANSPORT, Name(TransportName::Sim.name())).or(&EMULATION, Names(|name| name != Emulation::None.name()));
 pub(crate) const WITH_NODE_LINKS: Condition = when(&TRANSPORT, Name(TransportName::Sim.name()))
     .or(&EMULATION, Names(|name| name != Emulation::None.name()))
-    .within(&WITH_MESSAGES)
-    .released_as(Applies::Ways);
+    .within(&WITH_MESSAGES);
 pub(crate) const WITH_VIRTUAL_LINKS: Condition =
     when(&TRANSPORT, Name(TransportName::Sim.name())).within(&WITH_MESSAGES);
 pub(crate) const WITH_REGIONS: Condition = when(&ROUND_TRIPS, AboveDefault);
-pub(crate) const WITH_JITTER: Condition =
-    when(&JITTER, AboveDefault).within(&WITH_MESSAGES).released_as(Applies::Jitter);
-pub(crate) const WITH_LOSS: Condition =
-    when(&LOSS, AboveDefault).or(&CLIENT_LOSS, AboveZero).released_as(Applies::Loss);
-pub(crate) const WITH_REORDER: Condition =
-    when(&REORDER, AboveDefault).within(&WITH_MESSAGES).released_as(Applies::Reorder);
+pub(crate) const WITH_JITTER: Condition = when(&JITTER, AboveDefault).within(&WITH_MESSAGES);
+pub(crate) const WITH_LOSS: Condition = when(&LOSS, AboveDefault).or(&CLIENT_LOSS, AboveZero);
+pub(crate) const WITH_REORDER: Condition = when(&REORDER, AboveDefault).within(&WITH_MESSAGES);

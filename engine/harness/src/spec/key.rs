@@ -164,7 +164,7 @@ impl Key {
 
     /// Gives the key an effect only under a condition that has several rules, or that keys share.
     pub(crate) const fn only(self, condition: Condition) -> Self {
-        Self { applies: condition.name, condition: Some(condition), ..self }
+        Self { condition: Some(condition), ..self }
     }
 
     /// Marks a key that describes the workload, the failures, or the size that these require.
@@ -175,11 +175,6 @@ impl Key {
     /// Marks a key of the load or the network that users choose.
     pub(crate) const fn chosen(self) -> Self {
         Self { is_given: Some(false), ..self }
-    }
-
-    /// Sets the name that [`applies`](Self::applies) has had for the condition. A new condition has none.
-    pub(crate) const fn released_as(self, applies: Applies) -> Self {
-        Self { applies, ..self }
     }
 
     /// Lets protocols that run trials have the key too.
@@ -320,6 +315,7 @@ macro_rules! table {
     ($mark:path; $($section:literal { $(#[doc = $doc:literal] $id:ident = $key:expr $(=> $($field:ident).+)?;)+ })+) => {
         $($(#[doc(hidden)] #[allow(unreachable_pub, reason = "the crate above reads only some tables")] pub static $id: Key = Key {
             section: $section,
+            applies: $crate::released::Applies::of($section, $key.name),
             doc: $doc.trim_ascii_start(),
             $(apply: |to, value| to.point.$($field).+ = value.get(),)?
             ..$mark($key)

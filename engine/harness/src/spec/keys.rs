@@ -36,7 +36,6 @@ use super::shedding::{OnRejection, Policy};
 use super::value::{AUTO, Kind, Value};
 use crate::figures::Figure;
 use crate::registry;
-use crate::released::Applies;
 
 impl Point {
     /// All coordinates, varied or not, by coordinate name and in the shortest form of a config: `"64B"`, `64`, `"poisson"`.
@@ -333,7 +332,7 @@ table! {
     "transport" {
         /// the congestion control, by Linux's name; QUIC has cubic, reno and bbr; auto for cubic, or for TCP the system's own if this user may not set that
         CONGESTION = axis("congestion", Kind::Label { max: 15 }, "auto")
-            .only(WITH_SOCKETS).released_as(Applies::Tcp) => transport_options.congestion;
+            .only(WITH_SOCKETS) => transport_options.congestion;
         /// true to encrypt and authenticate TCP with mutual TLS 1.3, as QUIC always does
         TLS = axis("tls", Kind::Switch, "false").only(WITH_TCP).of_family();
         /// frames from this size on are sent with SEND_ZC

@@ -6,7 +6,7 @@
 //!   is an error. Letter case and spelling are free where only one meaning is possible.
 //! - Any axis may be a list. The experiment is the cross product of all lists, as typed [`Point`]s in the table's order
 //!   (protocol, then replicas, and so on) with later keys varying fastest, each list in its own order.
-//! - A key that does not [apply](Applies) to a combination makes no points there: open loops vary over `rate` but not over
+//! - A key that does not apply to a combination makes no points there: open loops vary over `rate` but not over
 //!   `outstanding`, closed loops the other way round. Such a key is absent from the [coordinates](Point::axes), and the
 //!   typed field has its default. Setting a key to anything else is an error if it applies to no point, unless the config
 //!   file sets it and an override changed the key that it depends on; a [note](Spec::note) then names it.

@@ -1,11 +1,4 @@
 //! History of a metric over commits: one value for each run, and the changes.
-//!
-//! ```
-//! use quorumbench::analysis::history::change_points;
-//!
-//! let p99 = [10.0, 10.1, 9.9, 10.2, 10.0, 10.1, 9.8, 12.1, 12.0, 12.2, 11.9, 12.1, 12.0, 12.2];
-//! assert_eq!(change_points(&p99, 0.01, 1), [7]);
-//! ```
 
 use std::io;
 use std::path::Path;
@@ -31,7 +24,8 @@ mod tracking;
 mod verdict;
 mod words;
 
-pub use changes::change_points;
+pub use crate::released::change_points;
+pub(crate) use changes::clusters;
 pub(super) use draft::Criteria;
 pub(super) use series::percent_text;
 pub use series::{RunValue, Series, Shift};

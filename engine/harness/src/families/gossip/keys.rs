@@ -11,7 +11,7 @@ use crate::spec::conditions::WITH_VIRTUAL_TIME;
 use crate::spec::key::{BATCH_BYTES, HOUR, Key, MINUTE, axis, count, duration, key, size, table};
 use crate::spec::keys::{NIC, PROTOCOL, STREAM, TRANSPORT};
 use crate::spec::names::transport_named;
-use crate::spec::{Applies, Kind, ProtocolName, Rounds};
+use crate::spec::{Kind, ProtocolName, Rounds};
 
 table! {
     Key::of_trials;
@@ -35,8 +35,7 @@ table! {
             .only(WITH_PARTNERS) => gossip.partners;
         /// the exponent a: a partner at distance d is chosen with a probability proportional to d^-a
         EXPONENT = axis("exponent", Kind::Number { min: 0.0, max: 100.0 }, "2.0")
-            .when(&PARTNERS, Names(|name| PartnerChoice::named(name).is_some_and(PartnerChoice::is_spatial)))
-            .released_as(Applies::Spatial) => gossip.exponent;
+            .when(&PARTNERS, Names(|name| PartnerChoice::named(name).is_some_and(PartnerChoice::is_spatial))) => gossip.exponent;
         /// the nodes that a node may talk to
         VIEW = axis("view", Kind::Choice(View::CHOICES), "full").only(WITH_FANOUT) => gossip.view;
         /// nodes in the active view, which a node talks to: the degree of a mesh
@@ -55,25 +54,20 @@ table! {
         RUMORS = axis("rumors", count(1, 1024), "1").given().only(WITH_SEVERAL_UPDATES) => gossip.rumors;
         /// share of the nodes that crash in a cycle
         CRASH = axis("crash", Kind::Number { min: 0.0, max: 0.9 }, "0.0").given()
-            .only(WITH_GOSSIP)
-            .released_as(Applies::Lasting) => gossip.crash;
+            .only(WITH_GOSSIP) => gossip.crash;
         /// share of the nodes that join in a cycle, as long as that many are down; they know nothing
-        JOIN = axis("join", Kind::Number { min: 0.0, max: 0.9 }, "0.0").given().when(&CRASH, AboveDefault)
-            .released_as(Applies::Crash) => gossip.join;
+        JOIN = axis("join", Kind::Number { min: 0.0, max: 0.9 }, "0.0").given().when(&CRASH, AboveDefault) => gossip.join;
         /// nodes, of cluster.nodes, that are absent at first and then join, knowing nothing
         NEWCOMERS = axis("newcomers", count(0, 100_000), "0").given()
-            .when(&STYLE, Names(|name| Style::named(name).is_some_and(|style| style.has_contacts() || style == Style::DirectMail)))
-            .released_as(Applies::Epidemic) => gossip.newcomers;
+            .when(&STYLE, Names(|name| Style::named(name).is_some_and(|style| style.has_contacts() || style == Style::DirectMail))) => gossip.newcomers;
         /// cycles after which the newcomers join
         NEWCOMERS_AFTER = axis("newcomers_after", count(1, 10_000), "40").given()
-            .when(&NEWCOMERS, AboveDefault)
-            .released_as(Applies::Newcomers) => gossip.newcomers_after;
+            .when(&NEWCOMERS, AboveDefault) => gossip.newcomers_after;
         /// cycles between a node's contacts of push-pull anti-entropy, which back its rumors up; 0 for none
         ANTI_ENTROPY_EVERY = axis("anti_entropy_every", count(0, 1000), "0")
             .only(WITH_RUMORS) => gossip.anti_entropy_every;
         /// true if a node spreads an update as a rumor also when it has it from anti-entropy
-        REDISTRIBUTE = axis("redistribute", Kind::Switch, "false").when(&ANTI_ENTROPY_EVERY, AboveDefault)
-            .released_as(Applies::BackedUp) => gossip.redistribute;
+        REDISTRIBUTE = axis("redistribute", Kind::Switch, "false").when(&ANTI_ENTROPY_EVERY, AboveDefault) => gossip.redistribute;
         /// true if traffic includes the digests of anti-entropy; false for updates alone, as in Demers et al
         COUNT_DIGESTS = axis("count_digests", Kind::Switch, "false").given().only(WITH_DIGESTS) => gossip.count_digests;
         /// contacts that a node accepts in a cycle
@@ -96,9 +90,9 @@ table! {
         ACTS = axis("acts", Kind::Choice(Acts::CHOICES), "next-cycle").only(WITH_CYCLES) => gossip.acts;
         /// duration of a cycle
         INTERVAL = axis("interval", duration(Duration::from_micros(1), HOUR), "1s")
-            .when(&STYLE, Names(|name| !is_eager(name))).released_as(Applies::Gossip) => gossip.interval;
+            .when(&STYLE, Names(|name| !is_eager(name))) => gossip.interval;
         /// epidemics of each point, each with randomness of its own; an SLO on a share adds more
-        TRIALS = key("trials", count(1, 1_000_000), "100").given().when(&STREAM, Switch(false)).released_as(Applies::Gossip) => gossip.trials;
+        TRIALS = key("trials", count(1, 1_000_000), "100").given().when(&STREAM, Switch(false)) => gossip.trials;
         /// bytes of the update
         GOSSIP_PAYLOAD = axis("payload", size(0, BATCH_BYTES), "64B").given().known_as("gossip_payload")
             .only(WITH_GOSSIP) => gossip.payload;
@@ -134,48 +128,34 @@ fn is_eager(style: &str) -> bool {
     EagerStyle::named(style).is_some()
 }
 
-const WITH_GOSSIP: Condition = when(&PROTOCOL, Name(ProtocolName::Gossip.name())).released_as(Applies::Gossip);
+const WITH_GOSSIP: Condition = when(&PROTOCOL, Name(ProtocolName::Gossip.name()));
 const WITH_NIC: Condition = when(&NIC, AboveDefault).within(&WITH_GOSSIP);
 const WITH_SIMULATED_CPU: Condition =
     when(&STYLE, Names(is_eager)).or(&STREAM, Switch(true)).within(&WITH_VIRTUAL_TIME);
 const WITH_SIMULATED_TRIALS: Condition =
     when(&TRANSPORT, Names(|name| transport_named(name).is_some_and(|each| !each.is_real())));
-const WITH_CONTACTS: Condition =
-    when(&STYLE, Names(|name| Style::named(name).is_some_and(Style::has_contacts))).released_as(Applies::Epidemic);
-const WITH_PARTNERS: Condition =
-    when(&STYLE, Names(|name| Style::named(name).is_some_and(Style::chooses_partners))).released_as(Applies::Partners);
+const WITH_CONTACTS: Condition = when(&STYLE, Names(|name| Style::named(name).is_some_and(Style::has_contacts)));
+const WITH_PARTNERS: Condition = when(&STYLE, Names(|name| Style::named(name).is_some_and(Style::chooses_partners)));
 const WITH_FANOUT: Condition =
-    when(&STYLE, Names(|name| Style::named(name).map_or(name == EagerStyle::Push.name(), Style::chooses_partners)))
-        .released_as(Applies::Partners);
-const WITH_SEVERAL_UPDATES: Condition =
-    when(&STYLE, Names(|name| Style::named(name).is_none_or(Style::has_contacts))).released_as(Applies::Epidemic);
-const WITH_RUMORS: Condition = when(&STYLE, Name(Style::Rumor.name())).released_as(Applies::Rumor);
-const WITH_TREE: Condition = when(&STYLE, Name(Style::Plumtree.name())).released_as(Applies::Tree);
+    when(&STYLE, Names(|name| Style::named(name).map_or(name == EagerStyle::Push.name(), Style::chooses_partners)));
+const WITH_SEVERAL_UPDATES: Condition = when(&STYLE, Names(|name| Style::named(name).is_none_or(Style::has_contacts)));
+const WITH_RUMORS: Condition = when(&STYLE, Name(Style::Rumor.name()));
+const WITH_TREE: Condition = when(&STYLE, Name(Style::Plumtree.name()));
 const WITH_GROWN_TREE: Condition =
-    when(&TRANSPORT, Names(|name| transport_named(name).is_some_and(|each| !each.is_real())))
-        .within(&WITH_TREE)
-        .released_as(Applies::Grown);
-const WITH_CYCLES: Condition = when(&ROUNDS, Name(Rounds::Synchronous.name())).released_as(Applies::Cycles);
-const WITH_DELAYS: Condition =
-    when(&ROUNDS, Name(Rounds::Asynchronous.name())).within(&WITH_SIMULATED_TRIALS).released_as(Applies::Delayed);
+    when(&TRANSPORT, Names(|name| transport_named(name).is_some_and(|each| !each.is_real()))).within(&WITH_TREE);
+const WITH_CYCLES: Condition = when(&ROUNDS, Name(Rounds::Synchronous.name()));
+const WITH_DELAYS: Condition = when(&ROUNDS, Name(Rounds::Asynchronous.name())).within(&WITH_SIMULATED_TRIALS);
 const WITH_VIEWS: Condition = when(&VIEW, Name(View::Partial.name()))
-    .or(&STYLE, Names(|name| [Style::Plumtree.name(), EagerStyle::Mesh.name()].contains(&name)))
-    .released_as(Applies::PartialView);
-const WITH_DIGESTS: Condition =
-    when(&STYLE, Name(Style::AntiEntropy.name())).or(&ANTI_ENTROPY_EVERY, AboveDefault).released_as(Applies::Digests);
+    .or(&STYLE, Names(|name| [Style::Plumtree.name(), EagerStyle::Mesh.name()].contains(&name)));
+const WITH_DIGESTS: Condition = when(&STYLE, Name(Style::AntiEntropy.name())).or(&ANTI_ENTROPY_EVERY, AboveDefault);
 const WITH_FEEDBACK: Condition = when(&INTEREST, Name(Interest::Feedback.name()));
-const WITH_PULLS: Condition = when(&EXCHANGE, Names(|name| Exchange::named(name).is_some_and(Exchange::pulls)))
-    .within(&WITH_FEEDBACK)
-    .released_as(Applies::Pulled);
-const WITH_COUNTERS: Condition =
-    when(&STOP, Name(Stop::Counter.name())).within(&WITH_FEEDBACK).released_as(Applies::Counted);
-const WITH_COMPARED_COUNTERS: Condition =
-    when(&EXCHANGE, Name(Exchange::PushPull.name())).within(&WITH_COUNTERS).released_as(Applies::Compared);
+const WITH_PULLS: Condition =
+    when(&EXCHANGE, Names(|name| Exchange::named(name).is_some_and(Exchange::pulls))).within(&WITH_FEEDBACK);
+const WITH_COUNTERS: Condition = when(&STOP, Name(Stop::Counter.name())).within(&WITH_FEEDBACK);
+const WITH_COMPARED_COUNTERS: Condition = when(&EXCHANGE, Name(Exchange::PushPull.name())).within(&WITH_COUNTERS);
 const WITH_BLIND_RUMORS: Condition = when(&INTEREST, Name(Interest::Blind.name()));
-const WITH_COINS: Condition =
-    when(&STOP, Name(Stop::Coin.name())).within(&WITH_BLIND_RUMORS).released_as(Applies::Tossed);
-const WITH_REFUSALS: Condition = when(&CONNECTION_LIMIT, Numbers).within(&WITH_CYCLES).released_as(Applies::Refused);
+const WITH_COINS: Condition = when(&STOP, Name(Stop::Coin.name())).within(&WITH_BLIND_RUMORS);
+const WITH_REFUSALS: Condition = when(&CONNECTION_LIMIT, Numbers).within(&WITH_CYCLES);
 const WITH_JUDGING: Condition = when(&INTEREST, Name(Interest::Feedback.name()))
     .or(&STYLE, Names(|name| Style::named(name).is_some_and(|style| style.has_contacts() && style != Style::Rumor)))
-    .within(&WITH_CYCLES)
-    .released_as(Applies::Judged);
+    .within(&WITH_CYCLES);

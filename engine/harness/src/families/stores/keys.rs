@@ -5,7 +5,7 @@ use crate::spec::condition::Allows::{AboveDefault, Name, Names};
 use crate::spec::condition::{Condition, when};
 use crate::spec::key::{Key, axis, count, key, size, table};
 use crate::spec::keys::PROTOCOL;
-use crate::spec::{Applies, Kind, ProtocolName};
+use crate::spec::{Kind, ProtocolName};
 
 table! {
     Key::of_trials;
@@ -27,19 +27,16 @@ table! {
         TOPOLOGY = axis("topology", Kind::Choice(Topology::CHOICES), "mesh").only(WITH_CRDT) => crdt.topology;
         /// neighbours of a replica; an even number
         DEGREE = axis("degree", count(2, 64), "4")
-            .when(&TOPOLOGY, Names(|name| Topology::named(name).is_some_and(Topology::has_degree)))
-            .released_as(Applies::Degree) => crdt.degree;
+            .when(&TOPOLOGY, Names(|name| Topology::named(name).is_some_and(Topology::has_degree))) => crdt.degree;
     }
     "database" {
         /// the method by which two databases find their differences
         DIGEST = axis("digest", Kind::Choice(DigestName::CHOICES), "recent").only(WITH_DATABASE) => database.digest;
         /// rounds for which an update is recent: more than it takes to reach everybody
         RECENT_WINDOW = axis("window", count(1, 100_000), "15").known_as("recent_window")
-            .when(&DIGEST, Name(DigestName::Recent.name()))
-            .released_as(Applies::RecentList) => database.window;
+            .when(&DIGEST, Name(DigestName::Recent.name())) => database.window;
         /// entries in a message, before checksums are compared again
-        PEEL = axis("peel", count(1, 1024), "1").when(&DIGEST, Name(DigestName::PeelBack.name()))
-            .released_as(Applies::PeelBack) => database.peel;
+        PEEL = axis("peel", count(1, 1024), "1").when(&DIGEST, Name(DigestName::PeelBack.name())) => database.peel;
         /// the record that replicas keep of a deleted item
         DELETION = axis("deletion", Kind::Choice(DeletionName::CHOICES), "certificates")
             .only(WITH_DATABASE) => database.deletion;
@@ -47,8 +44,7 @@ table! {
         DELETIONS = axis("deletions", count(0, 100_000), "0").given().only(WITH_DATABASE) => database.deletions;
         /// rounds for which every replica keeps a death certificate
         RETENTION = axis("retention", count(1, 1_000_000), "30")
-            .when(&DELETION, Names(|name| name != DeletionName::None.name()))
-            .released_as(Applies::Certificates) => database.retention;
+            .when(&DELETION, Names(|name| name != DeletionName::None.name())) => database.retention;
         /// further rounds for which the retention sites keep a dormant death certificate
         DORMANT = axis("dormant", count(1, 1_000_000), "1000").only(WITH_DORMANT_CERTIFICATES) => database.dormant;
         /// replicas, chosen at random, that keep a dormant certificate
@@ -67,8 +63,7 @@ table! {
             .only(WITH_ELEMENTS) => replication.payload;
         /// share of updates that remove something
         REMOVALS = axis("removals", Kind::Number { min: 0.0, max: 0.9 }, "0.2")
-            .when(&CRDT_TYPE, Names(|name| name != CrdtType::GCounter.name()))
-            .released_as(Applies::Removals) => replication.removals;
+            .when(&CRDT_TYPE, Names(|name| name != CrdtType::GCounter.name())) => replication.removals;
         /// share of messages that are lost
         LETTER_LOSS = axis("loss", Kind::Number { min: 0.0, max: 0.9 }, "0.0").known_as("letter_loss")
             .only(WITH_RECONCILIATION) => replication.loss;
@@ -82,8 +77,7 @@ table! {
         PARTITION = axis("partition", count(0, 1_000_000), "0").only(WITH_RECONCILIATION) => replication.partition;
         /// share of replicas on the smaller side, at least one
         CUT_OFF = axis("cut_off", Kind::Number { min: 0.0, max: 0.5 }, "0.5")
-            .when(&PARTITION, AboveDefault)
-            .released_as(Applies::Partition) => replication.cut_off;
+            .when(&PARTITION, AboveDefault) => replication.cut_off;
         /// true if an empty replica joins in the end
         NEWCOMER = axis("newcomer", Kind::Switch, "false").only(WITH_RECONCILIATION) => replication.newcomer;
         /// trials of each point, each with randomness of its own
@@ -93,14 +87,11 @@ table! {
 }
 
 const WITH_RECONCILIATION: Condition =
-    when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(ProtocolName::reconciles)))
-        .released_as(Applies::Replicated);
-const WITH_CRDT: Condition = when(&PROTOCOL, Name(ProtocolName::Crdt.name())).released_as(Applies::Crdt);
-const WITH_DATABASE: Condition = when(&PROTOCOL, Name(ProtocolName::Database.name())).released_as(Applies::Database);
+    when(&PROTOCOL, Names(|name| ProtocolName::named(name).is_some_and(ProtocolName::reconciles)));
+const WITH_CRDT: Condition = when(&PROTOCOL, Name(ProtocolName::Crdt.name()));
+const WITH_DATABASE: Condition = when(&PROTOCOL, Name(ProtocolName::Database.name()));
 const WITH_ELEMENTS: Condition =
     when(&CRDT_TYPE, Names(|name| [CrdtType::OrSet.name(), CrdtType::LwwMap.name()].contains(&name)))
-        .or(&PROTOCOL, Name(ProtocolName::Database.name()))
-        .released_as(Applies::Keyed);
-const WITH_DELTAS: Condition = when(&SYNC_KIND, Name(SyncName::Delta.name())).released_as(Applies::Delta);
-const WITH_DORMANT_CERTIFICATES: Condition =
-    when(&DELETION, Name(DeletionName::Dormant.name())).released_as(Applies::DormantCertificates);
+        .or(&PROTOCOL, Name(ProtocolName::Database.name()));
+const WITH_DELTAS: Condition = when(&SYNC_KIND, Name(SyncName::Delta.name()));
+const WITH_DORMANT_CERTIFICATES: Condition = when(&DELETION, Name(DeletionName::Dormant.name()));

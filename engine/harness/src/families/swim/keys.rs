@@ -9,7 +9,7 @@ use crate::spec::condition::Allows::{AboveDefault, Name, Switch};
 use crate::spec::condition::{Condition, when};
 use crate::spec::key::{HOUR, Key, axis, count, duration, key, table};
 use crate::spec::keys::PROTOCOL;
-use crate::spec::{Applies, Kind, ProtocolName, Rounds};
+use crate::spec::{Kind, ProtocolName, Rounds};
 
 table! {
     Key::of_trials;
@@ -34,8 +34,7 @@ table! {
         SLOW_NODES = axis("slow_nodes", count(0, 100_000), "0").given().only(WITH_SWIM) => swim.slow_nodes;
         /// mean wait of a message at a slow node; each waits up to twice as long, at random
         SLOW_BY = axis("slow_by", duration(Duration::from_micros(1), HOUR), "1s").given()
-            .when(&SLOW_NODES, AboveDefault)
-            .released_as(Applies::SlowNodes) => swim.slow_by;
+            .when(&SLOW_NODES, AboveDefault) => swim.slow_by;
         /// periods of a trial before the crash or the network partition
         PERIODS_BEFORE = axis("periods_before", count(0, 100_000), "5").given().only(WITH_SWIM) => swim.periods_before;
         /// periods of a trial after the crash or the start of the network partition
@@ -74,4 +73,4 @@ table! {
     }
 }
 
-const WITH_SWIM: Condition = when(&PROTOCOL, Name(ProtocolName::Swim.name())).released_as(Applies::Swim);
+const WITH_SWIM: Condition = when(&PROTOCOL, Name(ProtocolName::Swim.name()));

@@ -8,7 +8,7 @@ use crate::spec::condition::Allows::{AboveZero, Name, Names, Switch};
 use crate::spec::condition::{Condition, when};
 use crate::spec::key::{Key, MINUTE, axis, count, duration, table};
 use crate::spec::keys::MACHINE;
-use crate::spec::{Applies, Kind, MachineName};
+use crate::spec::{Kind, MachineName};
 
 const SHARE: Kind = Kind::Number { min: 0.0, max: 1.0 };
 
@@ -26,14 +26,12 @@ table! {
         WORK = axis("work", Kind::Choice(Work::CHOICES), "prepare").only(WITH_TWO_PHASES) => transactions.rules.work;
         /// the recovery of three-phase commit
         TERMINATION = axis("termination", Kind::Choice(Termination::CHOICES), "together")
-            .when(&SCHEME, Name(Scheme::ThreePhase.name()))
-            .released_as(Applies::ThreePhase) => transactions.rules.termination;
+            .when(&SCHEME, Name(Scheme::ThreePhase.name())) => transactions.rules.termination;
         /// share of transfers over several participants; the others stay within one
         CROSS = axis("cross", SHARE, "1.0").given().only(WITH_BANK) => transactions.cross;
         /// participants of such a transfer: one pays the others
         PARTICIPANTS = axis("participants", count(2, Members::MAX as u64), "2").given()
-            .when(&CROSS, AboveZero)
-            .released_as(Applies::Crossing) => transactions.participants;
+            .when(&CROSS, AboveZero) => transactions.participants;
         /// accounts over all groups, drawn uniformly; rounded down to an even number in each group
         ACCOUNTS = axis("accounts", count(2, 1_000_000_000), "1_000_000").given().only(WITH_BANK) => transactions.accounts;
         /// share of transactions that read a customer's accounts in all groups, and check their sum
@@ -48,8 +46,7 @@ table! {
             .only(when(&WORK, Name(Work::Before.name())).within(&WITH_CROSSING));
         /// time from its start after which a coordinator stops waiting for votes
         VOTE_TIMEOUT = axis("vote_timeout", duration(Duration::from_millis(1), MINUTE), "250ms")
-            .when(&SCHEME, Names(|name| is_among(name, &[Scheme::TwoPhase, Scheme::ThreePhase, Scheme::Tcc])))
-            .released_as(Applies::TimedVotes) => transactions.vote_timeout;
+            .when(&SCHEME, Names(|name| is_among(name, &[Scheme::TwoPhase, Scheme::ThreePhase, Scheme::Tcc]))) => transactions.vote_timeout;
         /// age at which any client completes an undecided transaction; clients look four times as often
         RECHECK = axis("recheck", duration(Duration::from_millis(1), MINUTE), "500ms")
             .only(WITH_RECOVERY) => transactions.recheck;
@@ -76,22 +73,19 @@ table! {
     }
 }
 
-const WITH_BANK: Condition = when(&MACHINE, Name(MachineName::Bank.name())).released_as(Applies::Bank);
+const WITH_BANK: Condition = when(&MACHINE, Name(MachineName::Bank.name()));
 const WITH_CROSSING: Condition = when(&CROSS, AboveZero);
-const WITH_RECOVERY: Condition = when(&SCHEME, Names(|name| name != Scheme::None.name())).released_as(Applies::Locks);
-const WITH_RETRIES: Condition =
-    when(&SCHEME, Names(|name| !is_among(name, &[Scheme::None, Scheme::Saga]))).released_as(Applies::Locks);
+const WITH_RECOVERY: Condition = when(&SCHEME, Names(|name| name != Scheme::None.name()));
+const WITH_RETRIES: Condition = when(&SCHEME, Names(|name| !is_among(name, &[Scheme::None, Scheme::Saga])));
 const WITH_ROLLBACKS: Condition = when(&WORK, Name(Work::Before.name()))
-    .or(&SCHEME, Names(|name| !is_among(name, &[Scheme::None, Scheme::TwoPhase, Scheme::Implicit])))
-    .released_as(Applies::Xa);
+    .or(&SCHEME, Names(|name| !is_among(name, &[Scheme::None, Scheme::TwoPhase, Scheme::Implicit])));
 const WITH_SAGAS: Condition = when(&SCHEME, Name(Scheme::Saga.name()));
 const WITH_RECORD: Condition =
     when(&SCHEME, Names(|name| is_among(name, &[Scheme::TwoPhase, Scheme::Tcc, Scheme::Saga])));
 const WITH_DECIDER: Condition = when(&SCHEME, Names(|name| is_among(name, &[Scheme::TwoPhase, Scheme::Tcc])))
     .or(&HANDOVER, Switch(false))
-    .within(&WITH_RECORD)
-    .released_as(Applies::TwoPhase);
-const WITH_TWO_PHASES: Condition = when(&SCHEME, Name(Scheme::TwoPhase.name())).released_as(Applies::TwoPhase);
+    .within(&WITH_RECORD);
+const WITH_TWO_PHASES: Condition = when(&SCHEME, Name(Scheme::TwoPhase.name()));
 
 /// Returns the condition that transfers cross participants, by one of these schemes.
 const fn across(schemes: fn(&str) -> bool) -> Condition {
