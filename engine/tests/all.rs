@@ -53,6 +53,7 @@ mod processes_on_hosts;
 #[cfg(feature = "thorough")]
 mod protocol_costs;
 mod reads;
+mod released;
 #[cfg(feature = "browser")]
 mod report_browser;
 mod resume;
