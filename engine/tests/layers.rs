@@ -124,7 +124,7 @@ fn four_files_name_swim_outside_its_folder() {
     let allowed = [
         "engine/harness/src/families/mod.rs",
         "engine/harness/src/released.rs",
-        "engine/harness/src/spec/point.rs",
+        "engine/harness/src/spec/settings/point.rs",
         "engine/src/api/harness.rs",
     ];
     assert_eq!(paths, allowed, "shared code walks the list of families, and names none");

@@ -8,8 +8,8 @@ use std::sync::LazyLock;
 
 use quorumbench_harness::results::{Coordinates, Resource, StoredRun, THREADS, setting_of};
 use quorumbench_harness::sorting::InsertAll;
+use quorumbench_harness::spec::keys::value::AUTO;
 use quorumbench_harness::spec::keys::{self, PRELOAD};
-use quorumbench_harness::spec::value::AUTO;
 use quorumbench_harness::spec::{Key, PreloadName, ProtocolName, Spec, quic_congestion_name};
 use quorumbench_harness::text::json_text;
 use serde::Deserialize;

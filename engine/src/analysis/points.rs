@@ -6,7 +6,7 @@ use quorumbench_harness::figures::{COMMANDS, Figure, RESULT_KINDS, ResultKind};
 use quorumbench_harness::results::searched::{Probe, SearchedCurve};
 use quorumbench_harness::results::{Coordinates, PointRecord, PointWarning, StoredRun, WORLD};
 use quorumbench_harness::sorting::{InsertAll, SharedSort};
-use quorumbench_harness::spec::value::AUTO;
+use quorumbench_harness::spec::keys::value::AUTO;
 use quorumbench_harness::spec::{
     ProtocolName, Spec, StoppingRule, SyncTimes, curve_id, duration_ns, fault_values, size_bytes,
 };

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use quorumbench_harness::results::{Coordinates, PointWarning, StoredRun};
 use quorumbench_harness::sorting::{InsertAll, SharedSort};
 use quorumbench_harness::spec::Placement;
-use quorumbench_harness::spec::value::AUTO;
+use quorumbench_harness::spec::keys::value::AUTO;
 use quorumbench_harness::text::terminal::visible;
 use quorumbench_harness::text::{joined, json_text, percent_text, shortened};
 use serde_json::Value as Json;

@@ -21,7 +21,7 @@ use quorumbench_harness::runner::Runner;
 use quorumbench_harness::runner::finished::{Finished, RunError};
 use quorumbench_harness::runner::job::{Experiment, Job, PointRun};
 use quorumbench_harness::runner::references::References;
-use quorumbench_harness::spec::byzantine::ByzantineName;
+use quorumbench_harness::spec::settings::byzantine::ByzantineName;
 use quorumbench_harness::spec::{Placement, Point, curve_id};
 use quorumbench_node::measure::live::Live;
 use quorumbench_protocols::ReadMode;

@@ -19,9 +19,9 @@ use super::orders::AppliedSlots;
 use super::replica::{MeasuredStore, Replica};
 use super::setup::NodeSetup;
 use super::work::Prices;
-use crate::spec::byzantine::ByzantineName;
 use crate::spec::keys::{BLOCKING, MAX_BURST, MAX_QUEUE, MAX_RATE, POLICY};
-use crate::spec::shedding::Policy;
+use crate::spec::settings::byzantine::ByzantineName;
+use crate::spec::settings::shedding::Policy;
 use crate::spec::{Batch, EntryName, MachineName, Point};
 
 /// The functions that build replicas of one protocol.

@@ -16,7 +16,7 @@ use crate::figures::{ResultKind, Table, TradeOff};
 use crate::results::doubts::WarningKind;
 use crate::results::{PointRecord, PointWarning};
 use crate::runner::Runner;
-use crate::spec::conflict::Conflict;
+use crate::spec::checks::conflict::Conflict;
 use crate::spec::{Key, Point, Spec};
 use crate::trials::hosts::ServeHost;
 

@@ -10,7 +10,7 @@ use quorumbench_protocols::{CommitNotice, Feature, PeerSet, Protocol};
 use crate::cluster::Builder;
 use crate::sim::cli::SimArgs;
 use crate::sim::{CheckedProtocol, Opaque, Simulator};
-use crate::spec::routing::Routing;
+use crate::spec::settings::routing::Routing;
 use crate::spec::{ExperimentKind, Point};
 use crate::systems::described::Description;
 use crate::systems::log::LogModel;

@@ -5,7 +5,7 @@ use quorumbench_protocols::NodeId;
 use crate::cluster::{EventKind, Measured};
 use crate::results::PointWarning;
 use crate::sorting::SharedSort;
-use crate::spec::byzantine::ByzantineName;
+use crate::spec::settings::byzantine::ByzantineName;
 use crate::spec::{FaultKind, Point, ProtocolName, Way};
 use crate::text::thousands;
 

@@ -51,79 +51,12 @@
 //! # Ok::<(), quorumbench::spec::SpecError>(())
 //! ```
 
-// Values and typed settings. Each group of modules imports only from itself and the groups before it.
-mod any_path;
-mod description_file;
-mod environment;
-mod error;
-mod files;
-mod fio;
-pub(crate) mod flags;
-mod matrix;
-pub(crate) mod names;
-mod network;
-mod operations;
-mod point;
-mod properties;
-mod protocol;
-pub mod reference;
-mod regions;
-pub(crate) mod shedding;
-pub mod value;
-mod ycsb;
-
-// The type of a key, and the parsing of its values.
-pub(crate) mod condition;
-pub(crate) mod implementation;
-pub(crate) mod key;
-mod own_keys;
-mod scalar;
-mod tables;
-mod window;
-
-// The table of keys, and the rules under which each has an effect.
-pub(crate) mod conditions;
+pub(crate) mod checks;
+pub(crate) mod derived;
+mod faults;
 pub mod keys;
-pub(crate) mod routing;
-mod rules;
-mod tcp;
-
-// Properties derived from a point, and checks that name its keys.
-mod auto_rate;
-mod auto_repetitions;
-pub mod byzantine;
-mod caps;
-pub(crate) mod conflict;
-mod congestion;
-mod copies;
-mod cores;
-mod disks;
-mod estimate;
-mod fault;
-mod guesses;
-mod leader;
-mod links;
-mod load;
-mod netem;
-mod places;
-mod run_length;
-mod systems;
-mod threads;
-mod timeout;
-mod workloads;
-
-// Whole configs: expansion, parsing and schema.
-mod document;
-mod expand;
-mod ignored;
-mod overrides;
-mod parse;
-mod placing;
-mod question;
-pub(crate) mod relays;
-mod resolved;
-mod schema;
-mod tune;
+pub(crate) mod parsing;
+pub mod settings;
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -134,44 +67,46 @@ use crate::figures::Needs;
 use crate::sorting::InsertAll;
 use crate::text::files::MAX_CONFIG;
 use crate::text::json_text;
-use ignored::Ignored;
+use checks::ignored::Ignored;
 use keys::point_keys;
-use tables::{List, Row};
+use parsing::tables::{List, Row};
 
 pub use crate::fault_kinds::{Fault, FaultKind, FaultName, Nodes, Ratio, Target};
-pub use auto_rate::{CurveRates, curve_id, sets_auto_load, without_auto_load};
-pub use auto_repetitions::{StoppingRule, is_of_repetitions, without_repetitions};
-pub use caps::Cap;
-pub use congestion::quic_congestion_name;
-pub use description_file::{DescriptionFile, names_protocol};
-pub use error::SpecError;
-pub(crate) use error::{Complaint, Source, nearest};
-pub use estimate::protocols_with_trials;
-pub use fault::fault_values;
-pub(crate) use fault::fewest_voters;
-pub use key::{Key, MAX_ROUNDS, MIN_ROUNDS};
+pub use checks::caps::Cap;
+pub(crate) use checks::timeout::ShortTimeout;
+pub use derived::auto_rate::{CurveRates, curve_id, sets_auto_load, without_auto_load};
+pub use derived::auto_repetitions::{StoppingRule, is_of_repetitions, without_repetitions};
+pub use derived::congestion::quic_congestion_name;
+pub use derived::estimate::protocols_with_trials;
+pub(crate) use derived::window::PARTIAL_BATCHES;
+pub use faults::fault_values;
+pub(crate) use faults::fewest_voters;
 pub(crate) use keys::is_top_level;
-pub(crate) use names::TRANSPORTS;
-pub use names::{
+pub use keys::key::{Key, MAX_ROUNDS, MIN_ROUNDS};
+pub use keys::own_keys::kind_of;
+pub use keys::schema::config_schema;
+pub use keys::value::{Kind, Value};
+pub use parsing::description_file::{DescriptionFile, names_protocol};
+pub use parsing::error::SpecError;
+pub(crate) use parsing::error::{Complaint, Source, nearest};
+pub use parsing::question::{MAX_FIGURES, Question, figure_help, is_of_question, without_question};
+pub use parsing::ycsb::is_ycsb_property;
+pub use quorumbench_node::settings::units::{duration_ns, duration_text, size_bytes, size_text};
+pub(crate) use quorumbench_node::settings::{KeyPattern, OnConflict, Payloads, Shares};
+pub use quorumbench_node::settings::{Keys, OperationKind, SyncTimes, rounded};
+pub(crate) use settings::names::TRANSPORTS;
+pub use settings::names::{
     ArrivalName, Choice, Cipher, CounterName, Durability, Emulation, EntryName, ExperimentKind, JitterDistribution,
     MachineName, Mover, Pin, Placement, ProtocolName, QuicCongestion, QuicStreams, ReadsMode, Rounds, SnapshotBasis,
     ThreadsName, TransportName, Wait,
 };
-pub use network::{Link, LinkEnd, Network, Way};
-pub use operations::PreloadName;
-pub use own_keys::kind_of;
-pub use point::{Arrival, Batch, Cluster, Cost, FirstLeader, Load, Point, Reads, Run, Storage, TransportOptions};
-pub use protocol::RegisteredProtocol;
-pub use question::{MAX_FIGURES, Question, figure_help, is_of_question, without_question};
-pub use quorumbench_node::settings::units::{duration_ns, duration_text, size_bytes, size_text};
-pub(crate) use quorumbench_node::settings::{KeyPattern, OnConflict, Payloads, Shares};
-pub use quorumbench_node::settings::{Keys, OperationKind, SyncTimes, rounded};
-pub use regions::Regions;
-pub use schema::config_schema;
-pub(crate) use timeout::ShortTimeout;
-pub use value::{Kind, Value};
-pub(crate) use window::PARTIAL_BATCHES;
-pub use ycsb::is_ycsb_property;
+pub use settings::network::{Link, LinkEnd, Network, Way};
+pub use settings::operations::PreloadName;
+pub use settings::point::{
+    Arrival, Batch, Cluster, Cost, FirstLeader, Load, Point, Reads, Run, Storage, TransportOptions,
+};
+pub use settings::protocol::RegisteredProtocol;
+pub use settings::regions::Regions;
 
 pub use crate::released::spec::*;
 
@@ -208,8 +143,8 @@ impl Spec {
     /// Parses a config; errors call it `file`.
     pub fn parse(text: &str, file: &str, overrides: &[String]) -> Result<Self, SpecError> {
         let document = Source { file: file.to_owned(), text };
-        let overrides: Vec<_> = overrides.iter().map(|each| overrides::source(each)).collect();
-        parse::read(&document, &overrides, false)
+        let overrides: Vec<_> = overrides.iter().map(|each| parsing::overrides::source(each)).collect();
+        parsing::parse::read(&document, &overrides, false)
     }
 
     /// Returns the config of one protocol that has only these overrides.
@@ -219,8 +154,8 @@ impl Spec {
 
     /// Reads back the output of [`resolved`](Self::resolved), from this version or an earlier one. Errors call it `file`.
     pub fn from_resolved(resolved: &Json, file: &str) -> Result<Self, SpecError> {
-        let text = resolved::to_toml(resolved);
-        parse::read(&Source { file: file.to_owned(), text: &text }, &[], true)
+        let text = parsing::resolved::to_toml(resolved);
+        parsing::parse::read(&Source { file: file.to_owned(), text: &text }, &[], true)
     }
 
     /// All keys, in the order of a written-out config.
@@ -283,7 +218,7 @@ impl Spec {
     #[doc(hidden)]
     pub fn with_rates(&self, rates: &CurveRates) -> Result<Self, SpecError> {
         let mut spec = Self { chosen: None, ..self.clone() };
-        spec.settings[keys::position(&keys::RATE)] = auto_rate::union(rates);
+        spec.settings[keys::position(&keys::RATE)] = derived::auto_rate::union(rates);
         spec.points = Self::from_resolved(&spec.resolved(), &self.name)?.points;
         let before: BTreeSet<String> = self.points.iter().map(Point::curve_id).collect();
         let is_kept = |point: &Point| match point.load.arrival.rate() {
@@ -329,7 +264,7 @@ impl Spec {
     pub fn varied(&self) -> Vec<&'static str> {
         let lists = point_keys().iter().zip(&self.settings).filter(|(_, values)| values.len() > 1);
         let lists = lists.filter(|(key, _)| self.points.iter().any(|point| point.coordinate(key).is_some()));
-        lists.map(|(key, _)| key.coordinate).chain(fault::varied(&self.faults)).collect()
+        lists.map(|(key, _)| key.coordinate).chain(faults::varied(&self.faults)).collect()
     }
 
     /// Returns a point's coordinates on the axes that vary, such as `protocol=raft/rate=1000`.
@@ -364,8 +299,8 @@ impl Spec {
         notes.extend(
             self.ignored.iter().chain(&Ignored::at_some_points(&self.settings, &self.points)).map(Ignored::note),
         );
-        notes.extend(self.passed_over().into_iter().chain(systems::notes(&self.settings)));
-        for note in self.points.iter().flat_map(expand::notes) {
+        notes.extend(self.passed_over().into_iter().chain(derived::systems::notes(&self.settings)));
+        for note in self.points.iter().flat_map(parsing::expand::notes) {
             if !notes.contains(&note) {
                 notes.push(note);
             }
@@ -412,23 +347,23 @@ impl Spec {
         if !self.lists_tcp() || !self.points.iter().any(is_fallback) {
             return None;
         }
-        let (why, tcp) = (tcp::missing(&self.settings)?, Value::Choice(names::TCP.name).to_toml());
+        let (why, tcp) = (derived::tcp::missing(&self.settings)?, Value::Choice(settings::names::TCP.name).to_toml());
         Some(format!("{why}, and is what {} {tcp} is here", keys::TRANSPORT))
     }
 
     /// Returns whether the config leaves the choice between `uring` and `tokio-tcp` to the program.
     #[doc(hidden)]
     pub fn lists_tcp(&self) -> bool {
-        tcp::is_among(self.values(&keys::TRANSPORT))
+        derived::tcp::is_among(self.values(&keys::TRANSPORT))
     }
 
     /// Returns the config for other machines, with `tcp` replaced by what it is where they have rings, or lack them.
     #[doc(hidden)]
     #[must_use]
     pub fn with_rings(&self, has_rings: bool) -> Self {
-        let here = tcp::transport(&self.settings, || tcp::missing(&self.settings).is_none());
-        let there = tcp::transport(&self.settings, || has_rings);
-        let spec = Self { settings: tcp::settled_as(&self.settings, there), ..self.clone() }.expanded_anew();
+        let here = derived::tcp::transport(&self.settings, || derived::tcp::missing(&self.settings).is_none());
+        let there = derived::tcp::transport(&self.settings, || has_rings);
+        let spec = Self { settings: derived::tcp::settled_as(&self.settings, there), ..self.clone() }.expanded_anew();
         if self.chosen.is_none() {
             return spec;
         }
@@ -464,7 +399,7 @@ impl Spec {
     /// Returns whether the key has an effect at some point.
     #[doc(hidden)]
     pub fn uses(&self, key: &Key) -> bool {
-        let is_open = |point: &&Point| !systems::is_decided(key, point.cluster.protocol, &self.settings);
+        let is_open = |point: &&Point| !derived::systems::is_decided(key, point.cluster.protocol, &self.settings);
         self.points.iter().filter(is_open).any(|point| key.applies_to(point))
     }
 
@@ -536,7 +471,8 @@ impl Spec {
         let is_changed =
             |(key, values): &(&Key, &Vec<Value>)| key.default_value().is_some_and(|usual| **values != [usual]);
         let ignored = self.ignored();
-        let has_effect = |key: &Key| !ignored.contains(&key.full_label()) && expand::has_effect(key, &self.settings);
+        let has_effect =
+            |key: &Key| !ignored.contains(&key.full_label()) && parsing::expand::has_effect(key, &self.settings);
         let changed: Vec<_> = self.written().filter(is_changed).filter(|(key, _)| has_effect(key)).collect();
         let setting = |(key, values): &(&Key, &Vec<Value>)| {
             format!("{}={}", key.label(), values.iter().map(Value::to_string).collect::<Vec<_>>().join(","))
@@ -560,7 +496,7 @@ impl Spec {
 
     /// The config's lists of tables, with the rows of each.
     fn lists(&self) -> [(&'static List, &[Row]); 3] {
-        [(&links::LIST, &self.links), (&disks::LIST, &self.disks), (&fault::LIST, &self.faults)]
+        [(&derived::links::LIST, &self.links), (&derived::disks::LIST, &self.disks), (&faults::LIST, &self.faults)]
     }
 }
 

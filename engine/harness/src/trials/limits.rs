@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::spec::conflict::Conflict;
+use crate::spec::checks::conflict::Conflict;
 use crate::spec::keys::{EMULATION, HOSTS, NODES, PROTOCOL, TRANSPORT};
 use crate::spec::{Emulation, Key, Point, TransportName, duration_text};
 

@@ -2,7 +2,7 @@
 
 use quorumbench_harness::sorting::SharedSort;
 use quorumbench_harness::spec::duration_ns;
-use quorumbench_harness::spec::value::AUTO;
+use quorumbench_harness::spec::keys::value::AUTO;
 
 use super::document::{Axis, ChartSeries, Dot, LegendEntry, ReportUnit};
 use super::material::{Arrangement, ChartCoordinate, Direction, Line};

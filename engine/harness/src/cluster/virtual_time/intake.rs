@@ -17,7 +17,7 @@ use crate::cluster::groups::is_heartbeat;
 use crate::cluster::work::{Prices, Work};
 use crate::spec::Point;
 use crate::spec::keys::POLICY;
-use crate::spec::shedding::Policy;
+use crate::spec::settings::shedding::Policy;
 
 /// The frames that do not fit into a replica's next turn.
 #[derive(Debug)]

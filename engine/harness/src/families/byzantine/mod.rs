@@ -16,9 +16,9 @@ use crate::results::PointWarning;
 use crate::results::doubts::{Found, Source, WarningKind, WarningSeverity, found, loss_or_violation};
 use crate::results::warnings::NOT_LINEARIZABLE;
 use crate::spec::Point;
-use crate::spec::byzantine::ByzantineName;
-use crate::spec::conflict::{Conflict, excluded};
+use crate::spec::checks::conflict::{Conflict, excluded};
 use crate::spec::keys::{BYZANTINE, GROUPS, MACHINE, PROTOCOL, REPLICAS};
+use crate::spec::settings::byzantine::ByzantineName;
 use crate::text::share_text;
 
 pub(super) static FAMILY: Family = Family {

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use quorumbench_protocols::Setting;
 
-use crate::spec::condition::Allows::{Name, Names};
-use crate::spec::key::{Draft, Key, SECOND, axis, count, duration, table};
 use crate::spec::keys::PROTOCOL;
+use crate::spec::keys::condition::Allows::{Name, Names};
+use crate::spec::keys::key::{Draft, Key, SECOND, axis, count, duration, table};
 use crate::spec::{Kind, Point, Value};
 
 pub(super) const TENDERMINT: &str = "tendermint";

@@ -14,7 +14,7 @@ use quorumbench_protocols::Feature;
 
 use crate::bundled::configs;
 use crate::registry::{Family, OwnSetting, ProtocolInfo, SYSTEM_SETTINGS, SettingForm, SystemInfo};
-use crate::spec::conflict::Conflict;
+use crate::spec::checks::conflict::Conflict;
 use crate::spec::keys::{CLIENTS, ENTRY, MODE, PAYLOAD, PROTOCOL};
 use crate::spec::{DescriptionFile, EntryName, Key, Point, ReadsMode, Spec, SpecError};
 use crate::systems::described::encoding::MIN_UNIQUE_VALUE_BYTES;

@@ -2,7 +2,7 @@
 
 use quorumbench_protocols::crdt::{Editor, Rga};
 
-use crate::spec::names::choices;
+use crate::spec::settings::names::choices;
 
 quorumbench_protocols::names! {
     /// A text CRDT.

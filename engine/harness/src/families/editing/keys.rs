@@ -4,9 +4,9 @@ use std::path::PathBuf;
 
 use super::editors::EditorName;
 use super::trace;
-use crate::spec::condition::Allows::Name;
-use crate::spec::conflict::{Conflict, excluded};
-use crate::spec::key::{Key, axis, table};
+use crate::spec::checks::conflict::{Conflict, excluded};
+use crate::spec::keys::condition::Allows::Name;
+use crate::spec::keys::key::{Key, axis, table};
 use crate::spec::keys::{MACHINE, PAYLOAD, PROTOCOL};
 use crate::spec::{Kind, MachineName, Placement, Point};
 

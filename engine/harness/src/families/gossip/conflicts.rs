@@ -12,7 +12,7 @@ use quorumbench_protocols::gossip::Exchange;
 
 use super::keys::{EXCHANGE, FANOUT, HUNT_LIMIT, INTERVAL, PARTNERS, PASSIVE_SIZE, RUMORS, VIEW, VIEW_SIZE};
 use super::settings::{Gossip, PartnerChoice, View};
-use crate::spec::conflict::Conflict;
+use crate::spec::checks::conflict::Conflict;
 use crate::spec::keys::{NODES, PROTOCOL, TRANSPORT};
 use crate::spec::{Point, ProtocolName, TransportName, duration_text};
 use crate::trials::limits::{MAX_MACHINES, hosts_exist};

@@ -5,12 +5,12 @@ use std::time::Duration;
 use quorumbench_protocols::gossip::{Acts, Exchange, Interest, Judging, Pulls, Stop, Toss};
 
 use super::settings::{EagerStyle, PartnerChoice, SendOrder, Style, StyleChoice, View};
-use crate::spec::condition::Allows::{AboveDefault, Name, Names, Numbers, Switch};
-use crate::spec::condition::{Condition, when};
-use crate::spec::conditions::WITH_VIRTUAL_TIME;
-use crate::spec::key::{BATCH_BYTES, HOUR, Key, MINUTE, axis, count, duration, key, size, table};
+use crate::spec::keys::condition::Allows::{AboveDefault, Name, Names, Numbers, Switch};
+use crate::spec::keys::condition::{Condition, when};
+use crate::spec::keys::conditions::WITH_VIRTUAL_TIME;
+use crate::spec::keys::key::{BATCH_BYTES, HOUR, Key, MINUTE, axis, count, duration, key, size, table};
 use crate::spec::keys::{NIC, PROTOCOL, STREAM, TRANSPORT};
-use crate::spec::names::transport_named;
+use crate::spec::settings::names::transport_named;
 use crate::spec::{Kind, ProtocolName, Rounds};
 
 table! {

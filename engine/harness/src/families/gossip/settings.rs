@@ -6,8 +6,8 @@ use quorumbench_protocols::gossip::{Acts, Exchange, Interest, Judging, Pulls, St
 use serde::{Deserialize, Serialize};
 
 use crate::registry::flattened;
-use crate::spec::names::{choices, names};
-use crate::spec::value::FromValue;
+use crate::spec::keys::value::FromValue;
+use crate::spec::settings::names::{choices, names};
 use crate::spec::{Choice, Rounds, Value};
 
 /// Rules by which an update spreads, described in `docs/gossip.md`.

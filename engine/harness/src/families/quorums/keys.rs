@@ -5,13 +5,13 @@ use quorumbench_protocols::nwr::{Confirm, NwrRules};
 use quorumbench_protocols::quorum::majority;
 
 use super::NAME;
-use crate::spec::condition::Allows::Name;
-use crate::spec::condition::{Condition, when};
-use crate::spec::conditions::WITH_KV;
-use crate::spec::conflict::{Conflict, excluded};
-use crate::spec::key::{Key, axis, table};
+use crate::spec::checks::conflict::{Conflict, excluded};
+use crate::spec::keys::condition::Allows::Name;
+use crate::spec::keys::condition::{Condition, when};
+use crate::spec::keys::conditions::WITH_KV;
+use crate::spec::keys::key::{Key, axis, table};
 use crate::spec::keys::{MODE, PROTOCOL, REPLICAS};
-use crate::spec::names::choices;
+use crate::spec::settings::names::choices;
 use crate::spec::{Kind, MachineName, Point};
 
 table! {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::keys::{DEGREE, ELEMENTS, REPLICATION_TRIALS, SITES, TOPOLOGY, UPDATES};
 use super::settings::{CrdtType, DeletionName, DigestName, SyncName, Topology};
-use crate::spec::conflict::Conflict;
+use crate::spec::checks::conflict::Conflict;
 use crate::spec::keys::{NODES, PROTOCOL, TRANSPORT};
 use crate::spec::{Point, ProtocolName, TransportName, duration_text};
 

@@ -1,10 +1,10 @@
 //! Keys of `[crdt]`, `[database]` and `[replication]`.
 
 use super::settings::{CrdtType, DeletionName, DigestName, SyncName, Topology};
-use crate::spec::condition::Allows::{AboveDefault, Name, Names};
-use crate::spec::condition::{Condition, when};
-use crate::spec::key::{Key, axis, count, key, size, table};
 use crate::spec::keys::PROTOCOL;
+use crate::spec::keys::condition::Allows::{AboveDefault, Name, Names};
+use crate::spec::keys::condition::{Condition, when};
+use crate::spec::keys::key::{Key, axis, count, key, size, table};
 use crate::spec::{Kind, ProtocolName};
 
 table! {

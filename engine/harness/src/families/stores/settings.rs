@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::spec::names::names;
+use crate::spec::settings::names::names;
 
 /// A replicated data type and its synchronisation. `docs/crdt.md` has the rules.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -8,7 +8,7 @@ use super::keys::{
 };
 use super::scenario::{Scenario, suspicion_periods};
 use super::settings::Swim;
-use crate::spec::conflict::Conflict;
+use crate::spec::checks::conflict::Conflict;
 use crate::spec::keys::{NODES, PROTOCOL};
 use crate::spec::{Point, ProtocolName, duration_text};
 use crate::trials::limits::{MAX_MACHINES, between_nodes, hosts_exist, too_long};

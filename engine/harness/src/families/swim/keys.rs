@@ -5,10 +5,10 @@ use std::time::Duration;
 use quorumbench_protocols::swim::Targets;
 
 use super::settings::Scaling;
-use crate::spec::condition::Allows::{AboveDefault, Name, Switch};
-use crate::spec::condition::{Condition, when};
-use crate::spec::key::{HOUR, Key, axis, count, duration, key, table};
 use crate::spec::keys::PROTOCOL;
+use crate::spec::keys::condition::Allows::{AboveDefault, Name, Switch};
+use crate::spec::keys::condition::{Condition, when};
+use crate::spec::keys::key::{HOUR, Key, axis, count, duration, key, table};
 use crate::spec::{Kind, ProtocolName, Rounds};
 
 table! {

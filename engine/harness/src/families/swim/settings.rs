@@ -6,7 +6,7 @@ use quorumbench_protocols::swim::Targets;
 use serde::{Deserialize, Serialize};
 
 use crate::spec::Rounds;
-use crate::spec::names::{choices, names};
+use crate::spec::settings::names::{choices, names};
 
 /// Rules and trials of failure detection, described in `docs/swim.md`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -4,11 +4,11 @@ use quorumbench_protocols::SettingError;
 
 use super::etcd;
 use crate::registry::SystemInfo;
-use crate::spec::conflict::Conflict;
+use crate::spec::checks::conflict::Conflict;
 use crate::spec::keys::{
     COMMANDS, DURABILITY, EMULATION, INSTRUCTIONS, KEYS, MACHINE, MODE, PAYLOAD, PROTOCOL, UNTIL_STOPPED,
 };
-use crate::spec::routing::Routing;
+use crate::spec::settings::routing::Routing;
 use crate::spec::{
     CounterName, Durability, Emulation, EntryName, Key, MachineName, Placement, Point, ReadsMode, Spec, size_text,
 };

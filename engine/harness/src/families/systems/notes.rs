@@ -6,7 +6,7 @@ use super::etcd;
 use crate::registry::SystemInfo;
 use crate::sorting::SharedSort;
 use crate::spec::keys::{FOLLOWERS, RESEND};
-use crate::spec::routing::Routing;
+use crate::spec::settings::routing::Routing;
 use crate::spec::{OperationKind, Point, Run, Spec, size_text};
 use crate::systems::growth::{GUESSED_BYTES, Growth, TotalGrowth, USUAL_OPEN_BYTES};
 use crate::text::{bytes_text, joined, thousands};

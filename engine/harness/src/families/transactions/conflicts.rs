@@ -8,7 +8,7 @@ use quorumbench_protocols::commit::{Members, Scheme};
 use super::keys::{ACCOUNTS, CROSS, FAILING_STEP, PARTICIPANTS, READ_ONLY, RECHECK, ROLLBACK, VOTE_TIMEOUT};
 use super::settings::Transactions;
 use super::timing::{Transfer, Trips};
-use crate::spec::conflict::{Conflict, excluded};
+use crate::spec::checks::conflict::{Conflict, excluded};
 use crate::spec::keys::{BYTES, COPIES, ENTRY, GROUPS, LINGER, MACHINE, PAYLOAD, POLICY, PROTOCOL};
 use crate::spec::{Batch, Key, MachineName, Point, duration_text};
 use crate::text::time_text;

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use quorumbench_protocols::commit::{Decider, Members, Scheme, Termination, Work};
 
-use crate::spec::condition::Allows::{AboveZero, Name, Names, Switch};
-use crate::spec::condition::{Condition, when};
-use crate::spec::key::{Key, MINUTE, axis, count, duration, table};
 use crate::spec::keys::MACHINE;
+use crate::spec::keys::condition::Allows::{AboveZero, Name, Names, Switch};
+use crate::spec::keys::condition::{Condition, when};
+use crate::spec::keys::key::{Key, MINUTE, axis, count, duration, table};
 use crate::spec::{Kind, MachineName};
 
 const SHARE: Kind = Kind::Number { min: 0.0, max: 1.0 };

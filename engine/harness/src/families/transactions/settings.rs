@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::keys::{FAILING_STEP, FAILURES, HANDOVER, MARKS, RECONCILE, RELAY, SERIAL, STEP, TRIES};
 use crate::spec::Point;
-use crate::spec::names::choices;
+use crate::spec::settings::names::choices;
 
 /// Transactions over the consensus groups, with the machine `bank`. `docs/transactions.md` has the rules.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]

@@ -28,7 +28,7 @@ use crate::cluster::{DriveError, tcp_congestion};
 use crate::host::{CoreTimes, Root, core_ids, cpus, process_cpu_ns};
 use crate::remote::{self, HostsReport};
 use crate::results::{NodeHosts, NodeLinks, Percentiles, Real, Spread, encode_histogram};
-use crate::spec::key::DAY;
+use crate::spec::keys::key::DAY;
 use crate::spec::{Emulation, Placement, Point};
 use crate::trials::links::Passed;
 

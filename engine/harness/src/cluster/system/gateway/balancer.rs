@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use quorumbench_protocols::{Nanos, NodeId, PeerSet, Prng};
 
-use crate::spec::routing::Routing;
+use crate::spec::settings::routing::Routing;
 
 /// A queue of commands for each endpoint. With [`Routing::Sessions`], a queue is a session, which moves while its member is down.
 pub(super) struct Balancer<T> {

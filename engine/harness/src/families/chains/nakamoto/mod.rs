@@ -20,9 +20,9 @@ use crate::figures::Scale::{Number, Share};
 use crate::figures::{Figure, Needs, Table, less};
 use crate::registry::{Family, Findings, LinePart, ProtocolInfo, Requirement, Role};
 use crate::results::doubts::{Source, WarningKind, found};
-use crate::spec::byzantine::ByzantineName;
-use crate::spec::conflict::{Conflict, excluded};
+use crate::spec::checks::conflict::{Conflict, excluded};
 use crate::spec::keys::{BYZANTINE, ELECTION_TIMEOUT, PROTOCOL, REPLICAS, SNAPSHOT_BASIS, SNAPSHOT_SLOTS};
+use crate::spec::settings::byzantine::ByzantineName;
 use crate::spec::{Point, duration_text};
 use theory::ForksTheory;
 

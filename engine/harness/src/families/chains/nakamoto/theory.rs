@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use super::super::keys::{CONFIRMATIONS, INTERVAL, first_share};
 use crate::spec::Point;
-use crate::spec::byzantine::ByzantineName;
+use crate::spec::settings::byzantine::ByzantineName;
 
 /// Predictions from the config, in virtual time and without faults; null where there is none.
 #[derive(Default, Serialize, JsonSchema)]

@@ -19,9 +19,9 @@ use crate::figures::Scale::Number;
 use crate::figures::{Figure, Needs, Table, less, more};
 use crate::registry::{Checker, Family, Findings, LinePart, ProtocolInfo, Requirement, Role};
 use crate::spec::Point;
-use crate::spec::byzantine::ByzantineName;
-use crate::spec::conflict::excluded;
+use crate::spec::checks::conflict::excluded;
 use crate::spec::keys::{GROUPS, PROTOCOL};
+use crate::spec::settings::byzantine::ByzantineName;
 use cryptography::Keys;
 
 pub(in crate::families) static FAMILY: Family = Family {

@@ -8,7 +8,7 @@ use crate::families::gossip::keys::{
     ACTS, ANTI_ENTROPY_EVERY, CONNECTION_LIMIT, CRASH, EXCHANGE, GOSSIP_PAYLOAD, INTEREST, LATENCY, MAX_MESSAGE,
     NEWCOMERS, ORIGIN_FANOUT, PARTNERS, RUMORS, STOP, STYLE, VALIDATION,
 };
-use crate::spec::conflict::{Conflict, excluded};
+use crate::spec::checks::conflict::{Conflict, excluded};
 use crate::spec::keys::{ARRIVAL, BANDWIDTH, NIC, NODES, RATE, STREAM, TRANSPORT};
 use crate::spec::{Key, Point, Style, TransportName, Value, size_text};
 

@@ -7,7 +7,7 @@ use quorumbench_protocols::Head;
 
 use crate::families::gossip::keys::{BROADCASTS, CONNECTION_LIMIT, GOSSIP_LOSS, INTERVAL, LATENCY, STYLE};
 use crate::families::gossip::settings::Style;
-use crate::spec::conflict::Conflict;
+use crate::spec::checks::conflict::Conflict;
 use crate::spec::keys::{DELAY, JITTER, LOSS, REORDER};
 use crate::spec::{Emulation, Point, duration_text};
 use crate::trials::limits::between_nodes;

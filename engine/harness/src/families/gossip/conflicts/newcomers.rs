@@ -1,7 +1,7 @@
 //! Newcomers, and anti-entropy beside rumors: settings that they exclude.
 
 use crate::families::gossip::keys::{ANTI_ENTROPY_EVERY, CONNECTION_LIMIT, CRASH, NEWCOMERS, VIEW};
-use crate::spec::conflict::Conflict;
+use crate::spec::checks::conflict::Conflict;
 use crate::spec::keys::{NODES, TRANSPORT};
 use crate::spec::{Key, Point, TransportName};
 

@@ -7,7 +7,7 @@ use quorumbench_protocols::gossip::{Acts, Interest};
 use crate::families::gossip::broadcast::{Broadcast, nic_rules};
 use crate::families::gossip::keys::TRIALS;
 use crate::families::gossip::settings::{Gossip, PartnerChoice, Style};
-use crate::spec::conflict::Conflict;
+use crate::spec::checks::conflict::Conflict;
 use crate::spec::keys::{DURATION, NODES, RATE};
 use crate::spec::{Point, Rounds, TransportName};
 use crate::text::rate_text;

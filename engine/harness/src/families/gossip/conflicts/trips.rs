@@ -4,7 +4,7 @@ use quorumbench_protocols::gossip::{Exchange, Interest};
 
 use crate::families::gossip::keys::{FANOUT, INTERVAL, LATENCY, MINIMIZE, RUMORS};
 use crate::families::gossip::settings::{Gossip, Style};
-use crate::spec::conflict::Conflict;
+use crate::spec::checks::conflict::Conflict;
 use crate::spec::keys::NODES;
 use crate::spec::{Point, TransportName, duration_text};
 

@@ -11,7 +11,7 @@ use quorumbench_protocols::SettingError;
 use super::login::PASSWORD;
 use crate::host::linked_folder::{self, LINK};
 use crate::spec::duration_text;
-use crate::spec::flags::{Flag, refuse_repeated};
+use crate::spec::parsing::flags::{Flag, refuse_repeated};
 use crate::systems::{MemberPlan, SystemSettings, find_program};
 
 pub(super) fn program(settings: &SystemSettings) -> Result<PathBuf, String> {

@@ -14,7 +14,7 @@ use std::process::Command;
 use quorumbench_protocols::{Feature, SettingError};
 
 use crate::registry::{CLIENT_SETTINGS, OwnSetting, ProtocolInfo, SYSTEM_SETTINGS, SettingForm, SystemInfo, flattened};
-use crate::spec::routing::Routing;
+use crate::spec::settings::routing::Routing;
 use crate::systems::log::LogModel;
 use crate::systems::memory::{MemoryCost, MemoryModel};
 use crate::systems::{MemberPlan, System, SystemSession, SystemSettings};

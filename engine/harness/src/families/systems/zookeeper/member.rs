@@ -14,7 +14,7 @@ use super::session;
 use crate::host::at_home;
 use crate::host::linked_folder::{self, LINK};
 use crate::spec::duration_text;
-use crate::spec::flags::{Flag, refuse_repeated};
+use crate::spec::parsing::flags::{Flag, refuse_repeated};
 use crate::systems::{MemberPlan, SystemSettings, find_program};
 
 /// Returns the class path.

@@ -13,7 +13,7 @@ use std::time::Duration;
 use quorumbench_protocols::{Feature, SettingError};
 
 use crate::registry::{CLIENT_SETTINGS, OwnSetting, ProtocolInfo, SYSTEM_SETTINGS, SettingForm, SystemInfo, flattened};
-use crate::spec::routing::Routing;
+use crate::spec::settings::routing::Routing;
 use crate::systems::log::{LogModel, SnapshotModel};
 use crate::systems::{MemberPlan, System, SystemSession, SystemSettings};
 

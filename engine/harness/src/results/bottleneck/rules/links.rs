@@ -4,7 +4,7 @@ use quorumbench_protocols::NodeId;
 
 use super::{Bottleneck, Evidence, Resource, Used, percent};
 use crate::cluster::NodeRole;
-use crate::spec::relays::RouteLink;
+use crate::spec::derived::relays::RouteLink;
 use crate::text::bytes_text;
 
 /// The load of one link.

@@ -5,7 +5,7 @@ use quorumbench_protocols::NodeId;
 use super::Evidence;
 use crate::cluster::{Measured, NodeRole, NodeUse};
 use crate::spec::Point;
-use crate::spec::relays::RouteLink;
+use crate::spec::derived::relays::RouteLink;
 
 /// The routes from the leader of one consensus group.
 pub(super) struct GroupRoutes {

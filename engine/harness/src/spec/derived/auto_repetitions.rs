@@ -1,0 +1,102 @@
+//! `run.repetitions = "auto"`: a run adds rounds until its answer is precise enough, or its time is spent.
+
+use std::time::Duration;
+
+use serde_json::Value as Json;
+use toml::de::{DeTable, DeValue};
+
+use crate::spec::keys::value::{AUTO, Value};
+use crate::spec::keys::{BUDGET, PRECISION, REPETITIONS};
+
+/// The conditions that end a run with `run.repetitions = "auto"`.
+#[derive(Clone, Copy, Debug, PartialEq)]
+#[doc(hidden)]
+pub struct StoppingRule {
+    /// The share to within which each ratio must be known.
+    pub precision: f64,
+    /// The time since the start of the run after which no round is added.
+    pub budget: Duration,
+}
+
+impl StoppingRule {
+    /// Reads the rule from the values of `run.repetitions`, `run.precision` and `run.budget`.
+    pub(in crate::spec) fn of([repetitions, precision, budget]: [&Value; 3]) -> Option<Self> {
+        (*repetitions == Value::Auto).then(|| Self { precision: precision.get(), budget: budget.duration() })
+    }
+
+    /// Returns whether a resolved config has a rule.
+    pub fn is_in_resolved(resolved: &Json) -> bool {
+        resolved[REPETITIONS.section][REPETITIONS.name] == AUTO
+    }
+}
+
+/// Returns whether an override sets the number of repetitions, or a rule for it.
+pub fn is_of_repetitions(set: &str) -> bool {
+    let name = set.split('=').next().unwrap_or_default().trim();
+    let is_named = |known: &str| name.eq_ignore_ascii_case(known);
+    [&REPETITIONS, &PRECISION, &BUDGET].iter().any(|key| is_named(key.name) || is_named(&key.full()))
+}
+
+/// Returns a config without its repetitions and their rule, for releases that do not know `auto`.
+pub fn without_repetitions(config: &str) -> String {
+    let mut text = config.to_owned();
+    for key in [&REPETITIONS, &PRECISION, &BUDGET] {
+        let Ok(root) = DeTable::parse(&text) else { break };
+        let Some(DeValue::Table(run)) = root.get_ref().get(key.section).map(toml::Spanned::get_ref) else { break };
+        let Some((name, value)) = run.get_key_value(key.name) else { continue };
+        // The entry begins after the line end, brace or comma before it. A dotted key has its table's name there too.
+        let start = text[..name.span().start].rfind(['\n', '{', ',']).map_or(0, |before| before + 1);
+        let after = &text[value.span().end..];
+        let rest = after.trim_start_matches([' ', '\t']).strip_prefix(',');
+        // TOML 1.0 allows no comma after the last entry of an inline table.
+        let start = if rest.is_none() && text[..start].ends_with(',') { start - 1 } else { start };
+        let end = text.len() - rest.unwrap_or(after).len();
+        drop(root);
+        text.replace_range(start..end, "");
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::spec::{MIN_ROUNDS, Spec};
+
+    fn parse(run: &str, set: &[&str]) -> Result<Spec, String> {
+        let set: Vec<String> = set.iter().map(ToString::to_string).collect();
+        Spec::parse(&format!("name = 'x'\n{run}"), "x.toml", &set).map_err(|error| error.to_string())
+    }
+
+    #[test]
+    fn auto_begins_with_ten_rounds_and_reads_back() {
+        let spec = parse("run = { repetitions = 'Auto', precision = '2%', budget = '90s' }", &[]).expect("valid");
+        assert_eq!(spec.run().repetitions, MIN_ROUNDS);
+        assert_eq!(spec.stopping_rule(), Some(StoppingRule { precision: 0.02, budget: Duration::from_secs(90) }));
+        assert_eq!(Spec::from_resolved(&spec.resolved(), "manifest.json").as_ref(), Ok(&spec));
+        assert!(StoppingRule::is_in_resolved(&spec.resolved()));
+    }
+
+    #[test]
+    fn a_budget_needs_auto_unless_an_override_sets_a_number() {
+        let error = parse("run = { repetitions = 4, budget = '5s' }", &[]).expect_err("it has no effect");
+        assert!(error.contains("`run.budget` does nothing with `run.repetitions` 4"), "{error}");
+        let spec = parse("run = { repetitions = 'auto', budget = '5s' }", &["repetitions=3"]).expect("valid");
+        assert_eq!((spec.run().repetitions, spec.stopping_rule()), (3, None));
+        assert_eq!(spec.changes(), ["[run] repetitions=3"]);
+    }
+
+    #[test]
+    fn the_keys_are_removed_from_tables_of_any_style() {
+        let expected = parse("run.seed = 7", &[]).expect("valid");
+        for run in [
+            "[run]\nrepetitions = 'auto' # as needed\nseed = 7\r\nbudget = '5s'\r\nprecision = 0.1",
+            "run.repetitions = 'auto'\nrun.seed = 7\n\"run\" . budget = '5s'\n",
+            "run = { repetitions = 'auto', seed = 7, budget = '5s', precision = 0.1 }",
+            "run = {\n  seed = 7,\n  repetitions = 'auto',\n  budget = '5s'\n}",
+        ] {
+            let text = without_repetitions(&format!("name = 'x'\n{run}"));
+            assert_eq!(Spec::parse(&text, "x.toml", &[]).as_ref(), Ok(&expected), "{text}");
+            assert!(!text.contains("budget") && !text.contains(", }") && !text.contains(",}"), "{text}");
+        }
+    }
+}

@@ -1,0 +1,149 @@
+//! `cluster.relays`: the routes of a point's leaders, and the timeouts that they need.
+
+use std::time::Duration;
+
+use quorumbench_node::relays::{Envelope, Hop, LinkTimes, MIN_HEARTBEATS_PER_TIMEOUT, Ranking, Routes, Topology};
+use quorumbench_node::settings::units::duration_text;
+use quorumbench_node::virtual_time::nics::nic_ns;
+use quorumbench_protocols::{NodeId, PeerSet};
+
+use crate::spec::checks::conflict::{Conflict, excluded};
+use crate::spec::keys::{BYZANTINE, ELECTION_TIMEOUT, HEARTBEAT, RELAYS, ROUND_TRIPS};
+use crate::spec::settings::point::Point;
+
+/// A link that carries a leader's batches.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct RouteLink {
+    pub(crate) from: usize,
+    pub(crate) to: usize,
+    /// The share of the batches that take it.
+    pub(crate) share: f64,
+    /// The followers that need it.
+    pub(crate) serves: PeerSet,
+}
+
+impl Point {
+    /// Returns `None` if leaders send directly to all followers.
+    pub(crate) fn relays(&self) -> Option<Topology> {
+        self.get(&RELAYS)
+    }
+
+    /// Returns the most bytes that relays add to a frame.
+    pub(crate) fn envelope_bytes(&self) -> usize {
+        self.relays().map_or(0, |_| Envelope::bytes(self.cluster.replicas - 1))
+    }
+
+    pub(crate) fn routes(&self) -> Option<Routes> {
+        let topology = self.relays()?;
+        let nic = self.nic();
+        let batch_bytes = (self.full_batch() * self.command_bytes()).max(self.load.payload) as u64;
+        let link = |from, to| {
+            if !self.has_links() {
+                return LinkTimes::default();
+            }
+            let way = self.way(from, to);
+            let bandwidth = way.bandwidth.into_iter().chain(nic).min();
+            LinkTimes {
+                delay_ns: (way.delay + way.jitter).as_nanos() as u64,
+                batch_ns: bandwidth.map_or(0, |bandwidth| nic_ns(batch_bytes, bandwidth)),
+            }
+        };
+        let regions = (0..self.cluster.replicas).map(|id| self.region_of(id)).collect();
+        Some(Routes::new(topology, self.voters(), self.quorums().phase2(), regions, &link))
+    }
+
+    /// Returns the links from a group's leader to its first members, with or without relays.
+    pub(crate) fn route_links(&self, group: u16, leader: usize) -> Vec<RouteLink> {
+        let link = |from: NodeId, to: NodeId, share, onward: PeerSet| RouteLink {
+            from: from.0 as usize,
+            to: to.0 as usize,
+            share,
+            serves: onward.with(to),
+        };
+        let rotates = matches!(self.relays(), Some(Topology::Rotating(_)));
+        let mut links = Vec::new();
+        for hop in self.hops(group, leader) {
+            if !rotates {
+                links.push(link(hop.from, hop.to, 1.0, hop.onward));
+            } else if hop.relays.is_empty() {
+                // Each member of the relay group takes this hop in turn.
+                let members = hop.onward.with(hop.to);
+                let share = 1.0 / members.len() as f64;
+                for relay in members.iter() {
+                    links.push(link(hop.from, relay, share, members));
+                    links.extend(members.without(relay).iter().map(|to| link(relay, to, share, PeerSet::EMPTY)));
+                }
+            }
+        }
+        links
+    }
+
+    /// Returns the delay from a leader to each replica, if each link takes its delay plus `jitters` times its mean jitter.
+    pub(in crate::spec) fn route_delays(&self, leader: usize, jitters: u32) -> Vec<Duration> {
+        let delay = |from, to| self.way(from, to).delay + jitters * self.way(from, to).jitter;
+        let mut delays: Vec<_> = (0..self.cluster.replicas).map(|to| delay(leader, to)).collect();
+        let group = self.groups_of(NodeId(leader as u32)).first().copied().unwrap_or_default();
+        for hop in self.hops(group, leader).iter().filter(|hop| !hop.relays.is_empty()) {
+            let [from, to] = [hop.from, hop.to].map(|id| id.0 as usize);
+            delays[to] = delays[from] + delay(from, to);
+        }
+        delays
+    }
+
+    pub(in crate::spec) fn hops(&self, group: u16, leader: usize) -> Vec<Hop> {
+        let from = NodeId(leader as u32);
+        let observers = PeerSet::first(self.voters() + self.cluster.observers).minus(PeerSet::first(self.voters()));
+        let followers = (self.voters_of(group) | observers).without(from);
+        let mut hops = followers.iter().map(|to| Hop { from, to, ..Hop::default() }).collect();
+        if let Some(routes) = self.routes() {
+            routes.plan(from, followers, Ranking::default(), &mut hops);
+        }
+        hops
+    }
+}
+
+/// Finds a setting that relays cannot work with.
+pub(in crate::spec) fn conflict(point: &Point) -> Option<Conflict> {
+    let topology = point.relays()?;
+    let relays = format!("{RELAYS} \"{topology}\"");
+    if topology == Topology::Regions && point.network.round_trips.is_none() {
+        return Some(Conflict {
+            keys: [&RELAYS, &ROUND_TRIPS],
+            message: format!("{relays} without regions"),
+            help: format!("name them in {ROUND_TRIPS}"),
+        });
+    }
+    excluded(point, &[&BYZANTINE], &RELAYS, &format!("{relays}, whose relays are trusted"))
+        .or_else(|| short_timeout(point, &relays))
+}
+
+/// Requires an election timeout in which a leader can change its routes.
+fn short_timeout(point: &Point, relays: &str) -> Option<Conflict> {
+    let (timeout, heartbeat) = (point.cluster.election_timeout, point.cluster.heartbeat);
+    if !point.cluster.protocol.elects() {
+        return None;
+    }
+    if MIN_HEARTBEATS_PER_TIMEOUT * heartbeat > timeout {
+        return Some(Conflict {
+            keys: [&HEARTBEAT, &RELAYS],
+            message: format!(
+                "{HEARTBEAT} {} is too long for {relays}: followers would start an election before a dead relay is bypassed",
+                duration_text(heartbeat)
+            ),
+            help: format!(
+                "set it to at most \"{}\", or raise {ELECTION_TIMEOUT}",
+                duration_text(timeout / MIN_HEARTBEATS_PER_TIMEOUT)
+            ),
+        });
+    }
+    let longest = point.first_leaders().flat_map(|leader| point.route_delays(leader, 1)).max()?;
+    (point.has_links() && longest + heartbeat >= timeout).then(|| Conflict {
+        keys: [&ELECTION_TIMEOUT, &RELAYS],
+        message: format!(
+            "{ELECTION_TIMEOUT} {} is too short for {relays}: a heartbeat takes {} to the last follower",
+            duration_text(timeout),
+            duration_text(longest)
+        ),
+        help: format!("set it to at least \"{}\"", duration_text(2 * (longest + heartbeat))),
+    })
+}

@@ -1,0 +1,127 @@
+//! The keys of a fault, and the typed faults that their values stand for.
+
+use std::time::Duration;
+
+use crate::fault_kinds::{Fault, FaultKey, FaultKind, FaultName, FaultValues, Nodes, Target};
+use crate::spec::keys;
+use crate::spec::keys::key::{self, DAY, Key, MINUTE};
+use crate::spec::keys::value::{Kind, Value};
+use crate::spec::parsing::error::Complaint;
+use crate::spec::parsing::tables::{List, Row, keys_of_list};
+use crate::spec::settings::point::Point;
+
+/// A `[[faults]]` table at one point, with one value for each key.
+pub(super) struct Setting<'a> {
+    pub(super) row: &'a Row,
+    pub(super) point: &'a Point,
+}
+
+impl Setting<'_> {
+    /// Lists the fault once for each time that it occurs.
+    pub(super) fn faults(&self) -> impl Iterator<Item = Fault> + use<> {
+        let fault = self.first();
+        let (every, times) = self.repeats();
+        (0..times).map(move |nth| Fault { at: fault.at + every * nth, ..fault })
+    }
+
+    pub(super) fn value(&self, key: &Key) -> Option<&Value> {
+        self.row.value(key)
+    }
+
+    pub(super) fn name(&self) -> FaultName {
+        self.value(&KIND).expect("it was checked").get()
+    }
+
+    pub(super) fn first(&self) -> Fault {
+        let info = self.name().info();
+        let target = if info.has_key(FaultKey::Ends) {
+            self.nodes(&FROM)
+        } else if info.takes_target() {
+            self.nodes(&TARGET)
+        } else {
+            Target::Several(Nodes::Clients)
+        };
+        Fault { at: self.row.get(&AT).expect("it was checked"), kind: self.kind(), target, lasts: self.row.get(&FOR) }
+    }
+
+    fn kind(&self) -> FaultKind {
+        (self.name().info().build)(&FaultValues {
+            extra: self.row.get(&EXTRA).unwrap_or_default(),
+            factor: self.factor(),
+            ramp: self.row.get(&RAMP).unwrap_or_default(),
+            loss: self.row.get(&LOSS).unwrap_or_default(),
+            to: self.nodes(&TO),
+            one_way: self.row.get(&ONE_WAY).unwrap_or_default(),
+            replicas: self.targeted_voters().or(self.row.get(&REPLICAS)),
+            joint: self.row.get(&JOINT).unwrap_or_default(),
+        })
+    }
+
+    pub(super) fn factor(&self) -> f64 {
+        self.row.get(&FACTOR).unwrap_or(1.0)
+    }
+
+    /// Returns the interval between occurrences, and their number.
+    pub(super) fn repeats(&self) -> (Duration, u32) {
+        let every = self.value(&EVERY).map(Value::duration).unwrap_or_default();
+        (every, self.row.get(&TIMES).unwrap_or(1))
+    }
+}
+
+/// The key to point at, and the complaint about it.
+pub(super) type Wrong = (&'static Key, Complaint);
+
+pub(in crate::spec) static LIST: List = List {
+    name: "faults",
+    one: "a fault",
+    about: "the faults that are injected while the cluster is measured",
+    keys: KEYS,
+    required: &[&AT, &KIND],
+    assumed: &[],
+};
+
+pub(super) const LEADER: &str = "leader";
+pub(super) const FOLLOWER: &str = "follower";
+pub(super) const CLIENT: &str = "client";
+pub(super) const CLIENTS: &str = "clients";
+pub(super) const EVERY_REPLICA: &str = "replicas";
+pub(super) const ANY: &str = "any";
+const END: Kind = Kind::Target(&[LEADER, FOLLOWER, EVERY_REPLICA, CLIENTS, ANY]);
+
+const MILLISECOND: Duration = Duration::from_millis(1);
+
+keys_of_list! { "faults":
+    CASE = key("case", Kind::Label { max: 32 }, "chained",
+        "the name of the case that the fault belongs to; the cases make an axis");
+    AT = axis("at", key::duration(Duration::ZERO, DAY), "5s",
+        "the time of the fault, from the start of the measured window");
+    KIND = axis("kind", Kind::Choice(FaultName::CHOICES), "kill",
+        "the kind of fault");
+    TARGET = axis("target", Kind::Target(&[LEADER, FOLLOWER, ANY, CLIENT]), LEADER,
+        "the replicas that the fault hits, or the first client");
+    FROM = axis("from", END, ANY,
+        "one end of the links");
+    TO = axis("to", END, ANY,
+        "the other end of the links");
+    ONE_WAY = axis("one_way", Kind::Switch, "true",
+        "true to leave the direction from `to` back to `from` intact");
+    FOR = axis("for", key::duration(MILLISECOND, DAY), "3s",
+        "the duration, after which the fault is undone");
+    EXTRA = axis("extra", key::duration(Duration::from_micros(1), MINUTE), "10ms",
+        "additional delay of a disk or a link");
+    FACTOR = axis("factor", Kind::Number { min: 0.001, max: 1000.0 }, "10",
+        "the factor by which a node gets slower, or the rate of commands changes");
+    RAMP = axis("ramp", key::duration(Duration::ZERO, DAY), "2s",
+        "the time that the load takes to reach its new rate");
+    LOSS = axis("loss", keys::LOSS.kind, "0.05",
+        "the share of packets that links lose");
+    REPLICAS = axis("replicas", key::count(1, 62), "2",
+        "replicas on the target's side of a network partition (by default the largest minority), or to add, remove or \
+         replace (by default one)");
+    JOINT = axis("joint", Kind::Switch, "true",
+        "change all voters at once, by joint consensus, instead of one at a time");
+    EVERY = axis("every", key::duration(MILLISECOND, DAY), "5s",
+        "the interval between repetitions, from start to start");
+    TIMES = axis("times", key::count(2, 1000), "3",
+        "the number of repetitions");
+}

@@ -1,0 +1,12 @@
+//! The typed settings of a point.
+
+pub mod byzantine;
+pub(crate) mod implementation;
+pub(crate) mod names;
+pub(super) mod network;
+pub(super) mod operations;
+pub(super) mod point;
+pub(super) mod protocol;
+pub(super) mod regions;
+pub(crate) mod routing;
+pub(crate) mod shedding;
