@@ -24,9 +24,11 @@ pub mod checked;
 pub mod desk;
 pub mod mock_etcd;
 pub mod network;
+pub mod random_configs;
 pub mod reported;
 pub mod repository;
 pub mod servers;
+pub mod simulated_run;
 pub mod story;
 
 /// Settings with which a point ends on its answers, and not by the clock. The duration only limits a hang.

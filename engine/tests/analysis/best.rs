@@ -1,0 +1,397 @@
+//! The first lines of an answer: the best settings, the effect of each axis, and the assumptions behind them.
+
+use std::fs;
+
+use serde_json::{Value as Json, json};
+
+use crate::support::desk::{Desk, whole};
+use crate::support::simulated_run::{CLUSTER, SimulatedRun};
+use crate::support::{edit_points, set_arguments};
+
+/// A leader whose CPU cannot take 20,000 slots a second.
+const BATCHES: &str = "name = 'x'
+    cluster.transport = 'sim'
+    network.delay = '250us'
+    cost.slot = '80us'
+    batch = { commands = [1, 16, 128], linger = ['0us', '2ms'] }
+    load.rate = 20_000
+    run = { warmup = '50ms', duration = '200ms' }
+    question = { metrics = ['p99'], by = ['commands', 'linger'] }";
+
+/// Values that fill the leader's NIC at about 600 commands/s, and at twice that if it sends to half of its followers.
+const RELAYS: &str = "name = 'x'
+    cluster = { transport = 'sim', replicas = 7, relays = ['off', 'thrifty', 'tree:2'] }
+    network = { delay = '250us', nic = '1Gbit' }
+    load = { rate = [300, 1000], payload = '32KiB' }
+    run = { warmup = '200ms', duration = '1s' }";
+
+const CURVES: &str = "name = 'x'
+    cluster = { transport = 'sim', replicas = 5, relays = ['off', 'chain'] }
+    network = { delay = '500us', nic = '100Mbit' }
+    load = { rate = 'auto', payload = '8KiB' }
+    run = { warmup = '100ms', duration = '1s' }";
+
+fn findings(config: &str, set: &[&str]) -> Json {
+    let said = Desk::new(config).run(&[&["run", "x.toml", "--quiet", "--json"], &set_arguments(set)[..]].concat());
+    whole(&said.out)["findings"].take()
+}
+
+#[test]
+fn a_value_that_cannot_carry_the_load_is_the_largest_effect_and_never_the_best() {
+    let ran = SimulatedRun::of(BATCHES, &[]);
+    ran.begins("Best: ");
+    assert_eq!(ran.best()["at"], json!({"commands": "16", "linger": "0s"}));
+    assert_eq!(ran.best()["tied"], json!([{"commands": "128", "linger": "0s"}]));
+    assert_eq!(ran.document["findings"]["what_matters"][0]["axes"], json!(["commands"]));
+    assert_eq!(ran.largest("commands")["failing"], json!([{"names": ["1"], "doubt": "overloaded"}]));
+}
+
+#[test]
+fn the_order_of_a_list_changes_nothing() {
+    let orders =
+        [["protocol=raft,multipaxos,zab", "commands=[16,128]"], ["protocol=zab,multipaxos,raft", "commands=[128,16]"]];
+    let [one, other] = orders.map(|set| findings(BATCHES, &[&set[..], &["rate=2000"]].concat()));
+    assert_eq!(one["best"], other["best"]);
+    let gossip =
+        "name = 'x'\ncluster = { protocol = 'gossip', transport = 'population', nodes = 100 }\ngossip.trials = 5";
+    let orders = [["k=1,2", "exchange=push,pull"], ["k=2,1", "exchange=pull,push"]];
+    let [one, other] = orders.map(|set| findings(gossip, &set));
+    assert_eq!(one["best"], other["best"]);
+}
+
+#[test]
+fn the_table_shows_the_best_point_although_the_question_leaves_out_its_axis() {
+    let ran = SimulatedRun::of(BATCHES, &["by=commands", "rate=2000"]);
+    assert_eq!(ran.document["findings"]["metrics"][0]["fixed"], json!({"linger": "0s"}));
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn a_best_that_depends_on_the_rate_has_a_row_for_each_under_any_number_of_seeds() {
+    for repetitions in ["repetitions=1", "repetitions=2", "repetitions=3"] {
+        let found = findings(RELAYS, &["metrics=p50", repetitions]);
+        let rows = found["best"].as_array().expect("rows").iter();
+        let rows: Vec<Json> = rows.map(|best| json!([best["scope"]["at"], best["at"], best["undecided"]])).collect();
+        let row = |rate, relays| json!([[{"rate": [rate]}], {"relays": relays}, []]);
+        assert_eq!(rows, [row("300", "thrifty"), row("1000", "tree:2")], "{repetitions}");
+    }
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn lower_bounds_ask_for_no_more_repetitions() {
+    let ran = SimulatedRun::of(RELAYS, &[]);
+    assert!(ran.best()["metric"] == "max-throughput" && ran.best()["has_lower_bounds"] == true, "{}", ran.best());
+    ran.never_says("repetitions=");
+}
+
+#[test]
+fn if_no_point_is_eligible_the_nearest_is_named() {
+    let missed = findings(BATCHES, &["slo=p99<100us", "commands=16"]);
+    assert_eq!(missed["best"][0]["obstacle"]["kind"], "misses_slo");
+    assert_eq!([&missed["best"][0]["at"], &missed["slo"]["misses"][0]["at"]], [&json!({"linger": "0s"}); 2]);
+    let overloaded = findings(BATCHES, &["commands=1,2", "linger=0us", "rate=40000"]);
+    assert_eq!(overloaded["best"][0]["obstacle"]["kind"], "overload");
+    assert_eq!(overloaded["best"][0]["at"], json!({"commands": "2"}));
+}
+
+#[test]
+fn an_axis_without_an_effect_at_the_best_settings_says_that_it_has_one_elsewhere() {
+    let ran = SimulatedRun::of(
+        BATCHES,
+        &["linger=0us", "commands=1,16", "cost.slot=60us", "delay=20ms", "rate=[2000,20000]"],
+    );
+    assert!(
+        ran.largest("rate")["verdict"] == "same" && ran.largest("rate")["matters_elsewhere"] == true,
+        "{:#?}",
+        ran.answer
+    );
+}
+
+#[test]
+fn no_outage_is_a_downtime_of_zero() {
+    let faults = "faults = [{ at = '500ms', kind = 'kill', target = ['leader', 'follower'] }]";
+    let ran = SimulatedRun::of_cluster(faults, &["rate=100,1000", "duration=1500ms"]);
+    let axes = ran.document["findings"]["what_matters"].as_array().expect("axes");
+    let comparisons = axes.iter().flat_map(|axis| axis["effects"][0]["comparisons"].as_array().expect("comparisons"));
+    let of_gaps: Vec<&Json> =
+        comparisons.filter(|it| [0, 1].iter().all(|&at| it["values"][at]["extent"] == "no_outage")).collect();
+    assert!(!of_gaps.is_empty() && of_gaps.iter().all(|it| it["verdict"] == "same"), "{of_gaps:?}");
+}
+
+#[test]
+fn a_further_metric_chooses_among_settings_that_tie() {
+    let config = "name = 'x'\ncluster = { protocol = 'gossip', transport = 'population', nodes = 50 }
+        gossip = { fanout = [20, 30], interest = 'blind', k = 1, trials = 20 }\nquestion.metrics = ['residue', 'traffic']";
+    assert_eq!(
+        SimulatedRun::of(config, &[]).best()["tie_break"],
+        json!({"metric": "traffic", "best": [{"fanout": "20"}]})
+    );
+}
+
+#[test]
+fn a_best_that_gives_up_a_guarantee_says_so() {
+    let set = ["machine=kv", "reads=0.9", "mode=index,stale", "delay=5ms", "rate=200", "duration=600ms"];
+    assert_eq!(SimulatedRun::of_cluster("", &set).best()["sacrifices"][0]["value"], "stale");
+}
+
+#[test]
+fn every_metric_of_the_question_has_its_values_in_the_terminal() {
+    let desk = Desk::new(&format!("{CLUSTER}question.metrics = ['throughput', 'p99', 'wire-bytes']"));
+    let set = set_arguments(&["protocol=raft,paxos", "rate=[200,400]", "duration=600ms"]);
+    let said = desk.run(&[&["run", "x.toml", "--quiet"], &set[..]].concat()).out;
+    let answer = said.rsplit("\n\n").nth(1).expect("the paragraph before the paths");
+    let labels = answer.lines().map(|line| line[..line.len().min(16)].trim()).filter(|label| !label.is_empty());
+    assert_eq!(
+        labels.collect::<Vec<_>>(),
+        ["Best", "What matters", "Throughput", "p99", "Wire-bytes", "Bottleneck", "Not equal", "Basis"]
+    );
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn curves_are_ranked_within_the_slo_and_compared_at_equal_load() {
+    let plain = findings(CURVES, &[]);
+    assert!(plain["best"][0]["at"]["relays"] == "chain" && plain["best"][1].is_null(), "{}", plain["best"]);
+    // A chain adds a hop, which takes longer than this SLO leaves.
+    let within = findings(CURVES, &["slo=p50<4ms", "metrics=p50"]);
+    assert!(within["best"][0]["metric"] == "slo-rate" && within["best"][1]["metric"] == "p50", "{}", within["best"]);
+    assert!(within["best"][1]["part"].as_str().is_some_and(|part| part.starts_with("at ")), "{}", within["best"]);
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn markdown_has_a_row_for_each_curve_and_only_a_few_charts_are_saved() {
+    let ran = SimulatedRun::of(CURVES, &[]);
+    let markdown = ran.desk.run(&["report", "--markdown"]).out;
+    let (_, table) = markdown.split_once("**Curves**\n\n").expect("the table");
+    assert!(table.lines().count() == 4 && table.contains("| sustained |") && table.contains("| p99 at "), "{table}");
+    assert_eq!(ran.desk.run(&["report", "--svg", "charts"]).code, Some(0));
+    assert!(fs::read_dir(ran.desk.path("charts")).expect("charts").count() < 15);
+}
+
+#[test]
+fn a_prediction_names_the_demand_on_each_resource_without_a_limit() {
+    let demands = |more: &[&str]| {
+        let set = [&["rate=60000", "payload=2KiB", "warmup=5ms", "duration=50ms"], more].concat();
+        let mut caveats = findings(CLUSTER, &set)["basis"]["caveats"].take();
+        let unlimited = caveats.as_array_mut().expect("caveats").iter().filter(|it| it["caveat"] == "unlimited");
+        unlimited.map(|it| (it["resource"].to_string(), it["demand"].as_f64().expect("a number"))).collect::<Vec<_>>()
+    };
+    let expected = [("disk", 60e3 * 2048.0), ("nic", 2.0 * 60e3 * 2048.0), ("cpu", 60e3)];
+    let found = demands(&[]);
+    assert_eq!(found.len(), expected.len(), "{found:?}");
+    for ((resource, demand), (name, arithmetic)) in found.iter().zip(expected) {
+        assert!(resource.contains(name) && (demand / arithmetic - 1.0).abs() < 0.1, "{found:?}");
+    }
+    assert_eq!(demands(&["disk_bandwidth=1GB", "nic=10Gbit", "cost.command=1us"]), []);
+}
+
+#[test]
+fn conditions_that_only_some_points_met_are_not_equal() {
+    let set = ["protocol=raft,zab", "delay=5ms", "rate=100", "duration=200ms"];
+    let found = SimulatedRun::of_cluster("", &set).findings_after(|_, line| {
+        if line["axes"]["protocol"] == "zab" {
+            line["axes"].as_object_mut().expect("axes").remove("delay");
+        }
+    });
+    assert_eq!(found["not_equal"][0]["settings"], json!({"delay": "5ms"}));
+    assert_eq!(found["not_equal"][0]["scope"]["at"], json!([{"protocol": ["zab"]}]));
+    assert!(found["basis"]["settings"]["delay"].is_null(), "{}", found["basis"]);
+}
+
+#[test]
+fn a_measured_run_names_its_check_and_has_no_figures_on_a_busy_machine() {
+    let ran = SimulatedRun::of_cluster("", &["protocol=raft,zab", "rate=100", "duration=200ms"]);
+    let run = ran.desk.only_run("results");
+    let resumed = |others_share: f64, more: &[&str]| {
+        edit_points(&run, |_, line| {
+            line["world"] = json!("real");
+            line["checked"] = json!(true);
+            line["interference"] = json!({"others_share": others_share, "stolen_share": 0.0});
+        });
+        let mut command = ran.desk.command(&[&["run", "--resume", run.to_str().expect("UTF-8")], more].concat());
+        let output = command.env_remove("QUORUMBENCH_IGNORE_BUSY").output().expect("it runs");
+        String::from_utf8(output.stdout).expect("UTF-8")
+    };
+    let idle = whole(&resumed(0.05, &["--json"]))["findings"].take();
+    assert!(idle["too_busy"].is_null() && idle["basis"]["caveats"] == json!([{"caveat": "checked"}]), "{idle}");
+    let busy = whole(&resumed(0.8, &["--json"]))["findings"].take();
+    assert!(busy["too_busy"] == 0.8 && busy["best"] == json!([]) && busy["metrics"] == json!([]), "{busy}");
+    let shown = resumed(0.8, &[]);
+    assert!(shown.contains("transport=sim") && !shown.contains(" us"), "{shown}");
+    assert!(busy["is_verified"] == true && shown.contains("--check"), "{shown}");
+}
+
+#[test]
+fn p99_is_not_back_before_the_writes_are() {
+    let set =
+        ["machine=kv", "reads=0.9", "mode=stale", "rate=1000", "clients=4", "election_timeout=150ms", "delay=1ms"];
+    let ran = SimulatedRun::of_cluster("faults = [{ at = '500ms', kind = 'kill' }]", &set);
+    let outage_ns = ran.numbers("/effects/0/outage/length_ns")[0];
+    ran.has("/faults/0/p99_back_ns", outage_ns..outage_ns + 100e6);
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn tune_recommends_the_same_in_any_order_and_names_its_problems() {
+    let desk = Desk::new(
+        "name = 'x'\ntune = ['election_timeout']\ncluster = { transport = 'sim', heartbeat = '20ms' }\nload.rate = 200
+        network = { delay = '5ms', jitter = '5ms', jitter_distribution = 'pareto' }\nrun.duration = '10s'
+        faults = [{ at = '7s', kind = 'kill' }]",
+    );
+    let [up, down] = ["50ms,100ms,800ms", "800ms,100ms,50ms"].map(|values| {
+        let set = format!("election_timeout={values}");
+        whole(&desk.run(&["tune", "x.toml", "--quiet", "--json", "--goal", "min-downtime", "--set", &set]).out)
+    });
+    assert_eq!(up["outcome"], down["outcome"]);
+    let contenders = up["outcome"]["contenders"].as_array().expect("finalists");
+    assert!(up["recommendation"].is_string() && contenders.iter().all(|it| it["is_default"] == false), "{up}");
+
+    let set = ["--set", "election_timeout=45ms,46ms"];
+    let short =
+        whole(&desk.run(&[&["tune", "x.toml", "--quiet", "--json", "--goal", "min-downtime"], &set[..]].concat()).out);
+    assert!(short["problems"].as_array().is_some_and(|problems| !problems.is_empty()), "{short}");
+}
+
+/// A leader that completes about two thirds of its load, and rejects what does not fit into its queue.
+const SHEDDING: &str = "name = 'x'
+    cluster.transport = 'sim'
+    cost.command = '100us'
+    load.rate = 15_000
+    shedding = { policy = 'queue', max_queue = [100, 1000] }
+    run = { warmup = '100ms', duration = '500ms' }";
+
+#[test]
+fn a_queue_that_is_still_filling_does_not_win_by_availability() {
+    let best = findings(SHEDDING, &[])["best"][0].take();
+    assert_eq!(best["at"], json!({"max_queue": "100"}));
+    assert_eq!(best["ruled_out"], json!([{"names": ["1,000"], "doubt": "a queue was still growing"}]));
+}
+
+#[test]
+fn a_timeout_that_deposes_leaders_before_the_fault_does_not_win_by_downtime() {
+    let config = "name = 'x'
+        cluster = { transport = 'sim', election_timeout = ['30ms', '300ms'], heartbeat = '10ms' }
+        network = { delay = '2ms', jitter = '4ms', jitter_distribution = 'pareto' }
+        load.rate = 500
+        run = { warmup = '200ms', duration = '4s', repetitions = 3 }
+        faults = [{ at = '2s', kind = 'kill' }]";
+    assert_eq!(findings(config, &[])["best"][0]["at"], json!({"election_timeout": "300ms"}));
+}
+
+#[test]
+fn of_settings_with_the_same_downtime_one_that_loses_no_command_is_the_best() {
+    let config = "name = 'x'
+        cluster.transport = 'sim'
+        load = { rate = 1000, timeout = ['50ms', '1s'] }
+        run = { warmup = '100ms', duration = '2s' }
+        faults = [{ at = '500ms', kind = 'kill' }]";
+    let best = findings(config, &[])["best"][0].take();
+    assert_eq!((&best["at"], &best["is_only_eligible"]), (&json!({"client_timeout": "1s"}), &json!(true)));
+    // Lost commands rule no setting out if all settings lose some.
+    assert!(findings(config, &["load.timeout=50ms,60ms"])["best"][0]["obstacle"].is_null());
+}
+
+#[test]
+fn a_write_quorum_of_all_replicas_is_named_as_giving_up_fault_tolerance() {
+    let config = "name = 'x'
+        cluster = { transport = 'sim', protocol = 'nwr', machine = 'kv' }
+        quorum = { write = [2, 3], read = 1 }
+        network = { round_trips = 'a-b 20ms, a-c 80ms, b-c 90ms', client_regions = 'all' }
+        load = { clients = 3, rate = 600, reads = 0.8, keys = 'uniform:50' }
+        run = { warmup = '200ms', duration = '1s' }";
+    let best = findings(config, &[])["best"][0].take();
+    let sacrifice = json!({"axis": "write", "value": "3", "consequence": "one failed replica stops writes"});
+    assert_eq!(best["sacrifices"], json!([sacrifice]));
+}
+
+#[test]
+fn an_axis_names_the_value_that_misses_the_slo_by_another_metric() {
+    let found = findings(BATCHES, &["commands=16", "rate=2000", "by=linger", "metrics=throughput", "slo=p99<2ms"]);
+    assert_eq!(found["what_matters"][0]["largest"]["missing_slo"], json!([{"names": ["2ms"], "doubt": "p99"}]));
+}
+
+const POLICIES: &str = "name = 'x'
+    cluster.transport = 'sim'
+    network.delay = '1ms'
+    batch = { commands = 1, window = 4 }
+    load = { rate = 3000, timeout = '200ms' }
+    shedding = { policy = ['none', 'queue', 'rate'], max_queue = 40, max_rate = 1500 }
+    run = { warmup = '200ms', duration = '1s' }
+    question.metrics = ['p99']";
+
+#[test]
+fn policies_that_all_shed_load_are_ranked_although_a_candidate_collapses_without_rejecting() {
+    let best = findings(POLICIES, &[])["best"][0].take();
+    assert_eq!((&best["at"], &best["obstacle"]), (&json!({"policy": "rate"}), &Json::Null));
+}
+
+#[test]
+fn of_failing_settings_the_nearest_has_values_within_the_slo() {
+    let best = findings(POLICIES, &["slo=p99<10ms"])["best"][0].take();
+    assert_eq!((&best["at"], &best["obstacle"]["doubt"]), (&json!({"policy": "rate"}), &json!("rejected commands")));
+}
+
+#[test]
+fn a_flexible_quorum_that_a_fault_puts_out_of_reach_stands_above_the_best() {
+    let config = "name = 'x'
+        cluster = { transport = 'sim', protocol = 'multipaxos', replicas = 3 }
+        quorum = { phase1 = 3, phase2 = [1, 2] }
+        load.rate = 500
+        run = { warmup = '100ms', duration = '2s' }
+        faults = [{ at = '200ms', kind = 'pause', for = '1s' }]";
+    let problem = findings(config, &[])["problems"][0].take();
+    assert_eq!((&problem["kind"], &problem["is_grave"]), (&json!("no_quorum"), &json!(true)), "{problem}");
+}
+
+#[test]
+fn an_slo_on_closed_loops_names_the_highest_throughput_that_meets_it() {
+    let config = "name = 'x'
+        cluster.transport = 'sim'
+        batch = { commands = 8, window = 8 }
+        network.delay = '500us'
+        load = { arrival = 'closed', outstanding = [8, 32, 2048] }
+        run = { warmup = '100ms', duration = '200ms' }
+        question.slo = 'p99<5ms'";
+    assert_eq!(findings(config, &[])["slo"]["fastest"]["at"], json!({"outstanding": "32"}));
+}
+
+#[test]
+fn detection_is_compared_in_time_if_the_period_varies() {
+    let config = "name = 'x'
+        cluster = { transport = 'sim', protocol = 'swim', nodes = 10 }
+        swim = { period = ['100ms', '500ms'], trials = 3 }";
+    let best = findings(config, &[])["best"][0].take();
+    assert_eq!((&best["metric"], &best["at"]), (&json!("all-know-time"), &json!({"period": "100ms"})));
+}
+
+#[test]
+fn stalls_at_the_end_of_a_short_run_miss_the_slo_and_crown_no_protocol() {
+    let config = "name = 'x'
+        cluster = { transport = 'sim', protocol = ['raft', 'zab'] }
+        network = { delay = '1ms', loss = 0.05 }
+        load.rate = 2000
+        run = { warmup = '200ms', duration = '2s', repetitions = 4, seed = 745 }
+        question.slo = 'p99<20ms'";
+    let best = findings(config, &[])["best"][0].take();
+    assert_eq!(best["obstacle"]["kind"], "misses_slo");
+    assert_eq!(best["tied"].as_array().map(Vec::len), Some(1), "{best}");
+}
+
+#[test]
+fn of_queue_limits_that_all_shed_load_within_the_slo_the_nearest_has_the_lowest_latency() {
+    let best = findings(SHEDDING, &["max_queue=[10,100]", "slo=p99<100ms"])["best"][0].take();
+    assert_eq!(best["at"], json!({"max_queue": "10"}));
+}
+
+#[test]
+fn a_curve_whose_low_rates_have_too_few_commands_says_so() {
+    let config = "name = 'x'
+        cluster = { transport = 'sim', replicas = 15 }
+        network = { nic = '1Gbit', delay = '200us' }
+        load = { payload = '8KiB', rate = 'auto' }
+        run = { warmup = '200ms', duration = '200ms', seed = 6 }
+        question.slo = 'p99<4ms'";
+    assert_eq!(findings(config, &[])["slo"]["misses"][0]["cause"]["cause"], "too_few_commands");
+}

@@ -1,0 +1,13 @@
+//! The command line, and what users see while a run goes on.
+
+mod auto_repetitions;
+mod bundled;
+mod doctor;
+mod file_errors;
+mod live;
+mod output;
+mod resume;
+mod shell_conventions;
+mod terminal;
+pub(crate) mod unprivileged;
+mod until_answered;

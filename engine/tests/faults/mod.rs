@@ -1,0 +1,8 @@
+//! Injected faults, and what is measured after them.
+
+mod links_and_load;
+mod network_partitions;
+mod outages;
+mod real_time;
+mod recovery;
+mod virtual_time;

@@ -1,0 +1,170 @@
+//! Small configs in which features meet, each with the figure that arithmetic gives.
+
+use super::run::warning;
+use crate::support::simulated_run::SimulatedRun;
+
+const SLOW_NIC: &str = "network = { nic = '100Mbit', delay = '500us' }\n";
+
+fn run(lines: &str) -> SimulatedRun {
+    SimulatedRun::of_protocols(&format!("{SLOW_NIC}{lines}"), &[])
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn the_batches_of_one_group_cause_no_election_in_another() {
+    let ran = run("cluster.groups = 8\nload = { arrival = 'closed', payload = '8KiB', clients = 3 }");
+    ran.has("/completed_per_s", 1350.0..1500.0);
+    assert_eq!(ran.elections(), 0);
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn groups_catch_up_once_although_their_differences_wait_behind_each_other() {
+    let ran = run("cluster.groups = 6\nload = { rate = 900, payload = '4KiB', clients = 3 }\nrun.duration = '10s'
+        faults = [{ at = '1s', kind = 'kill', target = 0, for = '5s' }]");
+    ran.has("/faults/0/catch_up_ns", 2e9..3e9);
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn a_paused_leader_with_relays_costs_one_election() {
+    let ran = run("cluster.replicas = 7\ncluster.relays = 'tree:2'\nload = { rate = 850, payload = '4KiB' }
+        faults = [{ at = '1s', kind = 'pause', for = '1s' }]");
+    ran.has("/faults/0/gap_ns", 250e6..650e6);
+    ran.has("/completed_per_s", 800.0..900.0);
+    assert_eq!(ran.elections(), 1);
+}
+
+#[test]
+fn a_leader_that_restarts_within_the_timeout_does_not_wait_for_its_old_followers() {
+    let fault = "faults = [{ at = '500ms', kind = 'kill', for = '500ms' }]";
+    let ran = SimulatedRun::of_protocols(fault, &["replicas=5", "election_timeout=1s", "rate=100", "duration=5s"]);
+    ran.has("/faults/0/catch_up_ns", 0.0..1.6e9);
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn read_modify_writes_that_starve_at_one_key_name_the_setting() {
+    let set = ["machine=kv", "rmw=1", "keys=uniform:1", "arrival=closed", "outstanding=64", "commands=1"];
+    let ran = SimulatedRun::of_cluster("", &[&set[..], &["delay=5ms", "load.timeout=100ms", "duration=1s"]].concat());
+    assert!(warning(&ran.lines()[0], "hot_key").is_some_and(|text| text.contains("load.on_conflict")));
+}
+
+#[test]
+fn a_woken_leader_learns_of_its_successor_at_once() {
+    let ran = run("load.rate = 100\nrun.duration = '3s'\nfaults = [{ at = '500ms', kind = 'pause', for = '1s' }]");
+    ran.has("/faults/0/catch_up_ns", 0.0..25e6);
+    assert_eq!(ran.elections(), 1);
+}
+
+#[test]
+fn a_follower_that_returns_from_isolation_stalls_no_leader() {
+    let fault = "faults = [{ at = '500ms', kind = 'isolate', target = 'follower', for = '1s' }]";
+    let set = ["delay=30ms", "arrival=constant", "rate=200", "duration=3s"];
+    let ran = SimulatedRun::of_protocols(fault, &set);
+    ran.has("/response_ns/max", 60e6..70e6);
+    assert_eq!(ran.elections(), 0);
+}
+
+#[test]
+#[ignore = "long"]
+fn rotating_groups_of_unequal_size_carry_what_a_tree_does() {
+    let ran = run("cluster.replicas = 6\ncluster.relays = ['rotating:2', 'tree:2']\nrun.duration = '20s'
+        load = { arrival = 'closed', payload = '1KiB' }");
+    ran.has("/completed_per_s", 5500.0..5900.0);
+    ran.has("/routing/reroutes", 0.0..1.0);
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn no_protocol_sends_a_missed_value_twice() {
+    let ran = run("load = { rate = 3000, payload = '1KiB' }
+        faults = [{ at = '1s', kind = 'kill', target = 'follower', for = '2s' }]");
+    ran.has("/faults/0/catch_up_bytes", 10e6..11.5e6);
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn a_long_gap_over_a_far_link_takes_few_round_trips() {
+    let fault = "faults = [{ at = '500ms', kind = 'kill', target = 'follower', for = '2s' }]";
+    let ran = SimulatedRun::of_protocols(fault, &["delay=30ms", "rate=20000", "commands=1", "duration=4s"]);
+    ran.has("/faults/0/catch_up_ns", 200e6..500e6);
+}
+
+#[test]
+fn a_closed_loop_waits_for_a_last_round_of_several_seconds() {
+    let ran = run("cluster.replicas = 5\nload = { arrival = 'closed', payload = '16KiB' }\nrun.duration = '1s'");
+    ran.has("/errors", 0.0..1.0);
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn reads_keep_their_share_where_a_batch_holds_fewer_writes_than_reads() {
+    let ran = run("cluster.machine = 'kv'\nreads.mode = 'index'
+        load = { arrival = 'closed', outstanding = 128, payload = '16KiB', reads = 0.2, keys = 'uniform:100' }");
+    let reads = ran.numbers("/operations/each/read/response_ns/count");
+    for (reads, all) in reads.into_iter().zip(ran.numbers("/commands")) {
+        assert!((0.16..0.24).contains(&(reads / all)), "{reads} of {all}");
+    }
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn elections_count_in_every_group_and_a_busy_successor_is_named() {
+    let ran = run("cluster.groups = 3\nload = { rate = 1900, payload = '4KiB', clients = 3 }
+        faults = [{ at = '200ms', kind = 'kill', target = 1, for = '1s' }]");
+    ran.has("/elections/won", 1.0..2.0);
+    assert!(ran.lines().iter().all(|line| warning(line, "leaders_concentrated").is_some()));
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn nothing_is_resent_while_responses_wait_for_a_follower_that_forwards() {
+    let ran = run("cluster.replicas = 9\ncluster.entry = 'forward'\ncluster.relays = 'tree:3'\nrun.duration = '10s'
+        load = { arrival = 'closed', payload = '16KiB', clients = 3 }");
+    ran.has("/resent", 0.0..1.0);
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn refused_batches_leave_the_nics_to_the_election() {
+    let lines = "cluster.groups = 5\nbatch.formed_by = 'leader'\nload = { rate = 465, payload = '4KiB', clients = 8 }
+        faults = [{ at = '1s', kind = 'kill', for = '2s' }]";
+    let ran = SimulatedRun::of_protocols(lines, &["nic=25Mbit", "delay=500us", "election_timeout=200ms"]);
+    ran.has("/faults/0/gap_ns", 200e6..900e6);
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn a_lost_packet_does_not_wait_behind_a_whole_catch_up() {
+    let lines = "cluster.replicas = 5\ncluster.groups = 5\nload = { rate = 500, payload = '8KiB' }\nrun.duration = '8s'
+        faults = [{ at = '1s', kind = 'power-off', target = 'follower', for = '2s' }]";
+    let ran = SimulatedRun::of_protocols(lines, &["delay=500us", "bandwidth=4MB", "loss=0.001", "repetitions=4"]);
+    ran.has("/faults/0/catch_up_ns", 0.4e9..2e9);
+}
+
+#[test]
+fn zab_spreads_the_groups_of_a_dead_leader() {
+    let lines = "cluster.replicas = 4\ncluster.groups = 12\nload.rate = 20\nrun.duration = '2s'
+        faults = [{ at = '500ms', kind = 'kill', target = 1 }]";
+    for set in [&["protocol=zab"][..], &["protocol=zab", "leader=1"]] {
+        let ran = SimulatedRun::of_protocols(lines, set);
+        assert_eq!(ran.lines()[0]["leaders"]["end"], serde_json::json!([4, 0, 4, 4]), "{set:?}");
+    }
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn reads_leave_a_paused_leader_although_writes_are_forwarded() {
+    let ran = run("cluster.groups = 3\ncluster.entry = 'forward'\ncluster.machine = 'kv'\nreads.mode = 'index'
+        load = { rate = 1000, clients = 6, reads = 0.5, keys = 'uniform:200' }
+        faults = [{ at = '1s', kind = 'pause', target = 1, for = '1s' }]");
+    ran.has("/response_ns/max", 250e6..750e6);
+}
+
+#[test]
+fn the_only_voter_leads_again_as_soon_as_it_has_restarted() {
+    let fault = "faults = [{ at = '500ms', kind = 'kill', for = '100ms' }]";
+    let ran = SimulatedRun::of_protocols(fault, &["replicas=1", "election_timeout=1s", "rate=200", "duration=3s"]);
+    ran.has("/faults/0/gap_ns", 100e6..400e6);
+}

@@ -1,0 +1,10 @@
+//! Comparisons of runs and builds, and the gates that use them.
+
+mod action;
+mod compare;
+mod defaults;
+mod external;
+mod gate;
+mod history;
+mod instructions;
+mod interleave;

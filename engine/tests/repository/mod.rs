@@ -1,0 +1,11 @@
+//! Rules for the repository itself: its style, layers, manual, packages and promises.
+
+mod ci;
+#[cfg(feature = "fuzzing")]
+mod fuzzed;
+mod layers;
+mod manual;
+mod packages;
+mod released;
+mod tidy;
+mod type_names;

@@ -1,0 +1,4 @@
+//! Transactions over consensus groups.
+
+mod atomic_commit;
+mod sagas;
