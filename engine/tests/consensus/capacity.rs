@@ -31,7 +31,7 @@ fn assert_near(ran: &SimulatedRun, place: &str, expected: &[f64], tolerance: f64
     assert!(values.len() == expected.len() && values.iter().zip(expected).all(is_near), "{values:?}, not {expected:?}");
 }
 
-/// The throughputs are those of real TCP under `tc`, as `scripts/nics.py` measures them.
+/// The throughputs are those of real TCP under `tc`, as `scripts/measurements/nics.py` measures them.
 #[test]
 #[ignore = "long unless optimised"]
 fn the_leaders_nic_is_shared_by_its_followers() {

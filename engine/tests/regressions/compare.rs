@@ -682,11 +682,11 @@ fn two_builds_are_measured_in_turn() {
     assert!(said(&output).contains("inconclusive"), "{}", said(&output));
 }
 
-/// `scripts/display-cost.sh` passes only if the measurements show a low cost, not if they are inconclusive.
+/// `scripts/measurements/display-cost.sh` passes only if the measurements show a low cost, not if they are inconclusive.
 #[test]
 fn an_inconclusive_display_cost_does_not_pass() {
     let at = tempfile::tempdir().expect("a folder");
-    let script = include_str!("../../../scripts/display-cost.sh");
+    let script = include_str!("../../../scripts/measurements/display-cost.sh");
     let judges = script.find("\"$program\" compare").map(|from| &script[from..]).expect("it compares");
     let store = |name: &str, throughputs: [f64; 8]| {
         let points = run_folder(at.path(), name, "A", "real", &throughputs).join("points.jsonl");

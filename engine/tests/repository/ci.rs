@@ -163,7 +163,7 @@ fn each_fuzzer_and_each_script_that_checks_something_has_its_place() {
     let checks = checks();
     let fuzzers = fs::read_dir(root().join("fuzz/fuzz_targets")).expect("fuzzers");
     let fuzzers = fuzzers.map(|file| file.expect("readable").file_name().to_string_lossy().replace(".rs", " --"));
-    let scripts = ["scripts/witness.sh\n", "scripts/growth.py ", "scripts/crash-loop.sh ", ".ci/stalls "];
+    let scripts = ["scripts/witness.sh\n", "scripts/measurements/growth.py ", "scripts/crash-loop.sh ", ".ci/stalls "];
     for part in fuzzers.chain(scripts.map(str::to_owned)) {
         assert!(checks.contains(&part), "no {part:?} in {checks}");
     }

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use rustc_hash::FxHashMap;
 
-/// The memory of a member, as `scripts/system-memory.py` measures it. Estimates multiply it by [`SAFETY_FACTOR`].
+/// The memory of a member, as `scripts/measurements/system-memory.py` measures it. Estimates multiply it by [`SAFETY_FACTOR`].
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct MemoryModel {
     /// Bytes for a key, besides one copy of its value.

@@ -40,7 +40,7 @@
 //! every speed is known, this is not asked.
 //!
 //! A test draws 200 configs in virtual time and doubles the resource that each names: throughput must rise by a tenth,
-//! or another limit be named. `scripts/bottlenecks.py` relieves a window, a link, a disk and a leader in real time.
+//! or another limit be named. `scripts/measurements/bottlenecks.py` relieves a window, a link, a disk and a leader in real time.
 
 use quorumbench_protocols::Head;
 

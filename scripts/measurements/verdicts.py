@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Checks that real runs end with a verdict that repeats. Takes half an hour, on a machine with nothing else to do.
 
-    scripts/verdicts.py PROGRAM [PART...]
+    scripts/measurements/verdicts.py PROGRAM [PART...]
 
 | part | runs | goal |
 |---|---|---|

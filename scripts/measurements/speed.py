@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures the tables of docs/speed.md and docs/libraries.md, and writes them into these pages.
 
-    cargo build --release --features libraries && scripts/speed.py [TABLE]...
+    cargo build --release --features libraries && scripts/measurements/speed.py [TABLE]...
 
 Most tables are one run with `repetitions = "auto"`, and show its answer. The others compare with a program or a quantity that a
 run cannot measure, so this script interleaves them: each turn measures every row once, in a random order, and a ratio is the
@@ -30,7 +30,7 @@ from statistics import fmean, median, quantiles, stdev
 
 import bare_writers
 
-ROOT = Path(__file__).resolve().parent.parent
+ROOT = Path(__file__).resolve().parents[2]
 STORE = ROOT / "results/reference/speed"
 PAGES = [ROOT / "docs/speed.md", ROOT / "docs/libraries.md"]
 CONFIG = """

@@ -2,13 +2,13 @@
 # Measures the cost of watching a run: one experiment without any display, and with a progress bar and a scrape of
 # its metrics every second. The two take turns, so that drift affects both alike.
 #
-#   scripts/display-cost.sh                          echo on mem, 24 runs of each: three minutes, on a machine that is quiet
-#   scripts/display-cost.sh CONFIG --set K=V ...     another experiment
+#   scripts/measurements/display-cost.sh                          echo on mem, 24 runs of each: three minutes, on a machine that is quiet
+#   scripts/measurements/display-cost.sh CONFIG --set K=V ...     another experiment
 #
 # Needs `script` (util-linux). Exit codes: 0 if looking costs less than 1 % of the throughput,
 # by the interval of their ratio; 1 if these runs do not tell that, or it failed.
 set -euo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 if [ $# -eq 0 ]; then
     set -- bench-configs/peak-long.toml --set protocol=echo --set transport=mem --set run.repetitions=24
 fi

@@ -1,13 +1,13 @@
 #!/usr/bin/env python3
 """Measures how soon Serf's agents learn of a crash, for a comparison with `quorumbench run serf`.
 
-    scripts/serf.py NODES TRIALS [CRASHES AGE]
+    scripts/measurements/serf.py NODES TRIALS [CRASHES AGE]
 
 Starts the agents on loopback with the profile `lan`, and kills one after the other. Each comes back before the next kill.
 With CRASHES and AGE, each trial has new agents, and kills so many at once, AGE seconds after the last has joined.
 """
 
-# Mean seconds of Serf 0.9.4 after 8 crashes among 16 agents (`scripts/serf.py 16 TRIALS 8 AGE`, with 12 and 21 trials,
+# Mean seconds of Serf 0.9.4 after 8 crashes among 16 agents (`scripts/measurements/serf.py 16 TRIALS 8 AGE`, with 12 and 21 trials,
 # on two virtual cores of an AMD EPYC), beside those of:
 #
 #   quorumbench run serf --set nodes=16 --set crashes=8 --set periods_before=6,60 --set periods_after=60 \

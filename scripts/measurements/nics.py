@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Holds the throughput that `network.nic` predicts against real TCP, whose replicas each send through a class of `tc`.
 
-    scripts/nics.py [PROGRAM]
+    scripts/measurements/nics.py [PROGRAM]
 
 It needs root and an idle machine, and takes three minutes. Each real run has a network namespace of its own. Ends with exit
 code 1 if a prediction is off by more than 5 %, apart from the bytes that `tc` does not count.

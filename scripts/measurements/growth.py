@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures what ten times the work costs, and prints the table below, which docs/speed.md sums up.
 
-    scripts/growth.py [PROGRAM]
+    scripts/measurements/growth.py [PROGRAM]
 
 Each row runs the program with some work and with ten times as much. CPU time and memory should grow by ten or less.
 Only `median-counter` needs more rounds for more nodes, and over a million nodes do not fit in the processor's cache.

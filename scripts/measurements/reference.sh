@@ -2,7 +2,7 @@
 # Takes the reference runs anew: what results/reference/ holds. Six minutes
 # and a build, on a machine with nothing else to do; `quorumbench doctor` says whether this is one.
 set -euo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 cargo build --profile dist --locked
 out=target/reference
 rm -rf "$out"

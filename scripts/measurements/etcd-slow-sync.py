@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Counts how often one slow sync costs etcd its leader, for a comparison with `storage.blocking` (docs/durability.md).
 
-    scripts/etcd-slow-sync.py TIMEOUT_MS [TRIALS]
+    scripts/measurements/etcd-slow-sync.py TIMEOUT_MS [TRIALS]
 
 Starts three members on loopback with this election timeout. In each trial, strace delays the syncs of some members' WAL
 while one key is written. Needs etcd, strace, and the permission to trace a sibling process, which root has.

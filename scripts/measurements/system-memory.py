@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Compares the memory that a run announces with what etcd or ZooKeeper takes, for the table in docs/systems.md.
 
-    scripts/system-memory.py PROGRAM etcd ETCD
-    scripts/system-memory.py PROGRAM zookeeper JAR
+    scripts/measurements/system-memory.py PROGRAM etcd ETCD
+    scripts/measurements/system-memory.py PROGRAM zookeeper JAR
 
 Each row starts a fresh member on loopback, writes each key once, and reads for three seconds: at a modest rate, or with as many open
 requests as the run allows. It gives the growth of etcd's peak resident memory, or of ZooKeeper's heap after full collections.

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Holds CPU times against /proc, and named bottlenecks against the effect of relieving them, in real time.
 
-    scripts/bottlenecks.py [PROGRAM]
+    scripts/measurements/bottlenecks.py [PROGRAM]
 
 It needs an idle machine, and takes three minutes. Ends with exit code 1 if a row fails.
 """
