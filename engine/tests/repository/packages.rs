@@ -4,8 +4,16 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The folders of the crates.
-const PACKAGES: [&str; 8] =
-    ["protocols", "transports", "libraries", "editors", "engine", "engine/commit", "engine/node", "engine/harness"];
+const PACKAGES: [&str; 8] = [
+    "protocols",
+    "transports",
+    "adapters/consensus",
+    "adapters/text",
+    "engine",
+    "engine/git-commit",
+    "engine/node",
+    "engine/harness",
+];
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the workspace").to_owned()

@@ -116,6 +116,7 @@ fn try_out(command: &str) -> Result<(), String> {
         ["cargo", "bench", "-p", package, "--bench", bench, ..] => {
             let folder = match *package {
                 "quorumbench" => "engine",
+                "quorumbench-libraries" => "adapters/consensus",
                 package => package.trim_start_matches("quorumbench-"),
             };
             let benches = root().join(folder).join("benches");

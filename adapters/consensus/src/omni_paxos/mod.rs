@@ -11,7 +11,7 @@
 //! - The library sends lost entries again only after a reconnection. The adapter numbers the messages, and reports a
 //!   gap as a reconnection at both ends.
 //! - The library can leave a node behind: after a candidate has crashed, or after a second synchronization. The adapter
-//!   then calls `try_become_leader` or `reconnected`. `libraries/tests/omni_paxos.rs` shows both without the adapter.
+//!   then calls `try_become_leader` or `reconnected`. `adapters/consensus/tests/omni_paxos.rs` shows both without the adapter.
 //! - A candidate can keep a promise's snapshot and forget its decided index, if that peer asks to be prepared again.
 //!   The adapter drops such requests until the candidate leads.
 //! - A snapshot holds the state machine's last snapshot, and the batches after it.
