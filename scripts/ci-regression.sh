@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Did this tree of quorumbench make it slower? Builds a commit and this tree, measures both in turn, and compares.
-# For another project see docs/ci.md.
+# For another project see docs/regressions/ci.md.
 #
 #   scripts/ci-regression.sh                         against origin/main's last common commit: six minutes and two builds
 #   scripts/ci-regression.sh HEAD~1 CONFIG --set K=V ...   against another commit, with another experiment

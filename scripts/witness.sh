@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Holds what quorumbench reports against what tcpdump, strace and /proc see of the same runs (docs/witness.md).
+# Holds what quorumbench reports against what tcpdump, strace and /proc see of the same runs (docs/internals/witness.md).
 #
 #   scripts/witness.sh [--counts]                                  raft over each transport, with synced logs, as processes; gossip
 #   scripts/witness.sh [--counts] CONFIG [--set KEY=VALUE]...      points of your own

@@ -76,7 +76,7 @@ fn a_batch_is_delivered_once_it_is_durable_and_again_after_a_restart() {
 
 #[test]
 fn the_page_shows_this_protocol_and_the_examples_main() {
-    let page = include_str!("../../docs/own-protocol.md");
+    let page = include_str!("../../docs/systems/own-protocol.md");
     for source in [include_str!("solo.rs"), include_str!("../src/main.rs")] {
         let (_, code) = source.split_once("\n\n").expect("a first comment");
         assert!(page.contains(code.split("\n#[test]").next().unwrap_or_default()), "{code}");

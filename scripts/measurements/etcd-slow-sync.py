@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Counts how often one slow sync costs etcd its leader, for a comparison with `storage.blocking` (docs/durability.md).
+"""Counts how often one slow sync costs etcd its leader, for a comparison with `storage.blocking` (docs/measure/durability.md).
 
     scripts/measurements/etcd-slow-sync.py TIMEOUT_MS [TRIALS]
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures what ten times the work costs, and prints the table below, which docs/speed.md sums up.
+"""Measures what ten times the work costs, and prints the table below, which docs/internals/speed.md sums up.
 
     scripts/measurements/growth.py [PROGRAM]
 

@@ -27,7 +27,7 @@ rm results/reference/curves/{answer,percentiles}-*.svg results/reference/{quicks
 rm results/reference/curves/{manifest.json,points.jsonl,intervals.csv}
 take gossip gossip-scale --set nodes=[1_000,10_000,100_000]
 
-# Keeps one chart of a simulated run, for docs/topologies.md.
+# Keeps one chart of a simulated run, for docs/protocols/topologies.md.
 chart() { # CONFIG CHART
     ${CARGO_TARGET_DIR:-target}/dist/quorumbench run "$1" --out "$out/$1" >/dev/null
     ${CARGO_TARGET_DIR:-target}/dist/quorumbench report "$out/$1"/*/ --out "$out/$1.html" --svg "$out/$1-charts"

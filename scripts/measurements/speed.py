@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures the tables of docs/speed.md and docs/libraries.md, and writes them into these pages.
+"""Measures the tables of docs/internals/speed.md and docs/systems/libraries.md, and writes them into these pages.
 
     cargo build --release --features libraries && scripts/measurements/speed.py [TABLE]...
 
@@ -32,7 +32,7 @@ import bare_writers
 
 ROOT = Path(__file__).resolve().parents[2]
 STORE = ROOT / "results/reference/speed"
-PAGES = [ROOT / "docs/speed.md", ROOT / "docs/libraries.md"]
+PAGES = [ROOT / "docs/internals/speed.md", ROOT / "docs/systems/libraries.md"]
 CONFIG = """
 name = "speed"
 cluster = { protocol = "raft", transport = "uring" }

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Compares the memory that a run announces with what etcd or ZooKeeper takes, for the table in docs/systems.md.
+"""Compares the memory that a run announces with what etcd or ZooKeeper takes, for the table in docs/systems/etcd-and-zookeeper.md.
 
     scripts/measurements/system-memory.py PROGRAM etcd ETCD
     scripts/measurements/system-memory.py PROGRAM zookeeper JAR

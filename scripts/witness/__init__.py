@@ -1,4 +1,4 @@
-"""Holds what quorumbench reports against what tcpdump, strace and /proc see of the same runs (docs/witness.md).
+"""Holds what quorumbench reports against what tcpdump, strace and /proc see of the same runs (docs/internals/witness.md).
 
 `experiments` lists what runs, and `runs` runs it. `capture`, `trace`, `proc` and `results` each read one source. `counts` and
 `times` derive from them the range in which each figure must lie, and `table` gives the verdict.

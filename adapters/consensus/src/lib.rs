@@ -1,7 +1,7 @@
 //! Consensus libraries as protocols of quorumbench. Each adapter is behind a feature with the name of its library.
 //!
 //! An adapter implements [`Protocol`](quorumbench_protocols::Protocol) with a library's released crate. It gives the library
-//! time, storage and a network, and adds nothing to its protocol. `docs/libraries.md` says what differs for each.
+//! time, storage and a network, and adds nothing to its protocol. `docs/systems/libraries.md` says what differs for each.
 
 #[cfg(any(feature = "omnipaxos", feature = "openraft", feature = "raft-rs"))]
 mod adapter;

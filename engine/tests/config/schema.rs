@@ -33,8 +33,8 @@ fn the_tree_has_what_the_program_prints() {
 /// With `UPDATE=1`, writes the pages instead.
 #[test]
 fn the_references_are_what_the_program_prints() {
-    for name in ["keys", "figures", "warnings"] {
-        let path = folder().join(format!("../docs/{name}.md"));
+    for name in ["keys", "metrics", "warnings"] {
+        let path = folder().join(format!("../docs/reference/{name}.md"));
         let printed = Desk::new("").run(&["list", name, "--markdown"]).out;
         if std::env::var_os("UPDATE").is_some() {
             fs::write(&path, &printed).expect("written");

@@ -1,4 +1,4 @@
-//! Twins, Tendermint and Nakamoto, against the figures of `docs/byzantine.md` and `docs/forks.md`. Every run is checked.
+//! Twins, Tendermint and Nakamoto, against the figures of `docs/protocols/byzantine.md` and `docs/protocols/forks.md`. Every run is checked.
 
 use crate::support::desk::{Desk, fails};
 use crate::support::story::{Story, assert_near, number};

@@ -1,4 +1,4 @@
-//! The cost of each protocol in virtual time, compared with the formulas of its papers. The tables in `docs/protocols.md`
+//! The cost of each protocol in virtual time, compared with the formulas of its papers. The tables in `docs/protocols/consensus.md`
 //! are written by these tests; run with `UPDATE=1` to write them.
 
 use crate::support;
@@ -316,20 +316,20 @@ fn deviation(values: &[f64]) -> f64 {
     (values.iter().map(|value| (value - mean).powi(2)).sum::<f64>() / (values.len() - 1) as f64).sqrt()
 }
 
-/// Compares `rows` with a table in `docs/protocols.md`, or writes them there.
+/// Compares `rows` with a table in `docs/protocols/consensus.md`, or writes them there.
 fn documented(table: &str, rows: &str) {
     static PAGE: Mutex<()> = Mutex::new(());
     let _one_at_a_time = PAGE.lock().unwrap_or_else(PoisonError::into_inner);
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/protocols.md");
-    let page = std::fs::read_to_string(&path).expect("docs/protocols.md");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/protocols/consensus.md");
+    let page = std::fs::read_to_string(&path).expect("docs/protocols/consensus.md");
     let (before, rest) = page.split_once(&format!("<!-- {table} -->\n")).expect("where the table begins");
     let (old, after) = rest.split_once("\n\n").expect("an empty line after the table");
     let head = old.lines().take(2);
     let new = head.chain(rows.lines()).collect::<Vec<_>>().join("\n");
     if std::env::var_os("UPDATE").is_some() {
         let page = format!("{before}<!-- {table} -->\n{new}\n\n{after}");
-        std::fs::write(&path, page).expect("docs/protocols.md can be written");
+        std::fs::write(&path, page).expect("docs/protocols/consensus.md can be written");
     } else {
-        assert_eq!(old, new, "docs/protocols.md is out of date: run this test with UPDATE=1");
+        assert_eq!(old, new, "docs/protocols/consensus.md is out of date: run this test with UPDATE=1");
     }
 }

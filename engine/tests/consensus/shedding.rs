@@ -1,4 +1,4 @@
-//! Leaders that turn requests away, against the arithmetic of `docs/overload.md`.
+//! Leaders that turn requests away, against the arithmetic of `docs/measure/overload.md`.
 
 use crate::support::desk::Desk;
 use crate::support::story::{Story, assert_near, number};

@@ -47,7 +47,7 @@ fn agrees(what: &str, measured: &Spread, printed: &str) {
     assert!((measured.mean - paper).abs() <= unit + open, "{what}: {} \u{b1}{open}, printed {printed}", measured.mean);
 }
 
-/// Compares a table with a paper. Empty cells are skipped; `docs/gossip.md` explains the differences.
+/// Compares a table with a paper. Empty cells are skipped; `docs/protocols/gossip.md` explains the differences.
 fn is_table(gossip: &str, trials: usize, rows: &[[&str; 3]]) {
     let ks: Vec<_> = (1..=rows.len()).collect();
     let measured = epidemics("1000", &format!("{gossip}, k = {ks:?}, trials = {trials}"));

@@ -165,7 +165,7 @@ fn compare_names_the_order_of_copies_if_an_older_run_has_large_ones() {
     }
 }
 
-/// Farooq measured 18 to 21 % and an unchanged time; `docs/gossip-streams.md` has the source.
+/// Farooq measured 18 to 21 % and an unchanged time; `docs/protocols/gossip-streams.md` has the source.
 #[test]
 #[ignore = "long"]
 fn idontwant_saves_a_fifth_of_the_bytes_as_published() {

@@ -122,7 +122,7 @@ fn mean(line: &Json, place: &str) -> f64 {
 #[test]
 #[ignore = "long"]
 fn the_config_serf_predicts_the_times_of_serf_within_a_quarter() {
-    // Seconds that Serf 0.9.4 took on loopback, as in `docs/swim.md`.
+    // Seconds that Serf 0.9.4 took on loopback, as in `docs/protocols/swim.md`.
     for (nodes, measured) in [(10, [1.77, 5.77, 0.16]), (20, [1.88, 7.09, 0.25]), (32, [1.90, 7.92, 0.30])] {
         let line = stored("serf", &format!("nodes={nodes} trials=400")).remove(0);
         for (stage, seconds) in ["first_detection", "declared_dead", "spread"].into_iter().zip(measured) {

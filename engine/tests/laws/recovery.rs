@@ -107,7 +107,7 @@ impl Trial<'_> {
         Ok(())
     }
 
-    /// Requires times within a factor of 1.5, apart from the differences that `docs/protocols.md` lists.
+    /// Requires times within a factor of 1.5, apart from the differences that `docs/protocols/consensus.md` lists.
     fn require_equal_times(&self, run: &Run) -> Result<(), Stop> {
         let point = run.point();
         let timeout_s = point.cluster.election_timeout.as_secs_f64();

@@ -1,4 +1,4 @@
-//! Runs the examples of `README.md` and `docs/*.md` as a reader would, and fails if a quoted output or a chart is stale.
+//! Runs the examples of `README.md` and `docs/` as a reader would, and fails if a quoted output or a chart is stale.
 //!
 //! `UPDATE=1` rewrites them instead, and `PAGES="curves faults"` selects pages by their names without `.md`:
 //!
@@ -220,7 +220,8 @@ fn mask_times(text: &str) -> String {
 }
 
 fn pages() -> Vec<PathBuf> {
-    let mut pages = files_in(&root().join("docs"));
+    let entries = files_in(&root().join("docs")).into_iter();
+    let mut pages: Vec<_> = entries.flat_map(|path| if path.is_dir() { files_in(&path) } else { vec![path] }).collect();
     pages.retain(|path| path.extension().is_some_and(|extension| extension == "md"));
     pages.push(root().join("README.md"));
     pages

@@ -95,7 +95,7 @@ fn bugs_named(names: Option<&str>) -> Result<Vec<Mutant>, String> {
         return Ok(Mutant::ALL.iter().copied().filter(|each| !is_of_commit(each) && !has_unit_test(each)).collect());
     };
     let named = |name| match Mutant::ALL.iter().find(|mutant| mutant.name() == name) {
-        None => Err(format!("there is no bug `{name}`; docs/planted-bugs.md lists them")),
+        None => Err(format!("there is no bug `{name}`; docs/internals/planted-bugs.md lists them")),
         Some(mutant) if is_of_commit(mutant) => Err(format!("{name} is planted by the test program `commit_search`")),
         Some(mutant) if has_unit_test(mutant) => Err(format!("{name} is planted by a unit test of its family")),
         Some(&mutant) => Ok(mutant),
@@ -162,7 +162,7 @@ fn the_page_lists_every_planted_bug() {
     table.end();
 }
 
-/// The table in `docs/planted-bugs.md`.
+/// The table in `docs/internals/planted-bugs.md`.
 struct Table {
     path: PathBuf,
     text: String,
@@ -171,7 +171,7 @@ struct Table {
 
 impl Table {
     fn read() -> Self {
-        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/planted-bugs.md");
+        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/internals/planted-bugs.md");
         let text = fs::read_to_string(&path).expect("the document");
         Self { path, text, wrong: Vec::new() }
     }
@@ -195,7 +195,7 @@ impl Table {
             let wrong = self.wrong.join(" ");
             assert!(
                 wrong.is_empty(),
-                "docs/planted-bugs.md says otherwise of {wrong}; UPDATE=1 with this test rewrites it"
+                "docs/internals/planted-bugs.md says otherwise of {wrong}; UPDATE=1 with this test rewrites it"
             );
         }
     }

@@ -1,4 +1,4 @@
-//! `nwr`, against the figures of `docs/quorums.md`. Every run is checked.
+//! `nwr`, against the figures of `docs/protocols/quorums.md`. Every run is checked.
 
 use crate::support::UNTIL_ANSWERED;
 use crate::support::desk::{Desk, fails};

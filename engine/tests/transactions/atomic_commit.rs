@@ -96,7 +96,7 @@ fn times_throughput_and_messages_are_those_of_the_arithmetic() {
     }
 }
 
-/// A trip to a participant and back takes 2 ms, and a commit of its log 2.2 ms, so T is 4.2 ms (`docs/transactions.md`).
+/// A trip to a participant and back takes 2 ms, and a commit of its log 2.2 ms, so T is 4.2 ms (`docs/protocols/transactions.md`).
 #[test]
 fn times_and_log_records_are_those_of_the_documented_table() {
     for (scheme, [answered_us, settled_us, held_us], records) in [

@@ -1,4 +1,4 @@
-//! TCC, sagas and messages, against the arithmetic of `docs/sagas.md`. Every run is checked.
+//! TCC, sagas and messages, against the arithmetic of `docs/protocols/sagas.md`. Every run is checked.
 
 use quorumbench::cluster::{Fault, FaultKind, Target};
 use quorumbench_protocols::Prng;

@@ -170,7 +170,7 @@ fn the_page_says_who_blocks_and_who_disagrees() {
         row("Skeen's 3PC (a model)", &Skeen::default()),
     ]);
     let mark = "<!-- protocols/tests/commit_search -->\n";
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/transactions.md");
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/protocols/transactions.md");
     let page = std::fs::read_to_string(path).expect("the page");
     let (before, rest) = page.split_once(mark).expect("the mark");
     let (shown, after) = rest.split_once("\n\n").expect("the table's end");

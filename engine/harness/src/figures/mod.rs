@@ -204,12 +204,12 @@ const INTRODUCTION: &str = "\
 
 `quorumbench list metrics --markdown` prints this page.
 
-A metric has the same name in [questions, SLOs and comparisons](answers.md#metrics). Those with \\* are compared by
+A metric has the same name in [questions, SLOs and comparisons](../measure/answers.md#metrics). Those with \\* are compared by
 default. The unit is that of exports; a metric without a unit is a count. *Repetitions* says how the values of
 repetitions are combined. The last column is the place in a line of `points.jsonl`, where `*` is a fault; with several
 faults, the worst one counts. Of two places, the larger value counts.
-With clients in several [regions](regions.md), a latency or `errors` of one region is
-named as in `p99@tokyo`. A [protocol's own counter](own-protocol.md#counters) gives `count.NAME`, its increase in the
+With clients in several [regions](../measure/regions.md), a latency or `errors` of one region is
+named as in `p99@tokyo`. A [protocol's own counter](../systems/own-protocol.md#counters) gives `count.NAME`, its increase in the
 window over all replicas, and `per-command.NAME`.
 ";
 

@@ -217,7 +217,7 @@ pub struct EventLine {
     pub node: u32,
 }
 
-/// The results of one fault. See `docs/faults.md`. Null if a figure does not apply, or if it did not happen within the
+/// The results of one fault. See `docs/measure/faults.md`. Null if a figure does not apply, or if it did not happen within the
 /// window.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct FaultLine {

@@ -1,6 +1,6 @@
 //! The disk space that writes take in a member's log and snapshots. Overwriting or removing a key frees none of it.
 
-/// The records that a member writes, as `docs/systems.md` measures them.
+/// The records that a member writes, as `docs/systems/etcd-and-zookeeper.md` measures them.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LogModel {
     /// Bytes for a write, besides its key and its value.

@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// The service that clients got after a fault. See `docs/faults.md`.
+/// The service that clients got after a fault. See `docs/measure/faults.md`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Effect {
     /// The longest outage that the fault began, whatever other faults happened in it; null without any.

@@ -103,7 +103,7 @@ pub(crate) struct Reach {
     pub(super) never_started: usize,
 }
 
-/// Figures over all trials of a point, each one epidemic. See `docs/gossip.md`.
+/// Figures over all trials of a point, each one epidemic. See `docs/protocols/gossip.md`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Epidemic {
     /// Nodes, the origin among them.

@@ -35,7 +35,7 @@ impl ConvergenceResult {
     }
 }
 
-/// Figures over all trials of a point. See `docs/crdt.md`.
+/// Figures over all trials of a point. See `docs/protocols/crdt.md`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Convergence {
     /// Number of replicas, not counting a newcomer.

@@ -88,7 +88,7 @@ const INTRODUCTION: &str = "\
 
 `quorumbench list warnings --markdown` prints this page, and `quorumbench list CODE` explains one warning.
 
-A warning is a reason to doubt a result. Each has one effect, which [answers](answers.md), reports, `--slo`, `tune`, `compare` and
+A warning is a reason to doubt a result. Each has one effect, which [answers](../measure/answers.md), reports, `--slo`, `tune`, `compare` and
 `history` all follow.
 
 | effect | meaning |
@@ -97,7 +97,7 @@ A warning is a reason to doubt a result. Each has one effect, which [answers](an
 
 const RULES: &str = "
 - *Unless shared*: candidates are still compared if each of them has at least half as much of it.
-- *Of the generator*: `tune` calls the run [generator-limited](tune.md).
+- *Of the generator*: `tune` calls the run [generator-limited](../measure/tune.md).
 - Overload and commands without a response do not fail an SLO on a metric of faults, such as `downtime`. Overload does
   not fail one on `throughput`. A downtime that lasts until the run ends is only a lower bound, and counts as failing.
 - `compare` weighs `busy_machine` by how much both sides differ in it, and `history` leaves such runs out where most are quiet.
@@ -111,7 +111,7 @@ const RULES: &str = "
 const LOSSES_AND_VIOLATIONS: &str = "
 ## Losses and violations
 
-These [metrics](figures.md) count errors, losses and violations. If one is above zero in any repetition, its effect
+These [metrics](metrics.md) count errors, losses and violations. If one is above zero in any repetition, its effect
 applies to the point's other metrics. It is a result, so reports do not call the run doubtful, `history` does not
 mention it, and `compare` marks it only if one side has twice as much.
 

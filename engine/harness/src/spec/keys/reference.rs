@@ -1,4 +1,4 @@
-//! The reference of keys, for `quorumbench list` and `docs/keys.md`, generated from the table of keys.
+//! The reference of keys, for `quorumbench list` and `docs/reference/keys.md`, generated from the table of keys.
 
 use std::fmt::Write as _;
 
@@ -169,10 +169,10 @@ const INTRODUCTION: &str = "\
 
 `quorumbench list keys --markdown` prints this page, and `quorumbench list TABLE.KEY` explains one key.
 
-A list of values makes a key an axis, and [`run`](running.md) measures every combination. A key that is set and has no effect is an
+A list of values makes a key an axis, and [`run`](../measure/running.md) measures every combination. A key that is set and has no effect is an
 error. If `--set` takes its effect away, a note names it with its counterpart. Durations and sizes need a unit, as
 in `\"300ms\"` and `\"64KiB\"`. A share is `0.02` or `\"2%\"`.
 
-*Needs* names the settings without which a key has no effect. It leaves out [libraries](libraries.md) and [systems](systems.md), whose pages
+*Needs* names the settings without which a key has no effect. It leaves out [libraries](../systems/libraries.md) and [systems](../systems/etcd-and-zookeeper.md), whose pages
 say which keys they take. Some values exclude each other besides; the error then names both keys.
 ";
