@@ -38,7 +38,7 @@ pub(super) static FAMILY: Family = Family {
 };
 
 const HAS_TWINS: Requirement =
-    Requirement { text: "cluster.liar \"twins\"", is_met: |point| point.byzantine() == ByzantineName::Twins };
+    Requirement { text: "cluster.byzantine \"twins\"", is_met: |point| point.byzantine() == ByzantineName::Twins };
 
 const FIGURES: &[Figure] = &[
     less("disagreements", "/agreement/disagreements", Number, "slots in which honest replicas disagree")

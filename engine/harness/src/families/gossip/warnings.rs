@@ -21,7 +21,7 @@ pub(super) const WARNING_KINDS: &[WarningKind] = &[
     found("stream-residue", Source::Line(missed_by_stream))
         .marks(WarningSeverity::Failing, "missed nodes").unless_shared().measured_by(&["stream-residue"]).reaches(hides_missed_nodes),
     warning("local_hops", "over a tenth of the messages of eager push stayed within a worker, where they take no time",
-        "raise cluster.hosts, or set network.emulation and a delay").told_last(),
+        "raise cluster.workers, or set network.emulation and a delay").told_last(),
     warning("nic_too_slow", "gossip.updates_per_second needs more bandwidth than a NIC has; the times are those of a single update",
         "measure that rate with load.stream").told(""),
     warning(SATURATED, "the rate of a stream of gossip needs more than all of some resource", "lower load.rate").of_overload(),
@@ -49,7 +49,7 @@ pub(super) fn warnings(point: &Point, real: Option<&Real>) -> Vec<PointWarning> 
     if is_eager && real.is_some_and(|real| real.link.is_none() && real.travelled < MIN_TRAVELLED) {
         warnings.push(PointWarning::new(
             "local_hops",
-            "messages within a worker overtake those on the transport, so times are too short; raise cluster.hosts, \
+            "messages within a worker overtake those on the transport, so times are too short; raise cluster.workers, \
              or set network.emulation and a delay",
         ));
     }

@@ -208,11 +208,11 @@ fn at_point(setting: &Setting<'_>, point: &Point, spares: usize) -> Option<Wrong
     }
     match target {
         Target::Id(id) if kind.info().needs_voter() && (point.voters()..replicas).contains(&(id as usize)) => {
-            let complaint = Complaint::new(format!("{TARGET} {id} of \"{kind}\" is an observer"));
+            let complaint = Complaint::new(format!("{TARGET} {id} of \"{kind}\" is a learner"));
             Some((&TARGET, complaint.help(format!("voters are from 0 to {}", point.voters() - 1))))
         }
         _ if kind.info().needs_voter() && setting.targeted_voters() == Some(0) => {
-            let complaint = Complaint::new(format!("{TARGET} of \"{kind}\" has only observers"));
+            let complaint = Complaint::new(format!("{TARGET} of \"{kind}\" has only learners"));
             Some((&TARGET, complaint.help(format!("voters are from 0 to {}", point.voters() - 1))))
         }
         _ if protocol.is_floor() && kind.info().needs_tolerance() => {

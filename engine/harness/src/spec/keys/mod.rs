@@ -135,12 +135,13 @@ table! {
     "cluster" {
         /// the protocol
         PROTOCOL = axis("protocol", Kind::Choice(ProtocolName::CHOICES), "raft").without_commands() => cluster.protocol;
-        /// the number of replicas in the cluster, observers included
+        /// the number of replicas in the cluster, learners included
         REPLICAS = axis("replicas", count(1, 63), "3").given() => cluster.replicas;
         /// nodes that gossip
         NODES = axis("nodes", count(2, 100_000_000), "1000").given().only(WITH_TRIALS).without_commands() => cluster.nodes;
-        /// observers: the last replicas, which receive everything and never vote
-        OBSERVERS = axis("observers", count(0, 62), "0").only(WITH_OBSERVERS) => cluster.observers;
+        /// the last replicas, which receive everything and never vote; ZooKeeper calls them observers
+        OBSERVERS = Key { usual_name: Some("learners"), ..axis("observers", count(0, 62), "0") }
+            .only(WITH_OBSERVERS) => cluster.observers;
         /// the first leader, by its id or region; auto for replica 0, and in turn for several groups
         LEADER = axis("leader", Kind::Leader, "auto").only(WITH_LEADER) => cluster.leader;
         /// the route of a client's commands to the leader
@@ -154,7 +155,8 @@ table! {
         /// the transport between nodes
         TRANSPORT = axis("transport", Kind::Choice(TRANSPORTS), "tcp").without_commands() => cluster.transport;
         /// threads or processes that nodes share, each with an endpoint of the transport; 0 for one on each core, and at least 2
-        HOSTS = axis("hosts", count(0, MAX_HOSTS as u64), "0").only(WITH_HOSTS).without_commands() => cluster.hosts;
+        HOSTS = Key { usual_name: Some("workers"), ..axis("hosts", count(0, MAX_HOSTS as u64), "0") }
+            .only(WITH_HOSTS).without_commands() => cluster.hosts;
         /// the state machine that commands are applied to
         MACHINE = axis("machine", Kind::Choice(MachineName::CHOICES), "null").given() => cluster.machine;
         /// how nodes wait for input; CPU time per command excludes the polling that block does before it sleeps
@@ -163,7 +165,7 @@ table! {
         PIN = axis("pin", Kind::Choice(Pin::CHOICES), "auto").only(WITH_REAL_TIME) => cluster.pin;
         /// a thread for each node, or one for each core
         THREADS = axis("threads", Kind::Choice(ThreadsName::CHOICES), "own").only(WITH_REAL_TIME) => threads;
-        /// threads of one process, or a process for each node, or for each of cluster.hosts
+        /// threads of one process, or a process for each node, or for each of cluster.workers
         PLACEMENT = axis("placement", Kind::Choice(Placement::CHOICES), "threads")
             .only(WITH_NODE_SOCKETS).without_commands() => cluster.placement;
         /// the address that replicas listen on
@@ -200,7 +202,8 @@ table! {
         /// the mean pause of a proposer that was preempted; with 0us proposers may compete for ever
         BACKOFF = axis("backoff", duration(Duration::ZERO, MINUTE), "1ms").only(WITH_PROPOSERS) => cluster.backoff;
         /// the Byzantine behaviour of replica 0, from the start
-        BYZANTINE = axis("liar", Kind::Choice(ByzantineName::CHOICES), "none").given().only(WITH_BYZANTINE).of_family();
+        BYZANTINE = Key { usual_name: Some("byzantine"), ..axis("liar", Kind::Choice(ByzantineName::CHOICES), "none") }
+            .given().only(WITH_BYZANTINE).of_family();
         /// the routes on which followers pass the leader's frames on, so that it sends fewer copies
         RELAYS = axis("relays", Kind::Label { max: 16 }, "off").written_as(Syntax::Relays).only(WITH_RELAYS).of_family();
     }
@@ -284,7 +287,7 @@ table! {
     "reads" {
         /// how reads are served; if they bypass the log, a batch has only reads or only writes
         MODE = axis("mode", Kind::Choice(ReadsMode::CHOICES), "log").only(WITH_KV) => reads.mode;
-        /// true if followers and observers serve linearizable reads too, after asking the leader
+        /// true if followers and learners serve linearizable reads too, after asking the leader
         FOLLOWERS = axis("followers", Kind::Switch, "false").only(WITH_LEADER_READS) => reads.followers;
     }
     "quorum" {
