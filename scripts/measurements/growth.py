@@ -1,29 +1,11 @@
 #!/usr/bin/env python3
-"""Measures what ten times the work costs, and prints the table below, which docs/internals/speed.md sums up.
+"""Measures what ten times the work costs, and prints the table for docs/internals/speed.md.
 
     scripts/measurements/growth.py [PROGRAM]
 
 Each row runs the program with some work and with ten times as much. CPU time and memory should grow by ten or less.
 Only `median-counter` needs more rounds for more nodes, and over a million nodes do not fit in the processor's cache.
 Ends with exit code 1 if one grows by more than twice what is expected.
-
-On two busy cores of an AMD EPYC:
-
-| ten times as many | from | CPU time | | memory | |
-|---|---|---|---|---|---|
-| points of a run | 200 | 0.95 to 8.64 s | x 9.1 | 65 to 239 MiB | x 3.7 |
-| points, in all exports | 200 | 0.32 to 3.89 s | x 12.2 | 35 to 119 MiB | x 3.4 |
-| points, compared | 200 | 0.17 to 2.06 s | x 12.1 | 33 to 155 MiB | x 4.7 |
-| repetitions, compared | 100 | 0.03 to 0.28 s | x 10.4 | 23 to 55 MiB | x 2.4 |
-| runs, in a short `history` | 50 | 0.11 to 1.54 s | x 13.7 | 33 to 127 MiB | x 3.9 |
-| replicas, in virtual time | 6 | 0.03 to 0.12 s | x 3.7 | 27 to 33 MiB | x 1.2 |
-| clients, in virtual time | 6 | 0.04 to 0.29 s | x 6.8 | 33 to 119 MiB | x 3.6 |
-| consensus groups | 10 | 0.28 to 0.55 s | x 1.9 | 33 to 47 MiB | x 1.4 |
-| seconds, virtual | 360 | 1.97 to 18.88 s | x 9.6 | 44 to 56 MiB | x 1.3 |
-| seconds, measured | 1 | 0.27 to 2.05 s | x 7.6 | 33 to 39 MiB | x 1.2 |
-| KiB a command, in a log that is read again | 4 | 1.98 to 2.33 s | x 1.2 | 72 to 246 MiB | x 3.4 |
-| nodes, rumors | 100,000 | 0.07 to 0.57 s | x 8.2 | 29 to 36 MiB | x 1.3 |
-| nodes, `median-counter` | 1,000,000 | 0.75 to 12.93 s | x 17.3 | 24 to 58 MiB | x 2.4 |
 """
 
 import json

@@ -7,17 +7,6 @@ Starts the agents on loopback with the profile `lan`, and kills one after the ot
 With CRASHES and AGE, each trial has new agents, and kills so many at once, AGE seconds after the last has joined.
 """
 
-# Mean seconds of Serf 0.9.4 after 8 crashes among 16 agents (`scripts/measurements/serf.py 16 TRIALS 8 AGE`, with 12 and 21 trials,
-# on two virtual cores of an AMD EPYC), beside those of:
-#
-#   quorumbench run serf --set nodes=16 --set crashes=8 --set periods_before=6,60 --set periods_after=60 \
-#     --set trials=300
-#
-# | age | first detection: Serf | `serf` | declared dead: Serf | `serf` | all know: Serf | `serf` |
-# |--:|--:|--:|--:|--:|--:|--:|
-# | 6 s | 4.3 ± 0.6 | 3.84 | 11.3 ± 0.4 | 11.15 | 12.2 ± 0.4 | 11.88 |
-# | 60 s | 3.9 ± 0.3 | 3.87 | 9.3 ± 0.4 | 9.21 | 9.7 ± 0.5 | 9.69 |
-
 import queue
 import random
 import socket

@@ -4,6 +4,7 @@ mod ci;
 #[cfg(feature = "fuzzing")]
 mod fuzzed;
 mod layers;
+mod links;
 mod manual;
 mod packages;
 mod released;

@@ -2,27 +2,7 @@
 //!
 //! Every message is encoded and decoded. In each turn the leader takes the answers to its last turn and new batches, and then the
 //! followers take what it sent. The contestants alternate in short samples, so that a busy machine slows all alike.
-//!
-//! Nanoseconds of all three nodes for a command of 16 bytes, as medians of three runs on two virtual cores of an AMD
-//! EPYC (`cargo bench -p quorumbench-libraries --all-features --bench cost`):
-//!
-//! | commands a batch × batches a turn | 1 × 1 | 1 × 32 | 64 × 1 | 64 × 32 |
-//! |---|--:|--:|--:|--:|
-//! | raft, built in | 657 | 175 | 10.5 | 4.5 |
-//! | raft-rs, as in its examples | 6,471 | 4,629 | 105 | 78.6 |
-//! | raft-rs, bare | 4,782 | 879 | 70.2 | 15.1 |
-//! | raft-rs, adapter | 5,254 | 907 | 79.6 | 16.3 |
-//! | omnipaxos, as in its examples | 2,105 | 383 | 36.2 | 10.6 |
-//! | omnipaxos, bare | 2,098 | 276 | 35.4 | 8.7 |
-//! | omnipaxos, adapter | 3,323 | 327 | 58.5 | 10.5 |
-//! | openraft, bare | 51,700 | 2,984 | 810 | 57.6 |
-//! | openraft, adapter | 49,600 | 2,879 | 809 | 60.7 |
-//! | raft / lowest of any library | 0.32 | 0.65 | 0.30 | 0.52 |
-//!
-//! - *As in its examples*: the library's default settings and storage in memory, with one call for each batch.
-//! - *Bare*: the same, with the adapter's settings, and one call for all batches of a turn.
-//! - *Adapter*: what a run uses. The difference from *bare* is the adapter's own work, and copying each frame with its
-//!   head of 64 bytes. quorumbench's Raft pays for that copy too.
+//! `docs/systems/libraries.md` has the results.
 
 mod omnipaxos;
 mod openraft;

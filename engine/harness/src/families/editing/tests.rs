@@ -148,19 +148,7 @@ fn no_changed_byte_makes_the_reader_of_traces_panic() {
     }
 }
 
-/// Prints each editor's time to type a trace, with an update encoded for every edit, and that update's mean size:
-///
-/// ```text
-/// cargo test --release -p quorumbench-harness --features yrs,loro,automerge --lib public_traces -- --ignored --nocapture
-/// ```
-///
-/// On a virtual machine with two cores of an AMD EPYC:
-///
-/// | trace | recorded by | edits | `rga` | `yrs` | `loro` | `automerge` |
-/// |---|---|--:|--:|--:|--:|--:|
-/// | `sveltecomponent` | Joseph Gentle | 19,749 | 26 ms, 18.2 B | 0.35 s, 20.8 B | 0.27 s, 96.7 B | 3 s, 100.7 B |
-/// | `json-crdt-blog-post` | Vadim Dalecky | 21,447 | 19 ms, 13.4 B | 0.24 s, 16.6 B | 0.23 s, 91.6 B | 1 s, 94.3 B |
-/// | `seph-blog1` | Joseph Gentle | 137,993 | 127 ms, 14.6 B | 9 s, 17.9 B | 2 s, 92.5 B | 13 s, 95.7 B |
+/// Prints each editor's time to type a trace, with an update encoded for every edit, and that update's mean size.
 #[test]
 #[ignore = "long"]
 fn every_editor_replays_the_public_traces_to_their_final_text() {
