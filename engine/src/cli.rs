@@ -41,16 +41,16 @@ pub struct Cli {
 
 const EXAMPLES: &str = "\
 Examples:
-  quorumbench run                                measure, and print a table
-  quorumbench sim --protocol raft --seeds 1000   check it in a simulation
+  quorumbench run three-or-five                  a first result, in a second
+  quorumbench list                               what else there is to run
+  quorumbench list failover > mine.toml          a config to change
+  quorumbench run mine.toml                      run a config file
+  quorumbench run --system kv.toml               measure my own system
   quorumbench compare BASE NEW                   did it get slower?
   quorumbench history results                    since when?
-  quorumbench measure --base OLD PROGRAM         did my own program get slower?
-  quorumbench doctor                             is this machine fit to measure?
   quorumbench tune CONFIG --goal G --slo S       which batch, which window?
-  quorumbench calibrate > cost.toml              the costs of this server
-  quorumbench report RUN                         draw the charts
-  quorumbench list                               what there is to measure
+  quorumbench doctor                             is this machine fit to measure?
+  quorumbench sim --protocol raft --seeds 1000   is the protocol correct?
 
 Exit codes: 0 done, 1 it failed, 2 bad usage or config, 3 something got worse, 4 the SLO is missed,
 5 the run is invalid, 6 a comparison is inconclusive (with --fail-on inconclusive)";
@@ -63,17 +63,17 @@ Examples:
 #[derive(Debug, Subcommand)]
 enum Command {
     Run(RunArgs),
-    Sim(SimArgs),
+    List(ListArgs),
+    Report(ReportArgs),
     Compare(CompareArgs),
-    Measure(MeasureArgs),
     History(HistoryArgs),
+    Tune(TuneArgs),
+    Doctor(DoctorArgs),
+    Measure(MeasureArgs),
+    Calibrate(CalibrateArgs),
+    Sim(SimArgs),
     Export(ExportArgs),
     Schema(SchemaArgs),
-    Doctor(DoctorArgs),
-    Tune(TuneArgs),
-    Calibrate(CalibrateArgs),
-    Report(ReportArgs),
-    List(ListArgs),
     /// Prints the script with which a shell completes subcommands, options and the bundled configs.
     #[command(after_help = COMPLETIONS_EXAMPLES)]
     Completions {

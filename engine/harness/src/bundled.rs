@@ -106,7 +106,7 @@ fn suggestion(path: &Path) -> String {
     related.shared_sort_by_key(|name| !name.starts_with(&*word));
     related.truncate(MAX_NAMES);
     let similar = if related.is_empty() { nearest(&word, names()).into_iter().collect() } else { related };
-    let all = "`quorumbench list` names the bundled configs";
+    let all = "`quorumbench list all` names the bundled configs";
     if similar.is_empty() { all.into() } else { format!("did you mean {}? {all}", similar.join(" or ")) }
 }
 
@@ -130,36 +130,39 @@ macro_rules! configs {
 }
 pub(crate) use configs;
 
-/// Returns the text that `quorumbench list` prints: only names.
+/// The configs that most people need, in the order of `quorumbench list`.
+const MOST_USED: [&str; 10] = [
+    "three-or-five",
+    "curves",
+    "failover",
+    "lose-a-zone",
+    "everywhere",
+    "durability",
+    "batch-sweep",
+    "capacity",
+    "system-curve",
+    "my-etcd",
+];
+
+/// Returns the text that `quorumbench list` prints.
 pub fn overview() -> String {
-    let mut text = "Bundled configs, by subject\n".to_owned();
-    let row = |title: &str, names: Vec<&str>| format!("  {title:20}  {}\n", names.join(" "));
-    text.extend(
-        registry::subjects().map(|(subject, configs)| row(subject, configs.iter().map(BundledConfig::name).collect())),
-    );
-    let protocols = |is_floor: bool| {
-        ProtocolName::all().iter().filter(|each| each.is_floor() == is_floor).map(|each| each.name()).collect()
-    };
-    text += "\nValues of keys\n";
-    text += &row("cluster.protocol", protocols(false));
-    text += &row("its baselines", protocols(true));
-    text += &row("cluster.transport", TRANSPORTS.iter().map(|each| each.name).collect());
-    text += &row("cluster.machine", MachineName::ALL.iter().map(|each| each.name()).collect());
-    text + "\n`quorumbench run NAME` runs a config, and `quorumbench list NAME` prints it. `quorumbench list all` explains all \
-            these names; there are also `list keys`, `list metrics` and `list warnings`."
+    let configs = MOST_USED.iter().filter_map(|name| BundledConfig::named(Path::new(name)));
+    let section = config_section("Bundled configs to start with, and their times on two cores", configs);
+    format!(
+        "{section}`quorumbench run NAME` runs a config, and `quorumbench list NAME` prints it.\n\
+         `quorumbench list all` has all {} by subject, with gossip, CRDTs and transactions, and the protocols and transports.\n\
+         There are also `list keys`, `list metrics` and `list warnings`. `list WORD` searches them all.",
+        CONFIGS.len()
+    )
 }
 
 /// Returns the text that `quorumbench list all` prints.
 pub fn list() -> String {
-    let mut text = String::new();
-    let mut section = |title: &str, entries: &[(&str, &str)]| {
-        let width = entries.iter().map(|(name, _)| name.len()).max().unwrap_or_default();
-        let _ = writeln!(text, "{title}");
-        for (name, purpose) in entries {
-            let _ = writeln!(text, "  {name:width$}  {purpose}");
-        }
-        text.push('\n');
-    };
+    let mut text = "Bundled configs by subject, and their times on two cores\n\n".to_owned();
+    for (subject, configs) in registry::subjects().filter(|(_, configs)| !configs.is_empty()) {
+        text += &config_section(&format!("{subject}:"), configs.iter());
+    }
+    let mut section = |title: &str, entries: &[(&str, &str)]| text += &two_columns(title, entries);
     let is_floor = |protocol: &&ProtocolName| protocol.is_floor();
     let of =
         |protocols: Vec<&ProtocolName>| protocols.iter().map(|each| (each.name(), each.purpose())).collect::<Vec<_>>();
@@ -176,17 +179,27 @@ pub fn list() -> String {
     section("State machines (cluster.machine)", &machines);
     let arrivals: Vec<_> = ArrivalName::ALL.iter().map(|each| (each.name(), each.purpose())).collect();
     section("Arrivals (load.arrival)", &arrivals);
-    let about = |each: &BundledConfig| {
-        format!("{} ({})", question(each.text).unwrap_or_default(), each.takes().unwrap_or_default())
-    };
-    let about: Vec<_> = CONFIGS.iter().map(about).collect();
-    let configs: Vec<_> = CONFIGS.iter().zip(&about).map(|(each, about)| (each.name(), about.as_str())).collect();
-    section(
-        "Bundled configs, with their times on two cores (`quorumbench run NAME` runs one, `quorumbench list NAME` prints it)",
-        &configs,
-    );
     text.truncate(text.trim_end().len());
     text
+}
+
+fn config_section<'a>(title: &str, configs: impl Iterator<Item = &'a BundledConfig>) -> String {
+    let about = |config: &BundledConfig| {
+        let question = question(config.text).unwrap_or_default();
+        (config.name(), format!("{question} ({})", config.takes().unwrap_or_default()))
+    };
+    let rows: Vec<_> = configs.map(about).collect();
+    two_columns(title, &rows.iter().map(|(name, about)| (*name, about.as_str())).collect::<Vec<_>>())
+}
+
+/// Formats a section of a list, with an empty line after it.
+fn two_columns(title: &str, entries: &[(&str, &str)]) -> String {
+    let width = entries.iter().map(|(name, _)| name.len()).max().unwrap_or_default();
+    let mut text = format!("{title}\n");
+    for (name, purpose) in entries {
+        let _ = writeln!(text, "  {name:width$}  {purpose}");
+    }
+    text + "\n"
 }
 
 #[cfg(test)]
@@ -222,7 +235,7 @@ mod tests {
 
     #[test]
     fn an_unknown_name_gives_near_names() {
-        let all = "`quorumbench list` names the bundled configs";
+        let all = "`quorumbench list all` names the bundled configs";
         for (typed, expected) in [
             ("quikstart", format!("did you mean quickstart? {all}")),
             ("bench-configs/peek.toml", format!("did you mean peak? {all}")),

@@ -31,8 +31,8 @@ pub(super) struct ListArgs {
 
 const EXAMPLES: &str = "\
 Examples:
-  quorumbench list                          what there is to measure
-  quorumbench list all                      the same, with what each answers
+  quorumbench list                          the configs to start with
+  quorumbench list all                      all configs by subject, and the protocols
   quorumbench list metrics                  what --metric and --slo can name
   quorumbench list shared_cores             one of the warnings, with its remedy
   quorumbench list keys                     what a config can set

@@ -40,7 +40,7 @@ use crate::progress::{self, Progress};
 #[command(after_help = RUN_EXAMPLES, group = ArgGroup::new(BASE).multiple(true))]
 #[expect(clippy::struct_excessive_bools, reason = "flags are what a command line has")]
 pub(crate) struct RunArgs {
-    /// Experiments: TOML files, or names of bundled ones, as `quorumbench list` shows them [default: curves, or system-curve
+    /// Experiments: TOML files, or names of bundled ones, as `quorumbench list all` shows them [default: curves, or system-curve
     /// with --system]
     #[arg(value_name = "CONFIG")]
     configs: Vec<PathBuf>,
@@ -125,6 +125,7 @@ pub(crate) struct RunArgs {
 const RUN_EXAMPLES: &str = "\
 Examples:
   quorumbench run
+  quorumbench run my-experiment.toml
   quorumbench run curves --slo 'p99<5ms'
   quorumbench run wan-five-regions --set rate=auto
   quorumbench run peak --set protocol=raft --set transport=mem

@@ -46,6 +46,7 @@ fn congestion(points: &[Point]) -> Option<String> {
     if !points.iter().any(|point| point.cluster.transport.is_tcp() && leaves_it(point)) {
         return None;
     }
-    let why = socket::check(socket::USUAL).err()?;
-    Some(format!("{why}; TCP sockets have the system's own, `{}`", socket::congestion_of(socket::AUTO).ok()?))
+    socket::check(socket::USUAL).err()?;
+    let own = socket::congestion_of(socket::AUTO).ok()?;
+    Some(format!("TCP uses {own}, since {} is not available; see `quorumbench doctor`", socket::USUAL))
 }

@@ -97,7 +97,7 @@ fn each_curve_has_its_own_max_throughput_its_own_letter_and_one_row() {
         assert!(said.out.contains(part), "no {part:?} in {}", said.out);
     }
     let answer = said.out.rsplit("\n\n").nth(1).expect("the paragraph before the paths").lines().count();
-    let lines = said.out.lines().filter(|line| !line.starts_with(" debug_build: ")).count();
+    let lines = said.out.lines().count();
     assert!(answer < 14 && lines - answer <= 29, "{}", said.out);
     assert!(said.out.lines().all(|line| line.chars().count() <= 80), "{}", said.out);
     let findings = &whole(&desk.stored("findings.json"))["findings"];

@@ -55,7 +55,7 @@ fn a_file_wins_over_the_bundled_config_of_its_name_and_a_folder_does_not() {
 #[test]
 fn an_unknown_name_gives_near_names() {
     let desk = Desk::new("");
-    fails(&desk.run(&["run", "quikstart"]), 2, &["did you mean quickstart?", "`quorumbench list`"]);
+    fails(&desk.run(&["run", "quikstart"]), 2, &["did you mean quickstart?", "`quorumbench list all`"]);
     fails(&desk.run(&["sim", "bench-configs/peek.toml"]), 2, &["did you mean peak?"]);
     fails(&desk.run(&["list", "quikstart"]), 2, &["no bundled config quikstart; did you mean quickstart?"]);
     fails(&desk.run(&["run", "quickstart", "transport=mem"]), 2, &["did you mean `--set transport=mem`?"]);

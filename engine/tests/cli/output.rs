@@ -10,6 +10,7 @@ use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
+use quorumbench::bundled::{BundledConfig, CONFIGS};
 use quorumbench_testing::skip;
 use rustix::process::Signal;
 use serde_json::Value as Json;
@@ -56,14 +57,12 @@ fn the_version_names_the_commit_that_results_name() {
 #[test]
 fn list_names_what_there_is() {
     let overview = Desk::new("").run(&["list"]).out;
-    assert!(overview.starts_with("Bundled configs") && overview.lines().count() <= 48, "{overview}");
-    assert!(
-        quorumbench::bundled::CONFIGS
-            .iter()
-            .all(|config| overview.split_whitespace().any(|word| word == config.name()))
-    );
+    assert!(overview.starts_with("Bundled configs") && overview.lines().count() <= 32, "{overview}");
     let said = Desk::new("").run(&["list", "all"]);
     assert_eq!((said.code, said.err.as_str()), (Some(0), ""));
+    let has = |list: &str, config: &BundledConfig| list.contains(&format!("\n  {} ", config.name()));
+    assert_eq!(CONFIGS.iter().filter(|config| has(&overview, config)).count(), 10, "{overview}");
+    assert!(CONFIGS.iter().all(|config| has(&said.out, config)), "{}", said.out);
     for name in ["raft", "echo", "star", "mem", "uring", "tokio-tcp", "quic", "null", "kv", "quickstart"] {
         assert!(said.out.contains(&format!("\n  {name} ")), "{name}: {}", said.out);
     }

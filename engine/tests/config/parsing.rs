@@ -440,6 +440,7 @@ fn bundled_configs_are_valid_and_ask_a_question() {
         ("system-gate", 1, 25_000),
         ("systems", 12, 309_600),
         ("tcp-or-quic", 24, 136_800),
+        ("three-or-five", 2, 800),
         ("transports", 12, 55_000),
         ("tune-raft", 24, 156_000),
         ("uneven-links", 8, 110_000),

@@ -19,7 +19,7 @@ const NOT_DRAWN: [&str; 8] = [
     "load.arrival",
     "load.rate",
     "load.stream",
-    "cluster.liar",
+    "cluster.byzantine",
     "shedding.policy",
     "load.timeout",
 ];

@@ -101,7 +101,9 @@ fn commands(text: &str) -> Vec<String> {
 fn try_out(command: &str) -> Result<(), String> {
     let words: Vec<&str> = command.split_whitespace().map(|word| word.trim_matches(['"', '\''])).collect();
     match &words[..] {
-        ["cargo", "run", "--release", "--", arguments @ ..] | ["quorumbench", arguments @ ..] => {
+        ["cargo", "run", "--release", "--", arguments @ ..]
+        | ["cargo", "run", "--", arguments @ ..]
+        | ["quorumbench", arguments @ ..] => {
             let mut program = Command::new(PROGRAM);
             let few = |at: usize| at > 0 && arguments[at - 1] == "--seeds";
             let arguments: Vec<_> = (0..arguments.len()).map(|at| if few(at) { "2" } else { arguments[at] }).collect();

@@ -35,7 +35,7 @@ pub(crate) const FAMILIES: &[&Family] = &[
     &consensus::FAULTS,
 ];
 
-/// The families in the order in which `quorumbench list` names their protocols and configs.
+/// The families in the order in which `quorumbench list all` names their protocols and configs.
 pub(crate) const LISTED: &[&Family] = &[
     &consensus::FAMILY,
     &consensus::FAULTS,

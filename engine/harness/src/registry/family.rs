@@ -38,7 +38,7 @@ pub struct Family {
     /// Returns its own way to run a point; `None` where clients send commands to a cluster, or the point is not its own.
     pub runner: fn(&Point) -> Option<&'static dyn Runner>,
     pub(crate) trials: Option<Trials>,
-    /// The words under which `quorumbench list` names its configs.
+    /// The words under which `quorumbench list all` names its configs.
     pub(crate) subject: &'static str,
     pub(crate) configs: &'static [BundledConfig],
     pub(crate) workload: NewWorkload,

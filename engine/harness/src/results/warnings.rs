@@ -216,7 +216,8 @@ pub fn warnings(point: &Point, outcome: &Outcome, disk: Option<&Disk>, core_roun
     let dropped = outcome.replicas.counters.dropped_frames + outcome.clients.counters.dropped_frames;
     let some = |condition: bool, warning: Warning| condition.then_some(warning);
     [
-        some(cfg!(debug_assertions), Warning::DebugBuild),
+        // Virtual time gives the same results in any build.
+        some(cfg!(debug_assertions) && !point.is_virtual(), Warning::DebugBuild),
         fell_behind(point, outcome),
         generator_limited(point, outcome).filter(|_| !stops_client(point, outcome)),
         littles_law(outcome),

@@ -8,6 +8,7 @@ use serde_json::{Value as Json, json};
 use super::cli;
 use super::cpu;
 use super::disk;
+use super::finding::Touches;
 use super::{Counts, Deltas, Finding, Severity, examine};
 use crate::host::disk::Disk;
 use crate::host::{Root, at_home};
@@ -55,7 +56,9 @@ impl Watch {
 
     /// Returns a line for each finding that affects any of `points`.
     pub fn lines(&self, points: &[Point]) -> Vec<String> {
-        cli::lines(of_concern(&self.findings, points))
+        // A run on this machine has a note of its own about the congestion control.
+        let is_noted = |finding: &Finding| self.before.is_some() && finding.touches == Touches::Bbr;
+        cli::lines(of_concern(&self.findings, points).filter(|finding| !is_noted(finding)))
     }
 
     /// Ends the observation. Returns all findings and counter changes for the manifest, among them findings from the
