@@ -119,6 +119,8 @@ fn the_circle_through_the_registry_does_not_grow() {
 #[test]
 fn four_files_name_swim_outside_its_folder() {
     let is_outside = |path: &str| path.starts_with("engine/") && !path.starts_with("engine/harness/src/families/swim/");
+    // The parts of `released.rs` count as that file.
+    let is_outside = |path: &str| is_outside(path) && !path.starts_with("engine/harness/src/released/");
     let files = sources().into_iter().filter(|(path, text)| is_outside(path) && text.to_lowercase().contains("swim"));
     let paths: Vec<_> = files.map(|(path, _)| path).collect();
     let allowed = [

@@ -8,7 +8,7 @@ use quorumbench_harness::results::PointRecord;
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
 
-use crate::support::desk::Desk;
+use crate::support::desk::{Desk, whole};
 use crate::support::repository::root;
 
 const RELEASES: [&str; 5] = ["18ab0b5", "6e15524", "eb3fa8a7", "66119bac", "5c166de9"];
@@ -70,5 +70,9 @@ fn a_stored_search_can_be_resumed() {
         fs::copy(stored("tune").join(file), desk.path("search").join(file)).expect("a copy");
     }
     let said = desk.run(&["tune", "--resume", "search", "--quiet", "--json"]);
-    assert_eq!(said.code, Some(0), "{said:?}");
+    // The load generator was the bottleneck of this search, so its verdict is "invalid".
+    assert!(said.code == Some(5) && whole(&said.out)["outcome"].is_object(), "{said:?}");
+    let [before, after] =
+        [stored("tune"), desk.path("search")].map(|folder| fs::read(folder.join("steps.jsonl")).expect("steps"));
+    assert!(before == after, "a stored step was measured again");
 }

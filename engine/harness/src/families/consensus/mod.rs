@@ -21,7 +21,7 @@ pub(super) static FAMILY: Family = Family {
     warning_kinds: routing::WARNING_KINDS,
     subject: "latency, throughput",
     configs: configs! {
-        "three-or-five" "curves" "quickstart" "peak" "peak-long" "compare-protocols" "compare-protocols-long" "batch-sweep"
+        "curves" "quickstart" "three-or-five" "peak" "peak-long" "compare-protocols" "compare-protocols-long" "batch-sweep"
         "window-sweep" "payload-sweep" "cluster-size" "fan-out" "capacity" "zookeeper-2010" "groups" "many-cores" "reads" "ycsb" "follower-reads" "forwarding" "transports"
         "placement" "durability" "durability-long" "virtual-disk" "paxos-duel" "smoke"
     },
