@@ -31,7 +31,7 @@ fn bash_completes_subcommands_options_and_bundled_configs() {
 
 #[test]
 fn zsh_and_fish_have_the_bundled_configs_beside_files() {
-    for (shell, before) in [("zsh", "{_files; compadd "), ("fish", "list tune' -a '")] {
+    for (shell, before) in [("zsh", "{_files; compadd "), ("fish", "list tune sim' -a '")] {
         let script = Desk::new("").run(&["completions", shell]).out;
         assert!(script.contains(&format!("{before}{} ", CONFIGS[0].name())) && !script.contains("sweeper"), "{shell}");
     }

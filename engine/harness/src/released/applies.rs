@@ -310,10 +310,4 @@ const KEYS: &[(&str, Applies, &[&str])] = &[
         "slow_nodes", "periods_before", "periods_after", "probe_timeout", "scaling", "gossip_interval", "lifeguard", "rejoin",
         "sync_interval", "split_nodes", "newcomers", "trials"]),
     ("swim", Applies::SlowNodes, &["slow_by"]),
-    ("raft-rs", Applies::Ordered, &["batch-append"]),
-    ("etcd", Applies::Ordered, &["program", "args", "endpoints", "max_bytes", "max_open_bytes", "prefix", "routing", "ca",
-        "cert", "key", "user", "quota", "max_log_bytes", "max_memory_bytes", "keepalive_time", "keepalive_timeout", "watchers",
-        "prefixes"]),
-    ("zookeeper", Applies::Ordered, &["program", "args", "endpoints", "max_bytes", "max_open_bytes", "prefix", "routing",
-        "max_log_bytes", "session_timeout"]),
 ];
