@@ -227,22 +227,22 @@ impl FaultName {
         use FaultEffect::{Crash, Cut, Isolation, Load, Loss, Membership, Pause, Slowdown, Split, Transfer};
         use FaultKey::{Ends, Extra, Factor, Joint, Ramp, Replicas, Share};
         use FaultText::{Fixed, OfPart, Verb};
-        use OnSystems::{ByPackets, Unsupported};
-        let change = |kind| fault(Membership, Fixed("a membership change began"), kind)
-            .takes(&[Replicas, Joint]).on_systems(Unsupported);
+        use OnSystems::{ByPackets, Directly};
+        let change = |kind| fault(Membership, Fixed("a membership change began"), kind).takes(&[Replicas, Joint]);
         match self {
-            Self::Kill => fault(Crash, Verb("died"), |_| FaultKind::Kill).keeps_down().hits_clients(),
-            Self::Restart => fault(Crash, Verb("restarted"), |_| FaultKind::Restart).hits_clients(),
-            Self::PowerOff => fault(Crash, Verb("lost power"), |_| FaultKind::PowerOff).keeps_down(),
-            Self::Pause => fault(Pause, Verb("was paused"), |_| FaultKind::Pause).hits_clients(),
+            Self::Kill => fault(Crash, Verb("died"), |_| FaultKind::Kill).keeps_down().hits_clients().on_systems(Directly),
+            Self::Restart => fault(Crash, Verb("restarted"), |_| FaultKind::Restart).hits_clients().on_systems(Directly),
+            Self::PowerOff => fault(Crash, Verb("lost power"), |_| FaultKind::PowerOff).keeps_down().on_systems(Directly),
+            Self::Pause => fault(Pause, Verb("was paused"), |_| FaultKind::Pause).hits_clients().on_systems(Directly),
             Self::Partition => fault(Isolation, Verb("was cut off"), |_| FaultKind::Partition).on_systems(ByPackets),
             Self::SlowDisk => fault(Slowdown, OfPart("disk", "was slowed"), |set| FaultKind::SlowDisk { extra: set.extra })
-                .needs(&[Extra]).needs_disk().on_systems(Unsupported),
+                .needs(&[Extra]).needs_disk(),
             Self::SlowLink => fault(Slowdown, OfPart("link", "was slowed"), |set| FaultKind::SlowLink { extra: set.extra })
                 .needs(&[Extra]).on_systems(ByPackets),
             Self::Slow => fault(Slowdown, Verb("was slowed"), |set| FaultKind::Slow { factor: set.factor as u32 })
-                .needs(&[Factor]).on_systems(Unsupported),
-            Self::Transfer => fault(Transfer, Verb("was asked to transfer leadership"), |_| FaultKind::Transfer),
+                .needs(&[Factor]),
+            Self::Transfer => fault(Transfer, Verb("was asked to transfer leadership"), |_| FaultKind::Transfer)
+                .on_systems(Directly),
             Self::Split => fault(Split, Fixed("the network partition"), |set| FaultKind::Split { replicas: set.replicas })
                 .takes(&[Replicas]).on_systems(ByPackets),
             Self::Add => change(|set| FaultKind::Reconfigure { add: set.count(), remove: 0, joint: set.joint }),
@@ -254,7 +254,7 @@ impl FaultName {
                     |set| FaultKind::Loss { to: set.to, one_way: set.one_way, share: Ratio::new(set.loss) })
                 .needs(&[Share]).takes(&[Ends]).on_systems(ByPackets),
             Self::Load => fault(Load, Fixed("the load changed"), |set| FaultKind::Load { factor: Ratio::new(set.factor), ramp: set.ramp })
-                .needs(&[Factor]).takes(&[Ramp]),
+                .needs(&[Factor]).takes(&[Ramp]).on_systems(Directly),
         }
     }
 }
@@ -350,7 +350,7 @@ const fn fault(effect: FaultEffect, text: FaultText, build: fn(&FaultValues) -> 
         keeps_down: false,
         hits_clients: false,
         needs_disk: false,
-        on_systems: OnSystems::Directly,
+        on_systems: OnSystems::Unsupported,
     }
 }
 

@@ -61,7 +61,7 @@ impl Point {
     }
 }
 
-/// Declares the protocols that have a variant of their own, each with its description.
+/// Declares the protocols that have a variant of their own, each with its `ProtocolInfo`.
 macro_rules! protocol_names {
     ($($(#[$doc:meta])* $variant:ident = $info:expr,)+) => {
         /// Protocol under test.

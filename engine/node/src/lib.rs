@@ -15,7 +15,7 @@
 //! | [`relays`] | the routes of a leader's frames through its followers |
 //! | [`replica`] | one replica: node, sessions, state machines, log |
 //! | [`measure`] | histograms, windows, timelines, live counters |
-//! | [`client`] | one client: sessions, redirects, resends |
+//! | [`client`] | one client: a session with each group, redirects, resends |
 //! | [`virtual_time`] | events, network and disks in virtual time |
 //!
 //! `Node` is generic, so the crate that names a protocol compiles it. A release build has no link-time optimisation, so a

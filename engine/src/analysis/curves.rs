@@ -109,7 +109,7 @@ impl<'a> Curve<'a> {
         self.lightest().is_searched
     }
 
-    /// Returns the rate of the max throughput; 0 without one.
+    /// Returns the highest sustained rate; 0 without one.
     pub(super) fn highest_rate(&self) -> f64 {
         self.highest_sustained().map_or(0.0, |highest| highest.rate)
     }

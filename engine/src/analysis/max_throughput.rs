@@ -186,7 +186,7 @@ impl<'a> Curve<'a> {
         past.windows(2).take_while(|pair| is_delivered(pair)).count()
     }
 
-    /// Returns the rates that a curve lacks because its searched max throughput was off: one at its knee, and one that measures its max
+    /// Returns the rates that a curve lacks because the search misjudged its highest sustained rate: one at its knee, and one that measures its max
     /// throughput. That must be too high to be sustained, and not so high that long queues slow the cluster down.
     pub(super) fn lacking_rates(&self) -> Vec<f64> {
         if self.limit() != Some(Shortfall::Cluster) {

@@ -31,7 +31,7 @@ pub(super) struct MaxThroughput {
     pub(super) failed: Option<f64>,
     /// The max throughput, if many measured windows estimate it. It is finer and steadier than the rate.
     pub(super) measured: Option<Estimate>,
-    /// The lines of the max throughput, or else of the lightest rate.
+    /// The lines of the highest sustained rate, or else of the lightest rate.
     pub(super) lines: Vec<Json>,
 }
 

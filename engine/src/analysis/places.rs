@@ -179,7 +179,9 @@ pub(super) fn coordinate(axis: &str, values: &[impl AsRef<str>]) -> String {
 pub(super) fn axis_text(axis: &str) -> &str {
     match axis {
         "card" => "nic",
+        "hosts" => "workers",
         "liar" => "byzantine",
+        "observers" => "learners",
         _ => axis,
     }
 }

@@ -198,7 +198,7 @@ impl Point {
         ProtocolName::named(self.axis("protocol")).is_some_and(ProtocolName::is_floor)
     }
 
-    /// Returns the axis whose value makes this point a floor, which does less than its candidates.
+    /// Returns the axis whose value makes this point a floor, which does less than the candidates.
     pub(super) fn floor_axis(&self) -> Option<&'static str> {
         self.is_floor().then_some("protocol").or((self.axis("scheme") == "none").then_some("scheme"))
     }

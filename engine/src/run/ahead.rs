@@ -98,7 +98,7 @@ fn work<P, T>(
     }
 }
 
-/// Returns the number of these points that may be computed at once: one for each core, as far as half the free memory reaches.
+/// Returns the number of these points that may be simulated at once: one for each core, as far as half the free memory reaches.
 pub(super) fn threads_for<'a>(points: impl ExactSizeIterator<Item = &'a Point>, run: Run) -> usize {
     let most = host::cores().min(points.len());
     let bytes = points.map(|point| expected_bytes(point, run)).max().unwrap_or(1);

@@ -103,14 +103,10 @@ impl Runner for Commands {
 /// sustained.
 fn is_far_below_the_max_throughput(Job { point, dir, .. }: &Job<'_>) -> bool {
     let curves = SearchedCurve::all_in(dir.manifest()).unwrap_or_default();
-    let max_throughput =
-        curves.iter().find(|curve| curve_id(&curve.axes) == point.curve_id()).and_then(|curve| curve.max_throughput);
-    let is_light = point
-        .load
-        .arrival
-        .rate()
-        .zip(max_throughput)
-        .is_some_and(|(rate, max_throughput)| 2.0 * rate <= max_throughput);
+    let highest_rate =
+        curves.iter().find(|curve| curve_id(&curve.axes) == point.curve_id()).and_then(|curve| curve.highest_rate);
+    let is_light =
+        point.load.arrival.rate().zip(highest_rate).is_some_and(|(rate, highest_rate)| 2.0 * rate <= highest_rate);
     is_light && !point.is_virtual() && point.faults().is_empty()
 }
 

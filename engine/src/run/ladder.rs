@@ -1,4 +1,4 @@
-//! The ladder of rates, the search for a curve's max throughput on it, and the choice of the rates to measure.
+//! The ladder of rates, the search for a curve's highest sustained step on it, and the choice of the rates to measure.
 //!
 //! The rates are the R20 numbers of ISO 3, about 12 % apart. Unlike shares of a measured peak, they are the same for all curves
 //! and runs, whose points therefore match. Step 0 is one command a second.
@@ -14,7 +14,7 @@ const R20: [u32; DECADE as usize] =
 const DECADE: i32 = 20;
 /// Steps that double the rate.
 pub(super) const DOUBLE: i32 = 6;
-/// Steps from a max throughput to a rate 1.4 times as high, which overloads a cluster although windows vary by a fifth.
+/// Steps from a highest sustained step to a rate 1.4 times as high, which overloads a cluster although windows vary by a fifth.
 pub(super) const SATURATING: i32 = 3;
 /// Distance of the steps that all curves share.
 const GRID: i32 = 4;
@@ -42,12 +42,12 @@ pub(super) struct Search {
     pub(super) guess: i32,
     /// The first move up or down. Further ones grow to [`DOUBLE`], until the verdict changes.
     pub(super) stride: i32,
-    /// Failures that the step above the max throughput must have. A stall looks like one.
+    /// Failures that the step above the highest sustained step must have. A stall looks like one.
     pub(super) failures: usize,
 }
 
 impl Search {
-    /// Returns the max throughput; `None` if no step `holds`.
+    /// Returns the highest sustained step; `None` if no step `holds`.
     pub(super) fn max_step<E>(mut self, mut holds: impl FnMut(i32) -> Result<bool, E>) -> Result<Option<i32>, E> {
         let (guess, tries) = (rate(self.guess), self.failures);
         Ok(bracket(&mut self, guess, tries, &mut |rate| holds(step(rate)))?.low.map(step))
@@ -73,7 +73,7 @@ impl RateScale for Search {
 }
 
 /// Chooses the steps of a curve: every fourth from a tenth of the `lowest_max_step` of all curves, one ten times lower for the idle
-/// response time, and those at these distances `around` the max throughput. Only the latter may be below `lightest`.
+/// response time, and those at these distances `around` the highest sustained step. Only the latter may be below `lightest`.
 pub(super) fn choose(max_step: i32, lowest_max_step: i32, lightest: i32, around: &[i32]) -> BTreeSet<i32> {
     let on_grid = |step: i32| step + (-step).rem_euclid(GRID);
     let first = on_grid((lowest_max_step - DECADE).max(lightest));
@@ -95,7 +95,7 @@ mod tests {
 
     use super::*;
 
-    /// Searches as in real time, with a false failure of the probe `stalled`. Returns the max throughput and the number of probes.
+    /// Searches as in real time, with a false failure of the probe `stalled`. Returns the highest sustained step and the number of probes.
     fn search(guess: i32, max_step: i32, stalled: Option<usize>) -> (Option<i32>, usize) {
         let mut probes = 0;
         let Ok(found) = Search { guess, stride: DOUBLE, failures: 2 }.max_step(|step| {

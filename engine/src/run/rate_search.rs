@@ -1,8 +1,8 @@
-//! Finds the max throughput of a curve by short probes, each on a fresh cluster and without faults.
+//! Finds the highest sustained rate of a curve by short probes, each on a fresh cluster and without faults.
 //!
-//! A closed loop gives a guess. Probes double or halve it, and then bisect. In real time, the step above the max throughput must
+//! A closed loop gives a guess. Probes double or halve it, and then bisect. In real time, the step above the highest sustained rate must
 //! fail twice. If it reached `load.in_flight_limit`, it is tried with a higher one. Where probes are shorter than
-//! 300 ms, a few that overload the cluster correct the max throughput by their throughput.
+//! 300 ms, a few that overload the cluster correct the highest sustained rate by their throughput.
 //!
 //! A probe lasts a fifth of `run.duration`, but at least 300 ms and 50 round trips. In real time, a shorter `run.duration`
 //! replaces the 300 ms, down to 50 ms. At low rates, the last probes wait
@@ -45,7 +45,7 @@ pub(super) fn search_rates(
         return rate_search.by_whole_points(prober);
     }
     rate_search.round_trip = rate_search.idle_round_trip()?;
-    // A stall can fail a measured probe. Short ones need no second try, because others correct their max throughput.
+    // A stall can fail a measured probe. Short ones need no second try, because others correct their highest sustained rate.
     let failures = if point.is_virtual() || usual_length(point, spec.run()) < MIN_LENGTH { 1 } else { 2 };
     let search = Search { guess: rate_search.guess()?, stride: DOUBLE, failures };
     let mut max_step = search.max_step(|step| rate_search.holds(step, MIN_COMMANDS))?;
@@ -59,7 +59,7 @@ pub(super) fn search_rates(
     }
     let end = max_step.map(|max_step| rate_search.end_at(max_step + 1)).transpose()?.flatten();
     let probes = rate_search.probed.iter().map(|probed| probed.probe).collect();
-    Ok(SearchedCurve { axes: point.axes(), probes, max_throughput: max_step.map(ladder::rate), end })
+    Ok(SearchedCurve { axes: point.axes(), probes, highest_rate: max_step.map(ladder::rate), end })
 }
 
 /// Returns the config with these rates.
@@ -108,7 +108,7 @@ impl RateSearch<'_> {
             Ok::<_, DriveError>(result.shortfall().is_none())
         })?;
         let end = probes.iter().rfind(|probe| Some(ladder::step(probe.rate) - 1) == max_step).copied();
-        Ok(SearchedCurve { axes: self.point.axes(), probes, max_throughput: max_step.map(ladder::rate), end })
+        Ok(SearchedCurve { axes: self.point.axes(), probes, highest_rate: max_step.map(ladder::rate), end })
     }
 
     fn idle_round_trip(&mut self) -> Result<Duration, DriveError> {
@@ -147,7 +147,7 @@ impl RateSearch<'_> {
         };
         let probe = Probe { rate, window_ns: result.window_ns, shortfall: result.shortfall() };
         self.probed.push(Probed { step, probe, was_full: result.late + result.errors > 0 });
-        Ok(probe.shortfall.is_none() && self.is_computable(&result))
+        Ok(probe.shortfall.is_none() && self.is_affordable(&result))
     }
 
     /// Returns whether the probes are so short that the speed of the machine differs much between them.
@@ -156,7 +156,7 @@ impl RateSearch<'_> {
         !self.point.is_virtual() && end.is_some_and(|end| u128::from(end.probe.window_ns) < MIN_LENGTH.as_nanos())
     }
 
-    /// Corrects a max throughput that a few slow windows may have set. Overloads the cluster several times, and returns the step of the
+    /// Corrects a highest sustained rate that a few slow windows may have set. Overloads the cluster several times, and returns the step of the
     /// median throughput.
     fn saturate(&mut self, rough: i32) -> Result<i32, DriveError> {
         let (mut max_step, mut throughputs) = (rough, Vec::new());
@@ -170,7 +170,7 @@ impl RateSearch<'_> {
             let probe = Probe { rate, window_ns: result.window_ns, shortfall: result.shortfall() };
             self.probed.push(Probed { step, probe, was_full: result.late + result.errors > 0 });
             throughputs.push(result.completed_per_s);
-            // A cluster that collapses under overload keeps the max throughput that it sustained.
+            // A cluster that collapses under overload keeps the highest rate that it sustained.
             max_step = ladder::step(median(&throughputs)).max(rough);
             if throughputs.len() >= MIN_SATURATING_PROBES && probe.shortfall.is_some() {
                 break;
@@ -253,8 +253,8 @@ impl RateSearch<'_> {
         length.max(round_trips)
     }
 
-    /// Returns whether a whole point at a probe's rate can be simulated in reasonable time. Without costs, virtual time has no max throughput.
-    fn is_computable(&self, probe: &PointRecord) -> bool {
+    /// Returns whether a whole point at a probe's rate can be simulated in reasonable time. Without costs, virtual time has no highest sustained rate.
+    fn is_affordable(&self, probe: &PointRecord) -> bool {
         if probe.is_virtual() && probe.response_ns.max == 0 {
             return probe.offered_per_s <= Some(MAX_TIMELESS_RATE);
         }
@@ -266,7 +266,7 @@ impl RateSearch<'_> {
 
 /// Returns the shortfall of a `probe` with a raised `load.in_flight_limit`, and blames that limit only if most further probes agree.
 ///
-/// Near the max throughput, one short window can hold with a long queue by chance. The curve would then end as a lower bound.
+/// Near the highest sustained rate, one short window can hold with a long queue by chance. The curve would then end as a lower bound.
 fn confirmed_shortfall(
     mut probe: impl FnMut() -> Result<Option<Shortfall>, DriveError>,
 ) -> Result<Option<Shortfall>, DriveError> {

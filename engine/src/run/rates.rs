@@ -1,11 +1,11 @@
-//! The rates of a run with `load.rate = "auto"`: those around the searched max throughputs, and those that close gaps afterwards.
+//! The rates of a run with `load.rate = "auto"`: those around the searched highest sustained rates, and those that close gaps afterwards.
 //!
-//! A curve gets every fourth step from a tenth of the lowest max throughput among the curves; one ten times lower, for the idle
-//! latency; and its max throughput, two steps below it and one above. Light rates with fewer than 20 commands in a window are left
+//! A curve gets every fourth step from a tenth of the lowest highest sustained rate among the curves; one ten times lower, for the idle
+//! latency; and its highest sustained rate, two steps below it and one above. Light rates with fewer than 20 commands in a window are left
 //! out.
 //!
-//! In real time, the max throughput moves from one window to the next. A curve then also gets a rate that overloads it in all of them, so that
-//! their throughput estimates its max throughput. Where that takes many rounds, the steps next to the max throughput are left out.
+//! In real time, the highest sustained rate moves from one window to the next. A curve then also gets a rate that overloads it in all of them, so that
+//! their throughput estimates its max throughput. Where that takes many rounds, the steps next to the highest sustained rate are left out.
 
 use std::sync::atomic::AtomicBool;
 
@@ -28,7 +28,7 @@ use crate::progress::SearchProgress;
 pub(super) const USUAL_RATES: u32 = 10;
 
 /// Searches the curves among `points`, which are those of `spec` with a folder for their logs. Returns the config with the rates
-/// of each curve. Those near its max throughput are at the distances `around` it, or else at the usual ones.
+/// of each curve. Those near its highest sustained rate are at the distances `around` it, or else at the usual ones.
 pub(super) fn searched(
     spec: &Spec,
     points: &[Point],
@@ -44,20 +44,20 @@ pub(super) fn searched(
     let mut rates = CurveRates::new();
     for (point, curve) in &found {
         let compared = found.iter().filter(|(other, _)| other.is_virtual() == point.is_virtual());
-        let lowest_max_step = compared.filter_map(|(_, other)| other.max_throughput.map(ladder::step)).min();
+        let lowest_max_step = compared.filter_map(|(_, other)| other.highest_rate.map(ladder::step)).min();
         let around = match around {
             // A curve without an end has no bend to show.
             _ if curve.end.is_none() => &[0],
             Some(around) => around,
-            // A stream has few updates in a window, so the step above its max throughput may be sustained by chance.
+            // A stream has few updates in a window, so the step above its highest sustained rate may be sustained by chance.
             None if point.is_virtual() && point.is_stream() => &[-2, -1, 0, 1, 2],
             None if point.is_virtual() || !point.faults().is_empty() => &[-2, -1, 0, 1],
             None if spec.stopping_rule().is_some() => &[-2, 0, SATURATING],
             None => &[-2, -1, 0, 1, SATURATING],
         };
-        let steps = match curve.max_throughput.zip(lowest_max_step) {
-            Some((max_throughput, lowest_max_step)) => {
-                ladder::choose(ladder::step(max_throughput), lowest_max_step, lightest, around)
+        let steps = match curve.highest_rate.zip(lowest_max_step) {
+            Some((highest_rate, lowest_max_step)) => {
+                ladder::choose(ladder::step(highest_rate), lowest_max_step, lightest, around)
             }
             // One point shows what is wrong, as it would in any run.
             None => [lightest].into(),
@@ -121,17 +121,17 @@ fn with_rates(spec: &Spec, rates: &CurveRates) -> Result<Spec, RunError> {
 
 fn finding(curve: &SearchedCurve, run: Run) -> String {
     let probes = curve.probes.len();
-    let Some(max_throughput) = curve.max_throughput else { return format!("no rate was sustained in {probes} probes") };
+    let Some(highest_rate) = curve.highest_rate else { return format!("no rate was sustained in {probes} probes") };
     let about = if curve.end.and_then(|end| end.shortfall) == Some(Shortfall::Cluster) { "about" } else { "at least" };
     let advice = match curve.end {
         None => "; no bottleneck was reached: add costs, or shorten run.duration",
-        Some(_) if max_throughput * run.duration.as_secs_f64() < 10.0 * MIN_COMMANDS => {
+        Some(_) if highest_rate * run.duration.as_secs_f64() < 10.0 * MIN_COMMANDS => {
             "; raise run.duration for so low a rate"
         }
         Some(_) => "",
     };
     let unit = Figure::known("throughput").title_in(&json!({"axes": curve.axes}));
-    format!("{about} {} {unit}, in {probes} probes{advice}", three_digits(max_throughput))
+    format!("{about} {} {unit}, in {probes} probes{advice}", three_digits(highest_rate))
 }
 
 /// Fewest commands in the window of a light rate.

@@ -111,7 +111,7 @@ impl Sweep<'_> {
         for narrowing in 0..if is_noisy { MAX_NOISY_NARROWINGS } else { MAX_NARROWINGS } {
             let run = self.stored(self.finished.lines());
             let mut gaps = gaps(&run, limits).unwrap_or_default();
-            // A measured max throughput moves by more than a step, so the stretch above it is halved only once. With many rounds, the
+            // A measured highest sustained rate moves by more than a step, so the stretch above it is halved only once. With many rounds, the
             // estimate of the max throughput is finer than any step, and those rounds need the time.
             let halves = !is_noisy || narrowing == 0 && self.spec.stopping_rule().is_none();
             gaps.retain(|gap| halves || !matches!(gap.wanted, Wanted::Between(_, Some(_))));

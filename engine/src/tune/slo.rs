@@ -157,7 +157,7 @@ impl Slo {
     }
 
     /// Returns whether a run was sustainable. No command may be lost, except errors that a condition limits; the offered
-    /// load has to be carried; each condition has to hold; nothing may be harmed that no condition limits; and the generator must not be the limit.
+    /// load has to be carried; each condition has to hold; nothing may be lost or violated that no condition limits; and the generator must not be the limit.
     pub fn verdict(&self, seen: &Observation) -> SloVerdict {
         let lost = seen.lost.saturating_sub(self.judged_errors(seen));
         if lost > 0 {

@@ -227,7 +227,7 @@ fn a_failover_between_regions_is_one_point_whoever_wins_the_election() {
 }
 
 #[test]
-fn a_count_of_harm_is_a_sum_so_that_one_repetition_shows() {
+fn a_count_of_losses_is_a_sum_so_that_one_repetition_shows() {
     let ran =
         SimulatedRun::of_cluster("", &["machine=bank", "groups=2", "rate=100", "duration=200ms", "repetitions=5"]);
     let answer = ran.after_edit(|number, line| line["transactions"]["split"] = u8::from(number == 3).into());

@@ -121,7 +121,7 @@ fn planted_lies_are_found() {
 
 #[test]
 #[ignore = "long"]
-fn tune_recommends_no_harm_unless_a_limit_allows_it() {
+fn tune_recommends_no_loss_or_violation_unless_a_limit_allows_it() {
     const CONFIG: &str = "name = 'x'
         tune = ['transactions.scheme']
         cluster = { transport = 'sim', machine = 'bank', replicas = 4, groups = 4, copies = 1 }
@@ -225,7 +225,7 @@ impl Oracle {
         };
         let mut ended = self.points.iter().filter(|(_, lines)| self.is_past_max_throughput(&lines[0]));
         let held = ended.find(|(_, lines)| 2 * lines.iter().filter(lacks_answers).count() < lines.len());
-        held.map_or(Ok(()), |(point, _)| Err(format!("{point} is not past a top")))
+        held.map_or(Ok(()), |(point, _)| Err(format!("{point} is not past a highest sustained rate")))
     }
 
     fn warnings_are_named(&mut self) -> Result<(), Lie> {

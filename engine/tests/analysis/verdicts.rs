@@ -6,7 +6,7 @@ use crate::support::desk::Desk;
 use crate::support::set_arguments;
 use crate::support::simulated_run::{CLUSTER, FOLLOWERS_DIE, OPEN, SimulatedRun};
 
-/// Returns a run in which basic Paxos takes a round trip more than its candidates.
+/// Returns a run in which basic Paxos takes a round trip more than the other protocols.
 fn candidates(set: &[&str]) -> SimulatedRun {
     SimulatedRun::of_cluster("", &[&["protocol=raft,paxos", "delay=1ms", "rate=50", "duration=500ms"], set].concat())
 }

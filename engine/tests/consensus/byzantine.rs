@@ -78,7 +78,7 @@ fn twins_break_every_protocol_but_tendermint_below_a_third() {
 
 #[test]
 #[ignore = "long"]
-fn validators_with_signatures_and_a_liar_answer_all_through_outages() {
+fn validators_with_signatures_and_a_byzantine_replica_answer_all_through_outages() {
     let set = ["signatures=ed25519", "replicas=7", "liar=[none,twins]", "machine=kv", "reads=0.3", "duration=14s"];
     let story =
         Story::of_text(&format!("{VALIDATORS}{OUTAGES}"), &[&set[..], &["snapshot_slots=200", "preload=off"]].concat());
@@ -121,7 +121,7 @@ fn a_split_of_miners_takes_answers_back_and_the_answer_says_so() {
 }
 
 #[test]
-fn a_liar_that_does_not_fit_is_refused() {
+fn a_byzantine_replica_that_does_not_fit_is_refused() {
     for (config, set, cause) in [
         ("forks", "liar=twins", "use \"selfish\" or \"double-spend\""),
         ("forks", "weight=7", "half of the mining power or more"),

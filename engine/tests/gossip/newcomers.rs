@@ -57,11 +57,11 @@ fn traffic_includes_digests_if_they_are_counted() {
 #[test]
 fn a_population_counts_the_digests_that_state_machines_send() {
     for rules in ["exchange=push", "exchange=pull", "exchange=push-pull fanout=2", "acts=same-cycle"] {
-        let [simulated, sent] = ["population", "sim"].map(|transport| {
+        let [counted, sent] = ["population", "sim"].map(|transport| {
             let settings = format!("style=anti-entropy nodes=20 trials=60 transport={transport} {rules}");
             epidemic(&settings).digests.expect("digests").mean
         });
-        assert!((simulated / sent - 1.0).abs() < 0.2, "{rules}: {simulated} and {sent}");
+        assert!((counted / sent - 1.0).abs() < 0.2, "{rules}: {counted} and {sent}");
     }
 }
 

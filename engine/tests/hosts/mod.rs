@@ -145,7 +145,7 @@ fn rates_that_are_found_on_the_hosts_are_steps_of_the_ladder() {
         "1", "112", "125", "14", "16", "18", "2", "224", "25", "28", "315", "355", "4", "45", "5", "56", "63", "71",
         "8", "9",
     ];
-    // The window keeps the top, and so the load on this machine, low.
+    // The window keeps the highest sustained rate, and so the load on this machine, low.
     let set = ["rate=auto", "emulation=shape", "delay=500us", "window=1", "warmup=10ms", "until_answered=20"];
     let said = here(&[&["run", "x.toml", "--json"][..], &support::set_arguments(&set)].concat());
     assert!(said.code == Some(0) && said.err.contains("searched hosts: "), "{}", said.err);

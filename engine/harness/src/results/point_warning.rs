@@ -1,4 +1,4 @@
-//! A warning about a point. Results store it as `code: explanation`, and only this file converts between the two forms.
+//! A warning about a point. Results store it as `code: explanation`, and so does the document of a report.
 
 use std::borrow::Cow;
 use std::fmt;

@@ -132,7 +132,7 @@ pub struct PointRecord {
     /// The full histograms.
     pub histograms: Histograms,
     /// The service after each of the `faults`, in their order.
-    #[serde(default, deserialize_with = "or_default", skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub effects: Vec<Effect>,
     /// The longest outage that no fault began; absent without any.
     #[serde(default, deserialize_with = "or_default", skip_serializing_if = "Option::is_none")]

@@ -17,8 +17,8 @@ pub struct SearchedCurve {
     pub probes: Vec<Probe>,
     /// The highest rate that held.
     #[serde(rename = "top")]
-    pub max_throughput: Option<f64>,
-    /// The probe above the max throughput; `None` if the search ended before a rate failed.
+    pub highest_rate: Option<f64>,
+    /// The probe above that rate; `None` if the search ended before a rate failed.
     pub end: Option<Probe>,
 }
 

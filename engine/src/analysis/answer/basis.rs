@@ -59,6 +59,10 @@ pub(super) fn of(run: &StoredRun, groups: &[Group], compared: &Compared<'_>) -> 
             caveats.push(Caveat::Checked);
         }
     }
+    if points().any(|point| point.results.iter().any(|result| result.chosen.contains_key("groups"))) {
+        let text = "cluster.groups is \"auto\", so each core of each replica leads one consensus group".into();
+        caveats.push(Caveat::Warning { text });
+    }
     let last = warning_kinds().filter(|kind| kind.telling == Telling::Last);
     let warnings = last.filter_map(|kind| lines().find_map(|line| PointWarning::text_in(line, kind.code)));
     caveats.extend(warnings.map(|text| Caveat::Warning { text: text.into() }));

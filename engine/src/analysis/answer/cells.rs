@@ -108,7 +108,7 @@ impl<'a> Cells<'a> {
         self.figure.name == DOWNTIME && self.all().all(|cell| cell.extent == Some(Extent::NoOutage))
     }
 
-    /// Returns the compared axis, if its values are amounts and no candidates.
+    /// Returns the compared axis, if its values are amounts rather than candidates.
     pub(super) fn quantity(&self) -> Option<&str> {
         quantity(&self.layout.compared)
     }
@@ -235,7 +235,7 @@ impl<'a> Cell<'a> {
         doubts.find(|doubt| !candidates.iter().all(|candidate| candidate.shares(doubt))).map(|doubt| doubt.kind.mark)
     }
 
-    /// Returns whether a candidate's doubt hit this cell about as much. Noise that hits some windows of each is in their interval.
+    /// Returns whether another candidate's doubt hit this cell about as much. Noise that hits some windows of each is in their interval.
     fn shares(&self, doubt: &Doubt) -> bool {
         if doubt.kind.is_noise && doubt.kind.severity == WarningSeverity::Disturbing {
             doubt.share - self.point.share_warned(doubt.kind.code) <= MAX_UNEQUAL_SHARE

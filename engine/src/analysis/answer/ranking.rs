@@ -149,7 +149,7 @@ pub(super) fn difference(all: &Cells<'_>, cells: [&Cell<'_>; 2]) -> Difference {
     difference
 }
 
-/// Returns the obstacle of a cell: its own, or a doubt that not all of its candidates share.
+/// Returns the obstacle of a cell: its own, or a doubt that not all other candidates share.
 fn obstacle_among(cell: &Cell<'_>, candidates: &[&Cell<'_>]) -> Option<Obstacle> {
     let is_cut_off = |cell: &&Cell<'_>| cell.extent == Some(Extent::LargeSide);
     let is_shared = |obstacle: &Obstacle| {

@@ -172,7 +172,7 @@ fn highest_rate(limits: &Limits, group: &Group, curve: &Curve<'_>) -> SloRate {
 }
 
 /// Returns the step at which a curve comes closest to an SLO that it misses. That is the lightest one at which no limit is missed
-/// for a lack of load, or else the max throughput.
+/// for a lack of load, or else the highest sustained one.
 pub(super) fn closest_step<'c, 'a>(limits: &Limits, curve: &'c Curve<'a>) -> &'c Step<'a> {
     let closest = curve.steps.iter().find(|step| step.holds() && !needs_more_load(limits, step));
     closest.or(curve.highest_sustained()).unwrap_or(&curve.steps[0])

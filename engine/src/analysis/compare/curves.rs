@@ -46,7 +46,7 @@ impl<'a> CurvePair<'a> {
         ratio(self.max_throughputs[0].rate, self.max_throughputs[1].rate)
     }
 
-    /// Returns whether the cluster on one side, 0 for the base, failed at a rate below the other side's max throughput. That max throughput is then
+    /// Returns whether the cluster on one side, 0 for the base, failed at a rate below the other side's highest sustained rate, which is then
     /// at least two steps higher.
     pub(super) fn is_lower(&self, side: usize) -> bool {
         let [own, other] = [self.max_throughputs[side], self.max_throughputs[1 - side]];

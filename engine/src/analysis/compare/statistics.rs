@@ -562,7 +562,7 @@ mod tests {
         let seen = |observations, interval| detectable_change(Design::Pairs, observations, interval, 0.05, 1);
         assert!(seen(5, [0.99, 1.01]).is_infinite(), "five pairs show nothing");
         assert!(seen(8, [0.0, f64::INFINITY]).is_infinite() && seen(8, [f64::INFINITY; 2]).is_infinite());
-        assert!(seen(8, [1.0, 1.0]) <= 0.05, "what was computed shows all that anybody minds");
+        assert!(seen(8, [1.0, 1.0]) <= 0.05, "what was simulated shows all that anybody minds");
         assert!(seen(8, [0.9, 1.1]) > seen(8, [0.95, 1.05]) && seen(8, [0.9, 1.1]) > seen(16, [0.9, 1.1]));
     }
 }

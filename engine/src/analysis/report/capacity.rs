@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorumbench_harness::results::{Coordinates, Shortfall};
+use quorumbench_harness::results::{Coordinates, PointWarning, Shortfall};
 use quorumbench_harness::sorting::{InsertAll, SharedSort};
 
 use super::document::{Axis, Dot, ReportUnit, Section};
@@ -51,12 +51,13 @@ fn plot(arrangement: &Arrangement<'_>, quantity: &Quantity<'_>, curves: &Curves<
 }
 
 fn dot(curve: &Curve<'_>, x: f64) -> Dot {
-    let doubt = match (curve.highest_sustained(), curve.limit()) {
-        (None, _) => Some("lower_bound: no rate was sustained".into()),
-        (_, None) => Some("lower_bound: no higher rate was offered".into()),
+    let reason = match (curve.highest_sustained(), curve.limit()) {
+        (None, _) => Some("no rate was sustained"),
+        (_, None) => Some("no higher rate was offered"),
         (_, Some(Shortfall::Cluster)) => None,
-        (_, Some(shortfall)) => Some(format!("lower_bound: {}", cause(shortfall))),
+        (_, Some(shortfall)) => Some(cause(shortfall)),
     };
+    let doubt = reason.map(|reason| PointWarning::new("lower_bound", reason).to_string());
     let next = curve
         .past_max_throughput()
         .first()

@@ -43,7 +43,7 @@ mod tests {
     const OVERLOADED: Spread = Spread { value: 5000.0, range: None, is_overloaded: true };
 
     #[test]
-    fn overload_bounds_only_times_that_have_a_candidate() {
+    fn overload_bounds_times_only_beside_another_line() {
         assert_eq!(reach(ReportUnit::Nanoseconds, &[HELD, OVERLOADED]), [9.0, 25.0]);
         assert_eq!(reach(ReportUnit::Nanoseconds, &[OVERLOADED]), [5000.0, 5000.0]);
         assert_eq!(reach(ReportUnit::PerSecond, &[HELD, OVERLOADED]), [9.0, 5000.0]);

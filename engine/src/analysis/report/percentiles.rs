@@ -1,8 +1,8 @@
 //! Charts of percentiles from the stored histograms, to as many nines as the samples support.
 
 use hdrhistogram::Histogram;
-use quorumbench_harness::results::decode_histogram;
 use quorumbench_harness::results::warnings::{MIN_TAIL, PERCENTILES, commands_beyond};
+use quorumbench_harness::results::{PointWarning, decode_histogram};
 use quorumbench_harness::sorting::SharedSort;
 
 use super::document::{Axis, ChartSeries, Dot, ReportUnit, Section};
@@ -62,7 +62,8 @@ fn curve(line: &Line<'_>) -> Option<ChartSeries> {
     let dot = |quantile: f64| {
         let each: Vec<f64> = histograms.iter().map(|each| each.value_at_quantile(quantile) as f64).collect();
         let needed = commands_beyond(quantile, MIN_TAIL);
-        let too_few = (count < needed).then(|| format!("too_few_samples: {count} commands; it needs {needed}"));
+        let too_few = (count < needed)
+            .then(|| PointWarning::new("too_few_samples", format!("{count} commands; it needs {needed}")).to_string());
         let doubts = overload.iter().cloned().chain(too_few).collect();
         Some(Dot { doubts, ..Dot::of(1.0 / (1.0 - quantile), &each)? })
     };

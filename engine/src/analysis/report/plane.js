@@ -187,7 +187,7 @@ class Plane {
     }
   }
 
-  /** Returns the dots that get a marker. Dense lines take turns, and need none without a rival. */
+  /** Returns the dots that get a marker. Dense lines take turns, and need none without a second line. */
   marked({ key, dense, dots }) {
     const isToldApart = !dense || this.series.some((other) => other.key !== key && this.keys[other.key].marker);
     if (dots.length > 1 && !(isToldApart && this.keys[key].marker)) return [];

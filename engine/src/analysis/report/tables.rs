@@ -2,6 +2,7 @@
 
 use quorumbench_harness::figures::{self, Figure, IN_REPORTS};
 use quorumbench_harness::registry;
+use quorumbench_harness::results::PointWarning;
 use quorumbench_harness::sorting::SharedSort;
 use quorumbench_harness::text::joined;
 
@@ -128,8 +129,13 @@ fn unfinished(point: &Point, figures: &[Figure], answered: &[Figure]) -> Option<
     let is_unfinished =
         |figure: &&Figure| answered.contains(figure) && point.lines.iter().any(|line| figure.is_unfinished(line));
     let names: Vec<_> = figures.iter().filter(is_unfinished).map(|figure| figure.name).collect();
-    (!names.is_empty())
-        .then(|| format!("unfinished: cases that outlasted their trial are missing from {}", joined(&names, "and")))
+    (!names.is_empty()).then(|| {
+        PointWarning::new(
+            "unfinished",
+            format!("cases that outlasted their trial are missing from {}", joined(&names, "and")),
+        )
+        .to_string()
+    })
 }
 
 /// Formats an interval; empty if its ends read the same.

@@ -19,7 +19,9 @@ use std::time::SystemTime;
 use quorumbench_harness::host::fingerprint::{fingerprint_hash, fingerprint_of};
 use quorumbench_harness::host::instructions::{Callgrind, HardwareCounter, Instructions};
 use quorumbench_harness::host::{self, CoreTimes, Interference, Root};
-use quorumbench_harness::results::{Ending, POINT_SCHEMA, Percentiles, ReadError, encode_histogram, write_manifest};
+use quorumbench_harness::results::{
+    Ending, POINT_SCHEMA, Percentiles, PointWarning, ReadError, encode_histogram, write_manifest,
+};
 use quorumbench_harness::spec::CounterName;
 use quorumbench_harness::text::console::note;
 use quorumbench_harness::text::files::{MAX_OUTPUT, MAX_RECORD};
@@ -196,8 +198,9 @@ impl MeasuredProgram {
     fn point(&self, printed: &PrintedPoint, repetition: usize, around: &Surroundings) -> Json {
         let PrintedPoint { ref axes, window_ns, ref responses, errors, .. } = *printed;
         let commands = responses.len() + errors;
-        let failed =
-            (errors > 0).then(|| format!("unanswered: {errors} of {commands} commands failed, and have no latency"));
+        let failed = (errors > 0).then(|| {
+            PointWarning::new("unanswered", format!("{errors} of {commands} commands failed, and have no latency"))
+        });
         let none = Percentiles::default();
         let empty = encode_histogram(&histogram());
         let per_command = |ns: u64| (!responses.is_empty()).then(|| ns as f64 / responses.len() as f64);

@@ -374,8 +374,11 @@ mod tests {
         };
         assert_eq!(warning("127.0.0.1:1", &report), None);
         report.counts.abandoned = 3;
-        let text = warning("127.0.0.1:1", &report).expect("a warning");
-        assert!(text.contains("3 writes, whose keys may still appear below /quorumbench; `etcdctl del"), "{text}");
+        let left = warning("127.0.0.1:1", &report).expect("a warning");
+        assert!(
+            left.text().contains("3 writes, whose keys may still appear below /quorumbench; `etcdctl del"),
+            "{left}"
+        );
         assert_eq!(warning("auto", &report), None, "started members are removed with their keys");
     }
 }

@@ -12,7 +12,7 @@ use crate::text::thousands;
 #[doc(hidden)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a property of its own")]
 pub struct WarningKind {
-    /// The code of the warning, or the name of the loss or violation's figure.
+    /// The code of the warning, or the name of the figure that counts the loss or violation.
     pub code: &'static str,
     pub source: Source,
     pub meaning: &'static str,
@@ -47,7 +47,7 @@ pub enum Source {
     Warning,
     /// A warning about a stall, which is the worse the longer it was.
     Stall(StallCause),
-    /// The loss or violation's figure above zero, and the place of the count that it is a part of.
+    /// A count of losses or violations above zero, and the place of the count that it is a part of.
     LossOrViolation(Option<&'static str>),
     Line(fn(&Json) -> Option<Found>),
     /// The figures that it reaches, and nothing else.
@@ -181,7 +181,7 @@ impl WarningKind {
         matches!(self.source, Source::Warning | Source::Stall(_))
     }
 
-    /// Finds the warning in a line. The text of a warning is that after its code.
+    /// Finds this kind in a line. The text of a stored warning is that after its code.
     pub fn find(&self, line: &Json) -> Option<Found> {
         let warned = |size| Some(Found { size, text: PointWarning::text_in(line, self.code)?.into() });
         match self.source {

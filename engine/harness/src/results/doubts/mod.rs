@@ -47,7 +47,7 @@ pub fn doubts(lines: &[Json], figure: Option<Figure>) -> Vec<Doubt> {
     warning_kinds().filter(|kind| kind.severity > WarningSeverity::Note).filter_map(doubt).collect()
 }
 
-/// Returns the doubts that come from warnings. A loss or violation is a result, and no doubt about the measurement.
+/// Returns the doubts that come from stored warnings. A loss or violation is a result, and no doubt about the measurement.
 pub fn warned(lines: &[Json], figure: Option<Figure>) -> Vec<Doubt> {
     doubts(lines, figure).into_iter().filter(|doubt| doubt.kind.is_stored()).collect()
 }

@@ -173,6 +173,6 @@ A list of values makes a key an axis, and [`run`](../measure/running.md) measure
 error. If `--set` takes its effect away, a note names it with its counterpart. Durations and sizes need a unit, as
 in `\"300ms\"` and `\"64KiB\"`. A share is `0.02` or `\"2%\"`.
 
-*Needs* names the settings without which a key has no effect. It leaves out [libraries](../systems/libraries.md) and [systems](../systems/etcd-and-zookeeper.md), whose pages
+*Needs* names the settings without which a key has no effect. It leaves out [libraries](../systems/libraries.md) and [etcd and ZooKeeper](../systems/etcd-and-zookeeper.md), whose pages
 say which keys they take. Some values exclude each other besides; the error then names both keys.
 ";

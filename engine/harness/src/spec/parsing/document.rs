@@ -154,12 +154,14 @@ pub(in crate::spec) fn unknown_key(section: &str, name: &str, settings: Option<&
 fn likeliest(section: &str, name: &str, settings: Option<&[Vec<Value>]>) -> Option<&'static Key> {
     let has_effect = |key: &&Key| hindering(key, settings).is_none();
     let similar = |keys: Vec<&'static Key>| {
-        let slip = nearest(name, keys.iter().map(|key| key.name))?;
-        keys.into_iter().find(|key| key.name == slip)
+        let slip = nearest(name, keys.iter().flat_map(|key| [key.name, key.label()]))?;
+        keys.into_iter().find(|key| [key.name, key.label()].contains(&slip))
     };
     let here = || keys::all().filter(|key| key.section == section);
     let folded = name.to_lowercase();
-    let is_typo = |key: &&Key| folded.len() <= WORD_CHARS && strsim::osa_distance(&folded, key.name) <= 1;
+    let is_typo = |key: &&Key| {
+        folded.len() <= WORD_CHARS && [key.name, key.label()].iter().any(|own| strsim::osa_distance(&folded, own) <= 1)
+    };
     let namesakes = || point_keys().iter().copied().filter(|key| key.name == folded);
     // A key of another protocol is never what a user of this one wants.
     let is_within_reach = |key: &&Key| {

@@ -71,7 +71,7 @@ names! {
         None = "none": "no emulation: the machine's own links",
         Shape = "shape": "each node delays the frames that it sends; needs no privileges",
         Packets = "packets": "real links between network namespaces, which delay and drop the packets of TCP and \
-                              QUIC; needs CAP_NET_ADMIN and CAP_SYS_ADMIN",
+                              QUIC; needs a user namespace, or root",
     }
 }
 

@@ -1,4 +1,4 @@
-//! The name of a protocol, and what its description says of it.
+//! The name of a protocol, and what its `ProtocolInfo` says of it.
 
 use std::cmp::Ordering;
 use std::fmt;

@@ -170,7 +170,7 @@ impl Plane<'_> {
         }
     }
 
-    /// Returns the dots that get a marker. Dense lines take turns, and need none without a candidate.
+    /// Returns the dots that get a marker. Dense lines take turns, and need none without a second line.
     fn marked<'s>(&self, series: &'s ChartSeries) -> impl Iterator<Item = &'s Dot> {
         let count = series.dots.len();
         let is_candidate = |other: &ChartSeries| other.key != series.key && self.styles[other.key].marker.is_some();

@@ -7,8 +7,8 @@ use quorumbench_protocols::Nanos;
 use super::{Progress, in_virtual_time};
 use crate::families::gossip::epidemic::epidemic;
 use crate::families::gossip::population::Tally;
-use crate::results::Epidemic;
 use crate::results::warnings::of_epidemic;
+use crate::results::{Epidemic, PointWarning};
 use crate::spec::Point;
 use crate::trials::hosts::tests::{Conditions, MS, STALL_NS, Trials, first_cycle, parse};
 
@@ -192,8 +192,8 @@ fn turns_and_wake_ups_are_late_after_half_a_cycle() {
             Trials::<Progress>::run(&point, &Conditions { stalled_hosts: 1..2, host_stall, ..Conditions::default() });
         let real = trials.real();
         assert_eq!((real.late_turns, real.stalls, trials.epidemic().residue.max), (late_turns, stalls, 0.0));
-        let warnings: Vec<_> = of_epidemic(Some(&real)).iter().map(ToString::to_string).collect();
-        let names = warnings.iter().filter_map(|text| text.split(':').next()).filter(|&name| name != "debug_build");
+        let warnings: Vec<_> = of_epidemic(Some(&real)).iter().map(PointWarning::from).collect();
+        let names = warnings.iter().map(PointWarning::code).filter(|&name| name != "debug_build");
         assert!(names.eq(warning), "{warnings:?}");
     }
 }

@@ -1,4 +1,4 @@
-//! etcd 3.4 and later: its description, its keys and its adapter.
+//! etcd 3.4 and later: its `ProtocolInfo`, its keys and its adapter.
 
 mod grpc;
 mod login;

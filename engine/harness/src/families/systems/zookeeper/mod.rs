@@ -1,4 +1,4 @@
-//! `ZooKeeper` 3.5 and later: its description and its adapter.
+//! `ZooKeeper` 3.5 and later: its `ProtocolInfo` and its adapter.
 
 mod member;
 mod memory;
