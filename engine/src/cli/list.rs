@@ -32,7 +32,7 @@ pub(super) struct ListArgs {
 const EXAMPLES: &str = "\
 Examples:
   quorumbench list                          the configs to start with
-  quorumbench list all                      all configs by subject, and the protocols
+  quorumbench list all                      all configs, protocols and so on
   quorumbench list metrics                  what --metric and --slo can name
   quorumbench list shared_cores             one of the warnings, with its remedy
   quorumbench list keys                     what a config can set
