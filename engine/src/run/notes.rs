@@ -1,5 +1,7 @@
 //! Notes on settings that the machine decides or does not support.
 
+use std::io::ErrorKind;
+
 use quorumbench_harness::figures::Needs;
 use quorumbench_harness::spec::{Emulation, Placement, Point, Spec};
 use quorumbench_harness::{registry, remote};
@@ -46,7 +48,12 @@ fn congestion(points: &[Point]) -> Option<String> {
     if !points.iter().any(|point| point.cluster.transport.is_tcp() && leaves_it(point)) {
         return None;
     }
-    socket::check(socket::USUAL).err()?;
-    let own = socket::congestion_of(socket::AUTO).ok()?;
-    Some(format!("TCP uses {own}, since {} is not available; see `quorumbench doctor`", socket::USUAL))
+    let usual = socket::USUAL;
+    let reason = match socket::check(usual).err()?.kind() {
+        ErrorKind::PermissionDenied => {
+            format!("only root may set {usual} (sysctl net.ipv4.tcp_allowed_congestion_control)")
+        }
+        _ => format!("this kernel has no {usual}"),
+    };
+    Some(format!("TCP uses {}, since {reason}", socket::congestion_of(socket::AUTO).ok()?))
 }
