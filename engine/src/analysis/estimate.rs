@@ -26,6 +26,11 @@ pub(crate) struct Estimate {
     pub(super) is_of_trials: bool,
 }
 
+/// Returns the distance from a value to the further end of its interval, as a share of the value.
+pub(super) fn reach(value: f64, [low, high]: [f64; 2]) -> f64 {
+    (high / value - 1.0).max(1.0 - low / value)
+}
+
 impl Estimate {
     /// Combines the values of repetitions; `None` without any.
     pub(crate) fn of(figure: Figure, values: Vec<f64>) -> Option<Self> {

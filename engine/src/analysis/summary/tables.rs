@@ -6,10 +6,10 @@ use quorumbench_harness::figures::{Figure, IN_REPORTS, Needs, Scale, Table};
 use quorumbench_harness::results::{Leaders, WORLD};
 use quorumbench_harness::sorting::SharedSort;
 use quorumbench_harness::text::terminal::{self, Column, wrap};
-use quorumbench_harness::text::{NONE, two_digits};
+use quorumbench_harness::text::{NONE, percent_text, two_digits};
 
 use super::doubts::{Doubts, Marks};
-use crate::analysis::estimate::Estimate;
+use crate::analysis::estimate::{Estimate, reach};
 use crate::analysis::lists::distinct;
 use crate::analysis::places::axis_text;
 use crate::analysis::points::{Group, LED_BY, Point, Varied, setting_text};
@@ -267,12 +267,18 @@ fn cell(row: &Row<'_>, figure: Figure, has_spread: bool, marks: &mut Marks) -> S
     format!("{mark}{}{spread}", figure.short_text(estimate.value))
 }
 
-/// Formats half of an interval: of a plain mean over trials as it is, and of anything else in percent of the value.
+/// Formats an interval: half of it for a plain mean over trials, and otherwise the same percentage as in the answer.
 fn spread(figure: Figure, estimate: &Estimate) -> Option<String> {
-    let half = estimate.interval.map(|[low, high]| (high - low) / 2.0).filter(|half| half.is_finite())?;
+    let [low, high] = estimate.interval.filter(|[low, high]| (high - low).is_finite())?;
+    let half = (high - low) / 2.0;
     if figure.scale == Scale::Number && estimate.is_of_trials {
         return (half > 0.0).then(|| format!(" \u{b1}{}", two_digits(half)));
     }
-    (estimate.value > 0.0 && figure.scale != Scale::Share)
-        .then(|| format!(" \u{b1}{:.0} %", half / estimate.value * 100.0))
+    if estimate.value <= 0.0 || figure.scale == Scale::Share {
+        None
+    } else if figure.short_text(low) == figure.short_text(high) {
+        Some(" \u{b1}0 %".into())
+    } else {
+        Some(format!(" \u{b1}{}", percent_text(reach(estimate.value, [low, high]))))
+    }
 }

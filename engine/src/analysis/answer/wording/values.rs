@@ -6,6 +6,7 @@ use quorumbench_harness::text::{NONE, joined, percent_text};
 
 use super::capitalized;
 use crate::analysis::answer::findings::{Extent, Value, ValueRow, Values};
+use crate::analysis::estimate::reach;
 use crate::analysis::lines::{Entry, Line, Role};
 use crate::analysis::lists::{distinct, listed};
 use crate::analysis::max_throughput::{MAX_THROUGHPUT, SLO_RATE};
@@ -84,7 +85,7 @@ pub(super) fn amount_with_interval(figure: Figure, value: &Value) -> String {
 
 /// Returns words such as ` ±3 %` or ` (1.20 to 8.00)`; none if both ends look like the value.
 pub(in crate::analysis) fn spread(figure: Figure, value: f64, [low, high]: [f64; 2]) -> String {
-    let reach = (high / value - 1.0).max(1.0 - low / value);
+    let reach = reach(value, [low, high]);
     match [low, high].map(|end| if end.is_finite() { figure.short_text(end) } else { "never".into() }) {
         [low, high] if low == high => String::new(),
         _ if reach <= MAX_SYMMETRIC && !figure.is_share() => format!(" \u{b1}{}", percent_text(reach)),
