@@ -63,7 +63,9 @@ impl ListArgs {
             _ if is_file => bundled::text(path).map(print).map_err(CommandError::usage),
             (name, _) => match warnings::explanation(name).or_else(|| search(name)) {
                 Some(text) => Ok(print_list(&text)),
-                None => bundled::text(path).map(print).map_err(CommandError::usage),
+                None => bundled::text(path).map(print).map_err(|error| {
+                    CommandError::usage(format!("no key, metric or warning mentions this, and {error}"))
+                }),
             },
         }
     }
