@@ -8,7 +8,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Percentiles, encode_histogram};
-use crate::cluster::Measured;
+use crate::cluster::{Measured, Outcome};
 use crate::results::PointWarning;
 use crate::sorting::InsertAll;
 use crate::spec::Point;
@@ -76,14 +76,15 @@ impl ByOperation {
     }
 }
 
-/// Warns if read-modify-writes timed out without a fault, while most swaps conflicted. Of all swaps on one version of a key, only one
-/// succeeds, whatever the protocol.
+/// Warns if read-modify-writes timed out without a fault, or outlasted the window, while most swaps conflicted. Of all swaps on one
+/// version of a key, only one succeeds, whatever the protocol.
 pub fn hot_key(point: &Point, measured: &Measured) -> Option<PointWarning> {
     let OutcomeCounts { swaps, conflicts, .. } = measured.operations.as_ref()?.outcomes;
     let is_retried = point.shares().of(OperationKind::Rmw) > 0.0 && point.on_conflict() == OnConflict::Retry;
-    let is_starved = measured.outcome.faults.is_empty() && measured.outcome.recording.tally.unanswered > 0;
+    let Outcome { faults, recording, window_ns, .. } = &measured.outcome;
+    let is_starved = faults.is_empty() && (recording.tally.unanswered > 0 || recording.response.max() > *window_ns);
     (is_retried && is_starved && 2 * conflicts > swaps).then(|| {
-        PointWarning::new(HOT_KEY, format!("{} % of all swaps conflicted, and some read-modify-writes retried until they timed out; set load.on_conflict \
+        PointWarning::new(HOT_KEY, format!("{} % of all swaps conflicted, and some read-modify-writes retried until they timed out or the load ended; set load.on_conflict \
              to \"fail\", or spread load.keys",
             100 * conflicts / swaps))
     })

@@ -58,7 +58,7 @@ const SERVICE: &[WarningKind] = &[
     warning(TIMEOUT_TOO_SHORT,
         "one slot takes so long to send or to process, or a vote so long to sync, that cluster.election_timeout can expire without a fault",
         "raise cluster.election_timeout, or lower load.payload or batch.bytes").told(""),
-    warning(HOT_KEY, "read-modify-writes at a hot key conflicted so often that some timed out",
+    warning(HOT_KEY, "read-modify-writes at a hot key conflicted so often that some timed out, or outlasted the run",
         "set load.on_conflict to \"fail\", or spread load.keys").told(""),
     found("no_quorum", Commands(faults::no_quorum)),
     found("minority", Line(faults::lacks_quorum)).marks(Doubtful, QUORUM).unless_shared().untold(),
