@@ -32,6 +32,8 @@ const VALUES: &[(&str, u64, &[&str])] = &[
     ("cluster.cores", 10, &["2", "3"]),
     ("cluster.copies", 15, &["3"]),
     ("cluster.leader", 6, &["0", "1"]),
+    // With `native`, ZAB elects at once and the others wait, and the laws compare only equal choices.
+    ("cluster.on_disconnect", 6, &["'elect'"]),
     ("cluster.machine", 30, &["'kv'"]),
     ("cluster.election_timeout", 20, &["'200ms'", "'500ms'", "'1s'"]),
     ("cluster.snapshot_slots", 6, &["500", "2000"]),

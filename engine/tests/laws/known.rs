@@ -168,3 +168,66 @@ fn the_only_voter_leads_again_as_soon_as_it_has_restarted() {
     let ran = SimulatedRun::of_protocols(fault, &["replicas=1", "election_timeout=1s", "rate=200", "duration=3s"]);
     ran.has("/faults/0/gap_ns", 100e6..400e6);
 }
+
+#[test]
+#[ignore = "long unless optimised"]
+fn forwarded_batches_depose_no_leader_and_bypass_no_relay() {
+    let lines = "cluster.replicas = 5\ncluster.entry = 'forward'\nnetwork.nic = '25Mbit'\nload.arrival = 'closed'";
+    let set = ["clients=8", "payload=95% 1KiB + 5% 32KiB", "delay=10ms", "duration=6s"];
+    assert_eq!(SimulatedRun::of_protocols(lines, &set).elections(), 0);
+    let set = ["relays=tree:2", "clients=3", "outstanding=256", "payload=4KiB", "machine=kv", "duration=6s"];
+    SimulatedRun::of_protocols(lines, &set).has("/routing/reroutes", 0.0..1.0);
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn a_follower_rejoins_the_routes_of_many_groups_only_once() {
+    let ran = run("cluster.replicas = 5\ncluster.leader = 0\ncluster.groups = 16\ncluster.relays = 'tree:3'
+        run.duration = '5s'
+        load = { rate = 164, payload = '16KiB', clients = 2 }
+        faults = [{ at = '1s', kind = 'kill', target = 'follower', for = '1s' }]");
+    ran.has("/routing/reroutes", 16.0..17.0);
+    ran.has("/faults/0/catch_up_ns", 0.6e9..1.6e9);
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn the_backlog_of_one_core_starves_no_other_on_their_link() {
+    let lines = "cluster.groups = 8\ncluster.cores = 3\nload = { rate = 720, payload = '4KiB' }\nrun.duration = '10s'
+        faults = [{ at = '1s', kind = 'power-off', target = 'follower', for = '2s' }]";
+    let ran = SimulatedRun::of_protocols(lines, &["delay=250us", "bandwidth=4MB", "election_timeout=200ms"]);
+    ran.has("/faults/0/catch_up_ns", 0.5e9..4e9);
+}
+
+#[test]
+fn no_server_leads_two_groups_while_another_leads_none() {
+    let ran = SimulatedRun::of_cluster("", &["replicas=5", "groups=4", "cores=2", "rate=100"]);
+    assert_eq!(ran.lines()[0]["leaders"]["start"], serde_json::json!([1, 1, 1, 1, 0]));
+}
+
+#[test]
+fn zab_gives_a_group_to_a_replica_that_leads_none() {
+    let set = ["protocol=zab", "replicas=5", "groups=3", "rate=30", "duration=2s"];
+    let ran = SimulatedRun::of_protocols("faults = [{ at = '500ms', kind = 'kill', target = 1 }]", &set);
+    assert_eq!(ran.lines()[0]["leaders"]["end"], serde_json::json!([1, 0, 1, 0, 1]));
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn planned_reads_share_batches_where_frames_are_dear() {
+    let lines = "load = { ycsb = 'workloada recordcount=200', rate = 5400 }\nreads.mode = 'index'\nrun.duration = '3s'";
+    let set = ["delay=2ms", "nic=100Mbit", "frame=100us", "kib=50us", "disk_bandwidth=4MB"];
+    let ran = SimulatedRun::of_protocols(lines, &set);
+    ran.has("/response_ns/p99", 4e6..100e6);
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn batches_that_waited_for_a_missing_one_leave_in_several_turns() {
+    let lines =
+        "cluster.replicas = 5\ncluster.groups = 16\ncluster.machine = 'kv'\nreads.mode = 'index'\nrun.seed = 20171
+        load = { arrival = 'closed', payload = '16KiB', keys = 'uniform:200' }";
+    let set = ["protocol=multipaxos", "window=64", "nic=50Mbit", "turn=20us", "kib=50us", "warmup=7s", "duration=28s"];
+    let ran = SimulatedRun::of_protocols(lines, &set);
+    assert_eq!(warning(&ran.lines()[0], "leader_changed"), None);
+}

@@ -273,13 +273,15 @@ impl Replica {
     fn turned(&self, vote: Vote) -> Vote {
         let Some(first) = self.first_leader else { return vote };
         let most = PeerSet::CAPACITY as u32;
-        let distance = |id: NodeId| (first.0 + most - id.0) % most;
         if vote.id == first {
             return Vote { id: NodeId(most - 1), ..vote };
         }
         let successors = self.voters.without(first);
-        let place = successors.iter().filter(|&id| distance(id) < distance(vote.id)).count();
-        let place = (place + usize::from(self.group)) % successors.len().max(1);
+        let place = successors.iter().filter(|&id| id > vote.id).count();
+        let count = successors.len().max(1);
+        // Groups are first led by the replicas in the order of their ids, so the highest ids lead the fewest.
+        let turns = usize::from(self.group) + count - first.0 as usize % count;
+        let place = (place + turns) % count;
         Vote { id: NodeId(most - 2 - place as u32), ..vote }
     }
 

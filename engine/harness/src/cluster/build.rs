@@ -9,7 +9,7 @@ use quorumbench_node::replica::node::{
 };
 use quorumbench_protocols::mutant::Switch;
 use quorumbench_protocols::twins::{LIAR, Twins};
-use quorumbench_protocols::{Config, Malformed, Nanos, NodeId, Prng, Protocol, Record, SettingError};
+use quorumbench_protocols::{Config, Malformed, Nanos, NodeId, PeerSet, Prng, Protocol, Record, SettingError};
 use serde::{Deserialize, Serialize};
 
 use super::control::Control;
@@ -173,7 +173,9 @@ fn replica_of<P: Protocol + Send + 'static>(
 
 /// Gives a replica's groups their numbers, and their shared heartbeats.
 fn placed<P: Protocol>(point: &Point, id: NodeId, groups: Groups<P, AnyMachine>) -> Groups<P, AnyMachine> {
-    groups.numbered(&point.groups_of(id)).with_heartbeats(&config(point, id, 0))
+    let held = point.groups_of(id);
+    let voters = held.iter().fold(PeerSet::EMPTY, |voters, &group| voters | point.voters_of(group));
+    groups.numbered(&held).with_heartbeats(&Config { voters, ..config(point, id, 0) })
 }
 
 fn foreign_log(why: Malformed) -> io::Error {
@@ -229,6 +231,7 @@ fn node<P: Protocol>(
     // With the other machines, commands take less time than a further turn. In virtual time their costs decide.
     if point.is_virtual() {
         let prices @ Prices { turn, slot, command, .. } = Prices::of(point);
+        node.max_submitted = prices.batches_per_turn(point);
         if slot + command > 0 {
             let turn_ns = prices.work_per_turn_ns(point) / point.groups_of(id).len() as u64;
             let slots = TurnBudget::new(slot, command, turn_ns).before_output(turn);
@@ -261,7 +264,7 @@ fn relaying(point: &Point, id: NodeId, group: u16) -> Option<Relaying> {
         group,
         election_timeout_ns: point.cluster.election_timeout.as_nanos() as u64,
         bypasses: !point.cluster.protocol.is_floor(),
-        shares_links: point.cluster.groups > 1,
+        shares_links: point.cluster.groups > 1 || point.cluster.entry == EntryName::Forward,
         mutant: Switch::default(),
     };
     Some(Relaying::new(options, point.routes()?))

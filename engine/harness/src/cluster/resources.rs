@@ -6,7 +6,7 @@ use quorumbench_protocols::{Head, NodeId};
 
 use super::work::Prices;
 use crate::sorting::SharedSort;
-use crate::spec::{Batch, Point, ProtocolName};
+use crate::spec::{Batch, Point, ProtocolName, ReadsMode};
 
 /// Returns the resources that the batches of the client with this node id need until they are committed.
 pub(super) fn resources_of(point: &Point, client: usize) -> Vec<Resource> {
@@ -18,6 +18,7 @@ pub(super) fn resources_of(point: &Point, client: usize) -> Vec<Resource> {
         command_ns: sharers * command_bytes * byte_ns,
         round_ns,
         sharers,
+        serves_reads: false,
     };
     let groups = f64::from(point.cluster.groups);
     // Leaders of several groups are spread over the replicas.
@@ -59,13 +60,21 @@ pub(super) fn resources_of(point: &Point, client: usize) -> Vec<Resource> {
         // its turns are long. So each batch pays for its own. Notices count for every protocol, so that all get the same clients.
         let batches = received + copies;
         let heads = 1.0 + acknowledgements + copies + 2.0 * followed;
+        // A batch of reads beside the log has a request and a response, and with ReadIndex a round of heartbeats.
+        let heads = match point.reads.mode {
+            _ if point.load.reads == 0.0 => heads,
+            ReadsMode::Log => heads,
+            ReadsMode::Index => 2.0 * heads + 1.0,
+            ReadsMode::Lease | ReadsMode::Stale => heads + 2.0,
+        };
         let cpu = resource(
             sharers,
             (batches + heads) * frame as f64 + received * slot as f64,
             batches * kib as f64 / 1024.0,
             turn as f64 + (1.0 + copies) * send as f64,
         );
-        resources.push(Resource { command_ns: cpu.command_ns + sharers * received * command as f64, ..cpu });
+        let command_ns = cpu.command_ns + sharers * received * command as f64;
+        resources.push(Resource { command_ns, serves_reads: true, ..cpu });
 
         let wire_ns = byte_ns(point.nic()) * (1.0 + OVERHEAD_BYTES as f64 / PACKET_BYTES as f64);
         let packet_ns = OVERHEAD_BYTES as f64 * wire_ns;

@@ -53,8 +53,14 @@ impl Prices {
     pub(super) fn work_per_turn_ns(&self, point: &Point) -> u64 {
         let peers = (point.copies() - 1 + point.load.clients.min(MAX_CLIENTS_PER_TURN)) as u64;
         let fixed_ns = self.turn + peers * (self.send + 2 * self.frame);
-        let election_ns = point.cluster.election_timeout.as_nanos() as u64;
-        (WORK_PER_FIXED_COST * fixed_ns).max(MIN_WORK_NS).min(election_ns / 8)
+        (WORK_PER_FIXED_COST * fixed_ns).max(MIN_WORK_NS).min(max_work_ns(point))
+    }
+
+    /// Returns the full batches that a leader can send to all followers without delaying its heartbeats.
+    pub(super) fn batches_per_turn(&self, point: &Point) -> usize {
+        let bytes = (point.full_batch() * point.command_bytes()) as u64;
+        let batch_ns = (point.copies() - 1) as u64 * (self.frame + self.kib * bytes / 1024);
+        max_work_ns(point).checked_div(batch_ns).map_or(usize::MAX, |batches| batches.max(1) as usize)
     }
 
     fn parts_ns(&self, work: &Work) -> [u64; 6] {
@@ -67,6 +73,11 @@ impl Prices {
             self.command * work.commands,
         ]
     }
+}
+
+/// Returns the time for one kind of work in a turn that still lets heartbeats leave in time.
+fn max_work_ns(point: &Point) -> u64 {
+    point.cluster.election_timeout.as_nanos() as u64 / 8
 }
 
 /// The work of a full turn, as a multiple of the costs that any turn has.

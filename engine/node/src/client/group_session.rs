@@ -65,7 +65,7 @@ pub struct GroupSession {
     due_since: Nanos,
     /// The time at which the last batch was sent.
     left_at: Nanos,
-    /// The time from which the distance to the next batch counts. Planned reads beside the log keep no distance.
+    /// The time from which the distance to the next batch counts. Planned reads beside the log do not move it.
     spaced_from: Nanos,
     /// The distance between an open loop's batches, if the client adapts it to the leader's window.
     spacing: Option<Spacing>,
@@ -203,7 +203,12 @@ impl GroupSession {
             Nanos::ZERO
         } else {
             let earliest = self.left_at + self.outage_distance_ns(shared);
-            if self.has_due_reads(shared) { earliest } else { earliest.max(self.spaced_until()) }
+            let reads_at = self.left_at + self.spacing.map_or(0, |spacing| spacing.reads_ns);
+            earliest.max(if self.has_due_reads(shared) {
+                reads_at.min(self.spaced_until())
+            } else {
+                self.spaced_until()
+            })
         }
     }
 

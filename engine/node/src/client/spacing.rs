@@ -27,6 +27,8 @@ pub struct Resource {
     pub round_ns: f64,
     /// The number of sessions whose times these are.
     pub sharers: f64,
+    /// True if batches of reads beside the log need it too.
+    pub serves_reads: bool,
 }
 
 /// The distance between one client's batches to one consensus group.
@@ -40,6 +42,8 @@ pub(super) struct Spacing {
     long_queue: f64,
     /// The distance that the slowest resource needs.
     least_ns: f64,
+    /// The same for batches of reads beside the log, which need neither the window nor a disk.
+    pub(super) reads_ns: u64,
 }
 
 impl Limits {
@@ -56,15 +60,14 @@ impl Limits {
         // Random arrivals rarely exceed their mean by three standard deviations: this solves `m + 3 * sqrt(m) = window`.
         let roomy = ((self.window + 2.25).sqrt() - 1.5).powi(2);
         let sharers = self.clients * logged;
+        let distance_ns = |resource: &Resource| logged * resource.best_ns(arrival_ns / logged);
+        let of_reads = self.resources.iter().filter(|resource| resource.serves_reads);
         Spacing {
             places: self.window / sharers,
             crowded_from_ns: roomy * arrival_ns / sharers,
             long_queue: self.window + self.clients,
-            least_ns: self
-                .resources
-                .iter()
-                .map(|resource| logged * resource.best_ns(arrival_ns / logged))
-                .fold(0.0, f64::max),
+            least_ns: self.resources.iter().map(distance_ns).fold(0.0, f64::max),
+            reads_ns: of_reads.map(distance_ns).fold(0.0, f64::max) as u64,
         }
     }
 }
@@ -167,7 +170,8 @@ mod tests {
 
     #[test]
     fn batches_fit_into_the_time_that_commands_leave_of_the_slowest_resource() {
-        let link = |batch_ns| Resource { batch_ns, command_ns: 500.0, round_ns: 0.0, sharers: 1.0 };
+        let link =
+            |batch_ns| Resource { batch_ns, command_ns: 500.0, round_ns: 0.0, sharers: 1.0, serves_reads: false };
         let limits = Limits::new(4096, 1).with(vec![link(800.0), link(8_000.0)]);
         assert_eq!(limits.spacing(1_000.0, 1.0).least_ns(IDLE), 20_000);
     }

@@ -29,6 +29,8 @@ pub struct Report {
     pub number: u32,
     /// True if it follows another leader by now.
     pub(super) has_left: bool,
+    /// The nodes to which its connection is closed, so that it cannot relay to them.
+    pub(super) closed: PeerSet,
 }
 
 impl Envelope {
@@ -103,12 +105,13 @@ impl Envelope {
 impl Report {
     /// Decodes a header; `None` if it is of another kind.
     pub fn read(head: &Head) -> Option<Self> {
-        let [epoch, number, has_left, ..] = head.words;
-        (head.kind == REPORT).then_some(Self { epoch, number: number as u32, has_left: has_left != 0 })
+        let [epoch, number, has_left, closed, ..] = head.words;
+        let report = Self { epoch, number: number as u32, has_left: has_left != 0, closed: PeerSet::from_bits(closed) };
+        (head.kind == REPORT).then_some(report)
     }
 
     pub(super) fn head(self, from: NodeId, group: u16) -> Head {
-        let words = [self.epoch, self.number.into(), self.has_left.into(), 0, 0, 0];
+        let words = [self.epoch, self.number.into(), self.has_left.into(), self.closed.bits(), 0, 0];
         Head { kind: REPORT, from, group, words, ..Head::default() }
     }
 }

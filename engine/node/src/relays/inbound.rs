@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorumbench_protocols::mutant::{Mutant, Switch};
-use quorumbench_protocols::{Frame, Nanos};
+use quorumbench_protocols::{Frame, Nanos, PeerSet};
 
 use super::envelope::Report;
 
@@ -56,7 +56,7 @@ impl Inbound {
         self.early.clear();
     }
 
-    pub(super) fn report(&self, has_left: bool) -> Report {
-        Report { epoch: self.epoch, number: (self.next as u32).wrapping_sub(1), has_left }
+    pub(super) fn report(&self, has_left: bool, closed: PeerSet) -> Report {
+        Report { epoch: self.epoch, number: (self.next as u32).wrapping_sub(1), has_left, closed }
     }
 }

@@ -43,6 +43,8 @@ pub struct Relaying {
     inbound: BTreeMap<NodeId, Inbound>,
     /// For each replica, those whose frames reach it in any consensus group; none with a single group.
     hears: Vec<PeerSet>,
+    /// The replicas to which the connection has closed, and is not open again.
+    closed: PeerSet,
     /// The result of [`receive`](Self::receive), while that runs.
     alive: PeerSet,
     report_at: Nanos,
@@ -61,7 +63,7 @@ pub struct RelayOptions {
     pub election_timeout_ns: u64,
     /// False for a protocol that cannot repair the loss which a bypass may cause.
     pub bypasses: bool,
-    /// True if other consensus groups use the same links.
+    /// True if followers send batches too: those of other consensus groups, or forwarded ones.
     pub shares_links: bool,
     pub mutant: Switch,
 }
@@ -77,6 +79,7 @@ impl Relaying {
             predecessor: None,
             heard: PeerSet::EMPTY,
             inbound: BTreeMap::new(),
+            closed: PeerSet::EMPTY,
             alive: PeerSet::EMPTY,
             report_at: Nanos::NEVER,
             reroutes: 0,
@@ -104,7 +107,7 @@ impl Relaying {
             self.heard = self.heard.with(frame.head.from);
             if let Some(report) = Report::read(&frame.head) {
                 if let Some(outbound) = &mut self.outbound {
-                    outbound.on_report(frame.head.from, report);
+                    outbound.on_report(frame.head.from, report, &self.hears);
                     // Reports answer a deposed leader's pings, and would keep it from resigning for ever.
                     if !report.has_left {
                         self.alive = self.alive.with(frame.head.from);
@@ -135,6 +138,11 @@ impl Relaying {
     pub fn connection(&mut self, peer: NodeId, up: bool) {
         if let Some(hears) = self.hears.get_mut(peer.0 as usize) {
             *hears = PeerSet::EMPTY;
+            self.closed = if up { self.closed.without(peer) } else { self.closed.with(peer) };
+            // A restarted follower joins the routes with its first report, so the leader must know before that.
+            if self.report_at != Nanos::NEVER {
+                self.report_at = Nanos::ZERO;
+            }
         }
         if let Some(inbound) = self.inbound.get_mut(&peer) {
             inbound.is_closed = !up;
@@ -176,7 +184,10 @@ impl Relaying {
         });
 
         if self.inbound.get(&envelope.origin).is_none_or(|inbound| inbound.epoch < envelope.epoch) {
-            self.inbound.insert(envelope.origin, Inbound::new(envelope.epoch, number, mutant));
+            // Rotating relays may bring a new leader's frames in any order, and the first to arrive must wait for the others.
+            let first =
+                if envelope.may_skip.contains(id) { number } else { number.saturating_sub(MAX_OVERTAKEN).max(1) };
+            self.inbound.insert(envelope.origin, Inbound::new(envelope.epoch, first, mutant));
             self.report_at = now;
         }
         self.report_at = self.report_at.min(now.later(self.options.report_ns()));
@@ -220,7 +231,7 @@ impl Relaying {
         self.report_at = Nanos::NEVER;
         for (&origin, inbound) in &mut self.inbound {
             if leader == Some(origin) || now.saturating_since(inbound.heard_at) < election_timeout_ns {
-                let report = inbound.report(leader.is_some_and(|leader| leader != origin));
+                let report = inbound.report(leader.is_some_and(|leader| leader != origin), self.closed);
                 out.transmit(Recipients::One(origin), report.head(id, group), Payload::EMPTY);
                 self.report_at = now.later(self.options.report_ns());
             } else if leader.is_some() {
@@ -265,6 +276,8 @@ fn is_copy(one: &Frame, other: &Frame) -> bool {
         && (one.body.is_empty() || one.body.pieces().iter().map(memory).eq(other.body.pieces().iter().map(memory)))
 }
 
+/// The frames that another one may have overtaken. It is less than half of all sequence numbers, as RFC 1982 requires.
+const MAX_OVERTAKEN: u32 = 1 << 30;
 /// The frames that are searched for a copy.
 const MAX_COPY_DISTANCE: usize = 16;
 /// The fewest heartbeats in an election timeout. A bypass takes a third of that timeout, and a heartbeat before and after it.

@@ -65,6 +65,11 @@ struct Follower {
     relays: PeerSet,
     slowest: Hop,
     heard_at: Nanos,
+    /// The arrival of its last report, and whether a batch has come from it since then. The next report may wait behind more.
+    reported_at: Nanos,
+    is_sending_batches: bool,
+    /// The nodes to which it cannot relay.
+    closed: PeerSet,
     /// The last time at which it made progress, or lacked nothing.
     progress_at: Nanos,
     /// The times at which the frames after `received` were sent.
@@ -77,7 +82,9 @@ struct Follower {
     bypassed_until: Nanos,
     /// The times that it was bypassed for a broken link.
     suspicions: u32,
+    /// The last time at which its frames in flight were given up, and the last of them.
     given_up_at: Option<Nanos>,
+    last_given_up: u64,
 }
 
 impl Outbound {
@@ -117,6 +124,7 @@ impl Outbound {
         for frame in inbox {
             if let Some(follower) = self.followers.get_mut(frame.head.from.0 as usize) {
                 follower.heard_at = self.clock;
+                follower.is_sending_batches |= !frame.body.is_empty() && frame.head.kind >= Head::FIRST_FOREIGN_KIND;
             }
         }
     }
@@ -126,14 +134,19 @@ impl Outbound {
     }
 
     /// Records a follower's progress, and takes it into the routes or promotes it, if that is due.
-    pub(super) fn on_report(&mut self, id: NodeId, report: Report) {
+    pub(super) fn on_report(&mut self, id: NodeId, report: Report, hears: &[PeerSet]) {
+        let is_reachable = self.is_reachable(id, hears);
         let follower = &mut self.followers[id.0 as usize];
+        (follower.reported_at, follower.is_sending_batches) = (self.clock, false);
+        follower.closed = report.closed;
         let received = follower.sent.saturating_sub((follower.sent as u32).wrapping_sub(report.number).into());
         if report.epoch != self.epoch || received <= follower.received {
             return;
         }
         follower.on_progress(received, self.clock);
-        if !self.routed.contains(id) && self.clock >= follower.bypassed_until {
+        // Earlier frames may have arrived before the outage, and the ones that follow them may be lost.
+        let is_back = is_reachable && received > follower.last_given_up && self.clock >= follower.bypassed_until;
+        if !self.routed.contains(id) && is_back {
             (self.routed, self.demoted) = (self.routed.with(id), self.demoted.with(id));
             if follower.given_up_at.is_some() {
                 follower.demoted_until = self.clock + PROBATION_TIMEOUTS * self.options.election_timeout_ns;
@@ -143,6 +156,14 @@ impl Outbound {
             self.demoted = self.demoted.without(id);
             self.reorder_behind(id);
         }
+    }
+
+    /// Returns whether every relay can send to a follower. One that is back may reach the leader before its relays have reconnected.
+    fn is_reachable(&self, id: NodeId, hears: &[PeerSet]) -> bool {
+        // Only coalesced heartbeats tell who hears whom.
+        let is_known = self.follower(id).given_up_at.is_some() && hears.iter().any(|heard| !heard.is_empty());
+        let is_heard = |relay: NodeId| !is_known || hears[id.0 as usize].contains(relay);
+        self.routed.iter().all(|relay| is_heard(relay) && !self.follower(relay).closed.contains(id))
     }
 
     /// Notes that a relay has changed its place. The demoted followers behind it may keep their relays, but in another order.
@@ -327,7 +348,8 @@ impl Outbound {
     }
 
     fn silent_for(&self, time_ns: u64, routes: &Routes) -> PeerSet {
-        // A follower that leads other groups may be sending a batch to each of its peers.
+        // A follower that leads other groups may be sending a batch to each of its peers, and one that forwards shares the
+        // leader's NIC with all others.
         let batches = if self.options.shares_links { self.followers.len() as u64 - 1 } else { 0 };
         let is_silent = |&id: &NodeId| {
             self.clock >= self.follower(id).heard_at + time_ns + batches * routes.link(id, self.options.id).batch_ns
@@ -343,8 +365,9 @@ impl Outbound {
             // With rotating relays, the connections to all followers share the leader's NIC.
             let copies = if routes.rotates() { self.followers.len() as u64 - 1 } else { 0 };
             let round_trip_ns = round_trip_ns + copies * routes.link(self.options.id, id).batch_ns;
+            let known_until = if follower.is_sending_batches { follower.reported_at } else { self.clock };
             follower.received < follower.sent
-                && self.clock >= follower.progress_at + time_ns + round_trip_ns + self.shared_queue_ns(id)
+                && known_until >= follower.progress_at + time_ns + round_trip_ns + self.shared_queue_ns(id)
         };
         self.routed.iter().filter(is_stuck).collect()
     }
@@ -421,7 +444,7 @@ impl Follower {
     /// Lets the next frame tell the follower not to wait for those in flight.
     fn give_up(&mut self, clock: Nanos) {
         (self.hop, self.last_on_other_route, self.relays) = (None, 0, PeerSet::EMPTY);
-        (self.progress_at, self.given_up_at) = (clock, Some(clock));
+        (self.progress_at, self.given_up_at, self.last_given_up) = (clock, Some(clock), self.sent);
     }
 
     /// Returns whether all frames in flight take the same route.

@@ -188,6 +188,30 @@ fn a_relay_that_returns_is_last_in_the_chain_for_two_timeouts() {
 }
 
 #[test]
+fn a_follower_that_is_back_gets_its_frames_directly_until_its_relay_has_reconnected() {
+    let mut cluster = Cluster::new("chain", 3, 1);
+    cluster.run_until(50);
+    (0..2).for_each(|id| cluster.nodes[id].connection(NodeId(2), false));
+    cluster.cut.push((1, 2));
+    cluster.run_until(55);
+    assert_eq!(cluster.run_until(400), 0);
+    assert!(cluster.got[2].iter().copied().eq((5..=400).step_by(5)));
+}
+
+#[test]
+fn the_first_frames_of_a_new_leader_arrive_although_later_ones_overtake_them() {
+    for seed in 0..20 {
+        let mut cluster = Cluster::new("rotating:1", 5, seed);
+        let followers = PeerSet::first(5).without(LEADER);
+        cluster.nodes[0].predecessor = Some(NodeId(1));
+        cluster.nodes[0].heard = followers;
+        cluster.turn(LEADER, Vec::new(), (1..=4).map(|word| transmit(Recipients::Peers(followers), word)).collect());
+        cluster.deliver(usize::MAX);
+        assert_eq!(cluster.got[1..], [[1, 2, 3, 4]; 4], "seed {seed}");
+    }
+}
+
+#[test]
 fn a_pause_of_the_leader_changes_no_route() {
     let mut cluster = Cluster::new("chain", 5, 1);
     cluster.run_until(50);

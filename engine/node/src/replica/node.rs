@@ -120,6 +120,11 @@ pub struct Node<P, M> {
     /// disk work too.
     #[doc(hidden)]
     pub max_commands_before_output: Option<u64>,
+    /// The waiting batches that a turn submits at most, because sending them takes time.
+    #[doc(hidden)]
+    pub max_submitted: usize,
+    /// The last turn that has reached this limit.
+    limited_turn: Option<u64>,
     stats: NodeStats,
     /// The time of the last turn, and the [commands handled](Self::handled) before it.
     turn_start: (Nanos, u64),
@@ -163,6 +168,8 @@ impl<P: Protocol, M: Machine> Node<P, M> {
             wants_snapshot: false,
             step_pause_ns: 0,
             max_commands_before_output: None,
+            max_submitted: usize::MAX,
+            limited_turn: None,
             stats: NodeStats::default(),
             turn_start: (Nanos::ZERO, 0),
             tail: UncommittedTail::default(),
@@ -272,7 +279,7 @@ impl<P: Protocol, M: Machine> Node<P, M> {
             let admissible =
                 !self.service.waiting.is_empty() && self.protocol.room() > 0 && self.lingers_until() <= Some(now);
             let settled = self.outbox.records.is_empty() || self.storage == StorageMode::Deferred;
-            if settled && !admissible {
+            if settled && (!admissible || self.is_turn_full()) {
                 break;
             }
         }
@@ -343,7 +350,7 @@ impl<P: Protocol, M: Machine> Node<P, M> {
             deadline = deadline.min(relaying.deadline());
         }
         let deadline = deadline.later(self.clock_lag_ns).min(self.lingers_until().unwrap_or(Nanos::NEVER));
-        if !self.has_steps() && !self.reads.waits_for_cpu() {
+        if !self.has_steps() && !self.reads.waits_for_cpu() && !self.is_turn_full() {
             return deadline;
         }
         // Clients wait for the backlog of a leader.

@@ -71,7 +71,7 @@ impl<P: Protocol, M: Machine> Groups<P, M> {
         }
     }
 
-    /// Lets the groups share their [heartbeats], with the timing of any group's `config`. Call it after
+    /// Lets the groups share their [heartbeats], with the timing and the replicas of `config`. Call it after
     /// [`numbered`](Self::numbered).
     pub(crate) fn with_heartbeats(self, config: &Config) -> Self {
         let has_relays = self.nodes.iter().any(|node| node.relaying.is_some());

@@ -1,6 +1,8 @@
 //! The connections between the members of a world: a send buffer, and then a link.
 
-use quorumbench_node::virtual_time::send_buffer::{BufferedWrite, SendBuffer};
+use std::time::Duration;
+
+use quorumbench_node::virtual_time::send_buffer::{BufferedWrite, SendBuffer, USABLE_SHARE};
 use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Transmit};
 use quorumbench_transports::ConnectionChange;
 
@@ -11,10 +13,25 @@ use crate::spec::keys::SEND_BUFFER;
 /// Returns the send buffers of all connections, by sender and then by receiver.
 pub(super) fn buffers(point: &Point) -> Vec<SendBuffer<Planned>> {
     let nodes = point.nodes();
-    let size = point.get(&SEND_BUFFER);
-    let ways_back = (0..nodes * nodes).map(|link| point.way(link % nodes, link / nodes));
-    ways_back.map(|way| SendBuffer::new(size, (way.delay + way.jitter).as_nanos() as u64)).collect()
+    let buffer = |link: usize| {
+        let (from, to) = (link / nodes, link % nodes);
+        let back = point.way(to, from);
+        let size = point.get::<Option<usize>>(&SEND_BUFFER).into_iter().chain(shared_window(point, from, to)).min();
+        SendBuffer::new(size, (back.delay + back.jitter).as_nanos() as u64)
+    };
+    (0..nodes * nodes).map(buffer).collect()
 }
+
+/// Returns the most that a core's connection has in flight on a link that it shares with the other cores. Congestion control keeps
+/// the link's queue short, or one core's backlog would hold up the heartbeats of all.
+fn shared_window(point: &Point, from: usize, to: usize) -> Option<usize> {
+    let bandwidth = point.way(from, to).bandwidth.filter(|_| point.cores() > 1)?;
+    let in_flight = point.round_trip(from, to, 1) + MAX_SHARED_QUEUE;
+    Some((bandwidth as f64 * in_flight.as_secs_f64() / USABLE_SHARE) as usize)
+}
+
+/// The time that one connection's bytes take in the queue of a shared link.
+const MAX_SHARED_QUEUE: Duration = Duration::from_millis(20);
 
 impl World {
     pub(super) fn send(&mut self, from: usize, departs: Nanos, transmit: &Transmit) {
@@ -35,8 +52,9 @@ impl World {
     /// Puts something on the connection from one member to another. Returns false if it is lost.
     fn pass(&mut self, departs: Nanos, from: usize, to: usize, bytes: usize, what: What) -> bool {
         let ids = [from, to].map(|index| NodeId(index as u32));
-        // A real sender spends none of its NIC on a peer that acknowledges nothing.
-        let is_deaf = self.has_nics && (self.members[to].down || self.members[to].faults.loses(ids[0], ids[1]));
+        // A real sender spends no bandwidth on a peer that acknowledges nothing.
+        let is_deaf = (self.members[to].down || self.members[to].faults.loses(ids[0], ids[1]))
+            && (self.has_nics || self.point.way(from, to).bandwidth.is_some());
         let passes = departs >= self.connected_at[from * self.members.len() + to]
             && !self.members[from].faults.loses(ids[0], ids[1])
             && !is_deaf;

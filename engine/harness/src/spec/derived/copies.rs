@@ -36,11 +36,14 @@ impl Point {
             .collect()
     }
 
-    /// The first leader of a group, such that groups on the same replicas are led by each of them in turn. Each core begins with
-    /// another replica.
+    /// The first leader of a group, such that groups on the same replicas are led by each of them in turn. Each core continues
+    /// where the previous one has ended, so that no server leads two groups while another leads none.
     pub(in crate::spec) fn leader_in_turn(&self, group: u16) -> usize {
-        let alike = (0..group).filter(|&earlier| self.replica_of(earlier, 0) == self.replica_of(group, 0));
-        self.replica_of(group, (alike.count() + usize::from(group) % self.cores()) % self.copies().max(1))
+        let order = |group: u16| (usize::from(group) % self.cores(), group);
+        let first_server = |group: u16| self.server_of(self.replica_of(group, 0));
+        let earlier = (0..self.cluster.groups).filter(|&other| order(other) < order(group));
+        let alike = earlier.filter(|&other| first_server(other) == first_server(group));
+        self.replica_of(group, alike.count() % self.copies().max(1))
     }
 
     fn replica_of(&self, group: u16, copy: usize) -> usize {

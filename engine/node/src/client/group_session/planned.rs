@@ -49,7 +49,7 @@ impl GroupSession {
 
     /// Sends the first due operations that can share a batch. Returns whether it has passed over any that may leave too.
     pub(in crate::client) fn send_planned(&mut self, now: Nanos, chunk: &mut BytesMut, shared: &mut Shared) -> bool {
-        // Reads beside the log need none of the resources for which writes are spaced.
+        // Reads beside the log need only the CPU, of the resources for which writes are spaced.
         let overtakes = self.has_due_reads(shared) && self.due.len() < shared.full_batch && now < self.spaced_until();
         let (reads, mut batch, has_passed) = self.next_planned(overtakes, shared);
         let Some(planner) = &shared.planner else { return false };

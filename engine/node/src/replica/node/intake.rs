@@ -2,7 +2,7 @@
 
 use std::vec::Drain;
 
-use quorumbench_protocols::{Frame, Head, Input, Nanos, Payload, Protocol};
+use quorumbench_protocols::{Frame, Head, Input, Leadership, Nanos, Payload, Protocol};
 
 use super::Node;
 use super::streak::Streak;
@@ -35,7 +35,7 @@ impl<P: Protocol, M: Machine> Node<P, M> {
                     self.protocol.step_frames(now, &mut frames, &mut self.outbox);
                 }
             } else if self.forwarding.is_some() {
-                self.forward(Frame { head, body });
+                self.forward(now, Frame { head, body });
             } else if let Some(batch) = self.on_request(&head, body)
                 && frames.len() >= MIN_BURST
             {
@@ -48,9 +48,16 @@ impl<P: Protocol, M: Machine> Node<P, M> {
 
     /// Passes a frame on to the leader or a client, or handles it here.
     #[inline(never)]
-    fn forward(&mut self, frame: Frame) {
+    fn forward(&mut self, now: Nanos, frame: Frame) {
         let Some(forwarding) = &mut self.forwarding else { return };
+        let sender = frame.head.from;
         if let Some(frame) = forwarding.receive(frame, self.protocol.leader(), &mut self.outbox) {
+            // A follower forwards only to its leader, and its acknowledgements wait behind these batches.
+            if frame.head.from != sender
+                && matches!(self.protocol.leadership(), Leadership::Leads(followers) if followers.contains(sender))
+            {
+                self.protocol.on_heartbeat(now, sender);
+            }
             self.on_request(&frame.head, frame.body);
         }
     }
@@ -140,6 +147,9 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         if self.batching.is_some() {
             return self.admit_together(now);
         }
+        if self.service.waiting.len() > self.max_submitted {
+            return self.admit_some(now);
+        }
         let protocol_now = self.protocol_time(now);
         while !self.service.waiting.is_empty() && self.protocol.room() > 0 {
             let Some(batch) = self.service.waiting.pop_front() else { return };
@@ -156,6 +166,31 @@ impl<P: Protocol, M: Machine> Node<P, M> {
                 self.timer.dequeued += (waiting - self.service.waiting.len()) as u64;
             }
         }
+    }
+
+    /// Submits as many batches of a long queue as one turn may. Such a queue forms at once when a missing batch arrives.
+    #[cold]
+    fn admit_some(&mut self, now: Nanos) {
+        if self.is_turn_full() {
+            return;
+        }
+        for _ in 0..self.max_submitted {
+            if self.protocol.room() == 0 {
+                return;
+            }
+            let Some(batch) = self.service.waiting.pop_front() else { return };
+            self.timer.dequeued += 1;
+            if let Some(admission) = &mut self.service.admission {
+                admission.on_submitted(now, &batch);
+            }
+            self.step(now, Input::Submit(&batch));
+        }
+        self.limited_turn = Some(self.stats.turns);
+    }
+
+    /// Returns whether the last turn has left batches for the next one, although the window may have room.
+    pub(super) fn is_turn_full(&self) -> bool {
+        self.limited_turn == Some(self.stats.turns)
     }
 
     /// Fills the window with slots of several batches each.

@@ -66,11 +66,10 @@ impl Evidence<'_> {
         let (id, direction, share) = shares.max_by(|a, b| a.2.total_cmp(&b.2))?;
         let (name, node, remedy) = match nodes[id].role {
             NodeRole::Leader if direction == Direction::Sent => {
-                ("the leader's NIC".into(), id, self.remedy_for_leader(id))
+                (format!("{} NIC", self.owner(id)), id, self.remedy_for_leader(id))
             }
-            NodeRole::Leader => ("the leader's NIC".into(), id, "Raise network.nic"),
             NodeRole::Client => ("a client's NIC".into(), id - self.point.cluster.replicas, "Raise load.clients"),
-            _ => (format!("a {}'s NIC", self.role_name(id)), id, "Raise network.nic"),
+            _ => (format!("{} NIC", self.owner(id)), id, "Raise network.nic"),
         };
         let node = if nodes[id].role == NodeRole::Client { node } else { self.point.server_of(node) };
         let kind = if nodes[id].role == NodeRole::Client { "client" } else { "replica" };

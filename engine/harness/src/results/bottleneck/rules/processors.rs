@@ -51,10 +51,7 @@ impl Evidence<'_> {
         let (id, share) = needed
             .max_by(|a, b| rank(a).total_cmp(&rank(b)))
             .filter(|_| self.point.cluster.protocol.info().has_one_thread)?;
-        let name = match self.measured.nodes.each[id].role {
-            NodeRole::Leader => "the leader's CPU".into(),
-            _ => format!("a {}'s CPU", self.role_name(id)),
-        };
+        let name = format!("{} CPU", self.owner(id));
         let commands = self.result.cost.commands_per_slot;
         let batches =
             if commands.is_finite() { format!(", with {} per batch", commands_text(commands)) } else { String::new() };

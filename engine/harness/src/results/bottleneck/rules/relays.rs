@@ -53,6 +53,12 @@ impl Evidence<'_> {
         if self.is_relay(id) { "relay" } else { self.measured.nodes.each[id].role.name() }
     }
 
+    /// Names a node as the owner of a resource, such as `a relay's`. Several groups have several leaders.
+    pub(super) fn owner(&self, id: usize) -> String {
+        let is_only = self.measured.nodes.each[id].role == NodeRole::Leader && self.point.cluster.groups == 1;
+        format!("{} {}'s", if is_only { "the" } else { "a" }, self.role_name(id))
+    }
+
     pub(super) fn is_relay(&self, id: usize) -> bool {
         self.measured.nodes.each[id].role == NodeRole::Follower
             && self.routes.iter().flat_map(|routes| &routes.links).any(|link| link.from == id)
