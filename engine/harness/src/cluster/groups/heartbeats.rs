@@ -47,9 +47,9 @@ struct Peer {
 }
 
 impl Heartbeats {
-    pub(super) fn new(config: &Config, groups: usize, has_relays: bool) -> Self {
-        // Any replica may relay for any other.
-        let outdated = if has_relays { (config.voters | config.observers).without(config.id) } else { PeerSet::EMPTY };
+    /// Creates heartbeats that go to leaders and followers, or to all replicas if it `tells_all`.
+    pub(super) fn new(config: &Config, groups: usize, tells_all: bool) -> Self {
+        let outdated = if tells_all { (config.voters | config.observers).without(config.id) } else { PeerSet::EMPTY };
         Self {
             id: config.id,
             interval_ns: config.heartbeat.0,
@@ -202,6 +202,13 @@ mod tests {
         assert_eq!(deliver(leader.deadline(), &mut leader, &mut follower), [0, 1]);
         deliver(leader.deadline(), &mut follower, &mut leader);
         assert_eq!(deliver(leader.deadline(), &mut leader, &mut follower), [0]);
+    }
+
+    #[test]
+    fn a_restarted_leader_that_hears_nobody_withdraws_its_leadership() {
+        let (_, mut follower) = pair(Nanos(1));
+        let mut restarted = Heartbeats::new(&Config::new(NodeId(0), 2), 2, true);
+        assert!(deliver(follower.deadline(), &mut restarted, &mut follower).is_empty());
     }
 
     #[test]

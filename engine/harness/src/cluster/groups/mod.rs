@@ -39,6 +39,7 @@ pub(crate) struct Groups<P, M> {
     /// The group of each node.
     numbers: Vec<u16>,
     heartbeats: Option<Heartbeats>,
+    has_restarted: bool,
     /// Number of frames for unknown groups.
     malformed: u64,
     /// Indices of the nodes whose samples need the end of the last turn.
@@ -58,7 +59,7 @@ impl<P: Protocol, M: Machine> Groups<P, M> {
     /// Creates groups from nodes rebuilt from the records in `split`.
     pub(crate) fn recovered(nodes: Vec<Node<P, M>>, split: &Split) -> Self {
         let journal = Journal::resume(split, P::SNAPSHOT_RECORD);
-        Self::with_journal(nodes, journal)
+        Self { has_restarted: true, ..Self::with_journal(nodes, journal) }
     }
 
     /// Sets the groups of the nodes, in ascending order. Otherwise they count from 0.
@@ -74,8 +75,9 @@ impl<P: Protocol, M: Machine> Groups<P, M> {
     /// Lets the groups share their [heartbeats], with the timing and the replicas of `config`. Call it after
     /// [`numbered`](Self::numbered).
     pub(crate) fn with_heartbeats(self, config: &Config) -> Self {
-        let has_relays = self.nodes.iter().any(|node| node.relaying.is_some());
-        Self { heartbeats: Some(Heartbeats::new(config, self.indices.len(), has_relays)), ..self }
+        // Any replica may relay for any other. After a restart, any may still follow this one, and be unable to say so.
+        let tells_all = self.has_restarted || self.nodes.iter().any(|node| node.relaying.is_some());
+        Self { heartbeats: Some(Heartbeats::new(config, self.indices.len(), tells_all)), ..self }
     }
 
     /// Plants a bug in the shared log.
@@ -101,6 +103,7 @@ impl<P: Protocol, M: Machine> Groups<P, M> {
             indices,
             numbers: (0..nodes.len() as u16).collect(),
             heartbeats: None,
+            has_restarted: false,
             nodes,
             deadlines,
             journal,
