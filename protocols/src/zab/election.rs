@@ -241,11 +241,14 @@ impl Zab {
     /// Handles a leader or follower of this node that has begun to look. A message from the election that joined the two has this
     /// node's own round, and is ignored.
     fn on_looking(&mut self, now: Nanos, from: NodeId, round: u64) {
+        let is_later = round > self.replica.round;
         match &mut self.state {
-            _ if round <= self.replica.round => {}
-            State::Following(follower) if follower.leader == from => self.look(now),
-            State::Leading(leader) => leader.on_lost_follower(&self.replica, now, from),
-            State::Following(_) | State::Looking(_) => {}
+            State::Following(follower) if is_later && follower.leader == from => self.look(now),
+            // A follower that has restarted counts its rounds anew, but sends no old vote after it has synchronized.
+            State::Leading(leader) if is_later || leader.channels[from.0 as usize].synchronized => {
+                leader.on_lost_follower(&self.replica, now, from);
+            }
+            State::Following(_) | State::Looking(_) | State::Leading(_) => {}
         }
     }
 }
