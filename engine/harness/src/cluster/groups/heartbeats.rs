@@ -208,7 +208,9 @@ mod tests {
     fn a_restarted_leader_that_hears_nobody_withdraws_its_leadership() {
         let (_, mut follower) = pair(Nanos(1));
         let mut restarted = Heartbeats::new(&Config::new(NodeId(0), 2), 2, true);
-        assert!(deliver(follower.deadline(), &mut restarted, &mut follower).is_empty());
+        // Near time zero, a new replica would list all peers as heard.
+        let now = follower.deadline().later(restarted.silence_ns);
+        assert!(deliver(now, &mut restarted, &mut follower).is_empty());
     }
 
     #[test]
