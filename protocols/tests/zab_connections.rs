@@ -3,7 +3,7 @@
 use crate::support;
 
 use quorumbench_protocols::zab::Zab;
-use quorumbench_protocols::{Frame, Nanos, NodeId, Protocol as _};
+use quorumbench_protocols::{Frame, Leadership, Nanos, NodeId, PeerSet, Protocol as _};
 use support::cluster::{Cluster, Event, Scripted};
 
 const LEADER: NodeId = NodeId(2);
@@ -65,6 +65,28 @@ fn a_closed_connection_to_another_follower_changes_nothing() {
     cluster.run(milliseconds(1));
     assert_eq!(cluster.node(FOLLOWER.0).leader(), Some(LEADER));
     assert_follows(cluster);
+}
+
+#[test]
+fn a_replica_joins_a_leader_whose_followers_it_does_not_hear() {
+    let mut cluster = Cluster::<Zab>::new(5);
+    cluster.run(milliseconds(200));
+    let leader = cluster.node(0).leader().expect("a leader");
+    for follower in (1..5).filter(|&id| id != leader.0) {
+        cluster.cut(follower, 0);
+    }
+    cluster.restart(0);
+    cluster.run(milliseconds(1000));
+    assert_eq!(cluster.node(0).leader(), Some(leader));
+}
+
+#[test]
+fn a_leader_closes_the_connection_of_a_follower_that_has_restarted() {
+    let mut cluster = elected();
+    cluster.cut(LEADER.0, FOLLOWER.0);
+    cluster.restart(FOLLOWER.0);
+    cluster.run(milliseconds(10));
+    assert_eq!(cluster.node(LEADER.0).leadership(), Leadership::Leads(PeerSet::EMPTY.with(NodeId(0))));
 }
 
 /// Returns a cluster that n2 leads.

@@ -26,6 +26,7 @@ pub(super) struct Election {
     words: Vec<Option<Word>>,
     /// Nodes that are connected to a quorum, and to this node.
     electable: PeerSet,
+    began_at: Nanos,
     /// Time since which a quorum has agreed on this node's vote. A better vote may still be under way.
     agreed_at: Option<Nanos>,
     /// Time of the next notification to all voters.
@@ -47,6 +48,8 @@ struct Word {
     round: u64,
     standing: Standing,
     vote: Vote,
+    /// Nodes to which the voter is connected.
+    connected: PeerSet,
 }
 
 impl Election {
@@ -55,6 +58,7 @@ impl Election {
         Self {
             words: vec![None; PeerSet::CAPACITY],
             electable: PeerSet::EMPTY,
+            began_at: Nanos::ZERO,
             agreed_at: None,
             repeat_at: Nanos::ZERO,
             callers: Vec::new(),
@@ -113,15 +117,18 @@ impl Election {
     /// Finds a leader that says so itself and that a quorum follows, for a node that joins late (report, section 4.1:
     /// notifications of nodes that do not look).
     ///
-    /// This node counts in that quorum if it votes, since it is about to follow. `ZooKeeper` requires a quorum of other
-    /// nodes, and so waits for ever if the leader's followers hear the leader but not this node.
-    fn established(&self, replica: &Replica) -> Option<Word> {
+    /// `ZooKeeper` requires the word of a quorum of other nodes, and so waits for ever if the leader's followers are cut off from
+    /// this node. Here this node counts if it votes, since it is about to follow, and the leader speaks for those that are not heard.
+    fn established(&self, replica: &Replica, now: Nanos) -> Option<Word> {
         let others = replica.voters.without(replica.id);
         let this = if replica.votes() { PeerSet::EMPTY.with(replica.id) } else { PeerSet::EMPTY };
         let leaders = others.iter().filter_map(|id| self.words[id.0 as usize].filter(|word| word.vote.id == id));
         leaders.filter(|word| word.standing == Standing::Leading).find(|leader| {
             let follows = |word: &Word| word.standing != Standing::Looking && word.vote.id == leader.vote.id;
-            quorum::is_majority(self.said(others, follows) | this, replica.voters)
+            // Followers that are only slow to respond may be electing another leader.
+            let has_waited = now.saturating_since(self.began_at) >= replica.patience;
+            let unheard = if has_waited { leader.connected.minus(replica.hears(now)) } else { PeerSet::EMPTY };
+            quorum::is_majority(self.said(others, follows) | unheard | this, replica.voters)
         })
     }
 
@@ -145,7 +152,8 @@ impl Zab {
     pub(super) fn look(&mut self, now: Nanos) {
         self.replica.round += 1;
         self.replica.vote = self.replica.own_vote();
-        self.state = State::Looking(Election { repeat_at: now.later(self.replica.heartbeat), ..Election::new() });
+        let repeat_at = now.later(self.replica.heartbeat);
+        self.state = State::Looking(Election { began_at: now, repeat_at, ..Election::new() });
         self.replica.notify = self.replica.voters.without(self.replica.id);
     }
 
@@ -192,8 +200,8 @@ impl Zab {
             // A node that began to look later has missed the better vote.
             replica.notify = replica.notify.with(from);
         }
-        election.words[from.0 as usize] = Some(Word { round, standing, vote });
-        if let Some(leader) = election.established(replica) {
+        election.words[from.0 as usize] = Some(Word { round, standing, vote, connected: notification.connected });
+        if let Some(leader) = election.established(replica, now) {
             replica.round = leader.round;
             self.follow(now, leader.vote);
         } else if !election.agrees(replica) {

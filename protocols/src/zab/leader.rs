@@ -204,11 +204,13 @@ impl Leader {
     /// Returns whether a quorum of followers was heard recently. A leader without one goes back to phase 0 (DSN 2011,
     /// section IV.C).
     fn hears_quorum(&self, replica: &Replica, now: Nanos) -> bool {
-        let heard = |id: &NodeId| {
-            let channel = &self.channels[id.0 as usize];
-            *id == replica.id || (channel.session != 0 && now.saturating_since(channel.heard_at) <= replica.patience)
-        };
-        quorum::is_majority(replica.voters.iter().filter(heard).collect(), replica.voters)
+        quorum::is_majority(self.heard(replica, now).with(replica.id), replica.voters)
+    }
+
+    /// The connected followers and observers that were heard recently.
+    pub(super) fn heard(&self, replica: &Replica, now: Nanos) -> PeerSet {
+        let is_heard = |id: &NodeId| now.saturating_since(self.channels[id.0 as usize].heard_at) <= replica.patience;
+        self.connected(replica).iter().filter(is_heard).collect()
     }
 
     pub(super) fn flush(&mut self, replica: &mut Replica, reads: &mut Reads, out: &mut Outbox) {

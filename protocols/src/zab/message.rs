@@ -128,7 +128,7 @@ pub struct Notification {
     pub vote: Option<Vote>,
     /// Nodes that the sender has heard recently.
     pub hears: PeerSet,
-    /// Nodes among them that hear the sender, too: a connection works both ways.
+    /// Nodes among them that hear the sender, too: a connection works both ways. A leader adds its followers.
     pub connected: PeerSet,
 }
 

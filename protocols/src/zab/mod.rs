@@ -49,7 +49,7 @@ use crate::log::{LogSize, SlotLog};
 use crate::mutant::Mutant;
 use crate::reads::Reads;
 use crate::settings::{SettingError, Settings};
-use crate::wire::{Frame, Head, Malformed, Nanos, NodeId, Payload, Slot};
+use crate::wire::{Frame, Head, Malformed, Nanos, NodeId, Payload, PeerSet, Slot};
 
 /// A node of a ZAB cluster.
 ///
@@ -382,7 +382,13 @@ impl Protocol for Zab {
         if self.leader().is_none() {
             self.reads.refuse_all(out);
         }
-        self.replica.send_notifications(self.standing(), now, out);
+        if !self.replica.notify.is_empty() {
+            let followers = match &self.state {
+                State::Leading(leader) => leader.heard(&self.replica, now),
+                State::Looking(_) | State::Following(_) => PeerSet::EMPTY,
+            };
+            self.replica.send_notifications(self.standing(), followers, now, out);
+        }
     }
 
     fn end_flush(&mut self, out: &mut Outbox, machine: &mut impl Deliver) {

@@ -209,13 +209,10 @@ impl Replica {
     }
 
     /// Sends this node's role and vote to the nodes that are to be notified.
-    pub(super) fn send_notifications(&mut self, standing: Standing, now: Nanos, out: &mut Outbox) {
-        if self.notify.is_empty() {
-            return;
-        }
+    pub(super) fn send_notifications(&mut self, standing: Standing, followers: PeerSet, now: Nanos, out: &mut Outbox) {
         let to = std::mem::take(&mut self.notify);
         let hears = self.hears(now);
-        let connected = hears.iter().filter(|&id| self.heard_by.contains(id)).collect();
+        let connected = hears.iter().filter(|&id| self.heard_by.contains(id)).collect::<PeerSet>() | followers;
         let notification = Notification { round: self.round, standing, vote: self.vote, hears, connected };
         self.send(Recipients::Peers(to), Message::Notification(notification), out);
     }
