@@ -203,12 +203,11 @@ impl GroupSession {
             Nanos::ZERO
         } else {
             let earliest = self.left_at + self.outage_distance_ns(shared);
-            let reads_at = self.left_at + self.spacing.map_or(0, |spacing| spacing.reads_ns);
-            earliest.max(if self.has_due_reads(shared) {
-                reads_at.min(self.spaced_until())
-            } else {
-                self.spaced_until()
-            })
+            let mut spaced_until = self.spaced_until();
+            if self.has_due_reads(shared) {
+                spaced_until = spaced_until.min(self.left_at + self.spacing.map_or(0, |spacing| spacing.reads_ns));
+            }
+            earliest.max(spaced_until)
         }
     }
 

@@ -135,7 +135,6 @@ impl Outbound {
 
     /// Records a follower's progress, and takes it into the routes or promotes it, if that is due.
     pub(super) fn on_report(&mut self, id: NodeId, report: Report, hears: &[PeerSet]) {
-        let is_reachable = self.is_reachable(id, hears);
         let follower = &mut self.followers[id.0 as usize];
         (follower.reported_at, follower.is_sending_batches) = (self.clock, false);
         follower.closed = report.closed;
@@ -145,8 +144,10 @@ impl Outbound {
         }
         follower.on_progress(received, self.clock);
         // Earlier frames may have arrived before the outage, and the ones that follow them may be lost.
-        let is_back = is_reachable && received > follower.last_given_up && self.clock >= follower.bypassed_until;
-        if !self.routed.contains(id) && is_back {
+        let is_back = received > follower.last_given_up && self.clock >= follower.bypassed_until;
+        let rejoins = !self.routed.contains(id) && is_back && self.is_reachable(id, hears);
+        let follower = &mut self.followers[id.0 as usize];
+        if rejoins {
             (self.routed, self.demoted) = (self.routed.with(id), self.demoted.with(id));
             if follower.given_up_at.is_some() {
                 follower.demoted_until = self.clock + PROBATION_TIMEOUTS * self.options.election_timeout_ns;
