@@ -41,7 +41,8 @@ impl Point {
             Some((timeout, took))
                 if figure.scale == Scale::Time && took.is_finite() && took.min(value) >= timeout / 2.0 =>
             {
-                [value - (took - timeout).max(0.0), value + (2.0 * timeout - took).max(0.0)]
+                // More than two rounds of votes means that the election waited for a quorum, as it would with any seed.
+                [value - (took - timeout).clamp(0.0, 3.0 * timeout), value + (2.0 * timeout - took).max(0.0)]
             }
             _ => [value; 2],
         }

@@ -3,7 +3,7 @@
 use quorumbench_harness::figures::{COMMANDS, Combine, Figure, ResultKind, Scale};
 use quorumbench_harness::results::StoredRun;
 use quorumbench_harness::results::doubts::failing;
-use quorumbench_harness::results::warnings::commands_beyond;
+use quorumbench_harness::results::warnings::{OVERLOADED, commands_beyond};
 use quorumbench_harness::spec::{OperationKind, Question, Spec, duration_ns, figure_help, size_bytes};
 use quorumbench_harness::text::terminal::visible;
 use quorumbench_harness::text::{folded, joined};
@@ -307,8 +307,12 @@ impl Limits {
 
     pub(super) fn first_miss(&self, step: &Step<'_>) -> Option<(Figure, Cause)> {
         let mut limits = self.limits.iter().filter(|limit| COMMANDS.has(limit.figure));
-        limits
-            .find_map(|limit| Some((limit.figure, step.points.iter().find_map(|point| self.missed_by(limit, point))?)))
+        // A rate that the search has sustained is not overloaded, whatever a burst at the end of one window suggests.
+        let counts = |cause: &Cause| {
+            !(matches!(cause, Cause::Invalid { doubt: OVERLOADED, .. }) && step.holds() && step.point().is_searched)
+        };
+        let miss = |limit: &Limit| step.points.iter().filter_map(|point| self.missed_by(limit, point)).find(counts);
+        limits.find_map(|limit| Some((limit.figure, miss(limit)?)))
     }
 }
 

@@ -46,7 +46,15 @@ impl<'a> Curve<'a> {
             }
             None => bracket,
         };
-        let high = high.max(estimate.value * (1.0 + self.unanswered_writes())).max(highest);
+        let high = high.max(estimate.value * (1.0 + self.unanswered_writes()));
+        // Student's interval of two or three seeds can be far wider than the sustained and the overloaded rate allow.
+        let [low, high] = match self.saturated() {
+            Some(step) if self.lightest().is_virtual() => {
+                [low.max(highest / SIMULATED_TOLERANCE), high.min(step.rate * SIMULATED_TOLERANCE)]
+            }
+            _ => [low, high],
+        };
+        let high = high.max(estimate.value).max(highest);
         // A short window may complete less than a rate that other windows have sustained.
         let value = estimate.value.max(highest);
         Some(Estimate { value, interval: Some([low.min(estimate.value), high]), ..estimate })

@@ -9,7 +9,7 @@ use serde::{Serialize, Serializer};
 use serde_json::{Map, Value as Json};
 
 use super::curves::Curve;
-use super::lists::{distinct, listed};
+use super::lists::{distinct, grouped, listed};
 use super::points::{LED_BY, Point, Varied, setting_text};
 
 /// A value for each of some axes, in the order of a config.
@@ -73,10 +73,7 @@ impl Scope {
             let own: BTreeSet<_> = some.iter().collect();
             scope.except =
                 rule(&all.iter().copied().filter(|place| !own.contains(place)).collect::<Vec<_>>(), all, axes);
-            let single = |place: &&Coordinates| rule(&[place], all, axes);
-            if some.len() <= MAX_RULES {
-                scope.at = some.iter().map(single).collect::<Option<_>>().unwrap_or_default();
-            }
+            scope.at = rules(some, all, axes, MAX_RULES).unwrap_or_default();
         }
         scope
     }
@@ -120,6 +117,20 @@ impl fmt::Display for Rule {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&listed(&self.0, |(axis, values)| coordinate(axis, values), ", "))
     }
+}
+
+/// Returns up to `most` rules that together select exactly `some` of `all` places. They are divided by the first axis on which they differ.
+fn rules(some: &[&Coordinates], all: &[&Coordinates], axes: &[&Varied], most: usize) -> Option<Vec<Rule>> {
+    if let Some(rule) = rule(some, all, axes).filter(|_| most > 0) {
+        return Some(vec![rule]);
+    }
+    let mut divisions = axes.iter().map(|axis| grouped(some.iter().copied(), |place| place.get(&axis.name)));
+    let parts = divisions.find(|parts| parts.len() > 1).filter(|parts| parts.len() <= most)?;
+    let mut found = Vec::new();
+    for (_, part) in parts {
+        found.extend(rules(&part, all, axes, most - found.len())?);
+    }
+    Some(found)
 }
 
 /// Returns the fewest axes whose values select exactly `some` of `all` places; `None` if no few values do.

@@ -178,7 +178,7 @@ fn conclude(finished: &Finished, excused: usize) -> u8 {
         } else {
             "no command completed inside the window"
         };
-        say(&format!("invalid: in {} of {} points {why}", void - excused, finished.planned));
+        say(&format!("invalid: in {} of {} runs {why}", void - excused, finished.planned));
         return exit::INVALID;
     }
     0

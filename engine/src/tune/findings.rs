@@ -24,7 +24,11 @@ pub(super) fn lines(outcome: &TuneOutcome, remarks: &Remarks, space: &Space, pla
         _ => outcome.chosen(),
     };
     let conditions = space.conditions().text(MAX_SETTINGS);
-    let basis = format!("{conditions}; {} runs of each finalist", plan.repetitions);
+    let basis = if outcome.contenders.iter().all(|each| each.levels.is_empty()) {
+        conditions
+    } else {
+        format!("{conditions}; {} runs of each finalist", plan.repetitions)
+    };
     let (capped, raised) = match space.batch_limits {
         Some(limits @ BatchLimits::Capped { .. }) => (Some(limits.text()), None),
         limits => (None, limits.map(BatchLimits::text)),
@@ -67,8 +71,21 @@ fn recommendation(outcome: &TuneOutcome, space: &Space, plan: &Plan) -> Vec<Entr
         }
         TuneConclusion::NotFound { .. } | TuneConclusion::GeneratorLimited { .. } => Entry::main("nothing"),
     };
-    let ties = outcome.chosen().map(|chosen| ties(chosen, outcome, space, plan)).unwrap_or_default();
-    [first].into_iter().chain(ties.iter().map(Entry::main)).collect()
+    let Some(chosen) = outcome.chosen() else { return vec![first] };
+    let remarks = unreliable(chosen, outcome, space).into_iter().chain(ties(chosen, outcome, space, plan));
+    [first].into_iter().chain(remarks.map(Entry::main)).collect()
+}
+
+/// Says that the chosen settings passed only in most of their runs, and names the best finalist that passed in all.
+fn unreliable(chosen: &Contender, outcome: &TuneOutcome, space: &Space) -> Option<String> {
+    let level = chosen.level().filter(|level| level.held < level.values.len())?;
+    let always_held = |each: &&Contender| each.level().is_some_and(|level| level.held == level.values.len());
+    let reliable = outcome.contenders.iter().filter(always_held);
+    let best = reliable
+        .filter_map(|each| Some((space.objective.worth(each.value()?), each)))
+        .max_by(|a, b| a.0.total_cmp(&b.0));
+    let instead = best.map(|(_, each)| format!("; the best that passed in all is {}", each.settings.text()));
+    Some(format!("it passed in only {} of {} runs{}", level.held, level.values.len(), instead.unwrap_or_default()))
 }
 
 /// Names the finalists that are as good as the chosen one, and those that may be.
@@ -77,9 +94,18 @@ fn ties(chosen: &Contender, outcome: &TuneOutcome, space: &Space, plan: &Plan) -
     for other in outcome.contenders.iter().filter(|other| other.settings != chosen.settings) {
         let Some(levels) = chosen.level().zip(other.level()) else { continue };
         let difference = difference(plan, space.objective, levels.into());
+        let with_ratio = format!("{} ({:.2}x)", other.settings.text(), difference.ratio);
         match difference.evidence {
-            Evidence::Same(_) => tied.push(other.settings.text()),
-            Evidence::Noisy => undecided.push(format!("{} ({:.2}x)", other.settings.text(), difference.ratio)),
+            Evidence::Same(_)
+                if levels.1.rate >= levels.0.rate && (1.0 + plan.tolerance) * levels.1.delay < levels.0.delay =>
+            {
+                let figure = space.figures()[1];
+                let [own, theirs] = [levels.0, levels.1].map(|level| figure.text(level.delay));
+                let (settings, name) = (other.settings.text(), figure.label());
+                tied.push(format!("{settings} ({name} {theirs} instead of {own})"));
+            }
+            Evidence::Same(_) => tied.push(with_ratio),
+            Evidence::Noisy => undecided.push(with_ratio),
             Evidence::Differs | Evidence::Bounded => {}
         }
     }
@@ -118,7 +144,12 @@ fn slo(outcome: &TuneOutcome, plan: &Plan) -> Option<String> {
     let remedy = if plan.goal == Goal::MaxThroughput { "lower the load" } else { "list other values" };
     match &outcome.finding {
         _ if plan.slo.under().is_empty() => None,
-        TuneConclusion::Found { .. } | TuneConclusion::NoBetter => Some(format!("{} is met", plan.slo)),
+        TuneConclusion::Found { .. } | TuneConclusion::NoBetter => {
+            let level = outcome.chosen().and_then(Contender::level);
+            let how_often =
+                if level.is_some_and(|level| level.held < level.values.len()) { " in most runs" } else { "" };
+            Some(format!("{} is met{how_often}", plan.slo))
+        }
         TuneConclusion::NotFound { why } => {
             Some(format!("{} is missed by every candidate ({why}). Relax it, or {remedy}.", plan.slo))
         }

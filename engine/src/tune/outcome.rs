@@ -141,7 +141,7 @@ fn finding(plan: &Plan, objective: Objective, contenders: &[Contender], whole: &
         return TuneConclusion::NoBetter;
     }
     let missed = contenders.iter().find_map(|each| match each.ceiling.as_ref()?.verdict.as_ref()? {
-        SloVerdict::Missed(why) => Some(why.clone()),
+        SloVerdict::Missed(why) => Some(missed_with(why, &each.settings)),
         _ => None,
     });
     let runs: Vec<_> = whole.iter().map(|run| &run.seen).collect();
@@ -161,10 +161,14 @@ fn is_plainer(settings: &Settings, others: &Settings, default: &Settings) -> boo
 /// Returns the condition missed by the run that came nearest to holding the SLO.
 fn nearest_miss(plan: &Plan, whole: &[Whole]) -> Option<String> {
     let missed = whole.iter().filter_map(|run| match &run.verdict {
-        SloVerdict::Missed(why) => Some((plan.slo.excess(&run.seen), why)),
+        SloVerdict::Missed(why) => Some((plan.slo.excess(&run.seen), missed_with(why, &run.trial.settings))),
         _ => None,
     });
-    missed.min_by(|(a, _), (b, _)| a.total_cmp(b)).map(|(_, why)| why.clone())
+    missed.min_by(|(a, _), (b, _)| a.total_cmp(b)).map(|(_, why)| why)
+}
+
+fn missed_with(why: &str, settings: &Settings) -> String {
+    if settings.overrides().next().is_none() { why.to_owned() } else { format!("{why} with {}", settings.text()) }
 }
 
 /// Returns why the generator kept a contender from showing what it can do; `None` if it did not.

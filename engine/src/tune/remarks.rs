@@ -9,6 +9,7 @@ use serde::Deserialize;
 use serde_json::Value as Json;
 
 use super::journal::Step;
+use super::objective::Objective;
 use super::{Contender, SearchPhase, TrialLoad, TuneOutcome};
 use crate::analysis::answer::Answer;
 use crate::tune::slo::SloVerdict;
@@ -24,9 +25,17 @@ pub(super) struct Remarks {
 
 impl Remarks {
     /// Reads the runs of these steps in the folder of their search.
-    pub(super) fn of(outcome: &TuneOutcome, steps: &[Step], dir: &Path) -> Self {
+    pub(super) fn of(outcome: &TuneOutcome, objective: Objective, steps: &[Step], dir: &Path) -> Self {
         let Some(chosen) = outcome.chosen() else { return Self::default() };
-        Self { limit: bottleneck(chosen, steps, dir), problems: problems(chosen, steps, dir) }
+        let mut found = problems(chosen, steps, dir);
+        if !found.is_empty() {
+            let others = outcome.contenders.iter().filter(|each| problems(each, steps, dir).is_empty());
+            let confirmed = others.filter_map(|each| Some((objective.worth(each.value()?), &each.settings)));
+            if let Some((_, settings)) = confirmed.max_by(|a, b| a.0.total_cmp(&b.0)) {
+                found.push(format!("The best finalist without these problems is {}.", settings.text()));
+            }
+        }
+        Self { limit: bottleneck(chosen, steps, dir), problems: found }
     }
 
     pub(super) fn stored(document: &Json) -> Self {

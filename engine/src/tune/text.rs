@@ -48,8 +48,11 @@ pub(super) fn plan(space: &Space, plan: &Plan) -> String {
 /// Describes the outcome of a search.
 pub(super) fn outcome(outcome: &TuneOutcome, remarks: &Remarks, space: &Space, plan: &Plan, dir: &Path) -> String {
     let figures = &space.figures();
-    let mut text =
-        format!("\nThe finalists, in turn, {} runs each:\n{}\n", plan.repetitions, contenders(outcome, figures, plan));
+    let mut text = String::new();
+    let finalists = contenders(outcome, figures, plan);
+    if !finalists.is_empty() {
+        let _ = writeln!(text, "\nThe finalists, in turn, {} runs each:\n{finalists}", plan.repetitions);
+    }
     if !outcome.front.is_empty() && !space.axes.is_empty() {
         let [goal, delay] = figures.map(Figure::label);
         let heading =

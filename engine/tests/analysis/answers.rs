@@ -523,7 +523,10 @@ fn the_findings_are_stored_and_markdown_has_all_of_them() {
     assert_eq!(stored["findings"]["slo"]["conditions"], "p50<1s");
 
     let markdown = ran.desk.run(&["report", "--markdown"]).out;
-    assert!(markdown.contains("**SLO**\n\n- p50&lt;1s is met\n"), "{markdown}");
+    assert!(
+        markdown.contains("**SLO**\n\n- p50&lt;1s is met up to at least 400/s with raft and paxos\n"),
+        "{markdown}"
+    );
     assert_eq!(markdown.matches("| rate | raft | paxos |\n|--:|--:|--:|\n| 200 | ").count(), 2, "{markdown}");
     for effect in ran.answer.iter().filter_map(|text| text.strip_prefix("What matters: ")) {
         assert!(markdown.contains(&format!("- {effect}\n")), "{effect}: {markdown}");

@@ -9,7 +9,7 @@ use crate::support::simulated_run::{CLUSTER, SimulatedRun};
 use crate::support::{edit_points, set_arguments};
 
 /// A leader whose CPU cannot take 20,000 slots a second.
-const BATCHES: &str = "name = 'x'
+pub(super) const BATCHES: &str = "name = 'x'
     cluster.transport = 'sim'
     network.delay = '250us'
     cost.slot = '80us'
@@ -31,7 +31,7 @@ const CURVES: &str = "name = 'x'
     load = { rate = 'auto', payload = '8KiB' }
     run = { warmup = '100ms', duration = '1s' }";
 
-fn findings(config: &str, set: &[&str]) -> Json {
+pub(super) fn findings(config: &str, set: &[&str]) -> Json {
     let said = Desk::new(config).run(&[&["run", "x.toml", "--quiet", "--json"], &set_arguments(set)[..]].concat());
     whole(&said.out)["findings"].take()
 }
@@ -102,7 +102,7 @@ fn an_axis_without_an_effect_at_the_best_settings_says_that_it_has_one_elsewhere
         &["linger=0us", "commands=1,16", "cost.slot=60us", "delay=20ms", "rate=[2000,20000]"],
     );
     assert!(
-        ran.largest("rate")["verdict"] == "same" && ran.largest("rate")["matters_elsewhere"] == true,
+        ran.largest("rate")["verdict"] == "same" && ran.largest("rate")["matters_at"] == json!({"commands": "1"}),
         "{:#?}",
         ran.answer
     );
@@ -252,146 +252,4 @@ fn tune_recommends_the_same_in_any_order_and_names_its_problems() {
     let short =
         whole(&desk.run(&[&["tune", "x.toml", "--quiet", "--json", "--goal", "min-downtime"], &set[..]].concat()).out);
     assert!(short["problems"].as_array().is_some_and(|problems| !problems.is_empty()), "{short}");
-}
-
-/// A leader that completes about two thirds of its load, and rejects what does not fit into its queue.
-const SHEDDING: &str = "name = 'x'
-    cluster.transport = 'sim'
-    cost.command = '100us'
-    load.rate = 15_000
-    shedding = { policy = 'queue', max_queue = [100, 1000] }
-    run = { warmup = '100ms', duration = '500ms' }";
-
-#[test]
-fn a_queue_that_is_still_filling_does_not_win_by_availability() {
-    let best = findings(SHEDDING, &[])["best"][0].take();
-    assert_eq!(best["at"], json!({"max_queue": "100"}));
-    assert_eq!(best["ruled_out"], json!([{"names": ["1,000"], "doubt": "a queue was still growing"}]));
-}
-
-#[test]
-fn a_timeout_that_deposes_leaders_before_the_fault_does_not_win_by_downtime() {
-    let config = "name = 'x'
-        cluster = { transport = 'sim', election_timeout = ['30ms', '300ms'], heartbeat = '10ms' }
-        network = { delay = '2ms', jitter = '4ms', jitter_distribution = 'pareto' }
-        load.rate = 500
-        run = { warmup = '200ms', duration = '4s', repetitions = 3 }
-        faults = [{ at = '2s', kind = 'kill' }]";
-    assert_eq!(findings(config, &[])["best"][0]["at"], json!({"election_timeout": "300ms"}));
-}
-
-#[test]
-fn of_settings_with_the_same_downtime_one_that_loses_no_command_is_the_best() {
-    let config = "name = 'x'
-        cluster.transport = 'sim'
-        load = { rate = 1000, timeout = ['50ms', '1s'] }
-        run = { warmup = '100ms', duration = '2s' }
-        faults = [{ at = '500ms', kind = 'kill' }]";
-    let best = findings(config, &[])["best"][0].take();
-    assert_eq!((&best["at"], &best["is_only_eligible"]), (&json!({"client_timeout": "1s"}), &json!(true)));
-    // Lost commands rule no setting out if all settings lose some.
-    assert!(findings(config, &["load.timeout=50ms,60ms"])["best"][0]["obstacle"].is_null());
-}
-
-#[test]
-fn a_write_quorum_of_all_replicas_is_named_as_giving_up_fault_tolerance() {
-    let config = "name = 'x'
-        cluster = { transport = 'sim', protocol = 'nwr', machine = 'kv' }
-        quorum = { write = [2, 3], read = 1 }
-        network = { round_trips = 'a-b 20ms, a-c 80ms, b-c 90ms', client_regions = 'all' }
-        load = { clients = 3, rate = 600, reads = 0.8, keys = 'uniform:50' }
-        run = { warmup = '200ms', duration = '1s' }";
-    let best = findings(config, &[])["best"][0].take();
-    let sacrifice = json!({"axis": "write", "value": "3", "consequence": "one failed replica stops writes"});
-    assert_eq!(best["sacrifices"], json!([sacrifice]));
-}
-
-#[test]
-fn an_axis_names_the_value_that_misses_the_slo_by_another_metric() {
-    let found = findings(BATCHES, &["commands=16", "rate=2000", "by=linger", "metrics=throughput", "slo=p99<2ms"]);
-    assert_eq!(found["what_matters"][0]["largest"]["missing_slo"], json!([{"names": ["2ms"], "doubt": "p99"}]));
-}
-
-const POLICIES: &str = "name = 'x'
-    cluster.transport = 'sim'
-    network.delay = '1ms'
-    batch = { commands = 1, window = 4 }
-    load = { rate = 3000, timeout = '200ms' }
-    shedding = { policy = ['none', 'queue', 'rate'], max_queue = 40, max_rate = 1500 }
-    run = { warmup = '200ms', duration = '1s' }
-    question.metrics = ['p99']";
-
-#[test]
-fn policies_that_all_shed_load_are_ranked_although_a_candidate_collapses_without_rejecting() {
-    let best = findings(POLICIES, &[])["best"][0].take();
-    assert_eq!((&best["at"], &best["obstacle"]), (&json!({"policy": "rate"}), &Json::Null));
-}
-
-#[test]
-fn of_failing_settings_the_nearest_has_values_within_the_slo() {
-    let best = findings(POLICIES, &["slo=p99<10ms"])["best"][0].take();
-    assert_eq!((&best["at"], &best["obstacle"]["doubt"]), (&json!({"policy": "rate"}), &json!("rejected commands")));
-}
-
-#[test]
-fn a_flexible_quorum_that_a_fault_puts_out_of_reach_stands_above_the_best() {
-    let config = "name = 'x'
-        cluster = { transport = 'sim', protocol = 'multipaxos', replicas = 3 }
-        quorum = { phase1 = 3, phase2 = [1, 2] }
-        load.rate = 500
-        run = { warmup = '100ms', duration = '2s' }
-        faults = [{ at = '200ms', kind = 'pause', for = '1s' }]";
-    let problem = findings(config, &[])["problems"][0].take();
-    assert_eq!((&problem["kind"], &problem["is_grave"]), (&json!("no_quorum"), &json!(true)), "{problem}");
-}
-
-#[test]
-fn an_slo_on_closed_loops_names_the_highest_throughput_that_meets_it() {
-    let config = "name = 'x'
-        cluster.transport = 'sim'
-        batch = { commands = 8, window = 8 }
-        network.delay = '500us'
-        load = { arrival = 'closed', outstanding = [8, 32, 2048] }
-        run = { warmup = '100ms', duration = '200ms' }
-        question.slo = 'p99<5ms'";
-    assert_eq!(findings(config, &[])["slo"]["fastest"]["at"], json!({"outstanding": "32"}));
-}
-
-#[test]
-fn detection_is_compared_in_time_if_the_period_varies() {
-    let config = "name = 'x'
-        cluster = { transport = 'sim', protocol = 'swim', nodes = 10 }
-        swim = { period = ['100ms', '500ms'], trials = 3 }";
-    let best = findings(config, &[])["best"][0].take();
-    assert_eq!((&best["metric"], &best["at"]), (&json!("all-know-time"), &json!({"period": "100ms"})));
-}
-
-#[test]
-fn stalls_at_the_end_of_a_short_run_miss_the_slo_and_crown_no_protocol() {
-    let config = "name = 'x'
-        cluster = { transport = 'sim', protocol = ['raft', 'zab'] }
-        network = { delay = '1ms', loss = 0.05 }
-        load.rate = 2000
-        run = { warmup = '200ms', duration = '2s', repetitions = 4, seed = 745 }
-        question.slo = 'p99<20ms'";
-    let best = findings(config, &[])["best"][0].take();
-    assert_eq!(best["obstacle"]["kind"], "misses_slo");
-    assert_eq!(best["tied"].as_array().map(Vec::len), Some(1), "{best}");
-}
-
-#[test]
-fn of_queue_limits_that_all_shed_load_within_the_slo_the_nearest_has_the_lowest_latency() {
-    let best = findings(SHEDDING, &["max_queue=[10,100]", "slo=p99<100ms"])["best"][0].take();
-    assert_eq!(best["at"], json!({"max_queue": "10"}));
-}
-
-#[test]
-fn a_curve_whose_low_rates_have_too_few_commands_says_so() {
-    let config = "name = 'x'
-        cluster = { transport = 'sim', replicas = 15 }
-        network = { nic = '1Gbit', delay = '200us' }
-        load = { payload = '8KiB', rate = 'auto' }
-        run = { warmup = '200ms', duration = '200ms', seed = 6 }
-        question.slo = 'p99<4ms'";
-    assert_eq!(findings(config, &[])["slo"]["misses"][0]["cause"]["cause"], "too_few_commands");
 }

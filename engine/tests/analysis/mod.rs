@@ -7,6 +7,7 @@ mod causes;
 mod curves;
 mod decisions;
 mod doubts;
+mod eligibility;
 mod export;
 mod export_consumers;
 mod growth;

@@ -262,7 +262,7 @@ fn the_cheapest_rumor_that_reaches_enough_is_found() {
     assert_eq!(rumors("residue<1e-4", 10).finding, TuneConclusion::NoBetter);
     let TuneConclusion::NotFound { why } = rumors("residue<1e-9,rounds_mean<99", 1).finding else { panic!("found") };
     // e^-19 is 5.6e-9: the largest number of copies comes closest.
-    assert!(why.starts_with("residue 5") && why.ends_with("e-9"), "{why}");
+    assert!(why.starts_with("residue 5") && why.contains("e-9 with "), "{why}");
 }
 
 /// A bench that fails after a number of runs.

@@ -231,3 +231,12 @@ fn batches_that_waited_for_a_missing_one_leave_in_several_turns() {
     let ran = SimulatedRun::of_protocols(lines, &set);
     assert_eq!(warning(&ran.lines()[0], "leader_changed"), None);
 }
+
+#[test]
+#[ignore = "long unless optimised"]
+fn clients_that_fill_the_leaders_nics_are_a_bottleneck_although_the_window_is_full() {
+    let lines = "cluster.cores = 2\nbatch = { commands = 16, window = 8 }\nrun.seed = 33108
+        load = { rate = 1408, clients = 8, in_flight_limit = 262144, payload = '16KiB' }";
+    let set = ["protocol=multipaxos", "nic=100Mbit", "loss=0.0001", "warmup=1s", "duration=15s"];
+    assert_eq!(SimulatedRun::of_protocols(lines, &set).lines()[0]["limit"]["resource"], "nic");
+}

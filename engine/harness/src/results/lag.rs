@@ -40,7 +40,7 @@ pub fn lagging_replica(point: &Point, measured: &Measured) -> Option<PointWarnin
             "replica_lagged",
             format!(
                 "{replica}{host} had stored {stored} of {of_quorum} commands at the end; a quorum did \
-             not need it, and its disk and links are like the others'"
+             not need it, and its disk and bandwidth are like the others'"
             ),
         )
     })

@@ -352,7 +352,9 @@ pub fn early_overload(point: &Point, outcome: &Outcome) -> Option<PointWarning> 
         let answered = timeline.bins()[bins.clone()].iter().map(|bin| f64::from(bin.completed)).sum::<f64>();
         [answered, bins.map(|bin| f64::from(timeline.due(bin))).sum()]
     });
-    [early, late].iter().all(|&[answered, due]| is_short(answered, due)).then(|| {
+    // A timeout below the usual latency leaves no response at any load.
+    let all_timed_out = point.load.timeout.is_some() && early[0] + late[0] == 0.0;
+    (!all_timed_out && [early, late].iter().all(|&[answered, due]| is_short(answered, due))).then(|| {
         let [answered, due] =
             [0, 1].map(|at| rate_text((early[at] + late[at]) * 1e9 / (2 * half as u64 * BIN_NS) as f64));
         PointWarning::new(

@@ -3,15 +3,17 @@
 use std::collections::BTreeSet;
 
 use quorumbench_harness::results::Coordinates;
+use quorumbench_harness::sorting::SharedSort;
 
 use super::cells::{Cell, Cells, Row};
 use super::findings::{Best, Candidate, Metric, Obstacle, ObstacleKind, RuledOut, Sacrifice, TieBreak, Verdict};
+use super::problems;
 use super::ranking::{Ranking, cost};
+use super::sacrifices::sacrifice;
 use crate::analysis::evidence::{Difference, Evidence};
 use crate::analysis::lists::grouped;
 use crate::analysis::places::{Place, Scope};
 use crate::analysis::points::{LED_BY, Point, Varied};
-use crate::analysis::roles::sacrifice;
 
 /// The cells of a study along all of its settings, with a row for each combination of conditions.
 pub(super) struct Contest<'a> {
@@ -40,18 +42,26 @@ impl<'a> Contest<'a> {
         metrics[0].stated().iter().any(|row| row.candidates().len() > 1).then_some(Self { metrics, settings })
     }
 
-    /// Returns the point of each row that the findings name.
+    /// Returns the best points of each row, and last the one that the findings name.
     pub(super) fn winners(&self) -> Vec<&Point> {
         let outcomes = self.outcomes();
         let mut winners = Vec::new();
         for alike in grouped_by_leaders(&outcomes) {
-            let common = always_level(&alike).into_iter().next();
+            let level = always_level(&alike);
             for outcome in alike {
-                let named = outcome.ranking.ranked.iter().find(|cell| Some(self.place(cell)) == common);
-                winners.push(named.copied().unwrap_or_else(|| outcome.first()).point);
+                let best: Vec<_> = level.iter().rev().filter_map(|place| self.cell_at(outcome, place)).collect();
+                winners.extend(best.iter().map(|cell| cell.point));
+                winners.extend(best.is_empty().then(|| outcome.first().point));
             }
         }
         winners
+    }
+
+    /// Returns true if some row has several eligible points, and no row has one that is shown to be worse than the best.
+    pub(super) fn is_level(&self) -> bool {
+        let outcomes = self.outcomes();
+        let mut differences = outcomes.iter().flat_map(|outcome| &outcome.ranking.differences).peekable();
+        differences.peek().is_some() && differences.all(|it| matches!(it.evidence, Evidence::Same(_)))
     }
 
     /// Returns one finding if some settings are the best under all conditions, and otherwise one for each set of leaders.
@@ -64,7 +74,11 @@ impl<'a> Contest<'a> {
             _ => Scope::of(&alike.iter().map(|it| &it.ranking.row.conditions).collect::<Vec<_>>(), &all, &conditions),
         };
         let mut found = Vec::new();
-        for alike in grouped_by_leaders(&outcomes) {
+        let mut groups = grouped_by_leaders(&outcomes);
+        groups.shared_sort_by_key(|alike| {
+            (alike[0].obstacle().is_some(), alike[0].has_lost_quorum(), !alike[0].has_effect())
+        });
+        for alike in groups {
             let scope = scope_of(&alike);
             // Each condition has its own share of the load that completes.
             if scope.is_named() && alike[0].obstacle().is_none_or(|obstacle| obstacle.kind != ObstacleKind::Overload) {
@@ -103,6 +117,7 @@ impl<'a> Contest<'a> {
         let level: BTreeSet<&Place> = tied.iter().chain([&at]).collect();
         undecided.retain(|place| !level.contains(place));
 
+        let leaders: BTreeSet<&Place> = level.iter().copied().chain(&undecided).collect();
         let others = || outcomes.iter().flat_map(|outcome| outcome.ranking.others());
         let within = others().filter(|(cell, _)| level.contains(&self.place(cell))).map(|(_, it)| match it.evidence {
             Evidence::Same(within) => within,
@@ -116,11 +131,12 @@ impl<'a> Contest<'a> {
             within: within.fold(0.0, f64::max),
             has_lower_bounds: others().any(|(_, it)| it.evidence == Evidence::Bounded),
             is_only_eligible: outcomes.iter().all(|outcome| outcome.ranking.ranked.len() == 1),
-            tie_break: self.tie_break(outcomes, &level).filter(|_| undecided.is_empty()),
+            tie_break: self.tie_break(outcomes, &leaders),
             ruled_out: self.passed_over(outcomes),
-            sacrifices: sacrifices(level.iter().copied().chain(&undecided), ranking.row),
-            has_effect: outcomes.iter().any(|outcome| outcome.leading.len() < outcome.ranking.row.candidates().len()),
-            extremes: None,
+            sacrifices: self.sacrifices(&leaders, outcomes),
+            has_effect: outcomes.iter().any(|outcome| outcome.has_effect()),
+            ties_somewhere: outcomes.iter().any(|outcome| outcome.leading.len() > leaders.len()),
+            extremes: Vec::new(),
             values: Vec::new(),
             next: None,
             scope,
@@ -129,11 +145,14 @@ impl<'a> Contest<'a> {
             undecided,
         };
         if outcomes.len() > 1 {
-            let ranked = outcomes.iter().flat_map(|outcome| &outcome.ranking.ranked);
-            let own = ranked.filter(|cell| self.place(cell) == best.at);
-            let order = |a: &&&Cell<'_>, b: &&&Cell<'_>| a.size().total_cmp(&b.size());
-            best.extremes =
-                own.clone().min_by(order).zip(own.max_by(order)).map(|(low, high)| [low.found(), high.found()]);
+            let points: Vec<&Point> =
+                outcomes.iter().filter_map(|it| Some(self.cell_at(it, &best.at)?.point)).collect();
+            let extremes = |cells: &Cells<'_>| {
+                let mut own: Vec<&Cell<'_>> = points.iter().filter_map(|point| cells.of_point(point)).collect();
+                own.shared_sort_by(|a, b| a.size().total_cmp(&b.size()));
+                Some((Metric(cells.figure), [own.first()?.found(), own.last()?.found()]))
+            };
+            best.extremes = self.metrics.iter().map_while(extremes).collect();
         } else if let [only] = outcomes {
             let cells =
                 self.metrics.iter().filter_map(|cells| Some((cells.figure, cells.of_point(only.first().point)?)));
@@ -149,7 +168,7 @@ impl<'a> Contest<'a> {
         best
     }
 
-    /// Returns the first further metric by which some of the candidates that tie are the best in every row.
+    /// Returns the first further metric by which some of the leading candidates are the best in every row.
     fn tie_break(&self, outcomes: &[&Outcome<'_>], level: &BTreeSet<&Place>) -> Option<TieBreak> {
         for cells in &self.metrics[1..] {
             let mut leaders = level.clone();
@@ -171,18 +190,51 @@ impl<'a> Contest<'a> {
         None
     }
 
-    /// Returns the candidates that have a better value than the best in some row, and fail for another reason than the SLO.
+    /// Returns the candidates that fail for another reason than the SLO, and in some row have a better value than the best, or meet
+    /// the SLO that the nearest misses.
     fn passed_over(&self, outcomes: &[&Outcome<'_>]) -> Vec<RuledOut> {
         let figure = self.metrics[0].figure;
         let mut cases = Vec::new();
-        for Outcome { ranking, .. } in outcomes {
-            let Some(best) = ranking.ranked.first() else { continue };
-            let better = ranking.ruled_out.iter().filter(|(cell, obstacle)| {
-                obstacle.kind != ObstacleKind::MissesSlo && cost(figure, cell.size()) < cost(figure, best.size())
+        for outcome in outcomes {
+            let better = outcome.ranking.ruled_out.iter().filter(|(cell, own)| match outcome.obstacle() {
+                _ if own.kind == ObstacleKind::MissesSlo => false,
+                None => cost(figure, cell.size()) < cost(figure, outcome.first().size()),
+                Some(nearest) => {
+                    let meets_slo = own.kind <= ObstacleKind::Failure && own.missed_conditions == 0;
+                    nearest.kind == ObstacleKind::MissesSlo && meets_slo
+                }
             });
             cases.extend(better.map(|(cell, obstacle)| (obstacle.doubt, cell.name.as_str())));
         }
         RuledOut::by_doubt(cases)
+    }
+
+    /// Returns the guarantees that some of the leaders give up, and that some candidate keeps.
+    fn sacrifices(&self, leaders: &BTreeSet<&Place>, outcomes: &[&Outcome<'_>]) -> Vec<Sacrifice> {
+        let ranking = &outcomes[0].ranking;
+        let candidates = ranking.row.candidates();
+        let gives_up = |cell: &Cell<'_>| {
+            let all = self.settings.iter().filter_map(|axis| Some((&axis.name, sacrifice(&axis.name, cell.point)?)));
+            grouped(all, |&(_, consequence)| consequence).into_iter().map(|(_, alike)| alike[0]).collect::<Vec<_>>()
+        };
+        let keeps_all = ranking.ranked.iter().find(|cell| gives_up(cell).is_empty()).filter(|_| outcomes.len() == 1);
+        let mut found = Vec::new();
+        for cell in candidates.iter().filter(|cell| leaders.contains(&self.place(cell))) {
+            for (axis, consequence) in gives_up(cell) {
+                if candidates.iter().any(|other| sacrifice(axis, other.point) != Some(consequence)) {
+                    let instead = keeps_all.map(|cell| (self.place(cell), cell.found()));
+                    found.push(Sacrifice {
+                        axis: axis.clone(),
+                        value: cell.point.axis(axis).into(),
+                        consequence,
+                        instead,
+                    });
+                }
+            }
+        }
+        found.shared_sort_by(|a, b| (&a.axis, &a.value, a.consequence).cmp(&(&b.axis, &b.value, b.consequence)));
+        found.dedup_by(|a, b| (&a.axis, &a.value, a.consequence) == (&b.axis, &b.value, b.consequence));
+        found
     }
 
     /// Returns the axes in which the rows differ.
@@ -191,6 +243,11 @@ impl<'a> Contest<'a> {
         let mut axes = self.metrics[0].layout.conditions();
         axes.retain(|axis| rows.iter().any(|row| row.conditions.get(&axis.name) != rows[0].conditions.get(&axis.name)));
         axes
+    }
+
+    /// Returns the eligible cell of a row that has these settings.
+    fn cell_at<'o>(&self, outcome: &Outcome<'o>, place: &Place) -> Option<&'o Cell<'o>> {
+        outcome.ranking.ranked.iter().copied().find(|cell| self.place(cell) == *place)
     }
 
     fn place(&self, cell: &Cell<'_>) -> Place {
@@ -204,19 +261,30 @@ impl<'a> Outcome<'a> {
         self.ranking.ranked.first().copied().unwrap_or_else(|| self.ranking.ruled_out[0].0)
     }
 
+    fn has_effect(&self) -> bool {
+        self.leading.len() < self.ranking.row.candidates().len()
+    }
+
+    fn has_lost_quorum(&self) -> bool {
+        problems::has(self.first().point, "no_quorum")
+    }
+
     /// Returns the obstacle of the nearest cell, if none is eligible.
     fn obstacle(&self) -> Option<Obstacle> {
         self.ranking.ranked.is_empty().then(|| self.ranking.ruled_out[0].1)
     }
 }
 
-/// Groups the rows that have the same leaders. All that have an eligible point are one group, if some settings are always the best.
+/// Groups the rows that have the same leaders. If there are many such groups and some settings are always the best, all
+/// rows that have an eligible point are one group.
 fn grouped_by_leaders<'o, 'a>(outcomes: &'o [Outcome<'a>]) -> Vec<Vec<&'o Outcome<'a>>> {
     let decided: Vec<&Outcome<'_>> = outcomes.iter().filter(|outcome| outcome.obstacle().is_none()).collect();
-    let has_common_best = !decided.is_empty() && !always_level(&decided).is_empty();
+    // Two rows say more than one that hides where a setting only ties.
+    let kinds = grouped(&decided, |outcome| &outcome.leading).len();
+    let has_common_best = kinds > 2 && !always_level(&decided).is_empty();
     let key = |outcome: &&Outcome<'_>| match outcome.obstacle() {
-        None if has_common_best => (None, BTreeSet::new()),
-        obstacle => (obstacle.map(|it| it.doubt), outcome.leading.clone()),
+        None if has_common_best => (None, outcome.has_lost_quorum(), BTreeSet::new()),
+        obstacle => (obstacle.map(|it| it.doubt), outcome.has_lost_quorum(), outcome.leading.clone()),
     };
     grouped(outcomes, key).into_iter().map(|(_, alike)| alike).collect()
 }
@@ -229,21 +297,6 @@ fn always_level(outcomes: &[&Outcome<'_>]) -> Vec<Place> {
         level.retain(|place| own.contains(place));
     }
     level
-}
-
-/// Returns the guarantees that some of these settings give up, and that some candidate keeps.
-fn sacrifices<'p>(leaders: impl Iterator<Item = &'p Place>, row: &Row<'_>) -> Vec<Sacrifice> {
-    let settings: BTreeSet<&(String, String)> = leaders.flat_map(|place| &place.0).collect();
-    let mut found = Vec::new();
-    for (axis, value) in settings {
-        let candidates = row.candidates();
-        let own = candidates.iter().find(|candidate| candidate.point.axis(axis) == value);
-        let Some(consequence) = own.and_then(|own| sacrifice(axis, own.point)) else { continue };
-        if candidates.iter().any(|candidate| sacrifice(axis, candidate.point) != Some(consequence)) {
-            found.push(Sacrifice { axis: axis.clone(), value: value.clone(), consequence });
-        }
-    }
-    found
 }
 
 /// Returns true if a candidate may be as good as the best. A noisy one that is far behind is not named among the leaders.

@@ -10,10 +10,12 @@ use super::findings::Saturation;
 use super::problems::is_served;
 use crate::analysis::lists::grouped;
 use crate::analysis::places::{Place, Scope};
-use crate::analysis::points::{Group, RATE, Varied, amount, contenders};
+use crate::analysis::points::{Group, Point, RATE, Varied, amount, contenders};
 
 pub(super) fn of(group: &Group, curves: &Curves<'_>) -> Vec<Saturation> {
-    let candidates = contenders(&curves.all, |curve| curve.lightest());
+    let mut candidates = contenders(&curves.all, |curve| curve.lightest());
+    // The evidence and the advice are those of the last curve, and matter most for the best one.
+    candidates.shared_sort_by(|a, b| a.highest_rate().total_cmp(&b.highest_rate()));
     let all: Vec<_> = candidates.iter().map(|curve| &curve.at).collect();
     let of_curves = candidates.iter().filter_map(|curve| Some((&curve.at, curve.bottleneck()?)));
     let mut found = by_kind(of_curves.collect(), &all, &curves.axes);
@@ -28,15 +30,23 @@ pub(super) fn of(group: &Group, curves: &Curves<'_>) -> Vec<Saturation> {
 
     let on_curves = curves.all.iter().flat_map(|curve| &curve.steps).flat_map(|step| &step.points);
     let on_curves: BTreeSet<_> = on_curves.map(|point| &point.at).collect();
-    let points = contenders(&group.points, |point| point);
+    let mut points = contenders(&group.points, |point| point);
+    // Of closed loops, the smallest has the weakest evidence, which a reader must see to know where saturation begins.
+    points.shared_sort_by_key(|point| std::cmp::Reverse(group.axis("outstanding").map(|axis| axis.rank(point))));
     let own = points.iter().filter(|point| !on_curves.contains(&point.at));
     let all: Vec<_> = points.iter().map(|point| &point.at).collect();
-    let of_points = own.filter_map(|point| Some((&point.at, point.bottleneck()?)));
+    let of_points = own.filter_map(|point| Some((&point.at, point.bottleneck().or_else(|| saturated(point))?)));
     found.extend(by_kind(of_points.collect(), &all, &group.axes_but(&[WORLD])));
     if found.is_empty() {
         found.extend(unsaturated(group));
     }
     found
+}
+
+/// Returns the resource that most repetitions used up, although their backlog was too small to count as overload.
+fn saturated(point: &Point) -> Option<Bottleneck> {
+    let all: Vec<&Bottleneck> = point.results.iter().filter_map(|result| result.saturated.as_ref()).collect();
+    (2 * all.len() > point.results.len()).then(|| all[0].clone())
 }
 
 /// Returns each kind of bottleneck with the evidence of its last place, the commonest first.

@@ -267,8 +267,12 @@ const DOWNTIME: &str = "no-service";
 const TRANSPORT: &str = "transport";
 const MEMORY: &str = "mem";
 /// Warnings that the usual metrics do not show, each with the metric that does.
-const MEASURES: [(&str, &str); 3] =
-    [("shed", "availability"), ("dead_client", "longest-doubt"), ("dead_client", "blocked")];
+const MEASURES: [(&str, &str); 4] = [
+    ("shed", "availability"),
+    ("dead_client", "longest-doubt"),
+    ("dead_client", "blocked"),
+    ("stream-residue", "stream-residue"),
+];
 /// Values that would be read as a word of the sentence around them.
 const PLAIN_WORDS: [&str; 9] = ["true", "false", "none", "off", "on", "auto", "all", "any", "never"];
 /// The largest share of the repetitions by which noise may hit one candidate more often than another.
@@ -382,7 +386,22 @@ impl<'a> Layout<'a> {
             .filter(tells)
             .map(|figure| self.comparable(figure, &points))
         {
-            figures.extend(Some(figure).filter(|figure| !figures.contains(figure) && figures.len() < MAX_FIGURES));
+            if !figures.contains(&figure) {
+                figures.push(figure);
+            }
+        }
+        // Faults and shedding show in the tail, and hardly in the median.
+        let [median, tail] = ["p50", "p99"].map(|name| figures.iter().position(|figure| figure.name == name));
+        if let Some((median @ 1.., tail @ MAX_FIGURES..)) = median.zip(tail) {
+            figures.swap(median, tail);
+        }
+        figures.truncate(MAX_FIGURES);
+        // A share that the SLO limits is seldom one to rank by, so it comes last.
+        let shares = limits.into_iter().flat_map(Limits::figures).filter(|it| it.is_share() && has(it));
+        for share in shares {
+            if !figures.contains(&share) {
+                figures.push(share);
+            }
         }
         figures
     }

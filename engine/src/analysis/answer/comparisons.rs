@@ -7,6 +7,7 @@ use quorumbench_harness::sorting::{InsertAll, SharedSort};
 use quorumbench_harness::spec::Question;
 use serde_json::{Value as Json, json};
 
+use super::best::Contest;
 use super::cells::{Cell, Cells, Row};
 use super::curves::Curves;
 use super::ranking::{self, Ranking};
@@ -33,6 +34,8 @@ pub(super) struct Study<'a> {
     pub(super) deciding: usize,
     /// False if nobody asked for these metrics, so that they are only details.
     pub(super) is_main: bool,
+    /// True for the latencies of curves at one rate.
+    pub(super) is_at_equal_load: bool,
 }
 
 impl<'a> Compared<'a> {
@@ -44,7 +47,6 @@ impl<'a> Compared<'a> {
     ) -> Self {
         let curves: Vec<Curves<'a>> = groups.iter().map(|group| Curves::of(group, question)).collect();
         let (mut studies, mut uncompared) = (Vec::new(), Vec::new());
-        let names_metrics = !question.figures.is_empty();
         let asks_for_throughput = question.figures.first().is_none_or(|figure| figure.name == "throughput");
         for (curves, group) in curves.iter().zip(groups) {
             for cells in curves.cells(group, question, limits) {
@@ -57,7 +59,8 @@ impl<'a> Compared<'a> {
                     // A measured curve spends its rounds on the max throughput, so other rates have too few for a verdict.
                     uncompared.extend(cells.at_equal_load);
                 } else {
-                    studies.push(Study::of(cells.at_equal_load, 0, names_metrics || limits.is_some()));
+                    let is_asked = !question.figures.is_empty() || limits.is_some();
+                    studies.push(Study { is_at_equal_load: true, ..Study::of(cells.at_equal_load, 0, is_asked) });
                 }
             }
         }
@@ -134,7 +137,7 @@ impl<'a> Study<'a> {
     fn of(asked: Vec<Cells<'a>>, deciding: usize, is_main: bool) -> Self {
         let along = |axes: &Vec<_>| asked.iter().map(|cells| cells.along(axes)).collect();
         let others: Vec<Vec<Cells<'a>>> = asked[0].layout.others.iter().map(along).collect();
-        Self { axes: std::iter::once(asked).chain(others).collect(), deciding, is_main }
+        Self { axes: std::iter::once(asked).chain(others).collect(), deciding, is_main, is_at_equal_load: false }
     }
 
     /// Returns the cells of each metric along the axis of the question.
@@ -144,14 +147,19 @@ impl<'a> Study<'a> {
 }
 
 /// Returns the index of the metric by which settings are ranked. An SLO has settled the metrics that it limits, so that is the first
-/// other one of a question or a trade-off.
+/// other one of a question or a trade-off. An SLO on the share of nodes that are reached leaves the cost. If all settings that meet the
+/// SLO tie by that metric, the main one decides.
 pub(super) fn deciding(metrics: &[Cells<'_>], question: &Question, limits: Option<&Limits>) -> usize {
-    let has_order = !question.figures.is_empty() || metrics[0].layout.family.trade_off().is_some();
-    let is_open = |cells: &Cells<'_>| {
-        let is_limited = has_order && limits.into_iter().flat_map(Limits::figures).any(|it| it == cells.figure);
-        !is_limited && !cells.is_chance()
-    };
-    metrics.iter().position(is_open).unwrap_or_default()
+    let limited: Vec<Figure> = limits.into_iter().flat_map(Limits::figures).collect();
+    let trade_off = metrics[0].layout.family.trade_off();
+    let has_order = !question.figures.is_empty() || trade_off.is_some();
+    let is_open = |cells: &Cells<'_>| !(cells.is_chance() || has_order && limited.contains(&cells.figure));
+    let leaves_cost = question.figures.is_empty() && limited.iter().any(|figure| figure.is_share());
+    let is_cost = |cells: &Cells<'_>| leaves_cost && trade_off.is_some_and(|it| it.cost == cells.figure.name);
+    let cost = metrics.iter().position(|cells| is_open(cells) && is_cost(cells));
+    let index = cost.or_else(|| metrics.iter().position(is_open)).unwrap_or_default();
+    let is_level = index > 0 && !metrics[0].is_chance() && Contest::of(metrics, index).is_some_and(|it| it.is_level());
+    if is_level { 0 } else { index }
 }
 
 /// Returns the comparisons of a row, each the second cell over the first: every candidate over the best, or of amounts the largest

@@ -73,7 +73,7 @@ fn largest(cells: &Cells<'_>, winners: &[&Point]) -> Option<(f64, Span)> {
         verdict: difference.map(Verdict::of),
         within: difference.map_or(0.0, |it| share_of(it.evidence)),
         is_of_one_repetition: difference.is_some_and(|it| it.is_of_one_repetition),
-        matters_elsewhere: is_level && others.iter().any(has_effect),
+        matters_at: others.iter().filter(|it| is_level && has_effect(it)).max_by(by_spread).map(place),
     };
     Some((if failed.is_some() { f64::INFINITY } else { spread(ranking) }, span))
 }

@@ -108,7 +108,7 @@ pub(super) struct Slo {
     /// For each condition, the points that meet the SLO but might not in another repetition.
     pub(super) narrow: Vec<NarrowMargin>,
     pub(super) curves: Vec<SloRate>,
-    /// The closed loop with the highest throughput that meets it, if only some do.
+    /// The smallest closed loop that meets it with about the highest throughput, if only some meet it.
     pub(super) fastest: Option<Measurement>,
 }
 
@@ -217,6 +217,7 @@ pub(super) struct Knee {
 
 /// The best settings under some conditions.
 #[derive(Debug, Serialize)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a field of `--json`")]
 pub(super) struct Best {
     /// The metric by which the settings are ranked.
     pub(super) metric: Metric,
@@ -238,14 +239,23 @@ pub(super) struct Best {
     pub(super) is_only_eligible: bool,
     /// False if no candidate is shown to be worse.
     pub(super) has_effect: bool,
-    /// The lowest and the highest value of the best settings, in a scope of several conditions.
-    pub(super) extremes: Option<[Value; 2]>,
+    /// True if further settings are as good under some of the conditions.
+    pub(super) ties_somewhere: bool,
+    /// The lowest and the highest value of each metric with the best settings, in a scope of several conditions.
+    pub(super) extremes: Vec<(Metric, [Value; 2])>,
     /// The value of each metric, and the best of the other settings. Only a scope of one condition has them.
     pub(super) values: Vec<(Metric, Value)>,
     pub(super) next: Option<Candidate>,
-    /// Candidates that have a better value, and are not eligible.
+    /// Candidates that are not eligible, and have a better value, or meet the SLO that the nearest misses.
     pub(super) ruled_out: Vec<RuledOut>,
     pub(super) sacrifices: Vec<Sacrifice>,
+}
+
+impl Best {
+    /// Returns the best settings, and those that tie with them or may do so.
+    pub(super) fn leaders(&self) -> Vec<&Place> {
+        [&self.at].into_iter().chain(&self.tied).chain(&self.undecided).collect()
+    }
 }
 
 /// A value among the best settings that gives up a guarantee.
@@ -254,9 +264,11 @@ pub(super) struct Sacrifice {
     pub(super) axis: String,
     pub(super) value: String,
     pub(super) consequence: &'static str,
+    /// The best settings that give up no such guarantee. Only a scope of one condition has them.
+    pub(super) instead: Option<(Place, Value)>,
 }
 
-/// The best of the settings that tie, by a further metric of the question.
+/// The best of the settings that tie or are undecided, by a further metric of the question.
 #[derive(Debug, Serialize)]
 pub(super) struct TieBreak {
     pub(super) metric: Metric,
@@ -362,8 +374,8 @@ pub(super) struct Span {
     /// For the verdict `same`, the share within which the values are.
     pub(super) within: f64,
     pub(super) is_of_one_repetition: bool,
-    /// True if the axis has no effect at the best settings, but has one at others, or makes them fail.
-    pub(super) matters_elsewhere: bool,
+    /// If the axis has no effect at the best settings, others at which it has one, or makes values fail.
+    pub(super) matters_at: Option<Place>,
 }
 
 /// The effect of an axis on one metric. Its scopes are settings of all other axes.

@@ -28,6 +28,7 @@ mod findings;
 mod obstacles;
 mod problems;
 mod ranking;
+mod sacrifices;
 mod slo;
 mod values;
 mod wording;
@@ -37,7 +38,7 @@ pub(super) use cells::Cells;
 use cells::{Cell, Layout};
 use comparisons::{Compared, deciding};
 pub(super) use curves::Curves;
-use findings::{Findings, Metric};
+use findings::{Best, Findings, Metric};
 pub(crate) use wording::capitalized;
 pub(super) use wording::spread;
 
@@ -81,10 +82,14 @@ impl Answer {
         let with_curves = || groups.iter().zip(&compared.curves);
         let slo = limits.map(|limits| slo::judge(limits, &groups));
         let slo_document = limits.zip(slo.as_ref()).map(|(limits, slo)| slo::document(limits, slo, &groups));
-        let (mut best, mut what_matters) = (Vec::new(), Vec::new());
+        let (mut best, mut what_matters) = (Vec::<Best>::new(), Vec::new());
         for study in &compared.studies {
-            let contest = Contest::of(study.asked(), study.deciding).filter(|_| study.is_main);
-            best.extend(contest.iter().flat_map(Contest::findings));
+            let contest =
+                Contest::of(study.asked(), study.deciding).filter(|_| study.is_main || study.is_at_equal_load);
+            let mut found: Vec<Best> = contest.iter().flat_map(Contest::findings).collect();
+            // Latency that nobody asked for is news only if the curve with the highest throughput does not have the lowest.
+            found.retain(|own| study.is_main || !best.iter().any(|other| own.leaders().contains(&&other.at)));
+            best.extend(found);
             what_matters.extend(effects::of(study, &contest.as_ref().map(Contest::winners).unwrap_or_default()));
         }
         let mut comparisons = compared.documents();

@@ -2,46 +2,33 @@
 
 use quorumbench_harness::figures::{Figure, ResultKind};
 use quorumbench_harness::results::PointRecord;
-use quorumbench_harness::results::doubts::{Doubt, WarningSeverity, warning_kinds};
+use quorumbench_harness::results::doubts::warning_kinds;
 use quorumbench_harness::results::warnings::OVERLOADED;
 
+use super::cells::Cell;
 use super::findings::{Metric, Obstacle, ObstacleKind};
 use super::problems;
-use crate::analysis::limits::{Cause, Limits};
+use super::sacrifices::has_disjoint_quorums;
+use crate::analysis::limits::{Cause, Limit, Limits};
 use crate::analysis::lists::median;
 use crate::analysis::points::Point;
 
 /// Returns the gravest obstacle of a point that is ranked by this figure.
 pub(super) fn of(point: &Point, figure: Figure, limits: Option<&Limits>) -> Option<Obstacle> {
-    // A condition such as `errors<10` allows what its metric measures.
-    let is_allowed = |measured_by: &[&str]| {
-        limits.into_iter().flat_map(Limits::figures).any(|limited| measured_by.contains(&limited.name))
-    };
-    // The metrics of a fault measure just the service that it cost.
-    let is_failing = |doubt: &Doubt| {
-        let is_measured = figure.is_of_faults() && doubt.kind.is_of_overload;
-        doubt.kind.severity == WarningSeverity::Failing && !is_measured && !is_allowed(doubt.kind.measured_by)
-    };
-    let failure = || {
-        let doubts = point.doubts(figure).into_iter().filter(is_failing);
-        let doubt = doubts.min_by_key(|doubt| doubt.kind.compares_if_shared)?;
-        let is_void_if_shared = doubt.kind.compares_if_shared && limits.is_none();
-        // A cluster sheds load to meet its SLO, so the nearest is the one with the best value.
-        let is_by_value = limits.is_some() && doubt.kind.code == "shed";
-        Some(Obstacle {
-            distance: if is_by_value { 0.0 } else { doubt.found.weight() },
-            missed_conditions: limits.map_or(0, |limits| missed_by_value(point, limits)),
-            is_void_if_shared,
-            ..Obstacle::new(ObstacleKind::Failure, doubt.kind.mark)
-        })
+    let flaw = || {
+        let flaw = all_timed_out(point)
+            .or_else(|| failure(point, figure, limits))
+            .or_else(|| instability(point))
+            .or_else(|| lack_of_values(point, figure))
+            .or_else(|| growing_queue(point, figure))
+            .or_else(|| fresh_by_luck(point, limits?))?;
+        Some(Obstacle { missed_conditions: limits.map_or(0, |limits| missed_by_value(point, limits)), ..flaw })
     };
     violation(point, limits)
         .or_else(|| overload(point, figure).map(|overload| slo_if_slight(&overload, point, limits)))
-        .or_else(failure)
-        .or_else(|| instability(point))
-        .or_else(|| lack_of_values(point, figure))
-        .or_else(|| growing_queue(point, figure))
+        .or_else(flaw)
         .or_else(|| limits.map_or_else(|| timeouts(point, figure), |limits| missed_slo(point, limits)))
+        .or_else(|| lost_quorum(point, figure))
 }
 
 /// Returns a violation that no condition of the SLO allows.
@@ -59,23 +46,29 @@ pub(super) fn violation(point: &Point, limits: Option<&Limits>) -> Option<Obstac
 pub(super) fn missed_slo(point: &Point, limits: &Limits) -> Option<Obstacle> {
     let own = limits.limits().iter().filter(|limit| ResultKind::of(&point.lines[0]).has(limit.figure));
     let misses = own.filter_map(|limit| {
-        let mut obstacle = Obstacle::new(ObstacleKind::MissesSlo, "misses the SLO");
-        obstacle.distance = f64::INFINITY;
-        if let Cause::Value { value } | Cause::Unproven { value, .. } = limits.missed_by(limit, point)? {
-            obstacle.distance = limit.distance(value);
-            obstacle.missed = Some((Metric(limit.figure), value));
-        }
-        Some(obstacle)
+        let miss = Obstacle { distance: f64::INFINITY, ..Obstacle::new(ObstacleKind::MissesSlo, "misses the SLO") };
+        Some(match limits.missed_by(limit, point)? {
+            Cause::Value { value } | Cause::Unproven { value, .. } => {
+                Obstacle { distance: limit.distance(value), missed: Some((Metric(limit.figure), value)), ..miss }
+            }
+            Cause::NeverEnded | Cause::UnfinishedTrials => {
+                Obstacle { kind: ObstacleKind::Failure, doubt: "did not always finish", ..miss }
+            }
+            _ => miss,
+        })
     });
     let misses: Vec<Obstacle> = misses.collect();
     let furthest = misses.iter().max_by(|a, b| a.distance.total_cmp(&b.distance))?;
     Some(Obstacle { missed_conditions: misses.len(), ..*furthest })
 }
 
-/// Returns the number of conditions that a point misses by their values, and not only because of a warning.
+/// Returns the number of conditions that a point misses by their values or may do so, and not only because of a warning.
 fn missed_by_value(point: &Point, limits: &Limits) -> usize {
-    let causes = limits.limits().iter().filter_map(|limit| limits.missed_by(limit, point));
-    causes.filter(|cause| matches!(cause, Cause::Value { .. })).count()
+    let is_missed = |limit: &&Limit| match limits.missed_by(limit, point) {
+        Some(Cause::Invalid { .. }) => !Cell::of(point, limit.figure).is_exact(),
+        cause => matches!(cause, Some(Cause::Value { .. } | Cause::NeverEnded | Cause::UnfinishedTrials)),
+    };
+    limits.limits().iter().filter(is_missed).count()
 }
 
 fn overload(point: &Point, figure: Figure) -> Option<Obstacle> {
@@ -91,16 +84,54 @@ fn overload(point: &Point, figure: Figure) -> Option<Obstacle> {
 
 /// Returns the miss of the SLO in place of an overload that stalls can explain, and that says less.
 fn slo_if_slight(overload: &Obstacle, point: &Point, limits: Option<&Limits>) -> Obstacle {
-    let limits = limits.filter(|limits| overload.is_slight_overload() && missed_by_value(point, limits) > 0);
+    let is_stall = overload.is_slight_overload() && point.results.iter().all(|result| result.errors + result.shed == 0);
+    let limits = limits.filter(|limits| is_stall && missed_by_value(point, limits) > 0);
     limits.and_then(|limits| missed_slo(point, limits)).unwrap_or(*overload)
+}
+
+/// Finds a failing warning that reaches the ranked metric, or one of the SLO.
+fn failure(point: &Point, ranked: Figure, limits: Option<&Limits>) -> Option<Obstacle> {
+    let limited: Vec<Figure> = limits.into_iter().flat_map(Limits::figures).collect();
+    let failing =
+        |&figure: &Figure| point.doubts(figure).into_iter().filter(|it| it.fails(figure, &limited)).collect::<Vec<_>>();
+    let own = limited.iter().filter(|&&figure| ResultKind::of(&point.lines[0]).has(figure));
+    let doubt = [&ranked].into_iter().chain(own).flat_map(failing).min_by_key(|doubt| doubt.kind.compares_if_shared)?;
+    // Queue limits that shed a few commands more or less are equally near.
+    let availability = point.value(Figure::known("availability")).filter(|_| doubt.kind.code == "shed");
+    Some(Obstacle {
+        distance: availability.map_or_else(|| doubt.found.weight(), f64::recip),
+        is_void_if_shared: doubt.kind.compares_if_shared && limits.is_none(),
+        ..Obstacle::new(ObstacleKind::Failure, doubt.kind.mark)
+    })
+}
+
+fn all_timed_out(point: &Point) -> Option<Obstacle> {
+    let is_void = |result: &PointRecord| result.errors == result.commands && result.errors > 0;
+    (point.at.contains_key("client_timeout") && !point.results.is_empty() && point.results.iter().all(is_void))
+        .then(|| Obstacle::new(ObstacleKind::Failure, "every command timed out"))
+}
+
+/// Finds a quorum that faults took away. Candidates that all lost theirs still compare by how they recover.
+fn lost_quorum(point: &Point, figure: Figure) -> Option<Obstacle> {
+    let doubt = point.doubts(figure).into_iter().find(|doubt| doubt.kind.code == "minority")?;
+    Some(Obstacle { is_void_if_shared: true, ..Obstacle::new(ObstacleKind::Failure, doubt.kind.mark) })
+}
+
+/// Finds quorums that had no stale read only because the run was short, under an SLO that allows none.
+fn fresh_by_luck(point: &Point, limits: &Limits) -> Option<Obstacle> {
+    let allows_none = |limit: &Limit| limit.figure.name == "stale-reads" && !limit.admits(f64::EPSILON);
+    let is_luck = has_disjoint_quorums(point) && limits.limits().iter().any(allows_none);
+    (is_luck && missed_slo(point, limits).is_none())
+        .then(|| Obstacle::new(ObstacleKind::Doubt, "its quorums need not overlap, so reads can be stale"))
 }
 
 /// Finds a cluster that elects leaders without a fault in half of its repetitions. Its median may look like that of a stable one.
 fn instability(point: &Point) -> Option<Obstacle> {
-    // After a fault, a needless election shows only as further downtime.
-    let is_as_warned = problems::has(point, "timeout_too_short") && problems::has(point, "other_outage");
-    (is_as_warned || 2 * problems::count(point, "deposed") >= point.lines.len())
-        .then(|| Obstacle::new(ObstacleKind::Failure, "leaders were deposed without a fault"))
+    if 2 * problems::count(point, "deposed") >= point.lines.len() {
+        return Some(Obstacle::new(ObstacleKind::Failure, "leaders were deposed without a fault"));
+    }
+    (problems::has(point, "timeout_too_short") && problems::has(point, "other_outage"))
+        .then(|| Obstacle::new(ObstacleKind::Failure, "stalls can outlast the election timeout"))
 }
 
 /// Finds an availability that will fall in a longer run, because it counts commands that only filled a queue.

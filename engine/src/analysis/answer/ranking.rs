@@ -47,15 +47,13 @@ impl<'a> Ranking<'a> {
 
     /// Returns the cells that come as near as the nearest, or that noise keeps from being told from it, if none competes.
     pub(super) fn nearest(&self) -> impl Iterator<Item = &'a Cell<'a>> {
-        let is_near = |a: f64, b: f64| ratio(a, b).max(ratio(b, a)) <= 1.0 + MIN_DIFFERENCE;
         let is_as_near = move |(cell, own): &&(&Cell<'_>, Obstacle)| {
             let (first, obstacle) = &self.ruled_out[0];
-            let is_alike = (own.doubt, own.missed_conditions) == (obstacle.doubt, obstacle.missed_conditions);
-            let is_equal = is_near(own.distance, obstacle.distance) && is_near(cell.size(), first.size());
+            let is_equal = own.is_as_near_as(obstacle) && is_near(cell.size(), first.size());
             let is_by_figure = |it: &Obstacle| it.missed.is_some_and(|(Metric(figure), _)| figure == self.figure);
             let [[low, high], [first_low, first_high]] = [cell, first].map(|it| it.compared().ends());
             let overlaps = is_by_figure(own) && is_by_figure(obstacle) && low <= first_high && first_low <= high;
-            self.ranked.is_empty() && is_alike && (is_equal || overlaps)
+            self.ranked.is_empty() && (is_equal || overlaps && own.missed_conditions == obstacle.missed_conditions)
         };
         self.ruled_out.iter().filter(is_as_near).map(|&(cell, _)| cell)
     }
@@ -83,9 +81,26 @@ impl<'a> Ranking<'a> {
         ruled_out.shared_sort_by(|(_, a), (_, b)| {
             (a.kind, a.missed_conditions).cmp(&(b.kind, b.missed_conditions)).then(a.distance.total_cmp(&b.distance))
         });
+        // Of those that are about as near, the one with the best value comes first.
+        if let Some(&(_, first)) = ruled_out.first().filter(|(_, first)| first.kind == ObstacleKind::Failure) {
+            let count = ruled_out.iter().take_while(|(_, own)| own.is_as_near_as(&first)).count();
+            let cost = |cell: &Cell<'_>| cost(cells.figure, cell.size());
+            ruled_out[..count].shared_sort_by(|(a, _), (b, _)| cost(a).total_cmp(&cost(b)));
+        }
         let differences = ranked.iter().skip(1).map(|&other| difference(cells, [ranked[0], other])).collect();
         Self { figure: cells.figure, row, ranked, differences, ruled_out, has_sound }
     }
+}
+
+impl Obstacle {
+    fn is_as_near_as(&self, other: &Self) -> bool {
+        (self.doubt, self.missed_conditions) == (other.doubt, other.missed_conditions)
+            && is_near(self.distance, other.distance)
+    }
+}
+
+fn is_near(a: f64, b: f64) -> bool {
+    ratio(a, b).max(ratio(b, a)) <= 1.0 + MIN_DIFFERENCE
 }
 
 /// Returns a key that orders places by their values: amounts by size, and names by the alphabet.

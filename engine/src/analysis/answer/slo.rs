@@ -9,6 +9,7 @@ use super::findings::{Measurement, Metric, Miss, NarrowMargin, Slo, SloRate};
 use super::ranking::cost;
 use super::wording::miss_text;
 use crate::analysis::curves::{Curve, Step};
+use crate::analysis::evidence::MIN_DIFFERENCE;
 use crate::analysis::limits::{Cause, Limit, Limits};
 use crate::analysis::places::{Place, Scope, curve_name, stored_axes};
 use crate::analysis::points::{Group, LED_BY, Point, RATE, contenders};
@@ -49,10 +50,15 @@ pub(super) fn judge(limits: &Limits, groups: &[Group]) -> Slo {
 
 fn fastest_closed_loop(limits: &Limits, group: &Group) -> Option<Measurement> {
     let throughput = Figure::known("throughput");
-    let [met, _] = partly_met(limits, group).filter(|_| group.axis("outstanding").is_some())?;
+    let outstanding = group.axis("outstanding")?;
+    let [met, _] = partly_met(limits, group)?;
     let closed = met.into_iter().filter(|point| point.is_closed());
     let values = closed.filter_map(|point| Some((point, point.value(throughput)?)));
-    let (point, value) = values.max_by(|a, b| a.1.total_cmp(&b.1))?;
+    let highest = values.clone().map(|(_, value)| value).reduce(f64::max)?;
+    // Past saturation, more commands in flight only add latency.
+    let near = values.filter(|&(_, value)| value * (1.0 + MIN_DIFFERENCE) >= highest);
+    let (point, value) =
+        near.min_by(|a, b| outstanding.rank(a.0).cmp(&outstanding.rank(b.0)).then(b.1.total_cmp(&a.1)))?;
     Some(Measurement { metric: Metric(throughput), at: Place::of(&point.at, &group.axes_but(&[WORLD])), value })
 }
 

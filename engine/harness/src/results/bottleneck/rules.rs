@@ -14,7 +14,8 @@
 //!    relay's NIC, or the leader's if it receives 97 % of the time. The leader's sending side wins a tie.
 //! 4. A real connection on which data waits most of the time; or a connection's send buffer or QUIC window, if 85 % of it is
 //!    in flight; or `batch.linger`, if a closed loop's commands spend a quarter of their time on it; or `batch.window`, or the
-//!    outstanding commands, if they are used up, and the config's delays and syncs explain the time within 30 %.
+//!    outstanding commands, if they are used up, and the config's delays and syncs explain the time within 30 %, unless a
+//!    simulated leader is 97 % busy.
 //! 5. The generator, if commands queue before they are sent, or a closed loop's client is 90 % busy; unless a replica
 //!    is as saturated and busier.
 //! 6. A replica's CPU, if it is 90 % busy.
@@ -35,6 +36,7 @@
 //! 2. `batch.window`, if it is 90 % full, batches wait for it, and commits are as quick as when idle.
 //! 3. `load.outstanding` or `load.in_flight_limit`, if it is reached, and commits are as quick as when idle.
 //! 4. A replica's CPU, if it is 80 % busy.
+//! 5. Any NIC that is 97 % busy, although the window is full: the clients' batches may delay the commits.
 //!
 //! A commit is as quick as when idle up to 2.5 times the shortest, plus 200 us. In virtual time without loss, where
 //! every speed is known, this is not asked.
@@ -151,6 +153,7 @@ impl<'a> Evidence<'a> {
             })
             .or_else(|| self.in_flight())
             .or_else(|| above(&replica, MIN_NEARLY_BUSY))
+            .or_else(|| above(&other_nic, MIN_BACKLOGGED))
             .unwrap_or_else(|| self.unknown())
     }
 

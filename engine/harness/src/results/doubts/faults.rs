@@ -148,8 +148,14 @@ fn longest(result: &PointRecord, outages: impl IntoIterator<Item = (usize, Outag
     let whom = if worst.of.is_empty() { String::new() } else { format!(" for {}", worst.of) };
     let end = if worst.lasted { ", until the run ended," } else { "" };
     let ahead_ns = result.faults[*index].at_ns.unwrap_or_default() as f64 - worst.at_ns as f64;
-    let is_older = ahead_ns > (MIN_WAIT_NS + result.response_ns.p50) as f64 + usual_gap_ns(result);
-    let when = if is_older { "starting before" } else { "after" };
+    let usual_ns = (MIN_WAIT_NS + result.response_ns.p50) as f64 + usual_gap_ns(result);
+    let when = if ahead_ns > usual_ns {
+        "starting before".into()
+    } else if -ahead_ns > usual_ns.max(worst.length_ns as f64) {
+        format!("starting {} after", time_text(-ahead_ns))
+    } else {
+        "after".into()
+    };
     let text = format!("{head} {}{whom}{end} {when} {}{others}", length(worst), event(result, *index));
     Some(Found { size: Some(worst.length_ns as f64), text })
 }

@@ -54,15 +54,18 @@ pub fn warned(lines: &[Json], figure: Option<Figure>) -> Vec<Doubt> {
 
 /// Returns the first doubt for which a figure keeps no limit, in an SLO that limits these figures.
 pub fn failing(lines: &[Json], figure: Figure, limited: &[Figure]) -> Option<Doubt> {
-    doubts(lines, Some(figure)).into_iter().find(|Doubt { kind, .. }| {
-        let is_allowed = limited.iter().any(|limited| kind.measured_by.contains(&limited.name));
-        // The figures of a fault measure just the service that it cost.
-        let is_measured = figure.is_of_faults() && kind.is_of_overload;
-        kind.severity == WarningSeverity::Failing && !is_allowed && !is_measured
-    })
+    doubts(lines, Some(figure)).into_iter().find(|doubt| doubt.fails(figure, limited))
 }
 
 impl Doubt {
+    /// Returns whether a figure with this doubt keeps no limit. A condition such as `errors<10` allows what its figure measures.
+    pub fn fails(&self, figure: Figure, limited: &[Figure]) -> bool {
+        let is_allowed = limited.iter().any(|limited| self.kind.measured_by.contains(&limited.name));
+        // The figures of a fault measure just the service that it cost.
+        let is_measured = figure.is_of_faults() && self.kind.is_of_overload;
+        self.kind.severity == WarningSeverity::Failing && !is_allowed && !is_measured
+    }
+
     /// Returns whether these other doubts have at least half as much of the same warning, and so still compare.
     pub fn is_shared_by(&self, others: &[Self]) -> bool {
         let is_like =

@@ -8,7 +8,7 @@ use super::kind::Source::{self, Commands, Line};
 use super::kind::WarningSeverity::{Disturbing, Doubtful, Failing};
 use super::kind::{Found, WarningKind, found, loss_or_violation, warning};
 use crate::cluster::{EventKind, StallCause};
-use crate::fault_kinds::FaultInfo;
+use crate::fault_kinds::{FaultEffect, FaultInfo};
 use crate::figures::{Figure, void};
 use crate::registry;
 use crate::results::elections::TIMEOUT_TOO_SHORT;
@@ -182,7 +182,7 @@ const NOTES: &[WarningKind] = &[
         "raise batch.window"),
     warning("replica_lagged",
         "a replica with the same disk and bandwidth as the others was far behind at the end, as random losses or a long distance can cause",
-        "lower the load, if every replica must keep up"),
+        "lower the load, if every replica must keep up").told("").of_overload(),
     warning("more_proposers", "clients of basic Paxos switched to other proposers, which then competed",
         "raise load.resend"),
     warning("coarse_link", "frames were sent late by over a tenth of an emulated delay",
@@ -247,9 +247,16 @@ fn deposed(result: &PointRecord) -> Option<Found> {
         result.is_warned("leader_changed") || result.is_warned("no_leader") || is_reelected
     } else {
         let first_fault = result.faults.iter().filter_map(|fault| fault.at_ns).min().unwrap_or_default();
+        // A crash or a pause explains an election when it begins, and another when it ends. Other faults may cause any number.
+        let explained = result.faults.iter().map(|fault| {
+            let stops = matches!(fault.effect(), Some(FaultEffect::Crash | FaultEffect::Pause));
+            stops.then(|| 1 + usize::from(fault.until_ns.is_some()))
+        });
+        let count = elections().filter(|election| election.at_ns > 0).count();
         elections().any(|election| (1..first_fault).contains(&election.at_ns))
+            || explained.sum::<Option<usize>>().is_some_and(|explained| count > explained)
     };
-    is_lost.then(|| Found { size: None, text: "a leader was deposed without any fault".into() })
+    is_lost.then(|| Found { size: None, text: "a leader was deposed although no fault hit it".into() })
 }
 
 /// Finds a generator that limited throughput, or made up most of the median response time.

@@ -1,7 +1,6 @@
 //! The best settings and the effects of the axes in words.
 
 use quorumbench_harness::figures::{Combine, Figure};
-use quorumbench_harness::sorting::SharedSort;
 use quorumbench_harness::text::{joined, percent_text, thousands};
 
 use super::values::{amount, amount_with_interval, best_end, name, with_unit};
@@ -15,15 +14,12 @@ use crate::analysis::places::{MAX_NAMED, Place, alternatives, axis_text, coordin
 
 /// Returns a statement for each condition that has a best of its own, and then the remarks on them.
 pub(super) fn best(findings: &Findings) -> Vec<Entry> {
-    let mut entries = Vec::new();
+    let fastest = findings.slo.as_ref().and_then(|slo| slo.fastest.as_ref()).filter(|_| !findings.best.is_empty());
+    let mut entries = Vec::from_iter(fastest.map(super::fastest));
     let mut remarks = Vec::new();
-    // Curves with the same max throughput may differ in latency, which then is the news.
-    let mut all: Vec<&Best> = findings.best.iter().collect();
-    let deciding = distinct(all.iter().filter(|best| best.has_effect).map(|best| best.metric.0.name));
-    all.shared_sort_by_key(|best| deciding.iter().all(|name| name != best.metric.0.name));
-    for best in all {
+    for best in &findings.best {
         let text = match best.obstacle {
-            Some(ref obstacle) => nearest(best, obstacle),
+            Some(ref obstacle) => nearest(best, obstacle, findings.slo.is_some()),
             None => leaders(best, findings),
         };
         let scope = best.scope.full_suffix(MAX_NAMED);
@@ -32,16 +28,23 @@ pub(super) fn best(findings: &Findings) -> Vec<Entry> {
         } else {
             entries.push(Entry::new(Role::Item, format!("{}: {text}", scope.trim_start())));
         }
-        for (consequence, alike) in grouped(&best.sacrifices, |it| it.consequence) {
+        for ((axis, consequence), alike) in grouped(&best.sacrifices, |it| (&it.axis, it.consequence)) {
             let values: Vec<&String> = alike.iter().map(|it| &it.value).collect();
-            remarks.push(format!("with {}, {consequence}", coordinate(&alike[0].axis, &values)));
+            remarks.push(format!("with {}, {consequence}", coordinate(axis, &values)));
+        }
+        let instead = best.sacrifices.iter().find_map(|it| it.instead.as_ref());
+        if let Some((at, value)) = instead.filter(|(at, _)| best.next.as_ref().is_none_or(|next| next.at != *at)) {
+            let (figure, value) = (name(best.metric.0), amount(best.metric.0, value));
+            remarks.push(format!("to avoid that, choose {at}, with {figure} {value}"));
         }
         let doubts = best.values.first().map(|(_, value)| &value.doubts[..]).unwrap_or_default();
         if best.obstacle.is_none() && !doubts.is_empty() {
-            remarks.push(format!("this result has a warning: {}", joined(doubts, "and")));
+            remarks.push(format!("the result{scope} has a warning: {}", joined(doubts, "and")));
         }
         for RuledOut { names, doubt } in &best.ruled_out {
-            remarks.push(format!("better by {}, but ruled out: {} ({doubt})", name(best.metric.0), some_of(names)));
+            let merit =
+                best.obstacle.map_or_else(|| format!("better by {}", name(best.metric.0)), |_| "within the SLO".into());
+            remarks.push(format!("{merit}, but ruled out: {} ({doubt})", some_of(names)));
         }
     }
     if findings.best.iter().any(|best| !best.undecided.is_empty() && !best.has_lower_bounds) {
@@ -74,26 +77,25 @@ fn leaders(best: &Best, findings: &Findings) -> String {
     let is_everywhere = best.scope.is_all() && best.scope.of > 1;
     let everywhere =
         if is_everywhere { format!(" at every value of {}", joined(&conditions, "and")) } else { String::new() };
-    let all: Vec<&Place> = [&best.at].into_iter().chain(&best.tied).chain(&best.undecided).collect();
+    let all = best.leaders();
+    let texts = value_texts(best);
     if best.is_only_eligible {
-        let claim = if findings.slo.is_some() { "meets the SLO" } else { "is not ruled out" };
-        return format!("only {} {claim}{everywhere}{}", best.at, values(&best.values, ", with "));
+        let claim = match &findings.slo {
+            Some(slo) if slo.met_at.as_ref().is_some_and(|met| met.count == best.scope.count) => "meets the SLO",
+            Some(_) => "meets the SLO without problems",
+            None => "is not ruled out",
+        };
+        return format!("only {} {claim}{everywhere}{}", best.at, with(&texts));
     }
     let excludes_some = findings.slo.as_ref().is_some_and(|slo| slo.met_at.is_some());
     let within_slo = if excludes_some && figure.name != SLO_RATE.name { " within the SLO" } else { "" };
-    let value = match (best.values.first(), &best.extremes) {
-        (Some((_, value)), _) => format!(": {}", amount_with_interval(figure, value)),
-        (None, Some(ends)) if !ends[0].is_bracket && !ends[1].is_bracket => {
-            format!(": {}", distinct(ends.iter().map(|end| amount(figure, end))).join(" to "))
-        }
-        _ => String::new(),
-    };
-    let others = if all.len() == 1 { best.values.get(1..).unwrap_or_default() } else { &[] };
+    let value = texts.first().map(|(_, text)| format!(": {text}")).unwrap_or_default();
+    let others = if all.len() == 1 { texts.get(1..).unwrap_or_default() } else { &[] };
     let mut clauses = vec![format!(
         "{} has the {} {metric}{within_slo}{everywhere}{value}{}",
         alternatives(&all),
         best_end(figure),
-        values(others, ", with "),
+        with(others),
     )];
     if best.has_lower_bounds && !best.undecided.is_empty() {
         clauses.push("lower bounds cannot tell which".into());
@@ -102,12 +104,15 @@ fn leaders(best: &Best, findings: &Findings) -> String {
     } else if !best.tied.is_empty() {
         clauses.push(format!("they tie{}", within(best.within)));
     }
-    if all.len() == 1 || best.scope.is_all() {
-        clauses.extend(best.next.as_ref().map(|next| runner_up(figure, next)));
+    if best.ties_somewhere {
+        clauses.push("at some of these values, other settings are about as good".into());
     }
     if let Some(TieBreak { metric: Metric(figure), best }) = &best.tie_break {
         let best = alternatives(&best.iter().collect::<Vec<_>>());
-        clauses.push(format!("of those that tie, {best} has the {} {}", best_end(*figure), name(*figure)));
+        clauses.push(format!("of these, {best} has the {} {}", best_end(*figure), name(*figure)));
+    }
+    if all.len() == 1 || best.scope.is_all() {
+        clauses.extend(best.next.as_ref().map(|next| runner_up(figure, next)));
     }
     clauses.join("; ")
 }
@@ -121,11 +126,14 @@ fn runner_up(figure: Figure, Candidate { at, value, ratio, verdict }: &Candidate
     format!("next is {at} ({distance}{doubt})")
 }
 
-fn nearest(best: &Best, obstacle: &Obstacle) -> String {
+fn nearest(best: &Best, obstacle: &Obstacle, has_slo: bool) -> String {
+    let nearest = alternatives(&best.leaders());
+    let (doubt, values) = (obstacle.doubt, with(&value_texts(best)));
     let (claim, why) = match (obstacle.kind, obstacle.missed) {
         (ObstacleKind::MissesSlo, Some((Metric(figure), value))) if best.scope.count == 1 => {
+            let or_worse = if best.tied.is_empty() { "" } else { " or worse" };
             let more = if obstacle.missed_conditions > 1 { ", and another condition is missed" } else { "" };
-            ("meets the SLO", format!(", where {} reaches {}{more}", name(figure), with_unit(figure, value)))
+            ("meets the SLO", format!(", where {} reaches {}{or_worse}{more}", name(figure), with_unit(figure, value)))
         }
         (ObstacleKind::MissesSlo, _) => ("meets the SLO", String::new()),
         (ObstacleKind::Overload, _) => {
@@ -134,20 +142,38 @@ fn nearest(best: &Best, obstacle: &Obstacle) -> String {
                 if obstacle.is_slight_overload() { "; a longer run.duration would rule out stalls" } else { "" };
             ("carries the load", format!(", which completes {completed:.0} % of it{doubt}"))
         }
-        _ => ("is free of problems", format!(" ({}){}", obstacle.doubt, values(&best.values, ", with "))),
+        (ObstacleKind::Failure, _) if has_slo && obstacle.missed_conditions == 0 => {
+            return format!(
+                "{nearest} is within the SLO{values}, but has a problem ({doubt}); no setting is free of problems"
+            );
+        }
+        _ if !best.has_effect => return format!("every setting fails ({doubt})"),
+        _ => ("is free of problems", format!(" ({doubt}){values}")),
     };
-    let nearest: Vec<&Place> = [&best.at].into_iter().chain(&best.tied).collect();
-    format!("no setting {claim}; the nearest is {}{why}", alternatives(&nearest))
+    let which = if best.ruled_out.is_empty() { "" } else { " that is free of problems" };
+    format!("no setting{which} {claim}; the nearest is {nearest}{why}")
 }
 
-/// Returns words such as `p99 3.10 ms and errors 0` after a prefix; none without values.
-fn values(values: &[(Metric, Value)], prefix: &str) -> String {
-    let text = |(Metric(figure), value): &(Metric, Value)| match value.extent {
-        Some(Extent::NoOutage) => amount(*figure, value),
-        _ => format!("{} {}", name(*figure), amount_with_interval(*figure, value)),
+/// Returns the value of each metric with the best settings, or its range under several conditions, each after the words that name it.
+fn value_texts(best: &Best) -> Vec<(String, String)> {
+    let named = |figure: Figure, highest: &Value| match highest.extent {
+        Some(Extent::NoOutage) => String::new(),
+        _ => format!("{} ", name(figure)),
     };
-    let texts: Vec<String> = values.iter().map(text).collect();
-    if texts.is_empty() { String::new() } else { format!("{prefix}{}", joined(&texts, "and")) }
+    let single =
+        best.values.iter().map(|(Metric(figure), value)| (named(*figure, value), amount_with_interval(*figure, value)));
+    let ranges = best.extremes.iter().map(|(Metric(figure), ends)| {
+        // The rate within an SLO is a range already, of which the lower end was measured.
+        let text = |end: &Value| if end.is_bracket { with_unit(*figure, end.value) } else { amount(*figure, end) };
+        (named(*figure, &ends[1]), distinct(ends.iter().map(text)).join(" to "))
+    });
+    single.chain(ranges).collect()
+}
+
+/// Returns words such as `, with p99 3.10 ms and errors 0`; none without values.
+fn with(values: &[(String, String)]) -> String {
+    let texts: Vec<String> = values.iter().map(|(name, text)| format!("{name}{text}")).collect();
+    if texts.is_empty() { String::new() } else { format!(", with {}", joined(&texts, "and")) }
 }
 
 fn largest_effect(span: &Span, is_measured: bool) -> String {
@@ -183,9 +209,9 @@ fn largest_effect(span: &Span, is_measured: bool) -> String {
         Verdict::Unknown => format!("{otherwise}lower bounds cannot tell: {contrast}"),
     });
     let is_without_cases = figure.combine == Combine::Sum && worst.value == 0.0 && span.failing.is_empty();
-    let caution = if is_without_cases { "; this run had no case, but other faults may cause one" } else { "" };
+    let caution = if is_without_cases { "; none occurred here, but other faults may cause some" } else { "" };
     let source = if span.is_of_one_repetition && is_measured { " (from a single repetition)" } else { "" };
-    let caution = if span.matters_elsewhere { "; it matters at other settings" } else { caution };
+    let caution = span.matters_at.as_ref().map_or_else(|| caution.into(), |at| format!("; it matters at {at}"));
     let misses = span.missing_slo.iter().map(|it| format!("; {} misses the SLO with {}", it.doubt, some_of(&it.names)));
     format!("{}{}{source}{caution}{}", clauses.join("; "), place(&span.at), misses.collect::<Vec<_>>().concat())
 }

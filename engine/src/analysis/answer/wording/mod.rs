@@ -22,13 +22,14 @@ const MAX_SETTINGS: usize = 8;
 
 /// Returns the lines. The decision comes first: the best settings, or without any the verdict of the SLO and the main values.
 pub(super) fn lines(findings: &Findings) -> Vec<Line> {
-    let mut values: Vec<Line> = findings.metrics.iter().map(values::line).collect();
+    let mut values: Vec<Line> = findings.metrics.iter().map(|values| values::line(values, &findings.basis)).collect();
     if findings.faults_were_harmless {
         let text = "none: after each fault, the gaps between responses were usual for this load";
         values.insert(0, Line::new("Downtime", [Entry::main(text)]));
     }
     let [mut grave, mut others] = problems(findings);
     let has_decision = !findings.best.is_empty();
+    let spans = || findings.what_matters.iter().filter_map(|axis| axis.largest.as_ref());
     if !has_decision && !has_sound_value(findings) {
         grave.append(&mut others);
     }
@@ -38,7 +39,9 @@ pub(super) fn lines(findings: &Findings) -> Vec<Line> {
         Line::new("Best", effects::best(findings)),
         Line::new("SLO", findings.slo.iter().flat_map(|it| slo(it, has_decision))),
     ];
-    let leading = if has_decision { 0 } else { values.len().min(1) };
+    // A curve is overloaded on purpose.
+    let has_failure = findings.knee.is_none() && spans().next().is_some_and(|span| !span.failing.is_empty());
+    let leading = if has_decision || has_failure { 0 } else { values.len().min(1) };
     lines.extend(values.drain(..leading));
     lines.push(Line::new("Sustained", findings.knee.iter().map(|it| Entry::main(knee(it)))));
     lines.push(Line::new("What matters", effects::axes(findings)));
@@ -46,7 +49,8 @@ pub(super) fn lines(findings: &Findings) -> Vec<Line> {
     lines.extend(values);
     lines.push(Line::new("Bottleneck", findings.bottlenecks.iter().map(|it| Entry::new(Role::Item, saturation(it)))));
     lines.push(Line::new("Not equal", findings.not_equal.iter().map(inequality)));
-    lines.push(Line::new("Basis", basis(&findings.basis, !findings.what_matters.is_empty())));
+    lines
+        .push(Line::new("Basis", basis(&findings.basis, spans().next().is_some_and(|span| span.is_of_one_repetition))));
     lines.retain(|line| !line.entries.is_empty());
     lines
 }
@@ -160,24 +164,41 @@ fn slo(slo: &Slo, has_best: bool) -> Vec<Entry> {
         None if slo.curves.iter().any(|curve| curve.rate.is_some()) => "missed by some curves".into(),
         None => "missed".into(),
     };
+    let mut rates = rates_within(&slo.curves);
+    let verdict = if slo.misses.is_empty() && (1..=MAX_NAMED).contains(&rates.len()) {
+        format!("met {}", std::mem::take(&mut rates).join("; "))
+    } else {
+        verdict
+    };
     let mut entries = vec![Entry::main(format!("{} is {verdict}", slo.conditions))];
-    if let Some(Measurement { metric, at, value }) = &slo.fastest {
-        let value = values::with_unit(metric.0, *value);
-        entries.push(Entry::main(format!("the highest throughput that meets it is {value}{}", at.suffix())));
-    }
+    entries.extend(slo.fastest.iter().filter(|_| !has_best).map(fastest));
     // The verdict has already counted the points that miss a single condition.
     let text = if slo.met_at.is_some() && slo.misses.len() == 1 { worst_case } else { miss_text };
     entries.extend(slo.misses.iter().map(|miss| Entry::new(Role::Item, text(miss))));
     entries.extend(slo.narrow.iter().map(|narrow| Entry::main(narrow_margin(narrow))));
+    entries.extend(rates.iter().map(|rate| Entry::new(Role::Item, format!("met {rate}"))));
+    entries
+}
+
+fn fastest(Measurement { metric, at, value }: &Measurement) -> Entry {
+    Entry::main(format!(
+        "the highest throughput within the SLO is about {},{}",
+        values::with_unit(metric.0, *value),
+        at.suffix()
+    ))
+}
+
+/// Returns words such as `up to 5,000/s with raft and zab` for each of the highest rates that meet the SLO.
+fn rates_within(curves: &[SloRate]) -> Vec<String> {
     let rate = |curve: &&SloRate| (curve.rate.map(f64::to_bits), curve.is_lower_bound, curve.except.map(f64::to_bits));
-    for (_, alike) in grouped(&slo.curves, rate) {
-        let SloRate { rate: Some(rate), is_lower_bound, except, .. } = *alike[0] else { continue };
+    let text = |(_, alike): (_, Vec<&SloRate>)| {
+        let SloRate { rate, is_lower_bound, except, .. } = *alike[0];
         let bound = if is_lower_bound { "at least " } else { "" };
         let except = except.map(|rate| format!(", but not at {}/s", thousands(rate))).unwrap_or_default();
         let names = joined(&alike.iter().map(|curve| &curve.name).collect::<Vec<_>>(), "and");
-        entries.push(Entry::new(Role::Item, format!("met up to {bound}{}/s with {names}{except}", thousands(rate))));
-    }
-    entries
+        Some(format!("up to {bound}{}/s with {names}{except}", thousands(rate?)))
+    };
+    grouped(curves, rate).into_iter().filter_map(text).collect()
 }
 
 fn narrow_margin(NarrowMargin { closest, repetitions, scope }: &NarrowMargin) -> String {
@@ -202,6 +223,9 @@ pub(super) fn miss_text(miss: &Miss) -> String {
         None if miss.metric.is_some() => format!("no rate of a curve meets it: {text}"),
         Some(Scope { count, of: of @ 2.., .. }) if count == of && matches!(miss.cause, Cause::Value { .. }) => {
             format!("{text}, which comes nearest; all {of} points miss it")
+        }
+        Some(Scope { count, of: of @ 2.., .. }) if matches!(miss.cause, Cause::Invalid { .. }) => {
+            format!("{text}; {count} of {of} points miss it only for such a reason")
         }
         Some(Scope { count, of: of @ 2.., .. }) => format!("{text}; {count} of {of} points miss it"),
         _ => text,
@@ -297,7 +321,7 @@ fn inequality(inequality: &Inequality) -> Entry {
     }
 }
 
-fn basis(basis: &Basis, has_ratios: bool) -> Vec<Entry> {
+fn basis(basis: &Basis, lacks_intervals: bool) -> Vec<Entry> {
     let Some([fewest, most]) = basis.repetitions else { return Vec::new() };
     let noun = match () {
         () if !basis.conditions.measured => "seed",
@@ -313,7 +337,7 @@ fn basis(basis: &Basis, has_ratios: bool) -> Vec<Entry> {
     match basis.trials {
         Some(trials) if most == 1 => amount = format!("{}{up_to} trials", thousands(trials as f64)),
         Some(trials) => amount = format!("{amount} of {}{up_to} trials", thousands(trials as f64)),
-        None if most == 1 && has_ratios => amount += ", so ratios have no interval",
+        None if most == 1 && lacks_intervals => amount += ", so ratios have no interval",
         None => {}
     }
     // A terminal names the systems above its tables.

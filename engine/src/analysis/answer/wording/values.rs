@@ -1,11 +1,11 @@
 //! The values of a metric in words, and as a table.
 
-use quorumbench_harness::figures::{Figure, Scale};
+use quorumbench_harness::figures::{Combine, Figure, Scale};
 use quorumbench_harness::text::terminal::visible;
 use quorumbench_harness::text::{NONE, joined, percent_text};
 
 use super::capitalized;
-use crate::analysis::answer::findings::{Extent, Value, ValueRow, Values};
+use crate::analysis::answer::findings::{Basis, Extent, Value, ValueRow, Values};
 use crate::analysis::estimate::reach;
 use crate::analysis::lines::{Entry, Line, Role};
 use crate::analysis::lists::{distinct, listed};
@@ -13,12 +13,15 @@ use crate::analysis::max_throughput::{MAX_THROUGHPUT, SLO_RATE};
 use crate::analysis::places::axis_text;
 use crate::analysis::points::setting_text;
 
-pub(super) fn line(values: &Values) -> Line {
+pub(super) fn line(values: &Values, basis: &Basis) -> Line {
     let figure = values.metric.0;
     let all = || values.rows.iter().flat_map(|row| &row.values);
     let is_plain = figure.percentile().is_some()
         || ["throughput", "no-service", "mean", MAX_THROUGHPUT.name, SLO_RATE.name].contains(&figure.name);
     let mut notes = Vec::from_iter((!is_plain).then(|| figure.definition.to_owned()));
+    if figure.combine == Combine::Sum && basis.repetitions.is_some_and(|[_, most]| most > 1) {
+        notes.push("the sum of all repetitions".into());
+    }
     let mut fixed = values.fixed.clone();
     if let [row] = &values.rows[..] {
         fixed.0.extend(row.at.0.iter().cloned());

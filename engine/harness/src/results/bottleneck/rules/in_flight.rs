@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use super::{Bottleneck, Evidence, Resource, Used, commands_text, percent};
+use super::{Bottleneck, Evidence, MIN_BACKLOGGED, Resource, Used, commands_text, percent};
 use crate::cluster::{NodeRole, StageTimes};
 use crate::spec::Placement;
 use crate::spec::keys::{FORMED_BY, SEND};
@@ -70,7 +70,9 @@ impl Evidence<'_> {
     pub(super) fn behind_delays(&self) -> Option<Bottleneck> {
         let (took_ns, delay_ns) =
             self.time_in_flight_ns().filter(|_| self.is_window_full() || self.has_all_in_flight())?;
-        (took_ns <= MAX_DELAY_GROWTH * delay_ns).then(|| self.in_flight())?
+        // A real leader that is always busy still gains from longer turns.
+        let lacks_cpu = self.point.is_virtual() && self.measured.nodes.leader_busy >= Some(MIN_BACKLOGGED);
+        (took_ns <= MAX_DELAY_GROWTH * delay_ns && !lacks_cpu).then(|| self.in_flight())?
     }
 
     /// Names the most utilised of the resources that work one after the other on the whole load. They are those of the commit, and

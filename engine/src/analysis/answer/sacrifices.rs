@@ -1,0 +1,63 @@
+//! The guarantees that a setting gives up, for which it may be better than the others.
+
+use quorumbench_harness::spec::ProtocolName;
+
+use super::problems;
+use crate::analysis::points::Point;
+
+/// Returns the guarantee that a point's value on an axis gives up.
+pub(super) fn sacrifice(axis: &str, point: &Point) -> Option<&'static str> {
+    let value = point.axis(axis);
+    let mut rows = SACRIFICES.iter();
+    let listed = rows.find(|(own, values, _)| *own == axis && values.contains(&value)).map(|(_, _, text)| *text);
+    listed.or_else(|| match axis {
+        "protocol" => ProtocolName::named(value)?.merges().then_some("replicas agree only eventually"),
+        "election_timeout" => ["timeout_too_short", "deposed"]
+            .iter()
+            .any(|code| problems::has(point, code))
+            .then_some("a stall can depose a healthy leader"),
+        _ => sacrifice_of_quorum(axis, point),
+    })
+}
+
+/// Returns whether a read quorum may miss all replicas of a write quorum.
+pub(super) fn has_disjoint_quorums(point: &Point) -> bool {
+    let sizes = ["read", "write", "replicas"].map(|axis| point.axis(axis).parse::<usize>().ok());
+    matches!(sizes, [Some(read), Some(write), Some(replicas)] if read + write <= replicas)
+}
+
+fn sacrifice_of_quorum(axis: &str, point: &Point) -> Option<&'static str> {
+    let (size, replicas): (usize, usize) = (point.axis(axis).parse().ok()?, point.axis("replicas").parse().ok()?);
+    match axis {
+        "read" | "write" if has_disjoint_quorums(point) => {
+            Some("reads may be stale unless read + write exceeds the replicas")
+        }
+        "write" | "phase2" if size == replicas => Some("one failed replica stops writes"),
+        "write" | "phase2" if 2 * size <= replicas => Some("a write is acknowledged before a majority has it"),
+        "read" if size == replicas => Some("one failed replica stops reads"),
+        "phase1" if size == replicas => Some("a failed leader cannot be replaced"),
+        _ => None,
+    }
+}
+
+#[rustfmt::skip]
+const SACRIFICES: &[(&str, &[&str], &str)] = &[
+    ("mode", &["stale"], "reads may be stale"),
+    ("mode", &["lease"], "reads are linearizable only while clocks run at the same speed"),
+    ("durability", &["none"], "a crash loses data"),
+    ("durability", &["page-cache"], "a power cut loses data"),
+    ("scheme", &["tcc", "saga", "outbox", "half-message", "notify"], "transactions are not isolated"),
+];
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::analysis::roles::is_condition;
+
+    #[test]
+    fn only_settings_give_up_a_guarantee() {
+        for (axis, ..) in SACRIFICES {
+            assert!(!is_condition(axis), "{axis}");
+        }
+    }
+}
