@@ -79,6 +79,11 @@ impl Contender {
         self.levels.get(self.confirmed?)
     }
 
+    /// Returns whether every run of the confirmed level held.
+    pub(super) fn always_held(&self) -> bool {
+        self.level().is_some_and(|level| level.held == level.values.len())
+    }
+
     /// Returns the median throughput of the confirmed level, or its traffic.
     pub fn value(&self) -> Option<f64> {
         self.level().map(|level| median(&level.values))

@@ -76,16 +76,16 @@ fn recommendation(outcome: &TuneOutcome, space: &Space, plan: &Plan) -> Vec<Entr
     [first].into_iter().chain(remarks.map(Entry::main)).collect()
 }
 
-/// Says that the chosen settings passed only in most of their runs, and names the best finalist that passed in all.
-fn unreliable(chosen: &Contender, outcome: &TuneOutcome, space: &Space) -> Option<String> {
-    let level = chosen.level().filter(|level| level.held < level.values.len())?;
-    let always_held = |each: &&Contender| each.level().is_some_and(|level| level.held == level.values.len());
-    let reliable = outcome.contenders.iter().filter(always_held);
-    let best = reliable
-        .filter_map(|each| Some((space.objective.worth(each.value()?), each)))
-        .max_by(|a, b| a.0.total_cmp(&b.0));
-    let instead = best.map(|(_, each)| format!("; the best that passed in all is {}", each.settings.text()));
-    Some(format!("it passed in only {} of {} runs{}", level.held, level.values.len(), instead.unwrap_or_default()))
+/// Names the finalists that passed only in most of their runs: the chosen one, and those that would have been better.
+fn unreliable(chosen: &Contender, outcome: &TuneOutcome, space: &Space) -> Vec<String> {
+    let worth = |each: &Contender| each.value().map(|value| space.objective.worth(value));
+    let text = |each: &Contender| {
+        let level = each.level().filter(|_| !each.always_held())?;
+        let who =
+            if each == chosen { "it".into() } else { format!("{} has a better median, but", each.settings.text()) };
+        Some(format!("{who} passed in only {} of {} runs", level.held, level.values.len()))
+    };
+    outcome.contenders.iter().filter(|&each| each == chosen || worth(each) > worth(chosen)).filter_map(text).collect()
 }
 
 /// Names the finalists that are as good as the chosen one, and those that may be.
@@ -145,9 +145,7 @@ fn slo(outcome: &TuneOutcome, plan: &Plan) -> Option<String> {
     match &outcome.finding {
         _ if plan.slo.under().is_empty() => None,
         TuneConclusion::Found { .. } | TuneConclusion::NoBetter => {
-            let level = outcome.chosen().and_then(Contender::level);
-            let how_often =
-                if level.is_some_and(|level| level.held < level.values.len()) { " in most runs" } else { "" };
+            let how_often = if outcome.chosen().is_some_and(Contender::always_held) { "" } else { " in most runs" };
             Some(format!("{} is met{how_often}", plan.slo))
         }
         TuneConclusion::NotFound { why } => {

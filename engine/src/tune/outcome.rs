@@ -108,19 +108,22 @@ impl TuneOutcome {
 }
 
 fn finding(plan: &Plan, objective: Objective, contenders: &[Contender], whole: &[Whole]) -> TuneConclusion {
-    let default_holds = contenders.iter().any(|each| each.is_default && each.confirmed.is_some());
+    // As in a run, settings that miss the SLO after one fault of several do not meet it. Trials of gossip miss by chance.
+    let needs_all = objective.rate.is_some() && contenders.iter().any(Contender::always_held);
+    let holds = |each: &Contender| if needs_all { each.always_held() } else { each.confirmed.is_some() };
+    let default_holds = contenders.iter().any(|each| each.is_default && holds(each));
     // If the generator kept the default from holding, nobody knows what the default can do.
     let default_fails = contenders.iter().any(|each| each.is_default && generators_reason(each).is_none());
     // Without a default, finalists that the generator has all held back are equal only for that reason.
     let is_open = !plan.has_default() && contenders.iter().any(|each| generators_reason(each).is_none());
-    let is_better = |each: &&Contender| match &each.versus_default {
-        Some(versus) => versus.better,
-        None => !default_holds && (default_fails || is_open),
-    };
-    let confirmed = contenders.iter().filter(|each| !each.is_default && each.confirmed.is_some());
+    let confirmed = contenders.iter().filter(|each| !each.is_default && holds(each));
     let worth = |each: &Contender| objective.worth(each.value().unwrap_or_default());
     let delay = |each: &Contender| each.level().map_or(f64::INFINITY, |level| level.delay);
     let by_worth = |a: &&Contender, b: &&Contender| worth(a).total_cmp(&worth(b)).then(delay(b).total_cmp(&delay(a)));
+    let is_better = |each: &&Contender| match &each.versus_default {
+        Some(versus) if default_holds => versus.better,
+        _ => !default_holds && (default_fails || is_open),
+    };
     let better: Vec<&Contender> = confirmed.filter(is_better).collect();
     if let Some(best) = better.iter().copied().max_by(by_worth) {
         let tolerance = plan.least_gain(objective);
@@ -303,8 +306,11 @@ fn front(objective: Objective, whole: &[Whole]) -> Vec<Tradeoff> {
 
 #[cfg(test)]
 mod tests {
+    use quorumbench_harness::figures::Figure;
+
     use super::*;
     use crate::tune::confirm::{LoadLevel, Versus};
+    use crate::tune::objective::Aim;
     use crate::tune::{Goal, Observation, Slo, TuneTrial};
 
     /// Creates runs of one setting at one rate from their p99 in milliseconds.
@@ -369,6 +375,31 @@ mod tests {
         assert_eq!(found(&equal), TuneConclusion::Found { settings: settings(4, "0s") });
         let different = [default, best, contender(4, "0s", 200.0)];
         assert_eq!(found(&different), TuneConclusion::Found { settings: settings(4, "1ms") });
+    }
+
+    #[test]
+    fn settings_that_missed_the_slo_after_one_fault_lose_to_slower_ones_that_never_did() {
+        let settings = |timeout: &str| Settings::from([("cluster.election_timeout", timeout.to_owned())]);
+        let contender = |timeout: &str, downtime: f64, held: usize| {
+            let values = vec![downtime; 5];
+            let level = LoadLevel { rate: None, values, held, generator_limited: 0, late_generator: 0, delay: 1e6 };
+            let (settings, levels) = (settings(timeout), vec![level]);
+            Contender { settings, is_default: false, ceiling: None, levels, confirmed: Some(0), versus_default: None }
+        };
+        let contenders = [contender("100ms", 150e6, 4), contender("300ms", 400e6, 5), contender("1s", 1.2e9, 5)];
+        let plan = Plan {
+            goal: Goal::MaxThroughput,
+            slo: Slo::parse("p99<5ms", Goal::MaxThroughput).expect("an SLO"),
+            tolerance: 0.05,
+            default: Settings::default(),
+            candidates: Vec::new(),
+            full: 1.0,
+            repetitions: 5,
+            seed: 1,
+        };
+        let objective = Objective { aim: Aim::Metric(Figure::known("downtime")), rate: Some(100.0), second: None };
+        let found = finding(&plan, objective, &contenders, &[]);
+        assert_eq!(found, TuneConclusion::Found { settings: settings("300ms") });
     }
 
     #[test]

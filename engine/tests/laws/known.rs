@@ -238,5 +238,5 @@ fn clients_that_fill_the_leaders_nics_are_a_bottleneck_although_the_window_is_fu
     let lines = "cluster.cores = 2\nbatch = { commands = 16, window = 8 }\nrun.seed = 33108
         load = { rate = 1408, clients = 8, in_flight_limit = 262144, payload = '16KiB' }";
     let set = ["protocol=multipaxos", "nic=100Mbit", "loss=0.0001", "warmup=1s", "duration=15s"];
-    assert_eq!(SimulatedRun::of_protocols(lines, &set).lines()[0]["limit"]["resource"], "nic");
+    assert_eq!(SimulatedRun::of_protocols(lines, &set).lines()[0]["limit"]["resource"], "card");
 }

@@ -46,8 +46,9 @@ impl<'a> Contest<'a> {
     pub(super) fn winners(&self) -> Vec<&Point> {
         let outcomes = self.outcomes();
         let mut winners = Vec::new();
+        let common = common_best(&outcomes);
         for alike in grouped_by_leaders(&outcomes) {
-            let level = always_level(&alike);
+            let level = if common.is_empty() { always_level(&alike) } else { common.clone() };
             for outcome in alike {
                 let best: Vec<_> = level.iter().rev().filter_map(|place| self.cell_at(outcome, place)).collect();
                 winners.extend(best.iter().map(|cell| cell.point));
@@ -96,9 +97,13 @@ impl<'a> Contest<'a> {
         let outcome = |row| {
             let mut outcome =
                 Outcome { ranking: Ranking::of_eligible(cells, row), level: Vec::new(), leading: BTreeSet::new() };
+            if let Some(next) = self.metrics.get(1) {
+                outcome.ranking.break_tie_of_nearest(next);
+            }
             let ties = outcome.ranking.others().filter(|(_, it)| matches!(it.evidence, Evidence::Same(_)));
             let best = outcome.ranking.ranked.first().copied();
-            let level = best.into_iter().chain(ties.map(|(cell, _)| cell)).chain(outcome.ranking.nearest());
+            let level =
+                best.into_iter().chain(ties.map(|(cell, _)| cell)).chain(outcome.ranking.nearest.iter().copied());
             outcome.level = level.map(|cell| self.place(cell)).collect();
             let open = outcome.ranking.others().filter(|(_, difference)| is_open(difference));
             outcome.leading = open.map(|(cell, _)| self.place(cell)).chain(outcome.level.iter().cloned()).collect();
@@ -198,7 +203,7 @@ impl<'a> Contest<'a> {
         for outcome in outcomes {
             let better = outcome.ranking.ruled_out.iter().filter(|(cell, own)| match outcome.obstacle() {
                 _ if own.kind == ObstacleKind::MissesSlo => false,
-                None => cost(figure, cell.size()) < cost(figure, outcome.first().size()),
+                None => cell.is_exact() && cost(figure, cell.size()) < cost(figure, outcome.first().size()),
                 Some(nearest) => {
                     let meets_slo = own.kind <= ObstacleKind::Failure && own.missed_conditions == 0;
                     nearest.kind == ObstacleKind::MissesSlo && meets_slo
@@ -275,18 +280,22 @@ impl<'a> Outcome<'a> {
     }
 }
 
-/// Groups the rows that have the same leaders. If there are many such groups and some settings are always the best, all
-/// rows that have an eligible point are one group.
+/// Groups the rows that have the same leaders. If some settings are always the best, the rows with an eligible point differ only in
+/// whether the choice matters.
 fn grouped_by_leaders<'o, 'a>(outcomes: &'o [Outcome<'a>]) -> Vec<Vec<&'o Outcome<'a>>> {
-    let decided: Vec<&Outcome<'_>> = outcomes.iter().filter(|outcome| outcome.obstacle().is_none()).collect();
-    // Two rows say more than one that hides where a setting only ties.
-    let kinds = grouped(&decided, |outcome| &outcome.leading).len();
-    let has_common_best = kinds > 2 && !always_level(&decided).is_empty();
-    let key = |outcome: &&Outcome<'_>| match outcome.obstacle() {
-        None if has_common_best => (None, outcome.has_lost_quorum(), BTreeSet::new()),
-        obstacle => (obstacle.map(|it| it.doubt), outcome.has_lost_quorum(), outcome.leading.clone()),
+    let has_common_best = !common_best(outcomes).is_empty();
+    let key = |outcome: &&Outcome<'_>| {
+        let doubt = outcome.obstacle().map(|it| it.doubt);
+        let is_merged = has_common_best && doubt.is_none() && outcome.has_effect();
+        (doubt, outcome.has_lost_quorum(), if is_merged { BTreeSet::new() } else { outcome.leading.clone() })
     };
     grouped(outcomes, key).into_iter().map(|(_, alike)| alike).collect()
+}
+
+/// Returns the candidates that are the best, or tie with it, in all rows that have an eligible point.
+fn common_best(outcomes: &[Outcome<'_>]) -> Vec<Place> {
+    let decided: Vec<&Outcome<'_>> = outcomes.iter().filter(|outcome| outcome.obstacle().is_none()).collect();
+    if decided.is_empty() { Vec::new() } else { always_level(&decided) }
 }
 
 /// Returns the candidates that are the best, or tie with it, in all of these rows.

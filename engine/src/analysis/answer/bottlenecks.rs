@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use quorumbench_harness::results::{Bottleneck, Coordinates, WORLD};
+use quorumbench_harness::results::{Bottleneck, Coordinates, PointRecord, WORLD};
 use quorumbench_harness::sorting::SharedSort;
 
 use super::curves::Curves;
@@ -43,9 +43,12 @@ pub(super) fn of(group: &Group, curves: &Curves<'_>) -> Vec<Saturation> {
     found
 }
 
-/// Returns the resource that most repetitions used up, although their backlog was too small to count as overload.
+/// Returns the resource that most repetitions used up and fell behind on, although too little to count as overloaded.
 fn saturated(point: &Point) -> Option<Bottleneck> {
-    let all: Vec<&Bottleneck> = point.results.iter().filter_map(|result| result.saturated.as_ref()).collect();
+    const MAX_COMPLETED: f64 = 0.98;
+    let is_behind =
+        |it: &&PointRecord| it.completed_per_s * it.window_ns as f64 / 1e9 < MAX_COMPLETED * it.commands as f64;
+    let all: Vec<&Bottleneck> = point.results.iter().filter(is_behind).filter_map(|it| it.saturated.as_ref()).collect();
     (2 * all.len() > point.results.len()).then(|| all[0].clone())
 }
 

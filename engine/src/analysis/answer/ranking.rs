@@ -12,7 +12,6 @@ use crate::analysis::evidence::{Chance, Circumstances, Difference, Evidence, MIN
 use crate::analysis::points::amount;
 
 pub(super) struct Ranking<'a> {
-    figure: Figure,
     pub(super) row: &'a Row<'a>,
     /// The cells that compete, the best first.
     pub(super) ranked: Vec<&'a Cell<'a>>,
@@ -20,6 +19,8 @@ pub(super) struct Ranking<'a> {
     pub(super) differences: Vec<Difference>,
     /// The cells that do not compete, first the one that comes nearest.
     pub(super) ruled_out: Vec<(&'a Cell<'a>, Obstacle)>,
+    /// If none competes, the first of these, and those that come as near, or that noise keeps from being told from it.
+    pub(super) nearest: Vec<&'a Cell<'a>>,
     /// False if every cell fails.
     pub(super) has_sound: bool,
 }
@@ -45,17 +46,18 @@ impl<'a> Ranking<'a> {
         self.ranked.iter().skip(1).copied().zip(self.differences.iter().copied())
     }
 
-    /// Returns the cells that come as near as the nearest, or that noise keeps from being told from it, if none competes.
-    pub(super) fn nearest(&self) -> impl Iterator<Item = &'a Cell<'a>> {
-        let is_as_near = move |(cell, own): &&(&Cell<'_>, Obstacle)| {
-            let (first, obstacle) = &self.ruled_out[0];
-            let is_equal = own.is_as_near_as(obstacle) && is_near(cell.size(), first.size());
-            let is_by_figure = |it: &Obstacle| it.missed.is_some_and(|(Metric(figure), _)| figure == self.figure);
-            let [[low, high], [first_low, first_high]] = [cell, first].map(|it| it.compared().ends());
-            let overlaps = is_by_figure(own) && is_by_figure(obstacle) && low <= first_high && first_low <= high;
-            self.ranked.is_empty() && (is_equal || overlaps && own.missed_conditions == obstacle.missed_conditions)
-        };
-        self.ruled_out.iter().filter(is_as_near).map(|&(cell, _)| cell)
+    /// Of the nearest cells that fail alike, keeps those that are the best by another metric.
+    pub(super) fn break_tie_of_nearest(&mut self, other: &Cells<'_>) {
+        let size = |cell: &Cell<'_>| other.of_point(cell.point).map_or(f64::NAN, Cell::size);
+        let best = self
+            .nearest
+            .iter()
+            .map(|cell| size(cell))
+            .min_by(|&a, &b| cost(other.figure, a).total_cmp(&cost(other.figure, b)));
+        if let Some(best) = best.filter(|best| best.is_normal() && self.ruled_out[0].1.kind == ObstacleKind::Failure) {
+            self.nearest.retain(|cell| is_near(size(cell), best));
+            self.ruled_out.shared_sort_by_key(|(cell, _)| !self.nearest.iter().any(|near| std::ptr::eq(*near, *cell)));
+        }
     }
 
     /// Returns the worst cell that is shown to differ from the best, or else the one that is least like it.
@@ -88,8 +90,21 @@ impl<'a> Ranking<'a> {
             ruled_out[..count].shared_sort_by(|(a, _), (b, _)| cost(a).total_cmp(&cost(b)));
         }
         let differences = ranked.iter().skip(1).map(|&other| difference(cells, [ranked[0], other])).collect();
-        Self { figure: cells.figure, row, ranked, differences, ruled_out, has_sound }
+        let nearest = if ranked.is_empty() { nearest(cells.figure, &ruled_out) } else { Vec::new() };
+        Self { row, ranked, differences, ruled_out, nearest, has_sound }
     }
+}
+
+fn nearest<'a>(figure: Figure, ruled_out: &[(&'a Cell<'a>, Obstacle)]) -> Vec<&'a Cell<'a>> {
+    let is_as_near = |(cell, own): &&(&Cell<'_>, Obstacle)| {
+        let (first, obstacle) = &ruled_out[0];
+        let is_equal = own.is_as_near_as(obstacle) && is_near(cell.size(), first.size());
+        let is_by_figure = |it: &Obstacle| it.missed.is_some_and(|(Metric(missed), _)| missed == figure);
+        let [[low, high], [first_low, first_high]] = [cell, first].map(|it| it.compared().ends());
+        let overlaps = is_by_figure(own) && is_by_figure(obstacle) && low <= first_high && first_low <= high;
+        is_equal || overlaps && own.missed_conditions == obstacle.missed_conditions
+    };
+    ruled_out.iter().filter(is_as_near).map(|&(cell, _)| cell).collect()
 }
 
 impl Obstacle {

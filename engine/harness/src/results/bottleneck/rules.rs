@@ -15,7 +15,7 @@
 //! 4. A real connection on which data waits most of the time; or a connection's send buffer or QUIC window, if 85 % of it is
 //!    in flight; or `batch.linger`, if a closed loop's commands spend a quarter of their time on it; or `batch.window`, or the
 //!    outstanding commands, if they are used up, and the config's delays and syncs explain the time within 30 %, unless a
-//!    simulated leader is 97 % busy.
+//!    simulated replica spends 90 % of its time on applying commands.
 //! 5. The generator, if commands queue before they are sent, or a closed loop's client is 90 % busy; unless a replica
 //!    is as saturated and busier.
 //! 6. A replica's CPU, if it is 90 % busy.

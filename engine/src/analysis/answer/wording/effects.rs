@@ -35,7 +35,7 @@ pub(super) fn best(findings: &Findings) -> Vec<Entry> {
         let instead = best.sacrifices.iter().find_map(|it| it.instead.as_ref());
         if let Some((at, value)) = instead.filter(|(at, _)| best.next.as_ref().is_none_or(|next| next.at != *at)) {
             let (figure, value) = (name(best.metric.0), amount(best.metric.0, value));
-            remarks.push(format!("to avoid that, choose {at}, with {figure} {value}"));
+            remarks.push(format!("to avoid that{scope}, choose {at}, with {figure} {value}"));
         }
         let doubts = best.values.first().map(|(_, value)| &value.doubts[..]).unwrap_or_default();
         if best.obstacle.is_none() && !doubts.is_empty() {
@@ -144,7 +144,7 @@ fn nearest(best: &Best, obstacle: &Obstacle, has_slo: bool) -> String {
         }
         (ObstacleKind::Failure, _) if has_slo && obstacle.missed_conditions == 0 => {
             return format!(
-                "{nearest} is within the SLO{values}, but has a problem ({doubt}); no setting is free of problems"
+                "no setting meets the SLO; the nearest is {nearest}{values}, which misses it only because of a problem ({doubt})"
             );
         }
         _ if !best.has_effect => return format!("every setting fails ({doubt})"),

@@ -3,10 +3,10 @@
 
 use std::time::Duration;
 
-use super::{Bottleneck, Evidence, MIN_BACKLOGGED, Resource, Used, commands_text, percent};
+use super::{Bottleneck, Evidence, MIN_BUSY, Resource, Used, commands_text, percent};
 use crate::cluster::{NodeRole, StageTimes};
 use crate::spec::Placement;
-use crate::spec::keys::{FORMED_BY, SEND};
+use crate::spec::keys::{COMMAND, FORMED_BY, SEND};
 use crate::systems::described::CONNECTIONS;
 use crate::text::time_text;
 
@@ -70,8 +70,10 @@ impl Evidence<'_> {
     pub(super) fn behind_delays(&self) -> Option<Bottleneck> {
         let (took_ns, delay_ns) =
             self.time_in_flight_ns().filter(|_| self.is_window_full() || self.has_all_in_flight())?;
-        // A real leader that is always busy still gains from longer turns.
-        let lacks_cpu = self.point.is_virtual() && self.measured.nodes.leader_busy >= Some(MIN_BACKLOGGED);
+        // Longer turns save no time that goes into applying commands.
+        let outcome = &self.measured.outcome;
+        let applying_ns = outcome.busiest.commands as f64 * self.point.get::<Duration>(&COMMAND).as_nanos() as f64;
+        let lacks_cpu = self.point.is_virtual() && applying_ns >= MIN_BUSY * outcome.window_ns as f64;
         (took_ns <= MAX_DELAY_GROWTH * delay_ns && !lacks_cpu).then(|| self.in_flight())?
     }
 
