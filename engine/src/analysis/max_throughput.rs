@@ -50,7 +50,7 @@ impl<'a> Curve<'a> {
         // Student's interval of two or three seeds can be far wider than the sustained and the overloaded rate allow.
         let [low, high] = match self.saturated() {
             Some(step) if self.lightest().is_virtual() => {
-                [low.max(highest / SIMULATED_TOLERANCE), high.min(step.rate * SIMULATED_TOLERANCE)]
+                [low.max(highest / SIMULATED_TOLERANCE), high.min(step.rate.max(estimate.value * ONE_STEP))]
             }
             _ => [low, high],
         };

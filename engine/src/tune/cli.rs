@@ -327,7 +327,7 @@ impl TuneArgs {
             note(&format!("{done} runs are already finished"));
         }
         let outcome = search_for(space.objective, plan, &mut journal)?;
-        let remarks = Remarks::of(&outcome, space.objective, journal.steps(), dir);
+        let remarks = Remarks::of(&outcome, space.objective, &plan.slo, journal.steps(), dir);
         Ok((outcome, remarks))
     }
 

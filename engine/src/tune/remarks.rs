@@ -10,9 +10,12 @@ use serde_json::Value as Json;
 
 use super::journal::Step;
 use super::objective::Objective;
-use super::{Contender, SearchPhase, TrialLoad, TuneOutcome};
+use super::{Contender, SearchPhase, Slo, TrialLoad, TuneOutcome};
 use crate::analysis::answer::Answer;
 use crate::tune::slo::SloVerdict;
+
+const REFUTED: &str = "In an earlier run of the search, these settings had a case that the SLO forbids. They passed the confirming \
+    runs by luck; list other values, or relax the SLO.";
 
 /// Statements about the recommendation, or else about the default. `tune.json` has them under these names.
 #[derive(Debug, Default, Deserialize)]
@@ -25,7 +28,7 @@ pub(super) struct Remarks {
 
 impl Remarks {
     /// Reads the runs of these steps in the folder of their search.
-    pub(super) fn of(outcome: &TuneOutcome, objective: Objective, steps: &[Step], dir: &Path) -> Self {
+    pub(super) fn of(outcome: &TuneOutcome, objective: Objective, slo: &Slo, steps: &[Step], dir: &Path) -> Self {
         let Some(chosen) = outcome.chosen() else { return Self::default() };
         let mut found = problems(chosen, steps, dir);
         if !found.is_empty() {
@@ -34,6 +37,10 @@ impl Remarks {
             if let Some((_, settings)) = confirmed.max_by(|a, b| a.0.total_cmp(&b.0)) {
                 found.push(format!("The best finalist without these problems is {}.", settings.text()));
             }
+        }
+        let is_refuted = |step: &Step| step.trial.settings == chosen.settings && slo.is_refuted_by(&step.seen);
+        if !objective.is_rate() && steps.iter().any(is_refuted) {
+            found.insert(0, REFUTED.into());
         }
         Self { limit: bottleneck(chosen, steps, dir), problems: found }
     }

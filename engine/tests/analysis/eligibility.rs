@@ -52,8 +52,7 @@ fn a_write_quorum_of_all_replicas_is_named_as_giving_up_fault_tolerance() {
         load = { clients = 3, rate = 600, reads = 0.8, keys = 'uniform:50' }
         run = { warmup = '200ms', duration = '1s' }";
     let best = findings(config, &[])["best"][0].take();
-    let sacrifice =
-        json!({"axis": "write", "value": "3", "consequence": "one failed replica stops writes", "instead": null});
+    let sacrifice = json!({"axis": "write", "value": "3", "consequence": "one failed replica stops writes"});
     assert_eq!(best["sacrifices"], json!([sacrifice]));
 }
 
@@ -170,8 +169,20 @@ const QUORUMS: &str = "name = 'x'
 
 #[test]
 fn quorums_that_need_not_overlap_give_up_freshness_and_the_alternative_is_named() {
-    let sacrifice = findings(QUORUMS, &[])["best"][0]["sacrifices"][0].take();
-    assert_eq!((&sacrifice["value"], &sacrifice["instead"][0]), (&json!("1"), &json!({"read": "2"})));
+    let best = findings(QUORUMS, &[])["best"][0].take();
+    assert_eq!((&best["sacrifices"][0]["value"], &best["alternatives"][0]["at"]), (&json!("1"), &json!({"read": "2"})));
+}
+
+#[test]
+fn the_alternatives_to_stale_reads_are_leases_and_then_reads_that_need_no_clock() {
+    let config = "name = 'x'
+        cluster = { transport = 'sim', machine = 'kv' }
+        reads.mode = ['stale', 'lease', 'index']
+        network = { round_trips = 'a-b 30ms, a-c 80ms, b-c 100ms', client_regions = 'all' }
+        load = { rate = 300, clients = 3, reads = 0.9 }
+        run = { warmup = '1s', duration = '1s' }";
+    let alternatives = findings(config, &["election_timeout=1s"])["best"][0]["alternatives"].take();
+    assert_eq!([0, 1].map(|index| &alternatives[index]["at"]["mode"]), ["lease", "index"]);
 }
 
 #[test]

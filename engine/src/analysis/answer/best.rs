@@ -6,7 +6,9 @@ use quorumbench_harness::results::Coordinates;
 use quorumbench_harness::sorting::SharedSort;
 
 use super::cells::{Cell, Cells, Row};
-use super::findings::{Best, Candidate, Metric, Obstacle, ObstacleKind, RuledOut, Sacrifice, TieBreak, Verdict};
+use super::findings::{
+    Alternative, Best, Candidate, Metric, Obstacle, ObstacleKind, RuledOut, Sacrifice, TieBreak, Verdict,
+};
 use super::problems;
 use super::ranking::{Ranking, cost};
 use super::sacrifices::sacrifice;
@@ -138,7 +140,8 @@ impl<'a> Contest<'a> {
             is_only_eligible: outcomes.iter().all(|outcome| outcome.ranking.ranked.len() == 1),
             tie_break: self.tie_break(outcomes, &leaders),
             ruled_out: self.passed_over(outcomes),
-            sacrifices: self.sacrifices(&leaders, outcomes),
+            sacrifices: self.sacrifices(&leaders, ranking.row),
+            alternatives: Vec::new(),
             has_effect: outcomes.iter().any(|outcome| outcome.has_effect()),
             ties_somewhere: outcomes.iter().any(|outcome| outcome.leading.len() > leaders.len()),
             extremes: Vec::new(),
@@ -162,6 +165,7 @@ impl<'a> Contest<'a> {
             let cells =
                 self.metrics.iter().filter_map(|cells| Some((cells.figure, cells.of_point(only.first().point)?)));
             best.values = cells.map(|(figure, cell)| (Metric(figure), cell.found())).collect();
+            best.alternatives = self.alternatives(&best.sacrifices, ranking);
             let next = ranking.others().find(|(cell, _)| !only.leading.contains(&self.place(cell)));
             best.next = next.map(|(cell, difference)| Candidate {
                 at: self.place(cell),
@@ -215,31 +219,41 @@ impl<'a> Contest<'a> {
     }
 
     /// Returns the guarantees that some of the leaders give up, and that some candidate keeps.
-    fn sacrifices(&self, leaders: &BTreeSet<&Place>, outcomes: &[&Outcome<'_>]) -> Vec<Sacrifice> {
-        let ranking = &outcomes[0].ranking;
-        let candidates = ranking.row.candidates();
-        let gives_up = |cell: &Cell<'_>| {
-            let all = self.settings.iter().filter_map(|axis| Some((&axis.name, sacrifice(&axis.name, cell.point)?)));
-            grouped(all, |&(_, consequence)| consequence).into_iter().map(|(_, alike)| alike[0]).collect::<Vec<_>>()
-        };
-        let keeps_all = ranking.ranked.iter().find(|cell| gives_up(cell).is_empty()).filter(|_| outcomes.len() == 1);
-        let mut found = Vec::new();
+    fn sacrifices(&self, leaders: &BTreeSet<&Place>, row: &Row<'_>) -> Vec<Sacrifice> {
+        let candidates = row.candidates();
+        let mut found = BTreeSet::new();
         for cell in candidates.iter().filter(|cell| leaders.contains(&self.place(cell))) {
-            for (axis, consequence) in gives_up(cell) {
+            for (axis, consequence) in self.given_up(cell) {
                 if candidates.iter().any(|other| sacrifice(axis, other.point) != Some(consequence)) {
-                    let instead = keeps_all.map(|cell| (self.place(cell), cell.found()));
-                    found.push(Sacrifice {
-                        axis: axis.clone(),
-                        value: cell.point.axis(axis).into(),
-                        consequence,
-                        instead,
-                    });
+                    found.insert(Sacrifice { axis: axis.clone(), value: cell.point.axis(axis).into(), consequence });
                 }
             }
         }
-        found.shared_sort_by(|a, b| (&a.axis, &a.value, a.consequence).cmp(&(&b.axis, &b.value, b.consequence)));
-        found.dedup_by(|a, b| (&a.axis, &a.value, a.consequence) == (&b.axis, &b.value, b.consequence));
+        Vec::from_iter(found)
+    }
+
+    fn alternatives(&self, sacrifices: &[Sacrifice], ranking: &Ranking<'_>) -> Vec<Alternative> {
+        let mut avoided: Vec<&str> = sacrifices.iter().map(|it| it.consequence).collect();
+        let mut found = Vec::new();
+        if sacrifices.is_empty() {
+            return found;
+        }
+        for cell in &ranking.ranked {
+            let given_up = self.given_up(cell);
+            if given_up.iter().all(|(_, consequence)| !avoided.contains(consequence)) {
+                let consequence = given_up.first().map(|&(_, consequence)| consequence);
+                found.push(Alternative { at: self.place(cell), value: cell.found(), consequence });
+                let Some(consequence) = consequence else { break };
+                avoided.push(consequence);
+            }
+        }
         found
+    }
+
+    /// Returns each guarantee that a cell's settings give up, with the first axis that does so.
+    fn given_up(&self, cell: &Cell<'_>) -> Vec<(&'a String, &'static str)> {
+        let all = self.settings.iter().filter_map(|axis| Some((&axis.name, sacrifice(&axis.name, cell.point)?)));
+        grouped(all, |&(_, consequence)| consequence).into_iter().map(|(_, alike)| alike[0]).collect()
     }
 
     /// Returns the axes in which the rows differ.

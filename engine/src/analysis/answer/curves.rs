@@ -150,13 +150,13 @@ impl<'a> Curves<'a> {
 fn max_throughput_cell<'a>(curve: &Curve<'_>, point: &'a Point, limits: Option<&Limits>) -> Cell<'a> {
     let mut doubts = point.doubts(Figure::known("throughput"));
     doubts.retain(|doubt| doubt.kind.severity == WarningSeverity::Disturbing && !doubt.kind.is_of_overload);
-    // Gossip sustains a higher rate if it misses more nodes.
-    let (highest, p50) = (curve.highest_sustained().map(Step::point), Figure::known("p50"));
+    // Gossip sustains a higher rate if it misses more nodes, which its p99 shows from 1 % on.
+    let (highest, p99) = (curve.highest_sustained().map(Step::point), Figure::known("p99"));
     let failure = highest
-        .and_then(|highest| obstacles::of(highest, p50, None))
+        .and_then(|highest| obstacles::of(highest, p99, None))
         .filter(|it| it.kind == ObstacleKind::Failure && !curve.is_judged_without_faults);
     if let (Some(highest), Some(failure)) = (highest, failure) {
-        doubts.extend(highest.doubts(p50).into_iter().filter(|doubt| doubt.kind.mark == failure.doubt));
+        doubts.extend(highest.doubts(p99).into_iter().filter(|doubt| doubt.kind.mark == failure.doubt));
     }
     Cell {
         name: String::new(),

@@ -38,8 +38,13 @@ fn largest(cells: &Cells<'_>, winners: &[&Point]) -> Option<(f64, Span)> {
     rows.retain(|row| row.candidates().len() > 1);
     rows.shared_sort_by_cached_key(|row| sort_key(&row.conditions));
     let rankings = rows.into_iter().map(|row| Ranking::of_valid(cells, row)).filter(|it| !it.ranked.is_empty());
+    let mut rankings: Vec<Ranking<'_>> = rankings.collect();
+    // Where every value fails, the ways in which they fail are no effect of this axis.
+    if rankings.iter().any(|it| it.has_sound) {
+        rankings.retain(|it| it.has_sound);
+    }
     let has_winner = |it: &Ranking<'_>| it.row.cells.iter().any(|cell| winners.contains(&cell.point.at));
-    let (mut rankings, mut others): (Vec<_>, Vec<_>) = rankings.partition(has_winner);
+    let (mut rankings, mut others): (Vec<_>, Vec<_>) = rankings.into_iter().partition(has_winner);
     if rankings.is_empty() {
         rankings = std::mem::take(&mut others);
     }

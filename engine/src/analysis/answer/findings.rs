@@ -249,6 +249,8 @@ pub(super) struct Best {
     /// Candidates that are not eligible, and have a better value, or meet the SLO that the nearest misses.
     pub(super) ruled_out: Vec<RuledOut>,
     pub(super) sacrifices: Vec<Sacrifice>,
+    /// The best settings that keep those guarantees, and then the best that keep all. Only a scope of one condition has them.
+    pub(super) alternatives: Vec<Alternative>,
 }
 
 impl Best {
@@ -259,13 +261,19 @@ impl Best {
 }
 
 /// A value among the best settings that gives up a guarantee.
-#[derive(Debug, Serialize)]
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub(super) struct Sacrifice {
     pub(super) axis: String,
     pub(super) value: String,
     pub(super) consequence: &'static str,
-    /// The best settings that give up no such guarantee. Only a scope of one condition has them.
-    pub(super) instead: Option<(Place, Value)>,
+}
+
+#[derive(Debug, Serialize)]
+pub(super) struct Alternative {
+    pub(super) at: Place,
+    pub(super) value: Value,
+    /// Another guarantee that it gives up.
+    pub(super) consequence: Option<&'static str>,
 }
 
 /// The best of the settings that tie or are undecided, by a further metric of the question.

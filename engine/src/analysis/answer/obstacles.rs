@@ -85,7 +85,7 @@ fn overload(point: &Point, figure: Figure) -> Option<Obstacle> {
 /// Returns the miss of the SLO in place of an overload that stalls can explain, and that says less.
 fn slo_if_slight(overload: &Obstacle, point: &Point, limits: Option<&Limits>) -> Obstacle {
     let is_stall = overload.is_slight_overload() && point.results.iter().all(|result| result.errors + result.shed == 0);
-    let limits = limits.filter(|limits| is_stall && missed_by_value(point, limits) > 0);
+    let limits = limits.filter(|limits| is_stall && instability(point).is_none() && missed_by_value(point, limits) > 0);
     limits.and_then(|limits| missed_slo(point, limits)).unwrap_or(*overload)
 }
 

@@ -1,59 +1,66 @@
 //! The best settings and the effects of the axes in words.
 
+use std::collections::BTreeSet;
+
 use quorumbench_harness::figures::{Combine, Figure};
 use quorumbench_harness::text::{joined, percent_text, thousands};
 
 use super::values::{amount, amount_with_interval, best_end, name, with_unit};
 use crate::analysis::answer::findings::{
-    Best, Candidate, Extent, Findings, Metric, Obstacle, ObstacleKind, RuledOut, Span, TieBreak, Value, Verdict,
+    Alternative, Best, Candidate, Extent, Findings, Metric, Obstacle, ObstacleKind, RuledOut, Span, TieBreak, Value,
+    Verdict,
 };
 use crate::analysis::lines::{Entry, Role};
 use crate::analysis::lists::{bounds, distinct, grouped, listed};
 use crate::analysis::max_throughput::SLO_RATE;
 use crate::analysis::places::{MAX_NAMED, Place, alternatives, axis_text, coordinate};
 
-/// Returns a statement for each condition that has a best of its own, and then the remarks on them.
+/// Returns a statement for each condition that has a best of its own, each with the remarks on it that are new.
 pub(super) fn best(findings: &Findings) -> Vec<Entry> {
     let fastest = findings.slo.as_ref().and_then(|slo| slo.fastest.as_ref()).filter(|_| !findings.best.is_empty());
     let mut entries = Vec::from_iter(fastest.map(super::fastest));
-    let mut remarks = Vec::new();
+    let mut said = BTreeSet::new();
     for best in &findings.best {
         let text = match best.obstacle {
             Some(ref obstacle) => nearest(best, obstacle, findings.slo.is_some()),
             None => leaders(best, findings),
         };
         let scope = best.scope.full_suffix(MAX_NAMED);
-        if best.scope.is_all() {
-            entries.push(Entry::main(text));
-        } else {
-            entries.push(Entry::new(Role::Item, format!("{}: {text}", scope.trim_start())));
-        }
-        for ((axis, consequence), alike) in grouped(&best.sacrifices, |it| (&it.axis, it.consequence)) {
-            let values: Vec<&String> = alike.iter().map(|it| &it.value).collect();
-            remarks.push(format!("with {}, {consequence}", coordinate(axis, &values)));
-        }
-        let instead = best.sacrifices.iter().find_map(|it| it.instead.as_ref());
-        if let Some((at, value)) = instead.filter(|(at, _)| best.next.as_ref().is_none_or(|next| next.at != *at)) {
-            let (figure, value) = (name(best.metric.0), amount(best.metric.0, value));
-            remarks.push(format!("to avoid that{scope}, choose {at}, with {figure} {value}"));
-        }
-        let doubts = best.values.first().map(|(_, value)| &value.doubts[..]).unwrap_or_default();
-        if best.obstacle.is_none() && !doubts.is_empty() {
-            remarks.push(format!("the result{scope} has a warning: {}", joined(doubts, "and")));
-        }
-        for RuledOut { names, doubt } in &best.ruled_out {
-            let merit =
-                best.obstacle.map_or_else(|| format!("better by {}", name(best.metric.0)), |_| "within the SLO".into());
-            remarks.push(format!("{merit}, but ruled out: {} ({doubt})", some_of(names)));
-        }
+        let role = if best.scope.is_all() { Role::Main } else { Role::Item };
+        entries.push(Entry::new(role, if scope.is_empty() { text } else { format!("{}: {text}", scope.trim_start()) }));
+        entries.extend(remarks(best, &scope).into_iter().filter(|it| said.insert(it.clone())).map(Entry::main));
     }
     if findings.best.iter().any(|best| !best.undecided.is_empty() && !best.has_lower_bounds) {
         let remedy =
             if findings.basis.has_auto_repetitions { "raise run.budget" } else { "try --set repetitions=auto" };
-        remarks.push(format!("to tell them apart, {remedy}"));
+        entries.push(Entry::main(format!("to tell them apart, {remedy}")));
     }
-    entries.extend(distinct(remarks).iter().map(Entry::main));
     entries
+}
+
+fn remarks(best: &Best, scope: &str) -> Vec<String> {
+    let figure = best.metric.0;
+    let mut remarks = Vec::new();
+    for ((axis, consequence), alike) in grouped(&best.sacrifices, |it| (&it.axis, it.consequence)) {
+        let values: Vec<&String> = alike.iter().map(|it| &it.value).collect();
+        remarks.push(format!("with {}, {consequence}", coordinate(axis, &values)));
+    }
+    let alternative = |Alternative { at, value, consequence }: &Alternative| {
+        let but = consequence.map(|it| format!(", but then {it}")).unwrap_or_default();
+        format!("{at} ({} {}{but})", name(figure), amount(figure, value))
+    };
+    if !best.alternatives.is_empty() {
+        remarks.push(format!("to avoid that{scope}, choose {}", listed(&best.alternatives, alternative, ", or ")));
+    }
+    let doubts = best.values.first().map(|(_, value)| &value.doubts[..]).unwrap_or_default();
+    if best.obstacle.is_none() && !doubts.is_empty() {
+        remarks.push(format!("the result{scope} has a warning: {}", joined(doubts, "and")));
+    }
+    for RuledOut { names, doubt } in &best.ruled_out {
+        let merit = best.obstacle.map_or_else(|| format!("better by {}", name(figure)), |_| "within the SLO".into());
+        remarks.push(format!("{merit}, but ruled out: {} ({doubt})", some_of(names)));
+    }
+    remarks
 }
 
 /// Returns a statement for each axis. An axis of several studies has that of the first in which it has an effect.
