@@ -257,3 +257,16 @@ fn an_slo_that_two_conditions_limit_is_met_at_few_rules() {
         question.slo = 'p50<6500us'";
     assert_eq!(findings(config, &[])["slo"]["met_at"]["at"].as_array().map(Vec::len), Some(2));
 }
+
+#[test]
+#[ignore = "long unless optimised"]
+fn a_stream_that_wins_although_it_misses_nodes_is_marked() {
+    let config = "name = 'x'
+        cluster = { protocol = 'gossip', transport = 'sim', nodes = 20 }
+        gossip = { style = 'eager-push', fanout = [2, 8], payload = '1kB' }
+        network = { delay = '10ms', nic = '2Mbit' }
+        load = { stream = true, rate = 'auto' }
+        run = { warmup = '500ms', duration = '2s' }";
+    let best = findings(config, &[])["best"][0].take();
+    assert_eq!((&best["at"], &best["values"][0][1]["doubts"]), (&json!({"fanout": "2"}), &json!(["missed nodes"])));
+}

@@ -150,13 +150,13 @@ impl<'a> Curves<'a> {
 fn max_throughput_cell<'a>(curve: &Curve<'_>, point: &'a Point, limits: Option<&Limits>) -> Cell<'a> {
     let mut doubts = point.doubts(Figure::known("throughput"));
     doubts.retain(|doubt| doubt.kind.severity == WarningSeverity::Disturbing && !doubt.kind.is_of_overload);
-    // Gossip sustains a higher rate if it misses more nodes, which its p99 shows from 1 % on.
-    let (highest, p99) = (curve.highest_sustained().map(Step::point), Figure::known("p99"));
-    let failure = highest
-        .and_then(|highest| obstacles::of(highest, p99, None))
-        .filter(|it| it.kind == ObstacleKind::Failure && !curve.is_judged_without_faults);
-    if let (Some(highest), Some(failure)) = (highest, failure) {
-        doubts.extend(highest.doubts(p99).into_iter().filter(|doubt| doubt.kind.mark == failure.doubt));
+    // Gossip sustains a higher rate if it misses more nodes. It fails if they spoil its median, and is marked if they spoil its p99.
+    let highest = curve.highest_sustained().map(Step::point).filter(|_| !curve.is_judged_without_faults);
+    let failure_of =
+        |name: &str| obstacles::of(highest?, Figure::known(name), None).filter(|it| it.kind == ObstacleKind::Failure);
+    let failure = failure_of("p50");
+    if let Some((highest, flaw)) = highest.zip(failure.or_else(|| failure_of("p99"))) {
+        doubts.extend(highest.doubts(Figure::known("p99")).into_iter().filter(|doubt| doubt.kind.mark == flaw.doubt));
     }
     Cell {
         name: String::new(),

@@ -85,7 +85,7 @@ fn overload(point: &Point, figure: Figure) -> Option<Obstacle> {
 /// Returns the miss of the SLO in place of an overload that stalls can explain, and that says less.
 fn slo_if_slight(overload: &Obstacle, point: &Point, limits: Option<&Limits>) -> Obstacle {
     let is_stall = overload.is_slight_overload() && point.results.iter().all(|result| result.errors + result.shed == 0);
-    let limits = limits.filter(|limits| is_stall && instability(point).is_none() && missed_by_value(point, limits) > 0);
+    let limits = limits.filter(|limits| is_stall && !is_often_deposed(point) && missed_by_value(point, limits) > 0);
     limits.and_then(|limits| missed_slo(point, limits)).unwrap_or(*overload)
 }
 
@@ -127,11 +127,15 @@ fn fresh_by_luck(point: &Point, limits: &Limits) -> Option<Obstacle> {
 
 /// Finds a cluster that elects leaders without a fault in half of its repetitions. Its median may look like that of a stable one.
 fn instability(point: &Point) -> Option<Obstacle> {
-    if 2 * problems::count(point, "deposed") >= point.lines.len() {
+    if is_often_deposed(point) {
         return Some(Obstacle::new(ObstacleKind::Failure, "leaders were deposed without a fault"));
     }
     (problems::has(point, "timeout_too_short") && problems::has(point, "other_outage"))
         .then(|| Obstacle::new(ObstacleKind::Failure, "stalls can outlast the election timeout"))
+}
+
+fn is_often_deposed(point: &Point) -> bool {
+    2 * problems::count(point, "deposed") >= point.lines.len()
 }
 
 /// Finds an availability that will fall in a longer run, because it counts commands that only filled a queue.
