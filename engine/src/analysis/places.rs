@@ -121,7 +121,10 @@ impl fmt::Display for Rule {
 
 /// Returns up to `most` rules that together select exactly `some` of `all` places. They are divided by the first axis on which they differ.
 fn rules(some: &[&Coordinates], all: &[&Coordinates], axes: &[&Varied], most: usize) -> Option<Vec<Rule>> {
-    if let Some(rule) = rule(some, all, axes).filter(|_| most > 0) {
+    if most == 0 {
+        return None;
+    }
+    if let Some(rule) = rule(some, all, axes) {
         return Some(vec![rule]);
     }
     let mut divisions = axes.iter().map(|axis| grouped(some.iter().copied(), |place| place.get(&axis.name)));

@@ -108,7 +108,8 @@ impl TuneOutcome {
 }
 
 fn finding(plan: &Plan, objective: Objective, contenders: &[Contender], whole: &[Whole]) -> TuneConclusion {
-    // As in a run, settings that miss the SLO after one fault of several do not meet it. Trials of gossip miss by chance.
+    // Settings under a fixed load must meet the SLO in every run, as they must for `run`. A majority is enough if no finalist does,
+    // and for trials of gossip, which miss by chance.
     let needs_all = objective.rate.is_some() && contenders.iter().any(Contender::always_held);
     let holds = |each: &Contender| if needs_all { each.always_held() } else { each.confirmed.is_some() };
     let default_holds = contenders.iter().any(|each| each.is_default && holds(each));

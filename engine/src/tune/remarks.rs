@@ -32,7 +32,8 @@ impl Remarks {
         let Some(chosen) = outcome.chosen() else { return Self::default() };
         let mut found = problems(chosen, steps, dir);
         if !found.is_empty() {
-            let others = outcome.contenders.iter().filter(|each| problems(each, steps, dir).is_empty());
+            let others = outcome.contenders.iter().filter(|&each| each != chosen && each.confirmed.is_some());
+            let others = others.filter(|each| problems(each, steps, dir).is_empty());
             let confirmed = others.filter_map(|each| Some((objective.worth(each.value()?), &each.settings)));
             if let Some((_, settings)) = confirmed.max_by(|a, b| a.0.total_cmp(&b.0)) {
                 found.push(format!("The best finalist without these problems is {}.", settings.text()));

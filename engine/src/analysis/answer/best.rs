@@ -51,10 +51,12 @@ impl<'a> Contest<'a> {
         let common = common_best(&outcomes);
         for alike in grouped_by_leaders(&outcomes) {
             let level = if common.is_empty() { always_level(&alike) } else { common.clone() };
+            let tied: BTreeSet<&Place> = level.iter().skip(1).collect();
             for outcome in alike {
-                let best: Vec<_> = level.iter().rev().filter_map(|place| self.cell_at(outcome, place)).collect();
-                winners.extend(best.iter().map(|cell| cell.point));
-                winners.extend(best.is_empty().then(|| outcome.first().point));
+                let ties = outcome.ranking.ranked.iter().filter(|cell| tied.contains(&self.place(cell)));
+                winners.extend(ties.map(|cell| cell.point));
+                let named = level.first().and_then(|place| self.cell_at(outcome, place));
+                winners.push(named.unwrap_or_else(|| outcome.first()).point);
             }
         }
         winners
@@ -224,11 +226,10 @@ impl<'a> Contest<'a> {
         let mut found = BTreeSet::new();
         for cell in candidates.iter().filter(|cell| leaders.contains(&self.place(cell))) {
             for (axis, consequence) in self.given_up(cell) {
-                if candidates.iter().any(|other| sacrifice(axis, other.point) != Some(consequence)) {
-                    found.insert(Sacrifice { axis: axis.clone(), value: cell.point.axis(axis).into(), consequence });
-                }
+                found.insert(Sacrifice { axis: axis.clone(), value: cell.point.axis(axis).into(), consequence });
             }
         }
+        found.retain(|it| candidates.iter().any(|other| sacrifice(&it.axis, other.point) != Some(it.consequence)));
         Vec::from_iter(found)
     }
 

@@ -31,7 +31,7 @@ pub(super) fn of(group: &Group, curves: &Curves<'_>) -> Vec<Saturation> {
     let on_curves = curves.all.iter().flat_map(|curve| &curve.steps).flat_map(|step| &step.points);
     let on_curves: BTreeSet<_> = on_curves.map(|point| &point.at).collect();
     let mut points = contenders(&group.points, |point| point);
-    // Of closed loops, the smallest has the weakest evidence, which a reader must see to know where saturation begins.
+    // The smallest closed loop comes last, so that its evidence is quoted: it shows where saturation begins.
     points.shared_sort_by_key(|point| std::cmp::Reverse(group.axis("outstanding").map(|axis| axis.rank(point))));
     let own = points.iter().filter(|point| !on_curves.contains(&point.at));
     let all: Vec<_> = points.iter().map(|point| &point.at).collect();

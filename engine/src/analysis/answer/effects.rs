@@ -39,7 +39,7 @@ fn largest(cells: &Cells<'_>, winners: &[&Point]) -> Option<(f64, Span)> {
     rows.shared_sort_by_cached_key(|row| sort_key(&row.conditions));
     let rankings = rows.into_iter().map(|row| Ranking::of_valid(cells, row)).filter(|it| !it.ranked.is_empty());
     let mut rankings: Vec<Ranking<'_>> = rankings.collect();
-    // Where every value fails, the ways in which they fail are no effect of this axis.
+    // Rows in which every value fails are skipped, because different kinds of failure are no effect of this axis.
     if rankings.iter().any(|it| it.has_sound) {
         rankings.retain(|it| it.has_sound);
     }

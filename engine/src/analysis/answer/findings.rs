@@ -382,7 +382,7 @@ pub(super) struct Span {
     /// For the verdict `same`, the share within which the values are.
     pub(super) within: f64,
     pub(super) is_of_one_repetition: bool,
-    /// If the axis has no effect at the best settings, others at which it has one, or makes values fail.
+    /// Other settings at which the axis has an effect or makes values fail. Set only if it has no effect at the best settings.
     pub(super) matters_at: Option<Place>,
 }
 

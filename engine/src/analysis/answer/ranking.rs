@@ -1,5 +1,7 @@
 //! The ranking of the cells in one row, and the difference between two cells.
 
+use std::collections::BTreeSet;
+
 use quorumbench_harness::figures::Figure;
 use quorumbench_harness::results::Coordinates;
 use quorumbench_harness::results::doubts::{WarningKind, WarningSeverity};
@@ -19,7 +21,7 @@ pub(super) struct Ranking<'a> {
     pub(super) differences: Vec<Difference>,
     /// The cells that do not compete, first the one that comes nearest.
     pub(super) ruled_out: Vec<(&'a Cell<'a>, Obstacle)>,
-    /// If none competes, the first of these, and those that come as near, or that noise keeps from being told from it.
+    /// The first of those cells, and all that cannot be told from it. Empty if some cell competes.
     pub(super) nearest: Vec<&'a Cell<'a>>,
     /// False if every cell fails.
     pub(super) has_sound: bool,
@@ -46,7 +48,7 @@ impl<'a> Ranking<'a> {
         self.ranked.iter().skip(1).copied().zip(self.differences.iter().copied())
     }
 
-    /// Of the nearest cells that fail alike, keeps those that are the best by another metric.
+    /// Keeps the nearest cells that are the best by another metric, if they all fail in the same way.
     pub(super) fn break_tie_of_nearest(&mut self, other: &Cells<'_>) {
         let size = |cell: &Cell<'_>| other.of_point(cell.point).map_or(f64::NAN, Cell::size);
         let best = self
@@ -56,7 +58,8 @@ impl<'a> Ranking<'a> {
             .min_by(|&a, &b| cost(other.figure, a).total_cmp(&cost(other.figure, b)));
         if let Some(best) = best.filter(|best| best.is_normal() && self.ruled_out[0].1.kind == ObstacleKind::Failure) {
             self.nearest.retain(|cell| is_near(size(cell), best));
-            self.ruled_out.shared_sort_by_key(|(cell, _)| !self.nearest.iter().any(|near| std::ptr::eq(*near, *cell)));
+            let kept: BTreeSet<&Coordinates> = self.nearest.iter().map(|cell| &cell.point.at).collect();
+            self.ruled_out.shared_sort_by_key(|(cell, _)| !kept.contains(&cell.point.at));
         }
     }
 
@@ -83,7 +86,7 @@ impl<'a> Ranking<'a> {
         ruled_out.shared_sort_by(|(_, a), (_, b)| {
             (a.kind, a.missed_conditions).cmp(&(b.kind, b.missed_conditions)).then(a.distance.total_cmp(&b.distance))
         });
-        // Of those that are about as near, the one with the best value comes first.
+        // Cells that fail by about as much as the nearest are ordered by their values.
         if let Some(&(_, first)) = ruled_out.first().filter(|(_, first)| first.kind == ObstacleKind::Failure) {
             let count = ruled_out.iter().take_while(|(_, own)| own.is_as_near_as(&first)).count();
             let cost = |cell: &Cell<'_>| cost(cells.figure, cell.size());

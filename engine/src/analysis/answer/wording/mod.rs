@@ -49,8 +49,8 @@ pub(super) fn lines(findings: &Findings) -> Vec<Line> {
     lines.extend(values);
     lines.push(Line::new("Bottleneck", findings.bottlenecks.iter().map(|it| Entry::new(Role::Item, saturation(it)))));
     lines.push(Line::new("Not equal", findings.not_equal.iter().map(inequality)));
-    lines
-        .push(Line::new("Basis", basis(&findings.basis, spans().next().is_some_and(|span| span.is_of_one_repetition))));
+    let lacks_intervals = spans().next().is_some_and(|span| span.is_of_one_repetition);
+    lines.push(Line::new("Basis", basis(&findings.basis, lacks_intervals)));
     lines.retain(|line| !line.entries.is_empty());
     lines
 }
