@@ -158,6 +158,15 @@ pub(crate) fn processes_in_group(group: u32) -> impl Iterator<Item = u32> {
     })
 }
 
+/// Returns whether a thread of a group can still run. SIGSTOP takes effect only once the thread that gets it is scheduled.
+pub(crate) fn has_running_thread(group: u32) -> bool {
+    let threads = processes_in_group(group).flat_map(|process| fs::read_dir(format!("/proc/{process}/task"))).flatten();
+    threads.flatten().filter_map(|thread| fs::read_to_string(thread.path().join("stat")).ok()).any(|stat| {
+        let state = stat.rsplit(')').next().and_then(|fields| fields.split_ascii_whitespace().next());
+        matches!(state, Some("R" | "S" | "D"))
+    })
+}
+
 /// Kills all processes with this mark, and those that they start meanwhile.
 fn kill_marked(mark: u64) {
     let is_marked = |process: &u32| {

@@ -60,6 +60,11 @@ trait MemberProcesses: Debug {
 
     fn signal(&self, id: usize, signal: Signal);
 
+    /// Returns whether a member is known to run still. That is not known of one on another host.
+    fn has_running_thread(&self, _id: usize) -> bool {
+        false
+    }
+
     fn usage(&self, id: usize) -> MemberUsage;
 
     fn last_words(&self, id: usize) -> String;
@@ -138,6 +143,10 @@ impl StartedMembers {
 
     pub(super) fn signal(&self, id: usize, signal: Signal) {
         self.processes.signal(id, signal);
+    }
+
+    pub(super) fn has_running_thread(&self, id: usize) -> bool {
+        self.processes.has_running_thread(id)
     }
 
     pub(super) fn is_up(&self, id: usize) -> bool {

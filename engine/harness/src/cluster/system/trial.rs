@@ -200,8 +200,13 @@ impl Trial<'_> {
     fn pause_followers(&mut self, stored_key: &str, other_key: &str, is_pipelined: bool) -> io::Result<()> {
         let leader = self.leader();
         let mut connections = [self.ready(leader)?, self.ready(leader)?, self.ready(leader)?];
-        for follower in (0..self.cluster.faults.len()).filter(|&id| id != leader) {
-            self.cluster.members.iter().for_each(|members| members.signal(follower, Signal::STOP));
+        if let Some(members) = &self.cluster.members {
+            let followers = (0..self.cluster.faults.len()).filter(|&id| id != leader);
+            followers.clone().for_each(|id| members.signal(id, Signal::STOP));
+            let began = Instant::now();
+            while followers.clone().any(|id| members.has_running_thread(id)) && began.elapsed() < APPLY_PATIENCE {
+                thread::sleep(STEP);
+            }
         }
         // The followers' last messages must not count as a quorum for the read.
         thread::sleep(SETTLING_TIME);

@@ -92,6 +92,10 @@ impl ProcessGroups {
         self.groups[id].child.iter().for_each(|child| foreign::signal(child.id(), signal));
     }
 
+    pub(super) fn has_running_thread(&self, id: usize) -> bool {
+        self.groups[id].child.as_ref().is_some_and(|child| foreign::has_running_thread(child.id()))
+    }
+
     /// Returns the usage of a whole group, so that a script need not `exec` its server.
     pub(super) fn usage(&self, id: usize) -> MemberUsage {
         let ProcessGroup { child, past, .. } = &self.groups[id];

@@ -68,6 +68,10 @@ impl MemberProcesses for LocalMembers {
         self.groups.signal(id, signal);
     }
 
+    fn has_running_thread(&self, id: usize) -> bool {
+        self.groups.has_running_thread(id)
+    }
+
     fn usage(&self, id: usize) -> MemberUsage {
         self.groups.usage(id)
     }
