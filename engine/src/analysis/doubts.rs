@@ -33,18 +33,26 @@ impl Point {
         !self.is_virtual() && self.lines.len() >= MIN_ROUNDS
     }
 
-    /// Returns the range that a time of a single repetition could have had with another seed. It is wide if the time includes an
-    /// election that waited for a timeout, because each is drawn between the setting and twice that.
+    /// Returns the range that a value of a single repetition could have had with another seed. It is wide for a time or an
+    /// availability that includes an election which waited for a timeout, because each is drawn between the setting and twice that.
     pub(super) fn range_over_seeds(&self, figure: Figure, value: f64) -> [f64; 2] {
         let election = amount(self.axis("election_timeout")).zip(self.value(Figure::known("new-leader")));
-        match election {
-            Some((timeout, took))
-                if figure.scale == Scale::Time && took.is_finite() && took.min(value) >= timeout / 2.0 =>
-            {
-                // More than two rounds of votes means that the election waited for a quorum, as it would with any seed.
-                [value - (took - timeout).clamp(0.0, 3.0 * timeout), value + (2.0 * timeout - took).max(0.0)]
-            }
-            _ => [value; 2],
+        let Some((timeout, took)) = election.filter(|(timeout, took)| took.is_finite() && *took >= timeout / 2.0)
+        else {
+            return [value; 2];
+        };
+        // More than two rounds of votes means that the election waited for a quorum, as it would with any seed.
+        let (sooner, later) = ((took - timeout).clamp(0.0, 3.0 * timeout), (2.0 * timeout - took).max(0.0));
+        if figure.scale == Scale::Time && value >= timeout / 2.0 {
+            [value - sooner, value + later]
+        } else if let Some(result) = self.results.first()
+            && figure.name == "availability"
+            && value < 1.0
+        {
+            let window_ns = result.window_ns as f64;
+            [(value - later / window_ns).max(0.0), (value + sooner / window_ns).min(1.0)]
+        } else {
+            [value; 2]
         }
     }
 

@@ -194,6 +194,8 @@ pub(super) fn axis_text(axis: &str) -> &str {
     match axis {
         "card" => "nic",
         "hosts" => "workers",
+        "letter_reorder" => "replication.reorder",
+        "letter_loss" => "replication.loss",
         "liar" => "byzantine",
         "observers" => "learners",
         _ => axis,

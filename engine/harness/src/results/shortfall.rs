@@ -58,7 +58,8 @@ impl PointRecord {
     }
 
     /// Returns the share by which the answers in the window fall short of the commands that were due in it.
-    fn missing_share(&self) -> f64 {
+    #[doc(hidden)]
+    pub fn missing_share(&self) -> f64 {
         1.0 - self.completed_per_s * self.window_ns as f64 / 1e9 / self.taken().max(1) as f64
     }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use quorumbench_harness::results::{Bottleneck, Coordinates, PointRecord, WORLD};
+use quorumbench_harness::results::{Bottleneck, Coordinates, WORLD};
 use quorumbench_harness::sorting::SharedSort;
 
 use super::curves::Curves;
@@ -45,10 +45,9 @@ pub(super) fn of(group: &Group, curves: &Curves<'_>) -> Vec<Saturation> {
 
 /// Returns the resource that most repetitions used up and fell behind on, although too little to count as overloaded.
 fn saturated(point: &Point) -> Option<Bottleneck> {
-    const MAX_COMPLETED: f64 = 0.98;
-    let is_behind =
-        |it: &&PointRecord| it.completed_per_s * it.window_ns as f64 / 1e9 < MAX_COMPLETED * it.commands as f64;
-    let all: Vec<&Bottleneck> = point.results.iter().filter(is_behind).filter_map(|it| it.saturated.as_ref()).collect();
+    const MIN_MISSING_SHARE: f64 = 0.02;
+    let behind = point.results.iter().filter(|result| result.missing_share() > MIN_MISSING_SHARE);
+    let all: Vec<&Bottleneck> = behind.filter_map(|result| result.saturated.as_ref()).collect();
     (2 * all.len() > point.results.len()).then(|| all[0].clone())
 }
 

@@ -167,9 +167,10 @@ pub(super) fn difference(all: &Cells<'_>, cells: [&Cell<'_>; 2]) -> Difference {
     if chance == Chance::Election {
         // The timeouts bound what another seed can change, more exactly than a margin does.
         let [low, high] = range_of_ratios(over_seeds);
-        if (low > 1.0 || high < 1.0) && difference.factor() > 1.0 + MIN_DIFFERENCE {
+        let are_apart = low > 1.0 || high < 1.0;
+        if are_apart && difference.factor() > 1.0 + MIN_DIFFERENCE {
             difference.evidence = Evidence::Differs;
-        } else if difference.is_of_one_repetition {
+        } else if !are_apart && difference.is_of_one_repetition {
             difference.evidence = Evidence::Noisy;
         }
     }

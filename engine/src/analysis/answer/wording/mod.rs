@@ -18,7 +18,7 @@ mod values;
 pub(in crate::analysis) use values::spread;
 
 /// Most settings that Basis names. The report's section on the config has all.
-const MAX_SETTINGS: usize = 8;
+const MAX_SETTINGS: usize = 14;
 
 /// Returns the lines. The decision comes first: the best settings, or without any the verdict of the SLO and the main values.
 pub(super) fn lines(findings: &Findings) -> Vec<Line> {
