@@ -240,3 +240,62 @@ fn clients_that_fill_the_leaders_nics_are_a_bottleneck_although_the_window_is_fu
     let set = ["protocol=multipaxos", "nic=100Mbit", "loss=0.0001", "warmup=1s", "duration=15s"];
     assert_eq!(SimulatedRun::of_protocols(lines, &set).lines()[0]["limit"]["resource"], "card");
 }
+
+#[test]
+#[ignore = "long unless optimised"]
+fn a_catch_up_that_is_dear_to_send_holds_up_no_heartbeat() {
+    let lines = "load = { rate = 340, payload = '8KiB' }\nrun.duration = '10s'
+        faults = [{ at = '1s', kind = 'isolate', target = 'follower', for = '3s' }]";
+    let ran = SimulatedRun::of_protocols(lines, &["kib=100us", "election_timeout=200ms"]);
+    assert_eq!(ran.elections(), 0);
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn a_follower_is_not_bypassed_while_it_syncs_what_it_has_missed() {
+    let lines =
+        "cluster.relays = 'chain'\nstorage.blocking = true\nload = { rate = 538, payload = '95% 1KiB + 5% 32KiB' }
+        faults = [{ at = '1s', kind = 'isolate', target = 'follower', for = '1s' }]";
+    let set = ["delay=250us", "nic=25Mbit", "disk_bandwidth=4MB", "duration=6s", "repetitions=3"];
+    SimulatedRun::of_protocols(lines, &set).has("/faults/0/catch_up_ns", 0.8e9..2.5e9);
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn responses_to_reads_bypass_no_relay() {
+    let lines = "cluster.replicas = 7\ncluster.machine = 'kv'\ncluster.relays = 'thrifty'\nreads.mode = 'stale'
+        load = { arrival = 'closed', outstanding = 256, clients = 8, payload = '4KiB', reads = 0.5, keys = 'uniform:200' }";
+    let set = ["delay=500us", "jitter=1ms", "nic=25Mbit", "duration=8s", "repetitions=3"];
+    SimulatedRun::of_protocols(lines, &set).has("/routing/reroutes", 0.0..1.0);
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn a_restarted_follower_relays_again_although_the_routes_are_overloaded_without_it() {
+    let lines =
+        "cluster.replicas = 7\ncluster.relays = 'rotating:3'\nload = { rate = 340, payload = '16KiB', clients = 8 }
+        run.seed = 35173\nfaults = [{ at = '1s', kind = 'power-off', for = '0.5s' }]";
+    let set = ["protocol=multipaxos", "delay=2ms", "send_buffer=2MiB", "sync=1ms", "bandwidth=4MB"];
+    let ran =
+        SimulatedRun::of_protocols(lines, &[&set[..], &["warmup=500ms", "duration=8s", "repetitions=4"]].concat());
+    ran.has("/faults/0/throughput_back_ns", 0.5e9..7e9);
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn elections_behind_large_blocking_writes_name_the_timeout() {
+    let lines = "cluster.replicas = 7\ncluster.groups = 16\ncluster.entry = 'forward'\nstorage.blocking = true
+        load = { arrival = 'closed', payload = '16KiB', clients = 8 }";
+    let ran =
+        SimulatedRun::of_protocols(lines, &["protocol=zab", "relays=tree:2", "disk_bandwidth=4MB", "duration=15s"]);
+    assert!(warning(&ran.lines()[0], "timeout_too_short").is_some_and(|text| text.contains("storage.blocking")));
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn a_link_of_a_chain_is_no_bottleneck_behind_full_nics() {
+    let lines = "cluster.replicas = 7\ncluster.groups = 8\ncluster.relays = 'chain'
+        load = { rate = 1378, payload = '16KiB', clients = 3 }";
+    let set = ["protocol=raft", "delay=2ms", "nic=100Mbit", "bandwidth=20MB", "duration=6s"];
+    assert_eq!(SimulatedRun::of_protocols(lines, &set).lines()[0]["limit"]["resource"], "card");
+}

@@ -7,6 +7,7 @@ use super::run::{Run, Stop, number, round_trip_s, warning};
 use super::throughput::Peak;
 
 const MAX_UTILISATION: f64 = 0.7;
+const WARMUP_S: f64 = 0.5;
 
 /// Tries the case's fault on each protocol, at a share of the `peak` throughput.
 pub(super) fn after_fault(case: &Case, peak: Peak) -> Result<(), Stop> {
@@ -48,7 +49,7 @@ impl Trial<'_> {
     fn run(&self, after_s: f64, repetitions: u32) -> Result<Run, Stop> {
         let rate = format!("{:.0}", self.utilisation * self.peak.per_s);
         let config = self.case.config(&PROTOCOLS, Some(&rate)) + &self.case.faults();
-        Run::of(&config, 0.5, FAULT_AT_S + self.case.fault_s + after_s, repetitions)
+        Run::of(&config, WARMUP_S, FAULT_AT_S + self.case.fault_s + after_s, repetitions)
     }
 
     fn highest_utilisation(&self, run: &Run) -> f64 {
@@ -76,7 +77,10 @@ impl Trial<'_> {
         let point = run.point();
         let election_s = 2.0 * point.cluster.election_timeout.as_secs_f64() + 4.0 * round_trip_s(&point);
         let used = self.utilisation_after(line).min(MAX_UTILISATION);
-        3.0 * (election_s + (election_s + self.case.fault_s) * used / (1.0 - used))
+        // A restarted replica applies its whole log again.
+        let restarts = ["kill", "power-off"].contains(&self.case.fault);
+        let replay_s = if restarts && self.has_slow_machine() { WARMUP_S + FAULT_AT_S } else { 0.0 };
+        3.0 * (election_s + (election_s + self.case.fault_s + replay_s) * used / (1.0 - used))
     }
 
     fn require_no_collapse(&self, run: &Run) -> Result<(), Stop> {
@@ -137,12 +141,16 @@ impl Trial<'_> {
             return require("catch-up", &[raft, multipaxos], slack_s);
         }
         // ZAB's follower applies nothing until it has all, where the others receive and apply at the same time.
-        let applies_slowly = self.takes_snapshots() || self.case.has("cost.command") || self.case.has("cost.slot");
+        let applies_slowly = self.takes_snapshots() || self.has_slow_machine();
         require(
             "catch-up",
             &[raft, multipaxos, if applies_slowly { (zab / 2.0).max(zab.min(raft)) } else { zab }],
             slack_s,
         )
+    }
+
+    fn has_slow_machine(&self) -> bool {
+        self.case.has("cost.command") || self.case.has("cost.slot")
     }
 
     /// Returns whether snapshots are so frequent that a run has several.

@@ -65,10 +65,17 @@ fn require_equal_throughput(run: &Run) -> Result<(), Stop> {
     let is_unsteady = run.lines().iter().any(|line| number(line, "/axes/loss") + number(line, "/axes/reorder") > 0.0);
     let messages = run.mean("zab", "/cost/messages_per_slot") / run.mean("raft", "/cost/messages_per_slot");
     let commits = if has_busy_cpu || is_unsteady { messages.clamp(1.0, 1.5) } else { 1.0 };
-    // Multi-Paxos trims its log a round later, and so may reach a small limit on it that the others stay below.
+    // The protocols trim their logs at different times, so the commands in flight may cause snapshots in only some of them.
     let has_small_log = run.lines()[0]["axes"]["snapshot_bytes"] != "256MiB";
-    let snapshots = if has_small_log && run.lines()[0]["limit"]["resource"] == "disk" { 2.0 } else { 1.0 };
-    let (low, high) = (raft.min(multipaxos * snapshots).min(zab * commits), raft.max(multipaxos).max(zab));
+    let snapshots = |protocol: &str| {
+        let is_named =
+            |line: &Json| line["limit"]["remedy"].as_str().is_some_and(|text| text.contains("snapshot_bytes"));
+        let is_slowed = run.lines().iter().any(|line| line["axes"]["protocol"] == protocol && is_named(line));
+        if has_small_log && is_slowed { 2.0 } else { 1.0 }
+    };
+    let low =
+        (raft * snapshots("raft")).min(multipaxos * snapshots("multipaxos")).min(zab * commits * snapshots("zab"));
+    let high = raft.max(multipaxos).max(zab);
     run.require("equal protocols", low >= 0.85 * high, || {
         format!("the throughputs are {raft:.0}, {multipaxos:.0} and {zab:.0}/s")
     })

@@ -200,6 +200,8 @@ pub struct Measured {
     pub counts: Vec<quorumbench_node::replica::node::Counts>,
     /// The elections that replicas won in the window, in all groups, since their last restart.
     pub(crate) elections: u64,
+    /// The longest wait of a sampled turn for its sync.
+    pub(crate) longest_sync_ns: u64,
     pub(crate) peer_traffic: peer_traffic::PeerTraffic,
     /// `None` unless the point's protocol is a system.
     pub(crate) system: Option<SystemReport>,
@@ -287,6 +289,8 @@ pub fn measure_partly(
     let peer_traffic =
         report.nodes.iter().map(|node| node.peer_traffic).reduce(peer_traffic::PeerTraffic::plus).unwrap_or_default();
     let elections = report.nodes.iter().flat_map(|node| &node.leading).map(|leading| leading.elections).sum();
+    let sync_waits = report.nodes.iter().flat_map(|node| &node.leading).flat_map(|leading| &leading.sync_waits);
+    let longest_sync_ns = sync_waits.map(|wait| wait.ns).max().unwrap_or(0);
     let longest_wait = control.longest_wait().zip(control.window());
     let regions = RegionTimes::all(point, &report.nodes);
     let work =
@@ -330,6 +334,7 @@ pub fn measure_partly(
         notes,
         counts,
         elections,
+        longest_sync_ns,
         peer_traffic,
         system: report.system,
         failure,

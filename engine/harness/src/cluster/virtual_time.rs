@@ -34,6 +34,7 @@ use crate::spec::{Fault, FaultKind, Point};
 mod connections;
 mod intake;
 mod member;
+mod outlet;
 
 use member::{Actor, Member};
 
@@ -216,6 +217,9 @@ impl World {
             What::Connection(change) => {
                 if change.up || !member.faults.loses(change.peer, NodeId(index as u32)) {
                     member.intake.iter_mut().for_each(|intake| intake.flush_peers(member.actor.inbox()));
+                    if !change.up {
+                        member.outlet.close(change.peer);
+                    }
                     member.changes.push(change);
                     self.wake(index);
                 }
@@ -297,12 +301,15 @@ impl World {
         let frames = member.actor.inbox().len() as u64;
         let bytes: u64 = member.actor.inbox().iter().map(|frame| (Head::BYTES + frame.body.len()) as u64).sum();
         let slots_before = (self.prices.slot > 0).then(|| member.actor.slots());
-        let transmits = match &mut self.counter {
+        let mut transmits = match &mut self.counter {
             Some(counter) if self.control.begun().is_some() => {
                 member.actor.counted_turn(now, self.point.cluster.protocol.has_leader(), counter)
             }
             _ => member.actor.turn(now),
         };
+        if matches!(member.actor, Actor::Replica(_)) {
+            member.outlet.limit(&mut transmits);
+        }
         let sent = transmits.iter().map(|transmit| transmit.to.iter().count() as u64);
         let sent_bytes = transmits.iter().map(|each| (each.to.iter().count() * (Head::BYTES + each.body.len())) as u64);
         let (sent, sent_bytes) = (sent.sum::<u64>(), sent_bytes.sum::<u64>());
@@ -340,7 +347,8 @@ impl World {
         let deadline = member.actor.deadline();
         let has_frames =
             member.intake.as_mut().is_some_and(|intake| intake.refill(&work, deadline <= now, member.actor.inbox()));
-        let deadline = if member.changes.is_empty() && !has_frames { deadline } else { now };
+        let is_idle = member.changes.is_empty() && !has_frames && !member.outlet.has_frames();
+        let deadline = if is_idle { deadline } else { now };
         member.changes.drain(..).for_each(|change| member.actor.connection(now, change));
         let leaves = departs + link_extra.as_nanos() as u64;
         if let Some(written) = written {
@@ -377,6 +385,7 @@ impl World {
         member.writes_until = Nanos::ZERO;
         member.actor.inbox().clear();
         member.intake.iter_mut().for_each(intake::Intake::clear);
+        member.outlet.clear();
         member.changes.clear();
         self.order(index, Order::Die);
     }

@@ -76,7 +76,7 @@ impl Prices {
 }
 
 /// Returns the time for one kind of work in a turn that still lets heartbeats leave in time.
-fn max_work_ns(point: &Point) -> u64 {
+pub(super) fn max_work_ns(point: &Point) -> u64 {
     point.cluster.election_timeout.as_nanos() as u64 / 8
 }
 

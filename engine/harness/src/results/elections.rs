@@ -1,5 +1,7 @@
 //! Elections that the config itself causes.
 
+use std::time::Duration;
+
 use quorumbench_protocols::NodeId;
 
 use crate::cluster::{Measured, Outcome};
@@ -11,12 +13,22 @@ pub(super) const TIMEOUT_TOO_SHORT: &str = "timeout_too_short";
 
 /// Warns if one slot or one election takes longer than the election timeout.
 pub fn timeout_too_short(point: &Point, measured: &Measured) -> Option<PointWarning> {
-    let is_rerouted = measured.outcome.faults.is_empty() && measured.peer_traffic.reroutes > 0;
-    // A leader bypasses a relay after a third of the timeout.
-    let of_relays = || if is_rerouted { point.timeout_at_worst(3) } else { None };
-    short_timeout(point, &measured.outcome)
-        .or_else(of_relays)
-        .map(|short| PointWarning::new(TIMEOUT_TOO_SHORT, short.to_string()))
+    let short = short_timeout(point, &measured.outcome).or_else(|| explain_false_alarm(point, measured))?;
+    Some(PointWarning::new(TIMEOUT_TOO_SHORT, short.to_string()))
+}
+
+/// Finds the cause of an election or a reroute in a point without faults.
+fn explain_false_alarm(point: &Point, measured: &Measured) -> Option<ShortTimeout> {
+    if !measured.outcome.faults.is_empty() {
+        return None;
+    }
+    // A sync takes longer than the disk's latency if much has been written since the last one.
+    let sync = Duration::from_nanos(measured.longest_sync_ns);
+    if measured.peer_traffic.reroutes > 0 {
+        // A leader bypasses a relay after a third of the timeout.
+        return point.timeout_at_worst(3).or_else(|| point.timeout_in_write(sync, 3));
+    }
+    if measured.elections > 0 { point.timeout_in_write(sync, 1) } else { None }
 }
 
 pub(super) fn short_timeout(point: &Point, outcome: &Outcome) -> Option<ShortTimeout> {

@@ -289,6 +289,8 @@ impl<P: CheckedProtocol> Replica<P> {
                 election_timeout_ns: election_timeout.0,
                 bypasses: true,
                 shares_links: self.variant.groups > 1,
+                readers: 0,
+                has_blocking_syncs: false,
                 mutant,
             };
             node.relaying = Some(Box::new(Relaying::new(options, routes)));

@@ -65,6 +65,10 @@ pub struct RelayOptions {
     pub bypasses: bool,
     /// True if followers send batches too: those of other consensus groups, or forwarded ones.
     pub shares_links: bool,
+    /// The clients whose reads make a replica send values, which share its NIC with the frames that it relays.
+    pub readers: u64,
+    /// True if a replica sends nothing while it syncs.
+    pub has_blocking_syncs: bool,
     pub mutant: Switch,
 }
 

@@ -135,7 +135,12 @@ impl Outbound {
 
     /// Records a follower's progress, and takes it into the routes or promotes it, if that is due.
     pub(super) fn on_report(&mut self, id: NodeId, report: Report, hears: &[PeerSet]) {
+        let has_synced_long = self.may_sync_long(id) && self.clock >= self.follower(id).reported_at + self.timeout_ns();
         let follower = &mut self.followers[id.0 as usize];
+        // What has arrived during a long sync makes the next one long too.
+        if has_synced_long {
+            follower.demoted_until = self.clock + PROBATION_TIMEOUTS * self.options.election_timeout_ns;
+        }
         (follower.reported_at, follower.is_sending_batches) = (self.clock, false);
         follower.closed = report.closed;
         let received = follower.sent.saturating_sub((follower.sent as u32).wrapping_sub(report.number).into());
@@ -153,10 +158,18 @@ impl Outbound {
                 follower.demoted_until = self.clock + PROBATION_TIMEOUTS * self.options.election_timeout_ns;
             }
         }
-        if self.demoted.contains(id) && self.clock >= follower.demoted_until && received >= follower.last_unshared {
+        if self.demoted.contains(id) && self.clock >= follower.demoted_until && !self.is_catching_up(id) {
             self.demoted = self.demoted.without(id);
             self.reorder_behind(id);
         }
+    }
+
+    /// Returns whether frames for a follower alone are in flight, and lengthen its queue. Where the routes are overloaded without it,
+    /// all queues are long, and a single repair would keep it demoted for ever.
+    fn is_catching_up(&self, id: NodeId) -> bool {
+        let follower = self.follower(id);
+        let usual = self.longest_other_queue(id).unwrap_or(0);
+        follower.received < follower.last_unshared && follower.in_flight.len() > usual + usual / 8
     }
 
     /// Returns whether every relay can send to a follower. One that is back may reach the leader before its relays have reconnected.
@@ -192,7 +205,7 @@ impl Outbound {
         if !self.options.bypasses || self.options.mutant.is(Mutant::RL3) {
             return 0;
         }
-        let timeout_ns = self.options.election_timeout_ns / 3;
+        let timeout_ns = self.timeout_ns();
         let silent = self.silent_for(timeout_ns, routes);
         if !silent.is_empty() {
             return self.bypass_and_resend(silent);
@@ -304,9 +317,13 @@ impl Outbound {
     /// Returns whether a relay has more frames in flight than all others, of which there is at least one. Where one of two
     /// followers is behind, the other gets frames of its own too.
     fn has_longest_queue(&self, id: NodeId) -> bool {
+        self.longest_other_queue(id).is_some_and(|longest| self.follower(id).in_flight.len() > longest)
+    }
+
+    /// Returns the most frames in flight to any other follower that may relay.
+    fn longest_other_queue(&self, id: NodeId) -> Option<usize> {
         let others = self.routed.minus(self.demoted).without(id);
-        let longest = others.iter().map(|other| self.follower(other).in_flight.len()).max();
-        longest.is_some_and(|longest| self.follower(id).in_flight.len() > longest)
+        others.iter().map(|other| self.follower(other).in_flight.len()).max()
     }
 
     /// Drops the envelopes that all followers in the routes have reported.
@@ -348,12 +365,24 @@ impl Outbound {
         }
     }
 
+    /// Returns whether a follower may be silent because it syncs what it has missed, and holds up nobody. A bypass would send it
+    /// those frames again, and so cause the next long sync.
+    fn may_sync_long(&self, id: NodeId) -> bool {
+        self.options.has_blocking_syncs
+            && self.demoted.contains(id)
+            && self.follower(id).received > 0
+            && !self.routed.iter().any(|other| self.follower(other).relays.contains(id))
+    }
+
     fn silent_for(&self, time_ns: u64, routes: &Routes) -> PeerSet {
         // A follower that leads other groups may be sending a batch to each of its peers, and one that forwards shares the
         // leader's NIC with all others.
         let batches = if self.options.shares_links { self.followers.len() as u64 - 1 } else { 0 };
         let is_silent = |&id: &NodeId| {
-            self.clock >= self.follower(id).heard_at + time_ns + batches * routes.link(id, self.options.id).batch_ns
+            let sync_ns =
+                if self.may_sync_long(id) { MAX_QUEUE_TIMEOUTS * self.options.election_timeout_ns } else { 0 };
+            let queue_ns = batches * routes.link(id, self.options.id).batch_ns;
+            self.clock >= self.follower(id).heard_at + time_ns + queue_ns + sync_ns
         };
         self.routed.iter().filter(is_silent).collect()
     }
@@ -365,8 +394,10 @@ impl Outbound {
             let round_trip_ns = follower.slowest.arrival_ns + routes.link(id, self.options.id).delay_ns;
             // With rotating relays, the connections to all followers share the leader's NIC.
             let copies = if routes.rotates() { self.followers.len() as u64 - 1 } else { 0 };
-            let round_trip_ns = round_trip_ns + copies * routes.link(self.options.id, id).batch_ns;
-            let known_until = if follower.is_sending_batches { follower.reported_at } else { self.clock };
+            let responses = (follower.slowest.relays.len() as u64 + 1) * self.options.readers;
+            let round_trip_ns = round_trip_ns + (copies + responses) * routes.link(self.options.id, id).batch_ns;
+            let may_report_late = follower.is_sending_batches || self.may_sync_long(id);
+            let known_until = if may_report_late { follower.reported_at } else { self.clock };
             follower.received < follower.sent
                 && known_until >= follower.progress_at + time_ns + round_trip_ns + self.shared_queue_ns(id)
         };
@@ -405,6 +436,11 @@ impl Outbound {
             }
         }
         ids.len() as u64
+    }
+
+    /// Returns the time after which a silent follower is bypassed.
+    fn timeout_ns(&self) -> u64 {
+        self.options.election_timeout_ns / 3
     }
 
     fn follower(&self, id: NodeId) -> &Follower {
@@ -458,5 +494,5 @@ const CHECKS_PER_REPORT: u64 = 3;
 /// The election timeouts for which a follower stays demoted, or bypassed for a broken link, and how often the latter double.
 const PROBATION_TIMEOUTS: u64 = 2;
 const MAX_DOUBLINGS: u32 = 6;
-/// The election timeouts for which frames may wait behind those of other consensus groups.
+/// The election timeouts for which frames may wait behind those of other consensus groups, or a report behind a sync.
 const MAX_QUEUE_TIMEOUTS: u64 = 30;

@@ -81,6 +81,8 @@ fn node(id: u32, topology: &str, count: usize) -> Relaying {
         election_timeout_ns: 300 * MS,
         bypasses: true,
         shares_links: false,
+        readers: 0,
+        has_blocking_syncs: false,
         mutant,
     };
     Relaying::new(options, routes(topology, count))

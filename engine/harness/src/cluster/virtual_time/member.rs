@@ -10,6 +10,7 @@ use quorumbench_protocols::{Frame, Nanos, NodeId, PeerSet, Prng, Transmit};
 use quorumbench_transports::ConnectionChange;
 
 use super::intake::Intake;
+use super::outlet::Outlet;
 use crate::check::witness::ReplicaTrace;
 use crate::cluster::build::{self, Incarnations};
 use crate::cluster::faults::ActiveFaults;
@@ -25,6 +26,8 @@ pub(super) struct Member {
     pub(super) actor: Actor,
     /// `None` for a client, which takes all its frames at once.
     pub(super) intake: Option<Intake>,
+    /// Empty for a client, which sends all its frames at once.
+    pub(super) outlet: Outlet,
     /// Disk of a replica; `None` where records are durable at once.
     pub(super) disk: Option<Disk>,
     /// The time in the window that the disk spent on bytes. A replica's first core keeps it for all.
@@ -87,6 +90,7 @@ impl Member {
         };
         Self {
             intake: matches!(actor, Actor::Replica(_)).then(|| Intake::of(point)),
+            outlet: Outlet::of(point),
             actor,
             disk,
             disk_ns: 0,

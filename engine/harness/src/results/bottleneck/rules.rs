@@ -110,6 +110,7 @@ impl<'a> Evidence<'a> {
             [self.link_with_commits(), self.link_between_replicas(), self.link_from_clients()];
         let [nic, other_nic] = [self.replicating_nic(), self.other_nic()];
         let connection = self.connection_window();
+        let has_full_nic = other_nic.as_ref().is_some_and(|used| used.share >= MIN_BACKLOGGED);
         let follower = self.needed(|_, node| node.busy.filter(|_| node.role == NodeRole::Follower).unwrap_or_default());
         let above = |used: &Option<Used>, min: f64| {
             used.as_ref().filter(|used| used.share >= min).map(|used| used.limit.clone())
@@ -133,8 +134,9 @@ impl<'a> Evidence<'a> {
             .or_else(|| self.cores())
             .or_else(|| self.pool())
             .or_else(|| self.backlogged_connection(true))
-            .or_else(|| self.congestion_window().filter(|_| above(&other_nic, MIN_BACKLOGGED).is_none()))
-            .or_else(|| above(&peers, MIN_SATURATED))
+            .or_else(|| self.congestion_window().filter(|_| !has_full_nic))
+            // What leaders offer to relays does not reach the later links if a NIC holds it up.
+            .or_else(|| above(&peers, MIN_SATURATED).filter(|_| self.routes.is_empty() || !has_full_nic))
             .or_else(|| above(&nic, MIN_SATURATED))
             .or_else(|| above(&disk, MIN_WRITING))
             .or_else(|| above(&connection, MIN_WINDOW_USED))

@@ -104,6 +104,14 @@ impl Point {
         self.short_timeout(Cause::Sync, time, self.cluster.heartbeat + time)
     }
 
+    /// Finds that a blocking sync of this measured `time` has silenced a replica for `1 / parts` of the timeout.
+    pub(crate) fn timeout_in_write(&self, time: Duration, parts: u32) -> Option<ShortTimeout> {
+        if !self.has_timed_elections() || !self.get::<bool>(&BLOCKING) {
+            return None;
+        }
+        self.short_timeout(Cause::Sync, time, parts * (self.cluster.heartbeat + time))
+    }
+
     /// Returns whether replicas elect their leader, over links whose speed the config states.
     fn has_timed_elections(&self) -> bool {
         self.cluster.protocol.elects() && self.has_links() && self.copies() > 1

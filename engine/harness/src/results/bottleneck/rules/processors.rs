@@ -13,9 +13,13 @@ impl Evidence<'_> {
         let sync_ns = self.disk.map(|disk| disk.together.mean()).into_iter();
         let sync_ns = sync_ns.chain(self.commit_ns().map(|[_, min_ns]| min_ns)).reduce(f64::min).unwrap_or_default();
         let (id, share) = self.needed(|_, node| node.unstored.writing - node.unstored.writes_per_s * sync_ns / 1e9)?;
-        let used = |evidence, remedy: &str| Used {
-            share,
-            limit: Bottleneck::new(Resource::Disk, "the disk", evidence, &self.or_fewer_bytes(remedy)),
+        let used = |mut evidence: String, remedy: &str| {
+            let mut remedy = self.or_fewer_bytes(remedy);
+            if self.measured.outcome.together.snapshots > 0 {
+                evidence += ", partly for snapshots";
+                remedy += "; a higher cluster.snapshot_bytes or cluster.snapshot_slots makes snapshots rarer";
+            }
+            Used { share, limit: Bottleneck::new(Resource::Disk, "the disk", evidence, &remedy) }
         };
         if self.point.is_virtual() {
             let bandwidth = bytes_text(self.point.disk_of(id).bandwidth? as f64);
