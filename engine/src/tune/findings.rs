@@ -123,7 +123,7 @@ fn ties(chosen: &Contender, outcome: &TuneOutcome, space: &Space, plan: &Plan) -
 fn problem(outcome: &TuneOutcome, space: &Space, plan: &Plan) -> Option<String> {
     match &outcome.finding {
         TuneConclusion::NotFound { why } if plan.slo.under().is_empty() => {
-            Some(format!("No candidate sustains the load ({why}). Lower it, or list other values."))
+            Some(format!("Every candidate fails ({why}). List other values, or lower the load."))
         }
         TuneConclusion::GeneratorLimited { why } => {
             let more = if plan.slo.accepts_send_lag() {

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use quorumbench_harness::figures::{Figure, ResultKind};
 use quorumbench_harness::results::PointRecord;
-use quorumbench_harness::results::doubts::{failing, warned};
+use quorumbench_harness::results::doubts::{Source, failing, named, warned};
 use quorumbench_harness::spec::SpecError;
 use quorumbench_harness::text::console::{note, shown, typed};
 use quorumbench_harness::text::{thousands, time_text};
@@ -16,7 +16,7 @@ use serde_json::Value as Json;
 
 use super::journal::run_folder;
 use super::objective::Aim;
-use super::slo::{BOUND, FAILED, OWN_NAMES, PROOF_TRIALS, Slo, SloVerdict};
+use super::slo::{BOUND, DEPOSED, FAILED, OWN_NAMES, PROOF_TRIALS, Slo, SloVerdict};
 use super::space::Space;
 use super::{Bench, Observation, SearchPhase, Settings, TrialLoad, TuneTrial};
 use crate::run::{self, Experiment, NoObserver, RunError};
@@ -180,6 +180,9 @@ fn observed(line: &Json, point: Option<&PointRecord>, slo: &Slo, aim: Aim) -> Ob
     let judged = limited.iter().copied().chain([Figure::known(family.goal)]);
     let failed = judged.filter_map(|figure| failing(std::slice::from_ref(line), figure, &limited));
     figures.extend(failed.map(|doubt| (format!("{FAILED}{}", doubt.kind.code), 1.0)));
+    if point.is_some_and(is_deposed) && !slo.names("elections") {
+        figures.insert(format!("{FAILED}{DEPOSED}"), 1.0);
+    }
     // Commands that wait because too many are in flight are late by the system's fault, not the generator's.
     let late = warned(std::slice::from_ref(line), None).into_iter().find(|doubt| doubt.kind.is_of_generator);
     let generator = late.filter(|_| point.is_none_or(|point| point.late == 0)).map(|doubt| doubt.found.text);
@@ -191,4 +194,9 @@ fn observed(line: &Json, point: Option<&PointRecord>, slo: &Slo, aim: Aim) -> Ob
         lost: point.errors,
         generator,
     }
+}
+
+/// Returns whether a run lost a leader that no fault had hit, which rules its settings out in an answer too.
+fn is_deposed(point: &PointRecord) -> bool {
+    matches!(named(DEPOSED).map(|kind| kind.source), Some(Source::Commands(find)) if find(point).is_some())
 }

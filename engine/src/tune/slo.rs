@@ -82,6 +82,8 @@ pub(super) const FAILED: &str = "failed:";
 
 /// The beginning of the name of a share's confidence bound in an [`Observation`].
 pub(super) const BOUND: &str = "bound:";
+/// The code of an election that no fault explains.
+pub(super) const DEPOSED: &str = "deposed";
 /// The name of the number of trials that these bounds come from.
 pub(super) const PROOF_TRIALS: &str = "bound:trials";
 
@@ -290,6 +292,9 @@ impl Condition {
 /// Describes a warning for which a run keeps no limit.
 pub(super) fn failure(seen: &Observation) -> Option<String> {
     let kind = seen.figures.keys().find_map(|name| named(name.strip_prefix(FAILED)?))?;
+    if kind.code == DEPOSED {
+        return Some("a leader was deposed without a fault, which an SLO on elections would allow".into());
+    }
     let allowing = kind.measured_by.first().map(|name| format!(", which an SLO on {name} would allow"));
     Some(format!("{}{}", kind.mark, allowing.unwrap_or_default()))
 }

@@ -80,7 +80,12 @@ fn a_best_that_depends_on_the_rate_has_a_row_for_each_under_any_number_of_seeds(
 #[test]
 #[ignore = "long unless optimised"]
 fn lower_bounds_ask_for_no_more_repetitions() {
-    let ran = SimulatedRun::of(RELAYS, &[]);
+    assert_eq!(
+        SimulatedRun::of(RELAYS, &[]).best()["metric"],
+        "p50",
+        "unless the question asks for them, they are details"
+    );
+    let ran = SimulatedRun::of(RELAYS, &["metrics=throughput"]);
     assert!(ran.best()["metric"] == "max-throughput" && ran.best()["has_lower_bounds"] == true, "{}", ran.best());
     ran.never_says("repetitions=");
 }
@@ -248,8 +253,10 @@ fn tune_recommends_the_same_in_any_order_and_names_its_problems() {
     let contenders = up["outcome"]["contenders"].as_array().expect("finalists");
     assert!(up["recommendation"].is_string() && contenders.iter().all(|it| it["is_default"] == false), "{up}");
 
-    let set = ["--set", "election_timeout=45ms,46ms"];
-    let short =
-        whole(&desk.run(&[&["tune", "x.toml", "--quiet", "--json", "--goal", "min-downtime"], &set[..]].concat()).out);
+    let command =
+        ["tune", "x.toml", "--quiet", "--json", "--goal", "min-downtime", "--set", "election_timeout=45ms,46ms"];
+    let deposed = whole(&desk.run(&command).out);
+    assert!(deposed["recommendation"].is_null(), "{deposed}");
+    let short = whole(&desk.run(&[&command[..], &["--slo", "elections<=1000"]].concat()).out);
     assert!(short["problems"].as_array().is_some_and(|problems| !problems.is_empty()), "{short}");
 }

@@ -146,6 +146,15 @@ impl Case {
         self.settings.iter().any(|(each, _)| each == key)
     }
 
+    /// Returns by what factor the lossy link to the farthest region may be slower than the one that the first leader's quorum
+    /// needs. Under random losses, TCP's throughput is inversely proportional to the round trip.
+    pub(super) fn far_link_slowdown(&self) -> f64 {
+        let round_trips = self.settings.iter().find(|(key, _)| key == "network.round_trips");
+        let Some((_, text)) = round_trips.filter(|_| self.has("network.loss")) else { return 1.0 };
+        let times = text.split([' ', ',', '\'']).filter_map(|word| word.strip_suffix("ms")?.parse::<f64>().ok());
+        times.clone().fold(0.0, f64::max) / times.fold(f64::INFINITY, f64::min)
+    }
+
     /// Returns the case with a key set to another value.
     pub(super) fn with(&self, key: &str, value: &str) -> Self {
         let mut changed = self.clone();

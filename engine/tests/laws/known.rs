@@ -299,3 +299,29 @@ fn a_link_of_a_chain_is_no_bottleneck_behind_full_nics() {
     let set = ["protocol=raft", "delay=2ms", "nic=100Mbit", "bandwidth=20MB", "duration=6s"];
     assert_eq!(SimulatedRun::of_protocols(lines, &set).lines()[0]["limit"]["resource"], "card");
 }
+
+#[test]
+#[ignore = "long unless optimised"]
+fn followers_apply_at_the_same_time_as_their_leader_although_frames_are_dear() {
+    let lines =
+        "cluster.replicas = 5\nbatch.commands = 256\nload = { arrival = 'closed', outstanding = 64, payload = '8KiB' }";
+    SimulatedRun::of_protocols(lines, &["frame=100us", "command=1ms"]).has("/completed_per_s", 800.0..1000.0);
+}
+
+#[test]
+fn a_slot_is_full_of_writes_if_reads_bypass_the_log() {
+    let lines = "cluster.replicas = 9\nreads.mode = 'index'
+        load = { arrival = 'closed', outstanding = 64, ycsb = 'workloada recordcount=200' }";
+    let ran =
+        SimulatedRun::of_protocols(lines, &["protocol=zab", "nic=25Mbit", "election_timeout=200ms", "duration=3s"]);
+    assert!(warning(&ran.lines()[0], "timeout_too_short").is_some_and(|text| text.contains("batch.bytes")));
+}
+
+#[test]
+fn a_lost_packet_of_one_client_is_no_outage_of_all_groups() {
+    let lines =
+        "cluster.leader = 0\ncluster.groups = 8\nload = { rate = 47, payload = '4KiB', clients = 8 }\nrun.seed = 36875
+        faults = [{ at = '1s', kind = 'isolate', target = 'follower', for = '0.5s' }]";
+    let set = ["protocol=raft", "delay=500us", "client_loss=0.001", "nic=25Mbit", "warmup=500ms", "duration=6700ms"];
+    SimulatedRun::of_protocols(lines, &set).has("/faults/0/throughput_back_ns", 0.0..1.0);
+}

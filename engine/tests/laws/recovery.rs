@@ -64,12 +64,13 @@ impl Trial<'_> {
         };
         // A follower that is more than its window behind needs a copy of its own, which relays would otherwise save the leader.
         let copies = if self.case.has("cluster.relays") && self.case.has("batch.window") { 2.0 } else { 1.0 };
+        let utilisation = copies * self.case.far_link_slowdown() * self.utilisation;
         if most("end") <= most("start") {
-            return copies * self.utilisation;
+            return utilisation;
         }
         // Clients fit their batches to the first leaders, so a busier one pays for the headers of batches that are too small.
         let headers = (number(line, "/cost/wire_bytes_per_command") / self.peak.wire_bytes_per_command).clamp(1.0, 1.5);
-        copies * self.utilisation * headers * most("end") / most("start")
+        utilisation * headers * most("end") / most("start")
     }
 
     /// Returns three times the time for an election, and for the spare capacity to make up for it and for the fault.

@@ -233,8 +233,11 @@ fn node<P: Protocol>(
         let prices @ Prices { turn, slot, command, .. } = Prices::of(point);
         node.max_submitted = prices.batches_per_turn(point);
         if slot + command > 0 {
-            let turn_ns = prices.work_per_turn_ns(point) / point.groups_of(id).len() as u64;
-            let slots = TurnBudget::new(slot, command, turn_ns).before_output(turn);
+            let groups = point.groups_of(id).len() as u64;
+            let turn_ns = prices.work_per_turn_ns(point) / groups;
+            // With several groups, a follower of one exchanges frames with all peers too.
+            let follower_ns = if groups > 1 { turn_ns } else { prices.work_with_peers_ns(point, 1) };
+            let slots = TurnBudget::new(slot, command, turn_ns).at_follower(follower_ns).before_output(turn);
             node.limit_turns(slots, TurnBudget::new(0, command, turn_ns));
         }
     } else if point.cluster.machine == MachineName::Kv {

@@ -51,7 +51,11 @@ impl Prices {
     /// Returns the time that a replica's turn spends at most on each kind of work: frames of peers, requests, slots and reads.
     /// It is long enough to hide the fixed costs of a turn, and short enough for heartbeats to leave in time.
     pub(super) fn work_per_turn_ns(&self, point: &Point) -> u64 {
-        let peers = (point.copies() - 1 + point.load.clients.min(MAX_CLIENTS_PER_TURN)) as u64;
+        self.work_with_peers_ns(point, (point.copies() - 1 + point.load.clients.min(MAX_CLIENTS_PER_TURN)) as u64)
+    }
+
+    /// Returns the same for a replica that exchanges frames with so many peers.
+    pub(super) fn work_with_peers_ns(&self, point: &Point, peers: u64) -> u64 {
         let fixed_ns = self.turn + peers * (self.send + 2 * self.frame);
         (WORK_PER_FIXED_COST * fixed_ns).max(MIN_WORK_NS).min(max_work_ns(point))
     }

@@ -44,6 +44,8 @@ pub enum Resource {
     Linger,
     /// `cluster.election_timeout`, which expires without a fault.
     Elections,
+    /// `shedding.max_rate`.
+    RateLimit,
     /// No single limit was found.
     Unknown,
 }

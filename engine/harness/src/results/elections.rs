@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quorumbench_protocols::NodeId;
 
-use crate::cluster::{Measured, Outcome};
+use crate::cluster::{FaultReport, Measured, Outcome};
 use crate::results::PointWarning;
 use crate::spec::{Point, ShortTimeout};
 
@@ -14,7 +14,12 @@ pub(super) const TIMEOUT_TOO_SHORT: &str = "timeout_too_short";
 /// Warns if one slot or one election takes longer than the election timeout.
 pub fn timeout_too_short(point: &Point, measured: &Measured) -> Option<PointWarning> {
     let short = short_timeout(point, &measured.outcome).or_else(|| explain_false_alarm(point, measured))?;
-    Some(PointWarning::new(TIMEOUT_TOO_SHORT, short.to_string()))
+    let hit_leader = |fault: &FaultReport| fault.node.map(|id| id.0 as usize) == point.first_leader(0);
+    let is_explained = measured.elections == 1 && matches!(&measured.outcome.faults[..], [only] if hit_leader(only));
+    Some(PointWarning::new(
+        TIMEOUT_TOO_SHORT,
+        if is_explained { short.text_without_elections() } else { short.to_string() },
+    ))
 }
 
 /// Finds the cause of an election or a reroute in a point without faults.

@@ -226,6 +226,7 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         self.turn_start = (now, self.handled());
         let applied_before = self.applied_position();
         if let Some(budget) = &mut self.service.budget {
+            budget.set_role(led_by.is_some_and(|leader| leader != self.id));
             budget.begin_turn();
         }
         let reads_records = self.service.tracer.is_on() || self.memory_log.is_some();

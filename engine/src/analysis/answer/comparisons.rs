@@ -52,8 +52,10 @@ impl<'a> Compared<'a> {
             for cells in curves.cells(group, question, limits) {
                 let is_searched = cells.max_throughput.is_searched();
                 let capacity = cells.within_slo.into_iter().chain([cells.max_throughput]).collect();
-                // A config that lists its rates and its metrics asks about those.
-                studies.push(Study::of(capacity, 0, is_searched || asks_for_throughput));
+                // A config that lists its rates and its metrics asks about those, and several lower bounds decide nothing.
+                let bounds = curves.all.iter().filter(|curve| curve.why_at_least().is_some()).count();
+                let is_telling = bounds < 2 || limits.is_some() || !question.figures.is_empty();
+                studies.push(Study::of(capacity, 0, is_searched || asks_for_throughput && is_telling));
                 let Some(first) = cells.at_equal_load.first() else { continue };
                 if first.has_noisy_windows() {
                     // A measured curve spends its rounds on the max throughput, so other rates have too few for a verdict.

@@ -73,8 +73,7 @@ fn missed_by_value(point: &Point, limits: &Limits) -> usize {
 
 fn overload(point: &Point, figure: Figure) -> Option<Obstacle> {
     // An outage leaves a backlog too, which is the fault's.
-    let is_usual = |code: &str| 2 * problems::count(point, code) >= point.lines.len();
-    if !(is_usual("early_overload") || !figure.is_of_faults() && is_usual("overload")) {
+    if !(is_usual(point, "early_overload") || !figure.is_of_faults() && is_usual(point, "overload")) {
         return None;
     }
     let missing = point.results.iter().filter_map(|it| Some(1.0 - it.completed_per_s / it.offered_per_s?));
@@ -85,7 +84,7 @@ fn overload(point: &Point, figure: Figure) -> Option<Obstacle> {
 /// Returns the miss of the SLO in place of an overload that stalls can explain, and that says less.
 fn slo_if_slight(overload: &Obstacle, point: &Point, limits: Option<&Limits>) -> Obstacle {
     let is_stall = overload.is_slight_overload() && point.results.iter().all(|result| result.errors + result.shed == 0);
-    let limits = limits.filter(|limits| is_stall && !is_often_deposed(point) && missed_by_value(point, limits) > 0);
+    let limits = limits.filter(|limits| is_stall && !is_usual(point, "deposed") && missed_by_value(point, limits) > 0);
     limits.and_then(|limits| missed_slo(point, limits)).unwrap_or(*overload)
 }
 
@@ -127,15 +126,16 @@ fn fresh_by_luck(point: &Point, limits: &Limits) -> Option<Obstacle> {
 
 /// Finds a cluster that elects leaders without a fault in half of its repetitions. Its median may look like that of a stable one.
 fn instability(point: &Point) -> Option<Obstacle> {
-    if is_often_deposed(point) {
+    if is_usual(point, "deposed") {
         return Some(Obstacle::new(ObstacleKind::Failure, "leaders were deposed without a fault"));
     }
-    (problems::has(point, "timeout_too_short") && problems::has(point, "other_outage"))
+    (is_usual(point, "timeout_too_short") && problems::has(point, "other_outage"))
         .then(|| Obstacle::new(ObstacleKind::Failure, "stalls can outlast the election timeout"))
 }
 
-fn is_often_deposed(point: &Point) -> bool {
-    2 * problems::count(point, "deposed") >= point.lines.len()
+/// Returns true if half of a point's repetitions have a warning.
+fn is_usual(point: &Point, code: &str) -> bool {
+    2 * problems::count(point, code) >= point.lines.len()
 }
 
 /// Finds an availability that will fall in a longer run, because it counts commands that only filled a queue.

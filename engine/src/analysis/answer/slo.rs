@@ -82,8 +82,8 @@ pub(super) fn document(limits: &Limits, slo: &Slo, groups: &[Group]) -> Json {
     document
 }
 
-/// Returns one of the points whose value misses a limit, and one of those whose value would meet it: the worst, or the nearest if
-/// no value meets the limit.
+/// Returns one of the points whose value misses a limit, and one of those whose value would meet it: the nearest miss by
+/// value, and otherwise the worst.
 fn quoted_misses(limits: &Limits, limit: &Limit, group: &Group) -> Vec<Miss> {
     let (metric, axes) = (Some(Metric(limit.figure)), group.axes_but(&[WORLD]));
     let mut judged: Vec<&Point> = contenders(&group.points, |point| point);
@@ -93,13 +93,12 @@ fn quoted_misses(limits: &Limits, limit: &Limit, group: &Group) -> Vec<Miss> {
     }
     judged.retain(|point| !point.is_searched);
     let all: Vec<_> = judged.iter().map(|point| &point.at).collect();
-    let worst = |missing: Vec<(&Point, Cause)>| {
-        let values = missing.iter().filter(|(_, cause)| matches!(cause, Cause::Value { .. } | Cause::Invalid { .. }));
+    let nearest = |missing: Vec<(&Point, Cause)>| {
+        let values = missing.iter().filter(|(_, cause)| matches!(cause, Cause::Value { .. }));
         let order = |a: &&(&Point, Cause), b: &&(&Point, Cause)| {
             excess(limit.figure, a.1).total_cmp(&excess(limit.figure, b.1))
         };
-        let nearest = if missing.len() == all.len() { values.min_by(order) } else { None };
-        let &(point, cause) = nearest.or_else(|| missing.iter().max_by(order))?;
+        let &(point, cause) = values.min_by(order).or_else(|| missing.iter().max_by(order))?;
         Some(Miss {
             metric,
             cause,
@@ -112,7 +111,7 @@ fn quoted_misses(limits: &Limits, limit: &Limit, group: &Group) -> Vec<Miss> {
     let missing = judged.iter().filter_map(|&point| Some((point, limits.missed_by(limit, point)?)));
     let (invalid, others) =
         missing.partition(|(_, cause)| matches!(cause, Cause::Invalid { .. } | Cause::Unproven { .. }));
-    [others, invalid].into_iter().filter_map(worst).collect()
+    [others, invalid].into_iter().filter_map(nearest).collect()
 }
 
 /// Returns a number that is higher for a worse miss.

@@ -5,8 +5,8 @@
 //! that applies decides.
 //!
 //! Only replicas and links that a quorum needs count, and a follower needs the relays on its route.
-//! Busy time leaves out idle polling. Unless a CPU quota was used up, a described system answered with many errors, or
-//! replicas kept losing their leader, the limit is:
+//! Busy time leaves out idle polling. Unless a CPU quota was used up, a described system answered with many errors,
+//! replicas kept losing their leader, or leaders took all that `shedding.max_rate` allows, the limit is:
 //!
 //! 1. The disk, if it spends 85 % of its time on bytes, syncs left out.
 //! 2. A link, if committed batches, or answers, take 85 % of its configured bandwidth.
@@ -23,8 +23,8 @@
 //!    waits for one 90 % of the time; or if the two wait half of the time, while other programs take 30 %.
 //! 8. The HTTP connections of a described system, if half of the requests wait for one; or a real connection that its
 //!    receiver holds back; or the congestion window, if a
-//!    lossy link carries half of what that allows, and no other NIC is 97 % busy; or a link between replicas or the leader's
-//!    NIC, if all frames take 85 % of it; or the disk, if bytes take 60 % of its time; or a connection's window, if 60 % of
+//!    lossy link carries half of what that allows, or a link between replicas, if all frames take 85 % of it, both unless
+//!    another NIC is 97 % busy; or the leader's NIC, if all frames take 85 % of it; or the disk, if bytes take 60 % of its time; or a connection's window, if 60 % of
 //!    it is in flight and commands queue.
 //! 9. A client's link, another NIC or a client's CPU, if the window has room, and the link or NIC is offered 85 % of
 //!    its bandwidth, or the client is 90 % busy. One that is offered 97 % comes first.
@@ -53,6 +53,8 @@ use crate::results::PointWarning;
 use crate::results::record::PointRecord;
 use crate::results::shortfall::Shortfall;
 use crate::sorting::SharedSort;
+use crate::spec::keys::{MAX_RATE, POLICY};
+use crate::spec::settings::shedding::Policy;
 use crate::spec::{Batch, OperationKind, Point, ProtocolName};
 use crate::text::{thousands, time_text};
 
@@ -120,6 +122,7 @@ impl<'a> Evidence<'a> {
             .or_else(|| self.streams())
             .or_else(|| self.quota())
             .or_else(|| self.elections())
+            .or_else(|| self.rate_limit())
             .or_else(|| above(&disk, MIN_SATURATED))
             .or_else(|| above(&commits, MIN_SATURATED))
             .or_else(|| above(&nic, MIN_BACKLOGGED).filter(|_| follower.is_none_or(|(_, busy)| busy < MIN_BACKLOGGED)))
@@ -135,8 +138,8 @@ impl<'a> Evidence<'a> {
             .or_else(|| self.pool())
             .or_else(|| self.backlogged_connection(true))
             .or_else(|| self.congestion_window().filter(|_| !has_full_nic))
-            // What leaders offer to relays does not reach the later links if a NIC holds it up.
-            .or_else(|| above(&peers, MIN_SATURATED).filter(|_| self.routes.is_empty() || !has_full_nic))
+            // Frames that wait for a full NIC count as sent, although no link has carried them.
+            .or_else(|| above(&peers, MIN_SATURATED).filter(|_| !has_full_nic))
             .or_else(|| above(&nic, MIN_SATURATED))
             .or_else(|| above(&disk, MIN_WRITING))
             .or_else(|| above(&connection, MIN_WINDOW_USED))
@@ -157,6 +160,17 @@ impl<'a> Evidence<'a> {
             .or_else(|| above(&replica, MIN_NEARLY_BUSY))
             .or_else(|| above(&other_nic, MIN_BACKLOGGED))
             .unwrap_or_else(|| self.unknown())
+    }
+
+    fn rate_limit(&self) -> Option<Bottleneck> {
+        if self.point.get::<Policy>(&POLICY) != Policy::Rate {
+            return None;
+        }
+        let max_rate = self.point.get::<f64>(&MAX_RATE) * f64::from(self.point.cluster.groups);
+        let share = self.result.completed_per_s / max_rate;
+        let evidence = format!("the throughput was {} of the {}/s that it allows", percent(share), thousands(max_rate));
+        let key = MAX_RATE.full_label();
+        (share >= MIN_BUSY).then(|| Bottleneck::new(Resource::RateLimit, &key, evidence, &format!("Raise {key}")))
     }
 
     fn forwarder(&self) -> Option<Bottleneck> {

@@ -37,7 +37,7 @@ enum Cause {
     Votes,
     /// Heartbeats wait for a sync that blocks its replica.
     Sync,
-    /// A slot shares its NICs with the slots of other groups, and with clients.
+    /// A slot shares its NICs with the slots of other groups, or with responses to reads.
     SharedNics { bytes: usize },
     /// A connection stalls until a lost packet is sent again.
     Retransmission,
@@ -72,8 +72,8 @@ impl Point {
         }
         let stall = |cause, time| self.short_timeout(cause, time, parts * (self.cluster.heartbeat + time));
         let bytes = self.slot_bytes(self.max_slot_commands());
-        // With several groups, each replica may send to every node, and receive from every node.
-        let nic = self.nic().filter(|_| self.cluster.groups > 1);
+        // With several groups, or with values to read, each replica may send to every node, and receive from every node.
+        let nic = self.nic().filter(|_| self.cluster.groups > 1 || self.read_share() > 0.0);
         let shared = nic.map(|nic| (self.nodes() as u32 - 1) * Duration::from_nanos(nic_ns(bytes as u64, nic)));
         let lossy = self.has_unsteady_links().then(|| MAX_RETRANSMISSION + self.longest_way());
         let in_nics = shared.and_then(|time| stall(Cause::SharedNics { bytes }, time));
@@ -126,6 +126,8 @@ impl Point {
     fn slot_bytes(&self, commands: usize) -> usize {
         let write_share = 1.0 - self.read_share();
         let largest = if write_share > 0.0 { self.payloads().largest() } else { 0 };
+        // Reads that bypass the log leave its slots to the writes.
+        let write_share = if self.reads_apart().is_some() { write_share.ceil() } else { write_share };
         let others = ((commands - 1) as f64 * write_share) as usize * self.payloads().mean();
         let batch = Batch::HEADER_BYTES + commands * self.command_overhead() + largest + others;
         Head::BYTES + self.envelope_bytes() + batch.min(self.batch.bytes)
@@ -171,13 +173,26 @@ impl ShortTimeout {
                 format!("heartbeats wait {time} behind the copies of one slot of {}", bytes_text(bytes as f64))
             }
             Cause::SharedNics { bytes } => {
-                format!("a slot of {} can take {time} on NICs that groups and clients share", bytes_text(bytes as f64))
+                format!("a slot of {} can take {time} on NICs that other traffic shares", bytes_text(bytes as f64))
             }
             Cause::Retransmission => format!("lost packets can stall a connection for {time}"),
             Cause::Turn => format!("heartbeats wait {time} for the CPU time that [cost] gives one slot"),
             Cause::Votes => format!("an election waits {time} for two syncs"),
             Cause::Sync => format!("heartbeats wait {time} for a sync, because {BLOCKING} is set"),
         }
+    }
+
+    /// Returns the warning for a point whose only election followed a fault of its leader.
+    pub(crate) fn text_without_elections(&self) -> String {
+        if !matches!(self.cause, Cause::Sync) {
+            return self.to_string();
+        }
+        let (key, timeout) = (ELECTION_TIMEOUT.full(), duration_text(self.timeout));
+        format!(
+            "a {key} of {timeout} deposed no healthy leader here, but can: {}; to rule that out, raise it {}",
+            self.evidence(),
+            self.remedy()
+        )
     }
 
     /// Returns the end of a sentence that begins with "raise" and the key.
@@ -201,6 +216,7 @@ impl fmt::Display for ShortTimeout {
 
 /// Notes a timeout that is too short however the run goes. Only a closed loop is sure to fill its batches.
 pub(in crate::spec) fn note(point: &Point) -> Option<String> {
-    let commands = if point.load.arrival.is_open() { 1 } else { point.max_slot_commands() };
-    Some(point.timeout_in_slot(commands).or_else(|| point.timeout_in_election())?.to_string())
+    let in_log = if point.reads_apart().is_some() { 1.0 - point.read_share() } else { 1.0 };
+    let commands = if point.load.arrival.is_open() { 1 } else { (in_log * point.max_slot_commands() as f64) as usize };
+    Some(point.timeout_in_slot(commands.max(1)).or_else(|| point.timeout_in_election())?.to_string())
 }

@@ -10,6 +10,9 @@ pub struct TurnBudget {
     batch_ns: u64,
     command_ns: u64,
     turn_ns: u64,
+    /// The value of `turn_ns` in a turn of a follower, and in any other.
+    follower_turn_ns: u64,
+    full_turn_ns: u64,
     /// The part of `turn_ns` by which new deliveries may delay the frames and records of their turn.
     before_output_ns: u64,
     spent_ns: u64,
@@ -21,13 +24,33 @@ impl TurnBudget {
     /// Creates a budget of `turn_ns`, or of one command if that takes longer.
     pub fn new(batch_ns: u64, command_ns: u64, turn_ns: u64) -> Self {
         let turn_ns = turn_ns.max(batch_ns + command_ns);
-        Self { batch_ns, command_ns, turn_ns, before_output_ns: 0, spent_ns: 0, prepaid: 0 }
+        let (follower_turn_ns, full_turn_ns) = (turn_ns, turn_ns);
+        Self {
+            batch_ns,
+            command_ns,
+            turn_ns,
+            follower_turn_ns,
+            full_turn_ns,
+            before_output_ns: 0,
+            spent_ns: 0,
+            prepaid: 0,
+        }
+    }
+
+    /// Sets a shorter turn for a follower, whose acknowledgements wait for the end of the turn.
+    #[must_use]
+    pub fn at_follower(self, turn_ns: u64) -> Self {
+        Self { follower_turn_ns: turn_ns.max(self.batch_ns + self.command_ns), ..self }
     }
 
     /// Sets the time by which new deliveries may delay the output of their turn. It pays to wait as long as another turn would take.
     #[must_use]
     pub fn before_output(self, before_output_ns: u64) -> Self {
         Self { before_output_ns, ..self }
+    }
+
+    pub(super) fn set_role(&mut self, follows: bool) {
+        self.turn_ns = if follows { self.follower_turn_ns } else { self.full_turn_ns };
     }
 
     pub(super) fn begin_turn(&mut self) {

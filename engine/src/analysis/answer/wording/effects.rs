@@ -89,7 +89,7 @@ fn leaders(best: &Best, findings: &Findings) -> String {
     if best.is_only_eligible {
         let claim = match &findings.slo {
             Some(slo) if slo.met_at.as_ref().is_some_and(|met| met.count == best.scope.count) => "meets the SLO",
-            Some(_) => "meets the SLO without problems",
+            Some(_) => "meets the SLO and is not ruled out",
             None => "is not ruled out",
         };
         return format!("only {} {claim}{everywhere}{}", best.at, with(&texts));
@@ -151,7 +151,7 @@ fn nearest(best: &Best, obstacle: &Obstacle, has_slo: bool) -> String {
         }
         (ObstacleKind::Failure, _) if has_slo && obstacle.missed_conditions == 0 => {
             return format!(
-                "no setting meets the SLO; the nearest is {nearest}{values}, which misses it only because of a problem ({doubt})"
+                "{nearest} meets the conditions of the SLO{values}, but has a problem that the SLO must allow too ({doubt})"
             );
         }
         _ if !best.has_effect => return format!("every setting fails ({doubt})"),

@@ -172,9 +172,7 @@ fn slo(slo: &Slo, has_best: bool) -> Vec<Entry> {
     };
     let mut entries = vec![Entry::main(format!("{} is {verdict}", slo.conditions))];
     entries.extend(slo.fastest.iter().filter(|_| !has_best).map(fastest));
-    // The verdict has already counted the points that miss a single condition.
-    let text = if slo.met_at.is_some() && slo.misses.len() == 1 { worst_case } else { miss_text };
-    entries.extend(slo.misses.iter().map(|miss| Entry::new(Role::Item, text(miss))));
+    entries.extend(slo.misses.iter().map(|miss| Entry::new(Role::Item, miss_text(miss))));
     entries.extend(slo.narrow.iter().map(|narrow| Entry::main(narrow_margin(narrow))));
     entries.extend(rates.iter().map(|rate| Entry::new(Role::Item, format!("met {rate}"))));
     entries
@@ -215,14 +213,15 @@ fn narrow_margin(NarrowMargin { closest, repetitions, scope }: &NarrowMargin) ->
 }
 
 pub(super) fn miss_text(miss: &Miss) -> String {
-    let text = worst_case(miss);
+    let text = missed_value(miss);
     match &miss.scope {
         None if matches!(miss.cause, Cause::TooFewCommands { .. }) => {
             format!("the low rates of a curve could not be judged, and the others miss it: {text}")
         }
         None if miss.metric.is_some() => format!("no rate of a curve meets it: {text}"),
-        Some(Scope { count, of: of @ 2.., .. }) if count == of && matches!(miss.cause, Cause::Value { .. }) => {
-            format!("{text}, which comes nearest; all {of} points miss it")
+        Some(Scope { count: count @ 2.., of, .. }) if matches!(miss.cause, Cause::Value { .. }) => {
+            let points = if count == of { format!("all {of}") } else { format!("{count} of {of}") };
+            format!("{text}, which comes nearest; {points} points miss it")
         }
         Some(Scope { count, of: of @ 2.., .. }) if matches!(miss.cause, Cause::Invalid { .. }) => {
             format!("{text}; {count} of {of} points miss it only for such a reason")
@@ -232,7 +231,7 @@ pub(super) fn miss_text(miss: &Miss) -> String {
     }
 }
 
-fn worst_case(miss: &Miss) -> String {
+fn missed_value(miss: &Miss) -> String {
     let Some(figure) = miss.metric.map(|metric| metric.0) else {
         return format!("no rate is sustained, not even{}", miss.at.suffix());
     };
