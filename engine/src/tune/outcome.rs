@@ -14,6 +14,7 @@ use super::search::Whole;
 use super::slo::SloVerdict;
 use super::{Plan, SearchPhase, Settings, TrialLoad};
 use crate::analysis::compare::statistics::median;
+use crate::analysis::lists::grouped;
 
 /// Outcome of a search.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -162,13 +163,23 @@ fn is_plainer(settings: &Settings, others: &Settings, default: &Settings) -> boo
         && own.iter().zip(others.overrides()).zip(&usual).all(|((own, other), usual)| *own == other || own == usual)
 }
 
-/// Returns the condition missed by the run that came nearest to holding the SLO.
+/// Returns the worst miss of the settings that missed the SLO least often, and then by the least.
 fn nearest_miss(plan: &Plan, whole: &[Whole]) -> Option<String> {
-    let missed = whole.iter().filter_map(|run| match &run.verdict {
-        SloVerdict::Missed(why) => Some((plan.slo.excess(&run.seen), missed_with(why, &run.trial.settings))),
-        _ => None,
-    });
-    missed.min_by(|(a, _), (b, _)| a.total_cmp(b)).map(|(_, why)| why)
+    let worst_miss = |(_, runs): (String, Vec<&Whole>)| {
+        let misses = runs.iter().filter_map(|run| match &run.verdict {
+            SloVerdict::Missed(why) => Some((plan.slo.excess(&run.seen), missed_with(why, &run.trial.settings))),
+            _ => None,
+        });
+        let count = misses.clone().count();
+        let (excess, mut why) = misses.max_by(|(a, _), (b, _)| a.total_cmp(b))?;
+        if count < runs.len() {
+            why = format!("{why}, which missed in {count} of {} runs", runs.len());
+        }
+        Some((count as f64 / runs.len() as f64, excess, why))
+    };
+    let alike = grouped(whole, |run| format!("{} {:?}", run.trial.settings.text(), run.trial.load));
+    let nearest = alike.into_iter().filter_map(worst_miss).min_by(|a, b| a.0.total_cmp(&b.0).then(a.1.total_cmp(&b.1)));
+    nearest.map(|(.., why)| why)
 }
 
 fn missed_with(why: &str, settings: &Settings) -> String {

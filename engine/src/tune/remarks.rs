@@ -12,7 +12,7 @@ use super::journal::Step;
 use super::objective::Objective;
 use super::{Contender, SearchPhase, Slo, TrialLoad, TuneOutcome};
 use crate::analysis::answer::Answer;
-use crate::tune::slo::SloVerdict;
+use crate::tune::slo::{SloVerdict, failure};
 
 const REFUTED: &str = "In an earlier run of the search, these settings had a case that the SLO forbids. They passed the confirming \
     runs by luck; list other values, or relax the SLO.";
@@ -43,12 +43,24 @@ impl Remarks {
         if !objective.is_rate() && steps.iter().any(is_refuted) {
             found.insert(0, REFUTED.into());
         }
+        let ruled_out = outcome.contenders.iter().filter(|each| each.confirmed.is_none());
+        found.extend(ruled_out.filter_map(|each| failure_of(each, steps)));
         Self { limit: bottleneck(chosen, steps, dir), problems: found }
     }
 
     pub(super) fn stored(document: &Json) -> Self {
         Self::deserialize(document).unwrap_or_default()
     }
+}
+
+/// Names the warning for which a finalist's runs failed, because its values in the table may all meet the SLO.
+fn failure_of(finalist: &Contender, steps: &[Step]) -> Option<String> {
+    let own = steps
+        .iter()
+        .filter(|step| step.trial.phase == SearchPhase::Confirming && step.trial.settings == finalist.settings);
+    let failures: Vec<String> = own.clone().filter_map(|step| failure(&step.seen)).collect();
+    let (why, settings) = (failures.first()?, finalist.settings.text());
+    Some(format!("Ruled out: {settings}. In {} of {} runs: {why}.", failures.len(), own.count()))
 }
 
 /// Returns the problems that an answer would name, if the confirming runs were the repetitions of one point.

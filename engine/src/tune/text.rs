@@ -146,7 +146,7 @@ fn level_cells(level: &LoadLevel, &[goal, delay]: &[Figure; 2]) -> [String; 4] {
 /// Returns the comparison with the default, for the level that was compared; empty cells for others.
 pub(super) fn versus_cells(contender: &Contender, level: usize) -> [String; 2] {
     match (contender.confirmed, &contender.versus_default) {
-        (None, _) if level == 0 => [String::new(), "misses the SLO".into()],
+        (None, _) if level == 0 => [String::new(), "ruled out".into()],
         (Some(confirmed), Some(versus)) if confirmed == level => {
             let end = |end: Option<f64>| end.map_or("\u{221e}".into(), |end| format!("{end:.3}"));
             let [low, high] = versus.interval.map(end);

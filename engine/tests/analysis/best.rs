@@ -260,3 +260,39 @@ fn tune_recommends_the_same_in_any_order_and_names_its_problems() {
     let short = whole(&desk.run(&[&command[..], &["--slo", "elections<=1000"]].concat()).out);
     assert!(short["problems"].as_array().is_some_and(|problems| !problems.is_empty()), "{short}");
 }
+
+#[test]
+#[ignore = "long unless optimised"]
+fn a_recheck_that_abandons_running_transactions_is_ruled_out() {
+    let lines =
+        "cluster.machine = 'bank'\ncluster.groups = 3\ntransactions = { recheck = ['5ms', '300ms'], accounts = 600 }
+        faults = [{ at = '1s', kind = 'kill', target = 'client' }]";
+    let set = ["delay=1ms", "client_delay=1ms", "clients=2", "rate=400", "duration=3s", "metrics=longest-doubt"];
+    assert_eq!(SimulatedRun::of_cluster(lines, &set).best()["at"]["recheck"], "300ms");
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn a_setting_that_only_ties_and_has_the_longer_tail_is_not_the_best_at_every_rate() {
+    let config = "name = 'x'\ncluster = { transport = 'sim', protocol = 'gossip', nodes = 60 }
+        gossip = { style = 'mesh', view_size = [3, 4, 8], payload = '10KiB' }\nnetwork = { delay = '20ms', nic = '20Mbit' }
+        load = { stream = true, rate = [20, 60] }\nrun = { duration = '5s', repetitions = 2, seed = 4780 }";
+    let ran = SimulatedRun::of(config, &[]);
+    let rows = ran.document["findings"]["best"].as_array().expect("rows");
+    assert_eq!(rows.iter().map(|row| &row["at"]["view_size"]).collect::<Vec<_>>(), ["4", "3"]);
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn the_fan_out_with_the_highest_throughput_is_followed_by_one_that_reaches_the_nodes() {
+    let config = "name = 'x'\ncluster = { transport = 'sim', protocol = 'gossip', nodes = 32 }
+        gossip = { style = 'eager-push', fanout = [2, 6], payload = '1kB' }\nnetwork = { delay = '10ms', nic = '2Mbit' }
+        load = { stream = true, rate = 'auto' }\nrun = { duration = '5s', repetitions = 1 }";
+    assert_eq!(SimulatedRun::of(config, &[]).best()["alternatives"][0]["at"]["fanout"], "6");
+}
+
+#[test]
+fn a_rate_limit_is_the_bottleneck_of_clients_that_retry() {
+    let set = ["policy=rate", "max_rate=300", "on_rejection=retry", "rate=1200", "load.timeout=300ms", "duration=2s"];
+    assert_eq!(SimulatedRun::of_cluster("", &set).lines()[0]["limit"]["resource"], "rate_limit");
+}

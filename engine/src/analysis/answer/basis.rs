@@ -63,6 +63,10 @@ pub(super) fn of(run: &StoredRun, groups: &[Group], compared: &Compared<'_>) -> 
         let text = "cluster.groups is \"auto\", so each core of each replica leads one consensus group".into();
         caveats.push(Caveat::Warning { text });
     }
+    if points().any(redirects_stale_reads) {
+        let text = "followers are one commit behind, so some stale reads go to the leader; commit_notice=immediate makes that rarer";
+        caveats.push(Caveat::Warning { text: text.into() });
+    }
     let last = warning_kinds().filter(|kind| kind.telling == Telling::Last);
     let warnings = last.filter_map(|kind| lines().find_map(|line| PointWarning::text_in(line, kind.code)));
     caveats.extend(warnings.map(|text| Caveat::Warning { text: text.into() }));
@@ -143,6 +147,12 @@ fn unrealistic_links(points: &[&Point], asks_for_cpu: bool) -> impl Iterator<Ite
     ]
     .into_iter()
     .flatten()
+}
+
+/// Returns true if clients that also write read at followers which hear of commits late.
+fn redirects_stale_reads(point: &Point) -> bool {
+    let has_writes = amount(point.axis("reads")).is_some_and(|share| share > 0.0 && share < 1.0);
+    has_writes && point.axis("mode") == "stale" && point.setting("commit_notice") == "piggyback"
 }
 
 fn is_quic(point: &Point) -> bool {

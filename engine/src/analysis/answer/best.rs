@@ -31,6 +31,8 @@ struct Outcome<'a> {
     level: Vec<Place>,
     /// The same, with those that noise or a lower bound keeps from being told apart.
     leading: BTreeSet<Place>,
+    /// Those of them that a further metric shows to be worse than others.
+    beaten: BTreeSet<Place>,
 }
 
 impl<'a> Contest<'a> {
@@ -99,8 +101,8 @@ impl<'a> Contest<'a> {
     fn outcomes(&self) -> Vec<Outcome<'_>> {
         let cells = &self.metrics[0];
         let outcome = |row| {
-            let mut outcome =
-                Outcome { ranking: Ranking::of_eligible(cells, row), level: Vec::new(), leading: BTreeSet::new() };
+            let (leading, beaten) = Default::default();
+            let mut outcome = Outcome { ranking: Ranking::of_eligible(cells, row), level: Vec::new(), leading, beaten };
             if let Some(next) = self.metrics.get(1) {
                 outcome.ranking.break_tie_of_nearest(next);
             }
@@ -111,6 +113,10 @@ impl<'a> Contest<'a> {
             outcome.level = level.map(|cell| self.place(cell)).collect();
             let open = outcome.ranking.others().filter(|(_, difference)| is_open(difference));
             outcome.leading = open.map(|(cell, _)| self.place(cell)).chain(outcome.level.iter().cloned()).collect();
+            if let Some(TieBreak { best, .. }) = self.tie_break(&[&outcome], &outcome.leading.iter().collect()) {
+                let best = BTreeSet::from_iter(best);
+                outcome.beaten = outcome.leading.difference(&best).cloned().collect();
+            }
             outcome
         };
         cells.stated().into_iter().map(outcome).collect()
@@ -307,10 +313,13 @@ fn grouped_by_leaders<'o, 'a>(outcomes: &'o [Outcome<'a>]) -> Vec<Vec<&'o Outcom
     grouped(outcomes, key).into_iter().map(|(_, alike)| alike).collect()
 }
 
-/// Returns the candidates that are the best, or tie with it, in all rows that have an eligible point.
+/// Returns the candidates that are the best, or tie with it, in all rows that have an eligible point. There are none if a further
+/// metric speaks against each of them in some row.
 fn common_best(outcomes: &[Outcome<'_>]) -> Vec<Place> {
     let decided: Vec<&Outcome<'_>> = outcomes.iter().filter(|outcome| outcome.obstacle().is_none()).collect();
-    if decided.is_empty() { Vec::new() } else { always_level(&decided) }
+    let common = if decided.is_empty() { Vec::new() } else { always_level(&decided) };
+    let is_beaten = |place: &Place| decided.iter().any(|outcome| outcome.beaten.contains(place));
+    if common.iter().all(is_beaten) { Vec::new() } else { common }
 }
 
 /// Returns the candidates that are the best, or tie with it, in all of these rows.

@@ -129,8 +129,11 @@ fn instability(point: &Point) -> Option<Obstacle> {
     if is_usual(point, "deposed") {
         return Some(Obstacle::new(ObstacleKind::Failure, "leaders were deposed without a fault"));
     }
-    (is_usual(point, "timeout_too_short") && problems::has(point, "other_outage"))
-        .then(|| Obstacle::new(ObstacleKind::Failure, "stalls can outlast the election timeout"))
+    // A rare sync that blocks the leader may miss the runs, where lost packets only stall a follower now and then.
+    (point.axis("blocking") == "true"
+        && problems::has(point, "timeout_too_short")
+        && problems::has(point, "other_outage"))
+    .then(|| Obstacle::new(ObstacleKind::Failure, "stalls can outlast the election timeout"))
 }
 
 /// Returns true if half of a point's repetitions have a warning.

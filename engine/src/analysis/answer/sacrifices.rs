@@ -1,5 +1,6 @@
 //! The guarantees that a setting gives up, for which it may be better than the others.
 
+use quorumbench_harness::figures::Figure;
 use quorumbench_harness::spec::ProtocolName;
 
 use super::problems;
@@ -16,6 +17,9 @@ pub(super) fn sacrifice(axis: &str, point: &Point) -> Option<&'static str> {
             .iter()
             .any(|code| problems::has(point, code))
             .then_some("a stall can depose a healthy leader"),
+        "style" | "fanout" | "view_size" => {
+            (point.value(Figure::known("stream-residue"))? > 0.01).then_some("updates miss more than 1 % of the nodes")
+        }
         _ => sacrifice_of_quorum(axis, point),
     })
 }

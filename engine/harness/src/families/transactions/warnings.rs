@@ -3,7 +3,7 @@
 use quorumbench_protocols::commit::Scheme;
 
 use super::timing::Transfer;
-use crate::results::doubts::{WarningKind, loss_or_violation, warning};
+use crate::results::doubts::{WarningKind, WarningSeverity, loss_or_violation, warning};
 use crate::results::{PointRecord, PointWarning};
 use crate::spec::{Point, Transactions, duration_text};
 use crate::text::{thousands, time_text};
@@ -12,7 +12,7 @@ use crate::text::{thousands, time_text};
 pub(super) const WARNING_KINDS: &[WarningKind] = &[
     warning("short_vote_timeout", "votes take longer than their timeout, so attempts abort", "raise transactions.vote_timeout").told(""),
     warning("short_recheck", "many transactions take so long that other clients treat them as abandoned",
-        "raise transactions.recheck").told_last(),
+        "raise transactions.recheck").marks(WarningSeverity::Doubtful, "running transactions count as abandoned").told(""),
     loss_or_violation(&["lost-notices"], None, "lost notifications"),
     loss_or_violation(&["manual"], None, "needed manual repair"),
 ];
