@@ -288,9 +288,6 @@ pub fn measure_partly(
     let counts = report.nodes.iter().map(|node| node.counts.clone()).collect();
     let peer_traffic =
         report.nodes.iter().map(|node| node.peer_traffic).reduce(peer_traffic::PeerTraffic::plus).unwrap_or_default();
-    let elections = report.nodes.iter().flat_map(|node| &node.leading).map(|leading| leading.elections).sum();
-    let sync_waits = report.nodes.iter().flat_map(|node| &node.leading).flat_map(|leading| &leading.sync_waits);
-    let longest_sync_ns = sync_waits.map(|wait| wait.ns).max().unwrap_or(0);
     let longest_wait = control.longest_wait().zip(control.window());
     let regions = RegionTimes::all(point, &report.nodes);
     let work =
@@ -333,8 +330,8 @@ pub fn measure_partly(
         longest_wait,
         notes,
         counts,
-        elections,
-        longest_sync_ns,
+        elections: report.elections(),
+        longest_sync_ns: report.longest_sync_ns(),
         peer_traffic,
         system: report.system,
         failure,

@@ -109,6 +109,15 @@ pub(super) struct ClusterReport {
 }
 
 impl ClusterReport {
+    pub(super) fn elections(&self) -> u64 {
+        self.nodes.iter().flat_map(|node| &node.leading).map(|leading| leading.elections).sum()
+    }
+
+    pub(super) fn longest_sync_ns(&self) -> u64 {
+        let waits = self.nodes.iter().flat_map(|node| &node.leading).flat_map(|leading| &leading.sync_waits);
+        waits.map(|wait| wait.ns).max().unwrap_or(0)
+    }
+
     /// Returns the outcome of `point` in virtual time, and the trace; `None` if no client began. On a real machine, the
     /// caller replaces the figures that it has measured there.
     pub(super) fn outcome(&mut self, point: &Point, plan: FaultPlan, control: &Control) -> Option<(Outcome, Trace)> {
