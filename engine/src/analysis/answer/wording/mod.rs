@@ -66,12 +66,15 @@ fn has_sound_value(findings: &Findings) -> bool {
     rows.flat_map(|row| &row.values).any(|value| value.doubts.is_empty())
 }
 
-/// Returns a text with a capital first letter, unless it begins with a percentile.
+/// Returns a text with a capital first letter, unless it begins with a percentile or a key.
 pub(crate) fn capitalized(text: &str) -> String {
+    let is_key = text.split(' ').next().is_some_and(|word| word.trim_end_matches('.').contains('.'));
     let mut letters = text.chars();
-    match letters.next().filter(|_| !letters.as_str().starts_with(|c: char| c.is_ascii_digit())) {
-        Some(first) => first.to_uppercase().chain(letters).collect(),
-        None => text.to_owned(),
+    match letters.next() {
+        Some(first) if !is_key && !letters.as_str().starts_with(|c: char| c.is_ascii_digit()) => {
+            first.to_uppercase().chain(letters).collect()
+        }
+        _ => text.to_owned(),
     }
 }
 
