@@ -24,8 +24,8 @@
 //! 8. The HTTP connections of a described system, if half of the requests wait for one; or a real connection that its
 //!    receiver holds back; or the congestion window, if a
 //!    lossy link carries half of what that allows, or a link between replicas, if all frames take 85 % of it, both unless
-//!    another NIC is 97 % busy; or the leader's NIC, if all frames take 85 % of it; or the disk, if bytes take 60 % of its time; or a connection's window, if 60 % of
-//!    it is in flight and commands queue.
+//!    another NIC is 97 % busy; or the leader's NIC, if all frames take 85 % of it; or the disk, if bytes take 60 % of its
+//!    time; or a connection's window, if 60 % of it is in flight and commands queue.
 //! 9. A client's link, another NIC or a client's CPU, if the window has room, and the link or NIC is offered 85 % of
 //!    its bandwidth, or the client is 90 % busy. One that is offered 97 % comes first.
 //!
