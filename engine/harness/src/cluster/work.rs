@@ -48,13 +48,18 @@ impl Prices {
         self.parts_ns(work).iter().sum()
     }
 
+    /// Returns the time for sending or receiving so many frames, with so many bytes in all.
+    pub(super) fn frames_ns(&self, frames: u64, bytes: u64) -> u64 {
+        self.frame * frames + self.kib * bytes / 1024
+    }
+
     /// Returns the time that a replica's turn spends at most on each kind of work: frames of peers, requests, slots and reads.
     /// It is long enough to hide the fixed costs of a turn, and short enough for heartbeats to leave in time.
     pub(super) fn work_per_turn_ns(&self, point: &Point) -> u64 {
         self.work_with_peers_ns(point, (point.copies() - 1 + point.load.clients.min(MAX_CLIENTS_PER_TURN)) as u64)
     }
 
-    /// Returns the same for a replica that exchanges frames with so many peers.
+    /// Returns that time for a replica which exchanges frames with this number of peers.
     pub(super) fn work_with_peers_ns(&self, point: &Point, peers: u64) -> u64 {
         let fixed_ns = self.turn + peers * (self.send + 2 * self.frame);
         (WORK_PER_FIXED_COST * fixed_ns).max(MIN_WORK_NS).min(max_work_ns(point))
@@ -63,7 +68,7 @@ impl Prices {
     /// Returns the full batches that a leader can send to all followers without delaying its heartbeats.
     pub(super) fn batches_per_turn(&self, point: &Point) -> usize {
         let bytes = (point.full_batch() * point.command_bytes()) as u64;
-        let batch_ns = (point.copies() - 1) as u64 * (self.frame + self.kib * bytes / 1024);
+        let batch_ns = (point.copies() - 1) as u64 * self.frames_ns(1, bytes);
         max_work_ns(point).checked_div(batch_ns).map_or(usize::MAX, |batches| batches.max(1) as usize)
     }
 

@@ -154,17 +154,20 @@ pub(crate) fn processes_in_group(group: u32) -> impl Iterator<Item = u32> {
     let group = group.to_string();
     candidates.filter(move |process| {
         let stat = fs::read_to_string(format!("/proc/{process}/stat")).unwrap_or_default();
-        stat.rsplit(')').next().and_then(|fields| fields.split_ascii_whitespace().nth(2)) == Some(&group)
+        stat_fields(&stat).nth(2) == Some(&group)
     })
 }
 
 /// Returns whether a thread of a group can still run. SIGSTOP takes effect only once the thread that gets it is scheduled.
 pub(crate) fn has_running_thread(group: u32) -> bool {
     let threads = processes_in_group(group).flat_map(|process| fs::read_dir(format!("/proc/{process}/task"))).flatten();
-    threads.flatten().filter_map(|thread| fs::read_to_string(thread.path().join("stat")).ok()).any(|stat| {
-        let state = stat.rsplit(')').next().and_then(|fields| fields.split_ascii_whitespace().next());
-        matches!(state, Some("R" | "S" | "D"))
-    })
+    let mut stats = threads.flatten().filter_map(|thread| fs::read_to_string(thread.path().join("stat")).ok());
+    stats.any(|stat| matches!(stat_fields(&stat).next(), Some("R" | "S" | "D")))
+}
+
+/// Splits a `stat` file of `/proc` from its third field on, the state. The name before it may contain spaces and parentheses.
+pub(crate) fn stat_fields(stat: &str) -> impl Iterator<Item = &str> {
+    stat.rsplit(')').next().unwrap_or_default().split_ascii_whitespace()
 }
 
 /// Kills all processes with this mark, and those that they start meanwhile.

@@ -137,7 +137,7 @@ impl Outbound {
     pub(super) fn on_report(&mut self, id: NodeId, report: Report, hears: &[PeerSet]) {
         let has_synced_long = self.may_sync_long(id) && self.clock >= self.follower(id).reported_at + self.timeout_ns();
         let follower = &mut self.followers[id.0 as usize];
-        // What has arrived during a long sync makes the next one long too.
+        // Frames pile up during a long sync and make the next one long too, so the follower must not relay yet.
         if has_synced_long {
             follower.demoted_until = self.clock + PROBATION_TIMEOUTS * self.options.election_timeout_ns;
         }

@@ -149,7 +149,7 @@ fn unrealistic_links(points: &[&Point], asks_for_cpu: bool) -> impl Iterator<Ite
     .flatten()
 }
 
-/// Returns true if clients that also write read at followers which hear of commits late.
+/// Returns true if clients mix writes with stale reads, and followers learn of a commit only with the next entry.
 fn redirects_stale_reads(point: &Point) -> bool {
     let has_writes = amount(point.axis("reads")).is_some_and(|share| share > 0.0 && share < 1.0);
     has_writes && point.axis("mode") == "stale" && point.setting("commit_notice") == "piggyback"

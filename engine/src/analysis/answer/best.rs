@@ -31,7 +31,7 @@ struct Outcome<'a> {
     level: Vec<Place>,
     /// The same, with those that noise or a lower bound keeps from being told apart.
     leading: BTreeSet<Place>,
-    /// Those of them that a further metric shows to be worse than others.
+    /// The leading candidates that lose the tie-break by a further metric.
     beaten: BTreeSet<Place>,
 }
 

@@ -129,7 +129,8 @@ fn instability(point: &Point) -> Option<Obstacle> {
     if is_usual(point, "deposed") {
         return Some(Obstacle::new(ObstacleKind::Failure, "leaders were deposed without a fault"));
     }
-    // A rare sync that blocks the leader may miss the runs, where lost packets only stall a follower now and then.
+    // A slow blocking sync deposes the leader sooner or later, even if none did in these repetitions. Lost packets also cause
+    // this warning, but mostly stall a single follower.
     (point.axis("blocking") == "true"
         && problems::has(point, "timeout_too_short")
         && problems::has(point, "other_outage"))

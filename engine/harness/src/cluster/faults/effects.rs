@@ -227,7 +227,7 @@ impl Evidence<'_> {
         let Range { start, end } = longest.during;
         let alike = waits.iter().filter(|wait| 2 * wait.length_ns() >= longest.length_ns());
         let streams: Vec<Stream> = alike.map(|wait| wait.stream).collect();
-        // If other groups had failed too, their commands would have waited. Under a light load, they may have had none.
+        // Silence proves no total outage if only one group had a command waiting: under a light load, the others may have had none.
         let is_of_one_group = streams.len() == 1 && self.point.cluster.groups > 1 && self.point.load.arrival.is_open();
         let is_total = !is_of_one_group && self.is_silent(start, end);
         // The gap between any two answers starts with the last one, before the first batch that waited. A drill has a light

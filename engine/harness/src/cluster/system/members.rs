@@ -60,7 +60,7 @@ trait MemberProcesses: Debug {
 
     fn signal(&self, id: usize, signal: Signal);
 
-    /// Returns whether a member is known to run still. That is not known of one on another host.
+    /// Returns whether a member has a thread that is not stopped; false for a member on another host, whose threads cannot be seen.
     fn has_running_thread(&self, _id: usize) -> bool {
         false
     }

@@ -110,14 +110,14 @@ impl Intake {
     }
 
     fn cost(&self, frame: &Frame, request: Option<Request>) -> FrameCost {
-        let Prices { frame: frame_ns, kib, slot, command, .. } = self.prices;
+        let Prices { slot, command, .. } = self.prices;
         let bytes = (Head::BYTES + frame.body.len()) as u64;
         let (frames, bytes, machine_ns) = match request {
             Some(Request::Submit) => (self.copies, self.copies * bytes, slot + command * commands(frame)),
             Some(Request::Read { .. }) => (2, bytes + commands(frame) * self.value_bytes, command * commands(frame)),
             _ => (1, bytes, 0),
         };
-        FrameCost { turn_ns: frame_ns * frames + kib * bytes / 1024, machine_ns }
+        FrameCost { turn_ns: self.prices.frames_ns(frames, bytes), machine_ns }
     }
 }
 

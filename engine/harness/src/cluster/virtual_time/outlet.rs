@@ -27,7 +27,7 @@ impl Outlet {
     /// Takes the frames of a turn, and leaves those in `transmits` that the turn has time for. Each peer's order stays.
     pub(super) fn limit(&mut self, transmits: &mut Vec<Transmit>) {
         let prices = self.prices;
-        let cost_ns = |each: &Transmit| prices.frame + prices.kib * (Head::BYTES + each.body.len()) as u64 / 1024;
+        let cost_ns = |each: &Transmit| prices.frames_ns(1, (Head::BYTES + each.body.len()) as u64);
         if self.waiting.is_empty() && transmits.iter().map(cost_ns).sum::<u64>() <= self.max_ns {
             return;
         }

@@ -10,8 +10,9 @@ pub struct TurnBudget {
     batch_ns: u64,
     command_ns: u64,
     turn_ns: u64,
-    /// The value of `turn_ns` in a turn of a follower, and in any other.
+    /// The value of `turn_ns` while the replica follows a leader.
     follower_turn_ns: u64,
+    /// The value of `turn_ns` at all other times.
     full_turn_ns: u64,
     /// The part of `turn_ns` by which new deliveries may delay the frames and records of their turn.
     before_output_ns: u64,

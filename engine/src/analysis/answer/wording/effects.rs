@@ -150,9 +150,7 @@ fn nearest(best: &Best, obstacle: &Obstacle, has_slo: bool) -> String {
             ("carries the load", format!(", which completes {completed:.0} % of it{doubt}"))
         }
         (ObstacleKind::Failure, _) if has_slo && obstacle.missed_conditions == 0 => {
-            return format!(
-                "{nearest} meets the conditions of the SLO{values}, but has a problem that the SLO must allow too ({doubt})"
-            );
+            return format!("{nearest} meets the conditions of the SLO{values}, but is ruled out ({doubt})");
         }
         _ if !best.has_effect => return format!("every setting fails ({doubt})"),
         _ => ("is free of problems", format!(" ({doubt}){values}")),

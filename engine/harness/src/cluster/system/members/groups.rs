@@ -133,7 +133,7 @@ impl Drop for ProcessGroups {
 
 /// Adds up `utime`, `stime`, `cutime` and `cstime` of a process's `stat` (proc(5)). Its name may have any character.
 fn cpu_ticks(stat: &str) -> u64 {
-    let fields = stat.rsplit(')').next().unwrap_or_default().split_ascii_whitespace();
+    let fields = foreign::stat_fields(stat);
     fields.skip(11).take(4).filter_map(|ticks| ticks.parse::<u64>().ok()).sum()
 }
 
