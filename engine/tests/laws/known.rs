@@ -325,3 +325,30 @@ fn a_lost_packet_of_one_client_is_no_outage_of_all_groups() {
     let set = ["protocol=raft", "delay=500us", "client_loss=0.001", "nic=25Mbit", "warmup=500ms", "duration=6700ms"];
     SimulatedRun::of_protocols(lines, &set).has("/faults/0/throughput_back_ns", 0.0..1.0);
 }
+
+#[test]
+#[ignore = "long unless optimised"]
+fn a_replica_that_seems_close_during_a_stall_of_the_cluster_has_not_caught_up() {
+    let lines =
+        "cluster.replicas = 9\ncluster.relays = 'chain'\nload = { rate = 128, payload = '16KiB' }\nrun.seed = 37142
+        faults = [{ at = '1s', kind = 'power-off', target = 'follower', for = '0.5s' }]";
+    let set = ["election_timeout=1s", "reorder=0.001", "sync=1ms", "disk_bandwidth=4MB", "warmup=500ms", "duration=5s"];
+    SimulatedRun::of_protocols(lines, &set).has("/faults/0/catch_up_ns", 0.4e9..0.8e9);
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn reports_that_wait_behind_forwarded_batches_cause_no_reroute() {
+    let lines = "cluster.replicas = 9\ncluster.entry = 'forward'\ncluster.relays = 'rotating:2'\nbatch.commands = 1
+        load = { arrival = 'closed', payload = '16KiB', clients = 3 }";
+    let ran = SimulatedRun::of_protocols(lines, &["delay=10ms", "nic=50Mbit", "warmup=10s", "duration=20s"]);
+    ran.has("/completed_per_s", 165.0..190.0);
+}
+
+#[test]
+fn a_stall_after_a_burst_of_losses_names_the_bursts_and_not_an_idle_nic() {
+    let lines = "cluster.relays = 'rotating:3'\nbatch.commands = 256\nload = { rate = 499, payload = '8KiB' }
+        network = { delay = '250us', client_loss = 0.001, loss_burst = 4, nic = '100Mbit' }\nrun.seed = 37396";
+    let ran = SimulatedRun::of_protocols(lines, &["protocol=raft", "warmup=1s", "duration=3s"]);
+    assert_eq!(ran.lines()[0]["limit"]["remedy"], "Lower network.loss_burst");
+}

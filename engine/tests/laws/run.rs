@@ -43,7 +43,10 @@ impl Run {
         let said = Desk::new(&config).run(&["run", "x.toml", "--quiet", "--json"]);
         let run = Self { document: serde_json::from_str(&said.out).unwrap_or_default(), config };
         run.require("it runs", run.document["points"].is_array(), || said.err.clone())?;
-        let is_hopeless = |line: &Json| warning(line, "timeout_too_short").or(warning(line, "hot_key")).is_some();
+        let is_hopeless = |line: &Json| {
+            let has_backed_off = line["limit"]["name"] == "bursts of packet loss";
+            has_backed_off || warning(line, "timeout_too_short").or(warning(line, "hot_key")).is_some()
+        };
         if run.lines().iter().any(is_hopeless) {
             return Err(Stop::Hopeless);
         }

@@ -1,7 +1,7 @@
 //! The two kinds of frames that the relay layer sends.
 
 use bytes::BytesMut;
-use quorumbench_protocols::{Frame, Head, NodeId, Payload, PeerSet};
+use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Payload, PeerSet};
 use zerocopy::IntoBytes;
 
 /// The header around a leader's frame. The body has that frame's header, a sequence number for each recipient in the order of
@@ -31,6 +31,8 @@ pub struct Report {
     pub(super) has_left: bool,
     /// The nodes to which its connection is closed, so that it cannot relay to them.
     pub(super) closed: PeerSet,
+    /// The time by its own clock.
+    pub(super) sent_at: Nanos,
 }
 
 impl Envelope {
@@ -105,13 +107,18 @@ impl Envelope {
 impl Report {
     /// Decodes a header; `None` if it is of another kind.
     pub fn read(head: &Head) -> Option<Self> {
-        let [epoch, number, has_left, closed, ..] = head.words;
-        let report = Self { epoch, number: number as u32, has_left: has_left != 0, closed: PeerSet::from_bits(closed) };
-        (head.kind == REPORT).then_some(report)
+        let [epoch, number, has_left, closed, sent_at, _] = head.words;
+        (head.kind == REPORT).then_some(Self {
+            epoch,
+            number: number as u32,
+            has_left: has_left != 0,
+            closed: PeerSet::from_bits(closed),
+            sent_at: Nanos(sent_at),
+        })
     }
 
     pub(super) fn head(self, from: NodeId, group: u16) -> Head {
-        let words = [self.epoch, self.number.into(), self.has_left.into(), self.closed.bits(), 0, 0];
+        let words = [self.epoch, self.number.into(), self.has_left.into(), self.closed.bits(), self.sent_at.0, 0];
         Head { kind: REPORT, from, group, words, ..Head::default() }
     }
 }

@@ -235,7 +235,7 @@ impl Relaying {
         self.report_at = Nanos::NEVER;
         for (&origin, inbound) in &mut self.inbound {
             if leader == Some(origin) || now.saturating_since(inbound.heard_at) < election_timeout_ns {
-                let report = inbound.report(leader.is_some_and(|leader| leader != origin), self.closed);
+                let report = inbound.report(now, leader.is_some_and(|leader| leader != origin), self.closed);
                 out.transmit(Recipients::One(origin), report.head(id, group), Payload::EMPTY);
                 self.report_at = now.later(self.options.report_ns());
             } else if leader.is_some() {

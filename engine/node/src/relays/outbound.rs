@@ -68,6 +68,9 @@ struct Follower {
     /// The arrival of its last report, and whether a batch has come from it since then. The next report may wait behind more.
     reported_at: Nanos,
     is_sending_batches: bool,
+    /// The time of that report by the follower's clock, and how long it waited in a queue.
+    report_sent_at: Option<Nanos>,
+    report_delay_ns: u64,
     /// The nodes to which it cannot relay.
     closed: PeerSet,
     /// The last time at which it made progress, or lacked nothing.
@@ -141,7 +144,7 @@ impl Outbound {
         if has_synced_long {
             follower.demoted_until = self.clock + PROBATION_TIMEOUTS * self.options.election_timeout_ns;
         }
-        (follower.reported_at, follower.is_sending_batches) = (self.clock, false);
+        follower.time_report(report.sent_at, self.clock);
         follower.closed = report.closed;
         let received = follower.sent.saturating_sub((follower.sent as u32).wrapping_sub(report.number).into());
         if report.epoch != self.epoch || received <= follower.received {
@@ -398,8 +401,9 @@ impl Outbound {
             let round_trip_ns = round_trip_ns + (copies + responses) * routes.link(self.options.id, id).batch_ns;
             let may_report_late = follower.is_sending_batches || self.may_sync_long(id);
             let known_until = if may_report_late { follower.reported_at } else { self.clock };
+            let queues_ns = follower.report_delay_ns + self.shared_queue_ns(id);
             follower.received < follower.sent
-                && known_until >= follower.progress_at + time_ns + round_trip_ns + self.shared_queue_ns(id)
+                && known_until >= follower.progress_at + time_ns + round_trip_ns + queues_ns
         };
         self.routed.iter().filter(is_stuck).collect()
     }
@@ -464,6 +468,17 @@ impl Follower {
         }
         self.sent += 1;
         self.in_flight.push_back(clock);
+    }
+
+    /// Records the arrival of a report. Reports that arrive further apart than they were sent have met a growing queue, so their
+    /// news is old. The follower's clock may be a sixteenth slower than the leader's.
+    fn time_report(&mut self, sent_at: Nanos, clock: Nanos) {
+        if let Some(last_sent_at) = self.report_sent_at.replace(sent_at) {
+            let waited_ns = self.report_delay_ns + clock.saturating_since(self.reported_at);
+            let interval_ns = sent_at.0.abs_diff(last_sent_at.0);
+            self.report_delay_ns = waited_ns.saturating_sub(interval_ns.saturating_add(interval_ns / 16));
+        }
+        (self.reported_at, self.is_sending_batches) = (clock, false);
     }
 
     fn on_progress(&mut self, received: u64, clock: Nanos) {

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorumbench_harness::fault_kinds::FaultEffect;
 use quorumbench_harness::figures::{Combine, Figure, ResultKind};
 use quorumbench_harness::registry;
 use quorumbench_harness::results::doubts::{Doubt, LOWER_BOUNDS, WarningKind, WarningSeverity};
@@ -367,9 +368,10 @@ impl<'a> Layout<'a> {
             let tells = |point: &&Point| figure.name != "throughput" || point.is_closed();
             points.iter().copied().filter(tells).any(|point| point.value(*figure) > Some(0.0))
         };
-        // Faults are what a config with any asks about.
-        let (of_faults, others): (Vec<Figure>, Vec<Figure>) =
-            self.family.main.iter().map(|name| Figure::known(name)).partition(|figure| figure.is_of_faults());
+        // Faults are what a config with any asks about. A slow replica shows in the tail latency rather than as downtime.
+        let is_slowed = points.iter().all(|point| is_only_slowed(point));
+        let main = self.family.main.iter().map(|&name| if name == DOWNTIME && is_slowed { "p99" } else { name });
+        let (of_faults, others): (Vec<_>, Vec<_>) = main.map(Figure::known).partition(|figure| figure.is_of_faults());
         let is_here = |family: &&registry::Family| family.tables.iter().flat_map(|table| table.figures).any(has);
         let own = registry::families().filter(is_here).flat_map(|family| family.main).map(|name| Figure::known(name));
         let has_it = |(code, _): &(&str, &str)| points.iter().any(|point| problems::has(point, code));
@@ -532,6 +534,12 @@ impl<'a> Layout<'a> {
         }
         words.join(" ")
     }
+}
+
+/// Returns true if a point has faults, which only slow replicas down and depose no leader.
+fn is_only_slowed(point: &Point) -> bool {
+    let mut faults = point.results.iter().flat_map(|result| &result.faults).peekable();
+    faults.peek().is_some() && faults.all(|it| it.effect() == Some(FaultEffect::Slowdown) && it.leader_ns.is_none())
 }
 
 /// Returns true if these axes choose the leader. Otherwise chance does.

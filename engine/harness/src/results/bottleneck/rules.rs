@@ -6,7 +6,8 @@
 //!
 //! Only replicas and links that a quorum needs count, and a follower needs the relays on its route.
 //! Busy time leaves out idle polling. Unless a CPU quota was used up, a described system answered with many errors,
-//! replicas kept losing their leader, or leaders took all that `shedding.max_rate` allows, the limit is:
+//! replicas kept losing their leader, leaders took all that `shedding.max_rate` allows, or bursts of packet loss stalled a
+//! connection for a tenth of the time, the limit is:
 //!
 //! 1. The disk, if it spends 85 % of its time on bytes, syncs left out.
 //! 2. A link, if committed batches, or answers, take 85 % of its configured bandwidth.
@@ -123,6 +124,7 @@ impl<'a> Evidence<'a> {
             .or_else(|| self.quota())
             .or_else(|| self.elections())
             .or_else(|| self.rate_limit())
+            .or_else(|| self.loss_bursts())
             .or_else(|| above(&disk, MIN_SATURATED))
             .or_else(|| above(&commits, MIN_SATURATED))
             .or_else(|| above(&nic, MIN_BACKLOGGED).filter(|_| follower.is_none_or(|(_, busy)| busy < MIN_BACKLOGGED)))
@@ -170,7 +172,8 @@ impl<'a> Evidence<'a> {
         let share = self.result.completed_per_s / max_rate;
         let evidence = format!("the throughput was {} of the {}/s that it allows", percent(share), thousands(max_rate));
         let key = MAX_RATE.full_label();
-        (share >= MIN_BUSY).then(|| Bottleneck::new(Resource::RateLimit, &key, evidence, &format!("Raise {key}")))
+        (share >= MIN_BUSY && self.result.shed > 0)
+            .then(|| Bottleneck::new(Resource::RateLimit, &key, evidence, &format!("Raise {key}")))
     }
 
     fn forwarder(&self) -> Option<Bottleneck> {

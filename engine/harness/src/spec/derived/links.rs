@@ -99,6 +99,10 @@ impl Point {
         self.pairs().map(|(from, to)| self.way(from, to)).any(|way| way.loss > 0.0 || way.reorder > 0.0)
     }
 
+    pub(crate) fn has_loss_bursts(&self) -> bool {
+        self.pairs().map(|(from, to)| self.way(from, to)).any(|way| way.loss > 0.0 && way.loss_burst > 1.0)
+    }
+
     /// Returns a key of the links between nodes that has an effect, and is not at its default.
     pub(crate) fn changed_link_key(&self) -> Option<&'static Key> {
         let is_changed =

@@ -175,7 +175,14 @@ fn slo(slo: &Slo, has_best: bool) -> Vec<Entry> {
     };
     let mut entries = vec![Entry::main(format!("{} is {verdict}", slo.conditions))];
     entries.extend(slo.fastest.iter().filter(|_| !has_best).map(fastest));
-    entries.extend(slo.misses.iter().map(|miss| Entry::new(Role::Item, miss_text(miss))));
+    // The verdict has the number of points that miss the SLO, which a single condition need not repeat.
+    let text = |miss: &Miss| match (&slo.misses[..], miss.cause, &miss.scope) {
+        ([_], Cause::Value { .. }, Some(Scope { count: 2.., .. })) => {
+            format!("the nearest miss: {}", missed_value(miss))
+        }
+        _ => miss_text(miss),
+    };
+    entries.extend(slo.misses.iter().map(|miss| Entry::new(Role::Item, text(miss))));
     entries.extend(slo.narrow.iter().map(|narrow| Entry::main(narrow_margin(narrow))));
     entries.extend(rates.iter().map(|rate| Entry::new(Role::Item, format!("met {rate}"))));
     entries

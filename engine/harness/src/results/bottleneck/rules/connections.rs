@@ -147,6 +147,19 @@ impl Evidence<'_> {
         Some(Bottleneck::new(Resource::Connection, "the congestion window", evidence, &remedy))
     }
 
+    /// Finds a stall in which one burst also took the retransmissions. Each of them doubles the timeout (RFC 6298, section 5.5).
+    pub(super) fn loss_bursts(&self) -> Option<Bottleneck> {
+        let stall_ns = self.measured.other_outage.as_ref()?.length_ns;
+        if stall_ns < MIN_BACKOFF_NS.max(self.result.window_ns / 10) || !self.point.has_loss_bursts() {
+            return None;
+        }
+        let evidence = format!(
+            "commands stalled for {}, and each lost retransmission doubles a connection's timeout",
+            time_text(stall_ns as f64)
+        );
+        Some(Bottleneck::new(Resource::Connection, "bursts of packet loss", evidence, "Lower network.loss_burst"))
+    }
+
     fn remedy_for_loss(&self) -> &'static str {
         match () {
             () if self.point.is_virtual() => "Try BBR: set transport.congestion to \"bbr\", with real TCP or QUIC",
@@ -299,3 +312,5 @@ const MAX_STEADY_OPEN: f64 = 1.2;
 const SETTLING_LOSSES: f64 = 10.0;
 const SLOW_START_ROUND_TRIPS: f64 = 30.0;
 const MIN_LOSS_EVENTS: u32 = 3;
+/// Two retransmission timeouts in a row.
+const MIN_BACKOFF_NS: u64 = 600_000_000;
