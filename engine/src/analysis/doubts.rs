@@ -2,7 +2,7 @@
 
 use quorumbench_harness::figures::{Combine, Figure, Scale};
 use quorumbench_harness::results::PointWarning;
-use quorumbench_harness::results::doubts::{Doubt, FLAGGED, POLLED, WarningKind, doubts, warned};
+use quorumbench_harness::results::doubts::{Doubt, FLAGGED, POLLED, WarningKind, doubts, is_cut_short, warned};
 use quorumbench_harness::results::warnings::{GENERATOR_LIMITED, OVERLOADED};
 use quorumbench_harness::spec::MIN_ROUNDS;
 
@@ -14,6 +14,11 @@ impl Point {
         // The worst repetition, or a sum, has all the noise in it.
         doubts.retain(|doubt| figure.combine != Combine::Median || !self.outvotes(doubt.kind, doubt.share));
         doubts
+    }
+
+    /// Returns true if the value that an SLO judges is only a lower bound in some repetition.
+    pub(super) fn is_cut_short(&self, figure: Figure) -> bool {
+        self.lines.iter().any(|line| is_cut_short(line, figure))
     }
 
     /// Returns true if a warning in this share of the repetitions is noise, which the interval of a figure includes.

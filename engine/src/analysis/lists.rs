@@ -69,7 +69,7 @@ pub(super) fn median(values: &[f64]) -> Option<f64> {
 }
 
 /// Returns the smallest and the largest value.
-pub(super) fn bounds(values: impl IntoIterator<Item = f64>) -> [f64; 2] {
+pub(crate) fn bounds(values: impl IntoIterator<Item = f64>) -> [f64; 2] {
     values.into_iter().fold([f64::INFINITY, f64::NEG_INFINITY], |[low, high], value| [low.min(value), high.max(value)])
 }
 

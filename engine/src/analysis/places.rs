@@ -185,7 +185,10 @@ pub(super) fn alternatives(places: &[&Place]) -> String {
 
 /// Returns words such as `loss=0.01 or 0.05`.
 pub(super) fn coordinate(axis: &str, values: &[impl AsRef<str>]) -> String {
-    let values = joined(&values.iter().map(|value| setting_text(axis, value.as_ref())).collect::<Vec<_>>(), "or");
+    let texts = values.iter().map(|value| setting_text(axis, value.as_ref()));
+    // A comma within a value would read as the start of the next setting.
+    let quoted = texts.map(|text| if text.contains(", ") { format!("\"{text}\"") } else { text });
+    let values = joined(&quoted.collect::<Vec<_>>(), "or");
     format!("{}={values}", axis_text(axis).replace(' ', "_"))
 }
 

@@ -1,6 +1,6 @@
 //! The outcome of a search as labelled lines, in the form of a run's answer.
 
-use quorumbench_harness::spec::Point;
+use quorumbench_harness::spec::{Key, Point, Value};
 use quorumbench_harness::text::thousands;
 
 use super::caps::BatchLimits;
@@ -9,9 +9,11 @@ use super::remarks::Remarks;
 use super::space::Space;
 use super::text::value_text;
 use super::{Contender, Goal, Plan, TuneConclusion, TuneOutcome};
+use crate::analysis::amount;
 use crate::analysis::answer::capitalized;
 use crate::analysis::evidence::Evidence;
 use crate::analysis::lines::{Entry, Line, Role};
+use crate::analysis::lists::bounds;
 
 /// Most settings that Basis names.
 const MAX_SETTINGS: usize = 8;
@@ -73,7 +75,31 @@ fn recommendation(outcome: &TuneOutcome, space: &Space, plan: &Plan) -> Vec<Entr
     };
     let Some(chosen) = outcome.chosen() else { return vec![first] };
     let remarks = unreliable(chosen, outcome, space).into_iter().chain(ties(chosen, outcome, space, plan));
-    [first].into_iter().chain(remarks.map(Entry::main)).collect()
+    [first].into_iter().chain(remarks.chain(at_edges(chosen, outcome, space, plan)).map(Entry::main)).collect()
+}
+
+/// Names each key whose largest or smallest value is chosen, and beats all finalists that have another.
+fn at_edges(chosen: &Contender, outcome: &TuneOutcome, space: &Space, plan: &Plan) -> Vec<String> {
+    let is_beaten = |other: &Contender| {
+        let levels = chosen.level().zip(other.level());
+        levels.map(|levels| difference(plan, space.objective, levels.into()).evidence == Evidence::Differs)
+    };
+    let text = |(key, values): &(&Key, Vec<Value>)| {
+        let name = key.full();
+        let own = chosen.settings.get(&name)?;
+        let others = outcome.contenders.iter().filter(|other| other.settings.get(&name) != Some(own));
+        if !others.filter_map(is_beaten).reduce(|all, each| all && each)? {
+            return None;
+        }
+        let [smallest, largest] = bounds(values.iter().filter_map(|value| amount(&value.to_string())));
+        let (end, beyond) = match amount(own)? {
+            value if value >= largest => ("largest", "larger"),
+            value if value <= smallest && value > 1.0 => ("smallest", "smaller"),
+            _ => return None,
+        };
+        Some(format!("{name}={own} is the {end} value that was tried, so a {beyond} one may be better"))
+    };
+    space.axes.iter().filter_map(text).collect()
 }
 
 /// Names the finalists that passed only in most of their runs: the chosen one, and those that would have been better.

@@ -44,7 +44,7 @@ impl Remarks {
             found.insert(0, REFUTED.into());
         }
         let ruled_out = outcome.contenders.iter().filter(|each| each.confirmed.is_none());
-        found.extend(ruled_out.filter_map(|each| failure_of(each, steps)));
+        found.extend(ruled_out.filter_map(|each| failure_of(each, slo, objective, steps)));
         Self { limit: bottleneck(chosen, steps, dir), problems: found }
     }
 
@@ -53,12 +53,16 @@ impl Remarks {
     }
 }
 
-/// Names the warning for which a finalist's runs failed, because its values in the table may all meet the SLO.
-fn failure_of(finalist: &Contender, steps: &[Step]) -> Option<String> {
+/// Says why a finalist's runs failed, because its values in the table may all meet the SLO.
+fn failure_of(finalist: &Contender, slo: &Slo, objective: Objective, steps: &[Step]) -> Option<String> {
     let own = steps
         .iter()
         .filter(|step| step.trial.phase == SearchPhase::Confirming && step.trial.settings == finalist.settings);
-    let failures: Vec<String> = own.clone().filter_map(|step| failure(&step.seen)).collect();
+    let why = |step: &Step| match slo.verdict(&step.seen) {
+        SloVerdict::Missed(why) if !objective.is_rate() => failure(&step.seen).or(Some(why)),
+        _ => failure(&step.seen),
+    };
+    let failures: Vec<String> = own.clone().filter_map(why).collect();
     let (why, settings) = (failures.first()?, finalist.settings.text());
     Some(format!("Ruled out: {settings}. In {} of {} runs: {why}.", failures.len(), own.count()))
 }

@@ -103,6 +103,12 @@ impl Work {
         parts.max_by_key(|&(_, ns)| ns).map_or(&TURN, |(key, _)| key)
     }
 
+    /// Returns the share of that time which larger batches would not save.
+    pub(crate) fn share_per_command(&self, point: &Point) -> f64 {
+        let parts @ [_, _, bytes_ns, _, _, commands_ns] = Prices::of(point).parts_ns(self);
+        (bytes_ns + commands_ns) as f64 / parts.iter().sum::<u64>().max(1) as f64
+    }
+
     pub(super) fn of(NodeReport { usage, stats, sends, .. }: &NodeReport) -> Self {
         Self {
             turns: stats.turns,

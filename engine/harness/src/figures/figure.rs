@@ -369,6 +369,12 @@ impl Figure {
             .any(|outage| line.pointer(&outage.replace('*', &fault.to_string())).is_some_and(|it| it["lasted"] == true))
     }
 
+    /// Returns the same for any of its faults.
+    #[doc(hidden)]
+    pub fn has_lasted(self, line: &Json) -> bool {
+        (0..line["effects"].as_array().map_or(0, Vec::len)).any(|fault| self.has_lasted_after(line, fault))
+    }
+
     /// Returns the value that theory predicts for a result line.
     #[doc(hidden)]
     pub fn theory_of(self, line: &Json) -> Option<f64> {

@@ -11,7 +11,7 @@ use super::findings::{
 };
 use super::problems;
 use super::ranking::{Ranking, cost};
-use super::sacrifices::sacrifice;
+use super::sacrifices::{sacrifice, with_graver};
 use crate::analysis::evidence::{Difference, Evidence};
 use crate::analysis::lists::grouped;
 use crate::analysis::places::{Place, Scope};
@@ -173,7 +173,7 @@ impl<'a> Contest<'a> {
             let cells =
                 self.metrics.iter().filter_map(|cells| Some((cells.figure, cells.of_point(only.first().point)?)));
             best.values = cells.map(|(figure, cell)| (Metric(figure), cell.found())).collect();
-            best.alternatives = self.alternatives(&best.sacrifices, ranking);
+            best.alternatives = self.alternatives(&best.sacrifices, only);
             let next = ranking.others().find(|(cell, _)| !only.leading.contains(&self.place(cell)));
             best.next = next.map(|(cell, difference)| Candidate {
                 at: self.place(cell),
@@ -239,19 +239,26 @@ impl<'a> Contest<'a> {
         Vec::from_iter(found)
     }
 
-    fn alternatives(&self, sacrifices: &[Sacrifice], ranking: &Ranking<'_>) -> Vec<Alternative> {
-        let mut avoided: Vec<&str> = sacrifices.iter().map(|it| it.consequence).collect();
+    fn alternatives(&self, sacrifices: &[Sacrifice], outcome: &Outcome<'_>) -> Vec<Alternative> {
+        let mut avoided: Vec<&str> = sacrifices.iter().flat_map(|it| with_graver(it.consequence)).collect();
         let mut found = Vec::new();
         if sacrifices.is_empty() {
             return found;
         }
-        for cell in &ranking.ranked {
+        // The next metric orders the leaders, because the first cannot tell them apart.
+        let (mut leaders, others): (Vec<&Cell<'_>>, Vec<_>) =
+            outcome.ranking.ranked.iter().partition(|cell| outcome.leading.contains(&self.place(cell)));
+        if let Some(next) = self.metrics.get(1) {
+            let cost = |cell: &Cell<'_>| next.of_point(cell.point).map_or(f64::MAX, |it| cost(next.figure, it.size()));
+            leaders.shared_sort_by(|a, b| cost(a).total_cmp(&cost(b)));
+        }
+        for cell in leaders.into_iter().chain(others) {
             let given_up = self.given_up(cell);
             if given_up.iter().all(|(_, consequence)| !avoided.contains(consequence)) {
                 let consequence = given_up.first().map(|&(_, consequence)| consequence);
                 found.push(Alternative { at: self.place(cell), value: cell.found(), consequence });
                 let Some(consequence) = consequence else { break };
-                avoided.push(consequence);
+                avoided.extend(with_graver(consequence));
             }
         }
         found

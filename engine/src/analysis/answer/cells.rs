@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorumbench_harness::fault_kinds::FaultEffect;
 use quorumbench_harness::figures::{Combine, Figure, ResultKind};
 use quorumbench_harness::registry;
-use quorumbench_harness::results::doubts::{Doubt, LOWER_BOUNDS, WarningKind, WarningSeverity};
+use quorumbench_harness::results::doubts::{Doubt, ENDLESS, LOWER_BOUNDS, WarningKind, WarningSeverity};
 use quorumbench_harness::results::{Coordinates, WORLD};
 use quorumbench_harness::sorting::{InsertAll, SharedSort};
 use quorumbench_harness::spec::{MAX_FIGURES, Question};
@@ -169,7 +169,11 @@ impl<'a> Row<'a> {
 
 impl<'a> Cell<'a> {
     pub(super) fn of(point: &'a Point, figure: Figure) -> Self {
-        let (estimate, doubts) = (point.estimate(figure), point.doubts(figure));
+        let (estimate, mut doubts) = (point.estimate(figure), point.doubts(figure));
+        // An SLO also judges an outage that no fault began, but that is not part of the value.
+        if !point.lines.iter().any(|line| figure.has_lasted(line)) {
+            doubts.retain(|doubt| doubt.kind.code != ENDLESS);
+        }
         let extent = if figure.name == DOWNTIME { extent_of_downtime(point) } else { None };
         Self { name: String::new(), point, estimate, doubts, is_bound: false, extent, obstacle: None }
     }

@@ -34,8 +34,8 @@ pub(super) struct Study<'a> {
     pub(super) deciding: usize,
     /// False if nobody asked for these metrics, so that they are only details.
     pub(super) is_main: bool,
-    /// True for the latencies of curves at one rate.
-    pub(super) is_at_equal_load: bool,
+    /// For the latencies of curves at one rate, those at the lowest. Otherwise empty.
+    pub(super) at_light_load: Vec<Cells<'a>>,
 }
 
 impl<'a> Compared<'a> {
@@ -62,7 +62,10 @@ impl<'a> Compared<'a> {
                     uncompared.extend(cells.at_equal_load);
                 } else {
                     let is_asked = !question.figures.is_empty() || limits.is_some();
-                    studies.push(Study { is_at_equal_load: true, ..Study::of(cells.at_equal_load, 0, is_asked) });
+                    studies.push(Study {
+                        at_light_load: cells.at_light_load,
+                        ..Study::of(cells.at_equal_load, 0, is_asked)
+                    });
                 }
             }
         }
@@ -139,7 +142,7 @@ impl<'a> Study<'a> {
     fn of(asked: Vec<Cells<'a>>, deciding: usize, is_main: bool) -> Self {
         let along = |axes: &Vec<_>| asked.iter().map(|cells| cells.along(axes)).collect();
         let others: Vec<Vec<Cells<'a>>> = asked[0].layout.others.iter().map(along).collect();
-        Self { axes: std::iter::once(asked).chain(others).collect(), deciding, is_main, is_at_equal_load: false }
+        Self { axes: std::iter::once(asked).chain(others).collect(), deciding, is_main, at_light_load: Vec::new() }
     }
 
     /// Returns the cells of each metric along the axis of the question.

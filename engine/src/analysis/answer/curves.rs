@@ -40,6 +40,8 @@ pub(super) struct CurveCells<'a> {
     pub(super) max_throughput: Cells<'a>,
     /// The metrics of the question at one rate, if the run has chosen the rates of several curves.
     pub(super) at_equal_load: Vec<Cells<'a>>,
+    /// The same at the lowest rate that all of them have.
+    pub(super) at_light_load: Vec<Cells<'a>>,
 }
 
 impl<'a> Curves<'a> {
@@ -74,13 +76,18 @@ impl<'a> Curves<'a> {
 
     /// Returns the highest rate that all curves of a world have sustained, if possible well below their knees.
     pub(in crate::analysis) fn equal_load(curves: &[&Curve<'_>]) -> Option<f64> {
+        Self::common_rates(curves).pop()
+    }
+
+    /// Returns the rates that all curves of a world have sustained well below their knees, or else the lowest that they share.
+    fn common_rates(curves: &[&Curve<'_>]) -> Vec<f64> {
         let candidates =
             contenders(curves.iter().filter(|curve| curve.highest_sustained().is_some()), |curve| curve.lightest());
-        let lowest_max = candidates.iter().map(|curve| curve.highest_rate()).reduce(f64::min)?;
-        let rates = candidates[0].steps.iter().map(|step| step.rate);
-        let common: Vec<f64> =
-            rates.filter(|&rate| candidates.iter().all(|curve| curve.sustained(rate).is_some())).collect();
-        common.iter().rfind(|&&rate| rate <= MAX_EQUAL_LOAD * lowest_max).or(common.first()).copied()
+        let lowest_max = candidates.iter().map(|curve| curve.highest_rate()).fold(f64::INFINITY, f64::min);
+        let mut rates: Vec<f64> = candidates.iter().take(1).flat_map(|curve| &curve.steps).map(|it| it.rate).collect();
+        rates.retain(|&rate| candidates.iter().all(|curve| curve.sustained(rate).is_some()));
+        rates.truncate(rates.partition_point(|&rate| rate <= MAX_EQUAL_LOAD * lowest_max).max(1));
+        rates
     }
 
     /// Returns the cells of all curves. Measured and simulated curves do not compare, and have their own.
@@ -103,14 +110,20 @@ impl<'a> Curves<'a> {
             let within_slo = limits.map(|limits| {
                 of_curves.cells_of(SLO_RATE, &|point| slo_rate_cell(by_point[&point.at], max_cell(point), limits))
             });
-            let mut at_equal_load = Vec::new();
-            if let Some(rate) = Self::equal_load(curves).filter(|_| curves.len() > 1 && curves[0].is_searched()) {
+            let at_rate = |&rate: &f64| -> Vec<Cells<'a>> {
                 let points = curves.iter().filter_map(|curve| curve.sustained(rate)).map(Step::point).collect();
                 let layout = layout(points, format!("at {}/s {world}", thousands(rate)).trim_end().into());
                 let figures = layout.figures(question, limits).into_iter().filter(|it| it.name != "throughput");
-                at_equal_load = figures.map(|figure| layout.cells(figure, limits)).collect();
+                figures.map(|figure| layout.cells(figure, limits)).collect()
+            };
+            let rates =
+                if curves.len() > 1 && curves[0].is_searched() { Self::common_rates(curves) } else { Vec::new() };
+            CurveCells {
+                within_slo,
+                max_throughput: of_curves.cells_of(MAX_THROUGHPUT, &max_cell),
+                at_equal_load: rates.last().map(at_rate).unwrap_or_default(),
+                at_light_load: rates.first().map(at_rate).unwrap_or_default(),
             }
-            CurveCells { within_slo, max_throughput: of_curves.cells_of(MAX_THROUGHPUT, &max_cell), at_equal_load }
         };
         worlds.iter().map(of_world).collect()
     }

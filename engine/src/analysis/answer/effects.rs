@@ -7,7 +7,7 @@ use quorumbench_harness::sorting::SharedSort;
 
 use super::cells::{Cell, Cells, Row};
 use super::comparisons::{Study, compared_pairs};
-use super::findings::{Axis, Comparison, Effect, Leader, Metric, RuledOut, Span, Verdict};
+use super::findings::{Axis, Comparison, Effect, Leader, Metric, ObstacleKind, RuledOut, Span, Verdict};
 use super::ranking::{Ranking, sort_key, unlikeness};
 use crate::analysis::evidence::{Difference, Evidence};
 use crate::analysis::lists::{bounds, grouped};
@@ -20,9 +20,12 @@ pub(super) fn of(study: &Study<'_>, winners: &[&Point]) -> Vec<Axis> {
     for (index, metrics) in study.axes.iter().enumerate() {
         let effects: Vec<Effect> = metrics.iter().filter_map(effect).collect();
         let (size, largest) = largest(&metrics[study.deciding], winners).filter(|_| study.is_main).unzip();
+        let is_level = largest.as_ref().is_some_and(|it| it.verdict == Some(Verdict::Same) && it.failing.is_empty());
+        let spans = metrics.iter().filter(|_| is_level).filter_map(|cells| self::largest(cells, winners));
+        let on_other_metric = spans.map(|(_, span)| span).find(|span| span.verdict.is_some_and(Verdict::differs));
         let names = metrics[0].layout.compared.iter().map(|axis| axis.name.clone()).filter(|name| name != LED_BY);
         if !effects.is_empty() || largest.is_some() {
-            let axis = Axis { axes: names.collect(), is_asked: index == 0, largest, effects };
+            let axis = Axis { axes: names.collect(), is_asked: index == 0, largest, on_other_metric, effects };
             axes.push((size.unwrap_or(f64::NEG_INFINITY), axis));
         }
     }
@@ -51,7 +54,9 @@ fn largest(cells: &Cells<'_>, winners: &[&Point]) -> Option<(f64, Span)> {
     let spread =
         |it: &Ranking<'_>| it.worst().map_or(f64::MIN, |(_, difference)| unlikeness(&difference).min(f64::MAX));
     let by_spread = |a: &&Ranking<'_>, b: &&Ranking<'_>| spread(a).total_cmp(&spread(b));
-    let has_effect = |it: &Ranking<'_>| spread(it) > 1.0 || !it.ruled_out.is_empty();
+    let has_effect = |it: &Ranking<'_>| {
+        spread(it) > 1.0 || it.ruled_out.iter().any(|(_, obstacle)| obstacle.kind != ObstacleKind::Violation)
+    };
     let failed = rankings.iter().filter(|it| !it.ruled_out.is_empty()).max_by(by_spread);
     let widest = rankings.iter().max_by(by_spread)?;
     // A failure must not hide a ratio under other conditions.

@@ -112,6 +112,14 @@ pub(super) struct Slo {
     pub(super) fastest: Option<Measurement>,
 }
 
+impl Slo {
+    /// Returns true if a further condition would allow the only obstacle of a point, such as its rejected commands.
+    pub(super) fn could_allow(&self, obstacle: &Obstacle) -> bool {
+        let is_its = |miss: &Miss| matches!(miss.cause, Cause::Invalid { doubt, allowed_by: Some(_), .. } if doubt == obstacle.doubt);
+        obstacle.kind == ObstacleKind::Failure && obstacle.missed_conditions == 0 && self.misses.iter().any(is_its)
+    }
+}
+
 /// The value of a metric at one point.
 #[derive(Debug, Serialize)]
 pub(super) struct Measurement {
@@ -357,6 +365,8 @@ pub(super) struct Axis {
     pub(super) is_asked: bool,
     /// The largest effect on the metric that ranks the settings.
     pub(super) largest: Option<Span>,
+    /// If there is no effect on that metric, the first that another shows.
+    pub(super) on_other_metric: Option<Span>,
     /// An effect for each metric, the main one first.
     pub(super) effects: Vec<Effect>,
 }

@@ -84,12 +84,18 @@ impl Answer {
         let slo_document = limits.zip(slo.as_ref()).map(|(limits, slo)| slo::document(limits, slo, &groups));
         let (mut best, mut what_matters) = (Vec::<Best>::new(), Vec::new());
         for study in &compared.studies {
-            let contest =
-                Contest::of(study.asked(), study.deciding).filter(|_| study.is_main || study.is_at_equal_load);
-            let mut found: Vec<Best> = contest.iter().flat_map(Contest::findings).collect();
-            // Latency that nobody asked for is news only if the curve with the highest throughput does not have the lowest.
-            found.retain(|own| study.is_main || !best.iter().any(|other| own.leaders().contains(&&other.at)));
-            best.extend(found);
+            let is_at_equal_load = !study.at_light_load.is_empty();
+            let contest = Contest::of(study.asked(), study.deciding).filter(|_| study.is_main || is_at_equal_load);
+            let found: Vec<Best> = contest.iter().flat_map(Contest::findings).collect();
+            let light = if is_at_equal_load { Contest::of(&study.at_light_load, 0) } else { None };
+            let at_light_load = with_other_winners(light.iter().flat_map(Contest::findings).collect(), &found);
+            // Latency that nobody asked for is news only if another curve has the lowest.
+            best.extend(if study.is_main || !at_light_load.is_empty() {
+                found
+            } else {
+                with_other_winners(found, &best)
+            });
+            best.extend(at_light_load);
             what_matters.extend(effects::of(study, &contest.as_ref().map(Contest::winners).unwrap_or_default()));
         }
         let mut comparisons = compared.documents();
@@ -146,6 +152,12 @@ impl Answer {
     pub(crate) fn store(&self, run: &StoredRun) -> std::io::Result<()> {
         replace_record(&run.path.join("findings.json"), &json!({"schema": FINDINGS_SCHEMA, "findings": self.findings}))
     }
+}
+
+/// Returns the findings in which none of the `known` winners leads.
+fn with_other_winners(mut found: Vec<Best>, known: &[Best]) -> Vec<Best> {
+    found.retain(|own| !known.iter().any(|other| own.leaders().contains(&&other.at)));
+    found
 }
 
 /// The precision of a row of the answer.

@@ -5,7 +5,6 @@ use quorumbench_harness::results::PointRecord;
 use quorumbench_harness::results::doubts::warning_kinds;
 use quorumbench_harness::results::warnings::OVERLOADED;
 
-use super::cells::Cell;
 use super::findings::{Metric, Obstacle, ObstacleKind};
 use super::problems;
 use super::sacrifices::has_disjoint_quorums;
@@ -17,8 +16,8 @@ use crate::analysis::points::Point;
 pub(super) fn of(point: &Point, figure: Figure, limits: Option<&Limits>) -> Option<Obstacle> {
     let flaw = || {
         let flaw = all_timed_out(point)
-            .or_else(|| failure(point, figure, limits))
             .or_else(|| instability(point))
+            .or_else(|| failure(point, figure, limits))
             .or_else(|| lack_of_values(point, figure))
             .or_else(|| growing_queue(point, figure))
             .or_else(|| fresh_by_luck(point, limits?))?;
@@ -65,7 +64,7 @@ pub(super) fn missed_slo(point: &Point, limits: &Limits) -> Option<Obstacle> {
 /// Returns the number of conditions that a point misses by their values or may do so, and not only because of a warning.
 fn missed_by_value(point: &Point, limits: &Limits) -> usize {
     let is_missed = |limit: &&Limit| match limits.missed_by(limit, point) {
-        Some(Cause::Invalid { .. }) => !Cell::of(point, limit.figure).is_exact(),
+        Some(Cause::Invalid { .. }) => point.is_cut_short(limit.figure),
         cause => matches!(cause, Some(Cause::Value { .. } | Cause::NeverEnded | Cause::UnfinishedTrials)),
     };
     limits.limits().iter().filter(is_missed).count()

@@ -24,6 +24,12 @@ pub(super) fn sacrifice(axis: &str, point: &Point) -> Option<&'static str> {
     })
 }
 
+/// Returns a consequence, and the graver ones of its axis, which are no way to avoid it.
+pub(super) fn with_graver(consequence: &'static str) -> Vec<&'static str> {
+    let Some(index) = SACRIFICES.iter().position(|row| row.2 == consequence) else { return vec![consequence] };
+    SACRIFICES[..=index].iter().filter(|row| row.0 == SACRIFICES[index].0).map(|row| row.2).collect()
+}
+
 /// Returns whether a read quorum may miss all replicas of a write quorum.
 pub(super) fn has_disjoint_quorums(point: &Point) -> bool {
     let sizes = ["read", "write", "replicas"].map(|axis| point.axis(axis).parse::<usize>().ok());
@@ -34,16 +40,18 @@ fn sacrifice_of_quorum(axis: &str, point: &Point) -> Option<&'static str> {
     let (size, replicas): (usize, usize) = (point.axis(axis).parse().ok()?, point.axis("replicas").parse().ok()?);
     match axis {
         "read" | "write" if has_disjoint_quorums(point) => {
-            Some("reads may be stale unless read + write exceeds the replicas")
+            Some("reads may be stale wherever read + write does not exceed the replicas")
         }
         "write" | "phase2" if size == replicas => Some("one failed replica stops writes"),
         "write" | "phase2" if 2 * size <= replicas => Some("a write is acknowledged before a majority has it"),
+        "write" | "phase2" if size > replicas / 2 + 1 => Some("writes need more than a majority of the replicas"),
         "read" if size == replicas => Some("one failed replica stops reads"),
         "phase1" if size == replicas => Some("a failed leader cannot be replaced"),
         _ => None,
     }
 }
 
+/// Each axis, its values and their consequence, the gravest first.
 #[rustfmt::skip]
 const SACRIFICES: &[(&str, &[&str], &str)] = &[
     ("mode", &["stale"], "reads may be stale"),

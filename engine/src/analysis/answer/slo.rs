@@ -4,7 +4,6 @@ use quorumbench_harness::figures::{Combine, Figure};
 use quorumbench_harness::results::WORLD;
 use serde_json::{Value as Json, json};
 
-use super::cells::Cell;
 use super::findings::{Measurement, Metric, Miss, NarrowMargin, Slo, SloRate};
 use super::ranking::cost;
 use super::wording::miss_text;
@@ -102,7 +101,7 @@ fn quoted_misses(limits: &Limits, limit: &Limit, group: &Group) -> Vec<Miss> {
         Some(Miss {
             metric,
             cause,
-            is_lower_bound: !Cell::of(point, limit.figure).is_exact(),
+            is_lower_bound: point.is_cut_short(limit.figure),
             at: Place::of(&point.at, &axes),
             repetitions: point.lines.len(),
             scope: Some(Scope::of(&missing.iter().map(|(point, _)| &point.at).collect::<Vec<_>>(), &all, &axes)),
@@ -191,7 +190,7 @@ fn closest_miss(limits: &Limits, group: &Group, curve: &Curve<'_>) -> Miss {
     Miss {
         metric: figure.map(Metric),
         cause: cause.unwrap_or(Cause::Overloaded),
-        is_lower_bound: figure.is_some_and(|figure| !Cell::of(step.point(), figure).is_exact()),
+        is_lower_bound: figure.is_some_and(|figure| step.point().is_cut_short(figure)),
         at: Place::of(&step.point().at, &group.axes_but(&[WORLD])),
         repetitions: step.point().lines.len(),
         scope: None,

@@ -290,9 +290,7 @@ fn is_given_up(line: &Json, figure: Figure) -> bool {
 }
 
 fn is_endless(line: &Json, figure: Figure) -> bool {
-    let faults = line["effects"].as_array().map_or(0, Vec::len);
-    (0..faults).any(|fault| figure.has_lasted_after(line, fault))
-        || figure.name == "no-service" && line["longest_wait"]["is_lower_bound"] == true
+    figure.has_lasted(line) || figure.name == "no-service" && line["longest_wait"]["is_lower_bound"] == true
 }
 
 fn is_flagged(line: &Json, figure: Figure) -> bool {

@@ -7,8 +7,8 @@ use quorumbench_harness::text::{joined, percent_text, thousands};
 
 use super::values::{amount, amount_with_interval, best_end, name, with_unit};
 use crate::analysis::answer::findings::{
-    Alternative, Best, Candidate, Extent, Findings, Metric, Obstacle, ObstacleKind, RuledOut, Span, TieBreak, Value,
-    Verdict,
+    Alternative, Axis, Best, Candidate, Extent, Findings, Metric, Obstacle, ObstacleKind, RuledOut, Slo, Span,
+    TieBreak, Value, Verdict,
 };
 use crate::analysis::lines::{Entry, Role};
 use crate::analysis::lists::{bounds, distinct, grouped, listed};
@@ -22,7 +22,7 @@ pub(super) fn best(findings: &Findings) -> Vec<Entry> {
     let mut said = BTreeSet::new();
     for best in &findings.best {
         let text = match best.obstacle {
-            Some(ref obstacle) => nearest(best, obstacle, findings.slo.is_some()),
+            Some(ref obstacle) => nearest(best, obstacle, findings.slo.as_ref()),
             None => leaders(best, findings),
         };
         let scope = best.scope.full_suffix(MAX_NAMED);
@@ -65,16 +65,17 @@ fn remarks(best: &Best, scope: &str) -> Vec<String> {
 
 /// Returns a statement for each axis. An axis of several studies has that of the first in which it has an effect.
 pub(super) fn axes(findings: &Findings) -> Vec<Entry> {
-    let spans = findings.what_matters.iter().filter_map(|axis| Some((&axis.axes, axis.largest.as_ref()?)));
-    let entry = |(axes, alike): (&Vec<String>, Vec<(_, &Span)>)| {
-        let has_effect = |span: &&Span| {
+    let spans = findings.what_matters.iter().filter_map(|axis| Some((axis, axis.largest.as_ref()?)));
+    let entry = |(axes, alike): (&Vec<String>, Vec<(&Axis, &Span)>)| {
+        let has_effect = |(_, span): &&(&Axis, &Span)| {
             !span.failing.is_empty() || !span.missing_slo.is_empty() || span.verdict.is_some_and(Verdict::differs)
         };
-        let span = alike.iter().map(|&(_, span)| span).find(has_effect).unwrap_or(alike[0].1);
-        let key = listed(axes, |axis| axis_text(axis).to_owned(), "+");
-        Entry::main(largest_effect(span, findings.basis.conditions.measured)).about(&key)
+        let &(axis, span) = alike.iter().find(has_effect).unwrap_or(&alike[0]);
+        let spans: Vec<&Span> = [span].into_iter().chain(&axis.on_other_metric).collect();
+        let text = listed(&spans, |span| largest_effect(span, findings.basis.conditions.measured), "; but ");
+        Entry::main(text).about(&listed(axes, |axis| axis_text(axis).to_owned(), "+"))
     };
-    grouped(spans, |&(axes, _)| axes).into_iter().map(entry).collect()
+    grouped(spans, |&(axis, _)| &axis.axes).into_iter().map(entry).collect()
 }
 
 fn leaders(best: &Best, findings: &Findings) -> String {
@@ -133,7 +134,7 @@ fn runner_up(figure: Figure, Candidate { at, value, ratio, verdict }: &Candidate
     format!("next is {at} ({distance}{doubt})")
 }
 
-fn nearest(best: &Best, obstacle: &Obstacle, has_slo: bool) -> String {
+fn nearest(best: &Best, obstacle: &Obstacle, slo: Option<&Slo>) -> String {
     let nearest = alternatives(&best.leaders());
     let (doubt, values) = (obstacle.doubt, with(&value_texts(best)));
     let (claim, why) = match (obstacle.kind, obstacle.missed) {
@@ -149,7 +150,12 @@ fn nearest(best: &Best, obstacle: &Obstacle, has_slo: bool) -> String {
                 if obstacle.is_slight_overload() { "; a longer run.duration would rule out stalls" } else { "" };
             ("carries the load", format!(", which completes {completed:.0} % of it{doubt}"))
         }
-        (ObstacleKind::Failure, _) if has_slo && obstacle.missed_conditions == 0 => {
+        (ObstacleKind::Failure, _) if slo.is_some() && obstacle.missed_conditions == 0 => {
+            if slo.is_some_and(|slo| slo.could_allow(obstacle)) {
+                return format!(
+                    "{nearest} is the best if you accept that it {doubt}: it meets the conditions of the SLO{values}"
+                );
+            }
             return format!("{nearest} meets the conditions of the SLO{values}, but is ruled out ({doubt})");
         }
         _ if !best.has_effect => return format!("every setting fails ({doubt})"),

@@ -4,8 +4,8 @@ use quorumbench_harness::figures::{Combine, Figure};
 use quorumbench_harness::text::{bytes_text, joined, percent_text, rate_text, short_time_text, thousands, time_text};
 
 use super::findings::{
-    Basis, Caveat, Findings, IGNORE_BUSY, Inequality, Knee, Measurement, Miss, NarrowMargin, Problem, Saturation, Slo,
-    SloRate, Unfinished, UnlimitedResource, Value,
+    Basis, Best, Caveat, Findings, IGNORE_BUSY, Inequality, Knee, Measurement, Miss, NarrowMargin, Problem, Saturation,
+    Slo, SloRate, Unfinished, UnlimitedResource, Value,
 };
 use crate::analysis::limits::Cause;
 use crate::analysis::lines::{Entry, Line, Role};
@@ -37,7 +37,7 @@ pub(super) fn lines(findings: &Findings) -> Vec<Line> {
     let mut lines = vec![
         Line::new("Problems", grave),
         Line::new("Best", effects::best(findings)),
-        Line::new("SLO", findings.slo.iter().flat_map(|it| slo(it, has_decision))),
+        Line::new("SLO", findings.slo.iter().flat_map(|it| slo(it, &findings.best))),
     ];
     // A curve is overloaded on purpose.
     let has_failure = findings.knee.is_none() && spans().next().is_some_and(|span| !span.failing.is_empty());
@@ -149,7 +149,9 @@ fn problem(problem: &Problem) -> String {
     }
 }
 
-fn slo(slo: &Slo, has_best: bool) -> Vec<Entry> {
+fn slo(slo: &Slo, best: &[Best]) -> Vec<Entry> {
+    let has_best = !best.is_empty();
+    let allowable = best.iter().filter_map(|best| best.obstacle).find(|obstacle| slo.could_allow(obstacle));
     let verdict = match &slo.met_at {
         _ if slo.misses.is_empty() => "met".into(),
         Some(Scope { except: Some(rule), .. }) => format!("missed at {rule}, and met elsewhere"),
@@ -165,7 +167,9 @@ fn slo(slo: &Slo, has_best: bool) -> Vec<Entry> {
             )
         }
         None if slo.curves.iter().any(|curve| curve.rate.is_some()) => "missed by some curves".into(),
-        None => "missed".into(),
+        None => allowable.map_or("missed".into(), |it| {
+            format!("met by the values of the best, but counts as missed because it {}", it.doubt)
+        }),
     };
     let mut rates = rates_within(&slo.curves);
     let verdict = if slo.misses.is_empty() && (1..=MAX_NAMED).contains(&rates.len()) {

@@ -3,7 +3,6 @@
 use super::{Bottleneck, Evidence, MIN_BUSY, Resource, Used, commands_text, percent};
 use crate::cluster::{NodeRole, NodeUse};
 use crate::results::warnings::BUSY_MACHINE;
-use crate::spec::keys::{COMMAND, KIB};
 use crate::spec::{Placement, Wait};
 use crate::text::{bytes_text, three_digits, time_text};
 
@@ -62,7 +61,8 @@ impl Evidence<'_> {
         let costliest =
             if self.point.is_virtual() { Some(self.measured.work[id].0.costliest(self.point)) } else { None };
         let faster = costliest.map_or_else(|| "Use faster cores".into(), |key| format!("Lower {}", key.full()));
-        let is_per_batch = costliest.is_none_or(|key| ![COMMAND.name, KIB.name].contains(&key.name));
+        let is_per_batch =
+            costliest.is_none() || self.measured.work[id].0.share_per_command(self.point) < MAX_PER_COMMAND;
         let batch_key = self.batch_key().filter(|_| is_per_batch && commands < MAX_SMALL_BATCH);
         let is_hot = self.has_idle_siblings(id);
         let keys: Vec<_> = batch_key.into_iter().chain(self.point.keys_for_more_cores().filter(|_| !is_hot)).collect();
@@ -184,6 +184,8 @@ const MORE_CORES: &str = "Use more cores, or more machines with --hosts";
 const MIN_LARGE_WRITE: f64 = 32_768.0;
 /// Commands from which a batch's own cost no longer matters.
 const MAX_SMALL_BATCH: f64 = 32.0;
+/// The share of the CPU time for commands and bytes, up to which larger batches can raise throughput by a tenth.
+const MAX_PER_COMMAND: f64 = 0.85;
 /// The mean utilisation of a replica's other cores, as a share of its busiest, below which the load is skewed.
 const MAX_IDLE_SHARE: f64 = 0.5;
 const MIN_CORES_BUSY: f64 = 0.75;
