@@ -122,13 +122,11 @@ fn ties(chosen: &Contender, outcome: &TuneOutcome, space: &Space, plan: &Plan) -
         let difference = difference(plan, space.objective, levels.into());
         let with_ratio = format!("{} ({:.2}x)", other.settings.text(), difference.ratio);
         match difference.evidence {
-            Evidence::Same(_)
-                if levels.1.rate >= levels.0.rate && (1.0 + plan.tolerance) * levels.1.delay < levels.0.delay =>
-            {
+            Evidence::Same(_) if (1.0 + plan.tolerance) * levels.1.delay < levels.0.delay => {
                 let figure = space.figures()[1];
                 let [own, theirs] = [levels.0, levels.1].map(|level| figure.text(level.delay));
                 let (settings, name) = (other.settings.text(), figure.label());
-                tied.push(format!("{settings} ({name} {theirs} instead of {own})"));
+                tied.push(format!("{settings} ({:.2}x, with {name} {theirs} instead of {own})", difference.ratio));
             }
             Evidence::Same(_) => tied.push(with_ratio),
             Evidence::Noisy => undecided.push(with_ratio),

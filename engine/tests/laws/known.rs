@@ -352,3 +352,14 @@ fn a_stall_after_a_burst_of_losses_names_the_bursts_and_not_an_idle_nic() {
     let ran = SimulatedRun::of_protocols(lines, &["protocol=raft", "warmup=1s", "duration=3s"]);
     assert_eq!(ran.lines()[0]["limit"]["remedy"], "Lower network.loss_burst");
 }
+
+#[test]
+#[ignore = "long unless optimised"]
+fn elections_behind_large_slots_for_rotating_relays_name_the_timeout() {
+    let lines =
+        "cluster.replicas = 7\ncluster.relays = 'rotating:2'\ncluster.on_disconnect = 'elect'\nbatch.bytes = '256KiB'
+        load = { arrival = 'closed', payload = '4KiB', clients = 3 }\nrun.seed = 38559";
+    let set = ["protocol=zab", "election_timeout=500ms", "delay=2ms", "nic=25Mbit", "kib=50us", "duration=40s"];
+    let ran = SimulatedRun::of_protocols(lines, &set);
+    assert!(warning(&ran.lines()[0], "timeout_too_short").is_some_and(|text| text.contains("batch.bytes")));
+}

@@ -16,9 +16,10 @@ pub fn timeout_too_short(point: &Point, measured: &Measured) -> Option<PointWarn
     let short = short_timeout(point, &measured.outcome).or_else(|| explain_false_alarm(point, measured))?;
     let hit_leader = |fault: &FaultReport| fault.node.map(|id| id.0 as usize) == point.first_leader(0);
     let is_explained = measured.elections == 1 && matches!(&measured.outcome.faults[..], [only] if hit_leader(only));
+    let is_quiet = measured.elections + measured.peer_traffic.reroutes == 0;
     Some(PointWarning::new(
         TIMEOUT_TOO_SHORT,
-        if is_explained { short.text_without_elections() } else { short.to_string() },
+        if is_explained || is_quiet { short.text_without_elections() } else { short.to_string() },
     ))
 }
 
@@ -45,7 +46,8 @@ pub(super) fn short_timeout(point: &Point, outcome: &Outcome) -> Option<ShortTim
     let of_slot = |commands| point.timeout_in_slot(commands);
     let in_slot = of_slot(1).or_else(|| of_slot(point.max_slot_commands()));
     let certain = in_slot.or_else(|| point.timeout_in_sync(1.0)).or_else(|| point.timeout_in_election());
-    if outcome.faults.is_empty() { certain.or_else(|| point.timeout_at_worst(1)) } else { certain }
+    let at_worst = || point.timeout_at_worst(1).or_else(|| point.timeout_in_rotation());
+    if outcome.faults.is_empty() { certain.or_else(at_worst) } else { certain }
 }
 
 /// Returns whether a replica ever had to find a leader again, or a group had none at an end of the window.

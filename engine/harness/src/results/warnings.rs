@@ -331,10 +331,16 @@ fn fell_behind(point: &Point, outcome: &Outcome) -> Option<Warning> {
 
 /// Returns whether a log without faults got through clearly fewer commands than were offered.
 fn applied_too_few(point: &Point, outcome: &Outcome) -> bool {
+    let commands = logged_and_due(point, outcome);
+    outcome.faults.is_empty() && commands.is_some_and(|[logged, due]| is_short(logged, due))
+}
+
+/// Returns the commands that the log got through, and those that were offered to it; `None` unless one log has them all.
+fn logged_and_due(point: &Point, outcome: &Outcome) -> Option<[f64; 2]> {
     let has_all = point.cluster.protocol.has_log() && point.cluster.protocol.info().reports_log && !point.is_sharded();
     let logged = if point.reads_apart().is_some() { 1.0 - point.load.reads } else { 1.0 };
     let due = outcome.recording.tally.intended as f64 * logged - outcome.shed(point) as f64;
-    has_all && outcome.faults.is_empty() && is_short(outcome.busiest.commands as f64, due)
+    has_all.then_some([outcome.busiest.commands as f64, due])
 }
 
 fn is_short(count: f64, due: f64) -> bool {
@@ -352,9 +358,10 @@ pub fn early_overload(point: &Point, outcome: &Outcome) -> Option<PointWarning> 
         let answered = timeline.bins()[bins.clone()].iter().map(|bin| f64::from(bin.completed)).sum::<f64>();
         [answered, bins.map(|bin| f64::from(timeline.due(bin))).sum()]
     });
-    // A timeout below the usual latency leaves no response at any load.
-    let all_timed_out = point.load.timeout.is_some() && early[0] + late[0] == 0.0;
-    (!all_timed_out && [early, late].iter().all(|&[answered, due]| is_short(answered, due))).then(|| {
+    // A timeout near the usual latency takes responses at any load, although the log keeps up outside the faults.
+    let keeps_up = logged_and_due(point, outcome).is_some_and(|[logged, due]| logged >= MIN_LOGGED_SHARE * due);
+    let only_timed_out = point.load.timeout.is_some() && (keeps_up || early[0] + late[0] == 0.0);
+    (!only_timed_out && [early, late].iter().all(|&[answered, due]| is_short(answered, due))).then(|| {
         let [answered, due] =
             [0, 1].map(|at| rate_text((early[at] + late[at]) * 1e9 / (2 * half as u64 * BIN_NS) as f64));
         PointWarning::new(
@@ -365,6 +372,7 @@ pub fn early_overload(point: &Point, outcome: &Outcome) -> Option<PointWarning> 
 }
 
 const MIN_HALF_BINS: u64 = 100;
+const MIN_LOGGED_SHARE: f64 = 0.95;
 
 /// Returns whether a running cluster's last fault was so late that its members may still hold the writes of that time. A follower of
 /// etcd holds one for 7 s if it has forwarded it to a dead leader. [`early_overload`] still finds a rate that is too high.

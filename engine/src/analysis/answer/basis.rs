@@ -65,7 +65,7 @@ pub(super) fn of(run: &StoredRun, groups: &[Group], compared: &Compared<'_>) -> 
     }
     if points().any(redirects_stale_reads) {
         let text = "followers are one commit behind, so some stale reads go to the leader; commit_notice=immediate makes that rarer";
-        caveats.push(Caveat::Warning { text: text.into() });
+        caveats.push(Caveat::Hint { text: text.into() });
     }
     let last = warning_kinds().filter(|kind| kind.telling == Telling::Last);
     let warnings = last.filter_map(|kind| lines().find_map(|line| PointWarning::text_in(line, kind.code)));

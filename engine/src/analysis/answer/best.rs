@@ -10,7 +10,7 @@ use super::findings::{
     Alternative, Best, Candidate, Metric, Obstacle, ObstacleKind, RuledOut, Sacrifice, TieBreak, Verdict,
 };
 use super::problems;
-use super::ranking::{Ranking, cost};
+use super::ranking::{Ranking, cost, difference, is_near};
 use super::sacrifices::{sacrifice, with_graver};
 use crate::analysis::evidence::{Difference, Evidence};
 use crate::analysis::lists::grouped;
@@ -148,6 +148,8 @@ impl<'a> Contest<'a> {
             is_only_eligible: outcomes.iter().all(|outcome| outcome.ranking.ranked.len() == 1),
             tie_break: self.tie_break(outcomes, &leaders),
             ruled_out: self.passed_over(outcomes),
+            narrow_misses: self.narrow_misses(outcomes),
+            stays_slow: outcomes.iter().any(|outcome| problems::is_usual(outcome.first().point, "stays_slow")),
             sacrifices: self.sacrifices(&leaders, ranking.row),
             alternatives: Vec::new(),
             has_effect: outcomes.iter().any(|outcome| outcome.has_effect()),
@@ -215,13 +217,36 @@ impl<'a> Contest<'a> {
         for outcome in outcomes {
             let better = outcome.ranking.ruled_out.iter().filter(|(cell, own)| match outcome.obstacle() {
                 _ if own.kind == ObstacleKind::MissesSlo => false,
-                None => cell.is_exact() && cost(figure, cell.size()) < cost(figure, outcome.first().size()),
+                None => {
+                    let is_better = cost(figure, cell.size()) < cost(figure, outcome.first().size());
+                    cell.is_exact() && is_better && !is_near(cell.size(), outcome.first().size())
+                }
                 Some(nearest) => {
                     let meets_slo = own.kind <= ObstacleKind::Failure && own.missed_conditions == 0;
                     nearest.kind == ObstacleKind::MissesSlo && meets_slo
                 }
             });
             cases.extend(better.map(|(cell, obstacle)| (obstacle.doubt, cell.name.as_str())));
+        }
+        RuledOut::by_doubt(cases)
+    }
+
+    /// Returns the candidates that miss the SLO by a metric in which they are not shown to differ from the best.
+    fn narrow_misses(&self, outcomes: &[&Outcome<'_>]) -> Vec<RuledOut> {
+        let mut cases = Vec::new();
+        for outcome in outcomes.iter().filter(|outcome| outcome.obstacle().is_none()) {
+            for (cell, obstacle) in &outcome.ranking.ruled_out {
+                let Some((Metric(figure), _)) = obstacle.missed.filter(|_| obstacle.missed_conditions == 1) else {
+                    continue;
+                };
+                let Some(cells) = self.metrics.iter().find(|cells| cells.figure == figure) else { continue };
+                let Some(pair) = cells.of_point(outcome.first().point).zip(cells.of_point(cell.point)) else {
+                    continue;
+                };
+                if !figure.is_share() && difference(cells, pair.into()).evidence != Evidence::Differs {
+                    cases.push((figure.label(), cell.name.as_str()));
+                }
+            }
         }
         RuledOut::by_doubt(cases)
     }

@@ -387,6 +387,7 @@ impl<'a> Layout<'a> {
             .filter(|&figure| self.family.has(figure) && !figure.is_share())
             .chain(of_warnings)
             .chain(of_faults)
+            .chain([Figure::known("small-stale")].into_iter().filter(|&figure| self.family.has(figure)))
             .chain(own)
             .chain(others.into_iter().map(|figure| self.in_time(figure, &points)))
             .filter(tells)

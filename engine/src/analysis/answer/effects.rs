@@ -7,7 +7,7 @@ use quorumbench_harness::sorting::SharedSort;
 
 use super::cells::{Cell, Cells, Row};
 use super::comparisons::{Study, compared_pairs};
-use super::findings::{Axis, Comparison, Effect, Leader, Metric, ObstacleKind, RuledOut, Span, Verdict};
+use super::findings::{Axis, Comparison, Effect, Leader, Metric, RuledOut, Span, Verdict};
 use super::ranking::{Ranking, sort_key, unlikeness};
 use crate::analysis::evidence::{Difference, Evidence};
 use crate::analysis::lists::{bounds, grouped};
@@ -20,17 +20,28 @@ pub(super) fn of(study: &Study<'_>, winners: &[&Point]) -> Vec<Axis> {
     for (index, metrics) in study.axes.iter().enumerate() {
         let effects: Vec<Effect> = metrics.iter().filter_map(effect).collect();
         let (size, largest) = largest(&metrics[study.deciding], winners).filter(|_| study.is_main).unzip();
-        let is_level = largest.as_ref().is_some_and(|it| it.verdict == Some(Verdict::Same) && it.failing.is_empty());
-        let spans = metrics.iter().filter(|_| is_level).filter_map(|cells| self::largest(cells, winners));
-        let on_other_metric = spans.map(|(_, span)| span).find(|span| span.verdict.is_some_and(Verdict::differs));
+        let is_level =
+            largest.as_ref().is_some_and(|span| span.verdict == Some(Verdict::Same) && span.failing.is_empty());
+        let elsewhere = if is_level { elsewhere(metrics, study.deciding, winners) } else { Vec::new() };
         let names = metrics[0].layout.compared.iter().map(|axis| axis.name.clone()).filter(|name| name != LED_BY);
         if !effects.is_empty() || largest.is_some() {
-            let axis = Axis { axes: names.collect(), is_asked: index == 0, largest, on_other_metric, effects };
+            let axis = Axis { axes: names.collect(), is_asked: index == 0, largest, elsewhere, effects };
             axes.push((size.unwrap_or(f64::NEG_INFINITY), axis));
         }
     }
     axes.shared_sort_by(|a, b| b.0.total_cmp(&a.0));
     axes.into_iter().map(|(_, axis)| axis).collect()
+}
+
+/// Returns the effects of an axis that has none on the `deciding` metric with the best settings.
+fn elsewhere(metrics: &[Cells<'_>], deciding: usize, winners: &[&Point]) -> Vec<Span> {
+    let shown = |cells: &Cells<'_>, winners: &[&Point]| {
+        Some(Span { missing_slo: Vec::new(), ..largest(cells, winners)?.1 }).filter(Span::has_effect)
+    };
+    let on_other_metric = metrics.iter().find_map(|cells| shown(cells, winners));
+    // A failure is no effect on this metric, and the line of the axis that fails has it.
+    let with_other_settings = shown(&metrics[deciding], &[]).filter(|span| span.verdict.is_some_and(Verdict::differs));
+    on_other_metric.into_iter().chain(with_other_settings).collect()
 }
 
 /// Returns the worst value of an axis over its best, with a number that is higher for a larger effect. The other settings are those
@@ -47,16 +58,12 @@ fn largest(cells: &Cells<'_>, winners: &[&Point]) -> Option<(f64, Span)> {
         rankings.retain(|it| it.has_sound);
     }
     let has_winner = |it: &Ranking<'_>| it.row.cells.iter().any(|cell| winners.contains(&cell.point.at));
-    let (mut rankings, mut others): (Vec<_>, Vec<_>) = rankings.into_iter().partition(has_winner);
-    if rankings.is_empty() {
-        rankings = std::mem::take(&mut others);
+    if rankings.iter().any(has_winner) {
+        rankings.retain(has_winner);
     }
     let spread =
         |it: &Ranking<'_>| it.worst().map_or(f64::MIN, |(_, difference)| unlikeness(&difference).min(f64::MAX));
     let by_spread = |a: &&Ranking<'_>, b: &&Ranking<'_>| spread(a).total_cmp(&spread(b));
-    let has_effect = |it: &Ranking<'_>| {
-        spread(it) > 1.0 || it.ruled_out.iter().any(|(_, obstacle)| obstacle.kind != ObstacleKind::Violation)
-    };
     let failed = rankings.iter().filter(|it| !it.ruled_out.is_empty()).max_by(by_spread);
     let widest = rankings.iter().max_by(by_spread)?;
     // A failure must not hide a ratio under other conditions.
@@ -83,7 +90,6 @@ fn largest(cells: &Cells<'_>, winners: &[&Point]) -> Option<(f64, Span)> {
         verdict: difference.map(Verdict::of),
         within: difference.map_or(0.0, |it| share_of(it.evidence)),
         is_of_one_repetition: difference.is_some_and(|it| it.is_of_one_repetition),
-        matters_at: others.iter().filter(|it| is_level && has_effect(it)).max_by(by_spread).map(place),
     };
     Some((if failed.is_some() { f64::INFINITY } else { spread(ranking) }, span))
 }

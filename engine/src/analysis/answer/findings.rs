@@ -256,6 +256,10 @@ pub(super) struct Best {
     pub(super) next: Option<Candidate>,
     /// Candidates that are not eligible, and have a better value, or meet the SLO that the nearest misses.
     pub(super) ruled_out: Vec<RuledOut>,
+    /// Candidates that miss the SLO, but cannot be told from the best by that metric, which is the `doubt`.
+    pub(super) narrow_misses: Vec<RuledOut>,
+    /// True if the latency with the best settings does not recover from a fault.
+    pub(super) stays_slow: bool,
     pub(super) sacrifices: Vec<Sacrifice>,
     /// The best settings that keep those guarantees, and then the best that keep all. Only a scope of one condition has them.
     pub(super) alternatives: Vec<Alternative>,
@@ -365,8 +369,8 @@ pub(super) struct Axis {
     pub(super) is_asked: bool,
     /// The largest effect on the metric that ranks the settings.
     pub(super) largest: Option<Span>,
-    /// If there is no effect on that metric, the first that another shows.
-    pub(super) on_other_metric: Option<Span>,
+    /// If that is no effect: the first effect on another metric, and the largest on the same metric with other settings.
+    pub(super) elsewhere: Vec<Span>,
     /// An effect for each metric, the main one first.
     pub(super) effects: Vec<Effect>,
 }
@@ -392,8 +396,12 @@ pub(super) struct Span {
     /// For the verdict `same`, the share within which the values are.
     pub(super) within: f64,
     pub(super) is_of_one_repetition: bool,
-    /// Other settings at which the axis has an effect or makes values fail. Set only if it has no effect at the best settings.
-    pub(super) matters_at: Option<Place>,
+}
+
+impl Span {
+    pub(super) fn has_effect(&self) -> bool {
+        !self.failing.is_empty() || !self.missing_slo.is_empty() || self.verdict.is_some_and(Verdict::differs)
+    }
 }
 
 /// The effect of an axis on one metric. Its scopes are settings of all other axes.
@@ -558,6 +566,11 @@ pub(super) enum Caveat {
         points: usize,
     },
     Warning {
+        text: String,
+    },
+    /// A setting that the config does not vary may meet an SLO that all points miss.
+    #[serde(rename = "warning")]
+    Hint {
         text: String,
     },
 }

@@ -87,15 +87,11 @@ impl Answer {
             let is_at_equal_load = !study.at_light_load.is_empty();
             let contest = Contest::of(study.asked(), study.deciding).filter(|_| study.is_main || is_at_equal_load);
             let found: Vec<Best> = contest.iter().flat_map(Contest::findings).collect();
-            let light = if is_at_equal_load { Contest::of(&study.at_light_load, 0) } else { None };
-            let at_light_load = with_other_winners(light.iter().flat_map(Contest::findings).collect(), &found);
             // Latency that nobody asked for is news only if another curve has the lowest.
-            best.extend(if study.is_main || !at_light_load.is_empty() {
-                found
-            } else {
-                with_other_winners(found, &best)
-            });
-            best.extend(at_light_load);
+            let found = if study.is_main { found } else { with_other_winners(found, &best) };
+            let light = if is_at_equal_load && !found.is_empty() { Contest::of(&study.at_light_load, 0) } else { None };
+            let at_light_load = with_other_winners(light.iter().flat_map(Contest::findings).collect(), &found);
+            best.extend(found.into_iter().chain(at_light_load));
             what_matters.extend(effects::of(study, &contest.as_ref().map(Contest::winners).unwrap_or_default()));
         }
         let mut comparisons = compared.documents();
@@ -104,12 +100,12 @@ impl Answer {
             too_busy: basis::too_busy(&groups, &compared),
             is_verified: groups.iter().flat_map(Group::results).all(|result| result.checked && result.is_verified())
                 && groups.iter().any(|group| group.results().next().is_some()),
-            best,
             problems: with_curves().flat_map(|(group, curves)| problems::of(group, &curves.all)).collect(),
             faults_were_harmless: groups.iter().any(problems::has_harmless_faults),
             not_measured,
             slo,
-            metrics: values::of(&groups, &compared, &question),
+            metrics: values::of(&groups, &compared, &question, &best),
+            best,
             knee: compared.curves.iter().find_map(Curves::knee),
             what_matters,
             bottlenecks: with_curves().flat_map(|(group, curves)| bottlenecks::of(group, curves)).collect(),

@@ -6,7 +6,7 @@ use quorumbench_harness::results::doubts::warning_kinds;
 use quorumbench_harness::results::warnings::OVERLOADED;
 
 use super::findings::{Metric, Obstacle, ObstacleKind};
-use super::problems;
+use super::problems::{self, is_usual};
 use super::sacrifices::has_disjoint_quorums;
 use crate::analysis::limits::{Cause, Limit, Limits};
 use crate::analysis::lists::median;
@@ -18,6 +18,7 @@ pub(super) fn of(point: &Point, figure: Figure, limits: Option<&Limits>) -> Opti
         let flaw = all_timed_out(point)
             .or_else(|| instability(point))
             .or_else(|| failure(point, figure, limits))
+            .or_else(|| lasting_outage(point))
             .or_else(|| lack_of_values(point, figure))
             .or_else(|| growing_queue(point, figure))
             .or_else(|| fresh_by_luck(point, limits?))?;
@@ -71,8 +72,10 @@ fn missed_by_value(point: &Point, limits: &Limits) -> usize {
 }
 
 fn overload(point: &Point, figure: Figure) -> Option<Obstacle> {
-    // An outage leaves a backlog too, which is the fault's.
-    if !(is_usual(point, "early_overload") || !figure.is_of_faults() && is_usual(point, "overload")) {
+    // An outage leaves a backlog too, which is the fault's, unless the throughput stays low after it.
+    let mut effects = point.results.iter().flat_map(|result| &result.effects);
+    let is_backlog = figure.is_of_faults() && !effects.all(|effect| effect.fell && effect.cut_off.is_none());
+    if !(is_usual(point, "early_overload") || !is_backlog && is_usual(point, "overload")) {
         return None;
     }
     let missing = point.results.iter().filter_map(|it| Some(1.0 - it.completed_per_s / it.offered_per_s?));
@@ -109,6 +112,11 @@ fn all_timed_out(point: &Point) -> Option<Obstacle> {
         .then(|| Obstacle::new(ObstacleKind::Failure, "every command timed out"))
 }
 
+/// Finds a cluster that never came back. Its latencies are those from before the fault.
+fn lasting_outage(point: &Point) -> Option<Obstacle> {
+    is_usual(point, "lasting_outage").then(|| Obstacle::new(ObstacleKind::Failure, "down until the run ended"))
+}
+
 /// Finds a quorum that faults took away. Candidates that all lost theirs still compare by how they recover.
 fn lost_quorum(point: &Point, figure: Figure) -> Option<Obstacle> {
     let doubt = point.doubts(figure).into_iter().find(|doubt| doubt.kind.code == "minority")?;
@@ -134,11 +142,6 @@ fn instability(point: &Point) -> Option<Obstacle> {
         && problems::has(point, "timeout_too_short")
         && problems::has(point, "other_outage"))
     .then(|| Obstacle::new(ObstacleKind::Failure, "stalls can outlast the election timeout"))
-}
-
-/// Returns true if half of a point's repetitions have a warning.
-fn is_usual(point: &Point, code: &str) -> bool {
-    2 * problems::count(point, code) >= point.lines.len()
 }
 
 /// Finds an availability that will fall in a longer run, because it counts commands that only filled a queue.

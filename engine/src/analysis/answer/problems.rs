@@ -68,8 +68,12 @@ pub(super) fn has(point: &Point, code: &str) -> bool {
     count(point, code) > 0
 }
 
-/// Returns the number of a point's repetitions that have the warning with this code.
-pub(super) fn count(point: &Point, code: &str) -> usize {
+/// Returns true if half of a point's repetitions have it.
+pub(super) fn is_usual(point: &Point, code: &str) -> bool {
+    2 * count(point, code) >= point.lines.len()
+}
+
+fn count(point: &Point, code: &str) -> usize {
     named(code).and_then(|kind| in_point(kind, point)).map_or(0, |(_, count)| count)
 }
 

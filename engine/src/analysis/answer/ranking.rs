@@ -117,7 +117,7 @@ impl Obstacle {
     }
 }
 
-fn is_near(a: f64, b: f64) -> bool {
+pub(super) fn is_near(a: f64, b: f64) -> bool {
     ratio(a, b).max(ratio(b, a)) <= 1.0 + MIN_DIFFERENCE
 }
 
@@ -155,7 +155,10 @@ pub(super) fn difference(all: &Cells<'_>, cells: [&Cell<'_>; 2]) -> Difference {
         return Difference::without_interval(ratio, if is_above { Evidence::Differs } else { Evidence::Bounded });
     }
     let over_seeds = cells.map(|cell| cell.point.range_over_seeds(all.figure, cell.size()));
-    let chance = if !cells.iter().all(|cell| cell.point.is_virtual()) {
+    // Each candidate loses other packets, and a few retransmission timeouts decide a tail.
+    let is_lossy = |cell: &&Cell<'_>| !cell.point.results.is_empty() && amount(cell.point.axis("loss")) > Some(0.0);
+    let is_tail_of_losses = all.figure.quantile() >= Some(0.99) && cells.iter().all(is_lossy);
+    let chance = if is_tail_of_losses || !cells.iter().all(|cell| cell.point.is_virtual()) {
         Chance::Independent
     } else if over_seeds.iter().any(|[low, high]| low < high) {
         Chance::Election

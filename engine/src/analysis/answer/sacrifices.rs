@@ -18,7 +18,8 @@ pub(super) fn sacrifice(axis: &str, point: &Point) -> Option<&'static str> {
             .any(|code| problems::has(point, code))
             .then_some("a stall can depose a healthy leader"),
         "style" | "fanout" | "view_size" => {
-            (point.value(Figure::known("stream-residue"))? > 0.01).then_some("updates miss more than 1 % of the nodes")
+            let residue = point.value(Figure::known("stream-residue"))?;
+            RESIDUES.iter().find(|&&(share, _)| residue > share).map(|&(_, text)| text)
         }
         _ => sacrifice_of_quorum(axis, point),
     })
@@ -26,6 +27,9 @@ pub(super) fn sacrifice(axis: &str, point: &Point) -> Option<&'static str> {
 
 /// Returns a consequence, and the graver ones of its axis, which are no way to avoid it.
 pub(super) fn with_graver(consequence: &'static str) -> Vec<&'static str> {
+    if let Some(index) = RESIDUES.iter().position(|row| row.1 == consequence) {
+        return RESIDUES[..=index].iter().map(|row| row.1).collect();
+    }
     let Some(index) = SACRIFICES.iter().position(|row| row.2 == consequence) else { return vec![consequence] };
     SACRIFICES[..=index].iter().filter(|row| row.0 == SACRIFICES[index].0).map(|row| row.2).collect()
 }
@@ -60,6 +64,9 @@ const SACRIFICES: &[(&str, &[&str], &str)] = &[
     ("durability", &["page-cache"], "a power cut loses data"),
     ("scheme", &["tcc", "saga", "outbox", "half-message", "notify"], "transactions are not isolated"),
 ];
+
+const RESIDUES: [(f64, &str); 2] =
+    [(0.05, "updates miss more than 5 % of the nodes"), (0.005, "updates miss 0.5 to 5 % of the nodes")];
 
 #[cfg(test)]
 mod tests {

@@ -11,19 +11,20 @@ use quorumbench_harness::spec::Question;
 use super::cells::{Cell, Cells, Row};
 use super::comparisons::Compared;
 use super::curves::Curves;
-use super::findings::{Metric, Value, ValueRow, Values};
+use super::findings::{Best, Metric, Value, ValueRow, Values};
 use crate::analysis::breakdowns::{BREAKDOWNS, Breakdown};
 use crate::analysis::curves::Curve;
 use crate::analysis::places::Place;
 use crate::analysis::points::{Group, Point, contenders};
 
-pub(super) fn of(groups: &[Group], compared: &Compared<'_>, question: &Question) -> Vec<Values> {
+pub(super) fn of(groups: &[Group], compared: &Compared<'_>, question: &Question, best: &[Best]) -> Vec<Values> {
     let mut all = Vec::new();
     for study in &compared.studies {
         let telling = study.asked().iter().filter(|cells| !cells.is_chance());
         for (index, cells) in telling.enumerate() {
             let is_first = question.figures.first().map_or(index == 0, |first| *first == cells.figure);
-            all.push(of_cells(cells, question, is_first && study.is_main, study.is_main));
+            let has_best = best.iter().any(|it| it.metric.0 == cells.figure && it.part == cells.layout.part);
+            all.push(of_cells(cells, question, is_first && study.is_main, study.is_main || has_best));
         }
     }
     all.extend(compared.uncompared.iter().map(|cells| of_cells(cells, question, false, !question.figures.is_empty())));

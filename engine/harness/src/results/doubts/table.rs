@@ -97,6 +97,7 @@ const SERVICE: &[WarningKind] = &[
     found(GIVEN_UP, Source::Figure).marks(Failing, "includes commands that timed out").reaches(is_given_up).untold(),
     loss_or_violation(&["unsettled"], None, "left transactions unsettled").of_overload(),
     found("fell", Commands(faults::fell)),
+    found("stays_slow", Commands(faults::stays_slow)),
     found("unfinished", Commands(faults::unfinished)),
     found("behind", Line(faults::not_caught_up)),
     found("deposed", Commands(deposed)).of_overload(),

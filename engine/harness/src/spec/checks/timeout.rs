@@ -80,6 +80,16 @@ impl Point {
         in_nics.or_else(|| stall(Cause::Retransmission, lossy?))
     }
 
+    /// Finds that a backlog of slots for rotating relays shares the leader's NIC among the connections to all followers.
+    pub(crate) fn timeout_in_rotation(&self) -> Option<ShortTimeout> {
+        if !self.has_timed_elections() || !self.routes()?.rotates() {
+            return None;
+        }
+        let bytes = self.slot_bytes(self.max_slot_commands());
+        let time = (self.cluster.replicas as u32 - 1) * Duration::from_nanos(nic_ns(bytes as u64, self.nic()?));
+        self.short_timeout(Cause::SharedNics { bytes }, time, self.cluster.heartbeat + time)
+    }
+
     /// Finds that candidates time out before the votes of a quorum are durable.
     pub(crate) fn timeout_in_election(&self) -> Option<ShortTimeout> {
         if !self.has_timed_elections() || !self.is_virtual() {
@@ -182,9 +192,9 @@ impl ShortTimeout {
         }
     }
 
-    /// Returns the warning for a point whose only election followed a fault of its leader.
+    /// Returns the warning for a point in which no healthy leader was deposed.
     pub(crate) fn text_without_elections(&self) -> String {
-        if !matches!(self.cause, Cause::Sync) {
+        if !matches!(self.cause, Cause::Sync | Cause::Retransmission) {
             return self.to_string();
         }
         let (key, timeout) = (ELECTION_TIMEOUT.full(), duration_text(self.timeout));

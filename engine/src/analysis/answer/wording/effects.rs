@@ -7,7 +7,7 @@ use quorumbench_harness::text::{joined, percent_text, thousands};
 
 use super::values::{amount, amount_with_interval, best_end, name, with_unit};
 use crate::analysis::answer::findings::{
-    Alternative, Axis, Best, Candidate, Extent, Findings, Metric, Obstacle, ObstacleKind, RuledOut, Slo, Span,
+    Alternative, Axis, Best, Candidate, Caveat, Extent, Findings, Metric, Obstacle, ObstacleKind, RuledOut, Slo, Span,
     TieBreak, Value, Verdict,
 };
 use crate::analysis::lines::{Entry, Role};
@@ -30,6 +30,13 @@ pub(super) fn best(findings: &Findings) -> Vec<Entry> {
         entries.push(Entry::new(role, if scope.is_empty() { text } else { format!("{}: {text}", scope.trim_start()) }));
         entries.extend(remarks(best, &scope).into_iter().filter(|it| said.insert(it.clone())).map(Entry::main));
     }
+    if !findings.best.is_empty() && findings.best.iter().all(|best| best.obstacle.is_some()) {
+        for caveat in &findings.basis.caveats {
+            if let Caveat::Hint { text } = caveat {
+                entries.push(Entry::main(text));
+            }
+        }
+    }
     if findings.best.iter().any(|best| !best.undecided.is_empty() && !best.has_lower_bounds) {
         let remedy =
             if findings.basis.has_auto_repetitions { "raise run.budget" } else { "try --set repetitions=auto" };
@@ -41,6 +48,15 @@ pub(super) fn best(findings: &Findings) -> Vec<Entry> {
 fn remarks(best: &Best, scope: &str) -> Vec<String> {
     let figure = best.metric.0;
     let mut remarks = Vec::new();
+    if best.stays_slow && best.obstacle.is_none() {
+        remarks.push(format!("its latency{scope} does not recover from the fault, and stays over twice as high"));
+    }
+    for RuledOut { names, doubt } in &best.narrow_misses {
+        let names = some_of(names);
+        remarks.push(format!(
+            "{names} missed the SLO{scope}, but may be as good: the difference in {doubt} is within the noise"
+        ));
+    }
     for ((axis, consequence), alike) in grouped(&best.sacrifices, |it| (&it.axis, it.consequence)) {
         let values: Vec<&String> = alike.iter().map(|it| &it.value).collect();
         remarks.push(format!("with {}, {consequence}", coordinate(axis, &values)));
@@ -50,7 +66,9 @@ fn remarks(best: &Best, scope: &str) -> Vec<String> {
         format!("{at} ({} {}{but})", name(figure), amount(figure, value))
     };
     if !best.alternatives.is_empty() {
-        remarks.push(format!("to avoid that{scope}, choose {}", listed(&best.alternatives, alternative, ", or ")));
+        // Under a second condition, the sacrifice is not repeated above this.
+        let what = if scope.is_empty() { "that".into() } else { format!("the drawback of the best{scope}") };
+        remarks.push(format!("to avoid {what}, choose {}", listed(&best.alternatives, alternative, ", or ")));
     }
     let doubts = best.values.first().map(|(_, value)| &value.doubts[..]).unwrap_or_default();
     if best.obstacle.is_none() && !doubts.is_empty() {
@@ -67,11 +85,8 @@ fn remarks(best: &Best, scope: &str) -> Vec<String> {
 pub(super) fn axes(findings: &Findings) -> Vec<Entry> {
     let spans = findings.what_matters.iter().filter_map(|axis| Some((axis, axis.largest.as_ref()?)));
     let entry = |(axes, alike): (&Vec<String>, Vec<(&Axis, &Span)>)| {
-        let has_effect = |(_, span): &&(&Axis, &Span)| {
-            !span.failing.is_empty() || !span.missing_slo.is_empty() || span.verdict.is_some_and(Verdict::differs)
-        };
-        let &(axis, span) = alike.iter().find(has_effect).unwrap_or(&alike[0]);
-        let spans: Vec<&Span> = [span].into_iter().chain(&axis.on_other_metric).collect();
+        let &(axis, span) = alike.iter().find(|(_, span)| span.has_effect()).unwrap_or(&alike[0]);
+        let spans: Vec<&Span> = [span].into_iter().chain(&axis.elsewhere).collect();
         let text = listed(&spans, |span| largest_effect(span, findings.basis.conditions.measured), "; but ");
         Entry::main(text).about(&listed(axes, |axis| axis_text(axis).to_owned(), "+"))
     };
@@ -99,12 +114,9 @@ fn leaders(best: &Best, findings: &Findings) -> String {
     let within_slo = if excludes_some && figure.name != SLO_RATE.name { " within the SLO" } else { "" };
     let value = texts.first().map(|(_, text)| format!(": {text}")).unwrap_or_default();
     let others = if all.len() == 1 { texts.get(1..).unwrap_or_default() } else { &[] };
-    let mut clauses = vec![format!(
-        "{} has the {} {metric}{within_slo}{everywhere}{value}{}",
-        alternatives(&all),
-        best_end(figure),
-        with(others),
-    )];
+    let (names, superlative) =
+        (alternatives(&all), format!("the {} {metric}{within_slo}{everywhere}", best_end(figure)));
+    let mut clauses = Vec::new();
     if best.has_lower_bounds && !best.undecided.is_empty() {
         clauses.push("lower bounds cannot tell which".into());
     } else if !best.undecided.is_empty() {
@@ -115,9 +127,13 @@ fn leaders(best: &Best, findings: &Findings) -> String {
     if best.ties_somewhere {
         clauses.push("at some of these values, other settings are about as good".into());
     }
-    if let Some(TieBreak { metric: Metric(figure), best }) = &best.tie_break {
-        let best = alternatives(&best.iter().collect::<Vec<_>>());
-        clauses.push(format!("of these, {best} has the {} {}", best_end(*figure), name(*figure)));
+    if let Some(TieBreak { metric: Metric(next), best }) = &best.tie_break {
+        let (first, end, next) = (alternatives(&best.iter().collect::<Vec<_>>()), best_end(*next), name(*next));
+        clauses.insert(0, format!("{names}{value}"));
+        clauses =
+            vec![format!("{first} has the {end} {next} of the settings with {superlative} ({})", clauses.join("; "))];
+    } else {
+        clauses.insert(0, format!("{names} has {superlative}{value}{}", with(others)));
     }
     if all.len() == 1 || best.scope.is_all() {
         clauses.extend(best.next.as_ref().map(|next| runner_up(figure, next)));
@@ -222,7 +238,6 @@ fn largest_effect(span: &Span, is_measured: bool) -> String {
     let is_without_cases = figure.combine == Combine::Sum && worst.value == 0.0 && span.failing.is_empty();
     let caution = if is_without_cases { "; none occurred here, but other faults may cause some" } else { "" };
     let source = if span.is_of_one_repetition && is_measured { " (from a single repetition)" } else { "" };
-    let caution = span.matters_at.as_ref().map_or_else(|| caution.into(), |at| format!("; it matters at {at}"));
     let misses = span.missing_slo.iter().map(|it| format!("; {} misses the SLO with {}", it.doubt, some_of(&it.names)));
     format!("{}{}{source}{caution}{}", clauses.join("; "), place(&span.at), misses.collect::<Vec<_>>().concat())
 }

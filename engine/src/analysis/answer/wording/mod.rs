@@ -420,6 +420,6 @@ fn caveat(caveat: &Caveat) -> String {
             let whom = if points == 1 { "one point".into() } else { format!("{points} points") };
             format!("a baseline, which does less, was slower than {whom}, so it is no reference there")
         }
-        Caveat::Warning { ref text } => text.clone(),
+        Caveat::Warning { ref text } | Caveat::Hint { ref text } => text.clone(),
     }
 }

@@ -104,7 +104,13 @@ impl Evidence<'_> {
         let gain = |used: &Used| used.share + if used.limit.resource == Resource::Cpu { follower } else { 0.0 };
         let Used { limit, .. } = all.into_iter().max_by(|a, b| gain(a).total_cmp(&gain(b)))?;
         let evidence = format!("{}, and the resources worked in turn instead of in parallel", limit.evidence);
-        (sum >= MIN_CONVOY && took_ns >= MIN_CONVOY_GROWTH * fixed_ns).then(|| Bottleneck { evidence, ..limit.clone() })
+        let remedy = if point.load.arrival.is_open() || self.is_window_full() {
+            limit.remedy.clone()
+        } else {
+            format!("Raise load.outstanding, so that they overlap. Otherwise: {}", limit.remedy)
+        };
+        let is_convoy = sum >= MIN_CONVOY && took_ns >= MIN_CONVOY_GROWTH * fixed_ns;
+        is_convoy.then(|| Bottleneck { evidence, remedy, ..limit.clone() })
     }
 
     /// Names the window or the outstanding commands, unless a resource of unknown speed had a queue.
