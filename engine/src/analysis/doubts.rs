@@ -5,6 +5,7 @@ use quorumbench_harness::results::PointWarning;
 use quorumbench_harness::results::doubts::{Doubt, FLAGGED, POLLED, WarningKind, doubts, is_cut_short, warned};
 use quorumbench_harness::results::warnings::{GENERATOR_LIMITED, OVERLOADED};
 use quorumbench_harness::spec::MIN_ROUNDS;
+use serde_json::Value as Json;
 
 use super::points::{Point, amount};
 
@@ -19,6 +20,13 @@ impl Point {
     /// Returns true if the value that an SLO judges is only a lower bound in some repetition.
     pub(super) fn is_cut_short(&self, figure: Figure) -> bool {
         self.lines.iter().any(|line| is_cut_short(line, figure))
+    }
+
+    /// Returns true if the worst downtime that an SLO judges is longer than any that a fault began.
+    pub(super) fn is_worst_without_fault(&self, figure: Figure) -> bool {
+        let worst = |of: &dyn Fn(&Json) -> Option<f64>| self.lines.iter().filter_map(of).fold(0.0, f64::max);
+        let other_outage = worst(&|line| line["other_outage"]["length_ns"].as_f64());
+        figure.name == "no-service" && other_outage > worst(&|line| figure.of(line))
     }
 
     /// Returns true if a warning in this share of the repetitions is noise, which the interval of a figure includes.

@@ -185,11 +185,14 @@ pub(super) fn alternatives(places: &[&Place]) -> String {
 
 /// Returns words such as `loss=0.01 or 0.05`.
 pub(super) fn coordinate(axis: &str, values: &[impl AsRef<str>]) -> String {
-    let texts = values.iter().map(|value| setting_text(axis, value.as_ref()));
-    // A comma within a value would read as the start of the next setting.
-    let quoted = texts.map(|text| if text.contains(", ") { format!("\"{text}\"") } else { text });
-    let values = joined(&quoted.collect::<Vec<_>>(), "or");
+    let texts: Vec<String> = values.iter().map(|value| quoted(&setting_text(axis, value.as_ref()))).collect();
+    let values = joined(&texts, "or");
     format!("{}={values}", axis_text(axis).replace(' ', "_"))
+}
+
+/// Quotes a value that has a comma, which would read as the start of the next setting.
+pub(super) fn quoted(text: &str) -> String {
+    if text.contains(", ") && !text.contains('"') { format!("\"{text}\"") } else { text.into() }
 }
 
 /// Returns the usual name of an axis. Results store some under an older one.

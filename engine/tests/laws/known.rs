@@ -363,3 +363,14 @@ fn elections_behind_large_slots_for_rotating_relays_name_the_timeout() {
     let ran = SimulatedRun::of_protocols(lines, &set);
     assert!(warning(&ran.lines()[0], "timeout_too_short").is_some_and(|text| text.contains("batch.bytes")));
 }
+
+#[test]
+#[ignore = "long unless optimised"]
+fn an_election_behind_the_connections_of_all_cores_names_a_timeout_that_avoids_it() {
+    let lines = "cluster.replicas = 5\ncluster.cores = 3\nbatch.commands = 4
+        load = { arrival = 'closed', payload = '8KiB', clients = 3 }";
+    let set = ["protocol=raft", "delay=10ms", "nic=25Mbit", "duration=12s"];
+    let ran = SimulatedRun::of_protocols(lines, &set);
+    assert!(warning(&ran.lines()[0], "timeout_too_short").is_some_and(|text| text.contains("\"720ms\"")));
+    assert_eq!(SimulatedRun::of_protocols(lines, &[&set[..], &["election_timeout=720ms"]].concat()).elections(), 0);
+}

@@ -68,7 +68,7 @@ impl<'a> Contest<'a> {
     pub(super) fn is_level(&self) -> bool {
         let outcomes = self.outcomes();
         let mut differences = outcomes.iter().flat_map(|outcome| &outcome.ranking.differences).peekable();
-        differences.peek().is_some() && differences.all(|it| matches!(it.evidence, Evidence::Same(_)))
+        differences.peek().is_some() && differences.all(|it| it.evidence != Evidence::Differs)
     }
 
     /// Returns one finding if some settings are the best under all conditions, and otherwise one for each set of leaders.

@@ -20,8 +20,9 @@ pub(super) fn of(study: &Study<'_>, winners: &[&Point]) -> Vec<Axis> {
     for (index, metrics) in study.axes.iter().enumerate() {
         let effects: Vec<Effect> = metrics.iter().filter_map(effect).collect();
         let (size, largest) = largest(&metrics[study.deciding], winners).filter(|_| study.is_main).unzip();
-        let is_level =
-            largest.as_ref().is_some_and(|span| span.verdict == Some(Verdict::Same) && span.failing.is_empty());
+        let is_level = largest.as_ref().is_some_and(|span| {
+            matches!(span.verdict, Some(Verdict::Same | Verdict::TooNoisy)) && span.failing.is_empty()
+        });
         let elsewhere = if is_level { elsewhere(metrics, study.deciding, winners) } else { Vec::new() };
         let names = metrics[0].layout.compared.iter().map(|axis| axis.name.clone()).filter(|name| name != LED_BY);
         if !effects.is_empty() || largest.is_some() {
@@ -36,12 +37,11 @@ pub(super) fn of(study: &Study<'_>, winners: &[&Point]) -> Vec<Axis> {
 /// Returns the effects of an axis that has none on the `deciding` metric with the best settings.
 fn elsewhere(metrics: &[Cells<'_>], deciding: usize, winners: &[&Point]) -> Vec<Span> {
     let shown = |cells: &Cells<'_>, winners: &[&Point]| {
-        Some(Span { missing_slo: Vec::new(), ..largest(cells, winners)?.1 }).filter(Span::has_effect)
+        let span = Span { failing: Vec::new(), missing_slo: Vec::new(), ..largest(cells, winners)?.1 };
+        span.has_effect().then_some(span)
     };
     let on_other_metric = metrics.iter().find_map(|cells| shown(cells, winners));
-    // A failure is no effect on this metric, and the line of the axis that fails has it.
-    let with_other_settings = shown(&metrics[deciding], &[]).filter(|span| span.verdict.is_some_and(Verdict::differs));
-    on_other_metric.into_iter().chain(with_other_settings).collect()
+    on_other_metric.into_iter().chain(shown(&metrics[deciding], &[])).collect()
 }
 
 /// Returns the worst value of an axis over its best, with a number that is higher for a larger effect. The other settings are those

@@ -43,6 +43,11 @@ pub(crate) struct Findings {
 }
 
 impl Findings {
+    /// Returns true if there are settings to choose from, and none is eligible under any condition.
+    pub(super) fn has_only_nearest(&self) -> bool {
+        !self.best.is_empty() && self.best.iter().all(|best| best.obstacle.is_some())
+    }
+
     /// Removes all that a busy machine has distorted. An SLO that was met nevertheless is met, and a violation is one.
     pub(super) fn withhold_figures(&mut self) {
         self.problems.retain(|problem| problem.is_grave);
@@ -110,6 +115,10 @@ pub(super) struct Slo {
     pub(super) curves: Vec<SloRate>,
     /// The smallest closed loop that meets it with about the highest throughput, if only some meet it.
     pub(super) fastest: Option<Measurement>,
+    /// The next larger closed loop, if it misses the SLO with a higher throughput.
+    pub(super) above_fastest: Option<Measurement>,
+    /// The points that meet it, and yet lose their leader without a fault.
+    pub(super) unstable_at: Option<Scope>,
 }
 
 impl Slo {
@@ -143,6 +152,8 @@ pub(super) struct Miss {
     pub(super) cause: Cause,
     /// True if the value of the cause is only a lower bound, such as a downtime that lasted until the run ended.
     pub(super) is_lower_bound: bool,
+    /// True if that value is a downtime which no fault began, and which the metric's table therefore lacks.
+    pub(super) is_without_fault: bool,
     pub(super) at: Place,
     pub(super) repetitions: usize,
     /// The points that miss the condition; `None` for a curve, of which `at` is the rate that comes closest.
@@ -317,6 +328,8 @@ pub(super) struct Obstacle {
     pub(super) missed_conditions: usize,
     /// The metric that misses the SLO by most, and its value.
     pub(super) missed: Option<(Metric, f64)>,
+    /// True if that is a downtime which no fault began.
+    pub(super) is_without_fault: bool,
     /// True if it is no obstacle where every candidate has about as much of it, such as the errors of a client that a fault kills.
     #[serde(skip)]
     pub(super) is_void_if_shared: bool,
@@ -324,7 +337,15 @@ pub(super) struct Obstacle {
 
 impl Obstacle {
     pub(super) const fn new(kind: ObstacleKind, doubt: &'static str) -> Self {
-        Self { kind, doubt, distance: 0.0, missed_conditions: 0, missed: None, is_void_if_shared: false }
+        Self {
+            kind,
+            doubt,
+            distance: 0.0,
+            missed_conditions: 0,
+            missed: None,
+            is_without_fault: false,
+            is_void_if_shared: false,
+        }
     }
 
     /// Returns true if so little of the load is missing that a stall at the end of a short run can be the cause.

@@ -36,9 +36,9 @@ mod wording;
 use best::Contest;
 pub(super) use cells::Cells;
 use cells::{Cell, Layout};
-use comparisons::{Compared, deciding};
+use comparisons::{Compared, Study, deciding};
 pub(super) use curves::Curves;
-use findings::{Best, Findings, Metric};
+use findings::{Best, Findings, Metric, ObstacleKind};
 pub(crate) use wording::capitalized;
 pub(super) use wording::spread;
 
@@ -86,11 +86,12 @@ impl Answer {
         for study in &compared.studies {
             let is_at_equal_load = !study.at_light_load.is_empty();
             let contest = Contest::of(study.asked(), study.deciding).filter(|_| study.is_main || is_at_equal_load);
-            let found: Vec<Best> = contest.iter().flat_map(Contest::findings).collect();
+            let mut found: Vec<Best> = contest.iter().flat_map(Contest::findings).collect();
+            // The run chose this rate, so its flaws, such as too few commands, are not those of the settings.
+            found.retain(|it| !is_at_equal_load || it.obstacle.is_none_or(|it| it.kind != ObstacleKind::Doubt));
             // Latency that nobody asked for is news only if another curve has the lowest.
             let found = if study.is_main { found } else { with_other_winners(found, &best) };
-            let light = if is_at_equal_load && !found.is_empty() { Contest::of(&study.at_light_load, 0) } else { None };
-            let at_light_load = with_other_winners(light.iter().flat_map(Contest::findings).collect(), &found);
+            let at_light_load = if is_at_equal_load { winners_at_light_load(study, &found) } else { Vec::new() };
             best.extend(found.into_iter().chain(at_light_load));
             what_matters.extend(effects::of(study, &contest.as_ref().map(Contest::winners).unwrap_or_default()));
         }
@@ -148,6 +149,15 @@ impl Answer {
     pub(crate) fn store(&self, run: &StoredRun) -> std::io::Result<()> {
         replace_record(&run.path.join("findings.json"), &json!({"schema": FINDINGS_SCHEMA, "findings": self.findings}))
     }
+}
+
+/// Returns the settings that win at the lowest rate of some curves, if the answer names others for a higher one.
+fn winners_at_light_load(study: &Study<'_>, at_equal_load: &[Best]) -> Vec<Best> {
+    // That rate has too few commands for the tail, so only the first metric counts.
+    let contest = Contest::of(&study.at_light_load[..1], 0);
+    let mut found: Vec<Best> = contest.iter().flat_map(Contest::findings).collect();
+    found.retain(|best| best.obstacle.is_none() && !at_equal_load.is_empty());
+    with_other_winners(found, at_equal_load)
 }
 
 /// Returns the findings in which none of the `known` winners leads.

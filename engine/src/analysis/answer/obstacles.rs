@@ -17,8 +17,8 @@ pub(super) fn of(point: &Point, figure: Figure, limits: Option<&Limits>) -> Opti
     let flaw = || {
         let flaw = all_timed_out(point)
             .or_else(|| instability(point))
-            .or_else(|| failure(point, figure, limits))
             .or_else(|| lasting_outage(point))
+            .or_else(|| failure(point, figure, limits))
             .or_else(|| lack_of_values(point, figure))
             .or_else(|| growing_queue(point, figure))
             .or_else(|| fresh_by_luck(point, limits?))?;
@@ -49,7 +49,8 @@ pub(super) fn missed_slo(point: &Point, limits: &Limits) -> Option<Obstacle> {
         let miss = Obstacle { distance: f64::INFINITY, ..Obstacle::new(ObstacleKind::MissesSlo, "misses the SLO") };
         Some(match limits.missed_by(limit, point)? {
             Cause::Value { value } | Cause::Unproven { value, .. } => {
-                Obstacle { distance: limit.distance(value), missed: Some((Metric(limit.figure), value)), ..miss }
+                let (distance, missed) = (limit.distance(value), Some((Metric(limit.figure), value)));
+                Obstacle { distance, missed, is_without_fault: point.is_worst_without_fault(limit.figure), ..miss }
             }
             Cause::NeverEnded | Cause::UnfinishedTrials => {
                 Obstacle { kind: ObstacleKind::Failure, doubt: "did not always finish", ..miss }

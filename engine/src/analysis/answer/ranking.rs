@@ -155,10 +155,7 @@ pub(super) fn difference(all: &Cells<'_>, cells: [&Cell<'_>; 2]) -> Difference {
         return Difference::without_interval(ratio, if is_above { Evidence::Differs } else { Evidence::Bounded });
     }
     let over_seeds = cells.map(|cell| cell.point.range_over_seeds(all.figure, cell.size()));
-    // Each candidate loses other packets, and a few retransmission timeouts decide a tail.
-    let is_lossy = |cell: &&Cell<'_>| !cell.point.results.is_empty() && amount(cell.point.axis("loss")) > Some(0.0);
-    let is_tail_of_losses = all.figure.quantile() >= Some(0.99) && cells.iter().all(is_lossy);
-    let chance = if is_tail_of_losses || !cells.iter().all(|cell| cell.point.is_virtual()) {
+    let chance = if !cells.iter().all(|cell| cell.point.is_virtual()) {
         Chance::Independent
     } else if over_seeds.iter().any(|[low, high]| low < high) {
         Chance::Election
@@ -180,10 +177,19 @@ pub(super) fn difference(all: &Cells<'_>, cells: [&Cell<'_>; 2]) -> Difference {
     let worse = cells[usize::from(cost(all.figure, other.value) > cost(all.figure, base.value))];
     let is_disturbed = worse.handicap(&cells, |kind| kind.severity == WarningSeverity::Disturbing).is_some();
     let is_luck = cells[0].is_zero_by_chance(all.figure, other) || cells[1].is_zero_by_chance(all.figure, base);
+    let is_luck = is_luck || cells.iter().all(|cell| is_backoff(cell, all.figure)) && difference.factor() < MAX_BACKOFF;
     if is_luck || is_disturbed && difference.factor() < MAX_DISTURBANCE {
         difference.evidence = Evidence::Noisy;
     }
     difference
+}
+
+/// Returns true for a tail latency of a few repetitions that retransmission timeouts decide. One more lost packet doubles it.
+fn is_backoff(cell: &Cell<'_>, figure: Figure) -> bool {
+    const MIN_TIMEOUT_NS: f64 = 200e6;
+    let is_lossy =
+        cell.point.results.iter().any(|it| it.faults.is_empty()) && amount(cell.point.axis("loss")) > Some(0.0);
+    is_lossy && figure.quantile() >= Some(0.99) && cell.size() >= MIN_TIMEOUT_NS && cell.point.lines.len() < 5
 }
 
 /// Returns the obstacle of a cell: its own, or a doubt that not all other candidates share.
@@ -215,3 +221,5 @@ fn obstacle_among(cell: &Cell<'_>, candidates: &[&Cell<'_>]) -> Option<Obstacle>
 
 /// The largest factor that a disturbance of only the worse candidate may explain.
 const MAX_DISTURBANCE: f64 = 2.0;
+/// The largest factor that chance may explain between such tail latencies.
+const MAX_BACKOFF: f64 = 4.0;

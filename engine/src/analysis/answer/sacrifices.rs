@@ -4,7 +4,7 @@ use quorumbench_harness::figures::Figure;
 use quorumbench_harness::spec::ProtocolName;
 
 use super::problems;
-use crate::analysis::points::Point;
+use crate::analysis::points::{Point, amount};
 
 /// Returns the guarantee that a point's value on an axis gives up.
 pub(super) fn sacrifice(axis: &str, point: &Point) -> Option<&'static str> {
@@ -17,6 +17,11 @@ pub(super) fn sacrifice(axis: &str, point: &Point) -> Option<&'static str> {
             .iter()
             .any(|code| problems::has(point, code))
             .then_some("a stall can depose a healthy leader"),
+        "client_timeout" => {
+            let downtime = Figure::known("no-service");
+            let [_, longest] = point.range_over_seeds(downtime, point.value(downtime)?);
+            (1.0..longest).contains(&amount(value)?).then_some("commands can time out during an election")
+        }
         "style" | "fanout" | "view_size" => {
             let residue = point.value(Figure::known("stream-residue"))?;
             RESIDUES.iter().find(|&&(share, _)| residue > share).map(|&(_, text)| text)

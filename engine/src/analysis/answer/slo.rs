@@ -5,6 +5,7 @@ use quorumbench_harness::results::WORLD;
 use serde_json::{Value as Json, json};
 
 use super::findings::{Measurement, Metric, Miss, NarrowMargin, Slo, SloRate};
+use super::problems;
 use super::ranking::cost;
 use super::wording::miss_text;
 use crate::analysis::curves::{Curve, Step};
@@ -43,11 +44,28 @@ pub(super) fn judge(limits: &Limits, groups: &[Group]) -> Slo {
         .iter()
         .flat_map(|group| limits.limits().iter().filter_map(|it| narrow_margin(limits, it, group)))
         .collect();
-    let fastest = groups.iter().find_map(|group| fastest_closed_loop(limits, group));
-    Slo { conditions: limits.text().into(), misses, met_at, narrow, curves: rates, fastest }
+    let (fastest, above_fastest) = groups.iter().find_map(|group| fastest_closed_loop(limits, group)).unzip();
+    Slo {
+        conditions: limits.text().into(),
+        misses,
+        met_at,
+        narrow,
+        curves: rates,
+        fastest,
+        above_fastest: above_fastest.flatten(),
+        unstable_at: groups.iter().find_map(|group| unstable(limits, group)),
+    }
 }
 
-fn fastest_closed_loop(limits: &Limits, group: &Group) -> Option<Measurement> {
+fn unstable(limits: &Limits, group: &Group) -> Option<Scope> {
+    let [mut met, all] = met(limits, group);
+    met.retain(|point| problems::is_usual(point, "deposed"));
+    let [some, all] = [met, all].map(|points| points.iter().map(|point| &point.at).collect::<Vec<_>>());
+    (!some.is_empty()).then(|| Scope::of(&some, &all, &group.axes_but(&[WORLD])))
+}
+
+/// Returns the fastest closed loop within the SLO, and the next larger one if that is faster still.
+fn fastest_closed_loop(limits: &Limits, group: &Group) -> Option<(Measurement, Option<Measurement>)> {
     let throughput = Figure::known("throughput");
     let outstanding = group.axis("outstanding")?;
     let [met, _] = partly_met(limits, group)?;
@@ -58,7 +76,18 @@ fn fastest_closed_loop(limits: &Limits, group: &Group) -> Option<Measurement> {
     let near = values.filter(|&(_, value)| value * (1.0 + MIN_DIFFERENCE) >= highest);
     let (point, value) =
         near.min_by(|a, b| outstanding.rank(a.0).cmp(&outstanding.rank(b.0)).then(b.1.total_cmp(&a.1)))?;
-    Some(Measurement { metric: Metric(throughput), at: Place::of(&point.at, &group.axes_but(&[WORLD])), value })
+    let others = group.axes_but(&[WORLD, LED_BY, "outstanding"]);
+    let is_next = |next: &&Point| {
+        outstanding.rank(next) == outstanding.rank(point) + 1
+            && Place::of(&next.at, &others) == Place::of(&point.at, &others)
+    };
+    let next = group.points.iter().find(is_next).and_then(|next| Some((next, next.value(throughput)?)));
+    let measurement = |(point, value): (&Point, f64)| Measurement {
+        metric: Metric(throughput),
+        at: Place::of(&point.at, &group.axes_but(&[WORLD])),
+        value,
+    };
+    Some((measurement((point, value)), next.filter(|next| next.1 > value * (1.0 + MIN_DIFFERENCE)).map(measurement)))
 }
 
 /// Returns the verdict as the field `slo` of `--json` has it.
@@ -88,7 +117,7 @@ fn quoted_misses(limits: &Limits, limit: &Limit, group: &Group) -> Vec<Miss> {
     let mut judged: Vec<&Point> = contenders(&group.points, |point| point);
     if judged.is_empty() {
         let (cause, at, scope) = (Cause::NotMeasured, Place::default(), Some(Scope::of(&[], &[], &axes)));
-        return vec![Miss { metric, cause, is_lower_bound: false, at, repetitions: 0, scope }];
+        return vec![Miss { metric, cause, is_lower_bound: false, is_without_fault: false, at, repetitions: 0, scope }];
     }
     judged.retain(|point| !point.is_searched);
     let all: Vec<_> = judged.iter().map(|point| &point.at).collect();
@@ -102,6 +131,7 @@ fn quoted_misses(limits: &Limits, limit: &Limit, group: &Group) -> Vec<Miss> {
             metric,
             cause,
             is_lower_bound: point.is_cut_short(limit.figure),
+            is_without_fault: point.is_worst_without_fault(limit.figure),
             at: Place::of(&point.at, &axes),
             repetitions: point.lines.len(),
             scope: Some(Scope::of(&missing.iter().map(|(point, _)| &point.at).collect::<Vec<_>>(), &all, &axes)),
@@ -191,6 +221,7 @@ fn closest_miss(limits: &Limits, group: &Group, curve: &Curve<'_>) -> Miss {
         metric: figure.map(Metric),
         cause: cause.unwrap_or(Cause::Overloaded),
         is_lower_bound: figure.is_some_and(|figure| step.point().is_cut_short(figure)),
+        is_without_fault: figure.is_some_and(|figure| step.point().is_worst_without_fault(figure)),
         at: Place::of(&step.point().at, &group.axes_but(&[WORLD])),
         repetitions: step.point().lines.len(),
         scope: None,

@@ -4,7 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use quorumbench_node::settings::units::duration_text;
-use quorumbench_node::virtual_time::nics::nic_ns;
+use quorumbench_node::virtual_time::nics::{nic_ns, shared_nic_ns};
 use quorumbench_protocols::Head;
 
 use crate::spec::keys::{BLOCKING, COMMAND, ELECTION_TIMEOUT, SEND, SLOT};
@@ -74,7 +74,8 @@ impl Point {
         let bytes = self.slot_bytes(self.max_slot_commands());
         // With several groups, or with values to read, each replica may send to every node, and receive from every node.
         let nic = self.nic().filter(|_| self.cluster.groups > 1 || self.read_share() > 0.0);
-        let shared = nic.map(|nic| (self.nodes() as u32 - 1) * Duration::from_nanos(nic_ns(bytes as u64, nic)));
+        let connections = (self.servers() - 1 + self.load.clients) * self.cores();
+        let shared = nic.map(|nic| Duration::from_nanos(shared_nic_ns(bytes as u64, connections, nic)));
         let lossy = self.has_unsteady_links().then(|| MAX_RETRANSMISSION + self.longest_way());
         let in_nics = shared.and_then(|time| stall(Cause::SharedNics { bytes }, time));
         in_nics.or_else(|| stall(Cause::Retransmission, lossy?))
@@ -86,7 +87,7 @@ impl Point {
             return None;
         }
         let bytes = self.slot_bytes(self.max_slot_commands());
-        let time = (self.cluster.replicas as u32 - 1) * Duration::from_nanos(nic_ns(bytes as u64, self.nic()?));
+        let time = Duration::from_nanos(shared_nic_ns(bytes as u64, self.servers() - 1, self.nic()?));
         self.short_timeout(Cause::SharedNics { bytes }, time, self.cluster.heartbeat + time)
     }
 
@@ -199,7 +200,7 @@ impl ShortTimeout {
         }
         let (key, timeout) = (ELECTION_TIMEOUT.full(), duration_text(self.timeout));
         format!(
-            "a {key} of {timeout} deposed no healthy leader here, but can: {}; to rule that out, raise it {}",
+            "a {key} of {timeout} can depose a healthy leader: {}; to rule that out, raise it {}",
             self.evidence(),
             self.remedy()
         )

@@ -13,12 +13,12 @@ use crate::analysis::answer::findings::{
 use crate::analysis::lines::{Entry, Role};
 use crate::analysis::lists::{bounds, distinct, grouped, listed};
 use crate::analysis::max_throughput::SLO_RATE;
-use crate::analysis::places::{MAX_NAMED, Place, alternatives, axis_text, coordinate};
+use crate::analysis::places::{MAX_NAMED, Place, alternatives, axis_text, coordinate, quoted};
 
 /// Returns a statement for each condition that has a best of its own, each with the remarks on it that are new.
 pub(super) fn best(findings: &Findings) -> Vec<Entry> {
-    let fastest = findings.slo.as_ref().and_then(|slo| slo.fastest.as_ref()).filter(|_| !findings.best.is_empty());
-    let mut entries = Vec::from_iter(fastest.map(super::fastest));
+    let mut entries =
+        Vec::from_iter(findings.slo.iter().filter(|_| !findings.best.is_empty()).find_map(super::fastest));
     let mut said = BTreeSet::new();
     for best in &findings.best {
         let text = match best.obstacle {
@@ -30,7 +30,7 @@ pub(super) fn best(findings: &Findings) -> Vec<Entry> {
         entries.push(Entry::new(role, if scope.is_empty() { text } else { format!("{}: {text}", scope.trim_start()) }));
         entries.extend(remarks(best, &scope).into_iter().filter(|it| said.insert(it.clone())).map(Entry::main));
     }
-    if !findings.best.is_empty() && findings.best.iter().all(|best| best.obstacle.is_some()) {
+    if findings.has_only_nearest() {
         for caveat in &findings.basis.caveats {
             if let Caveat::Hint { text } = caveat {
                 entries.push(Entry::main(text));
@@ -65,10 +65,8 @@ fn remarks(best: &Best, scope: &str) -> Vec<String> {
         let but = consequence.map(|it| format!(", but then {it}")).unwrap_or_default();
         format!("{at} ({} {}{but})", name(figure), amount(figure, value))
     };
-    if !best.alternatives.is_empty() {
-        // Under a second condition, the sacrifice is not repeated above this.
-        let what = if scope.is_empty() { "that".into() } else { format!("the drawback of the best{scope}") };
-        remarks.push(format!("to avoid {what}, choose {}", listed(&best.alternatives, alternative, ", or ")));
+    if let Some(sacrifice) = remarks.last_mut().filter(|_| !best.alternatives.is_empty()) {
+        *sacrifice = format!("{sacrifice}; to avoid that, choose {}", listed(&best.alternatives, alternative, ", or "));
     }
     let doubts = best.values.first().map(|(_, value)| &value.doubts[..]).unwrap_or_default();
     if best.obstacle.is_none() && !doubts.is_empty() {
@@ -114,9 +112,8 @@ fn leaders(best: &Best, findings: &Findings) -> String {
     let within_slo = if excludes_some && figure.name != SLO_RATE.name { " within the SLO" } else { "" };
     let value = texts.first().map(|(_, text)| format!(": {text}")).unwrap_or_default();
     let others = if all.len() == 1 { texts.get(1..).unwrap_or_default() } else { &[] };
-    let (names, superlative) =
-        (alternatives(&all), format!("the {} {metric}{within_slo}{everywhere}", best_end(figure)));
-    let mut clauses = Vec::new();
+    let (names, end) = (alternatives(&all), best_end(figure));
+    let mut clauses = vec![format!("{names} has the {end} {metric}{within_slo}{everywhere}{value}{}", with(others))];
     if best.has_lower_bounds && !best.undecided.is_empty() {
         clauses.push("lower bounds cannot tell which".into());
     } else if !best.undecided.is_empty() {
@@ -128,12 +125,13 @@ fn leaders(best: &Best, findings: &Findings) -> String {
         clauses.push("at some of these values, other settings are about as good".into());
     }
     if let Some(TieBreak { metric: Metric(next), best }) = &best.tie_break {
-        let (first, end, next) = (alternatives(&best.iter().collect::<Vec<_>>()), best_end(*next), name(*next));
-        clauses.insert(0, format!("{names}{value}"));
-        clauses =
-            vec![format!("{first} has the {end} {next} of the settings with {superlative} ({})", clauses.join("; "))];
-    } else {
-        clauses.insert(0, format!("{names} has {superlative}{value}{}", with(others)));
+        let first = alternatives(&best.iter().collect::<Vec<_>>());
+        return format!(
+            "choose {first}, for its {} {}: {}",
+            if next.more_is_better { "higher" } else { "lower" },
+            name(*next),
+            clauses.join("; ")
+        );
     }
     if all.len() == 1 || best.scope.is_all() {
         clauses.extend(best.next.as_ref().map(|next| runner_up(figure, next)));
@@ -157,7 +155,11 @@ fn nearest(best: &Best, obstacle: &Obstacle, slo: Option<&Slo>) -> String {
         (ObstacleKind::MissesSlo, Some((Metric(figure), value))) if best.scope.count == 1 => {
             let or_worse = if best.tied.is_empty() { "" } else { " or worse" };
             let more = if obstacle.missed_conditions > 1 { ", and another condition is missed" } else { "" };
-            ("meets the SLO", format!(", where {} reaches {}{or_worse}{more}", name(figure), with_unit(figure, value)))
+            let cause = if obstacle.is_without_fault { super::WITHOUT_FAULT } else { "" };
+            (
+                "meets the SLO",
+                format!(", where {} reaches {}{or_worse}{cause}{more}", name(figure), with_unit(figure, value)),
+            )
         }
         (ObstacleKind::MissesSlo, _) => ("meets the SLO", String::new()),
         (ObstacleKind::Overload, _) => {
@@ -218,15 +220,16 @@ fn largest_effect(span: &Span, is_measured: bool) -> String {
     };
     let [best_amount, worst_amount] = [&span.best, worst].map(|value| amount(figure, value));
     let ratio = span.ratio.filter(|&ratio| has_telling_ratios(figure) && distance(ratio, false) != "0");
+    let [best_name, worst_name] = [&span.best, worst].map(|value| quoted(&value.name));
     let contrast = match ratio {
         Some(ratio) => {
             let evidence = match span.interval {
                 Some(interval) if verdict.differs() => interval_text(ratio, interval),
                 _ => String::new(),
             };
-            format!("{metric} is {}{evidence} with {} than with {}", size(ratio), worst.name, span.best.name)
+            format!("{metric} is {}{evidence} with {worst_name} than with {best_name}", size(ratio))
         }
-        None => format!("{metric} is {worst_amount} with {}, and {best_amount} with {}", worst.name, span.best.name),
+        None => format!("{metric} is {worst_amount} with {worst_name}, and {best_amount} with {best_name}"),
     };
     let otherwise = if clauses.is_empty() || !failing_at.is_empty() { "" } else { "otherwise " };
     clauses.push(match verdict {

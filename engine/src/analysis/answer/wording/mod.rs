@@ -50,7 +50,7 @@ pub(super) fn lines(findings: &Findings) -> Vec<Line> {
     lines.push(Line::new("Bottleneck", findings.bottlenecks.iter().map(|it| Entry::new(Role::Item, saturation(it)))));
     lines.push(Line::new("Not equal", findings.not_equal.iter().map(inequality)));
     let lacks_intervals = spans().next().is_some_and(|span| span.is_of_one_repetition);
-    lines.push(Line::new("Basis", basis(&findings.basis, lacks_intervals)));
+    lines.push(Line::new("Basis", basis(findings, lacks_intervals)));
     lines.retain(|line| !line.entries.is_empty());
     lines
 }
@@ -106,6 +106,7 @@ fn problems(findings: &Findings) -> [Vec<Entry>; 2] {
     [grave, others]
 }
 
+const WITHOUT_FAULT: &str = " in an outage that no fault caused";
 /// The kind of problem of a downtime after a fault.
 const OUTAGE: &str = "outage";
 
@@ -167,9 +168,7 @@ fn slo(slo: &Slo, best: &[Best]) -> Vec<Entry> {
             )
         }
         None if slo.curves.iter().any(|curve| curve.rate.is_some()) => "missed by some curves".into(),
-        None => allowable.map_or("missed".into(), |it| {
-            format!("met by the values of the best, but counts as missed because it {}", it.doubt)
-        }),
+        None => allowable.map_or("missed".into(), |it| format!("missed only because the best {}", it.doubt)),
     };
     let mut rates = rates_within(&slo.curves);
     let verdict = if slo.misses.is_empty() && (1..=MAX_NAMED).contains(&rates.len()) {
@@ -178,7 +177,13 @@ fn slo(slo: &Slo, best: &[Best]) -> Vec<Entry> {
         verdict
     };
     let mut entries = vec![Entry::main(format!("{} is {verdict}", slo.conditions))];
-    entries.extend(slo.fastest.iter().filter(|_| !has_best).map(fastest));
+    if !has_best {
+        entries.extend(fastest(slo));
+    }
+    let unstable = |scope: &Scope| {
+        format!("although it is met{}, leaders were deposed there without a fault", scope.full_suffix(MAX_NAMED))
+    };
+    entries.extend(slo.unstable_at.iter().map(unstable).map(Entry::main));
     // The verdict has the number of points that miss the SLO, which a single condition need not repeat.
     let text = |miss: &Miss| match (&slo.misses[..], miss.cause, &miss.scope) {
         ([_], Cause::Value { .. }, Some(Scope { count: 2.., .. })) => {
@@ -192,12 +197,17 @@ fn slo(slo: &Slo, best: &[Best]) -> Vec<Entry> {
     entries
 }
 
-fn fastest(Measurement { metric, at, value }: &Measurement) -> Entry {
-    Entry::main(format!(
-        "the highest throughput within the SLO is about {},{}",
-        values::with_unit(metric.0, *value),
-        at.suffix()
-    ))
+fn fastest(slo: &Slo) -> Option<Entry> {
+    let text = |Measurement { metric, at, value }: &Measurement| {
+        format!("{}{}", values::with_unit(metric.0, *value), at.suffix())
+    };
+    let met = text(slo.fastest.as_ref()?);
+    Some(Entry::main(match slo.above_fastest.as_ref().map(text) {
+        Some(missed) => format!(
+            "the highest throughput within the SLO is between {met}, which meets it, and {missed}, which does not"
+        ),
+        None => format!("the highest throughput within the SLO is about {met}"),
+    }))
 }
 
 /// Returns words such as `up to 5,000/s with raft and zab` for each of the highest rates that meet the SLO.
@@ -255,7 +265,7 @@ fn missed_value(miss: &Miss) -> String {
         all if figure.combine == Combine::Sum => format!(" (the sum of {all} repetitions)"),
         all => format!(" (the worst of {all} repetitions)"),
     };
-    let place = miss.at.suffix();
+    let place = if miss.is_without_fault { WITHOUT_FAULT } else { "" }.to_owned() + &miss.at.suffix();
     let bound = if miss.is_lower_bound { "at least " } else { "" };
     match miss.cause {
         Cause::Value { value } => format!("{name} is {bound}{}{place}{repetitions}", values::with_unit(figure, value)),
@@ -334,7 +344,8 @@ fn inequality(inequality: &Inequality) -> Entry {
     }
 }
 
-fn basis(basis: &Basis, lacks_intervals: bool) -> Vec<Entry> {
+fn basis(findings: &Findings, lacks_intervals: bool) -> Vec<Entry> {
+    let basis = &findings.basis;
     let Some([fewest, most]) = basis.repetitions else { return Vec::new() };
     let noun = match () {
         () if !basis.conditions.measured => "seed",
@@ -360,8 +371,12 @@ fn basis(basis: &Basis, lacks_intervals: bool) -> Vec<Entry> {
     if !basis.ignored_settings.is_empty() {
         entries.push(Entry::main(format!("settings that had no effect: {}", joined(&basis.ignored_settings, "and"))));
     }
-    // A terminal names shared cores below its table.
-    let role = |caveat: &Caveat| if matches!(caveat, Caveat::SharedCores) { Role::Detail } else { Role::Main };
+    // A terminal names shared cores below its table, and `Best` has the hints if it needs them.
+    let role = |caveat: &Caveat| match caveat {
+        Caveat::SharedCores => Role::Detail,
+        Caveat::Hint { .. } if findings.has_only_nearest() => Role::Detail,
+        _ => Role::Main,
+    };
     entries.extend(basis.caveats.iter().map(|it| Entry::new(role(it), caveat(it))));
     entries
 }

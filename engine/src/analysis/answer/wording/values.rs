@@ -69,7 +69,9 @@ pub(super) fn amount(figure: Figure, value: &Value) -> String {
         _ if value.extent == Some(Extent::NoOutage) => "no outage".into(),
         None if value.is_bracket => "none".into(),
         _ if value.is_lower_bound => format!("at least {}", text(value.value)),
-        Some([low, high]) if value.is_bracket && low < high => format!("{} to {}", figure.short_text(low), text(high)),
+        Some([low, high]) if value.is_bracket && low < high => {
+            format!("{} (not {})", text(low), figure.short_text(high))
+        }
         _ => text(value.value),
     }
 }
