@@ -28,6 +28,8 @@ pub(super) struct Curve<'a> {
     pub(super) saturated: Option<usize>,
     /// The rate at which a similar curve measures its max throughput, if this one lacks it.
     pub(super) lacking_overload: Option<f64>,
+    /// True if the run compares values of `load.in_flight_limit`, so that the limit is part of what is measured.
+    compares_limits: bool,
 }
 
 /// One rate of a curve.
@@ -48,7 +50,9 @@ impl Group {
         let open = self.points.iter().filter(|point| (varies || point.is_searched) && !point.results.is_empty());
         let rated = open.filter_map(|point| Some((point.axis(RATE).parse::<f64>().ok()?, point)));
         let places = grouped(rated, |(_, point)| curve_of(&point.at));
-        let mut curves: Vec<_> = places.into_iter().map(|(at, points)| Curve::of(at, points)).collect();
+        let compares_limits = self.axis("in_flight_limit").is_some();
+        let mut curves: Vec<_> =
+            places.into_iter().map(|(at, points)| Curve::of(at, points, compares_limits)).collect();
         share_overloads(&mut curves);
         let axes = self.axes_but(&[RATE, LED_BY]);
         curves
@@ -71,7 +75,7 @@ pub(super) fn curve_of(point: &Coordinates) -> Coordinates {
 }
 
 impl<'a> Curve<'a> {
-    fn of(at: Coordinates, mut points: Vec<(f64, &'a Point)>) -> Self {
+    fn of(at: Coordinates, mut points: Vec<(f64, &'a Point)>, compares_limits: bool) -> Self {
         points.shared_sort_by(|a, b| a.0.total_cmp(&b.0).then(b.1.lines.len().cmp(&a.1.lines.len())));
         let mut steps: Vec<Step<'a>> = Vec::new();
         for alike in points.chunk_by(|a, b| a.0.total_cmp(&b.0).is_eq()) {
@@ -86,8 +90,15 @@ impl<'a> Curve<'a> {
         if let Some(end) = end {
             steps.iter_mut().for_each(|step| step.shortfall = end.shortfall.filter(|_| step.rate >= end.rate));
         }
-        Self { at, steps, is_judged_without_faults: end.is_some(), saturated: None, lacking_overload: None }
-            .with_max_throughput()
+        Self {
+            at,
+            steps,
+            is_judged_without_faults: end.is_some(),
+            saturated: None,
+            lacking_overload: None,
+            compares_limits,
+        }
+        .with_max_throughput()
     }
 
     /// Returns the point with the lowest rate.
@@ -155,6 +166,7 @@ impl<'a> Curve<'a> {
                 warning_kinds().filter(|kind| result.is_warned(kind.code)).find_map(|kind| kind.understates)
             }
             Some(Shortfall::Generator) => Some("the load generator was the bottleneck; add load.clients or hosts"),
+            Some(Shortfall::InFlightLimit) if self.compares_limits => None,
             Some(Shortfall::InFlightLimit) => Some("load.in_flight_limit was the bottleneck; raise it"),
             Some(Shortfall::Emulation) => Some("the emulated links were the bottleneck; try network.mover \"netem\""),
             None => Some("no higher rate was measured"),

@@ -17,6 +17,8 @@ use crate::analysis::lists::bounds;
 
 /// Most settings that Basis names.
 const MAX_SETTINGS: usize = 8;
+/// The factor between the runs of a finalist up to which their median stands for them.
+const MAX_QUIET_SPREAD: f64 = 1.2;
 
 /// Returns the lines of an outcome.
 pub(super) fn lines(outcome: &TuneOutcome, remarks: &Remarks, space: &Space, plan: &Plan) -> Vec<Line> {
@@ -213,7 +215,13 @@ fn achieved(contender: &Contender, space: &Space, plan: &Plan) -> Vec<Entry> {
     let bracket = met.zip(missed).map(|(met, missed)| {
         format!("the SLO was met at an offered {}/s, and not reliably at {}/s", thousands(met), thousands(missed))
     });
-    [value + &beside].into_iter().chain(bracket).map(Entry::main).collect()
+    let range = contender.level().filter(|_| space.objective.rate.is_some()).and_then(|level| {
+        let [low, high] = bounds(level.values.iter().copied());
+        let [low_text, high_text] = [low, high].map(|end| value_text(space.figures()[0], end));
+        (high > MAX_QUIET_SPREAD * low)
+            .then(|| format!("that is the median; its {} runs had {low_text} to {high_text}", level.values.len()))
+    });
+    [value + &beside].into_iter().chain(bracket).chain(range).map(Entry::main).collect()
 }
 
 #[cfg(test)]

@@ -78,10 +78,7 @@ impl Trial<'_> {
         let point = run.point();
         let election_s = 2.0 * point.cluster.election_timeout.as_secs_f64() + 4.0 * round_trip_s(&point);
         let used = self.utilisation_after(line).min(MAX_UTILISATION);
-        // A restarted replica applies its whole log again.
-        let restarts = ["kill", "power-off"].contains(&self.case.fault);
-        let replay_s = if restarts && self.has_slow_machine() { WARMUP_S + FAULT_AT_S } else { 0.0 };
-        3.0 * (election_s + (election_s + self.case.fault_s + replay_s) * used / (1.0 - used))
+        3.0 * (election_s + (election_s + self.case.fault_s + self.replay_s()) * used / (1.0 - used))
     }
 
     fn require_no_collapse(&self, run: &Run) -> Result<(), Stop> {
@@ -137,6 +134,10 @@ impl Trial<'_> {
         let slack_s = if self.takes_snapshots() { slack_s + stall_s } else { slack_s };
         // Only the spare capacity makes up for a later start.
         let slack_s = slack_s / (1.0 - self.highest_utilisation(run));
+        // Multi-Paxos has recorded which slots are decided, so a restarted replica applies those during the election.
+        let utilisation = self.highest_utilisation(run);
+        let head_start_s = if has_election { self.replay_s() * utilisation / (1.0 - utilisation) } else { 0.0 };
+        let multipaxos = (multipaxos + head_start_s).min(multipaxos.max(raft));
         // A new leader sends to a paused replica's socket at once, but ZAB's must wait until that replica connects.
         if self.case.fault == "pause" && has_election {
             return require("catch-up", &[raft, multipaxos], slack_s);
@@ -148,6 +149,12 @@ impl Trial<'_> {
             &[raft, multipaxos, if applies_slowly { (zab / 2.0).max(zab.min(raft)) } else { zab }],
             slack_s,
         )
+    }
+
+    /// Returns the seconds of load that a restarted replica applies again, if that takes long.
+    fn replay_s(&self) -> f64 {
+        let restarts = ["kill", "power-off"].contains(&self.case.fault);
+        if restarts && self.has_slow_machine() { WARMUP_S + FAULT_AT_S } else { 0.0 }
     }
 
     fn has_slow_machine(&self) -> bool {

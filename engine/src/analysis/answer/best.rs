@@ -10,7 +10,7 @@ use super::findings::{
     Alternative, Best, Candidate, Metric, Obstacle, ObstacleKind, RuledOut, Sacrifice, TieBreak, Verdict,
 };
 use super::problems;
-use super::ranking::{Ranking, cost, difference, is_near};
+use super::ranking::{Ranking, cost, difference};
 use super::sacrifices::{sacrifice, with_graver};
 use crate::analysis::evidence::{Difference, Evidence};
 use crate::analysis::lists::grouped;
@@ -217,10 +217,7 @@ impl<'a> Contest<'a> {
         for outcome in outcomes {
             let better = outcome.ranking.ruled_out.iter().filter(|(cell, own)| match outcome.obstacle() {
                 _ if own.kind == ObstacleKind::MissesSlo => false,
-                None => {
-                    let is_better = cost(figure, cell.size()) < cost(figure, outcome.first().size());
-                    cell.is_exact() && is_better && !is_near(cell.size(), outcome.first().size())
-                }
+                None => cell.is_exact() && cost(figure, cell.size()) < cost(figure, outcome.first().size()),
                 Some(nearest) => {
                     let meets_slo = own.kind <= ObstacleKind::Failure && own.missed_conditions == 0;
                     nearest.kind == ObstacleKind::MissesSlo && meets_slo

@@ -75,13 +75,22 @@ fn largest(cells: &Cells<'_>, winners: &[&Point]) -> Option<(f64, Span)> {
     let is_level = matches!(difference.map(|it| it.evidence), Some(Evidence::Same(_))) && failed.is_none();
     let place = |it: &Ranking<'_>| Place::of(&it.row.conditions, &cells.layout.conditions());
     let mut at = place(ranking);
-    at.0.retain(|(axis, value)| !is_level || rankings.iter().all(|it| it.row.conditions.get(axis) == Some(value)));
+    let is_shared =
+        |(axis, value): &(String, String)| rankings.iter().all(|it| it.row.conditions.get(axis) == Some(value));
+    let fails_alike = rankings.iter().all(|it| failing_names(it) == failing_names(ranking));
+    if is_level || fails_alike && worst.is_none() {
+        at.0.retain(is_shared);
+    }
+    let mut failing_at = failed.map(place).unwrap_or_default();
+    if fails_alike {
+        failing_at.0.retain(is_shared);
+    }
     let span = Span {
         metric: Metric(cells.figure),
         part: cells.layout.part.clone(),
         at,
         failing: RuledOut::by_doubt(failing.iter().map(|(cell, it)| (it.doubt, cell.name.as_str())).collect()),
-        failing_at: failed.map(place).unwrap_or_default(),
+        failing_at,
         missing_slo: missing_slo(cells, ranking),
         best: ranking.ranked[0].found(),
         worst: worst.map(Cell::found),
@@ -92,6 +101,10 @@ fn largest(cells: &Cells<'_>, winners: &[&Point]) -> Option<(f64, Span)> {
         is_of_one_repetition: difference.is_some_and(|it| it.is_of_one_repetition),
     };
     Some((if failed.is_some() { f64::INFINITY } else { spread(ranking) }, span))
+}
+
+fn failing_names<'a>(ranking: &Ranking<'a>) -> BTreeSet<&'a String> {
+    ranking.ruled_out.iter().map(|(cell, _)| &cell.name).collect()
 }
 
 /// Returns the values that miss more conditions of the SLO than others do, if the ranked metric does not show that.

@@ -22,7 +22,11 @@ pub(super) fn of(point: &Point, figure: Figure, limits: Option<&Limits>) -> Opti
             .or_else(|| lack_of_values(point, figure))
             .or_else(|| growing_queue(point, figure))
             .or_else(|| fresh_by_luck(point, limits?))?;
-        Some(Obstacle { missed_conditions: limits.map_or(0, |limits| missed_by_value(point, limits)), ..flaw })
+        let Some(limits) = limits else { return Some(flaw) };
+        // Different flaws have no common measure, but their misses of the SLO do.
+        let missed_conditions = missed_by_value(point, limits);
+        let miss = if missed_conditions > 0 { missed_slo(point, limits) } else { None };
+        Some(Obstacle { missed_conditions, distance: miss.unwrap_or(flaw).distance, ..flaw })
     };
     violation(point, limits)
         .or_else(|| overload(point, figure).map(|overload| slo_if_slight(&overload, point, limits)))

@@ -117,7 +117,7 @@ impl Obstacle {
     }
 }
 
-pub(super) fn is_near(a: f64, b: f64) -> bool {
+fn is_near(a: f64, b: f64) -> bool {
     ratio(a, b).max(ratio(b, a)) <= 1.0 + MIN_DIFFERENCE
 }
 
@@ -175,7 +175,11 @@ pub(super) fn difference(all: &Cells<'_>, cells: [&Cell<'_>; 2]) -> Difference {
         }
     }
     let worse = cells[usize::from(cost(all.figure, other.value) > cost(all.figure, base.value))];
-    let is_disturbed = worse.handicap(&cells, |kind| kind.severity == WarningSeverity::Disturbing).is_some();
+    // A limit in flight that differs between the candidates is their own doing.
+    let compares_limits = cells[0].point.axis("in_flight_limit") != cells[1].point.axis("in_flight_limit");
+    let disturbs =
+        |kind: &WarningKind| kind.severity == WarningSeverity::Disturbing && !(compares_limits && kind.code == "late");
+    let is_disturbed = worse.handicap(&cells, disturbs).is_some();
     let is_luck = cells[0].is_zero_by_chance(all.figure, other) || cells[1].is_zero_by_chance(all.figure, base);
     let is_luck = is_luck || cells.iter().all(|cell| is_backoff(cell, all.figure)) && difference.factor() < MAX_BACKOFF;
     if is_luck || is_disturbed && difference.factor() < MAX_DISTURBANCE {

@@ -30,6 +30,13 @@ pub(super) fn best(findings: &Findings) -> Vec<Entry> {
         entries.push(Entry::new(role, if scope.is_empty() { text } else { format!("{}: {text}", scope.trim_start()) }));
         entries.extend(remarks(best, &scope).into_iter().filter(|it| said.insert(it.clone())).map(Entry::main));
     }
+    let mut metrics = findings
+        .best
+        .iter()
+        .flat_map(|best| best.values.iter().map(|it| it.0).chain(best.extremes.iter().map(|it| it.0)));
+    if findings.basis.conditions.has_faults() && metrics.any(|metric| metric.0.name == "availability") {
+        entries.push(Entry::main("availability is that of the whole run, not that during the fault"));
+    }
     if findings.has_only_nearest() {
         for caveat in &findings.basis.caveats {
             if let Caveat::Hint { text } = caveat {
@@ -124,16 +131,10 @@ fn leaders(best: &Best, findings: &Findings) -> String {
     if best.ties_somewhere {
         clauses.push("at some of these values, other settings are about as good".into());
     }
-    if let Some(TieBreak { metric: Metric(next), best }) = &best.tie_break {
-        let first = alternatives(&best.iter().collect::<Vec<_>>());
-        return format!(
-            "choose {first}, for its {} {}: {}",
-            if next.more_is_better { "higher" } else { "lower" },
-            name(*next),
-            clauses.join("; ")
-        );
-    }
-    if all.len() == 1 || best.scope.is_all() {
+    if let Some(TieBreak { metric: Metric(figure), best }) = &best.tie_break {
+        let best = alternatives(&best.iter().collect::<Vec<_>>());
+        clauses.push(format!("of these, {best} has the {} {}", best_end(*figure), name(*figure)));
+    } else if all.len() == 1 || best.scope.is_all() {
         clauses.extend(best.next.as_ref().map(|next| runner_up(figure, next)));
     }
     clauses.join("; ")
