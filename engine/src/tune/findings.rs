@@ -1,5 +1,6 @@
 //! The outcome of a search as labelled lines, in the form of a run's answer.
 
+use quorumbench_harness::figures::Scale;
 use quorumbench_harness::spec::{Key, Point, Value};
 use quorumbench_harness::text::thousands;
 
@@ -107,13 +108,14 @@ fn at_edges(chosen: &Contender, outcome: &TuneOutcome, space: &Space, plan: &Pla
 /// Names the finalists that passed only in most of their runs: the chosen one, and those that would have been better.
 fn unreliable(chosen: &Contender, outcome: &TuneOutcome, space: &Space) -> Vec<String> {
     let worth = |each: &Contender| each.value().map(|value| space.objective.worth(value));
-    let text = |each: &Contender| {
+    let passes = |each: &Contender| {
         let level = each.level().filter(|_| !each.always_held())?;
-        let who =
-            if each == chosen { "it".into() } else { format!("{} has a better median, but", each.settings.text()) };
-        Some(format!("{who} passed in only {} of {} runs", level.held, level.values.len()))
+        Some(format!("passed in only {} of {} runs", level.held, level.values.len()))
     };
-    outcome.contenders.iter().filter(|&each| each == chosen || worth(each) > worth(chosen)).filter_map(text).collect()
+    let better = outcome.contenders.iter().filter(|&each| worth(each) > worth(chosen));
+    let of_better =
+        better.filter_map(|each| Some(format!("{} has a better median, but {}", each.settings.text(), passes(each)?)));
+    passes(chosen).map(|passes| format!("it {passes}")).into_iter().chain(of_better).collect()
 }
 
 /// Names the finalists that are as good as the chosen one, and those that may be.
@@ -193,12 +195,13 @@ fn relief_of_clients(space: &Space) -> &'static str {
 /// Returns the value of a finalist, with its ratio to the default and the rates between which its highest one lies.
 fn achieved(contender: &Contender, space: &Space, plan: &Plan) -> Vec<Entry> {
     let Some(value) = contender.value() else { return Vec::new() };
-    let value = value_text(space.figures()[0], value);
+    let figure = space.figures()[0];
+    let value = if figure.scale == Scale::Number { figure.text(value) } else { value_text(figure, value) };
     let value = match space.objective.rate {
         _ if space.objective.is_rate() => format!("{value}/s is sustained"),
         Some(rate) if space.spec.points()[0].is_stream() => format!("{value} at {} updates/s", thousands(rate)),
         Some(rate) => format!("{value} at {} commands/s", thousands(rate)),
-        None => value,
+        None => format!("{value} ({})", figure.definition),
     };
     let default = plan.default.text();
     let beside = match contender.versus_default.as_ref().map(|versus| (versus.ratio, versus.interval)) {
@@ -217,7 +220,7 @@ fn achieved(contender: &Contender, space: &Space, plan: &Plan) -> Vec<Entry> {
     });
     let range = contender.level().filter(|_| space.objective.rate.is_some()).and_then(|level| {
         let [low, high] = bounds(level.values.iter().copied());
-        let [low_text, high_text] = [low, high].map(|end| value_text(space.figures()[0], end));
+        let [low_text, high_text] = [low, high].map(|end| value_text(figure, end));
         (high > MAX_QUIET_SPREAD * low)
             .then(|| format!("that is the median; its {} runs had {low_text} to {high_text}", level.values.len()))
     });

@@ -43,8 +43,8 @@ impl Remarks {
         if !objective.is_rate() && steps.iter().any(is_refuted) {
             found.insert(0, REFUTED.into());
         }
-        let ruled_out = outcome.contenders.iter().filter(|&each| each != chosen && !each.always_held());
-        found.extend(ruled_out.filter_map(|each| failure_of(each, slo, objective, steps)));
+        let failing = outcome.contenders.iter().filter(|each| !each.always_held());
+        found.extend(failing.filter_map(|each| failure_of(each, slo, objective, steps)));
         Self { limit: bottleneck(chosen, steps, dir), problems: found }
     }
 
@@ -64,7 +64,7 @@ fn failure_of(finalist: &Contender, slo: &Slo, objective: Objective, steps: &[St
     };
     let failures: Vec<String> = own.clone().filter_map(why).collect();
     let (why, settings) = (failures.first()?, finalist.settings.text());
-    Some(format!("Ruled out: {settings}. It failed {} of {} runs (the first: {why}).", failures.len(), own.count()))
+    Some(format!("With {settings}, {} of {} runs failed (the first: {why}).", failures.len(), own.count()))
 }
 
 /// Returns the problems that an answer would name, if the confirming runs were the repetitions of one point.

@@ -106,11 +106,9 @@ fn an_axis_without_an_effect_at_the_best_settings_says_that_it_has_one_elsewhere
         BATCHES,
         &["linger=0us", "commands=1,16", "cost.slot=60us", "delay=20ms", "rate=[2000,20000]"],
     );
-    assert!(
-        ran.largest("rate")["verdict"] == "same" && ran.largest("rate")["matters_at"] == json!({"commands": "1"}),
-        "{:#?}",
-        ran.answer
-    );
+    assert_eq!(ran.largest("rate")["verdict"], "same");
+    let elsewhere = &ran.document["findings"]["what_matters"][1]["elsewhere"][0];
+    assert_eq!(elsewhere["failing_at"], json!({"commands": "1"}), "{:#?}", ran.answer);
 }
 
 #[test]

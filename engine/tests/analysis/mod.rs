@@ -12,6 +12,7 @@ mod export;
 mod export_consumers;
 mod growth;
 mod oracle;
+mod remarks;
 mod report;
 #[cfg(feature = "browser")]
 mod report_browser;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use quorumbench_harness::results::Coordinates;
+use quorumbench_harness::results::{Coordinates, Resource};
 use quorumbench_harness::sorting::SharedSort;
 
 use super::cells::{Cell, Cells, Row};
@@ -13,7 +13,7 @@ use super::problems;
 use super::ranking::{Ranking, cost, difference};
 use super::sacrifices::{sacrifice, with_graver};
 use crate::analysis::evidence::{Difference, Evidence};
-use crate::analysis::lists::grouped;
+use crate::analysis::lists::{distinct, grouped};
 use crate::analysis::places::{Place, Scope};
 use crate::analysis::points::{LED_BY, Point, Varied};
 
@@ -150,6 +150,8 @@ impl<'a> Contest<'a> {
             ruled_out: self.passed_over(outcomes),
             narrow_misses: self.narrow_misses(outcomes),
             stays_slow: outcomes.iter().any(|outcome| problems::is_usual(outcome.first().point, "stays_slow")),
+            is_limited_by_generator: ranking.nearest.iter().any(|cell| is_limited_by_generator(cell)),
+            warnings: Vec::new(),
             sacrifices: self.sacrifices(&leaders, ranking.row),
             alternatives: Vec::new(),
             has_effect: outcomes.iter().any(|outcome| outcome.has_effect()),
@@ -175,6 +177,9 @@ impl<'a> Contest<'a> {
             let cells =
                 self.metrics.iter().filter_map(|cells| Some((cells.figure, cells.of_point(only.first().point)?)));
             best.values = cells.map(|(figure, cell)| (Metric(figure), cell.found())).collect();
+            let is_shown = |name: &&str| self.metrics.iter().any(|cells| cells.figure.name == *name);
+            let kinds = only.first().doubts.iter().map(|doubt| doubt.kind);
+            best.warnings = distinct(kinds.filter(|kind| !kind.measured_by.iter().any(is_shown)).map(|kind| kind.mark));
             best.alternatives = self.alternatives(&best.sacrifices, only);
             let next = ranking.others().find(|(cell, _)| !only.leading.contains(&self.place(cell)));
             best.next = next.map(|(cell, difference)| Candidate {
@@ -359,6 +364,11 @@ fn always_level(outcomes: &[&Outcome<'_>]) -> Vec<Place> {
         level.retain(|place| own.contains(place));
     }
     level
+}
+
+fn is_limited_by_generator(cell: &Cell<'_>) -> bool {
+    let is_overloaded = cell.obstacle.is_some_and(|obstacle| obstacle.kind == ObstacleKind::Overload);
+    is_overloaded && cell.point.bottleneck().is_some_and(|bottleneck| bottleneck.resource == Resource::Generator)
 }
 
 /// Returns true if a candidate may be as good as the best. A noisy one that is far behind is not named among the leaders.

@@ -36,12 +36,12 @@ pub(super) fn of(study: &Study<'_>, winners: &[&Point]) -> Vec<Axis> {
 
 /// Returns the effects of an axis that has none on the `deciding` metric with the best settings.
 fn elsewhere(metrics: &[Cells<'_>], deciding: usize, winners: &[&Point]) -> Vec<Span> {
-    let shown = |cells: &Cells<'_>, winners: &[&Point]| {
-        let span = Span { failing: Vec::new(), missing_slo: Vec::new(), ..largest(cells, winners)?.1 };
-        span.has_effect().then_some(span)
-    };
-    let on_other_metric = metrics.iter().find_map(|cells| shown(cells, winners));
-    on_other_metric.into_iter().chain(shown(&metrics[deciding], &[])).collect()
+    let span =
+        |cells: &Cells<'_>, winners: &[&Point]| Some(Span { missing_slo: Vec::new(), ..largest(cells, winners)?.1 });
+    // A point that fails does so by every metric, so its failure is named once.
+    let mut of_metrics = metrics.iter().filter_map(|cells| Some(Span { failing: Vec::new(), ..span(cells, winners)? }));
+    let with_other_settings = span(&metrics[deciding], &[]).filter(Span::has_effect);
+    of_metrics.find(Span::has_effect).into_iter().chain(with_other_settings).collect()
 }
 
 /// Returns the worst value of an axis over its best, with a number that is higher for a larger effect. The other settings are those

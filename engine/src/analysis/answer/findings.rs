@@ -271,6 +271,10 @@ pub(super) struct Best {
     pub(super) narrow_misses: Vec<RuledOut>,
     /// True if the latency with the best settings does not recover from a fault.
     pub(super) stays_slow: bool,
+    /// True if a nearest point is overloaded because its clients cannot send the load.
+    pub(super) is_limited_by_generator: bool,
+    /// The warnings of the best point that none of its values measures. Only a scope of one condition has them.
+    pub(super) warnings: Vec<String>,
     pub(super) sacrifices: Vec<Sacrifice>,
     /// The best settings that keep those guarantees, and then the best that keep all. Only a scope of one condition has them.
     pub(super) alternatives: Vec<Alternative>,

@@ -119,7 +119,8 @@ fn all_timed_out(point: &Point) -> Option<Obstacle> {
 
 /// Finds a cluster that never came back. Its latencies are those from before the fault.
 fn lasting_outage(point: &Point) -> Option<Obstacle> {
-    is_usual(point, "lasting_outage").then(|| Obstacle::new(ObstacleKind::Failure, "down until the run ended"))
+    let obstacle = Obstacle::new(ObstacleKind::Failure, "down until the run ended");
+    is_usual(point, "lasting_outage").then_some(Obstacle { distance: f64::MAX, ..obstacle })
 }
 
 /// Finds a quorum that faults took away. Candidates that all lost theirs still compare by how they recover.

@@ -11,6 +11,7 @@ use super::wording::miss_text;
 use crate::analysis::curves::{Curve, Step};
 use crate::analysis::evidence::MIN_DIFFERENCE;
 use crate::analysis::limits::{Cause, Limit, Limits};
+use crate::analysis::lists::bounds;
 use crate::analysis::places::{Place, Scope, curve_name, stored_axes};
 use crate::analysis::points::{Group, LED_BY, Point, RATE, contenders};
 use crate::analysis::ratios::LogSample;
@@ -183,10 +184,14 @@ fn worst_if_narrow(limit: &Limit, point: &Point) -> Option<f64> {
     let figure = limit.figure;
     let values: Vec<f64> = point.lines.iter().filter_map(|line| figure.limited_value(line)).collect();
     let next = match values[..] {
-        _ if figure.combine == Combine::Sum || figure.is_share() => return None,
+        _ if values.is_empty() || figure.combine == Combine::Sum || figure.is_share() => return None,
         [only] => point.range_over_seeds(figure, only),
-        [_, _, _, ..] => LogSample::of(&values)?.prediction_interval(),
-        _ => return None,
+        // Two values give a useless prediction interval, but a third may well lie as far beyond them as they are apart.
+        [one, other] => {
+            let beyond = [2.0 * one - other, 2.0 * other - one];
+            bounds(point.range_over_seeds(figure, one.midpoint(other)).into_iter().chain(beyond))
+        }
+        _ => LogSample::of(&values)?.prediction_interval(),
     };
     if next.iter().all(|&end| limit.admits(end)) {
         return None;

@@ -172,8 +172,7 @@ impl<'a> Evidence<'a> {
         let share = self.result.completed_per_s / max_rate;
         let evidence = format!("the throughput was {} of the {}/s that it allows", percent(share), thousands(max_rate));
         let key = MAX_RATE.full_label();
-        (share >= MIN_BUSY && self.result.shed > 0)
-            .then(|| Bottleneck::new(Resource::RateLimit, &key, evidence, &format!("Raise {key}")))
+        (share >= MIN_BUSY).then(|| Bottleneck::new(Resource::RateLimit, &key, evidence, &format!("Raise {key}")))
     }
 
     fn forwarder(&self) -> Option<Bottleneck> {

@@ -34,6 +34,20 @@ pub(super) fn no_quorum(result: &PointRecord) -> Option<Found> {
     Some(Found { size: None, text: format!("no {quorum}{group}: {up} of {of} voters {were} after {after}{groups}") })
 }
 
+/// Finds a fault that cost no service only because it spared the leader: the voters that it left could not elect another.
+pub(super) fn no_election(result: &PointRecord) -> Option<Found> {
+    let size = result.axes.get("phase1")?.as_u64()?;
+    let left = result.faults.iter().enumerate().filter_map(|(index, fault)| Some((index, fault.voters?)));
+    let (index, voters) = left.min_by_key(|&(index, voters)| (voters.up, std::cmp::Reverse(index)))?;
+    let text = format!(
+        "only {} of {} voters were up after {}, so with phase1={size} the service lasted only because the leader did",
+        voters.up,
+        voters.of,
+        event(result, index)
+    );
+    (size > voters.up as u64 && no_quorum(result).is_none()).then_some(Found { size: None, text })
+}
+
 pub(super) fn lacks_quorum(line: &Json) -> Option<Found> {
     let count = |fault: &Json, key: &str| fault["voters"][key].as_u64();
     let is_minority = |fault: &Json| count(fault, "up").zip(count(fault, "of")).is_some_and(|(up, of)| 2 * up <= of);

@@ -61,6 +61,7 @@ const SERVICE: &[WarningKind] = &[
     warning(HOT_KEY, "read-modify-writes at a hot key conflicted so often that some timed out, or outlasted the run",
         "set load.on_conflict to \"fail\", or spread load.keys").told(""),
     found("no_quorum", Commands(faults::no_quorum)),
+    found("no_election", Commands(faults::no_election)),
     found("minority", Line(faults::lacks_quorum)).marks(Doubtful, QUORUM).unless_shared().untold(),
     warning("no_majority", "faults left too few replicas to decide anything", "use more replicas, or spread them over more zones")
         .marks(Doubtful, QUORUM).unless_shared(),

@@ -75,9 +75,11 @@ fn remarks(best: &Best, scope: &str) -> Vec<String> {
     if let Some(sacrifice) = remarks.last_mut().filter(|_| !best.alternatives.is_empty()) {
         *sacrifice = format!("{sacrifice}; to avoid that, choose {}", listed(&best.alternatives, alternative, ", or "));
     }
-    let doubts = best.values.first().map(|(_, value)| &value.doubts[..]).unwrap_or_default();
-    if best.obstacle.is_none() && !doubts.is_empty() {
-        remarks.push(format!("the result{scope} has a warning: {}", joined(doubts, "and")));
+    if best.obstacle.is_none() && !best.warnings.is_empty() {
+        remarks.push(format!("the result{scope} has a warning: {}", joined(&best.warnings, "and")));
+    }
+    if best.is_limited_by_generator {
+        remarks.push("the load generator was the bottleneck, not the cluster; raise load.clients".into());
     }
     for RuledOut { names, doubt } in &best.ruled_out {
         let merit = best.obstacle.map_or_else(|| format!("better by {}", name(figure)), |_| "within the SLO".into());
@@ -91,8 +93,8 @@ pub(super) fn axes(findings: &Findings) -> Vec<Entry> {
     let spans = findings.what_matters.iter().filter_map(|axis| Some((axis, axis.largest.as_ref()?)));
     let entry = |(axes, alike): (&Vec<String>, Vec<(&Axis, &Span)>)| {
         let &(axis, span) = alike.iter().find(|(_, span)| span.has_effect()).unwrap_or(&alike[0]);
-        let spans: Vec<&Span> = [span].into_iter().chain(&axis.elsewhere).collect();
-        let text = listed(&spans, |span| largest_effect(span, findings.basis.conditions.measured), "; but ");
+        let spans: Vec<&Span> = axis.elsewhere.iter().chain([span]).collect();
+        let text = listed(&spans, |span| largest_effect(span, findings.basis.conditions.measured), "; ");
         Entry::main(text).about(&listed(axes, |axis| axis_text(axis).to_owned(), "+"))
     };
     grouped(spans, |&(axis, _)| &axis.axes).into_iter().map(entry).collect()

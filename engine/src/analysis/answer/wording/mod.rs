@@ -154,6 +154,9 @@ fn slo(slo: &Slo, best: &[Best]) -> Vec<Entry> {
     let has_best = !best.is_empty();
     let allowable = best.iter().filter_map(|best| best.obstacle).find(|obstacle| slo.could_allow(obstacle));
     let verdict = match &slo.met_at {
+        _ if slo.misses.is_empty() && slo.curves.iter().any(|curve| !curve.is_lower_bound) => {
+            "met up to these rates".into()
+        }
         _ if slo.misses.is_empty() => "met".into(),
         Some(Scope { except: Some(rule), .. }) => format!("missed at {rule}, and met elsewhere"),
         Some(scope) if scope.at.is_empty() || scope.at.len() > MAX_NAMED && has_best => {

@@ -70,7 +70,7 @@ pub(super) fn amount(figure: Figure, value: &Value) -> String {
         None if value.is_bracket => "none".into(),
         _ if value.is_lower_bound => format!("at least {}", text(value.value)),
         Some([low, high]) if value.is_bracket && low < high => {
-            format!("{} (not {})", text(low), figure.short_text(high))
+            format!("{} (fails at {})", text(low), figure.short_text(high))
         }
         _ => text(value.value),
     }

@@ -1,0 +1,168 @@
+//! The facts that an answer adds to its best settings, because a reader would decide wrongly without them.
+
+use serde_json::{Value as Json, json};
+
+use super::best::findings;
+use crate::support::desk::Desk;
+
+/// Five replicas of Multi-Paxos, of which the leader has one neighbour.
+const FLEXIBLE: &str = "name = 'x'
+    cluster = { transport = 'sim', protocol = 'multipaxos', replicas = 5, election_timeout = '600ms', leader = 0 }
+    quorum = { phase1 = 4, phase2 = [2, 3] }
+    network = { round_trips = 'a-b 10ms, a-c 60ms, b-c 66ms', regions = 'a+b+c+c+c', client_regions = 'a' }
+    load.rate = 200
+    run = { warmup = '500ms', duration = '9s' }
+    question.metrics = ['p50', 'downtime']\n";
+
+/// A leader that is paused once, and so replaced after a random timeout of 300 to 600 ms.
+const FAILOVER: &str = "name = 'x'
+    cluster.transport = 'sim'
+    load.rate = 300
+    run = { warmup = '100ms', duration = '3s' }
+    faults = [{ at = '500ms', kind = 'pause', for = '1s' }]\n";
+
+fn kinds_of_problems(findings: &Json) -> Vec<&str> {
+    findings["problems"].as_array().unwrap().iter().filter_map(|problem| problem["kind"].as_str()).collect()
+}
+
+#[test]
+fn a_median_from_before_a_failover_comes_with_the_latency_after_it() {
+    let found = findings(&format!("{FLEXIBLE}faults = [{{ at = '6s', kind = 'kill' }}]"), &[]);
+    assert_eq!((&found["best"][0]["at"], &found["best"][0]["stays_slow"]), (&json!({"phase2": "2"}), &json!(true)));
+    assert!(kinds_of_problems(&found).contains(&"stays_slow"));
+
+    let recovered = findings(FAILOVER, &[]);
+    assert!(!kinds_of_problems(&recovered).contains(&"stays_slow"));
+}
+
+#[test]
+fn no_cluster_wins_if_none_came_back() {
+    let found = findings(&format!("{FLEXIBLE}faults = [{{ at = '6s', kind = 'kill', target = [0, 4] }}]"), &[]);
+    assert_eq!(found["best"][0]["obstacle"]["doubt"], "down until the run ended");
+    assert_eq!(found["best"][0]["has_effect"], false);
+}
+
+#[test]
+fn a_fault_that_leaves_too_few_voters_for_an_election_is_a_problem_although_the_leader_survives() {
+    let kill = |targets: &str| {
+        findings(&format!("{FLEXIBLE}faults = [{{ at = '6s', kind = 'kill', target = {targets} }}]"), &[])
+    };
+    assert!(kinds_of_problems(&kill("[3, 4]")).contains(&"no_election"));
+    assert!(!kinds_of_problems(&kill("4")).contains(&"no_election"));
+}
+
+#[test]
+fn a_client_timeout_that_another_election_could_outlast_has_an_alternative() {
+    let best =
+        findings(&format!("{FAILOVER}question.metrics = ['errors']"), &["load.timeout=590ms,1s"])["best"][0].take();
+    assert_eq!(best["sacrifices"][0]["value"], "590ms");
+    assert_eq!(best["alternatives"][0]["at"], json!({"client_timeout": "1s"}));
+}
+
+#[test]
+fn two_repetitions_of_a_failover_meet_an_slo_narrowly_if_a_timeout_could_miss_it() {
+    let narrow = |slo: &str| {
+        let slo = findings(&format!("{FAILOVER}question.slo = '{slo}'"), &["repetitions=2"])["slo"].take();
+        assert_eq!(slo["misses"], json!([]));
+        slo["narrow"].as_array().unwrap().len()
+    };
+    assert_eq!([narrow("downtime<590ms"), narrow("downtime<1s")], [1, 0]);
+}
+
+#[test]
+fn the_fastest_closed_loop_within_an_slo_comes_with_the_next_that_misses_it() {
+    let config = "name = 'x'
+        cluster.transport = 'sim'
+        load = { arrival = 'closed', outstanding = [4, 16, 64] }
+        cost = { command = '200us', sync = '2ms' }
+        run = { warmup = '100ms', duration = '500ms' }
+        question.slo = 'p99<10ms'";
+    let slo = findings(config, &[])["slo"].take();
+    assert_eq!(slo["fastest"]["at"], json!({"outstanding": "16"}));
+    assert_eq!(slo["above_fastest"]["at"], json!({"outstanding": "64"}));
+}
+
+#[test]
+fn a_limit_in_flight_that_is_compared_is_no_lower_bound() {
+    let config = "name = 'x'
+        cluster.transport = 'sim'
+        network.delay = '5ms'
+        load = { in_flight_limit = [16, 512], rate = [1000, 4000] }
+        run = { warmup = '100ms', duration = '1s' }
+        question.slo = 'p99<40ms'";
+    let best = findings(config, &[])["best"][0].take();
+    assert_eq!((&best["at"], &best["undecided"]), (&json!({"in_flight_limit": "512"}), &json!([])));
+}
+
+#[test]
+fn an_axis_without_an_effect_on_the_ranked_metric_names_one_on_another() {
+    let config = "name = 'x'
+        cluster = { transport = 'sim', machine = 'bank', groups = 3 }
+        transactions = { scheme = '2pc', accounts = [60, 6000] }
+        network = { delay = '1ms', client_delay = '1ms' }
+        load.rate = 400
+        run = { warmup = '100ms', duration = '2s' }
+        question.metrics = ['p50', 'p99']";
+    let axis = findings(config, &[])["what_matters"][0].take();
+    assert_eq!(axis["largest"]["verdict"], "same");
+    assert_eq!(
+        (&axis["elsewhere"][0]["metric"], &axis["elsewhere"][0]["worst"]["name"]),
+        (&json!("p99"), &json!("60"))
+    );
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn curves_name_the_winner_at_light_load_if_that_is_another() {
+    let config = "name = 'x'
+        cluster.transport = 'sim'
+        cost = { slot = '1ms', command = '250us' }
+        batch = { commands = 16, linger = ['0us', '2ms'] }
+        load.rate = 'auto'
+        run = { warmup = '300ms', duration = '2s', seed = 1522, repetitions = 2 }";
+    let best = findings(config, &[])["best"].take();
+    assert_eq!([&best[1]["at"]["linger"], &best[2]["at"]["linger"]], ["2ms", "0s"], "{best:#}");
+}
+
+#[test]
+fn a_slow_replica_is_judged_by_the_tail_latency() {
+    let config = "name = 'x'
+        cluster.transport = 'sim'
+        cost.sync = '1ms'
+        storage.blocking = [false, true]
+        load.rate = 300
+        run = { warmup = '100ms', duration = '2s' }
+        faults = [{ at = '500ms', kind = 'slow-disk', extra = '40ms', for = '500ms' }]";
+    let best = findings(config, &[])["best"][0].take();
+    assert_eq!((&best["metric"], &best["at"]), (&json!("p99"), &json!({"blocking": "false"})));
+}
+
+#[test]
+fn a_client_timeout_at_the_median_latency_is_no_overload() {
+    let found = findings(FAILOVER, &["load.timeout=10ms", "delay=4ms", "jitter=1ms", "duration=30s"]);
+    let kinds = kinds_of_problems(&found);
+    assert!(kinds.contains(&"errors") && !kinds.contains(&"early_overload"), "{kinds:?}");
+}
+
+#[test]
+fn clients_that_cannot_send_the_load_are_named_beside_the_nearest_setting() {
+    let config = "name = 'x'
+        cluster = { transport = 'sim', replicas = 9, copies = 3, groups = [9, 18] }
+        network.nic = '50Mbit'
+        load = { rate = 1000, payload = '8KiB' }
+        run = { warmup = '200ms', duration = '1s' }";
+    assert_eq!(findings(config, &[])["best"][0]["is_limited_by_generator"], true);
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn tune_says_that_its_best_value_is_the_largest_that_it_tried() {
+    let config = "name = 'x'
+        tune = ['batch.commands']
+        cluster.transport = 'sim'
+        cost = { slot = '1ms', command = '100us' }
+        batch.commands = [1, 4]
+        run = { warmup = '100ms', duration = '500ms' }";
+    let said = Desk::new(config).run(&["tune", "x.toml", "--goal", "max-throughput", "--slo", "p99<50ms"]);
+    assert!(said.out.contains("batch.commands=4 is the largest value"), "{}", said.out);
+}
