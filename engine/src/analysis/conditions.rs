@@ -26,10 +26,6 @@ pub(crate) struct Conditions {
 }
 
 impl Conditions {
-    pub(super) const fn has_faults(&self) -> bool {
-        !self.faults.is_empty()
-    }
-
     pub(super) fn of_runs(runs: &[StoredRun]) -> Self {
         let points: Vec<&Coordinates> = runs.iter().flat_map(|run| run.points.keys()).collect();
         let is_measured = |at: &&Coordinates| at.get(WORLD).is_none_or(|world| world == "real");

@@ -231,6 +231,7 @@ impl TuneArgs {
         folder.document["recommendation"] = json!(outcome.recommended().map(|each| each.settings.to_string()));
         folder.document["limit"] = json!(remarks.limit);
         folder.document["problems"] = json!(remarks.problems);
+        folder.document["range"] = json!(remarks.range);
         folder.document["answer"] = json!(as_texts(&findings::lines(&outcome, &remarks, &space, &plan)));
         folder.write("complete")?;
         if let Err(failure) = page(&folder.path).and_then(|report| store(&report, &report_in(&folder.path))) {

@@ -50,7 +50,7 @@ pub(super) fn lines(outcome: &TuneOutcome, remarks: &Remarks, space: &Space, pla
         Line::new("SLO", slo(outcome, plan).map(Entry::main)),
         Line::new(
             &capitalized(space.figures()[0].label()),
-            best.map(|best| achieved(best, space, plan)).unwrap_or_default(),
+            best.map(|best| achieved(best, remarks, space, plan)).unwrap_or_default(),
         ),
         Line::new("Bottleneck", remarks.limit.iter().map(Entry::main)),
         Line::new("Basis", [&basis].into_iter().chain(&raised).chain(&strict).chain(&outcome.notes).map(Entry::main)),
@@ -115,7 +115,9 @@ fn unreliable(chosen: &Contender, outcome: &TuneOutcome, space: &Space) -> Vec<S
     let better = outcome.contenders.iter().filter(|&each| worth(each) > worth(chosen));
     let of_better =
         better.filter_map(|each| Some(format!("{} has a better median, but {}", each.settings.text(), passes(each)?)));
-    passes(chosen).map(|passes| format!("it {passes}")).into_iter().chain(of_better).collect()
+    let reliable = outcome.contenders.iter().filter(|each| each.always_held()).map(|each| each.settings.text());
+    let reliable: Vec<String> = reliable.map(|settings| format!("; {settings} passed in all")).collect();
+    passes(chosen).map(|passes| format!("it {passes}{}", reliable.concat())).into_iter().chain(of_better).collect()
 }
 
 /// Names the finalists that are as good as the chosen one, and those that may be.
@@ -193,7 +195,7 @@ fn relief_of_clients(space: &Space) -> &'static str {
 }
 
 /// Returns the value of a finalist, with its ratio to the default and the rates between which its highest one lies.
-fn achieved(contender: &Contender, space: &Space, plan: &Plan) -> Vec<Entry> {
+fn achieved(contender: &Contender, remarks: &Remarks, space: &Space, plan: &Plan) -> Vec<Entry> {
     let Some(value) = contender.value() else { return Vec::new() };
     let figure = space.figures()[0];
     let value = if figure.scale == Scale::Number { figure.text(value) } else { value_text(figure, value) };
@@ -218,11 +220,9 @@ fn achieved(contender: &Contender, space: &Space, plan: &Plan) -> Vec<Entry> {
     let bracket = met.zip(missed).map(|(met, missed)| {
         format!("the SLO was met at an offered {}/s, and not reliably at {}/s", thousands(met), thousands(missed))
     });
-    let range = contender.level().filter(|_| space.objective.rate.is_some()).and_then(|level| {
-        let [low, high] = bounds(level.values.iter().copied());
-        let [low_text, high_text] = [low, high].map(|end| value_text(figure, end));
-        (high > MAX_QUIET_SPREAD * low)
-            .then(|| format!("that is the median; its {} runs had {low_text} to {high_text}", level.values.len()))
+    let range = remarks.range.filter(|[low, high]| *high > MAX_QUIET_SPREAD * low).map(|ends| {
+        let [low, high] = ends.map(|end| value_text(figure, end));
+        format!("that is the median; all its runs of that length had {low} to {high}")
     });
     [value + &beside].into_iter().chain(bracket).chain(range).map(Entry::main).collect()
 }

@@ -12,6 +12,7 @@ use super::journal::Step;
 use super::objective::Objective;
 use super::{Contender, SearchPhase, Slo, TrialLoad, TuneOutcome};
 use crate::analysis::answer::Answer;
+use crate::analysis::lists::bounds;
 use crate::tune::slo::{SloVerdict, failure};
 
 const REFUTED: &str = "In an earlier run of the search, these settings had a case that the SLO forbids. They passed the confirming \
@@ -24,6 +25,8 @@ pub(super) struct Remarks {
     /// The bottleneck.
     pub(super) limit: Option<String>,
     pub(super) problems: Vec<String>,
+    /// Under a fixed load of commands, the lowest and the highest value of all runs at full length.
+    pub(super) range: Option<[f64; 2]>,
 }
 
 impl Remarks {
@@ -45,12 +48,21 @@ impl Remarks {
         }
         let failing = outcome.contenders.iter().filter(|each| !each.always_held());
         found.extend(failing.filter_map(|each| failure_of(each, slo, objective, steps)));
-        Self { limit: bottleneck(chosen, steps, dir), problems: found }
+        Self { limit: bottleneck(chosen, steps, dir), problems: found, range: range(chosen, objective, steps) }
     }
 
     pub(super) fn stored(document: &Json) -> Self {
         Self::deserialize(document).unwrap_or_default()
     }
+}
+
+fn range(chosen: &Contender, objective: Objective, steps: &[Step]) -> Option<[f64; 2]> {
+    objective.rate?;
+    let own = || steps.iter().filter(|step| step.trial.settings == chosen.settings);
+    let [_, longest_s] = bounds(own().map(|step| step.trial.seconds));
+    let full = own().filter(|step| step.trial.seconds >= longest_s);
+    Some(bounds(full.map(|step| objective.value_and_delay(&step.seen).0)))
+        .filter(|ends| ends.iter().all(|end| end.is_finite()))
 }
 
 /// Says why a finalist's runs failed, because its values in the table may all meet the SLO.

@@ -166,3 +166,28 @@ fn tune_says_that_its_best_value_is_the_largest_that_it_tried() {
     let said = Desk::new(config).run(&["tune", "x.toml", "--goal", "max-throughput", "--slo", "p99<50ms"]);
     assert!(said.out.contains("batch.commands=4 is the largest value"), "{}", said.out);
 }
+
+#[test]
+fn an_availability_of_the_whole_run_comes_with_the_share_that_a_spike_leaves() {
+    let config = "name = 'x'
+        cluster.transport = 'sim'
+        cost.command = '1ms'
+        batch.commands = 1
+        load.rate = 500
+        shedding = { policy = 'queue', max_queue = [10, 100] }
+        run = { warmup = '100ms', duration = '5s' }
+        faults = [{ at = '1s', kind = 'load', factor = 4, for = '1s' }]";
+    let share = findings(config, &[])["best"][0]["completed_in_fault"].as_f64().unwrap();
+    assert!((0.45..0.6).contains(&share), "1,000 of 2,000 commands/s, and not {share}");
+}
+
+#[test]
+fn transactions_that_wait_for_each_other_name_their_locks() {
+    let config = "name = 'x'
+        cluster = { transport = 'sim', machine = 'bank', groups = 4 }
+        transactions = { scheme = '2pc', accounts = 40 }
+        network = { delay = '2ms', client_delay = '1ms' }
+        load = { rate = 600, clients = 2 }
+        run = { warmup = '100ms', duration = '2s' }";
+    assert_eq!(findings(config, &[])["bottlenecks"][0]["bottleneck"]["resource"], "locks");
+}

@@ -374,3 +374,11 @@ fn an_election_behind_the_connections_of_all_cores_names_a_timeout_that_avoids_i
     assert!(warning(&ran.lines()[0], "timeout_too_short").is_some_and(|text| text.contains("\"720ms\"")));
     assert_eq!(SimulatedRun::of_protocols(lines, &[&set[..], &["election_timeout=720ms"]].concat()).elections(), 0);
 }
+
+#[test]
+fn waits_behind_large_values_are_no_outage_of_an_earlier_fault() {
+    let lines = "batch.bytes = '32KiB'\nload = { rate = 169, payload = '95% 1KiB + 5% 32KiB' }\nrun.seed = 39869
+        faults = [{ at = '1s', kind = 'isolate', target = 'follower', for = '1s' }]";
+    let set = ["protocol=raft", "delay=10ms", "nic=25Mbit", "disk_bandwidth=4MB", "warmup=500ms", "duration=7300ms"];
+    SimulatedRun::of_protocols(lines, &set).has("/faults/0/throughput_back_ns", 0.0..1.0);
+}

@@ -46,6 +46,8 @@ pub enum Resource {
     Elections,
     /// `shedding.max_rate`.
     RateLimit,
+    /// The locks of transactions.
+    Locks,
     /// No single limit was found.
     Unknown,
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use quorumbench_harness::results::{Coordinates, Resource};
+use quorumbench_harness::results::{Coordinates, PointRecord, Resource};
 use quorumbench_harness::sorting::SharedSort;
 
 use super::cells::{Cell, Cells, Row};
@@ -13,7 +13,7 @@ use super::problems;
 use super::ranking::{Ranking, cost, difference};
 use super::sacrifices::{sacrifice, with_graver};
 use crate::analysis::evidence::{Difference, Evidence};
-use crate::analysis::lists::{distinct, grouped};
+use crate::analysis::lists::{distinct, grouped, median};
 use crate::analysis::places::{Place, Scope};
 use crate::analysis::points::{LED_BY, Point, Varied};
 
@@ -146,6 +146,8 @@ impl<'a> Contest<'a> {
             within: within.fold(0.0, f64::max),
             has_lower_bounds: others().any(|(_, it)| it.evidence == Evidence::Bounded),
             is_only_eligible: outcomes.iter().all(|outcome| outcome.ranking.ranked.len() == 1),
+            is_only_candidate: outcomes.iter().all(|outcome| outcome.ranking.row.candidates().len() == 1),
+            completed_in_fault: outcomes.iter().filter_map(|it| completed_in_fault(it.first().point)).reduce(f64::min),
             tie_break: self.tie_break(outcomes, &leaders),
             ruled_out: self.passed_over(outcomes),
             narrow_misses: self.narrow_misses(outcomes),
@@ -366,6 +368,15 @@ fn always_level(outcomes: &[&Outcome<'_>]) -> Vec<Place> {
     level
 }
 
+fn completed_in_fault(point: &Point) -> Option<f64> {
+    let lowest = |result: &PointRecord| {
+        // A rejection is a response, so it is no fall of the throughput.
+        let fallen = result.effects.iter().filter(|effect| effect.fell || result.shed > 0);
+        fallen.filter_map(|effect| Some(effect.completed_per_s? / effect.expected_per_s?)).fold(1.0, f64::min)
+    };
+    median(&point.results.iter().map(lowest).collect::<Vec<_>>()).filter(|&share| share < MAX_FALLEN_SHARE)
+}
+
 fn is_limited_by_generator(cell: &Cell<'_>) -> bool {
     let is_overloaded = cell.obstacle.is_some_and(|obstacle| obstacle.kind == ObstacleKind::Overload);
     is_overloaded && cell.point.bottleneck().is_some_and(|bottleneck| bottleneck.resource == Resource::Generator)
@@ -377,3 +388,4 @@ fn is_open(difference: &Difference) -> bool {
 }
 
 const MAX_OPEN: f64 = 2.0;
+const MAX_FALLEN_SHARE: f64 = 0.9;

@@ -93,6 +93,11 @@ fn largest(cells: &Cells<'_>, winners: &[&Point]) -> Option<(f64, Span)> {
         failing_at,
         missing_slo: missing_slo(cells, ranking),
         best: ranking.ranked[0].found(),
+        tied: ranking
+            .others()
+            .filter(|(_, it)| matches!(it.evidence, Evidence::Same(_)))
+            .map(|(cell, _)| cell.name.clone())
+            .collect(),
         worst: worst.map(Cell::found),
         ratio: difference.map(|it| it.ratio).filter(|ratio| ratio.is_normal()),
         interval: difference.and_then(|it| it.interval).filter(|ends| ends.iter().all(|end| end.is_normal())),

@@ -256,6 +256,8 @@ pub(super) struct Best {
     pub(super) undecided: Vec<Place>,
     pub(super) has_lower_bounds: bool,
     pub(super) is_only_eligible: bool,
+    /// True if no other settings have a value under these conditions, for example because they do not support a fault.
+    pub(super) is_only_candidate: bool,
     /// False if no candidate is shown to be worse.
     pub(super) has_effect: bool,
     /// True if further settings are as good under some of the conditions.
@@ -271,6 +273,8 @@ pub(super) struct Best {
     pub(super) narrow_misses: Vec<RuledOut>,
     /// True if the latency with the best settings does not recover from a fault.
     pub(super) stays_slow: bool,
+    /// The share of the load that they complete during or after a fault, if that is clearly less than all.
+    pub(super) completed_in_fault: Option<f64>,
     /// True if a nearest point is overloaded because its clients cannot send the load.
     pub(super) is_limited_by_generator: bool,
     /// The warnings of the best point that none of its values measures. Only a scope of one condition has them.
@@ -412,6 +416,8 @@ pub(super) struct Span {
     /// The values that miss a condition of the SLO on another metric, which some value meets. The `doubt` is that metric.
     pub(super) missing_slo: Vec<RuledOut>,
     pub(super) best: Value,
+    /// The values that tie with the best.
+    pub(super) tied: Vec<String>,
     /// `None` if all other values fail.
     pub(super) worst: Option<Value>,
     pub(super) verdict: Option<Verdict>,

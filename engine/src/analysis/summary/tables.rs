@@ -221,6 +221,9 @@ impl<'a> Tables<'a> {
 fn legend(table: &Table, shown: &[Figure], marks: Marks) -> String {
     let is_needed = |names: &[&str]| names.is_empty() || shown.iter().any(|figure| names.contains(&figure.name));
     let mut sentences: Vec<&str> = table.legend.iter().filter(|(names, _)| is_needed(names)).map(|it| it.1).collect();
+    if marks.doubted {
+        sentences.push("? marks a value in doubt, such as a time that some trials never reached");
+    }
     if marks.interval_of_trials {
         sentences.push("\u{b1} is half of a 95 % interval");
     }

@@ -52,7 +52,7 @@ impl Evidence<'_> {
         let mut cut_off = begun.clone();
         let voters = voters_up(self.point, self.events);
         let state_at = |at: u64| voters.iter().rfind(|state| state.from_ns <= at.cast_signed());
-        let (unusual, mut others) = self.unusual_waits();
+        let (unusual, mut others) = self.unusual_waits(usual_p99_ns);
         let mut served_since = 0;
         for wait in unusual {
             let has_quorum = state_at(wait.during.start).is_none_or(|state| state.is_quorum);
@@ -154,17 +154,21 @@ impl Evidence<'_> {
 
     /// Returns the waits that outlast the window, span an election, or are twice as long as any before the first fault, by
     /// their starts. Also returns those before that fault.
-    fn unusual_waits(&self) -> (Vec<Wait>, Vec<Wait>) {
+    fn unusual_waits(&self, usual_p99_ns: Option<u64>) -> (Vec<Wait>, Vec<Wait>) {
         let length = self.window.length_ns();
         let long = self.waits().filter(|wait| wait.length_ns() >= MIN_WAIT_NS.max(usual_wait_ns(self.point)));
         let first = self.first_start();
         let (early, mut waits): (Vec<Wait>, Vec<Wait>) = long.partition(|wait| wait.during.end <= first);
         let usual = early.iter().map(Wait::length_ns).max().unwrap_or_default();
+        // The time before the fault may have too few waits to show how long a large value holds up the others.
+        let by_latency = if self.offer.is_some() { usual_p99_ns.unwrap_or(0).min(MAX_USUAL_P99_NS) } else { 0 };
         let elections = self.events.iter().filter(|event| event.kind == EventKind::Leader);
         let elections: BTreeSet<u64> = elections.filter_map(|event| event.at_ns.try_into().ok()).collect();
         waits.retain(|wait| {
             let has_election = elections.range(wait.during.clone()).next().is_some();
-            wait.length_ns() > 2 * usual || has_election || wait.during.end == length && wait.length_ns() > usual
+            wait.length_ns() > 2 * usual.max(by_latency)
+                || has_election
+                || wait.during.end == length && wait.length_ns() > usual
         });
         waits.shared_sort_by_key(|wait| wait.during.start);
         (waits, early)
@@ -376,3 +380,5 @@ impl Span {
 const MIN_SPAN_NS: u64 = 200_000_000;
 /// The shortest time of service after which an outage is no longer that of the last fault.
 const MIN_CALM_NS: u64 = 1_000_000_000;
+/// The highest p99 that explains a wait. A higher one may come from a queue, which still drains steadily.
+const MAX_USUAL_P99_NS: u64 = 50_000_000;

@@ -38,6 +38,7 @@
 //! 3. `load.outstanding` or `load.in_flight_limit`, if it is reached, and commits are as quick as when idle.
 //! 4. A replica's CPU, if it is 80 % busy.
 //! 5. Any NIC that is 97 % busy, although the window is full: the clients' batches may delay the commits.
+//! 6. The locks of transactions, if 30 % of the first attempts hit one.
 //!
 //! A commit is as quick as when idle up to 2.5 times the shortest, plus 200 us. In virtual time without loss, where
 //! every speed is known, this is not asked.
@@ -161,6 +162,7 @@ impl<'a> Evidence<'a> {
             .or_else(|| self.in_flight())
             .or_else(|| above(&replica, MIN_NEARLY_BUSY))
             .or_else(|| above(&other_nic, MIN_BACKLOGGED))
+            .or_else(|| self.locks())
             .unwrap_or_else(|| self.unknown())
     }
 
@@ -173,6 +175,13 @@ impl<'a> Evidence<'a> {
         let evidence = format!("the throughput was {} of the {}/s that it allows", percent(share), thousands(max_rate));
         let key = MAX_RATE.full_label();
         (share >= MIN_BUSY).then(|| Bottleneck::new(Resource::RateLimit, &key, evidence, &format!("Raise {key}")))
+    }
+
+    fn locks(&self) -> Option<Bottleneck> {
+        let refused = self.result.transactions.as_ref()?.per_user?.refused;
+        let evidence = format!("{} of the first attempts hit a lock", percent(refused));
+        let remedy = "Raise transactions.accounts, or choose a transactions.scheme that holds no locks";
+        (refused >= MIN_CONTENDED).then(|| Bottleneck::new(Resource::Locks, "lock contention", evidence, remedy))
     }
 
     fn forwarder(&self) -> Option<Bottleneck> {
@@ -317,5 +326,7 @@ const MIN_WRITING: f64 = 0.6;
 const MIN_WINDOW_USED: f64 = 0.6;
 /// The utilisation from which the packet forwarder delays packets.
 const MIN_FORWARDING: f64 = 0.7;
+/// The share of transactions that hit a lock, from which their retries explain a low throughput.
+const MIN_CONTENDED: f64 = 0.3;
 const MIN_BUSY: f64 = 0.9;
 const MIN_NEARLY_BUSY: f64 = 0.8;

@@ -28,14 +28,10 @@ pub(super) fn best(findings: &Findings) -> Vec<Entry> {
         let scope = best.scope.full_suffix(MAX_NAMED);
         let role = if best.scope.is_all() { Role::Main } else { Role::Item };
         entries.push(Entry::new(role, if scope.is_empty() { text } else { format!("{}: {text}", scope.trim_start()) }));
+        if best.obstacle.is_some_and(|obstacle| obstacle.distance >= f64::MAX) && !best.has_effect {
+            continue;
+        }
         entries.extend(remarks(best, &scope).into_iter().filter(|it| said.insert(it.clone())).map(Entry::main));
-    }
-    let mut metrics = findings
-        .best
-        .iter()
-        .flat_map(|best| best.values.iter().map(|it| it.0).chain(best.extremes.iter().map(|it| it.0)));
-    if findings.basis.conditions.has_faults() && metrics.any(|metric| metric.0.name == "availability") {
-        entries.push(Entry::main("availability is that of the whole run, not that during the fault"));
     }
     if findings.has_only_nearest() {
         for caveat in &findings.basis.caveats {
@@ -55,6 +51,12 @@ pub(super) fn best(findings: &Findings) -> Vec<Entry> {
 fn remarks(best: &Best, scope: &str) -> Vec<String> {
     let figure = best.metric.0;
     let mut remarks = Vec::new();
+    if let Some(share) = best.completed_in_fault.filter(|_| best.has_effect || best.obstacle.is_none()) {
+        remarks.push(format!(
+            "these values are of the whole run; the fault{scope} leaves only {:.0} % of the throughput",
+            100.0 * share
+        ));
+    }
     if best.stays_slow && best.obstacle.is_none() {
         remarks.push(format!("its latency{scope} does not recover from the fault, and stays over twice as high"));
     }
@@ -111,6 +113,7 @@ fn leaders(best: &Best, findings: &Findings) -> String {
     let texts = value_texts(best);
     if best.is_only_eligible {
         let claim = match &findings.slo {
+            _ if best.is_only_candidate => "has a result",
             Some(slo) if slo.met_at.as_ref().is_some_and(|met| met.count == best.scope.count) => "meets the SLO",
             Some(_) => "meets the SLO and is not ruled out",
             None => "is not ruled out",
@@ -119,7 +122,10 @@ fn leaders(best: &Best, findings: &Findings) -> String {
     }
     let excludes_some = findings.slo.as_ref().is_some_and(|slo| slo.met_at.is_some());
     let within_slo = if excludes_some && figure.name != SLO_RATE.name { " within the SLO" } else { "" };
-    let value = texts.first().map(|(_, text)| format!(": {text}")).unwrap_or_default();
+    // Settings that are only too noisy to tell from the best may have quite another value.
+    let whose =
+        if best.undecided.is_empty() || best.has_lower_bounds { String::new() } else { format!(" with {}", best.at) };
+    let value = texts.first().map(|(_, text)| format!(": {text}{whose}")).unwrap_or_default();
     let others = if all.len() == 1 { texts.get(1..).unwrap_or_default() } else { &[] };
     let (names, end) = (alternatives(&all), best_end(figure));
     let mut clauses = vec![format!("{names} has the {end} {metric}{within_slo}{everywhere}{value}{}", with(others))];
@@ -190,6 +196,7 @@ fn nearest(best: &Best, obstacle: &Obstacle, slo: Option<&Slo>) -> String {
 fn value_texts(best: &Best) -> Vec<(String, String)> {
     let named = |figure: Figure, highest: &Value| match highest.extent {
         Some(Extent::NoOutage) => String::new(),
+        _ if figure.combine == Combine::Sum && highest.value > 0.0 => format!("total {} ", name(figure)),
         _ => format!("{} ", name(figure)),
     };
     let single =
@@ -223,7 +230,11 @@ fn largest_effect(span: &Span, is_measured: bool) -> String {
     };
     let [best_amount, worst_amount] = [&span.best, worst].map(|value| amount(figure, value));
     let ratio = span.ratio.filter(|&ratio| has_telling_ratios(figure) && distance(ratio, false) != "0");
-    let [best_name, worst_name] = [&span.best, worst].map(|value| quoted(&value.name));
+    let [mut best_name, worst_name] = [&span.best, worst].map(|value| quoted(&value.name));
+    if verdict.differs() && span.tied.len() < MAX_NAMES {
+        best_name =
+            joined(&[best_name].into_iter().chain(span.tied.iter().map(|name| quoted(name))).collect::<Vec<_>>(), "or");
+    }
     let contrast = match ratio {
         Some(ratio) => {
             let evidence = match span.interval {
