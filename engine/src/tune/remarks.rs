@@ -4,7 +4,7 @@ use std::path::Path;
 
 use quorumbench_harness::results::{Bottleneck, Resource, StoredRun, runs_in};
 use quorumbench_harness::sorting::SharedSort;
-use quorumbench_harness::text::rate_text;
+use quorumbench_harness::text::{joined, rate_text};
 use serde::Deserialize;
 use serde_json::Value as Json;
 
@@ -12,7 +12,7 @@ use super::journal::Step;
 use super::objective::Objective;
 use super::{Contender, SearchPhase, Slo, TrialLoad, TuneOutcome};
 use crate::analysis::answer::Answer;
-use crate::analysis::lists::bounds;
+use crate::analysis::lists::{bounds, grouped};
 use crate::tune::slo::{SloVerdict, failure};
 
 const REFUTED: &str = "In an earlier run of the search, these settings had a case that the SLO forbids. They passed the confirming \
@@ -46,8 +46,8 @@ impl Remarks {
         if !objective.is_rate() && steps.iter().any(is_refuted) {
             found.insert(0, REFUTED.into());
         }
-        let failing = outcome.contenders.iter().filter(|each| !each.always_held());
-        found.extend(failing.filter_map(|each| failure_of(each, slo, objective, steps)));
+        found.extend(outcome.contenders.iter().filter_map(|each| failure_of(each, slo, objective, steps)));
+        found.extend(dropped(outcome, slo, objective, steps));
         Self { limit: bottleneck(chosen, steps, dir), problems: found, range: range(chosen, objective, steps) }
     }
 
@@ -67,9 +67,9 @@ fn range(chosen: &Contender, objective: Objective, steps: &[Step]) -> Option<[f6
 
 /// Says why a finalist's runs failed, because its values in the table may all meet the SLO.
 fn failure_of(finalist: &Contender, slo: &Slo, objective: Objective, steps: &[Step]) -> Option<String> {
-    let own = steps
-        .iter()
-        .filter(|step| step.trial.phase == SearchPhase::Confirming && step.trial.settings == finalist.settings);
+    // A search for the highest rate overloads its candidates on purpose, and one of trials begins with too few.
+    let counts = |step: &Step| step.trial.phase == SearchPhase::Confirming || objective.rate.is_some();
+    let own = steps.iter().filter(|step| counts(step) && step.trial.settings == finalist.settings);
     let why = |step: &Step| match slo.verdict(&step.seen) {
         SloVerdict::Missed(why) if !objective.is_rate() => failure(&step.seen).or(Some(why)),
         _ => failure(&step.seen),
@@ -77,6 +77,27 @@ fn failure_of(finalist: &Contender, slo: &Slo, objective: Objective, steps: &[St
     let failures: Vec<String> = own.clone().filter_map(why).collect();
     let (why, settings) = (failures.first()?, finalist.settings.text());
     Some(format!("With {settings}, {} of {} runs failed (the first: {why}).", failures.len(), own.count()))
+}
+
+/// Names the candidates that failed under a fixed load, and so never became finalists.
+fn dropped(outcome: &TuneOutcome, slo: &Slo, objective: Objective, steps: &[Step]) -> Option<String> {
+    const MAX_NAMED: usize = 4;
+    objective.rate?;
+    let mut failed = Vec::new();
+    for (settings, own) in grouped(steps, |step| &step.trial.settings) {
+        let is_finalist = outcome.contenders.iter().any(|each| each.settings == *settings);
+        if !is_finalist && let SloVerdict::Missed(why) = slo.verdict(&own.last()?.seen) {
+            failed.push((why, settings.text()));
+        }
+    }
+    let more = failed.split_off(failed.len().min(MAX_NAMED)).len();
+    let more = if more > 0 { format!("; and {more} more") } else { String::new() };
+    let mut texts = Vec::new();
+    for (why, alike) in grouped(&failed, |(why, _)| why) {
+        let names: Vec<&String> = alike.iter().map(|(_, name)| name).collect();
+        texts.push(format!("{} ({why})", joined(&names, "and")));
+    }
+    (!texts.is_empty()).then(|| format!("Failed in the search: {}{more}.", texts.join("; ")))
 }
 
 /// Returns the problems that an answer would name, if the confirming runs were the repetitions of one point.

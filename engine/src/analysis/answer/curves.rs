@@ -191,7 +191,6 @@ fn slo_rate_cell<'a>(curve: &Curve<'_>, max: Cell<'a>, limits: &Limits) -> Cell<
     };
     let is_bound = rate >= curve.highest_rate() && max.is_bound;
     let next = curve.steps.iter().map(|step| step.rate).find(|&next| next > rate && !is_bound);
-    let next = next.map(|next| if max.has_values() { next.min(max.value()) } else { next });
     Cell {
         estimate: Some(Estimate::without_values(rate, next.map(|next| [rate, next]))),
         is_bound,

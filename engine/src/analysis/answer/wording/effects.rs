@@ -53,12 +53,12 @@ fn remarks(best: &Best, scope: &str) -> Vec<String> {
     let mut remarks = Vec::new();
     if let Some(share) = best.completed_in_fault.filter(|_| best.has_effect || best.obstacle.is_none()) {
         remarks.push(format!(
-            "these values are of the whole run; the fault{scope} leaves only {:.0} % of the throughput",
+            "these values are of the whole run; with the fault{scope}, it serves only {:.0} % of the load that is offered",
             100.0 * share
         ));
     }
     if best.stays_slow && best.obstacle.is_none() {
-        remarks.push(format!("its latency{scope} does not recover from the fault, and stays over twice as high"));
+        remarks.push(format!("its latency{scope} does not recover from the fault, and is far higher after it"));
     }
     for RuledOut { names, doubt } in &best.narrow_misses {
         let names = some_of(names);

@@ -171,7 +171,9 @@ fn slo(slo: &Slo, best: &[Best]) -> Vec<Entry> {
             )
         }
         None if slo.curves.iter().any(|curve| curve.rate.is_some()) => "missed by some curves".into(),
-        None => allowable.map_or("missed".into(), |it| format!("missed only because the best {}", it.doubt)),
+        None => allowable.map_or("missed".into(), |it| {
+            format!("missed: the best meets its conditions, but {}, and no condition allows that", it.doubt)
+        }),
     };
     let mut rates = rates_within(&slo.curves);
     let verdict = if slo.misses.is_empty() && (1..=MAX_NAMED).contains(&rates.len()) {
