@@ -282,7 +282,11 @@ impl Condition {
             Some(&value) => {
                 let has_lasted = seen.figures.contains_key(&format!("{FAILED}{ENDLESS}"));
                 let bound = if has_lasted && self.limit.figure == Figure::known("downtime") { "at least " } else { "" };
-                format!("{} {bound}{}", self.name, self.limit.figure.text(value))
+                format!(
+                    "{} {bound}{}",
+                    Figure::named(self.name).map_or(self.name, Figure::label),
+                    self.limit.figure.text(value)
+                )
             }
             None => format!("no {}", self.name),
         }

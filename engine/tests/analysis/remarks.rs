@@ -28,7 +28,8 @@ fn kinds_of_problems(findings: &Json) -> Vec<&str> {
 #[test]
 fn a_median_from_before_a_failover_comes_with_the_latency_after_it() {
     let found = findings(&format!("{FLEXIBLE}faults = [{{ at = '6s', kind = 'kill' }}]"), &[]);
-    assert_eq!((&found["best"][0]["at"], &found["best"][0]["stays_slow"]), (&json!({"phase2": "2"}), &json!(true)));
+    assert_eq!(found["best"][0]["at"], json!({"phase2": "2"}));
+    assert!(found["best"][0]["p99_after_fault"][0]["value"].as_f64() > Some(60e6), "the new leader is far away");
     assert!(kinds_of_problems(&found).contains(&"stays_slow"));
 
     let recovered = findings(FAILOVER, &[]);
@@ -190,4 +191,17 @@ fn transactions_that_wait_for_each_other_name_their_locks() {
         load = { rate = 600, clients = 2 }
         run = { warmup = '100ms', duration = '2s' }";
     assert_eq!(findings(config, &[])["bottlenecks"][0]["bottleneck"]["resource"], "locks");
+}
+
+#[test]
+fn a_closed_loop_that_saturates_only_some_clusters_gives_a_lower_bound_for_the_others() {
+    let config = "name = 'x'
+        cluster.transport = 'sim'
+        network.delay = '5ms'
+        cost.command = ['10us', '1ms']
+        batch.commands = 4
+        load = { arrival = 'closed', outstanding = 64 }
+        run = { warmup = '200ms', duration = '1s' }";
+    let values = findings(config, &[])["metrics"][0]["rows"][0]["values"].take();
+    assert_eq!([&values[0]["is_lower_bound"], &values[1]["is_lower_bound"]], [true, false], "{values:#}");
 }

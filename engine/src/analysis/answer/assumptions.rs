@@ -2,7 +2,7 @@
 
 use serde_json::Value as Json;
 
-use super::findings::{Caveat, UnlimitedResource};
+use super::caveats::{Caveat, UnlimitedResource};
 use crate::analysis::points::{Group, Point, amount, contenders};
 
 /// Returns each unlimited resource of which some point needs more than ordinary servers have to spare.

@@ -10,9 +10,10 @@ use quorumbench_harness::spec::keys::value::AUTO;
 use quorumbench_harness::spec::{MAX_ROUNDS, ProtocolName};
 use serde_json::Value as Json;
 
+use super::caveats::{Basis, Caveat, Inequality};
 use super::cells::Row;
 use super::comparisons::{Compared, Study};
-use super::findings::{Basis, Caveat, IGNORE_BUSY, Inequality, Metric};
+use super::findings::{IGNORE_BUSY, Metric};
 use super::{IGNORED, assumptions};
 use crate::analysis::conditions::{Conditions, partial_settings};
 use crate::analysis::curves::Curve;

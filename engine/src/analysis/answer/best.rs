@@ -7,7 +7,7 @@ use quorumbench_harness::sorting::SharedSort;
 
 use super::cells::{Cell, Cells, Row};
 use super::findings::{
-    Alternative, Best, Candidate, Metric, Obstacle, ObstacleKind, RuledOut, Sacrifice, TieBreak, Verdict,
+    Alternative, Best, Candidate, Metric, Obstacle, ObstacleKind, RuledOut, Sacrifice, TieBreak, Value, Verdict,
 };
 use super::problems;
 use super::ranking::{Ranking, cost, difference};
@@ -151,7 +151,7 @@ impl<'a> Contest<'a> {
             tie_break: self.tie_break(outcomes, &leaders),
             ruled_out: self.passed_over(outcomes),
             narrow_misses: self.narrow_misses(outcomes),
-            stays_slow: outcomes.iter().any(|outcome| problems::is_usual(outcome.first().point, "stays_slow")),
+            p99_after_fault: outcomes.iter().find_map(|outcome| outcome.p99_after_fault()).unwrap_or_default(),
             is_limited_by_generator: ranking.nearest.iter().any(|cell| is_limited_by_generator(cell)),
             warnings: Vec::new(),
             sacrifices: self.sacrifices(&leaders, ranking.row),
@@ -325,6 +325,17 @@ impl<'a> Outcome<'a> {
 
     fn has_effect(&self) -> bool {
         self.leading.len() < self.ranking.row.candidates().len()
+    }
+
+    fn p99_after_fault(&self) -> Option<Vec<Value>> {
+        let (best, others) =
+            self.ranking.ranked.split_first().filter(|(best, _)| problems::is_usual(best.point, "stays_slow"))?;
+        let value = |cell: &&Cell<'_>| {
+            let times: Vec<f64> = cell.point.results.iter().filter_map(PointRecord::p99_after_faults_ns).collect();
+            Some(Value { name: cell.name.clone(), value: median(&times)?, ..Value::default() })
+        };
+        let lowest = others.iter().filter_map(value).min_by(|a, b| a.value.total_cmp(&b.value));
+        Some([value(best)?].into_iter().chain(lowest).collect())
     }
 
     fn has_lost_quorum(&self) -> bool {

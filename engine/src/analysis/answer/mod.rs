@@ -20,6 +20,7 @@ mod assumptions;
 mod basis;
 mod best;
 mod bottlenecks;
+mod caveats;
 mod cells;
 mod comparisons;
 mod curves;
@@ -89,8 +90,9 @@ impl Answer {
             let mut found: Vec<Best> = contest.iter().flat_map(Contest::findings).collect();
             // The run chose this rate, so its flaws, such as too few commands, are not those of the settings.
             found.retain(|it| !is_at_equal_load || it.obstacle.is_none_or(|it| it.kind != ObstacleKind::Doubt));
-            // Latency that nobody asked for is news only if another curve has the lowest.
-            let found = if study.is_main { found } else { with_other_winners(found, &best) };
+            // Latency that nobody asked for is news only if it speaks against a curve with the highest throughput.
+            let confirms = |own: &Best, other: &Best| other.leaders().iter().all(|it| own.leaders().contains(it));
+            found.retain(|own| study.is_main || !best.iter().any(|other| confirms(own, other)));
             let at_light_load = if is_at_equal_load { winners_at_light_load(study, &found) } else { Vec::new() };
             best.extend(found.into_iter().chain(at_light_load));
             what_matters.extend(effects::of(study, &contest.as_ref().map(Contest::winners).unwrap_or_default()));
@@ -156,13 +158,8 @@ fn winners_at_light_load(study: &Study<'_>, at_equal_load: &[Best]) -> Vec<Best>
     // That rate has too few commands for the tail, so only the first metric counts.
     let contest = Contest::of(&study.at_light_load[..1], 0);
     let mut found: Vec<Best> = contest.iter().flat_map(Contest::findings).collect();
-    found.retain(|best| best.obstacle.is_none() && !at_equal_load.is_empty());
-    with_other_winners(found, at_equal_load)
-}
-
-/// Returns the findings in which none of the `known` winners leads.
-fn with_other_winners(mut found: Vec<Best>, known: &[Best]) -> Vec<Best> {
-    found.retain(|own| !known.iter().any(|other| own.leaders().contains(&&other.at)));
+    let is_new = |own: &Best| at_equal_load.iter().all(|other| !own.leaders().contains(&&other.at));
+    found.retain(|own| own.obstacle.is_none() && !at_equal_load.is_empty() && is_new(own));
     found
 }
 

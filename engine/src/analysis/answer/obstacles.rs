@@ -80,7 +80,10 @@ fn overload(point: &Point, figure: Figure) -> Option<Obstacle> {
     // An outage leaves a backlog too, which is the fault's, unless the throughput stays low after it.
     let mut effects = point.results.iter().flat_map(|result| &result.effects);
     let is_backlog = figure.is_of_faults() && !effects.all(|effect| effect.fell && effect.cut_off.is_none());
-    if !(is_usual(point, "early_overload") || !is_backlog && is_usual(point, "overload")) {
+    // The warning allows for a machine's stalls, which a simulation does not have.
+    let behind = point.results.iter().filter(|it| it.is_virtual() && it.faults.is_empty() && it.is_behind());
+    let is_behind = !point.is_closed() && 2 * behind.count() > point.results.len();
+    if !(is_behind || is_usual(point, "early_overload") || !is_backlog && is_usual(point, "overload")) {
         return None;
     }
     let missing = point.results.iter().filter_map(|it| Some(1.0 - it.completed_per_s / it.offered_per_s?));

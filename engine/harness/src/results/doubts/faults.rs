@@ -138,20 +138,27 @@ pub(super) fn fell(result: &PointRecord) -> Option<Found> {
 /// Finds a p99 that stayed at over twice its usual value, although the service came back after the last fault.
 pub(super) fn stays_slow(result: &PointRecord) -> Option<Found> {
     let (index, fault) = result.faults.iter().enumerate().max_by_key(|(_, fault)| fault.at_ns)?;
-    let (effect, steps) = (result.effects.get(index)?, result.timeline.as_ref()?);
-    if fault.p99_back_ns.is_some() || effect.has_lasted() || result.is_overloaded() || result.errors > 0 {
+    if fault.p99_back_ns.is_some() || result.is_overloaded() || result.errors > 0 {
         return None;
     }
-    let outage_end_ns = effect.outage.as_ref().map_or(0, |outage| outage.at_ns + outage.length_ns);
-    let back_ns = outage_end_ns.max(fault.until_ns.or(fault.at_ns)?.max(0).cast_unsigned());
-    // The backlog of an outage drains first.
-    let from_ns = back_ns.midpoint(result.window_ns);
-    let late = steps.until_ns.iter().zip(&steps.p99_ns).filter(|&(&until_ns, _)| until_ns > from_ns);
-    let late_ns = late.filter_map(|(_, &p99_ns)| p99_ns).min()? as f64;
-    let usual_ns = effect.usual_p99_ns? as f64;
+    let (late_ns, usual_ns) = (result.p99_after_faults_ns()?, result.effects.get(index)?.usual_p99_ns? as f64);
     let [late, usual] = [late_ns, usual_ns].map(time_text);
     let text = format!("p99 stayed at {late} or more after {}, and was {usual} before", event(result, index));
-    (late_ns > 2.0 * usual_ns).then_some(Found { size: Some(late_ns / usual_ns), text })
+    (late_ns > 2.0 * usual_ns).then_some(Found { size: Some(late_ns), text })
+}
+
+impl PointRecord {
+    /// Returns the lowest p99 in the second half of the time after the last fault and its outage, when the backlog has drained.
+    #[doc(hidden)]
+    pub fn p99_after_faults_ns(&self) -> Option<f64> {
+        let (index, fault) = self.faults.iter().enumerate().max_by_key(|(_, fault)| fault.at_ns)?;
+        let (effect, steps) = (self.effects.get(index).filter(|it| !it.has_lasted())?, self.timeline.as_ref()?);
+        let outage_end_ns = effect.outage.as_ref().map_or(0, |outage| outage.at_ns + outage.length_ns);
+        let back_ns = outage_end_ns.max(fault.until_ns.or(fault.at_ns)?.max(0).cast_unsigned());
+        let from_ns = back_ns.midpoint(self.window_ns);
+        let late = steps.until_ns.iter().zip(&steps.p99_ns).filter(|&(&until_ns, _)| until_ns > from_ns);
+        late.filter_map(|(_, &p99_ns)| p99_ns).min().map(|p99_ns| p99_ns as f64)
+    }
 }
 
 /// Finds a fault that never began, or a change of members that never ended.

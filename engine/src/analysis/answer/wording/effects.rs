@@ -3,11 +3,12 @@
 use std::collections::BTreeSet;
 
 use quorumbench_harness::figures::{Combine, Figure};
-use quorumbench_harness::text::{joined, percent_text, thousands};
+use quorumbench_harness::text::{joined, percent_text, thousands, time_text};
 
 use super::values::{amount, amount_with_interval, best_end, name, with_unit};
+use crate::analysis::answer::caveats::Caveat;
 use crate::analysis::answer::findings::{
-    Alternative, Axis, Best, Candidate, Caveat, Extent, Findings, Metric, Obstacle, ObstacleKind, RuledOut, Slo, Span,
+    Alternative, Axis, Best, Candidate, Extent, Findings, Metric, Obstacle, ObstacleKind, RuledOut, Slo, Span,
     TieBreak, Value, Verdict,
 };
 use crate::analysis::lines::{Entry, Role};
@@ -57,8 +58,12 @@ fn remarks(best: &Best, scope: &str) -> Vec<String> {
             100.0 * share
         ));
     }
-    if best.stays_slow && best.obstacle.is_none() {
-        remarks.push(format!("its latency{scope} does not recover from the fault, and is far higher after it"));
+    if let [own, others @ ..] = &best.p99_after_fault[..] {
+        let other = listed(others, |other| format!(", against {} with {}", time_text(other.value), other.name), "");
+        remarks.push(format!(
+            "its latency{scope} does not recover from the fault: p99 stays at {}{other}",
+            time_text(own.value)
+        ));
     }
     for RuledOut { names, doubt } in &best.narrow_misses {
         let names = some_of(names);
@@ -180,7 +185,9 @@ fn nearest(best: &Best, obstacle: &Obstacle, slo: Option<&Slo>) -> String {
         (ObstacleKind::Failure, _) if slo.is_some() && obstacle.missed_conditions == 0 => {
             if slo.is_some_and(|slo| slo.could_allow(obstacle)) {
                 return format!(
-                    "{nearest} is the best if you accept that it {doubt}: it meets the conditions of the SLO{values}"
+                    "{nearest} is the best if you accept that it {doubt}: it meets the conditions of the SLO{values}, and has the {} {} of the settings that lose about the fewest",
+                    best_end(best.metric.0),
+                    name(best.metric.0)
                 );
             }
             return format!("{nearest} meets the conditions of the SLO{values}, but is ruled out ({doubt})");

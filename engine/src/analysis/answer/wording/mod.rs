@@ -3,9 +3,10 @@
 use quorumbench_harness::figures::{Combine, Figure};
 use quorumbench_harness::text::{bytes_text, joined, percent_text, rate_text, short_time_text, thousands, time_text};
 
+use super::caveats::{Basis, Caveat, Inequality, UnlimitedResource};
 use super::findings::{
-    Basis, Best, Caveat, Findings, IGNORE_BUSY, Inequality, Knee, Measurement, Miss, NarrowMargin, Problem, Saturation,
-    Slo, SloRate, Unfinished, UnlimitedResource, Value,
+    Best, Findings, IGNORE_BUSY, Knee, Measurement, Miss, NarrowMargin, Problem, Saturation, Slo, SloRate, Unfinished,
+    Value,
 };
 use crate::analysis::limits::Cause;
 use crate::analysis::lines::{Entry, Line, Role};

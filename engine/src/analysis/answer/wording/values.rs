@@ -5,7 +5,8 @@ use quorumbench_harness::text::terminal::visible;
 use quorumbench_harness::text::{NONE, joined, percent_text};
 
 use super::capitalized;
-use crate::analysis::answer::findings::{Basis, Extent, Value, ValueRow, Values};
+use crate::analysis::answer::caveats::Basis;
+use crate::analysis::answer::findings::{Extent, Value, ValueRow, Values};
 use crate::analysis::estimate::reach;
 use crate::analysis::lines::{Entry, Line, Role};
 use crate::analysis::lists::{distinct, listed};

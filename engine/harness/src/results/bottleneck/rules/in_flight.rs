@@ -104,13 +104,13 @@ impl Evidence<'_> {
         let gain = |used: &Used| used.share + if used.limit.resource == Resource::Cpu { follower } else { 0.0 };
         let Used { limit, .. } = all.into_iter().max_by(|a, b| gain(a).total_cmp(&gain(b)))?;
         let evidence = format!("{}, and the resources worked in turn instead of in parallel", limit.evidence);
-        let remedy = if point.load.arrival.is_open() || self.is_window_full() {
-            limit.remedy.clone()
+        let found = if point.load.arrival.is_open() || self.is_window_full() {
+            Bottleneck { evidence, ..limit.clone() }
         } else {
-            format!("Raise load.outstanding, so that they overlap. Otherwise: {}", limit.remedy)
+            // More commands in flight let the resources overlap.
+            Bottleneck::new(Resource::Outstanding, "load.outstanding", evidence, "Raise load.outstanding")
         };
-        let is_convoy = sum >= MIN_CONVOY && took_ns >= MIN_CONVOY_GROWTH * fixed_ns;
-        is_convoy.then(|| Bottleneck { evidence, remedy, ..limit.clone() })
+        (sum >= MIN_CONVOY && took_ns >= MIN_CONVOY_GROWTH * fixed_ns).then_some(found)
     }
 
     /// Names the window or the outstanding commands, unless a resource of unknown speed had a queue.
