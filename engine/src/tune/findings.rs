@@ -9,9 +9,10 @@ use super::confirm::difference;
 use super::remarks::Remarks;
 use super::space::Space;
 use super::text::value_text;
-use super::{Contender, Goal, Plan, TuneConclusion, TuneOutcome};
+use super::{Contender, Goal, LoadLevel, Plan, TuneConclusion, TuneOutcome};
 use crate::analysis::amount;
 use crate::analysis::answer::capitalized;
+use crate::analysis::compare::statistics::median;
 use crate::analysis::evidence::Evidence;
 use crate::analysis::lines::{Entry, Line, Role};
 use crate::analysis::lists::bounds;
@@ -77,7 +78,7 @@ fn recommendation(outcome: &TuneOutcome, space: &Space, plan: &Plan) -> Vec<Entr
         TuneConclusion::NotFound { .. } | TuneConclusion::GeneratorLimited { .. } => Entry::main("nothing"),
     };
     let Some(chosen) = outcome.chosen() else { return vec![first] };
-    let remarks = unreliable(chosen, outcome, space).into_iter().chain(ties(chosen, outcome, space, plan));
+    let remarks = unreliable(chosen, outcome, space, plan).into_iter().chain(ties(chosen, outcome, space, plan));
     [first].into_iter().chain(remarks.chain(at_edges(chosen, outcome, space, plan)).map(Entry::main)).collect()
 }
 
@@ -106,18 +107,29 @@ fn at_edges(chosen: &Contender, outcome: &TuneOutcome, space: &Space, plan: &Pla
 }
 
 /// Names the finalists that passed only in most of their runs: the chosen one, and those that would have been better.
-fn unreliable(chosen: &Contender, outcome: &TuneOutcome, space: &Space) -> Vec<String> {
-    let worth = |each: &Contender| each.value().map(|value| space.objective.worth(value));
-    let passes = |each: &Contender| {
-        let level = each.level().filter(|_| !each.always_held())?;
-        Some(format!("passed in only {} of {} runs", level.held, level.values.len()))
-    };
-    let better = outcome.contenders.iter().filter(|&each| worth(each) > worth(chosen));
-    let of_better =
-        better.filter_map(|each| Some(format!("{} has a better median, but {}", each.settings.text(), passes(each)?)));
-    let reliable = outcome.contenders.iter().filter(|each| each.always_held()).map(|each| each.settings.text());
-    let reliable: Vec<String> = reliable.map(|settings| format!("; {settings} passed in all")).collect();
-    passes(chosen).map(|passes| format!("it {passes}{}", reliable.concat())).into_iter().chain(of_better).collect()
+fn unreliable(chosen: &Contender, outcome: &TuneOutcome, space: &Space, plan: &Plan) -> Vec<String> {
+    let passes = |level: &LoadLevel| format!("passed in only {} of {} runs", level.held, level.values.len());
+    let Some(own) = chosen.level() else { return Vec::new() };
+    let mut texts = Vec::new();
+    if !chosen.always_held() {
+        let reliable = outcome.contenders.iter().filter(|each| each.always_held());
+        let reliable: Vec<String> = reliable.map(|each| format!("; {} passed in all", each.settings.text())).collect();
+        texts.push(format!("it {}{}", passes(own), reliable.concat()));
+    }
+    let worth = |level: &LoadLevel| space.objective.worth(median(&level.values));
+    for each in &outcome.contenders {
+        // One case of what the SLO forbids leaves a finalist without a confirmed level.
+        let Some(level) = each.level().or(each.levels.first()) else { continue };
+        if worth(level) > worth(own) && (level.values.len() / 2 + 1..level.values.len()).contains(&level.held) {
+            let more = 4 * plan.repetitions;
+            texts.push(format!(
+                "{} has a better median, but {}; so few runs cannot show that the recommendation fails less often, so try --set run.repetitions={more}",
+                each.settings.text(),
+                passes(level)
+            ));
+        }
+    }
+    texts
 }
 
 /// Names the finalists that are as good as the chosen one, and those that may be.

@@ -29,7 +29,7 @@ fn kinds_of_problems(findings: &Json) -> Vec<&str> {
 fn a_median_from_before_a_failover_comes_with_the_latency_after_it() {
     let found = findings(&format!("{FLEXIBLE}faults = [{{ at = '6s', kind = 'kill' }}]"), &[]);
     assert_eq!(found["best"][0]["at"], json!({"phase2": "2"}));
-    assert!(found["best"][0]["p99_after_fault"][0]["value"].as_f64() > Some(60e6), "the new leader is far away");
+    assert!(found["best"][0]["p99_across_fault"][0]["after_ns"].as_f64() > Some(60e6), "the new leader is far away");
     assert!(kinds_of_problems(&found).contains(&"stays_slow"));
 
     let recovered = findings(FAILOVER, &[]);

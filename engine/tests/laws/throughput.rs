@@ -30,7 +30,8 @@ pub(super) fn closed_loop(case: &Case) -> Result<Peak, Stop> {
         run = Run::of(&config, round_s, 4.0 * round_s, 1)?;
         run.require_quiet()?;
     }
-    if require_equal_throughput(&run).is_err() {
+    // Between regions, a congestion window takes many seconds to shrink to what its losses allow.
+    if case.has("network.loss") && case.has("network.round_trips") || require_equal_throughput(&run).is_err() {
         run = Run::of(&config, 5.0, 40.0, 2)?;
         require_equal_throughput(&run)?;
     }

@@ -7,7 +7,7 @@ use quorumbench_harness::sorting::SharedSort;
 
 use super::cells::{Cell, Cells, Row};
 use super::findings::{
-    Alternative, Best, Candidate, Metric, Obstacle, ObstacleKind, RuledOut, Sacrifice, TieBreak, Value, Verdict,
+    AcrossFault, Alternative, Best, Candidate, Metric, Obstacle, ObstacleKind, RuledOut, Sacrifice, TieBreak, Verdict,
 };
 use super::problems;
 use super::ranking::{Ranking, cost, difference};
@@ -151,7 +151,10 @@ impl<'a> Contest<'a> {
             tie_break: self.tie_break(outcomes, &leaders),
             ruled_out: self.passed_over(outcomes),
             narrow_misses: self.narrow_misses(outcomes),
-            p99_after_fault: outcomes.iter().find_map(|outcome| outcome.p99_after_fault()).unwrap_or_default(),
+            p99_across_fault: outcomes
+                .iter()
+                .find_map(|outcome| self.p99_across_fault(&outcome.ranking))
+                .unwrap_or_default(),
             is_limited_by_generator: ranking.nearest.iter().any(|cell| is_limited_by_generator(cell)),
             warnings: Vec::new(),
             sacrifices: self.sacrifices(&leaders, ranking.row),
@@ -255,6 +258,20 @@ impl<'a> Contest<'a> {
         RuledOut::by_doubt(cases)
     }
 
+    fn p99_across_fault(&self, ranking: &Ranking<'_>) -> Option<Vec<AcrossFault>> {
+        let (best, others) =
+            ranking.ranked.split_first().filter(|(best, _)| problems::is_usual(best.point, "stays_slow"))?;
+        let across = |cell: &&Cell<'_>| {
+            let results = cell.point.results.iter();
+            let before: Vec<f64> =
+                results.clone().filter_map(|it| Some(it.effects.first()?.usual_p99_ns? as f64)).collect();
+            let after: Vec<f64> = results.filter_map(PointRecord::p99_after_faults_ns).collect();
+            Some(AcrossFault { at: self.place(cell), before_ns: median(&before)?, after_ns: median(&after)? })
+        };
+        let lowest = others.iter().filter_map(across).min_by(|a, b| a.after_ns.total_cmp(&b.after_ns));
+        Some([across(best)?].into_iter().chain(lowest).collect())
+    }
+
     /// Returns the guarantees that some of the leaders give up, and that some candidate keeps.
     fn sacrifices(&self, leaders: &BTreeSet<&Place>, row: &Row<'_>) -> Vec<Sacrifice> {
         let candidates = row.candidates();
@@ -325,17 +342,6 @@ impl<'a> Outcome<'a> {
 
     fn has_effect(&self) -> bool {
         self.leading.len() < self.ranking.row.candidates().len()
-    }
-
-    fn p99_after_fault(&self) -> Option<Vec<Value>> {
-        let (best, others) =
-            self.ranking.ranked.split_first().filter(|(best, _)| problems::is_usual(best.point, "stays_slow"))?;
-        let value = |cell: &&Cell<'_>| {
-            let times: Vec<f64> = cell.point.results.iter().filter_map(PointRecord::p99_after_faults_ns).collect();
-            Some(Value { name: cell.name.clone(), value: median(&times)?, ..Value::default() })
-        };
-        let lowest = others.iter().filter_map(value).min_by(|a, b| a.value.total_cmp(&b.value));
-        Some([value(best)?].into_iter().chain(lowest).collect())
     }
 
     fn has_lost_quorum(&self) -> bool {

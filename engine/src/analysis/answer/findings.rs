@@ -271,8 +271,8 @@ pub(super) struct Best {
     pub(super) ruled_out: Vec<RuledOut>,
     /// Candidates that miss the SLO, but cannot be told from the best by that metric, which is the `doubt`.
     pub(super) narrow_misses: Vec<RuledOut>,
-    /// If their latency does not recover from a fault: their p99 after it, and then the lowest of any other setting.
-    pub(super) p99_after_fault: Vec<Value>,
+    /// If their latency does not recover from a fault: their p99, and then that of the other setting with the lowest after it.
+    pub(super) p99_across_fault: Vec<AcrossFault>,
     /// The share of the load that they complete during or after a fault, if that is clearly less than all.
     pub(super) completed_in_fault: Option<f64>,
     /// True if a nearest point is overloaded because its clients cannot send the load.
@@ -289,6 +289,13 @@ impl Best {
     pub(super) fn leaders(&self) -> Vec<&Place> {
         [&self.at].into_iter().chain(&self.tied).chain(&self.undecided).collect()
     }
+}
+
+#[derive(Debug, Serialize)]
+pub(super) struct AcrossFault {
+    pub(super) at: Place,
+    pub(super) before_ns: f64,
+    pub(super) after_ns: f64,
 }
 
 /// A value among the best settings that gives up a guarantee.

@@ -244,7 +244,7 @@ impl FaultReport {
         let from = if matches!(self.kind, FaultKind::Reconfigure { .. }) { scope.at } else { scope.undone };
         let reached = self.catch_up_ns.map_or(inside.len(), |ns| before(from + ns));
         let usual_ns = (point.cluster.heartbeat + 2 * point.longest_way()).as_nanos() as u64 + USUAL_LAG_NS;
-        let close = first_lastingly_close(inside, reached, usual_ns);
+        let close = first_close(inside, reached, usual_ns);
         let far = &inside[reached..close.unwrap_or(inside.len())];
         let stays_far = far.first().zip(far.last()).is_some_and(|(first, last)| last.at >= first.at + USUAL_LAG_NS);
         // A point that is paced by its answers goes on at that slot, and leaves the replica no time to get close.
@@ -274,18 +274,13 @@ fn usual_lag(samples: &[Sample], point: &Point) -> u64 {
 
 const MIN_USUAL_LAG: u64 = 32;
 
-/// Returns the first sample after `from` at which the replica is close to the others, and stays so for twice `usual_ns`. After a
-/// stall of the whole cluster, every replica seems close until the backlog is committed.
-fn first_lastingly_close(samples: &[Sample], from: usize, usual_ns: u64) -> Option<usize> {
-    let mut first = None;
-    for index in from..samples.len() {
-        if !is_close(samples, index, usual_ns) {
-            first = None;
-        } else if samples[index].at >= samples[*first.get_or_insert(index)].at + 2 * usual_ns {
-            break;
-        }
-    }
-    first
+/// Returns the first sample from `reached` on at which the replica is close to the others. After a stall of the whole cluster, every
+/// replica seems close until the backlog is committed, so one that falls behind again at once must come close a second time.
+fn first_close(samples: &[Sample], reached: usize, usual_ns: u64) -> Option<usize> {
+    let close_from = |from: usize| (from..samples.len()).find(|&index| is_close(samples, index, usual_ns));
+    let first = close_from(reached)?;
+    let mut soon = first..samples.partition_point(|sample| sample.at < samples[reached].at + 2 * usual_ns);
+    soon.rfind(|&index| !is_close(samples, index, usual_ns)).and_then(close_from).or(Some(first))
 }
 
 /// Returns whether the replica has, at a sample, all that the others had `usual_ns` before.

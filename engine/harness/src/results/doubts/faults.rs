@@ -135,16 +135,19 @@ pub(super) fn fell(result: &PointRecord) -> Option<Found> {
     Some(Found { size: Some(1.0 - to / from), text })
 }
 
-/// Finds a p99 that stayed at over twice its usual value, although the service came back after the last fault.
+/// Finds a p99 that stayed well above its usual value, although the service came back after the last fault.
 pub(super) fn stays_slow(result: &PointRecord) -> Option<Found> {
-    let (index, fault) = result.faults.iter().enumerate().max_by_key(|(_, fault)| fault.at_ns)?;
-    if fault.p99_back_ns.is_some() || result.is_overloaded() || result.errors > 0 {
+    const MIN_RISE: f64 = 1.3;
+    // A real machine's p99 drifts by less.
+    const MIN_RISE_NS: f64 = 2e6;
+    let (index, _) = result.faults.iter().enumerate().max_by_key(|(_, fault)| fault.at_ns)?;
+    if result.is_overloaded() || result.errors > 0 {
         return None;
     }
     let (late_ns, usual_ns) = (result.p99_after_faults_ns()?, result.effects.get(index)?.usual_p99_ns? as f64);
     let [late, usual] = [late_ns, usual_ns].map(time_text);
     let text = format!("p99 stayed at {late} or more after {}, and was {usual} before", event(result, index));
-    (late_ns > 2.0 * usual_ns).then_some(Found { size: Some(late_ns), text })
+    (late_ns > MIN_RISE * usual_ns && late_ns > usual_ns + MIN_RISE_NS).then_some(Found { size: Some(late_ns), text })
 }
 
 impl PointRecord {

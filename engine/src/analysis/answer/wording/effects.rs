@@ -8,8 +8,8 @@ use quorumbench_harness::text::{joined, percent_text, thousands, time_text};
 use super::values::{amount, amount_with_interval, best_end, name, with_unit};
 use crate::analysis::answer::caveats::Caveat;
 use crate::analysis::answer::findings::{
-    Alternative, Axis, Best, Candidate, Extent, Findings, Metric, Obstacle, ObstacleKind, RuledOut, Slo, Span,
-    TieBreak, Value, Verdict,
+    AcrossFault, Alternative, Axis, Best, Candidate, Extent, Findings, Metric, Obstacle, ObstacleKind, RuledOut, Slo,
+    Span, TieBreak, Value, Verdict,
 };
 use crate::analysis::lines::{Entry, Role};
 use crate::analysis::lists::{bounds, distinct, grouped, listed};
@@ -58,11 +58,12 @@ fn remarks(best: &Best, scope: &str) -> Vec<String> {
             100.0 * share
         ));
     }
-    if let [own, others @ ..] = &best.p99_after_fault[..] {
-        let other = listed(others, |other| format!(", against {} with {}", time_text(other.value), other.name), "");
+    if !best.p99_across_fault.is_empty() {
+        let rise =
+            |it: &AcrossFault| format!("from {} to {} with {}", time_text(it.before_ns), time_text(it.after_ns), it.at);
         remarks.push(format!(
-            "its latency{scope} does not recover from the fault: p99 stays at {}{other}",
-            time_text(own.value)
+            "the fault{scope} has a lasting effect: p99 goes {}",
+            listed(&best.p99_across_fault, rise, ", and ")
         ));
     }
     for RuledOut { names, doubt } in &best.narrow_misses {
