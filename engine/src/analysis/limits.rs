@@ -101,7 +101,11 @@ impl Limit {
 
     /// Returns true if trials are added until the limit's confidence bound decides it.
     pub(crate) fn may_add_trials(&self) -> bool {
-        !self.is_absolute() && (self.figure.is_share_of_trials || self.figure.is_share() && self.figure.is_mean())
+        !self.is_absolute() && self.is_on_share_of_trials()
+    }
+
+    pub(super) fn is_on_share_of_trials(&self) -> bool {
+        self.figure.is_share_of_trials || self.figure.is_share() && self.figure.is_mean()
     }
 
     /// Returns the estimate whose confidence bound must meet the limit. No number of trials proves one that allows no case.

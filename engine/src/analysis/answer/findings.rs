@@ -119,6 +119,8 @@ pub(super) struct Slo {
     pub(super) above_fastest: Option<Measurement>,
     /// The points that meet it, and yet lose their leader without a fault.
     pub(super) unstable_at: Option<Scope>,
+    /// The metrics of random trials whose condition allows no case, and is met. No number of trials proves that.
+    pub(super) unproven: Vec<Metric>,
 }
 
 impl Slo {

@@ -143,7 +143,10 @@ fn fresh_by_luck(point: &Point, limits: &Limits) -> Option<Obstacle> {
 /// Finds a cluster that elects leaders without a fault in half of its repetitions. Its median may look like that of a stable one.
 fn instability(point: &Point) -> Option<Obstacle> {
     if is_usual(point, "deposed") {
-        return Some(Obstacle::new(ObstacleKind::Failure, "leaders were deposed without a fault"));
+        return Some(Obstacle::new(
+            ObstacleKind::Failure,
+            "leaders were deposed without a fault, in half of the runs or more",
+        ));
     }
     // A slow blocking sync deposes the leader sooner or later, even if none did in these repetitions. Lost packets also cause
     // this warning, but mostly stall a single follower.

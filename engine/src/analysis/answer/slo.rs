@@ -45,6 +45,8 @@ pub(super) fn judge(limits: &Limits, groups: &[Group]) -> Slo {
         .iter()
         .flat_map(|group| limits.limits().iter().filter_map(|it| narrow_margin(limits, it, group)))
         .collect();
+    let is_met = misses.is_empty() || met_at.is_some();
+    let is_unproven = |limit: &Limit| is_met && limit.is_absolute() && limit.is_on_share_of_trials();
     let (fastest, above_fastest) = groups.iter().find_map(|group| fastest_closed_loop(limits, group)).unzip();
     Slo {
         conditions: limits.text().into(),
@@ -54,6 +56,7 @@ pub(super) fn judge(limits: &Limits, groups: &[Group]) -> Slo {
         curves: rates,
         fastest,
         above_fastest: above_fastest.flatten(),
+        unproven: limits.limits().iter().filter(|limit| is_unproven(limit)).map(|limit| Metric(limit.figure)).collect(),
         unstable_at: groups.iter().find_map(|group| unstable(limits, group)),
     }
 }

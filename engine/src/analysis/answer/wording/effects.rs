@@ -69,7 +69,7 @@ fn remarks(best: &Best, scope: &str) -> Vec<String> {
     for RuledOut { names, doubt } in &best.narrow_misses {
         let names = some_of(names);
         remarks.push(format!(
-            "{names} missed the SLO{scope}, but may be as good: the difference in {doubt} is within the noise"
+            "{names} missed the SLO{scope}, but may be as good: the difference in {doubt} is within the noise, so the best may miss it in another run too"
         ));
     }
     for ((axis, consequence), alike) in grouped(&best.sacrifices, |it| (&it.axis, it.consequence)) {
@@ -261,7 +261,8 @@ fn largest_effect(span: &Span, is_measured: bool) -> String {
         Verdict::Unknown => format!("{otherwise}lower bounds cannot tell: {contrast}"),
     });
     let is_without_cases = figure.combine == Combine::Sum && worst.value == 0.0 && span.failing.is_empty();
-    let caution = if is_without_cases { "; none occurred here, but other faults may cause some" } else { "" };
+    let caution =
+        if is_without_cases { "; none occurred with these settings, but other faults may cause some" } else { "" };
     let source = if span.is_of_one_repetition && is_measured { " (from a single repetition)" } else { "" };
     let misses = span.missing_slo.iter().map(|it| format!("; {} misses the SLO with {}", it.doubt, some_of(&it.names)));
     format!("{}{}{source}{caution}{}", clauses.join("; "), place(&span.at), misses.collect::<Vec<_>>().concat())

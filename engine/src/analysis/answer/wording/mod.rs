@@ -189,6 +189,12 @@ fn slo(slo: &Slo, best: &[Best]) -> Vec<Entry> {
     let unstable = |scope: &Scope| {
         format!("although it is met{}, leaders were deposed there without a fault", scope.full_suffix(MAX_NAMED))
     };
+    for metric in &slo.unproven {
+        let name = metric.0.label();
+        entries.push(Entry::main(format!(
+            "the condition on {name} held in these trials, but more trials may find a rare case"
+        )));
+    }
     entries.extend(slo.unstable_at.iter().map(unstable).map(Entry::main));
     // The verdict has the number of points that miss the SLO, which a single condition need not repeat.
     let text = |miss: &Miss| match (&slo.misses[..], miss.cause, &miss.scope) {
