@@ -42,6 +42,7 @@ pub(super) fn lines(outcome: &TuneOutcome, remarks: &Remarks, space: &Space, pla
     let strict = (space.objective.lowers_cost() && plan.slo.under().is_empty()).then(|| {
         "without an SLO, settings that miss any node are ruled out; a limit on residue allows them".to_owned()
     });
+    let edges = outcome.chosen().map(|chosen| at_edges(chosen, outcome, space, plan)).unwrap_or_default();
     let mut lines = vec![
         Line::new("Recommended", recommendation(outcome, space, plan)),
         Line::new(
@@ -51,7 +52,7 @@ pub(super) fn lines(outcome: &TuneOutcome, remarks: &Remarks, space: &Space, pla
         Line::new("SLO", slo(outcome, plan).map(Entry::main)),
         Line::new(
             &capitalized(space.figures()[0].label()),
-            best.map(|best| achieved(best, remarks, space, plan)).unwrap_or_default(),
+            best.into_iter().flat_map(|best| achieved(best, remarks, space, plan)).chain(edges.iter().map(Entry::main)),
         ),
         Line::new("Bottleneck", remarks.limit.iter().map(Entry::main)),
         Line::new("Basis", [&basis].into_iter().chain(&raised).chain(&strict).chain(&outcome.notes).map(Entry::main)),
@@ -79,7 +80,7 @@ fn recommendation(outcome: &TuneOutcome, space: &Space, plan: &Plan) -> Vec<Entr
     };
     let Some(chosen) = outcome.chosen() else { return vec![first] };
     let remarks = unreliable(chosen, outcome, space, plan).into_iter().chain(ties(chosen, outcome, space, plan));
-    [first].into_iter().chain(remarks.chain(at_edges(chosen, outcome, space, plan)).map(Entry::main)).collect()
+    [first].into_iter().chain(remarks.map(Entry::main)).collect()
 }
 
 /// Names each key whose largest or smallest value is chosen, and beats all finalists that have another.
@@ -210,12 +211,16 @@ fn relief_of_clients(space: &Space) -> &'static str {
 fn achieved(contender: &Contender, remarks: &Remarks, space: &Space, plan: &Plan) -> Vec<Entry> {
     let Some(value) = contender.value() else { return Vec::new() };
     let figure = space.figures()[0];
-    let value = if figure.scale == Scale::Number { figure.text(value) } else { value_text(figure, value) };
+    let value = if figure.scale == Scale::Number && value.fract() != 0.0 {
+        figure.text(value)
+    } else {
+        value_text(figure, value)
+    };
     let value = match space.objective.rate {
         _ if space.objective.is_rate() => format!("{value}/s is sustained"),
         Some(rate) if space.spec.points()[0].is_stream() => format!("{value} at {} updates/s", thousands(rate)),
         Some(rate) => format!("{value} at {} commands/s", thousands(rate)),
-        None => format!("{value} ({})", figure.definition),
+        None => value,
     };
     let default = plan.default.text();
     let beside = match contender.versus_default.as_ref().map(|versus| (versus.ratio, versus.interval)) {

@@ -46,7 +46,9 @@ impl Remarks {
         if !objective.is_rate() && steps.iter().any(is_refuted) {
             found.insert(0, REFUTED.into());
         }
-        found.extend(outcome.contenders.iter().filter_map(|each| failure_of(each, slo, objective, steps)));
+        // A search for the highest rate confirms rates that fail too.
+        let judged = outcome.contenders.iter().filter(|each| !objective.is_rate() || each.confirmed.is_none());
+        found.extend(judged.filter_map(|each| failure_of(each, slo, objective, steps)));
         found.extend(dropped(outcome, slo, objective, steps));
         Self { limit: bottleneck(chosen, steps, dir), problems: found, range: range(chosen, objective, steps) }
     }

@@ -192,16 +192,3 @@ fn transactions_that_wait_for_each_other_name_their_locks() {
         run = { warmup = '100ms', duration = '2s' }";
     assert_eq!(findings(config, &[])["bottlenecks"][0]["bottleneck"]["resource"], "locks");
 }
-
-#[test]
-fn a_closed_loop_that_saturates_only_some_clusters_gives_a_lower_bound_for_the_others() {
-    let config = "name = 'x'
-        cluster.transport = 'sim'
-        network.delay = '5ms'
-        cost.command = ['10us', '1ms']
-        batch.commands = 4
-        load = { arrival = 'closed', outstanding = 64 }
-        run = { warmup = '200ms', duration = '1s' }";
-    let values = findings(config, &[])["metrics"][0]["rows"][0]["values"].take();
-    assert_eq!([&values[0]["is_lower_bound"], &values[1]["is_lower_bound"]], [true, false], "{values:#}");
-}

@@ -6,7 +6,7 @@ use quorumbench_harness::fault_kinds::FaultEffect;
 use quorumbench_harness::figures::{Combine, Figure, ResultKind};
 use quorumbench_harness::registry;
 use quorumbench_harness::results::doubts::{Doubt, ENDLESS, LOWER_BOUNDS, WarningKind, WarningSeverity};
-use quorumbench_harness::results::{Coordinates, Resource, WORLD};
+use quorumbench_harness::results::{Coordinates, WORLD};
 use quorumbench_harness::sorting::{InsertAll, SharedSort};
 use quorumbench_harness::spec::{MAX_FIGURES, Question};
 use quorumbench_harness::text::joined;
@@ -448,17 +448,7 @@ impl<'a> Layout<'a> {
     }
 
     pub(super) fn cells(&self, figure: Figure, limits: Option<&Limits>) -> Cells<'a> {
-        // Beside saturated clusters, one whose closed loop is too small could carry more.
-        let lacks_load = |point: &Point| point.bottleneck().is_some_and(|it| it.resource == Resource::Outstanding);
-        let has_bounds = figure.name == "throughput"
-            && self.axes.iter().all(|axis| axis.name != "outstanding")
-            && self.points.iter().all(|point| point.is_virtual() && point.is_closed())
-            && !self.points.iter().all(|point| lacks_load(point));
-        let cell_of = |point| Cell {
-            obstacle: obstacles::of(point, figure, limits),
-            is_bound: has_bounds && lacks_load(point),
-            ..Cell::of(point, figure)
-        };
+        let cell_of = |point| Cell { obstacle: obstacles::of(point, figure, limits), ..Cell::of(point, figure) };
         self.cells_of(figure, &cell_of)
     }
 

@@ -34,7 +34,7 @@
 //!
 //! 1. The most utilised CPU, link, NIC or disk, if the whole load moves from one to the next, so that their shares add
 //!    up to 80 %, and takes five times as long as one command would. If nodes outnumber cores, these stand for any CPU.
-//!    In a closed loop whose window has room, it is `load.outstanding`.
+//!    In a closed loop with full batches and room in its window, it is `load.outstanding`.
 //! 2. `batch.window`, if it is 90 % full, batches wait for it, and commits are as quick as when idle.
 //! 3. `load.outstanding` or `load.in_flight_limit`, if it is reached, and commits are as quick as when idle.
 //! 4. A replica's CPU, if it is 80 % busy.

@@ -104,10 +104,10 @@ impl Evidence<'_> {
         let gain = |used: &Used| used.share + if used.limit.resource == Resource::Cpu { follower } else { 0.0 };
         let Used { limit, .. } = all.into_iter().max_by(|a, b| gain(a).total_cmp(&gain(b)))?;
         let evidence = format!("{}, and the resources worked in turn instead of in parallel", limit.evidence);
-        let found = if point.load.arrival.is_open() || self.is_window_full() {
+        let found = if point.load.arrival.is_open() || self.is_window_full() || self.batch_key().is_none() {
             Bottleneck { evidence, ..limit.clone() }
         } else {
-            // More commands in flight let the resources overlap.
+            // The batches are full, so more commands in flight form more of them, and the resources overlap.
             Bottleneck::new(Resource::Outstanding, "load.outstanding", evidence, "Raise load.outstanding")
         };
         (sum >= MIN_CONVOY && took_ns >= MIN_CONVOY_GROWTH * fixed_ns).then_some(found)
