@@ -119,7 +119,7 @@ fn unreliable(chosen: &Contender, outcome: &TuneOutcome, space: &Space, plan: &P
     }
     let worth = |level: &LoadLevel| space.objective.worth(median(&level.values));
     for each in &outcome.contenders {
-        // One case of what the SLO forbids leaves a finalist without a confirmed level.
+        // A finalist has no confirmed level if a single run broke a condition such as `false-deaths<=0`.
         let Some(level) = each.level().or(each.levels.first()) else { continue };
         if worth(level) > worth(own) && (level.values.len() / 2 + 1..level.values.len()).contains(&level.held) {
             let more = 4 * plan.repetitions;

@@ -358,7 +358,7 @@ pub fn early_overload(point: &Point, outcome: &Outcome) -> Option<PointWarning> 
         let answered = timeline.bins()[bins.clone()].iter().map(|bin| f64::from(bin.completed)).sum::<f64>();
         [answered, bins.map(|bin| f64::from(timeline.due(bin))).sum()]
     });
-    // A timeout near the usual latency takes responses at any load, although the log keeps up outside the faults.
+    // A client timeout near the usual latency causes errors at any load. That is no overload if the log keeps up.
     let keeps_up = logged_and_due(point, outcome).is_some_and(|[logged, due]| logged >= MIN_LOGGED_SHARE * due);
     let only_timed_out = point.load.timeout.is_some() && (keeps_up || early[0] + late[0] == 0.0);
     (!only_timed_out && [early, late].iter().all(|&[answered, due]| is_short(answered, due))).then(|| {

@@ -31,7 +31,7 @@ pub struct Report {
     pub(super) has_left: bool,
     /// The nodes to which its connection is closed, so that it cannot relay to them.
     pub(super) closed: PeerSet,
-    /// The time by its own clock.
+    /// The time at which the follower sent it, by the follower's clock.
     pub(super) sent_at: Nanos,
 }
 

@@ -387,7 +387,7 @@ fn always_level(outcomes: &[&Outcome<'_>]) -> Vec<Place> {
 
 fn completed_in_fault(point: &Point) -> Option<f64> {
     let lowest = |result: &PointRecord| {
-        // A rejection is a response, so it is no fall of the throughput.
+        // `fell` counts a rejected command as a response, so it misses a leader that sheds load.
         let fallen = result.effects.iter().filter(|effect| effect.fell || result.shed > 0);
         fallen.filter_map(|effect| Some(effect.completed_per_s? / effect.expected_per_s?)).fold(1.0, f64::min)
     };

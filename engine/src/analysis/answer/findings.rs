@@ -293,6 +293,7 @@ impl Best {
     }
 }
 
+/// The p99 of some settings before the first fault, and after the last.
 #[derive(Debug, Serialize)]
 pub(super) struct AcrossFault {
     pub(super) at: Place,

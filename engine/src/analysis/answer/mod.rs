@@ -155,7 +155,7 @@ impl Answer {
 
 /// Returns the settings that win at the lowest rate of some curves, if the answer names others for a higher one.
 fn winners_at_light_load(study: &Study<'_>, at_equal_load: &[Best]) -> Vec<Best> {
-    // That rate has too few commands for the tail, so only the first metric counts.
+    // Only the first metric counts, because the lowest rate has too few commands for tail latencies.
     let contest = Contest::of(&study.at_light_load[..1], 0);
     let mut found: Vec<Best> = contest.iter().flat_map(Contest::findings).collect();
     let is_new = |own: &Best| at_equal_load.iter().all(|other| !own.leaders().contains(&&other.at));

@@ -68,7 +68,7 @@ pub(super) fn has(point: &Point, code: &str) -> bool {
     count(point, code) > 0
 }
 
-/// Returns true if half of a point's repetitions have it.
+/// Returns true if at least half of a point's repetitions have the warning with this code.
 pub(super) fn is_usual(point: &Point, code: &str) -> bool {
     2 * count(point, code) >= point.lines.len()
 }

@@ -101,7 +101,7 @@ impl<'a> Ranking<'a> {
 fn nearest<'a>(figure: Figure, ruled_out: &[(&'a Cell<'a>, Obstacle)]) -> Vec<&'a Cell<'a>> {
     let is_as_near = |(cell, own): &&(&Cell<'_>, Obstacle)| {
         let (first, obstacle) = &ruled_out[0];
-        // The values of a cluster that never came back make it no nearer.
+        // Clusters that never recovered have the distance `f64::MAX`. They tie, whatever their latency was before the fault.
         let is_equal = own.is_as_near_as(obstacle) && (own.distance >= f64::MAX || is_near(cell.size(), first.size()));
         let is_by_figure = |it: &Obstacle| it.missed.is_some_and(|(Metric(missed), _)| missed == figure);
         let [[low, high], [first_low, first_high]] = [cell, first].map(|it| it.compared().ends());
@@ -176,7 +176,7 @@ pub(super) fn difference(all: &Cells<'_>, cells: [&Cell<'_>; 2]) -> Difference {
         }
     }
     let worse = cells[usize::from(cost(all.figure, other.value) > cost(all.figure, base.value))];
-    // A limit in flight that differs between the candidates is their own doing.
+    // Waiting for `load.in_flight_limit` is no disturbance if that limit is the setting being compared.
     let compares_limits = cells[0].point.axis("in_flight_limit") != cells[1].point.axis("in_flight_limit");
     let disturbs =
         |kind: &WarningKind| kind.severity == WarningSeverity::Disturbing && !(compares_limits && kind.code == "late");
