@@ -192,3 +192,22 @@ fn transactions_that_wait_for_each_other_name_their_locks() {
         run = { warmup = '100ms', duration = '2s' }";
     assert_eq!(findings(config, &[])["bottlenecks"][0]["bottleneck"]["resource"], "locks");
 }
+
+#[test]
+fn a_queue_that_grows_slowly_is_an_overload_under_an_slo_too() {
+    let config = "name = 'x'
+        cluster = { transport = 'sim', replicas = [3, 7] }
+        network.nic = '100Mbit'
+        load = { rate = 1000, payload = '2KiB', arrival = 'constant' }
+        run = { warmup = '100ms', duration = '3s' }
+        question.slo = 'p99<10ms'";
+    let axis = findings(config, &[])["what_matters"][0].take();
+    assert_eq!(axis["largest"]["failing"], json!([{"names": ["7"], "doubt": "overloaded"}]));
+}
+
+#[test]
+fn an_overloaded_cluster_that_never_came_back_is_called_down() {
+    let config = format!("{FLEXIBLE}faults = [{{ at = '6s', kind = 'kill', target = [0, 4] }}]");
+    let best = findings(&config, &["cost.command=10ms"])["best"][0].take();
+    assert_eq!((&best["obstacle"]["kind"], &best["has_effect"]), (&json!("outage"), &json!(false)));
+}

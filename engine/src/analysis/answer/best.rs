@@ -148,6 +148,7 @@ impl<'a> Contest<'a> {
             is_only_eligible: outcomes.iter().all(|outcome| outcome.ranking.ranked.len() == 1),
             is_only_candidate: outcomes.iter().all(|outcome| outcome.ranking.row.candidates().len() == 1),
             completed_in_fault: outcomes.iter().filter_map(|it| completed_in_fault(it.first().point)).reduce(f64::min),
+            is_closed_loop: outcomes[0].first().point.is_closed(),
             tie_break: self.tie_break(outcomes, &leaders),
             ruled_out: self.passed_over(outcomes),
             narrow_misses: self.narrow_misses(outcomes),
@@ -262,10 +263,9 @@ impl<'a> Contest<'a> {
         let (best, others) =
             ranking.ranked.split_first().filter(|(best, _)| problems::is_usual(best.point, "stays_slow"))?;
         let across = |cell: &&Cell<'_>| {
-            let results = cell.point.results.iter();
-            let before: Vec<f64> =
-                results.clone().filter_map(|it| Some(it.effects.first()?.usual_p99_ns? as f64)).collect();
-            let after: Vec<f64> = results.filter_map(PointRecord::p99_after_faults_ns).collect();
+            let all: Vec<_> = cell.point.results.iter().filter_map(PointRecord::p99_across_faults).collect();
+            let before: Vec<f64> = all.iter().map(|it| it.before_ns).collect();
+            let after: Vec<f64> = all.into_iter().flat_map(|it| it.after_ns).collect();
             Some(AcrossFault { at: self.place(cell), before_ns: median(&before)?, after_ns: median(&after)? })
         };
         let lowest = others.iter().filter_map(across).min_by(|a, b| a.after_ns.total_cmp(&b.after_ns));

@@ -165,8 +165,8 @@ fn max_throughput_cell<'a>(curve: &Curve<'_>, point: &'a Point, limits: Option<&
     doubts.retain(|doubt| doubt.kind.severity == WarningSeverity::Disturbing && !doubt.kind.is_of_overload);
     // Gossip sustains a higher rate if it misses more nodes. It fails if they spoil its median, and is marked if they spoil its p99.
     let highest = curve.highest_sustained().map(Step::point).filter(|_| !curve.is_judged_without_faults);
-    let failure_of =
-        |name: &str| obstacles::of(highest?, Figure::known(name), None).filter(|it| it.kind == ObstacleKind::Failure);
+    let fails = |it: &Obstacle| matches!(it.kind, ObstacleKind::Failure | ObstacleKind::Outage);
+    let failure_of = |name: &str| obstacles::of(highest?, Figure::known(name), None).filter(fails);
     let failure = failure_of("p50");
     if let Some((highest, flaw)) = highest.zip(failure.or_else(|| failure_of("p99"))) {
         doubts.extend(highest.doubts(Figure::known("p99")).into_iter().filter(|doubt| doubt.kind.mark == flaw.doubt));

@@ -277,6 +277,8 @@ pub(super) struct Best {
     pub(super) p99_across_fault: Vec<AcrossFault>,
     /// The share of the load that they complete during or after a fault, if that is clearly less than all.
     pub(super) completed_in_fault: Option<f64>,
+    /// True if that is a share of the throughput before the fault, because a closed loop offers no fixed load.
+    pub(super) is_closed_loop: bool,
     /// True if a nearest point is overloaded because its clients cannot send the load.
     pub(super) is_limited_by_generator: bool,
     /// The warnings of the best point that none of its values measures. Only a scope of one condition has them.
@@ -293,7 +295,7 @@ impl Best {
     }
 }
 
-/// The p99 of some settings before the first fault, and after the last.
+/// The p99 of some settings before the first fault, and its median over the intervals after the last.
 #[derive(Debug, Serialize)]
 pub(super) struct AcrossFault {
     pub(super) at: Place,
@@ -348,6 +350,8 @@ pub(super) struct Obstacle {
     pub(super) missed: Option<(Metric, f64)>,
     /// True if that is a downtime which no fault began.
     pub(super) is_without_fault: bool,
+    /// True for an overload that a stall at the end of a short run can explain.
+    pub(super) may_be_stall: bool,
     /// True if it is no obstacle where every candidate has about as much of it, such as the errors of a client that a fault kills.
     #[serde(skip)]
     pub(super) is_void_if_shared: bool,
@@ -362,14 +366,9 @@ impl Obstacle {
             missed_conditions: 0,
             missed: None,
             is_without_fault: false,
+            may_be_stall: false,
             is_void_if_shared: false,
         }
-    }
-
-    /// Returns true if so little of the load is missing that a stall at the end of a short run can be the cause.
-    pub(super) fn is_slight_overload(&self) -> bool {
-        const MAX_MISSING: f64 = 0.1;
-        self.kind == ObstacleKind::Overload && self.distance < MAX_MISSING
     }
 }
 
@@ -380,9 +379,11 @@ pub(super) enum ObstacleKind {
     MissesSlo,
     /// The value may be better than the settings are.
     Doubt,
-    /// Commands failed, nodes were missed, or the cluster did not recover.
+    /// Commands failed, nodes were missed, or leaders were deposed.
     Failure,
     Overload,
+    /// The cluster never recovered from a fault. Its latencies are those from before it.
+    Outage,
     Violation,
 }
 

@@ -10,7 +10,7 @@ use super::problems::{self, is_usual};
 use super::sacrifices::has_disjoint_quorums;
 use crate::analysis::limits::{Cause, Limit, Limits};
 use crate::analysis::lists::median;
-use crate::analysis::points::Point;
+use crate::analysis::points::{Point, amount};
 
 /// Returns the gravest obstacle of a point that is ranked by this figure.
 pub(super) fn of(point: &Point, figure: Figure, limits: Option<&Limits>) -> Option<Obstacle> {
@@ -80,20 +80,28 @@ fn overload(point: &Point, figure: Figure) -> Option<Obstacle> {
     // An outage leaves a backlog too, which is the fault's, unless the throughput stays low after it.
     let mut effects = point.results.iter().flat_map(|result| &result.effects);
     let is_backlog = figure.is_of_faults() && !effects.all(|effect| effect.fell && effect.cut_off.is_none());
-    // The warning allows for a machine's stalls, which a simulation does not have.
-    let behind = point.results.iter().filter(|it| it.is_virtual() && it.faults.is_empty() && it.is_behind());
-    let is_behind = !point.is_closed() && 2 * behind.count() > point.results.len();
-    if !(is_behind || is_usual(point, "early_overload") || !is_backlog && is_usual(point, "overload")) {
+    let is_overloaded =
+        is_saturated(point) || is_usual(point, "early_overload") || !is_backlog && is_usual(point, "overload");
+    if !is_overloaded || lasting_outage(point).is_some() {
         return None;
     }
     let missing = point.results.iter().filter_map(|it| Some(1.0 - it.completed_per_s / it.offered_per_s?));
     let distance = median(&missing.collect::<Vec<_>>()).unwrap_or_default();
-    Some(Obstacle { distance, ..Obstacle::new(ObstacleKind::Overload, OVERLOADED) })
+    let may_be_stall = distance < MAX_STALLED_SHARE && !is_saturated(point);
+    Some(Obstacle { distance, may_be_stall, ..Obstacle::new(ObstacleKind::Overload, OVERLOADED) })
+}
+
+/// Returns true if a queue grew in most repetitions of a simulation without faults or losses, where no stall can explain that.
+fn is_saturated(point: &Point) -> bool {
+    let behind = point.results.iter().filter(|it| it.is_virtual() && it.faults.is_empty() && it.is_behind());
+    let has_loss = amount(point.axis("loss")) > Some(0.0);
+    !point.is_closed() && !has_loss && 2 * behind.count() > point.results.len()
 }
 
 /// Returns the miss of the SLO in place of an overload that stalls can explain, and that says less.
 fn slo_if_slight(overload: &Obstacle, point: &Point, limits: Option<&Limits>) -> Obstacle {
-    let is_stall = overload.is_slight_overload() && point.results.iter().all(|result| result.errors + result.shed == 0);
+    let has_no_errors = point.results.iter().all(|result| result.errors + result.shed == 0);
+    let is_stall = overload.may_be_stall && has_no_errors;
     let limits = limits.filter(|limits| is_stall && !is_usual(point, "deposed") && missed_by_value(point, limits) > 0);
     limits.and_then(|limits| missed_slo(point, limits)).unwrap_or(*overload)
 }
@@ -120,10 +128,8 @@ fn all_timed_out(point: &Point) -> Option<Obstacle> {
         .then(|| Obstacle::new(ObstacleKind::Failure, "every command timed out"))
 }
 
-/// Finds a cluster that never came back. Its latencies are those from before the fault.
 fn lasting_outage(point: &Point) -> Option<Obstacle> {
-    let obstacle = Obstacle::new(ObstacleKind::Failure, "down until the run ended");
-    is_usual(point, "lasting_outage").then_some(Obstacle { distance: f64::MAX, ..obstacle })
+    is_usual(point, "lasting_outage").then(|| Obstacle::new(ObstacleKind::Outage, "down until the run ended"))
 }
 
 /// Finds a quorum that faults took away. Candidates that all lost theirs still compare by how they recover.
@@ -191,3 +197,5 @@ fn lack_of_values(point: &Point, figure: Figure) -> Option<Obstacle> {
 
 /// The share of the answered commands by which a queue may grow during the measurement.
 const MAX_QUEUE_GROWTH: f64 = 0.03;
+/// The share of the load that a stall at the end of a short run can leave incomplete.
+const MAX_STALLED_SHARE: f64 = 0.1;

@@ -101,8 +101,9 @@ impl<'a> Ranking<'a> {
 fn nearest<'a>(figure: Figure, ruled_out: &[(&'a Cell<'a>, Obstacle)]) -> Vec<&'a Cell<'a>> {
     let is_as_near = |(cell, own): &&(&Cell<'_>, Obstacle)| {
         let (first, obstacle) = &ruled_out[0];
-        // Clusters that never recovered have the distance `f64::MAX`. They tie, whatever their latency was before the fault.
-        let is_equal = own.is_as_near_as(obstacle) && (own.distance >= f64::MAX || is_near(cell.size(), first.size()));
+        // Clusters that never recovered tie, whatever their latency was before the fault.
+        let are_down = own.kind == ObstacleKind::Outage && obstacle.kind == ObstacleKind::Outage;
+        let is_equal = are_down || own.is_as_near_as(obstacle) && is_near(cell.size(), first.size());
         let is_by_figure = |it: &Obstacle| it.missed.is_some_and(|(Metric(missed), _)| missed == figure);
         let [[low, high], [first_low, first_high]] = [cell, first].map(|it| it.compared().ends());
         let overlaps = is_by_figure(own) && is_by_figure(obstacle) && low <= first_high && first_low <= high;

@@ -94,15 +94,15 @@ const HAS_NEWCOMERS: Requirement =
 const DETECTION: &[Figure] = &[
     less("first-detection", "/detection/first_detection/mean", Number,
         "protocol periods until a crash was first detected")
-        .rank(1).compared().theory("/detection/first_detection_theory").doubted_if(UNDETECTED),
+        .in_periods().rank(1).compared().theory("/detection/first_detection_theory").doubted_if(UNDETECTED),
     less("declared-dead", "/detection/declared_dead/mean", Number,
         "protocol periods until a crashed node was declared dead")
-        .rank(6).doubted_if(UNDECLARED),
+        .in_periods().rank(6).doubted_if(UNDECLARED),
     less("all-know", "/detection/all_know/mean", Number, "protocol periods until all members knew of a crash")
-        .rank(0).compared().doubted_if(UNFINISHED),
+        .in_periods().rank(0).compared().doubted_if(UNFINISHED),
     less("all-know-p99", "/detection/all_know/p99", Number,
         "p99 of the protocol periods until all members knew of a crash")
-        .doubted_if(UNFINISHED),
+        .in_periods().doubted_if(UNFINISHED),
     less("all-know-time", "/timed/all_know_ns/mean", Time, "time until all members knew of a crash")
         .or_larger("/detection/all_know_ns").rank(5).doubted_if(UNFINISHED),
     less("false-alarms", "/detection/false_alarms/mean", Share, "share of probes of a live node that failed")

@@ -140,27 +140,40 @@ pub(super) fn stays_slow(result: &PointRecord) -> Option<Found> {
     const MIN_RISE: f64 = 1.3;
     // A real machine's p99 drifts by less.
     const MIN_RISE_NS: f64 = 2e6;
-    let (index, _) = result.faults.iter().enumerate().max_by_key(|(_, fault)| fault.at_ns)?;
     if result.is_overloaded() || result.errors > 0 {
         return None;
     }
-    let (late_ns, usual_ns) = (result.p99_after_faults_ns()?, result.effects.get(index)?.usual_p99_ns? as f64);
-    let [late, usual] = [late_ns, usual_ns].map(time_text);
-    let text = format!("p99 stayed at {late} or more after {}, and was {usual} before", event(result, index));
-    (late_ns > MIN_RISE * usual_ns && late_ns > usual_ns + MIN_RISE_NS).then_some(Found { size: Some(late_ns), text })
+    let P99AcrossFaults { last_fault, before_ns, after_ns } = result.p99_across_faults()?;
+    let lowest_ns = after_ns.into_iter().reduce(f64::min)?;
+    let [lowest, before] = [lowest_ns, before_ns].map(time_text);
+    let text = format!("p99 stayed at {lowest} or more after {}, and was {before} before", event(result, last_fault));
+    let has_risen = lowest_ns > MIN_RISE * before_ns && lowest_ns > before_ns + MIN_RISE_NS;
+    has_risen.then_some(Found { size: Some(lowest_ns), text })
+}
+
+/// The tail latency before the first fault of a repetition, and after the last.
+#[derive(Debug)]
+#[doc(hidden)]
+#[non_exhaustive]
+pub struct P99AcrossFaults {
+    last_fault: usize,
+    pub before_ns: f64,
+    /// The p99 of each interval in the second half of the time after the last fault and its outage, when the backlog has drained.
+    pub after_ns: Vec<f64>,
 }
 
 impl PointRecord {
-    /// Returns the lowest p99 in the second half of the time after the last fault and its outage, when the backlog has drained.
+    /// Returns `None` without faults, and if the service never came back.
     #[doc(hidden)]
-    pub fn p99_after_faults_ns(&self) -> Option<f64> {
-        let (index, fault) = self.faults.iter().enumerate().max_by_key(|(_, fault)| fault.at_ns)?;
-        let (effect, steps) = (self.effects.get(index).filter(|it| !it.has_lasted())?, self.timeline.as_ref()?);
+    pub fn p99_across_faults(&self) -> Option<P99AcrossFaults> {
+        let (last_fault, fault) = self.faults.iter().enumerate().max_by_key(|(_, fault)| fault.at_ns)?;
+        let (effect, steps) = (self.effects.get(last_fault).filter(|it| !it.has_lasted())?, self.timeline.as_ref()?);
         let outage_end_ns = effect.outage.as_ref().map_or(0, |outage| outage.at_ns + outage.length_ns);
         let back_ns = outage_end_ns.max(fault.until_ns.or(fault.at_ns)?.max(0).cast_unsigned());
         let from_ns = back_ns.midpoint(self.window_ns);
         let late = steps.until_ns.iter().zip(&steps.p99_ns).filter(|&(&until_ns, _)| until_ns > from_ns);
-        late.filter_map(|(_, &p99_ns)| p99_ns).min().map(|p99_ns| p99_ns as f64)
+        let after_ns = late.filter_map(|(_, &p99_ns)| Some(p99_ns? as f64)).collect();
+        Some(P99AcrossFaults { last_fault, before_ns: effect.usual_p99_ns? as f64, after_ns })
     }
 }
 

@@ -11,6 +11,7 @@ mod kind;
 pub mod reference;
 mod table;
 
+pub use faults::P99AcrossFaults;
 pub use kind::{Found, Source, Telling, WarningKind, WarningSeverity, stored_stall};
 pub(crate) use kind::{found, loss_or_violation, warning};
 pub use table::{ENDLESS, FLAGGED, LOWER_BOUNDS, POLLED, is_cut_short, named, warning_kinds};

@@ -29,7 +29,7 @@ pub(super) fn best(findings: &Findings) -> Vec<Entry> {
         let scope = best.scope.full_suffix(MAX_NAMED);
         let role = if best.scope.is_all() { Role::Main } else { Role::Item };
         entries.push(Entry::new(role, if scope.is_empty() { text } else { format!("{}: {text}", scope.trim_start()) }));
-        if best.obstacle.is_some_and(|obstacle| obstacle.distance >= f64::MAX) && !best.has_effect {
+        if best.obstacle.is_some_and(|obstacle| obstacle.kind == ObstacleKind::Outage) && !best.has_effect {
             continue;
         }
         entries.extend(remarks(best, &scope).into_iter().filter(|it| said.insert(it.clone())).map(Entry::main));
@@ -53,8 +53,9 @@ fn remarks(best: &Best, scope: &str) -> Vec<String> {
     let figure = best.metric.0;
     let mut remarks = Vec::new();
     if let Some(share) = best.completed_in_fault.filter(|_| best.has_effect || best.obstacle.is_none()) {
+        let whole = if best.is_closed_loop { "its earlier throughput" } else { "the load that is offered" };
         remarks.push(format!(
-            "these values are of the whole run; with the fault{scope}, it serves only {:.0} % of the load that is offered",
+            "these values are of the whole run; with the fault{scope}, it serves only {:.0} % of {whole}",
             100.0 * share
         ));
     }
@@ -179,8 +180,7 @@ fn nearest(best: &Best, obstacle: &Obstacle, slo: Option<&Slo>) -> String {
         (ObstacleKind::MissesSlo, _) => ("meets the SLO", String::new()),
         (ObstacleKind::Overload, _) => {
             let completed = 100.0 * (1.0 - obstacle.distance);
-            let doubt =
-                if obstacle.is_slight_overload() { "; a longer run.duration would rule out stalls" } else { "" };
+            let doubt = if obstacle.may_be_stall { "; a longer run.duration would rule out stalls" } else { "" };
             ("carries the load", format!(", which completes {completed:.0} % of it{doubt}"))
         }
         (ObstacleKind::Failure, _) if slo.is_some() && obstacle.missed_conditions == 0 => {

@@ -59,7 +59,11 @@ pub(super) const fn best_end(figure: Figure) -> &'static str {
 }
 
 pub(super) fn with_unit(figure: Figure, value: f64) -> String {
-    if figure.scale == Scale::PerSecond { figure.short_text(value) + "/s" } else { figure.text(value) }
+    match figure.unit_name {
+        Some(unit) => format!("{} {unit}", figure.text(value)),
+        None if figure.scale == Scale::PerSecond => figure.short_text(value) + "/s",
+        None => figure.text(value),
+    }
 }
 
 /// Formats a value with its unit, such as `at least 1,000/s`.
