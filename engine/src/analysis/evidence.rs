@@ -190,7 +190,7 @@ fn pairs([base, other]: [&Estimate; 2]) -> Option<[Vec<f64>; 2]> {
 }
 
 /// Smallest difference that counts in an answer, however narrow its interval is.
-pub(super) const MIN_DIFFERENCE: f64 = 0.05;
+pub(crate) const MIN_DIFFERENCE: f64 = 0.05;
 /// The same for instructions, which are exact.
 const MIN_COUNTED_DIFFERENCE: f64 = 0.01;
 /// The factor by which the nearest repetitions of two values must be apart, for one to four repetitions. If repetitions vary by a

@@ -104,7 +104,12 @@ impl Limit {
         !self.is_absolute() && self.is_on_share_of_trials()
     }
 
-    pub(super) fn is_on_share_of_trials(&self) -> bool {
+    /// Returns true if no number of trials can prove the limit, because it allows no case among them.
+    pub(crate) fn forbids_rare_case(&self) -> bool {
+        self.is_absolute() && self.is_on_share_of_trials()
+    }
+
+    fn is_on_share_of_trials(&self) -> bool {
         self.figure.is_share_of_trials || self.figure.is_share() && self.figure.is_mean()
     }
 

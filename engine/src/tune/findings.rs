@@ -14,6 +14,7 @@ use crate::analysis::amount;
 use crate::analysis::answer::capitalized;
 use crate::analysis::compare::statistics::median;
 use crate::analysis::evidence::Evidence;
+use crate::analysis::limits::Limit;
 use crate::analysis::lines::{Entry, Line, Role};
 use crate::analysis::lists::bounds;
 
@@ -189,7 +190,9 @@ fn slo(outcome: &TuneOutcome, plan: &Plan) -> Option<String> {
         _ if plan.slo.under().is_empty() => None,
         TuneConclusion::Found { .. } | TuneConclusion::NoBetter => {
             let how_often = if outcome.chosen().is_some_and(Contender::always_held) { "" } else { " in most runs" };
-            Some(format!("{} is met{how_often}", plan.slo))
+            let is_unproven = plan.slo.limits().iter().any(Limit::forbids_rare_case);
+            let doubt = if is_unproven { " in these trials, but more trials may find a rare case" } else { "" };
+            Some(format!("{} is met{how_often}{doubt}", plan.slo))
         }
         TuneConclusion::NotFound { why } => {
             Some(format!("{} is missed by every candidate ({why}). Relax it, or {remedy}.", plan.slo))

@@ -12,6 +12,7 @@ use super::journal::Step;
 use super::objective::Objective;
 use super::{Contender, SearchPhase, Slo, TrialLoad, TuneOutcome};
 use crate::analysis::answer::Answer;
+use crate::analysis::evidence::MIN_DIFFERENCE;
 use crate::analysis::lists::{bounds, grouped};
 use crate::tune::slo::{SloVerdict, failure};
 
@@ -50,6 +51,7 @@ impl Remarks {
         let judged = outcome.contenders.iter().filter(|each| !objective.is_rate() || each.confirmed.is_none());
         found.extend(judged.filter_map(|each| failure_of(each, slo, objective, steps)));
         found.extend(dropped(outcome, slo, objective, steps));
+        found.extend(refuted_once(chosen, outcome, slo, objective, steps));
         Self { limit: bottleneck(chosen, steps, dir), problems: found, range: range(chosen, objective, steps) }
     }
 
@@ -100,6 +102,42 @@ fn dropped(outcome: &TuneOutcome, slo: &Slo, objective: Objective, steps: &[Step
         texts.push(format!("{} ({why})", joined(&names, "and")));
     }
     (!texts.is_empty()).then(|| format!("Failed in the search: {}{more}.", texts.join("; ")))
+}
+
+/// Names the best candidate that beats the chosen one in trials, and left the search for a case that only one of its runs had.
+fn refuted_once(
+    chosen: &Contender,
+    outcome: &TuneOutcome,
+    slo: &Slo,
+    objective: Objective,
+    steps: &[Step],
+) -> Option<String> {
+    if objective.is_rate() || objective.rate.is_some() {
+        return None;
+    }
+    let mut candidates = Vec::new();
+    for (settings, own) in grouped(steps, |step| &step.trial.settings) {
+        let last = own.last()?;
+        let held = own.iter().filter(|step| slo.verdict(&step.seen) == SloVerdict::Held).count();
+        let is_finalist = outcome.contenders.iter().any(|each| each.settings == *settings);
+        if !is_finalist
+            && held > 0
+            && held + 1 == own.len()
+            && slo.is_refuted_by(&last.seen)
+            && let SloVerdict::Missed(why) = slo.verdict(&last.seen)
+        {
+            candidates.push((objective.value_and_delay(&last.seen).0, settings, own.len(), why));
+        }
+    }
+    let (value, settings, runs, why) = candidates.into_iter().min_by(|a, b| a.0.total_cmp(&b.0))?;
+    let ratio = value / chosen.value()?;
+    (ratio < 1.0 - MIN_DIFFERENCE).then(|| {
+        format!(
+            "{} is better ({ratio:.2}x), and failed only 1 of {runs} runs ({why}). So few trials cannot show that the \
+             recommendation fails less often. Raise the trials, or allow a small share in the SLO.",
+            settings.text()
+        )
+    })
 }
 
 /// Returns the problems that an answer would name, if the confirming runs were the repetitions of one point.

@@ -126,10 +126,9 @@ fn no_outage_is_a_downtime_of_zero() {
 fn a_further_metric_chooses_among_settings_that_tie() {
     let config = "name = 'x'\ncluster = { protocol = 'gossip', transport = 'population', nodes = 50 }
         gossip = { fanout = [20, 30], interest = 'blind', k = 1, trials = 20 }\nquestion.metrics = ['residue', 'traffic']";
-    assert_eq!(
-        SimulatedRun::of(config, &[]).best()["tie_break"],
-        json!({"metric": "traffic", "best": [{"fanout": "20"}]})
-    );
+    let tie_break = SimulatedRun::of(config, &[]).best()["tie_break"].clone();
+    assert_eq!((&tie_break["metric"], &tie_break["best"]), (&json!("traffic"), &json!([{"fanout": "20"}])));
+    assert_eq!([&tie_break["values"][0]["value"], &tie_break["values"][1]["value"]], [20.0, 30.0]);
 }
 
 #[test]

@@ -211,3 +211,40 @@ fn an_overloaded_cluster_that_never_came_back_is_called_down() {
     let best = findings(&config, &["cost.command=10ms"])["best"][0].take();
     assert_eq!((&best["obstacle"]["kind"], &best["has_effect"]), (&json!("outage"), &json!(false)));
 }
+
+#[test]
+#[ignore = "long unless optimised"]
+fn a_curve_that_missed_nodes_at_a_light_load_does_not_win() {
+    let config = "name = 'x'
+        cluster = { transport = 'sim', protocol = 'gossip', nodes = 30 }
+        network = { delay = '15ms', nic = '5Mbit' }
+        load = { stream = true, rate = 'auto' }
+        gossip = { style = 'mesh', view_size = [3, 5, 8], payload = '2kB' }
+        run = { duration = '4s', seed = 3523 }
+        question.slo = 'p99<300ms'";
+    let best = findings(config, &[])["best"][0].take();
+    assert_eq!(best["at"], json!({"view_size": "5"}));
+    assert_eq!(best["ruled_out"], json!([{"names": ["3"], "doubt": "missed nodes"}]));
+}
+
+#[test]
+fn a_timeout_that_meets_the_slo_in_most_elections_is_nearer_than_one_that_never_does() {
+    let config = format!("{FAILOVER}question.slo = 'downtime<450ms'");
+    let best = findings(&config, &["election_timeout=300ms,460ms", "repetitions=5"])["best"][0].take();
+    assert_eq!(best["obstacle"]["kind"], "misses_slo");
+    assert_eq!((&best["at"], &best["tied"]), (&json!({"election_timeout": "300ms"}), &json!([])));
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn tune_names_a_cheaper_candidate_that_a_single_false_death_ruled_out() {
+    let config = "name = 'x'
+        tune = ['swim.period', 'swim.suspicion']
+        cluster = { transport = 'sim', protocol = 'swim', nodes = 40 }
+        swim = { period = ['200ms', '500ms', '1s'], suspicion = [2, 4, 8], trials = 20 }
+        network = { loss = 0.05, delay = '2ms' }
+        run.seed = 3428";
+    let slo = "all-know-time-p99<8s,false-deaths<=0";
+    let said = Desk::new(config).run(&["tune", "x.toml", "--goal", "min-traffic", "--slo", slo]);
+    assert!(said.out.contains("swim.period=500ms swim.suspicion=8 is better"), "{}", said.out);
+}

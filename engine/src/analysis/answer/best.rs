@@ -202,19 +202,23 @@ impl<'a> Contest<'a> {
     fn tie_break(&self, outcomes: &[&Outcome<'_>], level: &BTreeSet<&Place>) -> Option<TieBreak> {
         for cells in &self.metrics[1..] {
             let mut leaders = level.clone();
-            let mut order = Vec::new();
+            let (mut order, mut values) = (Vec::new(), None);
             for outcome in outcomes {
                 let tied = outcome.ranking.ranked.iter().filter(|cell| level.contains(&self.place(cell)));
                 let row = Row::of(tied.map(|cell| cells.of_point(cell.point).cloned()).collect::<Option<_>>()?);
                 let ranking = Ranking::of_valid(cells, &row);
                 let kept = ranking.others().filter(|(_, it)| it.evidence != Evidence::Differs).map(|(cell, _)| cell);
                 order = ranking.ranked.first().copied().into_iter().chain(kept).map(|cell| self.place(cell)).collect();
+                let beaten = ranking.others().find(|(_, it)| it.evidence == Evidence::Differs);
+                if let (Some((beaten, _)), [_]) = (beaten, outcomes) {
+                    values = Some([ranking.ranked[0].found(), beaten.found()]);
+                }
                 let kept: BTreeSet<&Place> = order.iter().collect();
                 leaders.retain(|place| kept.contains(place));
             }
             order.retain(|place| leaders.contains(place));
             if order.len() < level.len() {
-                return (!order.is_empty()).then_some(TieBreak { metric: Metric(cells.figure), best: order });
+                return (!order.is_empty()).then_some(TieBreak { metric: Metric(cells.figure), best: order, values });
             }
         }
         None

@@ -44,7 +44,7 @@ pub(super) fn of(group: &Group, curves: &Curves<'_>) -> Vec<Saturation> {
 }
 
 /// Returns the resource that most repetitions used up and fell behind on, although too little to count as overloaded.
-fn saturated(point: &Point) -> Option<Bottleneck> {
+pub(super) fn saturated(point: &Point) -> Option<Bottleneck> {
     const MIN_MISSING_SHARE: f64 = 0.02;
     let behind = point.results.iter().filter(|result| result.missing_share() > MIN_MISSING_SHARE);
     let all: Vec<&Bottleneck> = behind.filter_map(|result| result.saturated.as_ref()).collect();

@@ -17,7 +17,7 @@ use super::obstacles;
 use super::slo::closest_step;
 use crate::analysis::curves::{Curve, Step};
 use crate::analysis::estimate::Estimate;
-use crate::analysis::limits::Limits;
+use crate::analysis::limits::{Cause, Limits};
 use crate::analysis::lists::grouped;
 use crate::analysis::max_throughput::{MAX_THROUGHPUT, SLO_RATE};
 use crate::analysis::places::stored_axes;
@@ -194,9 +194,18 @@ fn slo_rate_cell<'a>(curve: &Curve<'_>, max: Cell<'a>, limits: &Limits) -> Cell<
     Cell {
         estimate: Some(Estimate::without_values(rate, next.map(|next| [rate, next]))),
         is_bound,
-        obstacle: None,
+        obstacle: failure_below(curve, rate, limits),
         ..max
     }
+}
+
+/// Finds a failure in a simulation at a lower rate. It shows that the curve met the SLO at this `rate` only by luck.
+fn failure_below(curve: &Curve<'_>, rate: f64, limits: &Limits) -> Option<Obstacle> {
+    let mut lower = curve.steps.iter().filter(|step| step.rate < rate && step.holds() && step.point().is_virtual());
+    lower.find_map(|step| match limits.first_miss(step)? {
+        (_, Cause::Invalid { doubt, .. }) => Some(Obstacle::new(ObstacleKind::Doubt, doubt)),
+        _ => None,
+    })
 }
 
 /// The largest share of the lowest max throughput at which curves are compared. Nearer to it, one curve's queue decides.

@@ -324,6 +324,8 @@ pub(super) struct Alternative {
 pub(super) struct TieBreak {
     pub(super) metric: Metric,
     pub(super) best: Vec<Place>,
+    /// Their value, and the best of the others. Only a scope of one condition has them.
+    pub(super) values: Option<[Value; 2]>,
 }
 
 /// Other settings, with their value over the best.
@@ -342,7 +344,7 @@ pub(super) struct Obstacle {
     /// A few words for it.
     pub(super) doubt: &'static str,
     /// A measure by which the nearest of its kind is chosen: the share of the load that was not completed, the factor by which the
-    /// SLO is missed, or the number of violations.
+    /// repetitions miss the SLO on average, or the number of violations.
     pub(super) distance: f64,
     /// The number of the SLO's conditions that are missed. The point with the fewest is the nearest, whatever the distances are.
     pub(super) missed_conditions: usize,

@@ -1,10 +1,11 @@
 //! The reasons for which a point cannot be the best: it violates a property, does not carry its load, or misses the SLO.
 
-use quorumbench_harness::figures::{Figure, ResultKind};
+use quorumbench_harness::figures::{Combine, Figure, ResultKind};
 use quorumbench_harness::results::PointRecord;
 use quorumbench_harness::results::doubts::warning_kinds;
 use quorumbench_harness::results::warnings::OVERLOADED;
 
+use super::bottlenecks;
 use super::findings::{Metric, Obstacle, ObstacleKind};
 use super::problems::{self, is_usual};
 use super::sacrifices::has_disjoint_quorums;
@@ -53,7 +54,7 @@ pub(super) fn missed_slo(point: &Point, limits: &Limits) -> Option<Obstacle> {
         let miss = Obstacle { distance: f64::INFINITY, ..Obstacle::new(ObstacleKind::MissesSlo, "misses the SLO") };
         Some(match limits.missed_by(limit, point)? {
             Cause::Value { value } | Cause::Unproven { value, .. } => {
-                let (distance, missed) = (limit.distance(value), Some((Metric(limit.figure), value)));
+                let (distance, missed) = (mean_distance(point, limit, value), Some((Metric(limit.figure), value)));
                 Obstacle { distance, missed, is_without_fault: point.is_worst_without_fault(limit.figure), ..miss }
             }
             Cause::NeverEnded | Cause::UnfinishedTrials => {
@@ -65,6 +66,16 @@ pub(super) fn missed_slo(point: &Point, limits: &Limits) -> Option<Obstacle> {
     let misses: Vec<Obstacle> = misses.collect();
     let furthest = misses.iter().max_by(|a, b| a.distance.total_cmp(&b.distance))?;
     Some(Obstacle { missed_conditions: misses.len(), ..*furthest })
+}
+
+/// Returns the factor by which the repetitions miss a condition on average. A point that misses it once is nearer than one that
+/// always does.
+fn mean_distance(point: &Point, limit: &Limit, judged: f64) -> f64 {
+    if limit.figure.combine == Combine::Sum {
+        return limit.distance(judged);
+    }
+    let values = point.lines.iter().filter_map(|line| limit.figure.limited_value(line));
+    values.map(|value| limit.distance(value)).sum::<f64>() / point.lines.len() as f64
 }
 
 /// Returns the number of conditions that a point misses by their values or may do so, and not only because of a warning.
@@ -80,8 +91,8 @@ fn overload(point: &Point, figure: Figure) -> Option<Obstacle> {
     // An outage leaves a backlog too, which is the fault's, unless the throughput stays low after it.
     let mut effects = point.results.iter().flat_map(|result| &result.effects);
     let is_backlog = figure.is_of_faults() && !effects.all(|effect| effect.fell && effect.cut_off.is_none());
-    let is_overloaded =
-        is_saturated(point) || is_usual(point, "early_overload") || !is_backlog && is_usual(point, "overload");
+    let is_warned = is_usual(point, "early_overload") || !is_backlog && is_usual(point, "overload");
+    let is_overloaded = is_warned || is_saturated(point) && growing_queue(point, figure).is_none();
     if !is_overloaded || lasting_outage(point).is_some() {
         return None;
     }
@@ -93,9 +104,12 @@ fn overload(point: &Point, figure: Figure) -> Option<Obstacle> {
 
 /// Returns true if a queue grew in most repetitions of a simulation without faults or losses, where no stall can explain that.
 fn is_saturated(point: &Point) -> bool {
-    let behind = point.results.iter().filter(|it| it.is_virtual() && it.faults.is_empty() && it.is_behind());
-    let has_loss = amount(point.axis("loss")) > Some(0.0);
-    !point.is_closed() && !has_loss && 2 * behind.count() > point.results.len()
+    let has_stalls = amount(point.axis("loss")) > Some(0.0) || point.results.iter().any(|it| !it.faults.is_empty());
+    if !point.is_virtual() || point.is_closed() || has_stalls {
+        return false;
+    }
+    let behind = point.results.iter().filter(|result| result.is_behind());
+    2 * behind.count() > point.results.len() || bottlenecks::saturated(point).is_some()
 }
 
 /// Returns the miss of the SLO in place of an overload that stalls can explain, and that says less.

@@ -107,7 +107,8 @@ fn nearest<'a>(figure: Figure, ruled_out: &[(&'a Cell<'a>, Obstacle)]) -> Vec<&'
         let is_by_figure = |it: &Obstacle| it.missed.is_some_and(|(Metric(missed), _)| missed == figure);
         let [[low, high], [first_low, first_high]] = [cell, first].map(|it| it.compared().ends());
         let overlaps = is_by_figure(own) && is_by_figure(obstacle) && low <= first_high && first_low <= high;
-        is_equal || overlaps && own.missed_conditions == obstacle.missed_conditions
+        let have_same_verdict_on_average = (own.distance > 1.0) == (obstacle.distance > 1.0);
+        is_equal || overlaps && have_same_verdict_on_average && own.missed_conditions == obstacle.missed_conditions
     };
     ruled_out.iter().filter(is_as_near).map(|&(cell, _)| cell).collect()
 }

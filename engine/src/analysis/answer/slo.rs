@@ -46,7 +46,7 @@ pub(super) fn judge(limits: &Limits, groups: &[Group]) -> Slo {
         .flat_map(|group| limits.limits().iter().filter_map(|it| narrow_margin(limits, it, group)))
         .collect();
     let is_met = misses.is_empty() || met_at.is_some();
-    let is_unproven = |limit: &Limit| is_met && limit.is_absolute() && limit.is_on_share_of_trials();
+    let is_unproven = |limit: &Limit| is_met && limit.forbids_rare_case();
     let (fastest, above_fastest) = groups.iter().find_map(|group| fastest_closed_loop(limits, group)).unzip();
     Slo {
         conditions: limits.text().into(),

@@ -146,9 +146,11 @@ fn leaders(best: &Best, findings: &Findings) -> String {
     if best.ties_somewhere {
         clauses.push("at some of these values, other settings are about as good".into());
     }
-    if let Some(TieBreak { metric: Metric(figure), best }) = &best.tie_break {
+    if let Some(TieBreak { metric: Metric(figure), best, values }) = &best.tie_break {
+        let values = values.as_ref().map(|values| listed(values, |value| amount(*figure, value), " against "));
+        let values = values.map(|values| format!(" ({values})")).unwrap_or_default();
         let best = alternatives(&best.iter().collect::<Vec<_>>());
-        clauses.push(format!("of these, {best} has the {} {}", best_end(*figure), name(*figure)));
+        clauses.push(format!("of these, {best} has the {} {}{values}", best_end(*figure), name(*figure)));
     } else if all.len() == 1 || best.scope.is_all() {
         clauses.extend(best.next.as_ref().map(|next| runner_up(figure, next)));
     }
@@ -158,6 +160,7 @@ fn leaders(best: &Best, findings: &Findings) -> String {
 fn runner_up(figure: Figure, Candidate { at, value, ratio, verdict }: &Candidate) -> String {
     let distance = match ratio.filter(|_| has_telling_ratios(figure)) {
         Some(ratio) => size(ratio),
+        None if value.is_bracket && value.interval.is_some() => with_unit(figure, value.value),
         None => amount(figure, value),
     };
     let doubt = if verdict.differs() { "" } else { ", but that may be noise" };
@@ -172,9 +175,10 @@ fn nearest(best: &Best, obstacle: &Obstacle, slo: Option<&Slo>) -> String {
             let or_worse = if best.tied.is_empty() { "" } else { " or worse" };
             let more = if obstacle.missed_conditions > 1 { ", and another condition is missed" } else { "" };
             let cause = if obstacle.is_without_fault { super::WITHOUT_FAULT } else { "" };
+            let worst = if obstacle.distance < 1.0 { " in the worst repetition" } else { "" };
             (
                 "meets the SLO",
-                format!(", where {} reaches {}{or_worse}{cause}{more}", name(figure), with_unit(figure, value)),
+                format!(", where {} reaches {}{or_worse}{worst}{cause}{more}", name(figure), with_unit(figure, value)),
             )
         }
         (ObstacleKind::MissesSlo, _) => ("meets the SLO", String::new()),
@@ -186,8 +190,7 @@ fn nearest(best: &Best, obstacle: &Obstacle, slo: Option<&Slo>) -> String {
         (ObstacleKind::Failure, _) if slo.is_some() && obstacle.missed_conditions == 0 => {
             if slo.is_some_and(|slo| slo.could_allow(obstacle)) {
                 return format!(
-                    "{nearest} is the best if you accept that it {doubt}: it meets the conditions of the SLO{values}, and has the {} {} of the settings that lose about the fewest",
-                    best_end(best.metric.0),
+                    "{nearest} is the best if you accept that it {doubt}: it meets the conditions of the SLO{values}; other settings have more of that problem, or a worse {}",
                     name(best.metric.0)
                 );
             }

@@ -1,6 +1,9 @@
 //! The findings in words: labelled lines, always in the same order. Nothing here looks at a point or decides anything.
 
+use std::cmp::Reverse;
+
 use quorumbench_harness::figures::{Combine, Figure};
+use quorumbench_harness::sorting::SharedSort;
 use quorumbench_harness::text::{bytes_text, joined, percent_text, rate_text, short_time_text, thousands, time_text};
 
 use super::caveats::{Basis, Caveat, Inequality, UnlimitedResource};
@@ -154,11 +157,12 @@ fn problem(problem: &Problem) -> String {
 fn slo(slo: &Slo, best: &[Best]) -> Vec<Entry> {
     let has_best = !best.is_empty();
     let allowable = best.iter().filter_map(|best| best.obstacle).find(|obstacle| slo.could_allow(obstacle));
+    let mut rates = rates_within(&slo.curves);
     let verdict = match &slo.met_at {
-        _ if slo.misses.is_empty() && slo.curves.iter().any(|curve| !curve.is_lower_bound) => {
-            "met up to these rates".into()
+        _ if slo.misses.is_empty() => {
+            let first: Vec<String> = rates.drain(..rates.len().min(MAX_NAMED)).collect();
+            format!("met {}", first.join("; ")).trim_end().into()
         }
-        _ if slo.misses.is_empty() => "met".into(),
         Some(Scope { except: Some(rule), .. }) => format!("missed at {rule}, and met elsewhere"),
         Some(scope) if scope.at.is_empty() || scope.at.len() > MAX_NAMED && has_best => {
             format!("missed at {} of {} points, and met at the others", scope.of - scope.count, scope.of)
@@ -175,12 +179,6 @@ fn slo(slo: &Slo, best: &[Best]) -> Vec<Entry> {
         None => allowable.map_or("missed".into(), |it| {
             format!("missed: the best meets its conditions, but {}, and no condition allows that", it.doubt)
         }),
-    };
-    let mut rates = rates_within(&slo.curves);
-    let verdict = if slo.misses.is_empty() && (1..=MAX_NAMED).contains(&rates.len()) {
-        format!("met {}", std::mem::take(&mut rates).join("; "))
-    } else {
-        verdict
     };
     let mut entries = vec![Entry::main(format!("{} is {verdict}", slo.conditions))];
     if !has_best {
@@ -222,7 +220,7 @@ fn fastest(slo: &Slo) -> Option<Entry> {
     }))
 }
 
-/// Returns words such as `up to 5,000/s with raft and zab` for each of the highest rates that meet the SLO.
+/// Returns words such as `up to 5,000/s with raft and zab` for each of the highest rates that meet the SLO, in descending order.
 fn rates_within(curves: &[SloRate]) -> Vec<String> {
     let rate = |curve: &&SloRate| (curve.rate.map(f64::to_bits), curve.is_lower_bound, curve.except.map(f64::to_bits));
     let text = |(_, alike): (_, Vec<&SloRate>)| {
@@ -232,7 +230,9 @@ fn rates_within(curves: &[SloRate]) -> Vec<String> {
         let names = joined(&alike.iter().map(|curve| &curve.name).collect::<Vec<_>>(), "and");
         Some(format!("up to {bound}{}/s with {names}{except}", thousands(rate?)))
     };
-    grouped(curves, rate).into_iter().filter_map(text).collect()
+    let mut groups = grouped(curves, rate);
+    groups.shared_sort_by_key(|&((rate, ..), _)| Reverse(rate));
+    groups.into_iter().filter_map(text).collect()
 }
 
 fn narrow_margin(NarrowMargin { closest, repetitions, scope }: &NarrowMargin) -> String {
