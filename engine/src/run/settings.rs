@@ -112,7 +112,8 @@ fn resend_limited(point: &Point, outcome: &Outcome) -> Option<PointWarning> {
         is_timeout && !outage.lasted && 4 * trip_ns < resend_ns && !outcome.events.iter().any(is_cause)
     };
     let effects = &outcome.recording.timeline.as_ref()?.effects;
-    effects.iter().filter_map(|effect| effect.outage.as_ref()).any(is_timed).then(|| {
+    let has_resent = outcome.faults.iter().any(|fault| fault.resent > 0);
+    (has_resent && effects.iter().filter_map(|effect| effect.outage.as_ref()).any(is_timed)).then(|| {
         PointWarning::new(
             "resend_limited",
             format!(

@@ -74,14 +74,31 @@ fn recommendation(outcome: &TuneOutcome, space: &Space, plan: &Plan) -> Vec<Entr
     let first = match &outcome.finding {
         TuneConclusion::Found { settings } => Entry::new(Role::Command, settings.to_string()),
         TuneConclusion::NoBetter if space.axes.is_empty() => return Vec::new(),
-        TuneConclusion::NoBetter => {
-            Entry::main(format!("keep {}: no candidate is shown to be better", plan.default.text()))
-        }
+        TuneConclusion::NoBetter => Entry::main(match promising(outcome, space, plan) {
+            Some(other) => format!(
+                "undecided: {} has the best median, but is not shown to be better than the current {}",
+                other.settings.text(),
+                plan.default.text()
+            ),
+            None => format!("keep {}: no candidate is shown to be better", plan.default.text()),
+        }),
         TuneConclusion::NotFound { .. } | TuneConclusion::GeneratorLimited { .. } => Entry::main("nothing"),
     };
     let Some(chosen) = outcome.chosen() else { return vec![first] };
     let remarks = unreliable(chosen, outcome, space, plan).into_iter().chain(ties(chosen, outcome, space, plan));
     [first].into_iter().chain(remarks.map(Entry::main)).collect()
+}
+
+/// Returns the finalist with the best median among those that passed as often as the default, and are too noisy to tell from it.
+fn promising<'a>(outcome: &'a TuneOutcome, space: &Space, plan: &Plan) -> Option<&'a Contender> {
+    let own = outcome.chosen()?.level()?;
+    let worth = |level: &LoadLevel| space.objective.worth(median(&level.values));
+    let mut finalists: Vec<_> = outcome.contenders.iter().filter_map(|each| Some((each, each.level()?))).collect();
+    finalists.retain(|(_, level)| {
+        let is_noisy = difference(plan, space.objective, [own, level]).evidence == Evidence::Noisy;
+        is_noisy && level.held >= own.held && worth(level) > worth(own)
+    });
+    finalists.into_iter().max_by(|a, b| worth(a.1).total_cmp(&worth(b.1))).map(|(each, _)| each)
 }
 
 /// Names each key whose largest or smallest value is chosen, and beats all finalists that have another.
@@ -116,13 +133,13 @@ fn unreliable(chosen: &Contender, outcome: &TuneOutcome, space: &Space, plan: &P
     if !chosen.always_held() {
         let reliable = outcome.contenders.iter().filter(|each| each.always_held());
         let reliable: Vec<String> = reliable.map(|each| format!("; {} passed in all", each.settings.text())).collect();
-        texts.push(format!("it {}{}", passes(own), reliable.concat()));
+        texts.push(format!("{} {}{}", chosen.settings.text(), passes(own), reliable.concat()));
     }
     let worth = |level: &LoadLevel| space.objective.worth(median(&level.values));
     for each in &outcome.contenders {
         // A finalist has no confirmed level if a single run broke a condition such as `false-deaths<=0`.
         let Some(level) = each.level().or(each.levels.first()) else { continue };
-        if worth(level) > worth(own) && (level.values.len() / 2 + 1..level.values.len()).contains(&level.held) {
+        if worth(level) > worth(own) && (level.values.len() / 2 + 1..own.held).contains(&level.held) {
             let more = 4 * plan.repetitions;
             texts.push(format!(
                 "{} has a better median, but {}; so few runs cannot show that the recommendation fails less often, so try --set run.repetitions={more}",
@@ -159,7 +176,8 @@ fn ties(chosen: &Contender, outcome: &TuneOutcome, space: &Space, plan: &Plan) -
     }
     if !undecided.is_empty() {
         let (names, more) = (undecided.join(", or from "), 4 * plan.repetitions);
-        texts.push(format!("too noisy to tell it from {names}; try --set run.repetitions={more}"));
+        let own = if promising(outcome, space, plan).is_some() { "the current setting" } else { "it" };
+        texts.push(format!("too noisy to tell {own} from {names}; try --set run.repetitions={more}"));
     }
     texts
 }

@@ -248,3 +248,22 @@ fn tune_names_a_cheaper_candidate_that_a_single_false_death_ruled_out() {
     let said = Desk::new(config).run(&["tune", "x.toml", "--goal", "min-traffic", "--slo", slo]);
     assert!(said.out.contains("swim.period=500ms swim.suspicion=8 is better"), "{}", said.out);
 }
+
+#[test]
+fn the_polling_interval_of_an_outbox_is_chosen_by_the_time_to_settle() {
+    let config = "name = 'x'
+        cluster = { transport = 'sim', machine = 'bank', groups = 2 }
+        transactions = { scheme = 'outbox', relay = ['10ms', '100ms'] }
+        cost.sync = '1ms'
+        load = { rate = 100, arrival = 'constant' }
+        run = { warmup = '100ms', duration = '2s' }";
+    let tie_break = findings(config, &[])["best"][0]["tie_break"].take();
+    assert_eq!((&tie_break["metric"], &tie_break["best"]), (&json!("settled"), &json!([{"relay": "10ms"}])));
+}
+
+#[test]
+fn axes_are_judged_by_the_metric_that_keeps_every_setting_from_the_slo() {
+    let config = format!("{FAILOVER}question = {{ metrics = ['p50', 'downtime'], slo = 'downtime<100ms' }}");
+    let found = findings(&config, &["election_timeout=150ms,400ms"]);
+    assert_eq!(found["what_matters"][0]["largest"]["metric"], "no-service");
+}

@@ -7,14 +7,15 @@ use quorumbench_harness::sorting::SharedSort;
 
 use super::cells::{Cell, Cells, Row};
 use super::findings::{
-    AcrossFault, Alternative, Best, Candidate, Metric, Obstacle, ObstacleKind, RuledOut, Sacrifice, TieBreak, Verdict,
+    AcrossFault, Alternative, Best, Candidate, Metric, Obstacle, ObstacleKind, RuledOut, Sacrifice, TieBreak, Value,
+    Verdict,
 };
 use super::problems;
 use super::ranking::{Ranking, cost, difference};
 use super::sacrifices::{sacrifice, with_graver};
 use crate::analysis::evidence::{Difference, Evidence};
 use crate::analysis::lists::{distinct, grouped, median};
-use crate::analysis::places::{Place, Scope};
+use crate::analysis::places::{MAX_NAMED, Place, Scope};
 use crate::analysis::points::{LED_BY, Point, Varied};
 
 /// The cells of a study along all of its settings, with a row for each combination of conditions.
@@ -147,6 +148,7 @@ impl<'a> Contest<'a> {
             has_lower_bounds: others().any(|(_, it)| it.evidence == Evidence::Bounded),
             is_only_eligible: outcomes.iter().all(|outcome| outcome.ranking.ranked.len() == 1),
             is_only_candidate: outcomes.iter().all(|outcome| outcome.ranking.row.candidates().len() == 1),
+            is_only_supported: outcomes.iter().all(|outcome| outcome.ranking.row.cells.len() == 1),
             completed_in_fault: outcomes.iter().filter_map(|it| completed_in_fault(it.first().point)).reduce(f64::min),
             is_closed_loop: outcomes[0].first().point.is_closed(),
             tie_break: self.tie_break(outcomes, &leaders),
@@ -202,23 +204,30 @@ impl<'a> Contest<'a> {
     fn tie_break(&self, outcomes: &[&Outcome<'_>], level: &BTreeSet<&Place>) -> Option<TieBreak> {
         for cells in &self.metrics[1..] {
             let mut leaders = level.clone();
-            let (mut order, mut values) = (Vec::new(), None);
+            let (mut order, mut gaps) = (Vec::new(), Vec::new());
             for outcome in outcomes {
                 let tied = outcome.ranking.ranked.iter().filter(|cell| level.contains(&self.place(cell)));
                 let row = Row::of(tied.map(|cell| cells.of_point(cell.point).cloned()).collect::<Option<_>>()?);
                 let ranking = Ranking::of_valid(cells, &row);
                 let kept = ranking.others().filter(|(_, it)| it.evidence != Evidence::Differs).map(|(cell, _)| cell);
                 order = ranking.ranked.first().copied().into_iter().chain(kept).map(|cell| self.place(cell)).collect();
-                let beaten = ranking.others().find(|(_, it)| it.evidence == Evidence::Differs);
-                if let (Some((beaten, _)), [_]) = (beaten, outcomes) {
-                    values = Some([ranking.ranked[0].found(), beaten.found()]);
+                if let Some((beaten, _)) = ranking.others().find(|(_, it)| it.evidence == Evidence::Differs) {
+                    gaps.push(([ranking.ranked[0].found(), beaten.found()], &outcome.ranking.row.conditions));
                 }
                 let kept: BTreeSet<&Place> = order.iter().collect();
                 leaders.retain(|place| kept.contains(place));
             }
             order.retain(|place| leaders.contains(place));
             if order.len() < level.len() {
-                return (!order.is_empty()).then_some(TieBreak { metric: Metric(cells.figure), best: order, values });
+                let size = |[own, other]: &[Value; 2]| (own.value - other.value).abs();
+                let (values, at) = gaps.into_iter().max_by(|a, b| size(&a.0).total_cmp(&size(&b.0)))?;
+                let values_at = if outcomes.len() > 1 { Place::of(at, &self.conditions()) } else { Place::default() };
+                return (!order.is_empty()).then_some(TieBreak {
+                    metric: Metric(cells.figure),
+                    best: order,
+                    values,
+                    values_at,
+                });
             }
         }
         None
@@ -272,8 +281,9 @@ impl<'a> Contest<'a> {
             let after: Vec<f64> = all.into_iter().flat_map(|it| it.after_ns).collect();
             Some(AcrossFault { at: self.place(cell), before_ns: median(&before)?, after_ns: median(&after)? })
         };
-        let lowest = others.iter().filter_map(across).min_by(|a, b| a.after_ns.total_cmp(&b.after_ns));
-        Some([across(best)?].into_iter().chain(lowest).collect())
+        let mut others: Vec<AcrossFault> = others.iter().filter_map(across).collect();
+        others.shared_sort_by(|a, b| a.after_ns.total_cmp(&b.after_ns));
+        Some([across(best)?].into_iter().chain(others).take(MAX_NAMED).collect())
     }
 
     /// Returns the guarantees that some of the leaders give up, and that some candidate keeps.

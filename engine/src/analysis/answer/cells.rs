@@ -278,6 +278,8 @@ const MEASURES: [(&str, &str); 4] = [
     ("dead_client", "blocked"),
     ("stream-residue", "stream-residue"),
 ];
+/// Metrics that fill the places which the main ones leave.
+const FURTHER: [&str; 2] = ["stream-bytes-per-second", "settled"];
 /// Values that would be read as a word of the sentence around them.
 const PLAIN_WORDS: [&str; 9] = ["true", "false", "none", "off", "on", "auto", "all", "any", "never"];
 /// The largest share of the repetitions by which noise may hit one candidate more often than another.
@@ -390,7 +392,7 @@ impl<'a> Layout<'a> {
             .chain([Figure::known("small-stale")].into_iter().filter(|&figure| self.family.has(figure)))
             .chain(own)
             .chain(others.into_iter().map(|figure| self.in_time(figure, &points)))
-            .chain([Figure::known("stream-bytes-per-second")])
+            .chain(FURTHER.map(Figure::known))
             .filter(tells)
             .map(|figure| self.comparable(figure, &points))
         {

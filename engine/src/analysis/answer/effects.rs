@@ -7,23 +7,24 @@ use quorumbench_harness::sorting::SharedSort;
 
 use super::cells::{Cell, Cells, Row};
 use super::comparisons::{Study, compared_pairs};
-use super::findings::{Axis, Comparison, Effect, Leader, Metric, RuledOut, Span, Verdict};
+use super::findings::{Axis, Best, Comparison, Effect, Leader, Metric, RuledOut, Span, Verdict};
 use super::ranking::{Ranking, sort_key, unlikeness};
 use crate::analysis::evidence::{Difference, Evidence};
 use crate::analysis::lists::{bounds, grouped};
 use crate::analysis::places::{Place, Scope};
 use crate::analysis::points::{LED_BY, Point};
 
-/// Returns the effects of a study's axes, the largest first. `winners` are its best points.
-pub(super) fn of(study: &Study<'_>, winners: &[&Point]) -> Vec<Axis> {
+/// Returns the effects of a study's axes, the largest first. `winners` are its best points, which `best` describes.
+pub(super) fn of(study: &Study<'_>, winners: &[&Point], best: &[Best]) -> Vec<Axis> {
+    let deciding = missed_by_all(study, best).unwrap_or(study.deciding);
     let mut axes = Vec::new();
     for (index, metrics) in study.axes.iter().enumerate() {
         let effects: Vec<Effect> = metrics.iter().filter_map(effect).collect();
-        let (size, largest) = largest(&metrics[study.deciding], winners).filter(|_| study.is_main).unzip();
+        let (size, largest) = largest(&metrics[deciding], winners).filter(|_| study.is_main).unzip();
         let is_level = largest.as_ref().is_some_and(|span| {
             matches!(span.verdict, Some(Verdict::Same | Verdict::TooNoisy)) && span.failing.is_empty()
         });
-        let elsewhere = if is_level { elsewhere(metrics, study.deciding, winners) } else { Vec::new() };
+        let elsewhere = if is_level { elsewhere(metrics, deciding, winners) } else { Vec::new() };
         let names = metrics[0].layout.compared.iter().map(|axis| axis.name.clone()).filter(|name| name != LED_BY);
         if !effects.is_empty() || largest.is_some() {
             let axis = Axis { axes: names.collect(), is_asked: index == 0, largest, elsewhere, effects };
@@ -32,6 +33,14 @@ pub(super) fn of(study: &Study<'_>, winners: &[&Point]) -> Vec<Axis> {
     }
     axes.shared_sort_by(|a, b| b.0.total_cmp(&a.0));
     axes.into_iter().map(|(_, axis)| axis).collect()
+}
+
+/// Returns the index of the metric that keeps the nearest settings from meeting the SLO, under all conditions.
+fn missed_by_all(study: &Study<'_>, best: &[Best]) -> Option<usize> {
+    let misses = |best: &Best, cells: &Cells<'_>| {
+        best.obstacle.and_then(|obstacle| obstacle.missed).is_some_and(|(Metric(missed), _)| missed == cells.figure)
+    };
+    study.asked().iter().position(|cells| !best.is_empty() && best.iter().all(|best| misses(best, cells)))
 }
 
 /// Returns the effects of an axis that has none on the `deciding` metric with the best settings.

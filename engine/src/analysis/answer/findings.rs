@@ -258,8 +258,10 @@ pub(super) struct Best {
     pub(super) undecided: Vec<Place>,
     pub(super) has_lower_bounds: bool,
     pub(super) is_only_eligible: bool,
-    /// True if no other settings have a value under these conditions, for example because they do not support a fault.
+    /// True if no other settings have a value under these conditions.
     pub(super) is_only_candidate: bool,
+    /// True if no other settings were run under them, for example because they do not support a fault.
+    pub(super) is_only_supported: bool,
     /// False if no candidate is shown to be worse.
     pub(super) has_effect: bool,
     /// True if further settings are as good under some of the conditions.
@@ -273,7 +275,7 @@ pub(super) struct Best {
     pub(super) ruled_out: Vec<RuledOut>,
     /// Candidates that miss the SLO, but cannot be told from the best by that metric, which is the `doubt`.
     pub(super) narrow_misses: Vec<RuledOut>,
-    /// If their latency does not recover from a fault: their p99, and then that of the other setting with the lowest after it.
+    /// If their latency does not recover from a fault: their p99, and then that of the other settings with the lowest after it.
     pub(super) p99_across_fault: Vec<AcrossFault>,
     /// The share of the load that they complete during or after a fault, if that is clearly less than all.
     pub(super) completed_in_fault: Option<f64>,
@@ -324,8 +326,9 @@ pub(super) struct Alternative {
 pub(super) struct TieBreak {
     pub(super) metric: Metric,
     pub(super) best: Vec<Place>,
-    /// Their value, and the best of the others. Only a scope of one condition has them.
-    pub(super) values: Option<[Value; 2]>,
+    /// Their value and the best of the others, under the conditions with the largest difference.
+    pub(super) values: [Value; 2],
+    pub(super) values_at: Place,
 }
 
 /// Other settings, with their value over the best.

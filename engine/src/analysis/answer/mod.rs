@@ -94,8 +94,12 @@ impl Answer {
             let confirms = |own: &Best, other: &Best| other.leaders().iter().all(|it| own.leaders().contains(it));
             found.retain(|own| study.is_main || !best.iter().any(|other| confirms(own, other)));
             let at_light_load = if is_at_equal_load { winners_at_light_load(study, &found) } else { Vec::new() };
+            what_matters.extend(effects::of(
+                study,
+                &contest.as_ref().map(Contest::winners).unwrap_or_default(),
+                &found,
+            ));
             best.extend(found.into_iter().chain(at_light_load));
-            what_matters.extend(effects::of(study, &contest.as_ref().map(Contest::winners).unwrap_or_default()));
         }
         let mut comparisons = compared.documents();
         let mut findings = Findings {

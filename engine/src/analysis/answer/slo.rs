@@ -171,7 +171,12 @@ fn partly_met<'a>(limits: &Limits, group: &'a Group) -> Option<[Vec<&'a Point>; 
 
 fn narrow_margin(limits: &Limits, limit: &Limit, group: &Group) -> Option<NarrowMargin> {
     let (figure, axes) = (limit.figure, group.axes_but(&[WORLD]));
-    let [met, all] = met(limits, group);
+    let [mut met, all] = met(limits, group);
+    if met.is_empty() {
+        // `Best` then says of such a point that it meets the conditions.
+        let is_allowable = |cause| matches!(cause, Cause::Invalid { allowed_by: Some(_), .. });
+        met.extend(all.iter().filter(|point| limits.missed_by(limit, point).is_some_and(is_allowable)));
+    }
     let narrow: Vec<_> = met.into_iter().filter_map(|point| Some((point, worst_if_narrow(limit, point)?))).collect();
     let &(point, value) = narrow.iter().max_by(|a, b| cost(figure, a.1).total_cmp(&cost(figure, b.1)))?;
     let some: Vec<_> = narrow.iter().map(|(point, _)| &point.at).collect();
@@ -188,7 +193,10 @@ fn worst_if_narrow(limit: &Limit, point: &Point) -> Option<f64> {
     let values: Vec<f64> = point.lines.iter().filter_map(|line| figure.limited_value(line)).collect();
     let next = match values[..] {
         _ if values.is_empty() || figure.combine == Combine::Sum || figure.is_share() => return None,
-        [only] => point.range_over_seeds(figure, only),
+        [only] => {
+            let of_trials = point.estimate(figure).and_then(|estimate| estimate.interval);
+            of_trials.unwrap_or_else(|| point.range_over_seeds(figure, only))
+        }
         // Two values give a useless prediction interval, but a third may well lie as far beyond them as they are apart.
         [one, other] => {
             let beyond = [2.0 * one - other, 2.0 * other - one];

@@ -63,7 +63,7 @@ fn remarks(best: &Best, scope: &str) -> Vec<String> {
         let rise =
             |it: &AcrossFault| format!("from {} to {} with {}", time_text(it.before_ns), time_text(it.after_ns), it.at);
         remarks.push(format!(
-            "the fault{scope} has a lasting effect: p99 goes {}",
+            "the fault{scope} has a lasting effect: in a typical repetition, p99 goes {}",
             listed(&best.p99_across_fault, rise, ", and ")
         ));
     }
@@ -120,6 +120,7 @@ fn leaders(best: &Best, findings: &Findings) -> String {
     let texts = value_texts(best);
     if best.is_only_eligible {
         let claim = match &findings.slo {
+            _ if best.is_only_supported && findings.unfinished.is_none() => "supports this",
             _ if best.is_only_candidate => "has a result",
             Some(slo) if slo.met_at.as_ref().is_some_and(|met| met.count == best.scope.count) => "meets the SLO",
             Some(_) => "meets the SLO and is not ruled out",
@@ -130,8 +131,11 @@ fn leaders(best: &Best, findings: &Findings) -> String {
     let excludes_some = findings.slo.as_ref().is_some_and(|slo| slo.met_at.is_some());
     let within_slo = if excludes_some && figure.name != SLO_RATE.name { " within the SLO" } else { "" };
     // Settings that are only too noisy to tell from the best may have quite another value.
-    let whose =
-        if best.undecided.is_empty() || best.has_lower_bounds { String::new() } else { format!(" with {}", best.at) };
+    let whose = match &best.tie_break {
+        _ if best.undecided.is_empty() || best.has_lower_bounds => String::new(),
+        Some(tie_break) if !tie_break.best.contains(&best.at) => " at best".into(),
+        _ => format!(" with {}", best.at),
+    };
     let value = texts.first().map(|(_, text)| format!(": {text}{whose}")).unwrap_or_default();
     let others = if all.len() == 1 { texts.get(1..).unwrap_or_default() } else { &[] };
     let (names, end) = (alternatives(&all), best_end(figure));
@@ -146,11 +150,10 @@ fn leaders(best: &Best, findings: &Findings) -> String {
     if best.ties_somewhere {
         clauses.push("at some of these values, other settings are about as good".into());
     }
-    if let Some(TieBreak { metric: Metric(figure), best, values }) = &best.tie_break {
-        let values = values.as_ref().map(|values| listed(values, |value| amount(*figure, value), " against "));
-        let values = values.map(|values| format!(" ({values})")).unwrap_or_default();
+    if let Some(TieBreak { metric: Metric(figure), best, values, values_at }) = &best.tie_break {
+        let values = listed(values, |value| amount(*figure, value), " against ") + &place(values_at);
         let best = alternatives(&best.iter().collect::<Vec<_>>());
-        clauses.push(format!("of these, {best} has the {} {}{values}", best_end(*figure), name(*figure)));
+        clauses.push(format!("of these, {best} has the {} {} ({values})", best_end(*figure), name(*figure)));
     } else if all.len() == 1 || best.scope.is_all() {
         clauses.extend(best.next.as_ref().map(|next| runner_up(figure, next)));
     }

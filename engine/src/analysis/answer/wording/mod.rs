@@ -128,6 +128,9 @@ fn problem(problem: &Problem) -> String {
     let repetitions = match () {
         () if *all == 1 || problem.is_sum => String::new(),
         () if count == all && problem.size.is_some() => format!(", in the worst of {all} repetitions"),
+        () if problem.size.is_some() && 2 * count >= *all && *count > 1 => {
+            format!(", in the worst of {count} affected repetitions out of {all}")
+        }
         () if problem.kind == "overload" && 2 * count < *all => {
             format!(", in only {count} of {all} repetitions, so this may be a stall")
         }
@@ -159,9 +162,9 @@ fn slo(slo: &Slo, best: &[Best]) -> Vec<Entry> {
     let allowable = best.iter().filter_map(|best| best.obstacle).find(|obstacle| slo.could_allow(obstacle));
     let mut rates = rates_within(&slo.curves);
     let verdict = match &slo.met_at {
-        _ if slo.misses.is_empty() => {
-            let first: Vec<String> = rates.drain(..rates.len().min(MAX_NAMED)).collect();
-            format!("met {}", first.join("; ")).trim_end().into()
+        _ if slo.misses.is_empty() => met_up_to(&mut rates),
+        Some(scope) if scope.at.len() > 1 && !rates.is_empty() => {
+            format!("missed at {} of {} points, and {}", scope.of - scope.count, scope.of, met_up_to(&mut rates))
         }
         Some(Scope { except: Some(rule), .. }) => format!("missed at {rule}, and met elsewhere"),
         Some(scope) if scope.at.is_empty() || scope.at.len() > MAX_NAMED && has_best => {
@@ -205,6 +208,12 @@ fn slo(slo: &Slo, best: &[Best]) -> Vec<Entry> {
     entries.extend(slo.narrow.iter().map(|narrow| Entry::main(narrow_margin(narrow))));
     entries.extend(rates.iter().map(|rate| Entry::new(Role::Item, format!("met {rate}"))));
     entries
+}
+
+/// Takes the first few rates out of their list, and returns words such as `met up to 5,000/s with raft`.
+fn met_up_to(rates: &mut Vec<String>) -> String {
+    let first: Vec<String> = rates.drain(..rates.len().min(MAX_NAMED)).collect();
+    format!("met {}", first.join("; ")).trim_end().into()
 }
 
 fn fastest(slo: &Slo) -> Option<Entry> {
