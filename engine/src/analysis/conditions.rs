@@ -23,6 +23,8 @@ pub(crate) struct Conditions {
     settings: Place,
     /// The kinds of faults.
     faults: Vec<String>,
+    /// True if `[[disks]]` gives some replicas other disks than the settings describe.
+    has_own_disks: bool,
 }
 
 impl Conditions {
@@ -37,6 +39,7 @@ impl Conditions {
             machines: distinct(machines),
             settings: shared_settings(&points),
             faults: distinct(runs.iter().flat_map(|run| fault_kinds(&run.manifest["spec"]))),
+            has_own_disks: runs.iter().any(|run| has_own_disks(&run.manifest["spec"])),
         }
     }
 
@@ -58,6 +61,7 @@ impl Conditions {
             machines: Vec::new(),
             settings: shared_settings(&places.iter().collect::<Vec<_>>()),
             faults: distinct(fault_kinds(&spec.resolved())),
+            has_own_disks: has_own_disks(&spec.resolved()),
         }
     }
 
@@ -82,6 +86,9 @@ impl Conditions {
             let more = settings.split_off(max_settings - 1).len();
             settings.push(format!("{more} more settings"));
         }
+        if self.has_own_disks {
+            settings.push("other disks at some replicas ([[disks]])".into());
+        }
         if !self.faults.is_empty() {
             settings.push(format!("faults ({})", self.faults.join(", ")));
         }
@@ -96,6 +103,10 @@ fn machine(host: &Json) -> Option<String> {
         _ if host["cores"] == 1 => format!("1 core{processor}"),
         _ => format!("{} cores{processor}", host["cores"].as_u64()?),
     })
+}
+
+fn has_own_disks(spec: &Json) -> bool {
+    spec["disks"].as_array().is_some_and(|disks| !disks.is_empty())
 }
 
 /// Returns the kind of each fault, with its strength unless that is an axis.

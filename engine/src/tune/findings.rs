@@ -163,7 +163,11 @@ fn ties(chosen: &Contender, outcome: &TuneOutcome, space: &Space, plan: &Plan) -
                 let figure = space.figures()[1];
                 let [own, theirs] = [levels.0, levels.1].map(|level| figure.text(level.delay));
                 let (settings, name) = (other.settings.text(), figure.label());
-                tied.push(format!("{settings} ({:.2}x, with {name} {theirs} instead of {own})", difference.ratio));
+                let load = if levels.0.rate == levels.1.rate { "" } else { " at its own rate" };
+                tied.push(format!(
+                    "{settings} ({:.2}x, with {name} {theirs}{load} instead of {own})",
+                    difference.ratio
+                ));
             }
             Evidence::Same(_) => tied.push(with_ratio),
             Evidence::Noisy => undecided.push(with_ratio),

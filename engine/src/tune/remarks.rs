@@ -72,7 +72,9 @@ fn range(chosen: &Contender, objective: Objective, steps: &[Step]) -> Option<[f6
 /// Says why a finalist's runs failed, because its values in the table may all meet the SLO.
 fn failure_of(finalist: &Contender, slo: &Slo, objective: Objective, steps: &[Step]) -> Option<String> {
     // A search for the highest rate overloads its candidates on purpose, and one of trials begins with too few.
-    let counts = |step: &Step| step.trial.phase == SearchPhase::Confirming || objective.rate.is_some();
+    let is_confirming = |step: &Step| step.trial.phase == SearchPhase::Confirming;
+    let full = steps.iter().find(|step| is_confirming(step) && !objective.is_rate()).map(|step| step.trial.load);
+    let counts = |step: &Step| is_confirming(step) || Some(step.trial.load) == full;
     let own = steps.iter().filter(|step| counts(step) && step.trial.settings == finalist.settings);
     let why = |step: &Step| match slo.verdict(&step.seen) {
         SloVerdict::Missed(why) if !objective.is_rate() => failure(&step.seen).or(Some(why)),

@@ -36,7 +36,8 @@ fn of_settings_with_the_same_downtime_one_that_loses_no_command_is_the_best() {
         cluster.transport = 'sim'
         load = { rate = 1000, timeout = ['50ms', '1s'] }
         run = { warmup = '100ms', duration = '2s' }
-        faults = [{ at = '500ms', kind = 'kill' }]";
+        faults = [{ at = '500ms', kind = 'kill' }]
+        question.metrics = ['downtime']";
     let best = findings(config, &[])["best"][0].take();
     assert_eq!((&best["at"], &best["is_only_eligible"]), (&json!({"client_timeout": "1s"}), &json!(true)));
     // Lost commands rule no setting out if all settings lose some.

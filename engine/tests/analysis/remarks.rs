@@ -29,7 +29,7 @@ fn kinds_of_problems(findings: &Json) -> Vec<&str> {
 fn a_median_from_before_a_failover_comes_with_the_latency_after_it() {
     let found = findings(&format!("{FLEXIBLE}faults = [{{ at = '6s', kind = 'kill' }}]"), &[]);
     assert_eq!(found["best"][0]["at"], json!({"phase2": "2"}));
-    assert!(found["best"][0]["p99_across_fault"][0]["after_ns"].as_f64() > Some(60e6), "the new leader is far away");
+    assert!(found["best"][0]["p99_across_fault"][0]["after_ns"][0].as_f64() > Some(60e6), "the new leader is far away");
     assert!(kinds_of_problems(&found).contains(&"stays_slow"));
 
     let recovered = findings(FAILOVER, &[]);
@@ -266,4 +266,32 @@ fn axes_are_judged_by_the_metric_that_keeps_every_setting_from_the_slo() {
     let config = format!("{FAILOVER}question = {{ metrics = ['p50', 'downtime'], slo = 'downtime<100ms' }}");
     let found = findings(&config, &["election_timeout=150ms,400ms"]);
     assert_eq!(found["what_matters"][0]["largest"]["metric"], "no-service");
+}
+
+#[test]
+fn read_modes_are_compared_by_the_latency_of_reads() {
+    let config = "name = 'x'
+        cluster = { transport = 'sim', machine = 'kv' }
+        network.delay = '5ms'
+        reads.mode = ['index', 'lease']
+        load = { rate = 300, reads = 0.3 }
+        run = { warmup = '500ms', duration = '1s' }";
+    let best = findings(config, &[])["best"][0].take();
+    assert_eq!((&best["metric"], &best["at"]), (&json!("read-p50"), &json!({"mode": "lease"})));
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn a_linger_that_misses_the_slo_at_light_loads_does_not_win() {
+    let config = "name = 'x'
+        cluster.transport = 'sim'
+        cost = { slot = '1ms', command = '100us' }
+        batch = { commands = 16, linger = ['0us', '20ms'] }
+        load.rate = 'auto'
+        run = { warmup = '200ms', duration = '2s' }
+        question.slo = 'p99<15ms'";
+    let found = findings(config, &[]);
+    assert!(found["slo"]["curves"][1]["except"].as_array().unwrap().len() > 1, "{}", found["slo"]);
+    let best = &found["best"][0];
+    assert_eq!((&best["at"], &best["is_only_eligible"]), (&json!({"linger": "0s"}), &json!(true)));
 }

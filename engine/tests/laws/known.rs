@@ -382,3 +382,11 @@ fn waits_behind_large_values_are_no_outage_of_an_earlier_fault() {
     let set = ["protocol=raft", "delay=10ms", "nic=25Mbit", "disk_bandwidth=4MB", "warmup=500ms", "duration=7300ms"];
     SimulatedRun::of_protocols(lines, &set).has("/faults/0/throughput_back_ns", 0.0..1.0);
 }
+
+#[test]
+fn writes_fill_the_link_to_the_leader_although_stale_reads_may_go_anywhere() {
+    let lines = "cluster.machine = 'kv'\ncluster.relays = 'rotating:2'\nreads.mode = 'stale'
+        network.bandwidth = '4MB'\nload = { rate = 486, payload = '16KiB' }";
+    let ran = SimulatedRun::of_protocols(lines, &["protocol=raft", "replicas=7", "duration=1s"]);
+    assert_eq!(ran.lines()[0]["limit"]["name"], "a client's link");
+}

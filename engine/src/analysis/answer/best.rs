@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use quorumbench_harness::figures::Combine;
 use quorumbench_harness::results::{Coordinates, PointRecord, Resource};
 use quorumbench_harness::sorting::SharedSort;
 
@@ -14,7 +15,7 @@ use super::problems;
 use super::ranking::{Ranking, cost, difference};
 use super::sacrifices::{sacrifice, with_graver};
 use crate::analysis::evidence::{Difference, Evidence};
-use crate::analysis::lists::{distinct, grouped, median};
+use crate::analysis::lists::{bounds, distinct, grouped, median};
 use crate::analysis::places::{MAX_NAMED, Place, Scope};
 use crate::analysis::points::{LED_BY, Point, Varied};
 
@@ -257,14 +258,14 @@ impl<'a> Contest<'a> {
         let mut cases = Vec::new();
         for outcome in outcomes.iter().filter(|outcome| outcome.obstacle().is_none()) {
             for (cell, obstacle) in &outcome.ranking.ruled_out {
-                let Some((Metric(figure), _)) = obstacle.missed.filter(|_| obstacle.missed_conditions == 1) else {
-                    continue;
-                };
+                let is_only_flaw = obstacle.kind == ObstacleKind::MissesSlo && obstacle.missed_conditions == 1;
+                let (Some((Metric(figure), _)), true) = (obstacle.missed, is_only_flaw) else { continue };
                 let Some(cells) = self.metrics.iter().find(|cells| cells.figure == figure) else { continue };
                 let Some(pair) = cells.of_point(outcome.first().point).zip(cells.of_point(cell.point)) else {
                     continue;
                 };
-                if !figure.is_share() && difference(cells, pair.into()).evidence != Evidence::Differs {
+                let is_count = figure.is_share() || figure.combine == Combine::Sum;
+                if !is_count && difference(cells, pair.into()).evidence != Evidence::Differs {
                     cases.push((figure.label(), cell.name.as_str()));
                 }
             }
@@ -278,11 +279,12 @@ impl<'a> Contest<'a> {
         let across = |cell: &&Cell<'_>| {
             let all: Vec<_> = cell.point.results.iter().filter_map(PointRecord::p99_across_faults).collect();
             let before: Vec<f64> = all.iter().map(|it| it.before_ns).collect();
-            let after: Vec<f64> = all.into_iter().flat_map(|it| it.after_ns).collect();
-            Some(AcrossFault { at: self.place(cell), before_ns: median(&before)?, after_ns: median(&after)? })
+            let after: Vec<f64> = all.iter().filter_map(|it| median(&it.after_ns)).collect();
+            let after_ns = Some(bounds(after)).filter(|[low, high]| low <= high)?;
+            Some(AcrossFault { at: self.place(cell), before_ns: median(&before)?, after_ns })
         };
         let mut others: Vec<AcrossFault> = others.iter().filter_map(across).collect();
-        others.shared_sort_by(|a, b| a.after_ns.total_cmp(&b.after_ns));
+        others.shared_sort_by(|a, b| a.after_ns[1].total_cmp(&b.after_ns[1]));
         Some([across(best)?].into_iter().chain(others).take(MAX_NAMED).collect())
     }
 

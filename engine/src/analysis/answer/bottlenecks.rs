@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use quorumbench_harness::results::{Bottleneck, Coordinates, WORLD};
+use quorumbench_harness::results::{Bottleneck, Coordinates, Resource, WORLD};
 use quorumbench_harness::sorting::SharedSort;
 
 use super::curves::Curves;
@@ -53,18 +53,21 @@ pub(super) fn saturated(point: &Point) -> Option<Bottleneck> {
 
 /// Returns each kind of bottleneck with the evidence of its last place, the commonest first.
 fn by_kind(found: Vec<(&Coordinates, Bottleneck)>, all: &[&Coordinates], axes: &[&Varied]) -> Vec<Saturation> {
-    let mut kinds = grouped(found, |(_, bottleneck)| bottleneck.name.clone());
-    kinds.shared_sort_by_key(|(_, alike)| std::cmp::Reverse(alike.len()));
-    let saturation = |(_, alike): &(String, Vec<(&Coordinates, Bottleneck)>)| {
+    let mut kinds = grouped(found, |(_, bottleneck)| (bottleneck.name.clone(), bottleneck.remedy.clone()));
+    kinds.shared_sort_by_key(|(_, alike)| (alike[0].1.resource == Resource::Unknown, std::cmp::Reverse(alike.len())));
+    let saturation = |(_, alike): &(_, Vec<(&Coordinates, Bottleneck)>)| {
         let some: Vec<&Coordinates> = alike.iter().map(|(place, _)| *place).collect();
         let (last, bottleneck) = &alike[alike.len() - 1];
         let is_alike = alike.iter().all(|(_, other)| other.evidence == bottleneck.evidence);
         let differs =
             |axis: &&Varied| !is_alike && some.iter().any(|place| place.get(&axis.name) != last.get(&axis.name));
         let evidence_at = Place::of(last, &axes.iter().copied().filter(differs).collect::<Vec<_>>());
-        Saturation::Found { bottleneck: bottleneck.clone(), evidence_at, scope: Scope::of(&some, all, axes) }
+        let scope = Scope::of(&some, all, axes);
+        // "None found except at …" only repeats the scope of the others.
+        let is_rest = bottleneck.resource == Resource::Unknown && scope.except.is_some() && kinds.len() > 1;
+        (!is_rest).then(|| Saturation::Found { bottleneck: bottleneck.clone(), evidence_at, scope })
     };
-    kinds.iter().map(saturation).collect()
+    kinds.iter().filter_map(saturation).collect()
 }
 
 /// Returns the highest of several listed rates, if all were sustained.

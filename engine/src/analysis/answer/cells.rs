@@ -278,6 +278,8 @@ const MEASURES: [(&str, &str); 4] = [
     ("dead_client", "blocked"),
     ("stream-residue", "stream-residue"),
 ];
+/// Axes, each with a metric that it affects more than the usual ones.
+const OF_AXES: [(&str, &str); 3] = [("mode", "read-p50"), ("mode", "read-p99"), ("client_timeout", "errors")];
 /// Metrics that fill the places which the main ones leave.
 const FURTHER: [&str; 2] = ["stream-bytes-per-second", "settled"];
 /// Values that would be read as a word of the sentence around them.
@@ -382,12 +384,15 @@ impl<'a> Layout<'a> {
         let own = registry::families().filter(is_here).flat_map(|family| family.main).map(|name| Figure::known(name));
         let has_it = |(code, _): &(&str, &str)| points.iter().any(|point| problems::has(point, code));
         let of_warnings = MEASURES.into_iter().filter(has_it).map(|(_, name)| Figure::known(name));
+        let varies = |(axis, _): &(&str, &str)| self.axes.iter().any(|it| it.name == *axis && it.varies(&points));
+        let of_axes = OF_AXES.into_iter().filter(varies).map(|(_, name)| Figure::known(name));
         let mut figures: Vec<Figure> = Vec::new();
         // A count of violations that an SLO limits is nothing to rank by.
         let limited = limits.into_iter().flat_map(Limits::figures).filter(|figure| figure.combine != Combine::Sum);
         for figure in limited
             .filter(|&figure| self.family.has(figure) && !figure.is_share())
             .chain(of_warnings)
+            .chain(of_axes)
             .chain(of_faults)
             .chain([Figure::known("small-stale")].into_iter().filter(|&figure| self.family.has(figure)))
             .chain(own)

@@ -199,13 +199,20 @@ fn slo_rate_cell<'a>(curve: &Curve<'_>, max: Cell<'a>, limits: &Limits) -> Cell<
     }
 }
 
-/// Finds a failure in a simulation at a lower rate. It shows that the curve met the SLO at this `rate` only by luck.
+/// Finds a simulated curve that meets the SLO at this `rate`, and yet is unsafe below it: it had a failure there, or misses the SLO
+/// at several light loads.
 fn failure_below(curve: &Curve<'_>, rate: f64, limits: &Limits) -> Option<Obstacle> {
-    let mut lower = curve.steps.iter().filter(|step| step.rate < rate && step.holds() && step.point().is_virtual());
-    lower.find_map(|step| match limits.first_miss(step)? {
-        (_, Cause::Invalid { doubt, .. }) => Some(Obstacle::new(ObstacleKind::Doubt, doubt)),
-        _ => None,
-    })
+    let mut light_misses = 0;
+    for step in curve.steps.iter().filter(|step| step.rate < rate && step.holds() && step.point().is_virtual()) {
+        match limits.first_miss(step) {
+            Some((_, Cause::Invalid { doubt, .. })) => return Some(Obstacle::new(ObstacleKind::Doubt, doubt)),
+            Some((figure, Cause::Value { .. })) if figure.name != "throughput" && 2.0 * step.rate <= rate => {
+                light_misses += 1
+            }
+            _ => {}
+        }
+    }
+    (light_misses > 1).then(|| Obstacle::new(ObstacleKind::Doubt, "misses the SLO at light loads"))
 }
 
 /// The largest share of the lowest max throughput at which curves are compared. Nearer to it, one curve's queue decides.

@@ -169,8 +169,8 @@ pub(super) struct SloRate {
     pub(super) rate: Option<f64>,
     /// True if neither the SLO nor the cluster kept the rate from being higher.
     pub(super) is_lower_bound: bool,
-    /// The highest lower rate that misses it nevertheless.
-    pub(super) except: Option<f64>,
+    /// The lower rates that miss it nevertheless.
+    pub(super) except: Vec<f64>,
 }
 
 /// The values of a metric: a row for each setting of the axes that are not compared.
@@ -297,12 +297,13 @@ impl Best {
     }
 }
 
-/// The p99 of some settings before the first fault, and its median over the intervals after the last.
+/// The p99 of some settings before the first fault, and after the last.
 #[derive(Debug, Serialize)]
 pub(super) struct AcrossFault {
     pub(super) at: Place,
     pub(super) before_ns: f64,
-    pub(super) after_ns: f64,
+    /// The lowest and the highest of the repetitions, in which different replicas may have become the leader.
+    pub(super) after_ns: [f64; 2],
 }
 
 /// A value among the best settings that gives up a guarantee.

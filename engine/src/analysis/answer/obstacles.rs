@@ -27,7 +27,8 @@ pub(super) fn of(point: &Point, figure: Figure, limits: Option<&Limits>) -> Opti
         // Different flaws have no common measure, but their misses of the SLO do.
         let missed_conditions = missed_by_value(point, limits);
         let miss = if missed_conditions > 0 { missed_slo(point, limits) } else { None };
-        Some(Obstacle { missed_conditions, distance: miss.unwrap_or(flaw).distance, ..flaw })
+        let Obstacle { distance, missed, is_without_fault, .. } = miss.unwrap_or(flaw);
+        Some(Obstacle { distance, missed_conditions, missed, is_without_fault, ..flaw })
     };
     violation(point, limits)
         .or_else(|| overload(point, figure).map(|overload| slo_if_slight(&overload, point, limits)))

@@ -212,12 +212,12 @@ fn worst_if_narrow(limit: &Limit, point: &Point) -> Option<f64> {
 
 fn highest_rate(limits: &Limits, group: &Group, curve: &Curve<'_>) -> SloRate {
     let rate = limits.highest_within(curve).map(|step| step.rate);
-    let mut lower = curve.steps.iter().filter(|step| Some(step.rate) < rate && !needs_more_load(limits, step));
+    let lower = curve.steps.iter().filter(|step| Some(step.rate) < rate && !needs_more_load(limits, step));
     SloRate {
         name: curve_name(curve, &group.axes_but(&[WORLD, RATE, LED_BY])),
         rate,
         is_lower_bound: rate >= Some(curve.highest_rate()) && curve.why_at_least().is_some(),
-        except: lower.rfind(|step| limits.first_miss(step).is_some()).map(|step| step.rate),
+        except: lower.filter(|step| limits.first_miss(step).is_some()).map(|step| step.rate).collect(),
     }
 }
 

@@ -60,11 +60,9 @@ fn remarks(best: &Best, scope: &str) -> Vec<String> {
         ));
     }
     if !best.p99_across_fault.is_empty() {
-        let rise =
-            |it: &AcrossFault| format!("from {} to {} with {}", time_text(it.before_ns), time_text(it.after_ns), it.at);
         remarks.push(format!(
-            "the fault{scope} has a lasting effect: in a typical repetition, p99 goes {}",
-            listed(&best.p99_across_fault, rise, ", and ")
+            "the fault{scope} has a lasting effect: p99 goes {}",
+            listed(&best.p99_across_fault, rise, "; ")
         ));
     }
     for RuledOut { names, doubt } in &best.narrow_misses {
@@ -97,6 +95,15 @@ fn remarks(best: &Best, scope: &str) -> Vec<String> {
     remarks
 }
 
+fn rise(AcrossFault { at, before_ns, after_ns }: &AcrossFault) -> String {
+    let [before, low, high] = [*before_ns, after_ns[0], after_ns[1]].map(time_text);
+    if is_multiple(after_ns[1] / after_ns[0]) {
+        format!("from {before} to {high} with {at} (to {low} in the best repetition)")
+    } else {
+        format!("from {before} to {high} with {at}")
+    }
+}
+
 /// Returns a statement for each axis. An axis of several studies has that of the first in which it has an effect.
 pub(super) fn axes(findings: &Findings) -> Vec<Entry> {
     let spans = findings.what_matters.iter().filter_map(|axis| Some((axis, axis.largest.as_ref()?)));
@@ -126,7 +133,7 @@ fn leaders(best: &Best, findings: &Findings) -> String {
             Some(_) => "meets the SLO and is not ruled out",
             None => "is not ruled out",
         };
-        return format!("only {} {claim}{everywhere}{}", best.at, with(&texts));
+        return format!("{}{everywhere}{}", format!("only {} {claim} {}", best.at, best.part).trim_end(), with(&texts));
     }
     let excludes_some = findings.slo.as_ref().is_some_and(|slo| slo.met_at.is_some());
     let within_slo = if excludes_some && figure.name != SLO_RATE.name { " within the SLO" } else { "" };
@@ -174,14 +181,21 @@ fn nearest(best: &Best, obstacle: &Obstacle, slo: Option<&Slo>) -> String {
     let nearest = alternatives(&best.leaders());
     let (doubt, values) = (obstacle.doubt, with(&value_texts(best)));
     let (claim, why) = match (obstacle.kind, obstacle.missed) {
-        (ObstacleKind::MissesSlo, Some((Metric(figure), value))) if best.scope.count == 1 => {
+        (kind @ (ObstacleKind::MissesSlo | ObstacleKind::Failure), Some((Metric(figure), value)))
+            if best.scope.count == 1 =>
+        {
             let or_worse = if best.tied.is_empty() { "" } else { " or worse" };
             let more = if obstacle.missed_conditions > 1 { ", and another condition is missed" } else { "" };
+            let flaw = if kind == ObstacleKind::Failure { format!(" ({doubt})") } else { String::new() };
             let cause = if obstacle.is_without_fault { super::WITHOUT_FAULT } else { "" };
             let worst = if obstacle.distance < 1.0 { " in the worst repetition" } else { "" };
             (
                 "meets the SLO",
-                format!(", where {} reaches {}{or_worse}{worst}{cause}{more}", name(figure), with_unit(figure, value)),
+                format!(
+                    "{flaw}, where {} reaches {}{or_worse}{worst}{cause}{more}",
+                    name(figure),
+                    with_unit(figure, value)
+                ),
             )
         }
         (ObstacleKind::MissesSlo, _) => ("meets the SLO", String::new()),

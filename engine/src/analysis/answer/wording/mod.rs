@@ -26,7 +26,7 @@ const MAX_SETTINGS: usize = 14;
 
 /// Returns the lines. The decision comes first: the best settings, or without any the verdict of the SLO and the main values.
 pub(super) fn lines(findings: &Findings) -> Vec<Line> {
-    let mut values: Vec<Line> = findings.metrics.iter().map(|values| values::line(values, &findings.basis)).collect();
+    let mut values: Vec<Line> = findings.metrics.iter().map(|values| values::line(values, findings)).collect();
     if findings.faults_were_harmless {
         let text = "none: after each fault, the gaps between responses were usual for this load";
         values.insert(0, Line::new("Downtime", [Entry::main(text)]));
@@ -231,11 +231,12 @@ fn fastest(slo: &Slo) -> Option<Entry> {
 
 /// Returns words such as `up to 5,000/s with raft and zab` for each of the highest rates that meet the SLO, in descending order.
 fn rates_within(curves: &[SloRate]) -> Vec<String> {
-    let rate = |curve: &&SloRate| (curve.rate.map(f64::to_bits), curve.is_lower_bound, curve.except.map(f64::to_bits));
-    let text = |(_, alike): (_, Vec<&SloRate>)| {
-        let SloRate { rate, is_lower_bound, except, .. } = *alike[0];
+    let except = |curve: &SloRate| joined(&curve.except.iter().copied().map(thousands).collect::<Vec<_>>(), "or");
+    let rate = |curve: &&SloRate| (curve.rate.map(f64::to_bits), curve.is_lower_bound, except(curve));
+    let text = |((.., except), alike): ((_, _, String), Vec<&SloRate>)| {
+        let SloRate { rate, is_lower_bound, .. } = *alike[0];
         let bound = if is_lower_bound { "at least " } else { "" };
-        let except = except.map(|rate| format!(", but not at {}/s", thousands(rate))).unwrap_or_default();
+        let except = if except.is_empty() { except } else { format!(", but not at {except}/s") };
         let names = joined(&alike.iter().map(|curve| &curve.name).collect::<Vec<_>>(), "and");
         Some(format!("up to {bound}{}/s with {names}{except}", thousands(rate?)))
     };

@@ -2,11 +2,11 @@
 
 use quorumbench_harness::figures::{Combine, Figure, Scale};
 use quorumbench_harness::text::terminal::visible;
-use quorumbench_harness::text::{NONE, joined, percent_text};
+use quorumbench_harness::text::{NONE, joined, percent_text, time_text};
+use quorumbench_node::measure::MIN_WAIT_NS;
 
 use super::capitalized;
-use crate::analysis::answer::caveats::Basis;
-use crate::analysis::answer::findings::{Extent, Value, ValueRow, Values};
+use crate::analysis::answer::findings::{Extent, Findings, Value, ValueRow, Values};
 use crate::analysis::estimate::reach;
 use crate::analysis::lines::{Entry, Line, Role};
 use crate::analysis::lists::{distinct, listed};
@@ -14,14 +14,17 @@ use crate::analysis::max_throughput::{MAX_THROUGHPUT, SLO_RATE};
 use crate::analysis::places::axis_text;
 use crate::analysis::points::setting_text;
 
-pub(super) fn line(values: &Values, basis: &Basis) -> Line {
+pub(super) fn line(values: &Values, findings: &Findings) -> Line {
     let figure = values.metric.0;
     let all = || values.rows.iter().flat_map(|row| &row.values);
     let is_plain = figure.percentile().is_some()
         || ["throughput", "no-service", "mean", MAX_THROUGHPUT.name, SLO_RATE.name].contains(&figure.name);
     let mut notes = Vec::from_iter((!is_plain).then(|| figure.definition.to_owned()));
-    if figure.combine == Combine::Sum && basis.repetitions.is_some_and(|[_, most]| most > 1) {
+    if figure.combine == Combine::Sum && findings.basis.repetitions.is_some_and(|[_, most]| most > 1) {
         notes.push("the sum of all repetitions".into());
+    }
+    if figure.name == "no-service" && findings.problems.iter().any(|problem| problem.kind == "other_outage") {
+        notes.push("without the outages that no fault caused".into());
     }
     let mut fixed = values.fixed.clone();
     if let [row] = &values.rows[..] {
@@ -199,6 +202,10 @@ fn cell(figure: Figure, value: &Value) -> (String, Vec<String>) {
 
 fn extent(value: &Value) -> Option<String> {
     let text = match value.extent? {
+        // Another setting's outage may be no longer than this.
+        Extent::NoOutage if value.value >= MIN_WAIT_NS as f64 => {
+            return Some(format!("usual waits: {}", time_text(value.value)));
+        }
         Extent::NoOutage => return None,
         Extent::Writes => "writes only",
         Extent::LargeSide => "large side",

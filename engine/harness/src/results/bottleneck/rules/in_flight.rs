@@ -104,8 +104,11 @@ impl Evidence<'_> {
         let gain = |used: &Used| used.share + if used.limit.resource == Resource::Cpu { follower } else { 0.0 };
         let Used { limit, .. } = all.into_iter().max_by(|a, b| gain(a).total_cmp(&gain(b)))?;
         let evidence = format!("{}, and the resources worked in turn instead of in parallel", limit.evidence);
-        let found = if point.load.arrival.is_open() || self.is_window_full() || self.batch_key().is_none() {
+        let found = if point.load.arrival.is_open() || self.is_window_full() {
             Bottleneck { evidence, ..limit.clone() }
+        } else if self.batch_key().is_none() {
+            let remedy = format!("{}, or raise load.outstanding until it fills several batches", limit.remedy);
+            Bottleneck { evidence, remedy, ..limit.clone() }
         } else {
             // The batches are full, so more commands in flight form more of them, and the resources overlap.
             Bottleneck::new(Resource::Outstanding, "load.outstanding", evidence, "Raise load.outstanding")

@@ -1,6 +1,6 @@
 //! The utilisation of links whose bandwidth the config states.
 
-use quorumbench_protocols::NodeId;
+use quorumbench_protocols::{Head, NodeId};
 
 use super::{Bottleneck, Evidence, Resource, Used, percent};
 use crate::cluster::NodeRole;
@@ -114,16 +114,28 @@ impl Evidence<'_> {
                 Some(replica) if self.point.cluster.groups == 1 => vec![replica],
                 _ => self.serving().map(|(id, _)| id).collect(),
             };
-            let is_spread =
-                self.point.reads.followers || self.point.reads.mode.is_anywhere(self.point.cluster.protocol);
-            let links = if is_spread { self.point.cluster.replicas } else { replicas.len() };
+            let spread = self.spread_share(is_outbound);
+            let share = spread / self.point.cluster.replicas as f64 + (1.0 - spread) / replicas.len() as f64;
             let bytes_per_s = if is_outbound { node.sent_bytes_per_s } else { node.received_bytes_per_s };
-            let bytes_per_s = bytes_per_s.unwrap_or_default() / links as f64;
+            let bytes_per_s = share * bytes_per_s.unwrap_or_default();
             replicas.into_iter().map(move |replica| {
                 let (from, to) = if is_outbound { (id, replica) } else { (replica, id) };
                 Traffic { from, to, bytes_per_s }
             })
         })
+    }
+
+    /// Returns the share of a client's bytes that belongs to reads which any replica serves. Writes still go to a leader.
+    fn spread_share(&self, is_outbound: bool) -> f64 {
+        let Self { point, .. } = self;
+        if !point.reads.followers && !point.reads.mode.is_anywhere(point.cluster.protocol) {
+            return 0.0;
+        }
+        let (reads, writes) = (point.load.reads, 1.0 - point.load.reads);
+        let (header, value) = (Head::BYTES as f64, point.payloads().mean() as f64);
+        let values = if is_outbound { writes * value } else { reads * value };
+        let of_reads = if is_outbound { reads * header } else { reads * header + values };
+        of_reads / (header + values)
     }
 
     fn fullest(&self, links: impl Iterator<Item = Traffic>) -> Option<Used> {
