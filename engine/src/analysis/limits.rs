@@ -153,7 +153,8 @@ impl Limit {
             return Some(Cause::NeverEnded);
         } else if point.lines.iter().any(|line| figure.is_unfinished(line)) {
             return Some(Cause::UnfinishedTrials);
-        } else if values.len() < point.lines.len() {
+        } else if values.is_empty() || values.len() < point.lines.len() && figure.combine != Combine::Worst {
+            // A repetition without any case has no worst one.
             return Some(Cause::NotMeasured);
         }
         let commands = point.lines.iter().filter_map(|line| figure.commands(line)).min().unwrap_or(u64::MAX);

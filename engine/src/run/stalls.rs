@@ -30,10 +30,14 @@ fn warning(point: &Point, stall: &Stall) -> PointWarning {
     let length = time_text(stall.longest_ns as f64);
     let longest =
         if count > 1 { format!(", the longest of {} stalls", thousands(count as f64)) } else { String::new() };
-    PointWarning::new(
-        code,
-        format!("{thing} stalled {node} for {length}; it began at {:.2} s{longest}", stall.at_ns as f64 / 1e9),
-    )
+    let remedy = match cause {
+        StallCause::SnapshotWrite => {
+            "; a higher cluster.snapshot_slots or cluster.snapshot_bytes makes snapshots rarer"
+        }
+        _ => "",
+    };
+    let at_s = stall.at_ns as f64 / 1e9;
+    PointWarning::new(code, format!("{thing} stalled {node} for {length}; it began at {at_s:.2} s{longest}{remedy}"))
 }
 
 /// The longest stall without a warning. Frequent stalls raise the median itself.

@@ -295,3 +295,26 @@ fn a_linger_that_misses_the_slo_at_light_loads_does_not_win() {
     let best = &found["best"][0];
     assert_eq!((&best["at"], &best["is_only_eligible"]), (&json!({"linger": "0s"}), &json!(true)));
 }
+
+#[test]
+fn election_timeouts_without_a_fault_are_judged_by_elections() {
+    let config = "name = 'x'
+        cluster = { transport = 'sim', election_timeout = ['200ms', '1s'] }
+        load.rate = 100
+        run = { warmup = '100ms', duration = '1s' }";
+    let best = findings(config, &[])["best"][0].take();
+    assert_eq!((&best["metric"], &best["values"][0][1]["value"]), (&json!("elections"), &json!(0.0)));
+}
+
+#[test]
+fn quorums_within_a_limit_on_stale_reads_are_ranked_by_latency() {
+    let config = "name = 'x'
+        cluster = { transport = 'sim', protocol = 'nwr', machine = 'kv' }
+        quorum = { write = 1, read = [1, 3] }
+        network = { delay = '5ms', jitter = '3ms' }
+        load = { rate = 500, clients = 3, reads = 0.7, keys = 'uniform:20' }
+        run = { warmup = '100ms', duration = '2s' }
+        question.slo = 'stale-reads<50%'";
+    let best = findings(config, &[])["best"][0].take();
+    assert_eq!((&best["metric"], &best["at"]), (&json!("p50"), &json!({"read": "1"})));
+}

@@ -390,3 +390,12 @@ fn writes_fill_the_link_to_the_leader_although_stale_reads_may_go_anywhere() {
     let ran = SimulatedRun::of_protocols(lines, &["protocol=raft", "replicas=7", "duration=1s"]);
     assert_eq!(ran.lines()[0]["limit"]["name"], "a client's link");
 }
+
+#[test]
+fn a_snapshot_that_stalls_a_slow_disk_is_named_with_the_time_of_its_bytes() {
+    let lines = "cluster.machine = 'kv'\ncluster.snapshot_slots = 100\ncluster.snapshot_basis = 'delivered'
+        cost.disk_bandwidth = '4MB'\nload = { rate = 100, payload = '8KiB', keys = 'uniform:50' }";
+    let ran = SimulatedRun::of_protocols(lines, &["protocol=raft", "warmup=2s", "duration=2s"]);
+    ran.has("/stalls/0/longest_ns", 95e6..110e6);
+    assert!(warning(&ran.lines()[0], "snapshot_write_stall").is_some_and(|text| text.contains("snapshot_slots")));
+}

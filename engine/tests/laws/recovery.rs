@@ -99,7 +99,7 @@ impl Trial<'_> {
             let back_ns = number(line, place);
             let back_s = back_ns / 1e9 - self.case.fault_s;
             let caught_up_s = if self.reports_catch_up() { number(line, "/faults/0/catch_up_ns") / 1e9 } else { 0.0 };
-            run.require("recovery", back_s.max(caught_up_s) <= allowed_s && line["errors"] == 0, || {
+            run.require("recovery", back_s.max(caught_up_s) <= allowed_s && (line["errors"] == 0 || outlasts_clients(line)), || {
                 format!(
                     "{} is back after {back_s:.2} s and caught up after {caught_up_s:.2} s of {allowed_s:.2} s, with {} errors",
                     line["axes"]["protocol"], line["errors"]
@@ -175,4 +175,10 @@ impl Trial<'_> {
 fn has_lost_majority(line: &Json) -> bool {
     let [up, of] = ["up", "of"].map(|name| line["faults"][0]["voters"][name].as_u64());
     up.zip(of).is_some_and(|(up, of)| 2 * up <= of) || warning(line, "no_majority").is_some()
+}
+
+/// Returns true if the program says that one snapshot stalled the log for longer than clients wait at the end of a run.
+fn outlasts_clients(line: &Json) -> bool {
+    let mut stalls = line["stalls"].as_array().into_iter().flatten();
+    warning(line, "snapshot_write_stall").is_some() && stalls.any(|stall| number(stall, "/longest_ns") > 2e9)
 }

@@ -31,7 +31,7 @@ pub(crate) struct Builder {
     restart: fn(&Point, NodeId, u64, StorageMode, Vec<MemoryLog>) -> Recovered,
     recover: fn(&Point, NodeId, u64, Vec<Record>) -> Recovered,
     try_settings: fn(&Point) -> Result<(), SettingError>,
-    snapshot_record: Option<u8>,
+    pub(super) snapshot_record: Option<u8>,
 }
 
 /// A replica that was rebuilt from its records, unless its protocol never wrote one of them.
@@ -53,7 +53,7 @@ impl Builder {
         (self.try_settings)(point)
     }
 
-    fn at(point: &Point) -> Self {
+    pub(super) fn at(point: &Point) -> Self {
         point.cluster.protocol.info().builder.expect("only a protocol with replicas of a log gets here")
     }
 }

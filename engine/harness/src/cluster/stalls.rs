@@ -243,7 +243,7 @@ fn cause_of(turn: Turn, work: TurnWork) -> Option<(StallCause, u64)> {
 }
 
 /// The shortest stall. It exceeds the kernel's tick, so that a deadline for it programs no timer.
-const MIN_STALL_NS: u64 = 5_000_000;
+pub(super) const MIN_STALL_NS: u64 = 5_000_000;
 /// The same for a turn of the protocol alone, which may take a whole window of batches.
 const MIN_PROTOCOL_STALL_NS: u64 = 20_000_000;
 const MAX_READING_AGE_NS: u64 = 1_000_000;

@@ -343,6 +343,7 @@ impl World {
                 self.control.take_answers(client);
             }
         }
+        member.watch_snapshots(id, now, self.control.window());
         let (departs, written) = (member.busy_until, member.actor.take_written());
         let deadline = member.actor.deadline();
         let has_frames =
@@ -449,6 +450,7 @@ impl Cluster for World {
             node.disk_ns = self.members[self.point.server_of(index)].disk_ns;
         }
         for (node, member) in nodes.iter_mut().zip(self.members) {
+            node.stalls = member.stalls;
             match member.actor {
                 Actor::Replica(mut replica) => {
                     node.total = member.past_stats.plus(replica.stats());

@@ -189,6 +189,9 @@ impl<'a> Contest<'a> {
             let is_shown = |name: &&str| self.metrics.iter().any(|cells| cells.figure.name == *name);
             let kinds = only.first().doubts.iter().map(|doubt| doubt.kind);
             best.warnings = distinct(kinds.filter(|kind| !kind.measured_by.iter().any(is_shown)).map(|kind| kind.mark));
+            if problems::has(only.first().point, "no_election") {
+                best.warnings.push("the fault left too few voters to replace the leader".into());
+            }
             best.alternatives = self.alternatives(&best.sacrifices, only);
             let next = ranking.others().find(|(cell, _)| !only.leading.contains(&self.place(cell)));
             best.next = next.map(|(cell, difference)| Candidate {

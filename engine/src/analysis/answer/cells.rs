@@ -279,7 +279,13 @@ const MEASURES: [(&str, &str); 4] = [
     ("stream-residue", "stream-residue"),
 ];
 /// Axes, each with a metric that it affects more than the usual ones.
-const OF_AXES: [(&str, &str); 3] = [("mode", "read-p50"), ("mode", "read-p99"), ("client_timeout", "errors")];
+const OF_AXES: [(&str, &str); 5] = [
+    ("mode", "read-p50"),
+    ("mode", "read-p99"),
+    ("client_timeout", "errors"),
+    ("period", "all-know-time"),
+    ("period", "messages-per-second"),
+];
 /// Metrics that fill the places which the main ones leave.
 const FURTHER: [&str; 2] = ["stream-bytes-per-second", "settled"];
 /// Values that would be read as a word of the sentence around them.
@@ -384,14 +390,17 @@ impl<'a> Layout<'a> {
         let own = registry::families().filter(is_here).flat_map(|family| family.main).map(|name| Figure::known(name));
         let has_it = |(code, _): &(&str, &str)| points.iter().any(|point| problems::has(point, code));
         let of_warnings = MEASURES.into_iter().filter(has_it).map(|(_, name)| Figure::known(name));
-        let varies = |(axis, _): &(&str, &str)| self.axes.iter().any(|it| it.name == *axis && it.varies(&points));
-        let of_axes = OF_AXES.into_iter().filter(varies).map(|(_, name)| Figure::known(name));
+        let varies = |axis: &str| self.axes.iter().any(|it| it.name == axis && it.varies(&points));
+        let of_axes = OF_AXES.into_iter().filter(|(axis, _)| varies(axis)).map(|(_, name)| Figure::known(name));
         let mut figures: Vec<Figure> = Vec::new();
+        // Without a fault, an election timeout is judged by its elections, also if there are none.
+        if varies("election_timeout") && points.iter().flat_map(|it| &it.results).all(|it| it.faults.is_empty()) {
+            figures.extend([Figure::known("elections")].into_iter().filter(has));
+        }
         // A count of violations that an SLO limits is nothing to rank by.
         let limited = limits.into_iter().flat_map(Limits::figures).filter(|figure| figure.combine != Combine::Sum);
-        for figure in limited
-            .filter(|&figure| self.family.has(figure) && !figure.is_share())
-            .chain(of_warnings)
+        for figure in of_warnings
+            .chain(limited.filter(|&figure| self.family.has(figure) && !figure.is_share()))
             .chain(of_axes)
             .chain(of_faults)
             .chain([Figure::known("small-stale")].into_iter().filter(|&figure| self.family.has(figure)))

@@ -152,13 +152,15 @@ impl<'a> Study<'a> {
 }
 
 /// Returns the index of the metric by which settings are ranked. An SLO has settled the metrics that it limits, so that is the first
-/// other one of a question or a trade-off. An SLO on the share of nodes that are reached leaves the cost. If all settings that meet the
+/// other one of a question or a trade-off. A limited share of failures is always settled. An SLO on the share of nodes that are reached leaves the cost. If all settings that meet the
 /// SLO tie by that metric, the main one decides.
 pub(super) fn deciding(metrics: &[Cells<'_>], question: &Question, limits: Option<&Limits>) -> usize {
     let limited: Vec<Figure> = limits.into_iter().flat_map(Limits::figures).collect();
     let trade_off = metrics[0].layout.family.trade_off();
     let has_order = !question.figures.is_empty() || trade_off.is_some();
-    let is_open = |cells: &Cells<'_>| !(cells.is_chance() || has_order && limited.contains(&cells.figure));
+    let is_settled =
+        |figure: Figure| limited.contains(&figure) && (has_order || figure.is_share() && !figure.more_is_better);
+    let is_open = |cells: &Cells<'_>| !cells.is_chance() && !is_settled(cells.figure);
     let leaves_cost = question.figures.is_empty() && limited.iter().any(|figure| figure.is_share());
     let is_cost = |cells: &Cells<'_>| leaves_cost && trade_off.is_some_and(|it| it.cost == cells.figure.name);
     let cost = metrics.iter().position(|cells| is_open(cells) && is_cost(cells));

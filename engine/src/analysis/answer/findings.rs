@@ -121,6 +121,8 @@ pub(super) struct Slo {
     pub(super) unstable_at: Option<Scope>,
     /// The metrics of random trials whose condition allows no case, and is met. No number of trials proves that.
     pub(super) unproven: Vec<Metric>,
+    /// For each condition on a mean over trials, the highest p99 among the points that meet it, if that lies beyond the threshold.
+    pub(super) slow_trials: Vec<Measurement>,
 }
 
 impl Slo {

@@ -107,7 +107,7 @@ impl Answer {
             too_busy: basis::too_busy(&groups, &compared),
             is_verified: groups.iter().flat_map(Group::results).all(|result| result.checked && result.is_verified())
                 && groups.iter().any(|group| group.results().next().is_some()),
-            problems: with_curves().flat_map(|(group, curves)| problems::of(group, &curves.all, limits)).collect(),
+            problems: with_curves().flat_map(|(group, curves)| problems::of(group, &curves.all)).collect(),
             faults_were_harmless: groups.iter().any(problems::has_harmless_faults),
             not_measured,
             slo,

@@ -203,7 +203,7 @@ fn lack_of_values(point: &Point, figure: Figure) -> Option<Obstacle> {
     let is_trimmed = point.trims_void_repetitions() && lacking <= point.void_repetitions();
     if estimate.value.is_infinite() {
         Some(Obstacle::new(ObstacleKind::Failure, "no finite value"))
-    } else if lacking > 0 && !is_trimmed {
+    } else if lacking > 0 && !is_trimmed && figure.combine != Combine::Worst {
         Some(Obstacle::new(ObstacleKind::Doubt, "no value in some repetitions"))
     } else {
         None

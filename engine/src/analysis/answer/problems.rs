@@ -9,20 +9,17 @@ use quorumbench_harness::results::{Coordinates, PointRecord, StoredRun, WORLD};
 
 use super::findings::{Extent, Problem, Unfinished};
 use crate::analysis::curves::{Curve, Step};
-use crate::analysis::limits::Limits;
 use crate::analysis::places::{Place, Scope};
 use crate::analysis::points::{Group, Point};
 
-/// Returns the worst case of each kind of warning in a group. Overload past the max throughput of one of the `curves` is no problem,
-/// nor is a share of missed nodes or failed commands that the SLO allows.
-pub(super) fn of(group: &Group, curves: &[Curve<'_>], limits: Option<&Limits>) -> Vec<Problem> {
+/// Returns the worst case of each kind of warning in a group. Overload past the max throughput of one of the `curves` is no problem.
+pub(super) fn of(group: &Group, curves: &[Curve<'_>]) -> Vec<Problem> {
     let axes = group.axes_but(&[WORLD]);
     let has_candidates = group.points.iter().any(|point| point.floor_axis().is_none());
     let problem = |kind: &WarningKind| {
         let Telling::First(head) = kind.telling else { return None };
         let expected: BTreeSet<_> = curves.iter().flat_map(|curve| expected_on(kind, curve)).collect();
-        let unexpected =
-            group.points.iter().filter(|point| !expected.contains(&point.at) && !is_allowed(kind, point, limits));
+        let unexpected = group.points.iter().filter(|point| !expected.contains(&point.at));
         let cases: Vec<_> = unexpected.filter_map(|point| Some((point, in_point(kind, point)?))).collect();
         let (point, (worst, count)) = cases.iter().rev().max_by(|a, b| a.1.0.weight().total_cmp(&b.1.0.weight()))?;
         let some: Vec<_> = cases.iter().map(|(point, _)| &point.at).collect();
@@ -110,12 +107,6 @@ fn expected_on<'a>(kind: &WarningKind, curve: &Curve<'a>) -> Vec<&'a Coordinates
     let is_by_chance = |step: &Step<'_>| 2.0 * step.rate > highest.rate || step.holds() && kind.code == "overload";
     let steps = curve.steps.iter().filter(|step| step.rate > highest.rate || is_sought && is_by_chance(step));
     steps.flat_map(|step| &step.points).map(|point| &point.at).collect()
-}
-
-fn is_allowed(kind: &WarningKind, point: &Point, limits: Option<&Limits>) -> bool {
-    let Some(limits) = limits else { return false };
-    let mut own = limits.limits().iter().filter(|limit| kind.measured_by.contains(&limit.figure.name)).peekable();
-    !kind.breaks_safety && own.peek().is_some() && own.all(|limit| limits.missed_by(limit, point).is_none())
 }
 
 fn is_sought(kind: &WarningKind, point: &Point) -> bool {

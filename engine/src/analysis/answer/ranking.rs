@@ -86,11 +86,13 @@ impl<'a> Ranking<'a> {
         ruled_out.shared_sort_by(|(_, a), (_, b)| {
             (a.kind, a.missed_conditions).cmp(&(b.kind, b.missed_conditions)).then(a.distance.total_cmp(&b.distance))
         });
-        // Cells that fail by about as much as the nearest are ordered by their values.
+        // Cells that fail by about as much as the nearest are ordered by their values, those with a further doubt last.
         if let Some(&(_, first)) = ruled_out.first().filter(|(_, first)| first.kind == ObstacleKind::Failure) {
             let count = ruled_out.iter().take_while(|(_, own)| own.is_as_near_as(&first)).count();
             let cost = |cell: &Cell<'_>| cost(cells.figure, cell.size());
-            ruled_out[..count].shared_sort_by(|(a, _), (b, _)| cost(a).total_cmp(&cost(b)));
+            let is_doubted = |cell: &Cell<'_>| cell.handicap(&candidates, is_doubtful).is_some();
+            ruled_out[..count]
+                .shared_sort_by(|(a, _), (b, _)| is_doubted(a).cmp(&is_doubted(b)).then(cost(a).total_cmp(&cost(b))));
         }
         let differences = ranked.iter().skip(1).map(|&other| difference(cells, [ranked[0], other])).collect();
         let nearest = if ranked.is_empty() { nearest(cells.figure, &ruled_out) } else { Vec::new() };
@@ -221,9 +223,13 @@ fn obstacle_among(cell: &Cell<'_>, candidates: &[&Cell<'_>]) -> Option<Obstacle>
     } else if is_cut_off(&cell) && !candidates.iter().all(is_cut_off) {
         Some(Obstacle::new(ObstacleKind::Failure, "down on the small side"))
     } else {
-        let doubt = cell.handicap(candidates, |kind| kind.severity == WarningSeverity::Doubtful);
+        let doubt = cell.handicap(candidates, is_doubtful);
         doubt.map(|mark| Obstacle::new(ObstacleKind::Doubt, mark)).or(own)
     }
+}
+
+fn is_doubtful(kind: &WarningKind) -> bool {
+    kind.severity == WarningSeverity::Doubtful
 }
 
 /// The largest factor that a disturbance of only the worse candidate may explain.

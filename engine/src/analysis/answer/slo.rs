@@ -57,8 +57,23 @@ pub(super) fn judge(limits: &Limits, groups: &[Group]) -> Slo {
         fastest,
         above_fastest: above_fastest.flatten(),
         unproven: limits.limits().iter().filter(|limit| is_unproven(limit)).map(|limit| Metric(limit.figure)).collect(),
+        slow_trials: groups
+            .iter()
+            .flat_map(|group| limits.limits().iter().filter_map(|it| slow_trials(limits, it, group)))
+            .collect(),
         unstable_at: groups.iter().find_map(|group| unstable(limits, group)),
     }
+}
+
+fn slow_trials(limits: &Limits, limit: &Limit, group: &Group) -> Option<Measurement> {
+    let tail = Figure::named(&format!("{}-p99", limit.figure.name))?;
+    if !limit.figure.is_mean() {
+        return None;
+    }
+    let [met, _] = met(limits, group);
+    let tails = met.into_iter().filter_map(|point| Some((point, point.value(tail)?)));
+    let (point, value) = tails.filter(|&(_, value)| !limit.admits(value)).max_by(|a, b| a.1.total_cmp(&b.1))?;
+    Some(Measurement { metric: Metric(tail), at: Place::of(&point.at, &group.axes_but(&[WORLD])), value })
 }
 
 fn unstable(limits: &Limits, group: &Group) -> Option<Scope> {

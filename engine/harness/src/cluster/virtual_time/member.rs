@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::io;
 
 use quorumbench_node::client::Client;
+use quorumbench_node::measure::Window;
 use quorumbench_node::replica::node::{NodeStats, StorageMode};
 use quorumbench_node::virtual_time::disk::{Disk, Written};
 use quorumbench_protocols::{Frame, Nanos, NodeId, PeerSet, Prng, Transmit};
@@ -12,13 +13,14 @@ use quorumbench_transports::ConnectionChange;
 use super::intake::Intake;
 use super::outlet::Outlet;
 use crate::check::witness::ReplicaTrace;
-use crate::cluster::build::{self, Incarnations};
+use crate::cluster::build::{self, Builder, Incarnations};
 use crate::cluster::faults::ActiveFaults;
 use crate::cluster::meter::CounterSnapshot;
 use crate::cluster::peer_traffic::PeerTraffic;
 use crate::cluster::replica::Replica;
 use crate::cluster::roles::{Role, RoleCounter};
 use crate::cluster::setup::{self, RecordOptions};
+use crate::cluster::stalls::{MIN_STALL_NS, Stall, StallCause, Stalls};
 use crate::spec::Point;
 
 /// A node with its disk and its faults.
@@ -34,6 +36,9 @@ pub(super) struct Member {
     pub(super) disk_ns: u64,
     /// The time at which the disk has written the bytes of all syncs so far, which is kept there too.
     pub(super) writes_until: Nanos,
+    /// The kind of the records that hold a snapshot, and the disk's bytes a second; `None` if bytes take no time.
+    snapshot_cost: Option<(u8, usize)>,
+    pub(super) stalls: Stalls,
     /// End of the current turn.
     pub(super) busy_until: Nanos,
     /// Time of the next turn; [`Nanos::NEVER`] if none is scheduled.
@@ -88,7 +93,11 @@ impl Member {
         } else {
             Actor::Client(Box::new(setup::client(point, id, seed, record)))
         };
+        let bandwidth = disk.as_ref().and_then(|_| point.disk_of(id.0 as usize).bandwidth);
+        let snapshot_cost = bandwidth.and_then(|bandwidth| Some((Builder::at(point).snapshot_record?, bandwidth)));
         Self {
+            snapshot_cost,
+            stalls: Stalls::default(),
             intake: matches!(actor, Actor::Replica(_)).then(|| Intake::of(point)),
             outlet: Outlet::of(point),
             actor,
@@ -111,6 +120,29 @@ impl Member {
             incarnations: Incarnations::default(),
             past_stats: NodeStats::default(),
             past_traces: Vec::new(),
+        }
+    }
+
+    /// Records a stall for each large snapshot among the turn's records. The log waits while the disk writes one.
+    pub(super) fn watch_snapshots(&mut self, id: NodeId, now: Nanos, window: Option<Window>) {
+        let (Some((kind, bandwidth)), Some(window), Actor::Replica(replica)) =
+            (self.snapshot_cost, window, &mut self.actor)
+        else {
+            return;
+        };
+        for record in replica.records().iter().filter(|record| record.head.kind == kind) {
+            let longest_ns = (1e9 * record.body.len() as f64 / bandwidth as f64) as u64;
+            if longest_ns >= MIN_STALL_NS && window.overlap_ns(now, now + longest_ns) > 0 {
+                let at_ns = now.0.cast_signed() - window.from.0.cast_signed();
+                self.stalls.add(Stall {
+                    cause: StallCause::SnapshotWrite,
+                    longest_ns,
+                    replica: id.0,
+                    at_ns,
+                    commands: 0,
+                    count: 1,
+                });
+            }
         }
     }
 

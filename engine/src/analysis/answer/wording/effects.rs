@@ -207,7 +207,7 @@ fn nearest(best: &Best, obstacle: &Obstacle, slo: Option<&Slo>) -> String {
         (ObstacleKind::Failure, _) if slo.is_some() && obstacle.missed_conditions == 0 => {
             if slo.is_some_and(|slo| slo.could_allow(obstacle)) {
                 return format!(
-                    "{nearest} is the best if you accept that it {doubt}: it meets the conditions of the SLO{values}; other settings have more of that problem, or a worse {}",
+                    "{nearest} is the best if you accept that it {doubt}: it meets the conditions of the SLO{values}; other settings have more problems, or a worse {}",
                     name(best.metric.0)
                 );
             }
@@ -281,8 +281,11 @@ fn largest_effect(span: &Span, is_measured: bool) -> String {
         Verdict::Unknown => format!("{otherwise}lower bounds cannot tell: {contrast}"),
     });
     let is_without_cases = figure.combine == Combine::Sum && worst.value == 0.0 && span.failing.is_empty();
-    let caution =
-        if is_without_cases { "; none occurred with these settings, but other faults may cause some" } else { "" };
+    let caution = if is_without_cases {
+        "; none occurred with these settings, but a longer run or other faults may cause some"
+    } else {
+        ""
+    };
     let source = if span.is_of_one_repetition && is_measured { " (from a single repetition)" } else { "" };
     let misses = span.missing_slo.iter().map(|it| format!("; {} misses the SLO with {}", it.doubt, some_of(&it.names)));
     format!("{}{}{source}{caution}{}", clauses.join("; "), place(&span.at), misses.collect::<Vec<_>>().concat())

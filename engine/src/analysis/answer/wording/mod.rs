@@ -196,6 +196,13 @@ fn slo(slo: &Slo, best: &[Best]) -> Vec<Entry> {
             "the condition on {name} held in these trials, but more trials may find a rare case"
         )));
     }
+    for Measurement { metric, at, value } in &slo.slow_trials {
+        let (name, value) = (metric.0.label(), values::with_unit(metric.0, *value));
+        entries.push(Entry::main(format!(
+            "that is by the mean, and some trials took longer: {name} is {value}{}",
+            at.suffix()
+        )));
+    }
     entries.extend(slo.unstable_at.iter().map(unstable).map(Entry::main));
     // The verdict has the number of points that miss the SLO, which a single condition need not repeat.
     let text = |miss: &Miss| match (&slo.misses[..], miss.cause, &miss.scope) {
