@@ -53,9 +53,6 @@ pub struct Figure {
     /// The axis that sets the length of its unit, such as a round. Values at different settings of that axis do not compare.
     #[doc(hidden)]
     pub unit_axis: Option<&'static str>,
-    /// The word that follows a plain number in a sentence, such as `periods`.
-    #[doc(hidden)]
-    pub unit_name: Option<&'static str>,
     /// True for a share of the trials.
     #[doc(hidden)]
     pub is_share_of_trials: bool,
@@ -169,7 +166,6 @@ pub const fn less(name: &'static str, place: &'static str, scale: Scale, definit
         is_awaited: |_, _| false,
         option: "",
         unit_axis: None,
-        unit_name: None,
         is_share_of_trials: false,
         finished_in: None,
         is_repeated: false,
@@ -246,10 +242,6 @@ impl Figure {
 
     pub(crate) const fn in_units_of(self, axis: &'static str) -> Self {
         Self { unit_axis: Some(axis), ..self }
-    }
-
-    pub(crate) const fn in_periods(self) -> Self {
-        Self { unit_name: Some("periods"), ..self }
     }
 
     pub(crate) const fn of_trials(self) -> Self {

@@ -207,7 +207,7 @@ fn failure_below(curve: &Curve<'_>, rate: f64, limits: &Limits) -> Option<Obstac
         match limits.first_miss(step) {
             Some((_, Cause::Invalid { doubt, .. })) => return Some(Obstacle::new(ObstacleKind::Doubt, doubt)),
             Some((figure, Cause::Value { .. })) if figure.name != "throughput" && 2.0 * step.rate <= rate => {
-                light_misses += 1
+                light_misses += 1;
             }
             _ => {}
         }

@@ -62,10 +62,10 @@ pub(super) const fn best_end(figure: Figure) -> &'static str {
 }
 
 pub(super) fn with_unit(figure: Figure, value: f64) -> String {
-    match figure.unit_name {
-        Some(unit) => format!("{} {unit}", figure.text(value)),
-        None if figure.scale == Scale::PerSecond => figure.short_text(value) + "/s",
-        None => figure.text(value),
+    match figure.scale {
+        Scale::PerSecond => figure.short_text(value) + "/s",
+        _ if figure.is_in_periods() => figure.text(value) + " periods",
+        _ => figure.text(value),
     }
 }
 
