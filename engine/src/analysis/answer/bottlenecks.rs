@@ -7,10 +7,11 @@ use quorumbench_harness::sorting::SharedSort;
 
 use super::curves::Curves;
 use super::findings::Saturation;
+use super::obstacles::saturated;
 use super::problems::is_served;
 use crate::analysis::lists::grouped;
 use crate::analysis::places::{Place, Scope};
-use crate::analysis::points::{Group, Point, RATE, Varied, amount, contenders};
+use crate::analysis::points::{Group, RATE, Varied, amount, contenders};
 
 pub(super) fn of(group: &Group, curves: &Curves<'_>) -> Vec<Saturation> {
     let mut candidates = contenders(&curves.all, |curve| curve.lightest());
@@ -41,14 +42,6 @@ pub(super) fn of(group: &Group, curves: &Curves<'_>) -> Vec<Saturation> {
         found.extend(unsaturated(group));
     }
     found
-}
-
-/// Returns the resource that most repetitions used up and fell behind on, although too little to count as overloaded.
-pub(super) fn saturated(point: &Point) -> Option<Bottleneck> {
-    const MIN_MISSING_SHARE: f64 = 0.02;
-    let behind = point.results.iter().filter(|result| result.missing_share() > MIN_MISSING_SHARE);
-    let all: Vec<&Bottleneck> = behind.filter_map(|result| result.saturated.as_ref()).collect();
-    (2 * all.len() > point.results.len()).then(|| all[0].clone())
 }
 
 /// Returns each kind of bottleneck with the evidence of its last place, the commonest first.

@@ -1,11 +1,10 @@
 //! The reasons for which a point cannot be the best: it violates a property, does not carry its load, or misses the SLO.
 
 use quorumbench_harness::figures::{Combine, Figure, ResultKind};
-use quorumbench_harness::results::PointRecord;
 use quorumbench_harness::results::doubts::warning_kinds;
 use quorumbench_harness::results::warnings::OVERLOADED;
+use quorumbench_harness::results::{Bottleneck, PointRecord};
 
-use super::bottlenecks;
 use super::findings::{Metric, Obstacle, ObstacleKind};
 use super::problems::{self, is_usual};
 use super::sacrifices::has_disjoint_quorums;
@@ -110,7 +109,15 @@ fn is_saturated(point: &Point) -> bool {
         return false;
     }
     let behind = point.results.iter().filter(|result| result.is_behind());
-    2 * behind.count() > point.results.len() || bottlenecks::saturated(point).is_some()
+    2 * behind.count() > point.results.len() || saturated(point).is_some()
+}
+
+/// Returns the resource that most repetitions used up and fell behind on, although too little to count as overloaded.
+pub(super) fn saturated(point: &Point) -> Option<Bottleneck> {
+    const MIN_MISSING_SHARE: f64 = 0.02;
+    let behind = point.results.iter().filter(|result| result.missing_share() > MIN_MISSING_SHARE);
+    let all: Vec<&Bottleneck> = behind.filter_map(|result| result.saturated.as_ref()).collect();
+    (2 * all.len() > point.results.len()).then(|| all[0].clone())
 }
 
 /// Returns the miss of the SLO in place of an overload that stalls can explain, and that says less.
