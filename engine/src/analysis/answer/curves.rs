@@ -114,7 +114,7 @@ impl<'a> Curves<'a> {
                 let points = curves.iter().filter_map(|curve| curve.sustained(rate)).map(Step::point).collect();
                 let layout = layout(points, format!("at {}/s {world}", thousands(rate)).trim_end().into());
                 let figures = layout.figures(question, limits).into_iter().filter(|it| it.name != "throughput");
-                figures.map(|figure| layout.cells(figure, limits)).collect()
+                figures.map(|figure| layout.cells_of(figure, &|point| equal_load_cell(point, figure, limits))).collect()
             };
             let rates =
                 if curves.len() > 1 && curves[0].is_searched() { Self::common_rates(curves) } else { Vec::new() };
@@ -180,6 +180,12 @@ fn max_throughput_cell<'a>(curve: &Curve<'_>, point: &'a Point, limits: Option<&
         extent: None,
         obstacle: curve.steps.iter().find_map(|step| obstacles::violation(step.point(), limits)).or(failure),
     }
+}
+
+/// Returns a cell at a rate that the run chose. The curve may meet the SLO at a lower one, so a miss is no obstacle.
+fn equal_load_cell<'a>(point: &'a Point, figure: Figure, limits: Option<&Limits>) -> Cell<'a> {
+    let obstacle = obstacles::of(point, figure, limits).filter(|it| it.kind != ObstacleKind::MissesSlo);
+    Cell { obstacle, ..Cell::of(point, figure) }
 }
 
 /// Returns the highest measured rate that meets the SLO. The true one lies between that and the next.

@@ -88,8 +88,8 @@ impl Answer {
             let is_at_equal_load = !study.at_light_load.is_empty();
             let contest = Contest::of(study.asked(), study.deciding).filter(|_| study.is_main || is_at_equal_load);
             let mut found: Vec<Best> = contest.iter().flat_map(Contest::findings).collect();
-            // The run chose this rate, so its flaws, such as too few commands or a missed SLO, are not those of the settings.
-            found.retain(|it| !is_at_equal_load || it.obstacle.is_none_or(|it| it.kind > ObstacleKind::Doubt));
+            // The run chose this rate, so its flaws, such as too few commands, are not those of the settings.
+            found.retain(|it| !is_at_equal_load || it.obstacle.is_none_or(|it| it.kind != ObstacleKind::Doubt));
             // Latency that nobody asked for is news only if it speaks against a curve with the highest throughput.
             let confirms = |own: &Best, other: &Best| other.leaders().iter().all(|it| own.leaders().contains(it));
             found.retain(|own| study.is_main || !best.iter().any(|other| confirms(own, other)));

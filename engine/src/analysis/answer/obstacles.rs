@@ -105,7 +105,8 @@ fn overload(point: &Point, figure: Figure) -> Option<Obstacle> {
 /// Returns true if a queue grew in most repetitions of a simulation without faults or losses, where no stall can explain that.
 fn is_saturated(point: &Point) -> bool {
     let has_stalls = amount(point.axis("loss")) > Some(0.0) || point.results.iter().any(|it| !it.faults.is_empty());
-    if !point.is_virtual() || point.is_closed() || has_stalls {
+    // A curve's search has its own verdict on each rate.
+    if !point.is_virtual() || point.is_closed() || point.is_searched || has_stalls {
         return false;
     }
     let behind = point.results.iter().filter(|result| result.is_behind());
