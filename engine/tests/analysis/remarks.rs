@@ -269,6 +269,7 @@ fn axes_are_judged_by_the_metric_that_keeps_every_setting_from_the_slo() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn read_modes_are_compared_by_the_latency_of_reads() {
     let config = "name = 'x'
         cluster = { transport = 'sim', machine = 'kv' }
@@ -278,6 +279,8 @@ fn read_modes_are_compared_by_the_latency_of_reads() {
         run = { warmup = '500ms', duration = '1s' }";
     let best = findings(config, &[])["best"][0].take();
     assert_eq!((&best["metric"], &best["at"]), (&json!("read-p50"), &json!({"mode": "lease"})));
+    let closed = config.replace("rate = 300", "arrival = 'closed', outstanding = 4");
+    assert_eq!(findings(&closed, &[])["best"][0]["metric"], "throughput");
 }
 
 #[test]

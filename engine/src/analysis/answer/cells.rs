@@ -278,13 +278,11 @@ const MEASURES: [(&str, &str); 4] = [
     ("dead_client", "blocked"),
     ("stream-residue", "stream-residue"),
 ];
-/// Axes, each with a metric that it affects more than the usual ones.
+/// Axes, each with a metric that it affects more than the usual ones. A closed loop asks for throughput instead.
+#[rustfmt::skip]
 const OF_AXES: [(&str, &str); 5] = [
-    ("mode", "read-p50"),
-    ("mode", "read-p99"),
-    ("client_timeout", "errors"),
-    ("period", "all-know-time"),
-    ("period", "messages-per-second"),
+    ("mode", "read-p50"), ("mode", "read-p99"), ("client_timeout", "errors"),
+    ("period", "all-know-time"), ("period", "messages-per-second"),
 ];
 /// Metrics that fill the places which the main ones leave.
 const FURTHER: [&str; 2] = ["stream-bytes-per-second", "settled"];
@@ -391,7 +389,10 @@ impl<'a> Layout<'a> {
         let has_it = |(code, _): &(&str, &str)| points.iter().any(|point| problems::has(point, code));
         let of_warnings = MEASURES.into_iter().filter(has_it).map(|(_, name)| Figure::known(name));
         let varies = |axis: &str| self.axes.iter().any(|it| it.name == axis && it.varies(&points));
-        let of_axes = OF_AXES.into_iter().filter(|(axis, _)| varies(axis)).map(|(_, name)| Figure::known(name));
+        let of_axes = OF_AXES
+            .into_iter()
+            .filter(|(axis, _)| varies(axis) && !points[0].is_closed())
+            .map(|(_, name)| Figure::known(name));
         let mut figures: Vec<Figure> = Vec::new();
         // Without a fault, an election timeout is judged by its elections, also if there are none.
         if varies("election_timeout") && points.iter().flat_map(|it| &it.results).all(|it| it.faults.is_empty()) {
