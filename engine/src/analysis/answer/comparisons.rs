@@ -151,9 +151,9 @@ impl<'a> Study<'a> {
     }
 }
 
-/// Returns the index of the metric by which settings are ranked. An SLO has settled the metrics that it limits, so that is the first
-/// other one of a question or a trade-off. A limited share of failures is always settled. An SLO on the share of nodes that are reached leaves the cost. If all settings that meet the
-/// SLO tie by that metric, the main one decides.
+/// Returns the index of the metric by which settings are ranked. With a question or a trade-off, that is the first metric on which
+/// the SLO has no condition. Without either, only a share of failures that the SLO limits is skipped. An SLO on the share of nodes
+/// that are reached leaves the cost. If all settings that meet the SLO tie by that metric, the main one decides.
 pub(super) fn deciding(metrics: &[Cells<'_>], question: &Question, limits: Option<&Limits>) -> usize {
     let limited: Vec<Figure> = limits.into_iter().flat_map(Limits::figures).collect();
     let trade_off = metrics[0].layout.family.trade_off();

@@ -205,8 +205,8 @@ fn slo_rate_cell<'a>(curve: &Curve<'_>, max: Cell<'a>, limits: &Limits) -> Cell<
     }
 }
 
-/// Finds a simulated curve that meets the SLO at this `rate`, and yet is unsafe below it: it had a failure there, or misses the SLO
-/// at several light loads.
+/// Finds a simulated curve that meets the SLO at this `rate`, but not below it: a failing warning made it miss the SLO at a lower
+/// rate, or it misses the SLO at several light loads.
 fn failure_below(curve: &Curve<'_>, rate: f64, limits: &Limits) -> Option<Obstacle> {
     let mut light_misses = 0;
     for step in curve.steps.iter().filter(|step| step.rate < rate && step.holds() && step.point().is_virtual()) {

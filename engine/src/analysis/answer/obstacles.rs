@@ -113,7 +113,7 @@ fn is_saturated(point: &Point) -> bool {
     2 * behind.count() > point.results.len() || saturated(point).is_some()
 }
 
-/// Returns the resource that most repetitions used up and fell behind on, although too little to count as overloaded.
+/// Returns the resource that most repetitions used up and fell behind on, although too little for the warning `overloaded`.
 pub(super) fn saturated(point: &Point) -> Option<Bottleneck> {
     const MIN_MISSING_SHARE: f64 = 0.02;
     let behind = point.results.iter().filter(|result| result.missing_share() > MIN_MISSING_SHARE);
@@ -151,6 +151,7 @@ fn all_timed_out(point: &Point) -> Option<Obstacle> {
         .then(|| Obstacle::new(ObstacleKind::Failure, "every command timed out"))
 }
 
+/// Finds a cluster that never came back from a fault, in half of its repetitions.
 fn lasting_outage(point: &Point) -> Option<Obstacle> {
     is_usual(point, "lasting_outage").then(|| Obstacle::new(ObstacleKind::Outage, "down until the run ended"))
 }
