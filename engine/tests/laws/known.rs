@@ -399,3 +399,13 @@ fn a_snapshot_that_stalls_a_slow_disk_is_named_with_the_time_of_its_bytes() {
     ran.has("/stalls/0/longest_ns", 95e6..110e6);
     assert!(warning(&ran.lines()[0], "snapshot_write_stall").is_some_and(|text| text.contains("snapshot_slots")));
 }
+
+#[test]
+#[ignore = "long unless optimised"]
+fn a_restarted_replica_joins_the_routes_only_over_its_new_connections() {
+    let lines = "cluster.machine = 'kv'\ncluster.relays = 'thrifty'\ncost = { slot = '200us', command = '1ms' }
+        load = { rate = 286, clients = 8, payload = '8KiB', reads = 0.2, keys = 'zipf:200:0.9' }\nrun.seed = 47014
+        faults = [{ at = '1s', kind = 'kill', target = 'follower', for = '0.5s' }]";
+    let set = ["protocol=raft", "groups=16", "delay=10ms", "loss=0.0001", "warmup=500ms", "duration=12800ms"];
+    SimulatedRun::of_protocols(lines, &set).has("/faults/0/catch_up_ns", 0.5e9..1.5e9);
+}

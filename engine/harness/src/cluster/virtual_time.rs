@@ -69,8 +69,8 @@ pub(super) struct World {
 /// A future event of one member.
 struct Planned {
     index: usize,
-    /// The member's deaths when the event was planned.
-    deaths: u32,
+    /// The member's deaths when the event was planned; `None` if it was down, since its next incarnation has new connections.
+    deaths: Option<u32>,
     what: What,
     /// Set if the event is an arrival over a connection.
     carried: Option<Carried>,
@@ -206,7 +206,7 @@ impl World {
             self.acknowledge(from, index, bytes);
         }
         let member = &mut self.members[index];
-        let is_void = member.down || member.deaths != deaths;
+        let is_void = member.down || Some(member.deaths) != deaths;
         match what {
             What::Frame(frame) if is_void || member.faults.loses(frame.head.from, NodeId(index as u32)) => {
                 self.members[frame.head.from.0 as usize].reading.counters.dropped_frames += 1;
@@ -243,7 +243,8 @@ impl World {
     }
 
     fn planned(&self, index: usize, what: What) -> Planned {
-        Planned { index, deaths: self.members[index].deaths, what, carried: None }
+        let member = &self.members[index];
+        Planned { index, deaths: (!member.down).then_some(member.deaths), what, carried: None }
     }
 
     fn arrive(&mut self, to: usize, frame: Frame) {
