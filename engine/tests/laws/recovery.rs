@@ -8,6 +8,8 @@ use super::throughput::Peak;
 
 const MAX_UTILISATION: f64 = 0.7;
 const WARMUP_S: f64 = 0.5;
+/// The shortest time for which clients wait for responses at the end of a run.
+const DRAIN_S: f64 = 2.0;
 
 /// Tries the case's fault on each protocol, at a share of the `peak` throughput.
 pub(super) fn after_fault(case: &Case, peak: Peak) -> Result<(), Stop> {
@@ -99,7 +101,8 @@ impl Trial<'_> {
             let back_ns = number(line, place);
             let back_s = back_ns / 1e9 - self.case.fault_s;
             let caught_up_s = if self.reports_catch_up() { number(line, "/faults/0/catch_up_ns") / 1e9 } else { 0.0 };
-            run.require("recovery", back_s.max(caught_up_s) <= allowed_s && (line["errors"] == 0 || outlasts_clients(line)), || {
+            let is_answered = number(line, "/errors") <= commands_behind_snapshot(line);
+            run.require("recovery", back_s.max(caught_up_s) <= allowed_s && is_answered, || {
                 format!(
                     "{} is back after {back_s:.2} s and caught up after {caught_up_s:.2} s of {allowed_s:.2} s, with {} errors",
                     line["axes"]["protocol"], line["errors"]
@@ -177,8 +180,11 @@ fn has_lost_majority(line: &Json) -> bool {
     up.zip(of).is_some_and(|(up, of)| 2 * up <= of) || warning(line, "no_majority").is_some()
 }
 
-/// Returns true if the program says that one snapshot stalled the log for longer than clients wait at the end of a run.
-fn outlasts_clients(line: &Json) -> bool {
-    let mut stalls = line["stalls"].as_array().into_iter().flatten();
-    warning(line, "snapshot_write_stall").is_some() && stalls.any(|stall| number(stall, "/longest_ns") > 2e9)
+/// Returns the commands that arrive during the longest snapshot, if the program names it and it outlasts the clients' wait at the end
+/// of a run.
+fn commands_behind_snapshot(line: &Json) -> f64 {
+    let stalls = line["stalls"].as_array().into_iter().flatten();
+    let longest_s = stalls.map(|stall| number(stall, "/longest_ns") / 1e9).fold(0.0, f64::max);
+    let is_named = warning(line, "snapshot_write_stall").is_some();
+    if is_named && longest_s > DRAIN_S { longest_s * number(line, "/offered_per_s") } else { 0.0 }
 }
