@@ -52,7 +52,7 @@ pub(super) fn lines(outcome: &TuneOutcome, remarks: &Remarks, space: &Space, pla
         ),
         Line::new("SLO", slo(outcome, plan).map(Entry::main)),
         Line::new(
-            &capitalized(space.figures()[0].label()),
+            &capitalized(&space.figures()[0].label().replace('-', " ")),
             best.into_iter().flat_map(|best| achieved(best, remarks, space, plan)).chain(edges.iter().map(Entry::main)),
         ),
         Line::new("Bottleneck", remarks.limit.iter().map(Entry::main)),
@@ -71,10 +71,11 @@ pub(super) fn conclusion(outcome: &TuneOutcome, space: &Space, plan: &Plan) -> V
 }
 
 fn recommendation(outcome: &TuneOutcome, space: &Space, plan: &Plan) -> Vec<Entry> {
+    let promising = promising(outcome, space, plan);
     let first = match &outcome.finding {
         TuneConclusion::Found { settings } => Entry::new(Role::Command, settings.to_string()),
         TuneConclusion::NoBetter if space.axes.is_empty() => return Vec::new(),
-        TuneConclusion::NoBetter => Entry::main(match promising(outcome, space, plan) {
+        TuneConclusion::NoBetter => Entry::main(match promising {
             Some(other) => format!(
                 "undecided: {} has the best median, but is not shown to be better than the current {}",
                 other.settings.text(),
@@ -85,27 +86,34 @@ fn recommendation(outcome: &TuneOutcome, space: &Space, plan: &Plan) -> Vec<Entr
         TuneConclusion::NotFound { .. } | TuneConclusion::GeneratorLimited { .. } => Entry::main("nothing"),
     };
     let Some(chosen) = outcome.chosen() else { return vec![first] };
-    let remarks = unreliable(chosen, outcome, space, plan).into_iter().chain(ties(chosen, outcome, space, plan));
+    let name = if promising.is_some() { "the current setting" } else { "it" };
+    let remarks = unreliable(chosen, outcome, space, plan).into_iter().chain(ties(chosen, name, outcome, space, plan));
     [first].into_iter().chain(remarks.map(Entry::main)).collect()
 }
 
 /// Returns the finalist with the best median among those that passed as often as the default, and are too noisy to tell from it.
 fn promising<'a>(outcome: &'a TuneOutcome, space: &Space, plan: &Plan) -> Option<&'a Contender> {
     let own = outcome.chosen()?.level()?;
-    let worth = |level: &LoadLevel| space.objective.worth(median(&level.values));
     let mut finalists: Vec<_> = outcome.contenders.iter().filter_map(|each| Some((each, each.level()?))).collect();
     finalists.retain(|(_, level)| {
         let is_noisy = difference(plan, space.objective, [own, level]).evidence == Evidence::Noisy;
-        is_noisy && level.held >= own.held && worth(level) > worth(own)
+        is_noisy && level.held >= own.held && worth(space, level) > worth(space, own)
     });
-    finalists.into_iter().max_by(|a, b| worth(a.1).total_cmp(&worth(b.1))).map(|(each, _)| each)
+    finalists.into_iter().max_by(|a, b| worth(space, a.1).total_cmp(&worth(space, b.1))).map(|(each, _)| each)
+}
+
+fn worth(space: &Space, level: &LoadLevel) -> f64 {
+    space.objective.worth(median(&level.values))
 }
 
 /// Names each key whose largest or smallest value is chosen, and beats all finalists that have another.
 fn at_edges(chosen: &Contender, outcome: &TuneOutcome, space: &Space, plan: &Plan) -> Vec<String> {
     let is_beaten = |other: &Contender| {
         let levels = chosen.level().zip(other.level());
-        levels.map(|levels| difference(plan, space.objective, levels.into()).evidence == Evidence::Differs)
+        levels.map(|(own, other)| {
+            let differs = difference(plan, space.objective, [own, other]).evidence == Evidence::Differs;
+            differs && worth(space, own) > worth(space, other)
+        })
     };
     let text = |(key, values): &(&Key, Vec<Value>)| {
         let name = key.full();
@@ -135,11 +143,10 @@ fn unreliable(chosen: &Contender, outcome: &TuneOutcome, space: &Space, plan: &P
         let reliable: Vec<String> = reliable.map(|each| format!("; {} passed in all", each.settings.text())).collect();
         texts.push(format!("{} {}{}", chosen.settings.text(), passes(own), reliable.concat()));
     }
-    let worth = |level: &LoadLevel| space.objective.worth(median(&level.values));
     for each in &outcome.contenders {
         // A finalist has no confirmed level if a single run broke a condition such as `false-deaths<=0`.
         let Some(level) = each.level().or(each.levels.first()) else { continue };
-        if worth(level) > worth(own) && (level.values.len() / 2 + 1..own.held).contains(&level.held) {
+        if worth(space, level) > worth(space, own) && (level.values.len() / 2 + 1..own.held).contains(&level.held) {
             let more = 4 * plan.repetitions;
             texts.push(format!(
                 "{} has a better median, but {}; so few runs cannot show that the recommendation fails less often, so try --set run.repetitions={more}",
@@ -152,7 +159,7 @@ fn unreliable(chosen: &Contender, outcome: &TuneOutcome, space: &Space, plan: &P
 }
 
 /// Names the finalists that are as good as the chosen one, and those that may be.
-fn ties(chosen: &Contender, outcome: &TuneOutcome, space: &Space, plan: &Plan) -> Vec<String> {
+fn ties(chosen: &Contender, own_name: &str, outcome: &TuneOutcome, space: &Space, plan: &Plan) -> Vec<String> {
     let (mut tied, mut undecided) = (Vec::new(), Vec::new());
     for other in outcome.contenders.iter().filter(|other| other.settings != chosen.settings) {
         let Some(levels) = chosen.level().zip(other.level()) else { continue };
@@ -180,8 +187,7 @@ fn ties(chosen: &Contender, outcome: &TuneOutcome, space: &Space, plan: &Plan) -
     }
     if !undecided.is_empty() {
         let (names, more) = (undecided.join(", or from "), 4 * plan.repetitions);
-        let own = if promising(outcome, space, plan).is_some() { "the current setting" } else { "it" };
-        texts.push(format!("too noisy to tell {own} from {names}; try --set run.repetitions={more}"));
+        texts.push(format!("too noisy to tell {own_name} from {names}; try --set run.repetitions={more}"));
     }
     texts
 }

@@ -85,17 +85,24 @@ fn failure_of(finalist: &Contender, slo: &Slo, objective: Objective, steps: &[St
     Some(format!("With {settings}, {} of {} runs failed (the first: {why}).", failures.len(), own.count()))
 }
 
+/// Returns the steps of each candidate that is no finalist and missed the SLO in its last run, with the reason.
+fn eliminated<'a>(outcome: &TuneOutcome, slo: &Slo, steps: &'a [Step]) -> Vec<(Vec<&'a Step>, String)> {
+    let mut found = Vec::new();
+    for (settings, own) in grouped(steps, |step| &step.trial.settings) {
+        let is_finalist = outcome.contenders.iter().any(|each| each.settings == *settings);
+        if !is_finalist && let Some(SloVerdict::Missed(why)) = own.last().map(|step| slo.verdict(&step.seen)) {
+            found.push((own, why));
+        }
+    }
+    found
+}
+
 /// Names the candidates that failed under a fixed load, and so never became finalists.
 fn dropped(outcome: &TuneOutcome, slo: &Slo, objective: Objective, steps: &[Step]) -> Option<String> {
     const MAX_NAMED: usize = 4;
     objective.rate?;
-    let mut failed = Vec::new();
-    for (settings, own) in grouped(steps, |step| &step.trial.settings) {
-        let is_finalist = outcome.contenders.iter().any(|each| each.settings == *settings);
-        if !is_finalist && let SloVerdict::Missed(why) = slo.verdict(&own.last()?.seen) {
-            failed.push((why, settings.text()));
-        }
-    }
+    let mut failed: Vec<(String, String)> =
+        eliminated(outcome, slo, steps).into_iter().map(|(own, why)| (why, own[0].trial.settings.text())).collect();
     let more = failed.split_off(failed.len().min(MAX_NAMED)).len();
     let more = if more > 0 { format!("; and {more} more") } else { String::new() };
     let mut texts = Vec::new();
@@ -118,17 +125,11 @@ fn refuted_once(
         return None;
     }
     let mut candidates = Vec::new();
-    for (settings, own) in grouped(steps, |step| &step.trial.settings) {
-        let last = own.last()?;
-        let held = own.iter().filter(|step| slo.verdict(&step.seen) == SloVerdict::Held).count();
-        let is_finalist = outcome.contenders.iter().any(|each| each.settings == *settings);
-        if !is_finalist
-            && held > 0
-            && held + 1 == own.len()
-            && slo.is_refuted_by(&last.seen)
-            && let SloVerdict::Missed(why) = slo.verdict(&last.seen)
-        {
-            candidates.push((objective.value_and_delay(&last.seen).0, settings, own.len(), why));
+    for (own, why) in eliminated(outcome, slo, steps) {
+        let (last, earlier) = own.split_last()?;
+        let had_held = !earlier.is_empty() && earlier.iter().all(|step| slo.verdict(&step.seen) == SloVerdict::Held);
+        if had_held && slo.is_refuted_by(&last.seen) {
+            candidates.push((objective.value_and_delay(&last.seen).0, &last.trial.settings, own.len(), why));
         }
     }
     let (value, settings, runs, why) = candidates.into_iter().min_by(|a, b| a.0.total_cmp(&b.0))?;
