@@ -152,7 +152,7 @@ fn clients_that_cannot_send_the_load_are_named_beside_the_nearest_setting() {
         network.nic = '50Mbit'
         load = { rate = 1000, payload = '8KiB' }
         run = { warmup = '200ms', duration = '1s' }";
-    assert_eq!(findings(config, &[])["best"][0]["is_limited_by_generator"], true);
+    assert_eq!(findings(config, &[])["best"][0]["limited_by_generator"].as_array().unwrap().len(), 2);
 }
 
 #[test]
@@ -307,6 +307,7 @@ fn election_timeouts_without_a_fault_are_judged_by_elections() {
         run = { warmup = '100ms', duration = '1s' }";
     let best = findings(config, &[])["best"][0].take();
     assert_eq!((&best["metric"], &best["values"][0][1]["value"]), (&json!("elections"), &json!(0.0)));
+    assert_eq!(best["stable_for_ns"], 1_000_000_000);
 }
 
 #[test]
@@ -320,4 +321,26 @@ fn quorums_within_a_limit_on_stale_reads_are_ranked_by_latency() {
         question.slo = 'stale-reads<50%'";
     let best = findings(config, &[])["best"][0].take();
     assert_eq!((&best["metric"], &best["at"]), (&json!("p50"), &json!({"read": "1"})));
+}
+
+#[test]
+fn a_p99_that_only_the_failover_spoils_comes_with_the_p99_before_it() {
+    let before_ns = |slo: &str| {
+        let found = findings(&format!("{FAILOVER}question.slo = '{slo}'"), &["delay=1ms"]);
+        found["slo"]["misses"][0]["p99_before_fault_ns"].as_f64()
+    };
+    assert!(before_ns("p99<50ms").is_some_and(|ns| (2e6..2.5e6).contains(&ns)), "a round trip to a follower");
+    assert_eq!(before_ns("p99<1ms"), None);
+}
+
+#[test]
+fn commands_that_wait_for_the_limit_in_flight_name_it_first() {
+    let config = "name = 'x'
+        cluster.transport = 'sim'
+        load = { rate = 2500, in_flight_limit = 8, timeout = '1s' }
+        cost.sync = '4ms'
+        run.duration = '3s'";
+    let found = findings(config, &[]);
+    let generator = found["problems"].as_array().unwrap().iter().find(|it| it["kind"] == "generator").unwrap();
+    assert!(generator["description"].as_str().unwrap().contains("load.in_flight_limit"));
 }

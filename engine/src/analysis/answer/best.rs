@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use quorumbench_harness::figures::Combine;
+use quorumbench_harness::figures::{Combine, Figure};
 use quorumbench_harness::results::{Coordinates, PointRecord, Resource};
 use quorumbench_harness::sorting::SharedSort;
 
@@ -140,8 +140,9 @@ impl<'a> Contest<'a> {
             Evidence::Same(within) => within,
             _ => 0.0,
         });
+        let figure = self.metrics[0].figure;
         let mut best = Best {
-            metric: Metric(self.metrics[0].figure),
+            metric: Metric(figure),
             part: self.metrics[0].layout.part.clone(),
             conditions: conditions.iter().map(|axis| axis.name.clone()).collect(),
             obstacle: outcomes[0].obstacle(),
@@ -159,7 +160,8 @@ impl<'a> Contest<'a> {
                 .iter()
                 .find_map(|outcome| self.p99_across_fault(&outcome.ranking))
                 .unwrap_or_default(),
-            is_limited_by_generator: ranking.nearest.iter().any(|cell| is_limited_by_generator(cell)),
+            limited_by_generator: outcomes[0].limited_by_generator().map(|cell| self.place(cell)).collect(),
+            stable_for_ns: outcomes.iter().map(|it| stable_for_ns(it.first(), figure)).min().flatten(),
             warnings: Vec::new(),
             sacrifices: self.sacrifices(&leaders, ranking.row),
             alternatives: Vec::new(),
@@ -367,6 +369,13 @@ impl<'a> Outcome<'a> {
         problems::has(self.first().point, "no_quorum")
     }
 
+    fn limited_by_generator(&self) -> impl Iterator<Item = &'a Cell<'a>> {
+        let overloaded = self.ranking.ruled_out.iter().filter(|(_, it)| it.kind == ObstacleKind::Overload);
+        let is_limited =
+            |cell: &&Cell<'_>| cell.point.bottleneck().is_some_and(|it| it.resource == Resource::Generator);
+        overloaded.filter(|_| self.obstacle().is_some()).map(|&(cell, _)| cell).filter(is_limited)
+    }
+
     /// Returns the obstacle of the nearest cell, if none is eligible.
     fn obstacle(&self) -> Option<Obstacle> {
         self.ranking.ranked.is_empty().then(|| self.ranking.ruled_out[0].1)
@@ -413,9 +422,8 @@ fn completed_in_fault(point: &Point) -> Option<f64> {
     median(&point.results.iter().map(lowest).collect::<Vec<_>>()).filter(|&share| share < MAX_FALLEN_SHARE)
 }
 
-fn is_limited_by_generator(cell: &Cell<'_>) -> bool {
-    let is_overloaded = cell.obstacle.is_some_and(|obstacle| obstacle.kind == ObstacleKind::Overload);
-    is_overloaded && cell.point.bottleneck().is_some_and(|bottleneck| bottleneck.resource == Resource::Generator)
+fn stable_for_ns(cell: &Cell<'_>, figure: Figure) -> Option<u64> {
+    (figure.name == "elections" && cell.value() == 0.0).then(|| cell.point.results.iter().map(|it| it.window_ns).sum())
 }
 
 /// Returns true if a candidate may be as good as the best. A noisy one that is far behind is not named among the leaders.

@@ -185,7 +185,7 @@ fn max_throughput_cell<'a>(curve: &Curve<'_>, point: &'a Point, limits: Option<&
 /// Returns a cell at a rate that the run chose. The curve may meet the SLO at a lower one, so a miss is no obstacle.
 fn equal_load_cell<'a>(point: &'a Point, figure: Figure, limits: Option<&Limits>) -> Cell<'a> {
     let obstacle = obstacles::of(point, figure, limits).filter(|it| it.kind != ObstacleKind::MissesSlo);
-    Cell { obstacle, ..Cell::of(point, figure) }
+    Cell { obstacle: obstacle.map(|it| Obstacle { missed: None, ..it }), ..Cell::of(point, figure) }
 }
 
 /// Returns the highest measured rate that meets the SLO. The true one lies between that and the next.

@@ -158,6 +158,8 @@ pub(super) struct Miss {
     pub(super) is_lower_bound: bool,
     /// True if that value is a downtime which no fault began, and which the metric's table therefore lacks.
     pub(super) is_without_fault: bool,
+    /// The p99 before the first fault, if that meets the condition.
+    pub(super) p99_before_fault_ns: Option<f64>,
     pub(super) at: Place,
     pub(super) repetitions: usize,
     /// The points that miss the condition; `None` for a curve, of which `at` is the rate that comes closest.
@@ -283,8 +285,10 @@ pub(super) struct Best {
     pub(super) completed_in_fault: Option<f64>,
     /// True if that is a share of the throughput before the fault, because a closed loop offers no fixed load.
     pub(super) is_closed_loop: bool,
-    /// True if a nearest point is overloaded because its clients cannot send the load.
-    pub(super) is_limited_by_generator: bool,
+    /// If no point is eligible: the settings that are overloaded because their clients cannot send the load.
+    pub(super) limited_by_generator: Vec<Place>,
+    /// If the best have had no election: the length of all their repetitions.
+    pub(super) stable_for_ns: Option<u64>,
     /// The warnings of the best point that none of its values measures. Only a scope of one condition has them.
     pub(super) warnings: Vec<String>,
     pub(super) sacrifices: Vec<Sacrifice>,

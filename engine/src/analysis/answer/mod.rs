@@ -26,6 +26,7 @@ mod comparisons;
 mod curves;
 mod effects;
 mod findings;
+mod metrics;
 mod obstacles;
 mod problems;
 mod ranking;

@@ -14,10 +14,11 @@ use crate::analysis::points::{Point, amount};
 
 /// Returns the gravest obstacle of a point that is ranked by this figure.
 pub(super) fn of(point: &Point, figure: Figure, limits: Option<&Limits>) -> Option<Obstacle> {
+    let outage = lasting_outage(point);
     let flaw = || {
         let flaw = all_timed_out(point)
             .or_else(|| instability(point))
-            .or_else(|| lasting_outage(point))
+            .or(outage)
             .or_else(|| failure(point, figure, limits))
             .or_else(|| lack_of_values(point, figure))
             .or_else(|| growing_queue(point, figure))
@@ -30,7 +31,7 @@ pub(super) fn of(point: &Point, figure: Figure, limits: Option<&Limits>) -> Opti
         Some(Obstacle { distance, missed_conditions, missed, is_without_fault, ..flaw })
     };
     violation(point, limits)
-        .or_else(|| overload(point, figure).map(|overload| slo_if_slight(&overload, point, limits)))
+        .or_else(|| overload(point, figure).filter(|_| outage.is_none()).map(|it| slo_if_slight(&it, point, limits)))
         .or_else(flaw)
         .or_else(|| limits.map_or_else(|| timeouts(point, figure), |limits| missed_slo(point, limits)))
         .or_else(|| lost_quorum(point, figure))
@@ -74,8 +75,8 @@ fn mean_distance(point: &Point, limit: &Limit, judged: f64) -> f64 {
     if limit.figure.combine == Combine::Sum {
         return limit.distance(judged);
     }
-    let values = point.lines.iter().filter_map(|line| limit.figure.limited_value(line));
-    values.map(|value| limit.distance(value)).sum::<f64>() / point.lines.len() as f64
+    let values: Vec<f64> = point.lines.iter().filter_map(|line| limit.figure.limited_value(line)).collect();
+    values.iter().map(|&value| limit.distance(value)).sum::<f64>() / values.len().max(1) as f64
 }
 
 /// Returns the number of conditions that a point misses by their values or may do so, and not only because of a warning.
@@ -92,13 +93,14 @@ fn overload(point: &Point, figure: Figure) -> Option<Obstacle> {
     let mut effects = point.results.iter().flat_map(|result| &result.effects);
     let is_backlog = figure.is_of_faults() && !effects.all(|effect| effect.fell && effect.cut_off.is_none());
     let is_warned = is_usual(point, "early_overload") || !is_backlog && is_usual(point, "overload");
-    let is_overloaded = is_warned || is_saturated(point) && growing_queue(point, figure).is_none();
-    if !is_overloaded || lasting_outage(point).is_some() {
+    let is_saturated = is_saturated(point);
+    let is_overloaded = is_warned || is_saturated && growing_queue(point, figure).is_none();
+    if !is_overloaded {
         return None;
     }
     let missing = point.results.iter().filter_map(|it| Some(1.0 - it.completed_per_s / it.offered_per_s?));
     let distance = median(&missing.collect::<Vec<_>>()).unwrap_or_default();
-    let may_be_stall = distance < MAX_STALLED_SHARE && !is_saturated(point);
+    let may_be_stall = distance < MAX_STALLED_SHARE && !is_saturated;
     Some(Obstacle { distance, may_be_stall, ..Obstacle::new(ObstacleKind::Overload, OVERLOADED) })
 }
 

@@ -136,7 +136,17 @@ fn quoted_misses(limits: &Limits, limit: &Limit, group: &Group) -> Vec<Miss> {
     let mut judged: Vec<&Point> = contenders(&group.points, |point| point);
     if judged.is_empty() {
         let (cause, at, scope) = (Cause::NotMeasured, Place::default(), Some(Scope::of(&[], &[], &axes)));
-        return vec![Miss { metric, cause, is_lower_bound: false, is_without_fault: false, at, repetitions: 0, scope }];
+        let (is_lower_bound, is_without_fault, p99_before_fault_ns) = Default::default();
+        return vec![Miss {
+            metric,
+            cause,
+            is_lower_bound,
+            is_without_fault,
+            p99_before_fault_ns,
+            at,
+            repetitions: 0,
+            scope,
+        }];
     }
     judged.retain(|point| !point.is_searched);
     let all: Vec<_> = judged.iter().map(|point| &point.at).collect();
@@ -151,6 +161,7 @@ fn quoted_misses(limits: &Limits, limit: &Limit, group: &Group) -> Vec<Miss> {
             cause,
             is_lower_bound: point.is_cut_short(limit.figure),
             is_without_fault: point.is_worst_without_fault(limit.figure),
+            p99_before_fault_ns: p99_before_fault_ns(point, limit),
             at: Place::of(&point.at, &axes),
             repetitions: point.lines.len(),
             scope: Some(Scope::of(&missing.iter().map(|(point, _)| &point.at).collect::<Vec<_>>(), &all, &axes)),
@@ -160,6 +171,13 @@ fn quoted_misses(limits: &Limits, limit: &Limit, group: &Group) -> Vec<Miss> {
     let (invalid, others) =
         missing.partition(|(_, cause)| matches!(cause, Cause::Invalid { .. } | Cause::Unproven { .. }));
     [others, invalid].into_iter().filter_map(nearest).collect()
+}
+
+/// Returns the highest p99 that a repetition had before its first fault, if that meets a condition on p99.
+fn p99_before_fault_ns(point: &Point, limit: &Limit) -> Option<f64> {
+    let before = point.results.iter().map(|result| result.effects.first()?.usual_p99_ns);
+    let highest = before.collect::<Option<Vec<u64>>>()?.into_iter().max()? as f64;
+    (limit.figure.name == "p99" && limit.admits(highest)).then_some(highest)
 }
 
 /// Returns a number that is higher for a worse miss.
@@ -253,6 +271,7 @@ fn closest_miss(limits: &Limits, group: &Group, curve: &Curve<'_>) -> Miss {
         cause: cause.unwrap_or(Cause::Overloaded),
         is_lower_bound: figure.is_some_and(|figure| step.point().is_cut_short(figure)),
         is_without_fault: figure.is_some_and(|figure| step.point().is_worst_without_fault(figure)),
+        p99_before_fault_ns: None,
         at: Place::of(&step.point().at, &group.axes_but(&[WORLD])),
         repetitions: step.point().lines.len(),
         scope: None,

@@ -264,11 +264,12 @@ fn deposed(result: &PointRecord) -> Option<Found> {
 /// Finds a generator that limited throughput, or made up most of the median response time.
 fn late_generator(line: &Json) -> Option<Found> {
     let why = PointWarning::text_in(line, GENERATOR_LIMITED).filter(|_| is_late(line, Figure::known("p50")))?;
-    let is_limit = Bottleneck::in_line(line).is_none_or(|limit| limit.resource == Resource::Generator);
-    Some(Found {
-        size: None,
-        text: format!("the load generator was {}: {why}", if is_limit { "the bottleneck" } else { "delayed" }),
-    })
+    let state = match Bottleneck::in_line(line) {
+        Some(limit) if limit.name == "load.in_flight_limit" => "throttled by load.in_flight_limit",
+        Some(limit) if limit.resource != Resource::Generator => "delayed",
+        _ => "the bottleneck",
+    };
+    Some(Found { size: None, text: format!("the load generator was {state}: {why}") })
 }
 
 fn is_late(line: &Json, figure: Figure) -> bool {

@@ -197,13 +197,15 @@ fn close_timeout(point: &Point) -> Option<String> {
     let timeout = point.cluster.election_timeout;
     let comfortable = |&leader: &usize| comfortable_timeout(point, leader);
     let leader = elects(point).then(|| point.first_leaders().max_by_key(comfortable))??;
-    let enough = comfortable(&leader);
+    let (enough, round_trip) = (comfortable(&leader), point.quorum_round_trip(leader, 0));
+    let has_jitter = point.quorum_round_trip(leader, 1) > round_trip;
+    let more = if has_jitter { ", and to several times that if the jitter has a long tail" } else { "" };
     (timeout < enough).then(|| {
         format!(
             "{ELECTION_TIMEOUT} {} is close to the round trip of {} from replica {leader} to a majority, without \
-             jitter: healthy leaders may be deposed; set it to at least \"{}\"",
+             jitter: healthy leaders may be deposed; set it to at least \"{}\"{more}",
             duration_text(timeout),
-            duration_text(point.quorum_round_trip(leader, 0)),
+            duration_text(round_trip),
             duration_text(enough)
         )
     })

@@ -85,8 +85,15 @@ fn remarks(best: &Best, scope: &str) -> Vec<String> {
     if best.obstacle.is_none() && !best.warnings.is_empty() {
         remarks.push(format!("the result{scope} has a warning: {}", joined(&best.warnings, "and")));
     }
-    if best.is_limited_by_generator {
-        remarks.push("the load generator was the bottleneck, not the cluster; raise load.clients".into());
+    if !best.limited_by_generator.is_empty() {
+        let names = alternatives(&best.limited_by_generator.iter().collect::<Vec<_>>());
+        remarks
+            .push(format!("with {names}, the load generator was the bottleneck, not the cluster; raise load.clients"));
+    }
+    if let Some(ns) = best.stable_for_ns.filter(|_| best.obstacle.is_none()) {
+        // The rule of three: no case in a time T bounds the rate at 3 / T, with 95 % confidence.
+        let [all, third] = [ns, ns / 3].map(|ns| time_text(ns as f64));
+        remarks.push(format!("no election in {all} only shows that they are more than {third} apart on average"));
     }
     for RuledOut { names, doubt } in &best.ruled_out {
         let merit = best.obstacle.map_or_else(|| format!("better by {}", name(figure)), |_| "within the SLO".into());

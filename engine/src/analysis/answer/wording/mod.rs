@@ -211,7 +211,10 @@ fn slo(slo: &Slo, best: &[Best]) -> Vec<Entry> {
         }
         _ => miss_text(miss),
     };
-    entries.extend(slo.misses.iter().map(|miss| Entry::new(Role::Item, text(miss))));
+    let before =
+        |miss: &Miss| miss.p99_before_fault_ns.map(|ns| format!("; before the fault, p99 was {}", time_text(ns)));
+    entries
+        .extend(slo.misses.iter().map(|miss| Entry::new(Role::Item, text(miss) + &before(miss).unwrap_or_default())));
     entries.extend(slo.narrow.iter().map(|narrow| Entry::main(narrow_margin(narrow))));
     entries.extend(rates.iter().map(|rate| Entry::new(Role::Item, format!("met {rate}"))));
     entries
