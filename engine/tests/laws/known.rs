@@ -409,3 +409,13 @@ fn a_restarted_replica_joins_the_routes_only_over_its_new_connections() {
     let set = ["protocol=raft", "groups=16", "delay=10ms", "loss=0.0001", "warmup=500ms", "duration=12800ms"];
     SimulatedRun::of_protocols(lines, &set).has("/faults/0/catch_up_ns", 0.5e9..1.5e9);
 }
+
+#[test]
+fn a_few_large_values_at_the_end_of_a_short_run_are_no_overload() {
+    let lines = "cost = { turn = '10us', sync = 'p50 1ms, p99 8ms' }\nrun.seed = 48113
+        load = { rate = 208, payload = '95% 1KiB + 5% 32KiB' }";
+    let set = ["protocol=zab", "replicas=5", "election_timeout=200ms", "delay=500us", "nic=25Mbit", "warmup=1s"];
+    let ran = SimulatedRun::of_protocols(lines, &[&set[..], &["duration=3s"]].concat());
+    ran.has("/completed_per_s", 190.0..195.0);
+    assert_eq!(warning(&ran.lines()[0], "overloaded"), None);
+}
