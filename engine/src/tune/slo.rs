@@ -297,7 +297,7 @@ impl Condition {
 pub(super) fn failure(seen: &Observation) -> Option<String> {
     let kind = seen.figures.keys().find_map(|name| named(name.strip_prefix(FAILED)?))?;
     if kind.code == DEPOSED {
-        return Some("a leader was deposed without a fault, which an SLO on elections would allow".into());
+        return Some("a leader was deposed without a fault; a condition on elections would allow that".into());
     }
     let allowing = kind.measured_by.first().map(|name| format!(", which an SLO on {name} would allow"));
     Some(format!("{}{}", kind.mark, allowing.unwrap_or_default()))

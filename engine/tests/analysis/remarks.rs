@@ -344,3 +344,35 @@ fn commands_that_wait_for_the_limit_in_flight_name_it_first() {
     let generator = found["problems"].as_array().unwrap().iter().find(|it| it["kind"] == "generator").unwrap();
     assert!(generator["description"].as_str().unwrap().contains("load.in_flight_limit"));
 }
+
+#[test]
+fn no_errors_are_a_narrow_margin_if_another_election_could_outlast_the_client_timeout() {
+    let slo = findings(&format!("{FAILOVER}question.slo = 'errors<=0'"), &["load.timeout=590ms,1s"])["slo"].take();
+    assert_eq!(slo["misses"], json!([]));
+    assert_eq!(slo["may_time_out_at"]["count"], 1);
+}
+
+#[test]
+fn a_median_that_only_the_near_regions_meet_names_the_worst_region() {
+    let config = "name = 'x'
+        cluster = { transport = 'sim', leader = 'a' }
+        network = { round_trips = 'a-b 10ms, a-c 60ms, b-c 66ms', client_regions = 'all' }
+        load = { rate = 300, clients = 3 }
+        run = { warmup = '1s', duration = '1s' }
+        question.slo = 'p50<40ms'";
+    let slo = findings(config, &[])["slo"].take();
+    assert_eq!((&slo["misses"], &slo["slow_parts"][0]["metric"]), (&json!([]), &json!("worst-region-p50")));
+}
+
+#[test]
+fn an_alternative_avoids_the_last_sacrifice_although_it_ties_with_the_best() {
+    let config = "name = 'x'
+        cluster = { transport = 'sim', protocol = 'nwr', machine = 'kv', replicas = 5 }
+        quorum = { write = [3, 5], read = [1, 3] }
+        network = { delay = '5ms', jitter = '3ms' }
+        load = { rate = [400, 500], clients = 5, reads = 0.7, keys = 'uniform:20' }
+        run = { warmup = '100ms', duration = '4s' }
+        question.metrics = ['read-p50']";
+    let alternatives = findings(config, &[])["best"][0]["alternatives"].take();
+    assert_eq!([0, 1].map(|index| &alternatives[index]["at"]["read"]), ["1", "3"], "{alternatives}");
+}

@@ -175,15 +175,17 @@ impl<'a> Contest<'a> {
             tied,
             undecided,
         };
+        best.alternatives = best.sacrifices.last().map(|last| self.alternatives(last, outcomes)).unwrap_or_default();
         if outcomes.len() > 1 {
             let points: Vec<&Point> =
                 outcomes.iter().filter_map(|it| Some(self.cell_at(it, &best.at)?.point)).collect();
-            let extremes = |cells: &Cells<'_>| {
-                let mut own: Vec<&Cell<'_>> = points.iter().filter_map(|point| cells.of_point(point)).collect();
-                own.shared_sort_by(|a, b| a.size().total_cmp(&b.size()));
-                Some((Metric(cells.figure), [own.first()?.found(), own.last()?.found()]))
+            let of_metric = |cells: &Cells<'_>| {
+                Some((
+                    Metric(cells.figure),
+                    extremes(points.iter().filter_map(|point| cells.of_point(point)).collect())?,
+                ))
             };
-            best.extremes = self.metrics.iter().map_while(extremes).collect();
+            best.extremes = self.metrics.iter().map_while(of_metric).collect();
         } else if let [only] = outcomes {
             let cells =
                 self.metrics.iter().filter_map(|cells| Some((cells.figure, cells.of_point(only.first().point)?)));
@@ -194,7 +196,6 @@ impl<'a> Contest<'a> {
             if problems::has(only.first().point, "no_election") {
                 best.warnings.push("the fault left too few voters to replace the leader".into());
             }
-            best.alternatives = self.alternatives(&best.sacrifices, only);
             let next = ranking.others().find(|(cell, _)| !only.leading.contains(&self.place(cell)));
             best.next = next.map(|(cell, difference)| Candidate {
                 at: self.place(cell),
@@ -270,12 +271,13 @@ impl<'a> Contest<'a> {
                     continue;
                 };
                 let is_count = figure.is_share() || figure.combine == Combine::Sum;
-                if !is_count && difference(cells, pair.into()).evidence != Evidence::Differs {
-                    cases.push((figure.label(), cell.name.as_str()));
+                let is_rare = pair.0.is_zero_by_chance(figure, &pair.1.compared());
+                if is_rare || !is_count && difference(cells, pair.into()).evidence != Evidence::Differs {
+                    cases.push((figure.label(), self.place(cell).to_string()));
                 }
             }
         }
-        RuledOut::by_doubt(cases)
+        RuledOut::by_doubt(cases.iter().map(|(doubt, name)| (*doubt, name.as_str())).collect())
     }
 
     fn p99_across_fault(&self, ranking: &Ranking<'_>) -> Option<Vec<AcrossFault>> {
@@ -306,12 +308,9 @@ impl<'a> Contest<'a> {
         Vec::from_iter(found)
     }
 
-    fn alternatives(&self, sacrifices: &[Sacrifice], outcome: &Outcome<'_>) -> Vec<Alternative> {
-        let mut avoided: Vec<&str> = sacrifices.iter().flat_map(|it| with_graver(it.consequence)).collect();
-        let mut found = Vec::new();
-        if sacrifices.is_empty() {
-            return found;
-        }
+    /// Returns the settings that avoid a sacrifice, as the first row ranks them. They must be eligible in all rows.
+    fn alternatives(&self, sacrifice: &Sacrifice, outcomes: &[&Outcome<'_>]) -> Vec<Alternative> {
+        let (outcome, mut avoided, mut found) = (outcomes[0], with_graver(sacrifice.consequence), Vec::new());
         // The next metric orders the leaders, because the first cannot tell them apart.
         let (mut leaders, others): (Vec<&Cell<'_>>, Vec<_>) =
             outcome.ranking.ranked.iter().partition(|cell| outcome.leading.contains(&self.place(cell)));
@@ -320,10 +319,13 @@ impl<'a> Contest<'a> {
             leaders.shared_sort_by(|a, b| cost(a).total_cmp(&cost(b)));
         }
         for cell in leaders.into_iter().chain(others) {
-            let given_up = self.given_up(cell);
-            if given_up.iter().all(|(_, consequence)| !avoided.contains(consequence)) {
+            let (at, given_up) = (self.place(cell), self.given_up(cell));
+            let own: Option<Vec<_>> = outcomes.iter().map(|outcome| self.cell_at(outcome, &at)).collect();
+            if let Some(values) = own.and_then(extremes)
+                && given_up.iter().all(|(_, consequence)| !avoided.contains(consequence))
+            {
                 let consequence = given_up.first().map(|&(_, consequence)| consequence);
-                found.push(Alternative { at: self.place(cell), value: cell.found(), consequence });
+                found.push(Alternative { at, values, consequence });
                 let Some(consequence) = consequence else { break };
                 avoided.extend(with_graver(consequence));
             }
@@ -411,6 +413,12 @@ fn always_level(outcomes: &[&Outcome<'_>]) -> Vec<Place> {
         level.retain(|place| own.contains(place));
     }
     level
+}
+
+/// Returns the lowest and the highest value of some cells.
+fn extremes(mut cells: Vec<&Cell<'_>>) -> Option<[Value; 2]> {
+    cells.shared_sort_by(|a, b| a.size().total_cmp(&b.size()));
+    Some([cells.first()?.found(), cells.last()?.found()])
 }
 
 fn completed_in_fault(point: &Point) -> Option<f64> {

@@ -14,6 +14,8 @@ use crate::analysis::places::{Place, Scope};
 
 /// The variable with which a run has its figures however busy the machine was.
 pub(super) const IGNORE_BUSY: &str = "QUORUMBENCH_IGNORE_BUSY";
+/// The prefix of the metrics of the region with the highest latency.
+pub(super) const WORST_REGION: &str = "worst-region-";
 
 #[derive(Debug, Default, Serialize)]
 pub(crate) struct Findings {
@@ -121,8 +123,10 @@ pub(super) struct Slo {
     pub(super) unstable_at: Option<Scope>,
     /// The metrics of random trials whose condition allows no case, and is met. No number of trials proves that.
     pub(super) unproven: Vec<Metric>,
-    /// For each condition on a mean over trials, the highest p99 among the points that meet it, if that lies beyond the threshold.
-    pub(super) slow_trials: Vec<Measurement>,
+    /// The highest value of the slowest trials or of the worst region, among the points that meet a condition only on the whole.
+    pub(super) slow_parts: Vec<Measurement>,
+    /// The points that meet a condition on errors, and whose clients may time out in another election.
+    pub(super) may_time_out_at: Option<Scope>,
 }
 
 impl Slo {
@@ -292,7 +296,7 @@ pub(super) struct Best {
     /// The warnings of the best point that none of its values measures. Only a scope of one condition has them.
     pub(super) warnings: Vec<String>,
     pub(super) sacrifices: Vec<Sacrifice>,
-    /// The best settings that keep those guarantees, and then the best that keep all. Only a scope of one condition has them.
+    /// The best settings that keep the last of those guarantees, and then the best that keep all.
     pub(super) alternatives: Vec<Alternative>,
 }
 
@@ -323,7 +327,8 @@ pub(super) struct Sacrifice {
 #[derive(Debug, Serialize)]
 pub(super) struct Alternative {
     pub(super) at: Place,
-    pub(super) value: Value,
+    /// Its lowest and its highest value under the conditions of the scope.
+    pub(super) values: [Value; 2],
     /// Another guarantee that it gives up.
     pub(super) consequence: Option<&'static str>,
 }

@@ -1,5 +1,6 @@
 //! The reasons for which a point cannot be the best: it violates a property, does not carry its load, or misses the SLO.
 
+use quorumbench_harness::cluster::EventKind;
 use quorumbench_harness::figures::{Combine, Figure, ResultKind};
 use quorumbench_harness::results::doubts::warning_kinds;
 use quorumbench_harness::results::warnings::OVERLOADED;
@@ -175,10 +176,12 @@ fn fresh_by_luck(point: &Point, limits: &Limits) -> Option<Obstacle> {
 /// Finds a cluster that elects leaders without a fault in half of its repetitions. Its median may look like that of a stable one.
 fn instability(point: &Point) -> Option<Obstacle> {
     if is_usual(point, "deposed") {
-        return Some(Obstacle::new(
-            ObstacleKind::Failure,
-            "leaders were deposed without a fault, in half of the runs or more",
-        ));
+        let doubt = if point.results.iter().all(is_stable_until_fault) {
+            "further leaders were deposed after the fault, in half of the runs or more"
+        } else {
+            "leaders were deposed without a fault, in half of the runs or more"
+        };
+        return Some(Obstacle::new(ObstacleKind::Failure, doubt));
     }
     // A slow blocking sync deposes the leader sooner or later, even if none did in these repetitions. Lost packets also cause
     // this warning, but mostly stall a single follower.
@@ -186,6 +189,12 @@ fn instability(point: &Point) -> Option<Obstacle> {
         && problems::has(point, "timeout_too_short")
         && problems::has(point, "other_outage"))
     .then(|| Obstacle::new(ObstacleKind::Failure, "stalls can outlast the election timeout"))
+}
+
+fn is_stable_until_fault(result: &PointRecord) -> bool {
+    let mut elections = result.events.iter().filter(|event| event.kind == EventKind::Leader.name());
+    let first_fault = result.faults.iter().filter_map(|fault| fault.at_ns).min();
+    first_fault.is_some_and(|fault_ns| !elections.any(|election| (1..fault_ns).contains(&election.at_ns)))
 }
 
 /// Finds an availability that will fall in a longer run, because it counts commands that only filled a queue.

@@ -17,17 +17,22 @@ pub(super) fn sacrifice(axis: &str, point: &Point) -> Option<&'static str> {
             .iter()
             .any(|code| problems::has(point, code))
             .then_some("a stall can depose a healthy leader"),
-        "client_timeout" => {
-            let downtime = Figure::known("no-service");
-            let [_, longest] = point.range_over_seeds(downtime, point.value(downtime)?);
-            (1.0..longest).contains(&amount(value)?).then_some("commands can time out during an election")
-        }
+        "client_timeout" => may_time_out(point).then_some("commands can time out during an election"),
         "style" | "fanout" | "view_size" => {
             let residue = point.value(Figure::known("stream-residue"))?;
             RESIDUES.iter().find(|&&(share, _)| residue > share).map(|&(_, text)| text)
         }
         _ => sacrifice_of_quorum(axis, point),
     })
+}
+
+/// Returns whether the longest election that another seed could draw outlasts `load.timeout`.
+pub(super) fn may_time_out(point: &Point) -> bool {
+    let downtime = Figure::known("no-service");
+    let longest = point.value(downtime).map(|value| point.range_over_seeds(downtime, value)[1]);
+    amount(point.axis("client_timeout"))
+        .zip(longest)
+        .is_some_and(|(timeout, longest)| (1.0..longest).contains(&timeout))
 }
 
 /// Returns a consequence, and the graver ones of its axis, which are no way to avoid it.

@@ -4,9 +4,10 @@ use quorumbench_harness::figures::{Combine, Figure};
 use quorumbench_harness::results::WORLD;
 use serde_json::{Value as Json, json};
 
-use super::findings::{Measurement, Metric, Miss, NarrowMargin, Slo, SloRate};
+use super::findings::{Measurement, Metric, Miss, NarrowMargin, Slo, SloRate, WORST_REGION};
 use super::problems;
 use super::ranking::cost;
+use super::sacrifices::may_time_out;
 use super::wording::miss_text;
 use crate::analysis::curves::{Curve, Step};
 use crate::analysis::evidence::MIN_DIFFERENCE;
@@ -45,6 +46,7 @@ pub(super) fn judge(limits: &Limits, groups: &[Group]) -> Slo {
         .iter()
         .flat_map(|group| limits.limits().iter().filter_map(|it| narrow_margin(limits, it, group)))
         .collect();
+    let limits_errors = limits.figures().any(|figure| figure.name == "errors");
     let is_met = misses.is_empty() || met_at.is_some();
     let is_unproven = |limit: &Limit| is_met && limit.forbids_rare_case();
     let (fastest, above_fastest) = groups.iter().find_map(|group| fastest_closed_loop(limits, group)).unzip();
@@ -57,30 +59,33 @@ pub(super) fn judge(limits: &Limits, groups: &[Group]) -> Slo {
         fastest,
         above_fastest: above_fastest.flatten(),
         unproven: limits.limits().iter().filter(|limit| is_unproven(limit)).map(|limit| Metric(limit.figure)).collect(),
-        slow_trials: groups
+        slow_parts: groups
             .iter()
-            .flat_map(|group| limits.limits().iter().filter_map(|it| slow_trials(limits, it, group)))
+            .flat_map(|group| limits.limits().iter().filter_map(|it| slow_part(limits, it, group)))
             .collect(),
-        unstable_at: groups.iter().find_map(|group| unstable(limits, group)),
+        unstable_at: met_although(limits, groups, |point| problems::is_usual(point, "deposed")),
+        may_time_out_at: met_although(limits, groups, |point| limits_errors && may_time_out(point)),
     }
 }
 
-fn slow_trials(limits: &Limits, limit: &Limit, group: &Group) -> Option<Measurement> {
-    let tail = Figure::named(&format!("{}-p99", limit.figure.name))?;
-    if !limit.figure.is_mean() {
-        return None;
-    }
+fn slow_part(limits: &Limits, limit: &Limit, group: &Group) -> Option<Measurement> {
+    let name = limit.figure.name;
+    let tail =
+        Figure::named(&if limit.figure.is_mean() { format!("{name}-p99") } else { format!("{WORST_REGION}{name}") })?;
     let [met, _] = met(limits, group);
     let tails = met.into_iter().filter_map(|point| Some((point, point.value(tail)?)));
     let (point, value) = tails.filter(|&(_, value)| !limit.admits(value)).max_by(|a, b| a.1.total_cmp(&b.1))?;
-    Some(Measurement { metric: Metric(tail), at: Place::of(&point.at, &group.axes_but(&[WORLD])), value })
+    Some(Measurement { metric: Metric(tail), at: Place::of(&point.at, &group.axes_but(&[WORLD, LED_BY])), value })
 }
 
-fn unstable(limits: &Limits, group: &Group) -> Option<Scope> {
-    let [mut met, all] = met(limits, group);
-    met.retain(|point| problems::is_usual(point, "deposed"));
-    let [some, all] = [met, all].map(|points| points.iter().map(|point| &point.at).collect::<Vec<_>>());
-    (!some.is_empty()).then(|| Scope::of(&some, &all, &group.axes_but(&[WORLD])))
+/// Returns the points that meet the limits, and have a flaw.
+fn met_although(limits: &Limits, groups: &[Group], has_flaw: impl Fn(&Point) -> bool) -> Option<Scope> {
+    groups.iter().find_map(|group| {
+        let [mut met, all] = met(limits, group);
+        met.retain(|point| has_flaw(point));
+        let [some, all] = [met, all].map(|points| points.iter().map(|point| &point.at).collect::<Vec<_>>());
+        (!some.is_empty()).then(|| Scope::of(&some, &all, &group.axes_but(&[WORLD])))
+    })
 }
 
 /// Returns the fastest closed loop within the SLO, and the next larger one if that is faster still.

@@ -75,9 +75,9 @@ fn remarks(best: &Best, scope: &str) -> Vec<String> {
         let values: Vec<&String> = alike.iter().map(|it| &it.value).collect();
         remarks.push(format!("with {}, {consequence}", coordinate(axis, &values)));
     }
-    let alternative = |Alternative { at, value, consequence }: &Alternative| {
+    let alternative = |Alternative { at, values, consequence }: &Alternative| {
         let but = consequence.map(|it| format!(", but then {it}")).unwrap_or_default();
-        format!("{at} ({} {}{but})", name(figure), amount(figure, value))
+        format!("{at} ({} {}{but})", name(figure), range(figure, values))
     };
     if let Some(sacrifice) = remarks.last_mut().filter(|_| !best.alternatives.is_empty()) {
         *sacrifice = format!("{sacrifice}; to avoid that, choose {}", listed(&best.alternatives, alternative, ", or "));
@@ -180,7 +180,7 @@ fn runner_up(figure: Figure, Candidate { at, value, ratio, verdict }: &Candidate
         None if value.is_bracket && value.interval.is_some() => with_unit(figure, value.value),
         None => amount(figure, value),
     };
-    let doubt = if verdict.differs() { "" } else { ", but that may be noise" };
+    let doubt = if verdict.differs() || figure.combine == Combine::Sum { "" } else { ", but that may be noise" };
     format!("next is {at} ({distance}{doubt})")
 }
 
@@ -236,12 +236,17 @@ fn value_texts(best: &Best) -> Vec<(String, String)> {
     };
     let single =
         best.values.iter().map(|(Metric(figure), value)| (named(*figure, value), amount_with_interval(*figure, value)));
-    let ranges = best.extremes.iter().map(|(Metric(figure), ends)| {
-        // The rate within an SLO is a range already, of which the lower end was measured.
-        let text = |end: &Value| if end.is_bracket { with_unit(*figure, end.value) } else { amount(*figure, end) };
-        (named(*figure, &ends[1]), distinct(ends.iter().map(text)).join(" to "))
-    });
+    let ranges = best.extremes.iter().map(|(Metric(figure), ends)| (named(*figure, &ends[1]), range(*figure, ends)));
     single.chain(ranges).collect()
+}
+
+fn range(figure: Figure, ends: &[Value; 2]) -> String {
+    // The rate within an SLO is a range already, of which the lower end was measured.
+    let text = |end: &Value| if end.is_bracket { with_unit(figure, end.value) } else { amount(figure, end) };
+    match distinct(ends.iter().map(text)).as_slice() {
+        [_, highest] if ends[0].extent == Some(Extent::NoOutage) => format!("up to {highest}"),
+        texts => texts.join(" to "),
+    }
 }
 
 /// Returns words such as `, with p99 3.10 ms and errors 0`; none without values.

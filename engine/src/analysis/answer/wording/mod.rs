@@ -9,7 +9,7 @@ use quorumbench_harness::text::{bytes_text, joined, percent_text, rate_text, sho
 use super::caveats::{Basis, Caveat, Inequality, UnlimitedResource};
 use super::findings::{
     Best, Findings, IGNORE_BUSY, Knee, Measurement, Miss, NarrowMargin, Problem, Saturation, Slo, SloRate, Unfinished,
-    Value,
+    Value, WORST_REGION,
 };
 use crate::analysis::limits::Cause;
 use crate::analysis::lines::{Entry, Line, Role};
@@ -110,7 +110,7 @@ fn problems(findings: &Findings) -> [Vec<Entry>; 2] {
     [grave, others]
 }
 
-const WITHOUT_FAULT: &str = " in an outage that no fault caused";
+const WITHOUT_FAULT: &str = " in an outage that did not begin with a fault";
 /// The kind of problem of a downtime after a fault.
 const OUTAGE: &str = "outage";
 
@@ -188,7 +188,7 @@ fn slo(slo: &Slo, best: &[Best]) -> Vec<Entry> {
         entries.extend(fastest(slo));
     }
     let unstable = |scope: &Scope| {
-        format!("although it is met{}, leaders were deposed there without a fault", scope.full_suffix(MAX_NAMED))
+        format!("although it is met{}, healthy leaders were deposed there", scope.full_suffix(MAX_NAMED))
     };
     for metric in &slo.unproven {
         let name = metric.0.label();
@@ -196,13 +196,19 @@ fn slo(slo: &Slo, best: &[Best]) -> Vec<Entry> {
             "the condition on {name} held in these trials, but more trials may find a rare case"
         )));
     }
-    for Measurement { metric, at, value } in &slo.slow_trials {
+    for Measurement { metric, at, value } in &slo.slow_parts {
         let (name, value) = (metric.0.label(), values::with_unit(metric.0, *value));
-        entries.push(Entry::main(format!(
-            "that is by the mean, and some trials took longer: {name} is {value}{}",
-            at.suffix()
-        )));
+        let part = if name.starts_with(WORST_REGION) {
+            "over all clients, and those of some region miss it"
+        } else {
+            "by the mean, and some trials took longer"
+        };
+        entries.push(Entry::main(format!("that is {part}: {name} is {value}{}", at.suffix())));
     }
+    entries.extend(slo.may_time_out_at.iter().map(|scope| {
+        let at = scope.full_suffix(MAX_NAMED);
+        Entry::main(format!("the margin is narrow{at}: another election may outlast load.timeout, and cause errors"))
+    }));
     entries.extend(slo.unstable_at.iter().map(unstable).map(Entry::main));
     // The verdict has the number of points that miss the SLO, which a single condition need not repeat.
     let text = |miss: &Miss| match (&slo.misses[..], miss.cause, &miss.scope) {
