@@ -13,11 +13,10 @@ fn one_slow_sync(replicas: &str, extra: &str, set: &[&str]) -> SimulatedRun {
     SimulatedRun::of_protocols(&format!("{BLOCKING}faults = [{fault}]"), set)
 }
 
-/// The successor in Multi-Paxos may have to outbid the old leader when that one resumes.
 #[test]
 fn a_leader_is_deposed_by_a_sync_that_outlasts_the_timeout() {
     for set in [&[][..], &["groups=3"], &["replicas=5", "relays=tree:2"], &["formed_by=leader"]] {
-        one_slow_sync("0", "700ms", set).has("/elections/won", 1.0..3.0);
+        one_slow_sync("0", "700ms", set).has("/elections/won", 1.0..2.0);
     }
 }
 

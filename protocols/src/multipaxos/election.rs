@@ -10,8 +10,8 @@
 //! node that has promised a higher ballot under which nobody came to lead. That node can accept nothing more from
 //! the leader, and answers everything with "preempted". Deposing the leader over and over for the sake of such a node is
 //! what the authors call master churn; their leader "periodically boosts its sequence number by running a full round of
-//! the Paxos algorithm". Here the leader does so when it hears of a higher ballot, and only if nobody leads under that
-//! one. A candidate keeps its ballot until it is preempted itself, so outbidding it once is enough.
+//! the Paxos algorithm". Here the leader does so when it is preempted, and only if nobody leads under the higher
+//! ballot. A candidate keeps its ballot until it is preempted itself, so outbidding it once is enough.
 
 use super::leader::Leader;
 use super::message::{PreVote, Prepare, Promise};
@@ -104,7 +104,7 @@ impl MultiPaxos {
                 self.replica.owes_reports |= !is_reminder || self.replica.mutant.is(Mutant::MPR);
             }
         } else if !transfer && self.outbids(now, ballot, false) {
-            self.campaign(now, false, out);
+            // The candidate may have won since, while this node's clock stood still. If not, it rejects the next heartbeat.
         } else if transfer || !self.is_led(now) || self.leader_is(ballot.node) {
             self.replica.promise(ballot, out);
             self.replica.promise_due = Some(from);
