@@ -247,7 +247,7 @@ fn against_the_default<B: Bench>(search: &mut Search<'_, B>, contenders: &mut [C
         if versus.better && search.objective.is_rate() && !is_beyond {
             versus.better = false;
             versus.verdict =
-                if is_faster { "inconclusive: the current setting sustains that rate too" } else { NOISY }.into();
+                if is_faster { "inconclusive: the current setting often sustains that rate too" } else { NOISY }.into();
         }
         contenders[*index].versus_default = Some(versus);
     }

@@ -163,7 +163,7 @@ impl Slo {
     pub fn verdict(&self, seen: &Observation) -> SloVerdict {
         let lost = seen.lost.saturating_sub(self.judged_errors(seen));
         if lost > 0 {
-            return SloVerdict::Missed(format!("{lost} commands were lost"));
+            return SloVerdict::Missed(format!("{lost} commands got no response"));
         }
         let missed = self.conditions.iter().find(|condition| !condition.holds(seen));
         let missed = if seen.overloaded { Some(OVERLOADED.into()) } else { missed.map(|each| each.found(seen)) };
@@ -396,10 +396,10 @@ mod tests {
             slo.verdict(&Observation { lost: u64::from(errors) + shed, ..seen })
         };
         let missed = |why: &str| SloVerdict::Missed(why.into());
-        assert_eq!(verdict("p99<5ms", 2, 0), missed("2 commands were lost"));
+        assert_eq!(verdict("p99<5ms", 2, 0), missed("2 commands got no response"));
         assert_eq!(verdict("p99<5ms,errors<3", 2, 0), SloVerdict::Held);
         assert_eq!(verdict("errors<3", 3, 0), missed("errors 3"));
-        assert_eq!(verdict("errors<3", 2, 1), missed("1 commands were lost"), "what was not sent is no error");
+        assert_eq!(verdict("errors<3", 2, 1), missed("1 commands got no response"), "what was not sent is no error");
     }
 
     #[test]
