@@ -376,3 +376,15 @@ fn an_alternative_avoids_the_last_sacrifice_although_it_ties_with_the_best() {
     let alternatives = findings(config, &[])["best"][0]["alternatives"].take();
     assert_eq!([0, 1].map(|index| &alternatives[index]["at"]["read"]), ["1", "3"], "{alternatives}");
 }
+
+#[test]
+fn a_downtime_that_only_the_large_side_of_a_partition_meets_says_so() {
+    let config = "name = 'x'
+        cluster.transport = 'sim'
+        load = { rate = 300, clients = 3 }
+        run = { warmup = '100ms', duration = '4s' }
+        faults = [{ at = '500ms', kind = 'split', target = 'leader', for = '2s' }]
+        question.slo = 'downtime<1s'";
+    let slo = findings(config, &[])["slo"].take();
+    assert_eq!((&slo["misses"], &slo["cut_off_at"]["count"]), (&json!([]), &json!(1)));
+}

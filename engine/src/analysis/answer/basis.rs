@@ -65,7 +65,7 @@ pub(super) fn of(run: &StoredRun, groups: &[Group], compared: &Compared<'_>) -> 
         caveats.push(Caveat::Warning { text });
     }
     if points().any(redirects_stale_reads) {
-        let text = "followers are one commit behind, so some stale reads go to the leader; commit_notice=immediate makes that rarer";
+        let text = "followers are one commit behind, so some stale reads go to the leader; try commit_notice=immediate";
         caveats.push(Caveat::Hint { text: text.into() });
     }
     let last = warning_kinds().filter(|kind| kind.telling == Telling::Last);

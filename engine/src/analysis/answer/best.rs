@@ -158,7 +158,9 @@ impl<'a> Contest<'a> {
             narrow_misses: self.narrow_misses(outcomes),
             p99_across_fault: outcomes
                 .iter()
-                .find_map(|outcome| self.p99_across_fault(&outcome.ranking))
+                .find_map(|outcome| {
+                    self.p99_across_fault(&outcome.ranking, if outcomes.len() > 1 { conditions } else { &[] })
+                })
                 .unwrap_or_default(),
             limited_by_generator: outcomes[0].limited_by_generator().map(|cell| self.place(cell)).collect(),
             stable_for_ns: outcomes.iter().map(|it| stable_for_ns(it.first(), figure)).min().flatten(),
@@ -179,13 +181,7 @@ impl<'a> Contest<'a> {
         if outcomes.len() > 1 {
             let points: Vec<&Point> =
                 outcomes.iter().filter_map(|it| Some(self.cell_at(it, &best.at)?.point)).collect();
-            let of_metric = |cells: &Cells<'_>| {
-                Some((
-                    Metric(cells.figure),
-                    extremes(points.iter().filter_map(|point| cells.of_point(point)).collect())?,
-                ))
-            };
-            best.extremes = self.metrics.iter().map_while(of_metric).collect();
+            best.extremes = self.extremes(&points);
         } else if let [only] = outcomes {
             let cells =
                 self.metrics.iter().filter_map(|cells| Some((cells.figure, cells.of_point(only.first().point)?)));
@@ -205,6 +201,16 @@ impl<'a> Contest<'a> {
             });
         }
         best
+    }
+
+    /// Returns the lowest and the highest value of each metric at some points.
+    fn extremes(&self, points: &[&Point]) -> Vec<(Metric, [Value; 2])> {
+        let of_metric = |cells: &Cells<'_>| {
+            let mut own: Vec<&Cell<'_>> = points.iter().filter_map(|point| cells.of_point(point)).collect();
+            own.shared_sort_by(|a, b| a.size().total_cmp(&b.size()));
+            Some((Metric(cells.figure), [own.first()?.found(), own.last()?.found()]))
+        };
+        self.metrics.iter().map_while(of_metric).collect()
     }
 
     /// Returns the first further metric by which some of the leading candidates are the best in every row.
@@ -280,7 +286,7 @@ impl<'a> Contest<'a> {
         RuledOut::by_doubt(cases.iter().map(|(doubt, name)| (*doubt, name.as_str())).collect())
     }
 
-    fn p99_across_fault(&self, ranking: &Ranking<'_>) -> Option<Vec<AcrossFault>> {
+    fn p99_across_fault(&self, ranking: &Ranking<'_>, conditions: &[&Varied]) -> Option<Vec<AcrossFault>> {
         let (best, others) =
             ranking.ranked.split_first().filter(|(best, _)| problems::is_usual(best.point, "stays_slow"))?;
         let across = |cell: &&Cell<'_>| {
@@ -288,7 +294,8 @@ impl<'a> Contest<'a> {
             let before: Vec<f64> = all.iter().map(|it| it.before_ns).collect();
             let after: Vec<f64> = all.iter().filter_map(|it| median(&it.after_ns)).collect();
             let after_ns = Some(bounds(after)).filter(|[low, high]| low <= high)?;
-            Some(AcrossFault { at: self.place(cell), before_ns: median(&before)?, after_ns })
+            let at = Place::of(&cell.point.at, &[&self.settings, conditions].concat());
+            Some(AcrossFault { at, before_ns: median(&before)?, after_ns })
         };
         let mut others: Vec<AcrossFault> = others.iter().filter_map(across).collect();
         others.shared_sort_by(|a, b| a.after_ns[1].total_cmp(&b.after_ns[1]));
@@ -320,12 +327,12 @@ impl<'a> Contest<'a> {
         }
         for cell in leaders.into_iter().chain(others) {
             let (at, given_up) = (self.place(cell), self.given_up(cell));
-            let own: Option<Vec<_>> = outcomes.iter().map(|outcome| self.cell_at(outcome, &at)).collect();
-            if let Some(values) = own.and_then(extremes)
+            let own: Option<Vec<_>> = outcomes.iter().map(|outcome| Some(self.cell_at(outcome, &at)?.point)).collect();
+            if let Some(points) = own
                 && given_up.iter().all(|(_, consequence)| !avoided.contains(consequence))
             {
                 let consequence = given_up.first().map(|&(_, consequence)| consequence);
-                found.push(Alternative { at, values, consequence });
+                found.push(Alternative { at, extremes: self.extremes(&points), consequence });
                 let Some(consequence) = consequence else { break };
                 avoided.extend(with_graver(consequence));
             }
@@ -413,12 +420,6 @@ fn always_level(outcomes: &[&Outcome<'_>]) -> Vec<Place> {
         level.retain(|place| own.contains(place));
     }
     level
-}
-
-/// Returns the lowest and the highest value of some cells.
-fn extremes(mut cells: Vec<&Cell<'_>>) -> Option<[Value; 2]> {
-    cells.shared_sort_by(|a, b| a.size().total_cmp(&b.size()));
-    Some([cells.first()?.found(), cells.last()?.found()])
 }
 
 fn completed_in_fault(point: &Point) -> Option<f64> {

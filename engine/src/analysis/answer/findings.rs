@@ -125,6 +125,8 @@ pub(super) struct Slo {
     pub(super) unproven: Vec<Metric>,
     /// The highest value of the slowest trials or of the worst region, among the points that meet a condition only on the whole.
     pub(super) slow_parts: Vec<Measurement>,
+    /// The points that meet a condition on downtime only on the large side of a network partition.
+    pub(super) cut_off_at: Option<Scope>,
     /// The points that meet a condition on errors, and whose clients may time out in another election.
     pub(super) may_time_out_at: Option<Scope>,
 }
@@ -310,6 +312,7 @@ impl Best {
 /// The p99 of some settings before the first fault, and after the last.
 #[derive(Debug, Serialize)]
 pub(super) struct AcrossFault {
+    /// The settings, and the conditions if the scope has several.
     pub(super) at: Place,
     pub(super) before_ns: f64,
     /// The lowest and the highest of the repetitions, in which different replicas may have become the leader.
@@ -327,8 +330,8 @@ pub(super) struct Sacrifice {
 #[derive(Debug, Serialize)]
 pub(super) struct Alternative {
     pub(super) at: Place,
-    /// Its lowest and its highest value under the conditions of the scope.
-    pub(super) values: [Value; 2],
+    /// The lowest and the highest value of each metric under the conditions of the scope.
+    pub(super) extremes: Vec<(Metric, [Value; 2])>,
     /// Another guarantee that it gives up.
     pub(super) consequence: Option<&'static str>,
 }

@@ -28,6 +28,10 @@ pub(super) fn of(point: &Point, figure: Figure, limits: Option<&Limits>) -> Opti
         // Different flaws have no common measure, but their misses of the SLO do.
         let missed_conditions = missed_by_value(point, limits);
         let miss = if missed_conditions > 0 { missed_slo(point, limits) } else { None };
+        // An overload in a minority of the repetitions may be a stall, and says less than the miss.
+        if miss.is_some() && flaw.doubt == OVERLOADED {
+            return miss;
+        }
         let Obstacle { distance, missed, is_without_fault, .. } = miss.unwrap_or(flaw);
         Some(Obstacle { distance, missed_conditions, missed, is_without_fault, ..flaw })
     };

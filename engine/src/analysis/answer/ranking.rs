@@ -105,7 +105,8 @@ fn nearest<'a>(figure: Figure, ruled_out: &[(&'a Cell<'a>, Obstacle)]) -> Vec<&'
         let (first, obstacle) = &ruled_out[0];
         // Clusters that never recovered tie, whatever their latency was before the fault.
         let are_down = own.kind == ObstacleKind::Outage && obstacle.kind == ObstacleKind::Outage;
-        let is_equal = are_down || own.is_as_near_as(obstacle) && is_near(cell.size(), first.size());
+        let has_gap = figure.is_share() && (cell.size() - first.size()).abs() > MAX_SHARE_GAP;
+        let is_equal = are_down || own.is_as_near_as(obstacle) && is_near(cell.size(), first.size()) && !has_gap;
         let is_by_figure = |it: &Obstacle| it.missed.is_some_and(|(Metric(missed), _)| missed == figure);
         let [[low, high], [first_low, first_high]] = [cell, first].map(|it| it.compared().ends());
         let overlaps = is_by_figure(own) && is_by_figure(obstacle) && low <= first_high && first_low <= high;
@@ -232,6 +233,8 @@ fn is_doubtful(kind: &WarningKind) -> bool {
     kind.severity == WarningSeverity::Doubtful
 }
 
+/// The largest difference between shares, such as availabilities, that are equally near.
+const MAX_SHARE_GAP: f64 = 0.02;
 /// The largest factor that a disturbance of only the worse candidate may explain.
 const MAX_DISTURBANCE: f64 = 2.0;
 /// The largest factor that chance may explain between such tail latencies.

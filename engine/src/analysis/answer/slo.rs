@@ -46,7 +46,7 @@ pub(super) fn judge(limits: &Limits, groups: &[Group]) -> Slo {
         .iter()
         .flat_map(|group| limits.limits().iter().filter_map(|it| narrow_margin(limits, it, group)))
         .collect();
-    let limits_errors = limits.figures().any(|figure| figure.name == "errors");
+    let is_limited = |name: &str| limits.figures().any(|figure| figure.name == name);
     let is_met = misses.is_empty() || met_at.is_some();
     let is_unproven = |limit: &Limit| is_met && limit.forbids_rare_case();
     let (fastest, above_fastest) = groups.iter().find_map(|group| fastest_closed_loop(limits, group)).unzip();
@@ -64,7 +64,8 @@ pub(super) fn judge(limits: &Limits, groups: &[Group]) -> Slo {
             .flat_map(|group| limits.limits().iter().filter_map(|it| slow_part(limits, it, group)))
             .collect(),
         unstable_at: met_although(limits, groups, |point| problems::is_usual(point, "deposed")),
-        may_time_out_at: met_although(limits, groups, |point| limits_errors && may_time_out(point)),
+        may_time_out_at: met_although(limits, groups, |point| is_limited("errors") && may_time_out(point)),
+        cut_off_at: met_although(limits, groups, |point| is_limited("no-service") && problems::has(point, "cut_off")),
     }
 }
 

@@ -3,18 +3,21 @@
 use std::collections::BTreeSet;
 
 use quorumbench_harness::figures::{Combine, Figure};
+use quorumbench_harness::sorting::SharedSort;
 use quorumbench_harness::text::{joined, percent_text, thousands, time_text};
 
-use super::values::{amount, amount_with_interval, best_end, name, with_unit};
+use super::values::{amount, amount_with_interval, best_end, missed, name, with_unit};
 use crate::analysis::answer::caveats::Caveat;
 use crate::analysis::answer::findings::{
     AcrossFault, Alternative, Axis, Best, Candidate, Extent, Findings, Metric, Obstacle, ObstacleKind, RuledOut, Slo,
     Span, TieBreak, Value, Verdict,
 };
+use crate::analysis::evidence::MIN_DIFFERENCE;
 use crate::analysis::lines::{Entry, Role};
 use crate::analysis::lists::{bounds, distinct, grouped, listed};
 use crate::analysis::max_throughput::SLO_RATE;
 use crate::analysis::places::{MAX_NAMED, Place, alternatives, axis_text, coordinate, quoted};
+use crate::analysis::points;
 
 /// Returns a statement for each condition that has a best of its own, each with the remarks on it that are new.
 pub(super) fn best(findings: &Findings) -> Vec<Entry> {
@@ -40,11 +43,6 @@ pub(super) fn best(findings: &Findings) -> Vec<Entry> {
                 entries.push(Entry::main(text));
             }
         }
-    }
-    if findings.best.iter().any(|best| !best.undecided.is_empty() && !best.has_lower_bounds) {
-        let remedy =
-            if findings.basis.has_auto_repetitions { "raise run.budget" } else { "try --set repetitions=auto" };
-        entries.push(Entry::main(format!("to tell them apart, {remedy}")));
     }
     entries
 }
@@ -75,9 +73,11 @@ fn remarks(best: &Best, scope: &str) -> Vec<String> {
         let values: Vec<&String> = alike.iter().map(|it| &it.value).collect();
         remarks.push(format!("with {}, {consequence}", coordinate(axis, &values)));
     }
-    let alternative = |Alternative { at, values, consequence }: &Alternative| {
+    let alternative = |Alternative { at, extremes, consequence }: &Alternative| {
         let but = consequence.map(|it| format!(", but then {it}")).unwrap_or_default();
-        format!("{at} ({} {}{but})", name(figure), range(figure, values))
+        let values =
+            listed(extremes, |(Metric(figure), ends)| format!("{} {}", name(*figure), range(*figure, ends)), ", ");
+        format!("{at} ({values}{but})")
     };
     if let Some(sacrifice) = remarks.last_mut().filter(|_| !best.alternatives.is_empty()) {
         *sacrifice = format!("{sacrifice}; to avoid that, choose {}", listed(&best.alternatives, alternative, ", or "));
@@ -104,7 +104,7 @@ fn remarks(best: &Best, scope: &str) -> Vec<String> {
 
 fn rise(AcrossFault { at, before_ns, after_ns }: &AcrossFault) -> String {
     let [before, low, high] = [*before_ns, after_ns[0], after_ns[1]].map(time_text);
-    if is_multiple(after_ns[1] / after_ns[0]) {
+    if after_ns[1] > (1.0 + MIN_DIFFERENCE) * after_ns[0] {
         format!("from {before} to {high} with {at} (to {low} in the best repetition)")
     } else {
         format!("from {before} to {high} with {at}")
@@ -130,7 +130,13 @@ fn leaders(best: &Best, findings: &Findings) -> String {
     let is_everywhere = best.scope.is_all() && best.scope.of > 1;
     let everywhere =
         if is_everywhere { format!(" at every value of {}", joined(&conditions, "and")) } else { String::new() };
-    let all = best.leaders();
+    let mut all = best.leaders();
+    if best.undecided.is_empty() {
+        // Of amounts that tie, the smallest is enough.
+        all.shared_sort_by_cached_key(|place| {
+            place.0.iter().map(|(_, it)| points::amount(it).map(f64::to_bits)).collect::<Vec<_>>()
+        });
+    }
     let texts = value_texts(best);
     if best.is_only_eligible {
         let claim = match &findings.slo {
@@ -201,7 +207,7 @@ fn nearest(best: &Best, obstacle: &Obstacle, slo: Option<&Slo>) -> String {
                 format!(
                     "{flaw}, where {} reaches {}{or_worse}{worst}{cause}{more}",
                     name(figure),
-                    with_unit(figure, value)
+                    missed(figure, value)
                 ),
             )
         }
@@ -214,7 +220,7 @@ fn nearest(best: &Best, obstacle: &Obstacle, slo: Option<&Slo>) -> String {
         (ObstacleKind::Failure, _) if slo.is_some() && obstacle.missed_conditions == 0 => {
             if slo.is_some_and(|slo| slo.could_allow(obstacle)) {
                 return format!(
-                    "{nearest} is the best if you accept that it {doubt}: it meets the conditions of the SLO{values}; other settings have more problems, or a worse {}",
+                    "{nearest} is the best if you accept that it {doubt}: it meets the conditions of the SLO{values}; other settings have more problems, or no clearly better {}",
                     name(best.metric.0)
                 );
             }
@@ -234,19 +240,24 @@ fn value_texts(best: &Best) -> Vec<(String, String)> {
         _ if figure.combine == Combine::Sum && highest.value > 0.0 => format!("total {} ", name(figure)),
         _ => format!("{} ", name(figure)),
     };
-    let single =
-        best.values.iter().map(|(Metric(figure), value)| (named(*figure, value), amount_with_interval(*figure, value)));
+    let single = best
+        .values
+        .iter()
+        .map(|(Metric(figure), value)| (named(*figure, value), amount_with_interval(*figure, value) + side(value)));
     let ranges = best.extremes.iter().map(|(Metric(figure), ends)| (named(*figure, &ends[1]), range(*figure, ends)));
     single.chain(ranges).collect()
 }
 
+fn side(value: &Value) -> &'static str {
+    if value.extent == Some(Extent::LargeSide) { " on the large side of the partition" } else { "" }
+}
+
 fn range(figure: Figure, ends: &[Value; 2]) -> String {
     // The rate within an SLO is a range already, of which the lower end was measured.
-    let text = |end: &Value| if end.is_bracket { with_unit(figure, end.value) } else { amount(figure, end) };
-    match distinct(ends.iter().map(text)).as_slice() {
-        [_, highest] if ends[0].extent == Some(Extent::NoOutage) => format!("up to {highest}"),
-        texts => texts.join(" to "),
-    }
+    let text =
+        |end: &Value| if end.is_bracket { with_unit(figure, end.value) } else { amount(figure, end) } + side(end);
+    let is_from_none = ends[0].extent == Some(Extent::NoOutage) && ends[1].extent != ends[0].extent;
+    format!("{}{}", if is_from_none { "from " } else { "" }, distinct(ends.iter().map(text)).join(" to "))
 }
 
 /// Returns words such as `, with p99 3.10 ms and errors 0`; none without values.
@@ -299,7 +310,9 @@ fn largest_effect(span: &Span, is_measured: bool) -> String {
         ""
     };
     let source = if span.is_of_one_repetition && is_measured { " (from a single repetition)" } else { "" };
-    let misses = span.missing_slo.iter().map(|it| format!("; {} misses the SLO with {}", it.doubt, some_of(&it.names)));
+    let there = if span.at.is_empty() { "" } else { "there, " };
+    let misses =
+        span.missing_slo.iter().map(|it| format!("; {there}{} misses the SLO with {}", it.doubt, some_of(&it.names)));
     format!("{}{}{source}{caution}{}", clauses.join("; "), place(&span.at), misses.collect::<Vec<_>>().concat())
 }
 

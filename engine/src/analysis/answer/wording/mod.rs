@@ -184,6 +184,12 @@ fn slo(slo: &Slo, best: &[Best]) -> Vec<Entry> {
         }),
     };
     let mut entries = vec![Entry::main(format!("{} is {verdict}", slo.conditions))];
+    entries.extend(slo.cut_off_at.iter().map(|scope| {
+        let at = scope.full_suffix(MAX_NAMED);
+        Entry::main(format!(
+            "that counts only the large side of the partition{at}; clients on the small side were down"
+        ))
+    }));
     if !has_best {
         entries.extend(fastest(slo));
     }
@@ -306,7 +312,7 @@ fn missed_value(miss: &Miss) -> String {
     let place = if miss.is_without_fault { WITHOUT_FAULT } else { "" }.to_owned() + &miss.at.suffix();
     let bound = if miss.is_lower_bound { "at least " } else { "" };
     match miss.cause {
-        Cause::Value { value } => format!("{name} is {bound}{}{place}{repetitions}", values::with_unit(figure, value)),
+        Cause::Value { value } => format!("{name} is {bound}{}{place}{repetitions}", values::missed(figure, value)),
         Cause::Invalid { value, doubt, allowed_by } => {
             let allowing =
                 allowed_by.map(|name| format!("; a condition on {name} would allow that")).unwrap_or_default();
@@ -406,6 +412,10 @@ fn basis(findings: &Findings, lacks_intervals: bool) -> Vec<Entry> {
     let mut entries: Vec<Entry> = basis.systems.iter().map(|system| Entry::new(Role::Detail, system)).collect();
     entries.push(Entry::main(format!("{}; {amount}", basis.conditions.text(MAX_SETTINGS))));
     entries.extend(precision(basis).map(Entry::main));
+    if findings.best.iter().any(|best| !best.undecided.is_empty() && !best.has_lower_bounds) {
+        let remedy = if basis.has_auto_repetitions { "raise run.budget" } else { "try --set repetitions=auto" };
+        entries.push(Entry::main(format!("to tell the best settings apart, {remedy}")));
+    }
     if !basis.ignored_settings.is_empty() {
         entries.push(Entry::main(format!("settings that had no effect: {}", joined(&basis.ignored_settings, "and"))));
     }

@@ -69,6 +69,14 @@ pub(super) fn with_unit(figure: Figure, value: f64) -> String {
     }
 }
 
+/// Formats a value that misses a condition. A share that must be high is rounded down, or it might seem to meet the condition.
+pub(super) fn missed(figure: Figure, value: f64) -> String {
+    if figure.is_share() && figure.more_is_better {
+        return format!("{} %", (value * 1e5).floor() / 1e3);
+    }
+    with_unit(figure, value)
+}
+
 /// Formats a value with its unit, such as `at least 1,000/s`.
 pub(super) fn amount(figure: Figure, value: &Value) -> String {
     let text = |value| with_unit(figure, value);
