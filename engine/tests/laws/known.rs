@@ -419,3 +419,13 @@ fn a_few_large_values_at_the_end_of_a_short_run_are_no_overload() {
     ran.has("/completed_per_s", 190.0..195.0);
     assert_eq!(warning(&ran.lines()[0], "overloaded"), None);
 }
+
+#[test]
+#[ignore = "long unless optimised"]
+fn a_burst_at_the_end_of_a_short_run_over_long_routes_is_no_overload() {
+    let lines = "cluster.relays = 'rotating:2'\nload = { rate = 190, payload = '16KiB' }\nrun.seed = 52105";
+    let set = ["protocol=raft", "replicas=9", "cores=3", "delay=250us", "nic=50Mbit", "warmup=1s", "duration=3s"];
+    let ran = SimulatedRun::of_protocols(lines, &set);
+    ran.has("/completed_per_s", 180.0..185.0);
+    assert_eq!(warning(&ran.lines()[0], "overloaded"), None);
+}

@@ -34,8 +34,8 @@ impl Trial<'_> {
         if run.lines().iter().any(has_lost_majority) {
             return Ok(None);
         }
-        // Most cases need neither the whole allowed time, nor a mean over several random timeouts.
-        for repetitions in [1, 4] {
+        // Most cases need neither the whole allowed time, nor a mean over several random timeouts and losses.
+        for repetitions in [1, 4, 16] {
             if !is_too_busy(&run) && obeys(&run).is_err() {
                 let allowed_s = run.lines().iter().map(|line| self.allowed_s(&run, line)).fold(0.0, f64::max);
                 run = self.run(allowed_s + 2.0, repetitions)?;

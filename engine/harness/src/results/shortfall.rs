@@ -113,7 +113,8 @@ fn falls_behind(point: &PointRecord) -> bool {
         point.axes.get("payload").and_then(serde_json::Value::as_str).is_some_and(|it| it.contains('+'));
     let deviations = if is_even && !has_loss && !has_mixed_sizes { 1.0 } else { 3.0 };
     let surplus = if is_random { deviations * sent.sqrt() } else { 0.0 };
-    answered == 0.0 || sent - answered > (0.01 * sent).max(chance).max(surplus).max(GROWN * longest)
+    // The two vary independently, so their variances add up.
+    answered == 0.0 || sent - answered > (0.01 * sent).max(chance.hypot(surplus)).max(GROWN * longest)
 }
 
 /// Share of its greatest length that an ever-growing queue gains in the window; the rest is older.
