@@ -3,7 +3,9 @@
 
 use std::time::Duration;
 
-use super::{Bottleneck, Evidence, MIN_BUSY, Resource, Used, commands_text, percent};
+use quorumbench_node::settings::OnConflict;
+
+use super::{Bottleneck, Evidence, MIN_BUSY, MIN_CONTENDED, Resource, Used, commands_text, percent};
 use crate::cluster::{NodeRole, StageTimes};
 use crate::spec::Placement;
 use crate::spec::keys::{COMMAND, FORMED_BY, SEND};
@@ -125,8 +127,18 @@ impl Evidence<'_> {
         match () {
             () if has_grown && !all_are_known => None,
             () if self.is_window_full() => self.window(),
-            () => self.outstanding(),
+            () => self.conflicts().or_else(|| self.outstanding()),
         }
+    }
+
+    /// Names the conflicts of a closed loop. Of all swaps on one version of a key only one succeeds, so more in flight gain little.
+    fn conflicts(&self) -> Option<Bottleneck> {
+        let outcomes = self.measured.operations.as_ref()?.outcomes;
+        let share = outcomes.conflicts as f64 / outcomes.swaps as f64;
+        let evidence = format!("{} of all swaps conflicted", percent(share));
+        let is_retried = self.point.on_conflict() == OnConflict::Retry && !self.point.load.arrival.is_open();
+        (is_retried && share >= MIN_CONTENDED)
+            .then(|| Bottleneck::new(Resource::Locks, "hot keys", evidence, "Spread load.keys"))
     }
 
     /// Returns whether the window had no room, and batches waited for it.

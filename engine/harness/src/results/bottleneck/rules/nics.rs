@@ -1,5 +1,6 @@
 //! The utilisation of NICs in virtual time.
 
+use quorumbench_node::relays::Topology;
 use quorumbench_protocols::NodeId;
 
 use super::{Bottleneck, Evidence, MIN_SATURATED, Resource, Used, percent};
@@ -50,6 +51,8 @@ impl Evidence<'_> {
             point.route_links(0, leader).iter().filter(|link| link.from == leader).map(|link| link.share).sum();
         if !replicates || copies < 1.5 || point.cluster.groups > 1 {
             "Raise network.nic"
+        } else if matches!(point.relays(), Some(Topology::Thrifty | Topology::Regions)) {
+            "Raise network.nic or cluster.groups, or set cluster.relays to \"chain\""
         } else if point.relays().is_some() {
             "Raise network.nic or cluster.groups, or choose cluster.relays with a smaller fan-out"
         } else if point.cluster.protocol.takes_relays() {
