@@ -43,7 +43,14 @@ pub(super) fn lines(outcome: &TuneOutcome, remarks: &Remarks, space: &Space, pla
     let strict = (space.objective.lowers_cost() && plan.slo.under().is_empty()).then(|| {
         "without an SLO, settings that miss any node are ruled out; a limit on residue allows them".to_owned()
     });
-    let edges = outcome.chosen().map(|chosen| at_edges(chosen, outcome, space, plan)).unwrap_or_default();
+    // A larger value gains nothing if the advice for the bottleneck names other keys.
+    let is_named =
+        |(key, _): &(&Key, Vec<Value>)| remarks.limit.as_ref().is_none_or(|limit| limit.contains(&key.full()));
+    let edges = outcome
+        .chosen()
+        .filter(|_| space.axes.iter().any(is_named))
+        .map(|chosen| at_edges(chosen, outcome, space, plan))
+        .unwrap_or_default();
     let mut lines = vec![
         Line::new("Recommended", recommendation(outcome, space, plan)),
         Line::new(
@@ -259,6 +266,7 @@ fn achieved(contender: &Contender, remarks: &Remarks, space: &Space, plan: &Plan
             format!(", {ratio:.2}x ({low:.2} to {high:.2}) that of the current {default}")
         }
         Some((Some(ratio), _)) => format!(", {ratio:.2}x that of the current {default}"),
+        _ if contender.is_default && !default.is_empty() => format!(", with the current {default}"),
         _ => String::new(),
     };
     // Confirming runs may have missed the SLO at rates that the search had passed.

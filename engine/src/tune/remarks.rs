@@ -35,13 +35,9 @@ impl Remarks {
     pub(super) fn of(outcome: &TuneOutcome, objective: Objective, slo: &Slo, steps: &[Step], dir: &Path) -> Self {
         let Some(chosen) = outcome.chosen() else { return Self::default() };
         let mut found = problems(chosen, steps, dir);
-        if !found.is_empty() {
-            let others = outcome.contenders.iter().filter(|&each| each != chosen && each.confirmed.is_some());
-            let others = others.filter(|each| problems(each, steps, dir).is_empty());
-            let confirmed = others.filter_map(|each| Some((objective.worth(each.value()?), &each.settings)));
-            if let Some((_, settings)) = confirmed.max_by(|a, b| a.0.total_cmp(&b.0)) {
-                found.push(format!("The best finalist without these problems is {}.", settings.text()));
-            }
+        if !found.is_empty() && !chosen.settings.text().is_empty() {
+            found[0] = format!("With {}: {}", chosen.settings.text(), found[0]);
+            found.extend(without_problems(chosen, outcome, objective, steps, dir));
         }
         let is_refuted = |step: &Step| step.trial.settings == chosen.settings && slo.is_refuted_by(&step.seen);
         if !objective.is_rate() && steps.iter().any(is_refuted) {
@@ -58,6 +54,22 @@ impl Remarks {
     pub(super) fn stored(document: &Json) -> Self {
         Self::deserialize(document).unwrap_or_default()
     }
+}
+
+/// Names the best other finalist that has no problem, with its price.
+fn without_problems(
+    chosen: &Contender,
+    outcome: &TuneOutcome,
+    objective: Objective,
+    steps: &[Step],
+    dir: &Path,
+) -> Option<String> {
+    let others = outcome.contenders.iter().filter(|&each| each != chosen && problems(each, steps, dir).is_empty());
+    let confirmed = others.filter(|each| each.confirmed.is_some()).filter_map(|each| Some((each.value()?, each)));
+    let (value, best) = confirmed.max_by(|a, b| objective.worth(a.0).total_cmp(&objective.worth(b.0)))?;
+    let ratio = chosen.value().map(|own| value / own).filter(|ratio| ratio.is_normal());
+    let ratio = ratio.map(|ratio| format!(" ({ratio:.2}x the value)")).unwrap_or_default();
+    Some(format!("The best finalist that did not have this in its runs is {}{ratio}.", best.settings.text()))
 }
 
 fn range(chosen: &Contender, objective: Objective, steps: &[Step]) -> Option<[f64; 2]> {
