@@ -388,3 +388,14 @@ fn a_downtime_that_only_the_large_side_of_a_partition_meets_says_so() {
     let slo = findings(config, &[])["slo"].take();
     assert_eq!((&slo["misses"], &slo["cut_off_at"]["count"]), (&json!([]), &json!(1)));
 }
+
+#[test]
+fn a_closed_loop_at_hot_keys_is_not_told_to_add_commands() {
+    let config = "name = 'x'
+        cluster = { transport = 'sim', machine = 'kv' }
+        load = { arrival = 'closed', outstanding = 32, rmw = 1.0, keys = ['uniform:4', 'uniform:1000'] }
+        network.delay = '2ms'
+        run = { warmup = '100ms', duration = '1s' }";
+    let bottlenecks = findings(config, &[])["bottlenecks"].take();
+    assert_eq!([0, 1].map(|index| &bottlenecks[index]["bottleneck"]["name"]), ["hot keys", "load.outstanding"]);
+}

@@ -44,6 +44,7 @@ impl<'a> Contest<'a> {
         settings.first()?;
         let mut metrics: Vec<Cells<'a>> = metrics.iter().map(|cells| cells.along(&settings)).collect();
         metrics[..=deciding].rotate_right(1);
+        metrics[1..].shared_sort_by_key(|cells| cells.is_tolerated);
         settings.retain(|axis| axis.name != LED_BY);
         metrics[0].stated().iter().any(|row| row.candidates().len() > 1).then_some(Self { metrics, settings })
     }

@@ -32,6 +32,8 @@ pub(in crate::analysis) struct Cells<'a> {
     places: BTreeMap<&'a Coordinates, (usize, usize)>,
     /// The number of comparisons in the whole answer.
     pub(super) comparisons: usize,
+    /// True for a share of failures that the SLO limits, so that all eligible points are good enough by it.
+    pub(super) is_tolerated: bool,
 }
 
 /// Points that differ only in the compared axes.
@@ -69,7 +71,11 @@ impl<'a> Cells<'a> {
         let known: BTreeMap<&Coordinates, &Cell<'a>> = self.all().map(|cell| (&cell.point.at, cell)).insert_all();
         let cell_of =
             |point: &'a Point| known.get(&point.at).map_or_else(|| Cell::of(point, self.figure), |&it| it.clone());
-        Self { comparisons: self.comparisons, ..self.layout.along(axes).cells_of(self.figure, &cell_of) }
+        Self {
+            comparisons: self.comparisons,
+            is_tolerated: self.is_tolerated,
+            ..self.layout.along(axes).cells_of(self.figure, &cell_of)
+        }
     }
 
     /// Returns the cell of a point, if that has a value.
@@ -346,7 +352,11 @@ impl<'a> Layout<'a> {
 
     pub(super) fn cells(&self, figure: Figure, limits: Option<&Limits>) -> Cells<'a> {
         let cell_of = |point| Cell { obstacle: obstacles::of(point, figure, limits), ..Cell::of(point, figure) };
-        self.cells_of(figure, &cell_of)
+        let is_limited = limits.is_some_and(|limits| limits.figures().any(|it| it == figure));
+        Cells {
+            is_tolerated: is_limited && figure.is_share() && !figure.more_is_better,
+            ..self.cells_of(figure, &cell_of)
+        }
     }
 
     pub(super) fn cells_of(&self, figure: Figure, cell_of: &dyn Fn(&'a Point) -> Cell<'a>) -> Cells<'a> {
@@ -383,7 +393,7 @@ impl<'a> Layout<'a> {
         for (index, row) in rows.iter().enumerate() {
             places.extend(row.cells.iter().enumerate().map(|(column, cell)| (&cell.point.at, (index, column))));
         }
-        Cells { figure, layout: self.clone(), rows, places, comparisons: 1 }
+        Cells { figure, layout: self.clone(), rows, places, comparisons: 1, is_tolerated: false }
     }
 
     fn row(&self, cell_of: &dyn Fn(&'a Point) -> Cell<'a>, points: &[&'a Point], is_shown: bool) -> Row<'a> {

@@ -40,7 +40,7 @@ pub(super) fn best(findings: &Findings) -> Vec<Entry> {
     if findings.has_only_nearest() {
         for caveat in &findings.basis.caveats {
             if let Caveat::Hint { text } = caveat {
-                entries.push(Entry::main(text));
+                entries.insert(1, Entry::main(text));
             }
         }
     }

@@ -339,8 +339,9 @@ fn missed_value(miss: &Miss) -> String {
 }
 
 fn knee(knee: &Knee) -> String {
-    let doubles =
-        knee.p99_doubles_from.map(|rate| format!("; from {}/s on, p99 is twice that at low load", thousands(rate)));
+    let doubles = knee
+        .p99_doubles_from
+        .map(|rate| format!("; from {}/s on, p99 is at least twice that at low load", thousands(rate)));
     let p99 = Value { value: knee.p99_ns, interval: knee.p99_interval, ..Value::default() };
     let p99 = values::amount_with_interval(Figure::known("p99"), &p99);
     format!("up to {}/s, with a p99 of {p99}{}", thousands(knee.rate), doubles.unwrap_or_default())
