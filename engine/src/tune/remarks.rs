@@ -109,12 +109,17 @@ fn eliminated<'a>(outcome: &TuneOutcome, slo: &Slo, steps: &'a [Step]) -> Vec<(V
     found
 }
 
-/// Names the candidates that failed under a fixed load, and so never became finalists.
+/// Names the candidates that failed under a fixed load or in trials, and so never became finalists.
 fn dropped(outcome: &TuneOutcome, slo: &Slo, objective: Objective, steps: &[Step]) -> Option<String> {
     const MAX_NAMED: usize = 4;
-    objective.rate?;
+    let mut eliminated = if objective.is_rate() { Vec::new() } else { eliminated(outcome, slo, steps) };
+    // The cheapest come first, because a reader wonders why they lost.
+    let value = |own: &[&Step]| objective.value_and_delay(&own[own.len() - 1].seen).0;
+    if objective.rate.is_none() {
+        eliminated.shared_sort_by(|a, b| value(&a.0).total_cmp(&value(&b.0)));
+    }
     let mut failed: Vec<(String, String)> =
-        eliminated(outcome, slo, steps).into_iter().map(|(own, why)| (why, own[0].trial.settings.text())).collect();
+        eliminated.into_iter().map(|(own, why)| (why, own[0].trial.settings.text())).collect();
     let more = failed.split_off(failed.len().min(MAX_NAMED)).len();
     let more = if more > 0 { format!("; and {more} more") } else { String::new() };
     let mut texts = Vec::new();
