@@ -160,7 +160,11 @@ impl<'a> Curve<'a> {
 
     /// Says why the max throughput is only a lower bound, with the remedy; `None` if it is that of the cluster on its machines.
     pub(super) fn why_at_least(&self) -> Option<&'static str> {
+        const MAX_UNANSWERED_WRITES: f64 = 0.2;
         match self.limit() {
+            Some(Shortfall::Cluster) if !self.is_searched() && self.unanswered_writes() > MAX_UNANSWERED_WRITES => {
+                Some("the overloaded disk had not finished many of its writes; --set rate=auto finds the maximum")
+            }
             Some(Shortfall::Cluster) => {
                 let result = &self.lightest().results[0];
                 warning_kinds().filter(|kind| result.is_warned(kind.code)).find_map(|kind| kind.understates)

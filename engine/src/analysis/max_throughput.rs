@@ -62,7 +62,7 @@ impl<'a> Curve<'a> {
 
     /// Returns the most by which a window underrates a disk, as a share. An overloaded disk writes all that waits at once, so its
     /// writes grow, and much of its work is not answered yet when the window ends.
-    fn unanswered_writes(&self) -> f64 {
+    pub(super) fn unanswered_writes(&self) -> f64 {
         let is_disk = self.bottleneck().is_some_and(|bottleneck| bottleneck.resource == Resource::Disk);
         let Some(step) = self.saturated().filter(|_| is_disk) else { return 0.0 };
         let shares = step.results().map(|result| result.response_ns.p50 as f64 / result.window_ns as f64);

@@ -399,3 +399,27 @@ fn a_closed_loop_at_hot_keys_is_not_told_to_add_commands() {
     let bottlenecks = findings(config, &[])["bottlenecks"].take();
     assert_eq!([0, 1].map(|index| &bottlenecks[index]["bottleneck"]["name"]), ["hot keys", "load.outstanding"]);
 }
+
+#[test]
+fn a_downtime_near_the_usual_latency_of_the_other_setting_does_not_lose() {
+    let config = FLEXIBLE
+        .replace("question.metrics = ['p50', 'downtime']", "faults = [{ at = '6s', kind = 'kill', target = 1 }]");
+    assert_eq!(findings(&config, &[])["best"][0]["tie_break"]["best"], json!([{"phase2": "2"}]));
+}
+
+#[test]
+fn a_sacrifice_names_the_other_setting_that_it_needs() {
+    let config = format!("{FAILOVER}question.metrics = ['errors']").replace("'pause', for = '1s'", "'kill'");
+    let best = findings(&config, &["load.timeout=590ms,1s", "on_disconnect=wait,elect"])["best"][0].take();
+    assert_eq!(best["sacrifices"][0]["beside"], json!({"on_disconnect": "wait"}));
+}
+
+#[test]
+fn a_rate_far_beyond_a_disk_gives_only_a_lower_bound() {
+    let config = "name = 'x'
+        cluster.transport = 'sim'
+        cost = { sync = '1ms', disk_bandwidth = '2MB' }
+        load = { rate = [100, 1000], payload = '4KiB' }
+        run = { warmup = '100ms', duration = '3s' }";
+    assert_eq!(findings(config, &[])["metrics"][0]["rows"][0]["values"][0]["is_lower_bound"], true);
+}

@@ -262,6 +262,12 @@ impl Figure {
         self.place.ends_with("/mean")
     }
 
+    /// Returns the p99 of the trials of which this is the mean.
+    #[doc(hidden)]
+    pub fn p99_of_trials(self, line: &Json) -> Option<f64> {
+        line.pointer(self.place.strip_suffix("/mean")?)?["p99"].as_f64()
+    }
+
     /// Returns this latency, or the errors, of the clients in one region; `None` for any other figure.
     #[doc(hidden)]
     pub fn in_region(self, region: &str) -> Option<Self> {

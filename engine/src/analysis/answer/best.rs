@@ -294,12 +294,12 @@ impl<'a> Contest<'a> {
             let all: Vec<_> = cell.point.results.iter().filter_map(PointRecord::p99_across_faults).collect();
             let before: Vec<f64> = all.iter().map(|it| it.before_ns).collect();
             let after: Vec<f64> = all.iter().filter_map(|it| median(&it.after_ns)).collect();
-            let after_ns = Some(bounds(after)).filter(|[low, high]| low <= high)?;
+            let after_ns = [median(&after)?, bounds(after)[1]];
             let at = Place::of(&cell.point.at, &[&self.settings, conditions].concat());
             Some(AcrossFault { at, before_ns: median(&before)?, after_ns })
         };
         let mut others: Vec<AcrossFault> = others.iter().filter_map(across).collect();
-        others.shared_sort_by(|a, b| a.after_ns[1].total_cmp(&b.after_ns[1]));
+        others.shared_sort_by(|a, b| a.after_ns[0].total_cmp(&b.after_ns[0]));
         Some([across(best)?].into_iter().chain(others).take(MAX_NAMED).collect())
     }
 
@@ -309,11 +309,22 @@ impl<'a> Contest<'a> {
         let mut found = BTreeSet::new();
         for cell in candidates.iter().filter(|cell| leaders.contains(&self.place(cell))) {
             for (axis, consequence) in self.given_up(cell) {
-                found.insert(Sacrifice { axis: axis.clone(), value: cell.point.axis(axis).into(), consequence });
+                let keeping = candidates.iter().filter(|other| sacrifice(axis, other.point) != Some(consequence));
+                let neighbours: Vec<&Varied> = keeping.filter_map(|other| self.only_difference(cell, other)).collect();
+                let mut axes = self.settings.clone();
+                axes.retain(|it| it.name != *axis && neighbours.iter().any(|other| other.name == it.name));
+                let (value, beside) = (cell.point.axis(axis).into(), Place::of(&cell.point.at, &axes));
+                found.insert(Sacrifice { axis: axis.clone(), value, beside, consequence });
             }
         }
         found.retain(|it| candidates.iter().any(|other| sacrifice(&it.axis, other.point) != Some(it.consequence)));
         Vec::from_iter(found)
+    }
+
+    /// Returns the setting in which two cells differ, if there is only one.
+    fn only_difference(&self, one: &Cell<'_>, other: &Cell<'_>) -> Option<&'a Varied> {
+        let mut axes = self.settings.iter().filter(|it| one.point.axis(&it.name) != other.point.axis(&it.name));
+        axes.next().copied().filter(|_| axes.next().is_none())
     }
 
     /// Returns the settings that avoid a sacrifice, as the first row ranks them. They must be eligible in all rows.

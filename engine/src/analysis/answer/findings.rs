@@ -123,8 +123,7 @@ pub(super) struct Slo {
     pub(super) unstable_at: Option<Scope>,
     /// The metrics of random trials whose condition allows no case, and is met. No number of trials proves that.
     pub(super) unproven: Vec<Metric>,
-    /// The highest value of the slowest trials or of the worst region, among the points that meet a condition only on the whole.
-    pub(super) slow_parts: Vec<Measurement>,
+    pub(super) slow_parts: Vec<SlowPart>,
     /// The points that meet a condition on downtime only on the large side of a network partition.
     pub(super) cut_off_at: Option<Scope>,
     /// The points that meet a condition on errors, and whose clients may time out in another election.
@@ -145,6 +144,14 @@ pub(super) struct Measurement {
     pub(super) metric: Metric,
     pub(super) at: Place,
     pub(super) value: f64,
+}
+
+/// The points that meet a condition, although their slowest trials or their worst region do not, and the highest value of those.
+#[derive(Debug, Serialize)]
+pub(super) struct SlowPart {
+    pub(super) metric: Metric,
+    pub(super) value: f64,
+    pub(super) scope: Scope,
 }
 
 #[derive(Debug, Serialize)]
@@ -315,7 +322,7 @@ pub(super) struct AcrossFault {
     /// The settings, and the conditions if the scope has several.
     pub(super) at: Place,
     pub(super) before_ns: f64,
-    /// The lowest and the highest of the repetitions, in which different replicas may have become the leader.
+    /// The median and the highest of the repetitions, in which different replicas may have become the leader.
     pub(super) after_ns: [f64; 2],
 }
 
@@ -324,6 +331,9 @@ pub(super) struct AcrossFault {
 pub(super) struct Sacrifice {
     pub(super) axis: String,
     pub(super) value: String,
+    /// The other settings without which that value keeps the guarantee.
+    #[serde(skip_serializing_if = "Place::is_empty")]
+    pub(super) beside: Place,
     pub(super) consequence: &'static str,
 }
 

@@ -4,7 +4,7 @@ use quorumbench_harness::figures::{Combine, Figure};
 use quorumbench_harness::results::WORLD;
 use serde_json::{Value as Json, json};
 
-use super::findings::{Measurement, Metric, Miss, NarrowMargin, Slo, SloRate, WORST_REGION};
+use super::findings::{Measurement, Metric, Miss, NarrowMargin, Slo, SloRate, SlowPart, WORST_REGION};
 use super::problems;
 use super::ranking::cost;
 use super::sacrifices::may_time_out;
@@ -69,14 +69,21 @@ pub(super) fn judge(limits: &Limits, groups: &[Group]) -> Slo {
     }
 }
 
-fn slow_part(limits: &Limits, limit: &Limit, group: &Group) -> Option<Measurement> {
+fn slow_part(limits: &Limits, limit: &Limit, group: &Group) -> Option<SlowPart> {
     let name = limit.figure.name;
-    let tail =
-        Figure::named(&if limit.figure.is_mean() { format!("{name}-p99") } else { format!("{WORST_REGION}{name}") })?;
-    let [met, _] = met(limits, group);
-    let tails = met.into_iter().filter_map(|point| Some((point, point.value(tail)?)));
-    let (point, value) = tails.filter(|&(_, value)| !limit.admits(value)).max_by(|a, b| a.1.total_cmp(&b.1))?;
-    Some(Measurement { metric: Metric(tail), at: Place::of(&point.at, &group.axes_but(&[WORLD, LED_BY])), value })
+    let is_mean = limit.figure.is_mean() && !limit.figure.is_share();
+    let named = Figure::named(&if is_mean { format!("{name}-p99") } else { format!("{WORST_REGION}{name}") });
+    let tail = named.or(is_mean.then_some(limit.figure))?;
+    let of_point = |point: &Point| match named {
+        Some(figure) => point.value(figure),
+        None => point.lines.iter().filter_map(|line| tail.p99_of_trials(line)).reduce(f64::max),
+    };
+    let [met, all] = met(limits, group);
+    let mut tails: Vec<_> = met.into_iter().filter_map(|point| Some((&point.at, of_point(point)?))).collect();
+    tails.retain(|&(_, value)| !limit.admits(value));
+    let (some, values): (Vec<_>, Vec<f64>) = tails.into_iter().unzip();
+    let (value, all) = (values.into_iter().reduce(f64::max)?, all.iter().map(|point| &point.at).collect::<Vec<_>>());
+    Some(SlowPart { metric: Metric(tail), value, scope: Scope::of(&some, &all, &group.axes_but(&[WORLD])) })
 }
 
 /// Returns the points that meet the limits, and have a flaw.

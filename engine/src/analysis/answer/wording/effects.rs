@@ -12,7 +12,6 @@ use crate::analysis::answer::findings::{
     AcrossFault, Alternative, Axis, Best, Candidate, Extent, Findings, Metric, Obstacle, ObstacleKind, RuledOut, Slo,
     Span, TieBreak, Value, Verdict,
 };
-use crate::analysis::evidence::MIN_DIFFERENCE;
 use crate::analysis::lines::{Entry, Role};
 use crate::analysis::lists::{bounds, distinct, grouped, listed};
 use crate::analysis::max_throughput::SLO_RATE;
@@ -69,9 +68,10 @@ fn remarks(best: &Best, scope: &str) -> Vec<String> {
             "{names} missed the SLO{scope}, but may be as good: the difference in {doubt} is within the noise, so the best may miss it in another run too"
         ));
     }
-    for ((axis, consequence), alike) in grouped(&best.sacrifices, |it| (&it.axis, it.consequence)) {
+    for ((axis, beside, consequence), alike) in grouped(&best.sacrifices, |it| (&it.axis, &it.beside, it.consequence)) {
         let values: Vec<&String> = alike.iter().map(|it| &it.value).collect();
-        remarks.push(format!("with {}, {consequence}", coordinate(axis, &values)));
+        let beside = if beside.is_empty() { String::new() } else { format!(" and {beside}") };
+        remarks.push(format!("with {}{beside}, {consequence}", coordinate(axis, &values)));
     }
     let alternative = |Alternative { at, extremes, consequence }: &Alternative| {
         let but = consequence.map(|it| format!(", but then {it}")).unwrap_or_default();
@@ -103,11 +103,11 @@ fn remarks(best: &Best, scope: &str) -> Vec<String> {
 }
 
 fn rise(AcrossFault { at, before_ns, after_ns }: &AcrossFault) -> String {
-    let [before, low, high] = [*before_ns, after_ns[0], after_ns[1]].map(time_text);
-    if after_ns[1] > (1.0 + MIN_DIFFERENCE) * after_ns[0] {
-        format!("from {before} to {high} with {at} (to {low} in the best repetition)")
+    let [before, usual, worst] = [*before_ns, after_ns[0], after_ns[1]].map(time_text);
+    if is_multiple(after_ns[1] / after_ns[0]) {
+        format!("from {before} to {usual} with {at} ({worst} in the worst repetition)")
     } else {
-        format!("from {before} to {high} with {at}")
+        format!("from {before} to {usual} with {at}")
     }
 }
 
@@ -152,6 +152,9 @@ fn leaders(best: &Best, findings: &Findings) -> String {
     let within_slo = if excludes_some && figure.name != SLO_RATE.name { " within the SLO" } else { "" };
     // Settings that are only too noisy to tell from the best may have quite another value.
     let whose = match &best.tie_break {
+        _ if !best.tied.is_empty() && best.values.first().is_some_and(|it| it.1.extent == Some(Extent::NoOutage)) => {
+            format!(" with {}", best.at)
+        }
         _ if best.undecided.is_empty() || best.has_lower_bounds => String::new(),
         Some(tie_break) if !tie_break.best.contains(&best.at) => " at best".into(),
         _ => format!(" with {}", best.at),

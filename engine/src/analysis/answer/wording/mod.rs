@@ -8,8 +8,8 @@ use quorumbench_harness::text::{bytes_text, joined, percent_text, rate_text, sho
 
 use super::caveats::{Basis, Caveat, Inequality, UnlimitedResource};
 use super::findings::{
-    Best, Findings, IGNORE_BUSY, Knee, Measurement, Miss, NarrowMargin, Problem, Saturation, Slo, SloRate, Unfinished,
-    Value, WORST_REGION,
+    Best, Findings, IGNORE_BUSY, Knee, Measurement, Miss, NarrowMargin, Problem, Saturation, Slo, SloRate, SlowPart,
+    Unfinished, Value, WORST_REGION,
 };
 use crate::analysis::limits::Cause;
 use crate::analysis::lines::{Entry, Line, Role};
@@ -202,14 +202,14 @@ fn slo(slo: &Slo, best: &[Best]) -> Vec<Entry> {
             "the condition on {name} held in these trials, but more trials may find a rare case"
         )));
     }
-    for Measurement { metric, at, value } in &slo.slow_parts {
+    for SlowPart { metric, value, scope } in &slo.slow_parts {
         let (name, value) = (metric.0.label(), values::with_unit(metric.0, *value));
         let part = if name.starts_with(WORST_REGION) {
             "over all clients, and those of some region miss it"
         } else {
-            "by the mean, and some trials took longer"
+            "by the mean, and some trials miss it"
         };
-        entries.push(Entry::main(format!("that is {part}: {name} is {value}{}", at.suffix())));
+        entries.push(Entry::main(format!("that is {part}{}: {name} reaches {value}", scope.full_suffix(MAX_NAMED))));
     }
     entries.extend(slo.may_time_out_at.iter().map(|scope| {
         let at = scope.full_suffix(MAX_NAMED);
