@@ -71,6 +71,12 @@ fn two_repetitions_of_a_failover_meet_an_slo_narrowly_if_a_timeout_could_miss_it
 }
 
 #[test]
+fn five_short_elections_do_not_rule_out_one_of_twice_the_timeout() {
+    let slo = findings(&format!("{FAILOVER}question.slo = 'downtime<590ms'"), &["repetitions=5"])["slo"].take();
+    assert_eq!((&slo["misses"], slo["narrow"].as_array().unwrap().len()), (&json!([]), 1));
+}
+
+#[test]
 fn the_fastest_closed_loop_within_an_slo_comes_with_the_next_that_misses_it() {
     let config = "name = 'x'
         cluster.transport = 'sim'

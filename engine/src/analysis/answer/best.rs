@@ -410,7 +410,13 @@ fn grouped_by_leaders<'o, 'a>(outcomes: &'o [Outcome<'a>]) -> Vec<Vec<&'o Outcom
     let key = |outcome: &&Outcome<'_>| {
         let doubt = outcome.obstacle().map(|it| it.doubt);
         let is_merged = has_common_best && doubt.is_none() && outcome.has_effect();
-        (doubt, outcome.has_lost_quorum(), if is_merged { BTreeSet::new() } else { outcome.leading.clone() })
+        let is_unopposed = outcome.ranking.row.candidates().len() == 1;
+        (
+            doubt,
+            outcome.has_lost_quorum(),
+            is_unopposed,
+            if is_merged { BTreeSet::new() } else { outcome.leading.clone() },
+        )
     };
     grouped(outcomes, key).into_iter().map(|(_, alike)| alike).collect()
 }

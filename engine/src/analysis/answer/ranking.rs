@@ -174,9 +174,11 @@ pub(super) fn difference(all: &Cells<'_>, cells: [&Cell<'_>; 2]) -> Difference {
         // The timeouts bound what another seed can change, more exactly than a margin does.
         let [low, high] = range_of_ratios(over_seeds);
         let are_apart = low > 1.0 || high < 1.0;
+        let is_slight = difference.evidence == Evidence::Differs && difference.factor() < MAX_LUCK;
+        let may_be_lucky = is_slight && base.values.len() < MANY_ELECTIONS;
         if are_apart && difference.factor() > 1.0 + MIN_DIFFERENCE {
             difference.evidence = Evidence::Differs;
-        } else if !are_apart && difference.is_of_one_repetition {
+        } else if !are_apart && (difference.is_of_one_repetition || may_be_lucky) {
             difference.evidence = Evidence::Noisy;
         }
     }
@@ -238,6 +240,10 @@ fn is_doubtful(kind: &WarningKind) -> bool {
     kind.severity == WarningSeverity::Doubtful
 }
 
+/// The repetitions from which the random election timeouts have covered their range.
+pub(super) const MANY_ELECTIONS: usize = 10;
+/// The largest factor that fewer lucky timeouts may explain, although the repetitions agree.
+const MAX_LUCK: f64 = 1.15;
 /// The largest difference between shares, such as availabilities, that are equally near.
 const MAX_SHARE_GAP: f64 = 0.02;
 /// The largest factor that a disturbance of only the worse candidate may explain.

@@ -6,7 +6,7 @@ use serde_json::{Value as Json, json};
 
 use super::findings::{Measurement, Metric, Miss, NarrowMargin, Slo, SloRate, SlowPart, WORST_REGION};
 use super::problems;
-use super::ranking::cost;
+use super::ranking::{MANY_ELECTIONS, cost};
 use super::sacrifices::may_time_out;
 use super::wording::miss_text;
 use crate::analysis::curves::{Curve, Step};
@@ -217,12 +217,17 @@ fn partly_met<'a>(limits: &Limits, group: &'a Group) -> Option<[Vec<&'a Point>; 
 
 fn narrow_margin(limits: &Limits, limit: &Limit, group: &Group) -> Option<NarrowMargin> {
     let (figure, axes) = (limit.figure, group.axes_but(&[WORLD]));
-    let [mut met, all] = met(limits, group);
+    let [mut met, mut all] = met(limits, group);
     if met.is_empty() {
         // `Best` then says of such a point that it meets the conditions.
         let is_allowable = |cause| matches!(cause, Cause::Invalid { allowed_by: Some(_), .. });
         met.extend(all.iter().filter(|point| limits.missed_by(limit, point).is_some_and(is_allowable)));
     }
+    let curves = group.curves();
+    let searched = contenders(&curves, |curve| curve.lightest()).into_iter().filter(|curve| curve.is_searched());
+    let highest: Vec<&Point> = searched.filter_map(|curve| Some(limits.highest_within(curve)?.point())).collect();
+    met.extend(highest.iter().filter(|point| point.is_virtual() && point.lines.len() > 1));
+    all.extend(group.points.iter().filter(|point| point.is_searched));
     let narrow: Vec<_> = met.into_iter().filter_map(|point| Some((point, worst_if_narrow(limit, point)?))).collect();
     let &(point, value) = narrow.iter().max_by(|a, b| cost(figure, a.1).total_cmp(&cost(figure, b.1)))?;
     let some: Vec<_> = narrow.iter().map(|(point, _)| &point.at).collect();
@@ -248,7 +253,13 @@ fn worst_if_narrow(limit: &Limit, point: &Point) -> Option<f64> {
             let beyond = [2.0 * one - other, 2.0 * other - one];
             bounds(point.range_over_seeds(figure, one.midpoint(other)).into_iter().chain(beyond))
         }
-        _ => LogSample::of(&values)?.prediction_interval(),
+        _ => {
+            // A few random election timeouts may all be short. ZAB's is not random.
+            let [low, high] = bounds(values.iter().copied());
+            let may_be_lucky = values.len() < MANY_ELECTIONS && high > (1.0 + MIN_DIFFERENCE) * low;
+            let of_timeouts = point.range_over_seeds(figure, point.value(figure)?).into_iter().filter(|_| may_be_lucky);
+            bounds(of_timeouts.chain(LogSample::of(&values)?.prediction_interval()))
+        }
     };
     if next.iter().all(|&end| limit.admits(end)) {
         return None;

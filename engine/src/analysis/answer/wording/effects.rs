@@ -75,8 +75,7 @@ fn remarks(best: &Best, scope: &str) -> Vec<String> {
     }
     let alternative = |Alternative { at, extremes, consequence }: &Alternative| {
         let but = consequence.map(|it| format!(", but then {it}")).unwrap_or_default();
-        let values =
-            listed(extremes, |(Metric(figure), ends)| format!("{} {}", name(*figure), range(*figure, ends)), ", ");
+        let values = listed(extremes, |(Metric(figure), ends)| named(*figure, &ends[1]) + &range(*figure, ends), ", ");
         format!("{at} ({values}{but})")
     };
     if let Some(sacrifice) = remarks.last_mut().filter(|_| !best.alternatives.is_empty()) {
@@ -168,7 +167,11 @@ fn leaders(best: &Best, findings: &Findings) -> String {
     } else if !best.undecided.is_empty() {
         clauses.push("too noisy to tell which".into());
     } else if !best.tied.is_empty() {
-        clauses.push(format!("they tie{}", within(best.within)));
+        let further: Vec<&str> = best.values.iter().skip(1).map(|(Metric(figure), _)| name(*figure)).collect();
+        let has_none = best.tie_break.is_none() && !further.is_empty();
+        let also =
+            if has_none { format!(", and {} cannot separate them", joined(&further, "and")) } else { String::new() };
+        clauses.push(format!("they tie{}{also}", within(best.within)));
     }
     if best.ties_somewhere {
         clauses.push("at some of these values, other settings are about as good".into());
@@ -238,17 +241,21 @@ fn nearest(best: &Best, obstacle: &Obstacle, slo: Option<&Slo>) -> String {
 
 /// Returns the value of each metric with the best settings, or its range under several conditions, each after the words that name it.
 fn value_texts(best: &Best) -> Vec<(String, String)> {
-    let named = |figure: Figure, highest: &Value| match highest.extent {
-        Some(Extent::NoOutage) => String::new(),
-        _ if figure.combine == Combine::Sum && highest.value > 0.0 => format!("total {} ", name(figure)),
-        _ => format!("{} ", name(figure)),
-    };
     let single = best
         .values
         .iter()
         .map(|(Metric(figure), value)| (named(*figure, value), amount_with_interval(*figure, value) + side(value)));
     let ranges = best.extremes.iter().map(|(Metric(figure), ends)| (named(*figure, &ends[1]), range(*figure, ends)));
     single.chain(ranges).collect()
+}
+
+/// Returns the words before the value of a metric.
+fn named(figure: Figure, highest: &Value) -> String {
+    match highest.extent {
+        Some(Extent::NoOutage) => String::new(),
+        _ if figure.combine == Combine::Sum && highest.value > 0.0 => format!("total {} ", name(figure)),
+        _ => format!("{} ", name(figure)),
+    }
 }
 
 fn side(value: &Value) -> &'static str {

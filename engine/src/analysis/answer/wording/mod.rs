@@ -193,6 +193,7 @@ fn slo(slo: &Slo, best: &[Best]) -> Vec<Entry> {
     if !has_best {
         entries.extend(fastest(slo));
     }
+    entries.extend(slo.narrow.iter().map(|narrow| Entry::main(narrow_margin(narrow))));
     let unstable = |scope: &Scope| {
         format!("although it is met{}, healthy leaders were deposed there", scope.full_suffix(MAX_NAMED))
     };
@@ -225,9 +226,15 @@ fn slo(slo: &Slo, best: &[Best]) -> Vec<Entry> {
     };
     let before =
         |miss: &Miss| miss.p99_before_fault_ns.map(|ns| format!("; before the fault, p99 was {}", time_text(ns)));
-    entries
-        .extend(slo.misses.iter().map(|miss| Entry::new(Role::Item, text(miss) + &before(miss).unwrap_or_default())));
-    entries.extend(slo.narrow.iter().map(|narrow| Entry::main(narrow_margin(narrow))));
+    // The verdict has already said which condition would allow the best.
+    let is_new =
+        |miss: &&Miss| allowable.is_none() || !matches!(miss.cause, Cause::Invalid { allowed_by: Some(_), .. });
+    entries.extend(
+        slo.misses
+            .iter()
+            .filter(is_new)
+            .map(|miss| Entry::new(Role::Item, text(miss) + &before(miss).unwrap_or_default())),
+    );
     entries.extend(rates.iter().map(|rate| Entry::new(Role::Item, format!("met {rate}"))));
     entries
 }
