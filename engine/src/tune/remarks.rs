@@ -4,7 +4,7 @@ use std::path::Path;
 
 use quorumbench_harness::results::{Bottleneck, Resource, StoredRun, runs_in};
 use quorumbench_harness::sorting::SharedSort;
-use quorumbench_harness::text::{joined, rate_text};
+use quorumbench_harness::text::{joined, rate_text, thousands};
 use serde::Deserialize;
 use serde_json::Value as Json;
 
@@ -46,6 +46,7 @@ impl Remarks {
         // A search for the highest rate confirms rates that fail too.
         let judged = outcome.contenders.iter().filter(|each| !objective.is_rate() || each.confirmed.is_none());
         found.extend(judged.filter_map(|each| failure_of(each, slo, objective, steps)));
+        found.extend(narrow_margin(chosen, slo, objective, steps));
         found.extend(dropped(outcome, slo, objective, steps));
         found.extend(refuted_once(chosen, outcome, slo, objective, steps));
         Self { limit: bottleneck(chosen, steps, dir), problems: found, range: range(chosen, objective, steps) }
@@ -79,6 +80,18 @@ fn range(chosen: &Contender, objective: Objective, steps: &[Step]) -> Option<[f6
     let full = own().filter(|step| step.trial.seconds >= longest_s);
     Some(bounds(full.map(|step| objective.value_and_delay(&step.seen).0)))
         .filter(|ends| ends.iter().all(|end| end.is_finite()))
+}
+
+/// Counts the runs of the whole search that missed the SLO at the highest rate of the chosen settings.
+fn narrow_margin(chosen: &Contender, slo: &Slo, objective: Objective, steps: &[Step]) -> Option<String> {
+    let rate = chosen.level()?.rate.filter(|_| objective.is_rate())?;
+    let own = steps
+        .iter()
+        .filter(|step| step.trial.settings == chosen.settings && step.trial.load == TrialLoad::Open { rate });
+    let missed = own.clone().filter(|step| matches!(slo.verdict(&step.seen), SloVerdict::Missed(_))).count();
+    (missed > 0).then(|| {
+        format!("The margin is narrow: at {}/s, {missed} of {} runs missed the SLO.", thousands(rate), own.count())
+    })
 }
 
 /// Says why a finalist's runs failed, because its values in the table may all meet the SLO.
