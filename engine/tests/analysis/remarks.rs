@@ -410,7 +410,7 @@ fn a_closed_loop_at_hot_keys_is_not_told_to_add_commands() {
 fn a_downtime_near_the_usual_latency_of_the_other_setting_does_not_lose() {
     let config = FLEXIBLE
         .replace("question.metrics = ['p50', 'downtime']", "faults = [{ at = '6s', kind = 'kill', target = 1 }]");
-    assert_eq!(findings(&config, &[])["best"][0]["tie_break"]["best"], json!([{"phase2": "2"}]));
+    assert_eq!(findings(&config, &[])["best"][0]["at"], json!({"phase2": "2"}));
 }
 
 #[test]

@@ -16,7 +16,7 @@ use super::problems::extent_of_downtime;
 use super::wording::capitalized;
 use crate::analysis::estimate::Estimate;
 use crate::analysis::limits::Limits;
-use crate::analysis::lists::{distinct, grouped};
+use crate::analysis::lists::{bounds, distinct, grouped};
 use crate::analysis::max_throughput::MAX_THROUGHPUT;
 use crate::analysis::places::{axis_text, coordinate};
 use crate::analysis::points::{Group, LED_BY, LOAD, Point, Varied, contenders, setting_text};
@@ -113,6 +113,13 @@ impl<'a> Cells<'a> {
         self.figure.name == DOWNTIME && self.all().all(|cell| cell.extent == Some(Extent::NoOutage))
     }
 
+    /// Returns true for times without service that are hardly longer than every command takes at some point.
+    pub(super) fn is_negligible(&self) -> bool {
+        let [_, slowest] = bounds(self.all().filter_map(|cell| cell.point.value(Figure::known("p50"))));
+        let is_short = |cell: &Cell<'_>| cell.obstacle.is_none() && cell.size() < 2.0 * slowest;
+        self.figure.name == DOWNTIME && self.all().all(is_short)
+    }
+
     /// Returns the compared axis, if its values are amounts rather than candidates.
     pub(super) fn quantity(&self) -> Option<&str> {
         quantity(&self.layout.compared)
@@ -196,13 +203,13 @@ impl<'a> Cell<'a> {
         if self.extent == Some(Extent::NoOutage) { 0.0 } else { self.value() }
     }
 
-    /// Returns true if the trials had no case among their nodes, but would expect fewer than three at the `other` share.
+    /// Returns true if the trials had no case among their nodes, but would expect fewer than five at the `other` share.
     pub(super) fn is_zero_by_chance(&self, figure: Figure, other: &Estimate) -> bool {
         let cases =
             |line: &Json| Some(line[ResultKind::of(line).key]["trials"].as_f64()? * line["axes"]["nodes"].as_f64()?);
         let cases: Option<f64> = self.point.lines.iter().map(cases).sum();
         let is_only_zero = figure.is_share() && figure.is_mean() && self.value() == 0.0 && other.value > 0.0;
-        is_only_zero && cases.is_some_and(|cases| cases * other.ends()[0] < 3.0)
+        is_only_zero && cases.is_some_and(|cases| cases * other.value < 5.0)
     }
 
     /// Returns the value, or else not a number.

@@ -160,7 +160,10 @@ pub(super) fn deciding(metrics: &[Cells<'_>], question: &Question, limits: Optio
     let has_order = !question.figures.is_empty() || trade_off.is_some();
     let is_settled =
         |figure: Figure| limited.contains(&figure) && (has_order || figure.is_share() && !figure.more_is_better);
-    let is_open = |cells: &Cells<'_>| !cells.is_chance() && !is_settled(cells.figure);
+    let is_open = |cells: &Cells<'_>| {
+        let is_negligible = question.figures.is_empty() && cells.is_negligible();
+        !cells.is_chance() && !is_negligible && !is_settled(cells.figure)
+    };
     let leaves_cost = question.figures.is_empty() && limited.iter().any(|figure| figure.is_share());
     let is_cost = |cells: &Cells<'_>| leaves_cost && trade_off.is_some_and(|it| it.cost == cells.figure.name);
     let cost = metrics.iter().position(|cells| is_open(cells) && is_cost(cells));

@@ -7,7 +7,7 @@ use quorumbench_harness::results::Coordinates;
 use quorumbench_harness::results::doubts::{WarningKind, WarningSeverity};
 use quorumbench_harness::sorting::SharedSort;
 
-use super::cells::{Cell, Cells, DOWNTIME, Row};
+use super::cells::{Cell, Cells, Row};
 use super::findings::{Extent, Metric, Obstacle, ObstacleKind};
 use crate::analysis::compare::statistics::ratio;
 use crate::analysis::evidence::{Chance, Circumstances, Difference, Evidence, MIN_DIFFERENCE, range_of_ratios};
@@ -183,11 +183,6 @@ pub(super) fn difference(all: &Cells<'_>, cells: [&Cell<'_>; 2]) -> Difference {
         }
     }
     let worse = cells[usize::from(cost(all.figure, other.value) > cost(all.figure, base.value))];
-    let better = cells[usize::from(cost(all.figure, other.value) <= cost(all.figure, base.value))];
-    // A wait is no disadvantage if the other setting makes every client wait about as long.
-    if all.figure.name == DOWNTIME && better.point.value(Figure::known("p50")) >= Some(worse.size() / 2.0) {
-        return Difference::without_interval(1.0, Evidence::Same(0.0));
-    }
     // Waiting for `load.in_flight_limit` is no disturbance if that limit is the setting being compared.
     let compares_limits = cells[0].point.axis("in_flight_limit") != cells[1].point.axis("in_flight_limit");
     let disturbs =

@@ -18,6 +18,8 @@ pub(super) fn sacrifice(axis: &str, point: &Point) -> Option<&'static str> {
             .any(|code| problems::has(point, code))
             .then_some("a stall can depose a healthy leader"),
         "client_timeout" => may_time_out(point).then_some("commands can time out during an election"),
+        "resend" => (amount(value)? < point.value(Figure::known("p50"))?)
+            .then_some("clients resend before a response can arrive"),
         "style" | "fanout" | "view_size" => {
             let residue = point.value(Figure::known("stream-residue"))?;
             RESIDUES.iter().find(|&&(share, _)| residue > share).map(|&(_, text)| text)

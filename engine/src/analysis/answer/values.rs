@@ -24,7 +24,14 @@ pub(super) fn of(groups: &[Group], compared: &Compared<'_>, question: &Question,
         for (index, cells) in telling.enumerate() {
             let is_first = question.figures.first().map_or(index == 0, |first| *first == cells.figure);
             let has_best = best.iter().any(|it| it.metric.0 == cells.figure && it.part == cells.layout.part);
-            all.push(of_cells(cells, question, is_first && study.is_main, study.is_main || has_best));
+            // Curves with the same max throughput may still differ in latency.
+            let is_at_equal_load = index == 0 && !study.at_light_load.is_empty();
+            all.push(of_cells(
+                cells,
+                question,
+                is_first && study.is_main,
+                study.is_main || has_best || is_at_equal_load,
+            ));
         }
     }
     all.extend(compared.uncompared.iter().map(|cells| of_cells(cells, question, false, !question.figures.is_empty())));

@@ -151,9 +151,6 @@ fn leaders(best: &Best, findings: &Findings) -> String {
     let within_slo = if excludes_some && figure.name != SLO_RATE.name { " within the SLO" } else { "" };
     // Settings that are only too noisy to tell from the best may have quite another value.
     let whose = match &best.tie_break {
-        _ if !best.tied.is_empty() && best.values.first().is_some_and(|it| it.1.extent == Some(Extent::NoOutage)) => {
-            format!(" with {}", best.at)
-        }
         _ if best.undecided.is_empty() || best.has_lower_bounds => String::new(),
         Some(tie_break) if !tie_break.best.contains(&best.at) => " at best".into(),
         _ => format!(" with {}", best.at),
