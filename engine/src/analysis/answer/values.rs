@@ -24,8 +24,8 @@ pub(super) fn of(groups: &[Group], compared: &Compared<'_>, question: &Question,
         for (index, cells) in telling.enumerate() {
             let is_first = question.figures.first().map_or(index == 0, |first| *first == cells.figure);
             let has_best = best.iter().any(|it| it.metric.0 == cells.figure && it.part == cells.layout.part);
-            // Curves with the same max throughput may still differ in latency.
-            let is_at_equal_load = index == 0 && !study.at_light_load.is_empty();
+            // Without settings to rank, nothing else tells that curves with the same max throughput differ in latency.
+            let is_at_equal_load = index == 0 && best.is_empty() && !study.at_light_load.is_empty();
             all.push(of_cells(
                 cells,
                 question,
