@@ -429,3 +429,21 @@ fn a_rate_far_beyond_a_disk_gives_only_a_lower_bound() {
         run = { warmup = '100ms', duration = '3s' }";
     assert_eq!(findings(config, &[])["metrics"][0]["rows"][0]["values"][0]["is_lower_bound"], true);
 }
+
+#[test]
+fn a_share_of_stale_reads_just_below_its_limit_is_a_narrow_margin() {
+    let config = "name = 'x'
+        cluster = { transport = 'sim', protocol = 'nwr', machine = 'kv' }
+        quorum = { write = 1, read = 1 }
+        network = { delay = '5ms', jitter = '3ms' }
+        load = { rate = 500, clients = 3, reads = 0.7, keys = 'uniform:20' }
+        run = { warmup = '100ms', duration = '2s', repetitions = 3 }
+        question.metrics = ['stale-reads']\n";
+    let worst = findings(config, &[])["metrics"][0]["rows"][0]["values"][0]["interval"][1].as_f64().unwrap();
+    let narrow = |limit: f64| {
+        let slo = findings(&format!("{config}question.slo = 'stale-reads<{limit:.5}'"), &[])["slo"].take();
+        assert_eq!(slo["misses"], json!([]));
+        slo["narrow"].as_array().unwrap().len()
+    };
+    assert_eq!([narrow(1.01 * worst), narrow(0.99)], [1, 0]);
+}

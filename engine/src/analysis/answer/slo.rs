@@ -243,7 +243,8 @@ fn worst_if_narrow(limit: &Limit, point: &Point) -> Option<f64> {
     let figure = limit.figure;
     let values: Vec<f64> = point.lines.iter().filter_map(|line| figure.limited_value(line)).collect();
     let next = match values[..] {
-        _ if values.is_empty() || figure.combine == Combine::Sum || figure.is_share() => return None,
+        _ if values.is_empty() || figure.combine == Combine::Sum => return None,
+        _ if figure.is_share() && (figure.more_is_better || values.len() < 3) => return None,
         [only] => {
             let of_trials = point.estimate(figure).and_then(|estimate| estimate.interval);
             of_trials.unwrap_or_else(|| point.range_over_seeds(figure, only))

@@ -223,7 +223,7 @@ fn nearest(best: &Best, obstacle: &Obstacle, slo: Option<&Slo>) -> String {
         (ObstacleKind::Failure, _) if slo.is_some() && obstacle.missed_conditions == 0 => {
             if slo.is_some_and(|slo| slo.could_allow(obstacle)) {
                 return format!(
-                    "{nearest} is the best if you accept that it {doubt}: it meets the conditions of the SLO{values}; other settings have more problems, or no clearly better {}",
+                    "{nearest} is the best if you accept that it {doubt}: it meets the conditions of the SLO{values}; a setting with a better {} has more problems, or gains little and is worse by the next metric",
                     name(best.metric.0)
                 );
             }

@@ -220,7 +220,9 @@ fn slo(slo: &Slo, best: &[Best]) -> Vec<Entry> {
     // The verdict has the number of points that miss the SLO, which a single condition need not repeat.
     let text = |miss: &Miss| match (&slo.misses[..], miss.cause, &miss.scope) {
         ([_], Cause::Value { .. }, Some(Scope { count: 2.., .. })) => {
-            format!("the nearest miss: {}", missed_value(miss))
+            // `Best` has its own nearest, which also goes by problems and by the mean of the repetitions.
+            let has_nearest = has_best && best.iter().all(|best| best.obstacle.is_some());
+            format!("the {} miss: {}", if has_nearest { "smallest" } else { "nearest" }, missed_value(miss))
         }
         _ => miss_text(miss),
     };
