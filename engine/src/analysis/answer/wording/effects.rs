@@ -131,7 +131,7 @@ fn leaders(best: &Best, findings: &Findings) -> String {
         if is_everywhere { format!(" at every value of {}", joined(&conditions, "and")) } else { String::new() };
     let mut all = best.leaders();
     if best.undecided.is_empty() {
-        // Of amounts that tie, the smallest is enough.
+        // List tied amounts from the smallest, because that one is enough.
         all.shared_sort_by_cached_key(|place| {
             place.0.iter().map(|(_, it)| points::amount(it).map(f64::to_bits)).collect::<Vec<_>>()
         });

@@ -8,7 +8,7 @@ use quorumbench_harness::text::{bytes_text, joined, percent_text, rate_text, sho
 
 use super::caveats::{Basis, Caveat, Inequality, UnlimitedResource};
 use super::findings::{
-    Best, Findings, IGNORE_BUSY, Knee, Measurement, Miss, NarrowMargin, Problem, Saturation, Slo, SloRate, SlowPart,
+    Findings, IGNORE_BUSY, Knee, Measurement, Miss, NarrowMargin, Problem, Saturation, Slo, SloRate, SlowPart,
     Unfinished, Value, WORST_REGION,
 };
 use crate::analysis::limits::Cause;
@@ -41,7 +41,7 @@ pub(super) fn lines(findings: &Findings) -> Vec<Line> {
     let mut lines = vec![
         Line::new("Problems", grave),
         Line::new("Best", effects::best(findings)),
-        Line::new("SLO", findings.slo.iter().flat_map(|it| slo(it, &findings.best))),
+        Line::new("SLO", findings.slo.iter().flat_map(|it| slo(it, findings))),
     ];
     // A curve is overloaded on purpose.
     let has_failure = findings.knee.is_none() && spans().next().is_some_and(|span| !span.failing.is_empty());
@@ -157,9 +157,9 @@ fn problem(problem: &Problem) -> String {
     }
 }
 
-fn slo(slo: &Slo, best: &[Best]) -> Vec<Entry> {
-    let has_best = !best.is_empty();
-    let allowable = best.iter().filter_map(|best| best.obstacle).find(|obstacle| slo.could_allow(obstacle));
+fn slo(slo: &Slo, findings: &Findings) -> Vec<Entry> {
+    let has_best = !findings.best.is_empty();
+    let allowable = findings.best.iter().filter_map(|best| best.obstacle).find(|obstacle| slo.could_allow(obstacle));
     let mut rates = rates_within(&slo.curves);
     let verdict = match &slo.met_at {
         _ if slo.misses.is_empty() => met_up_to(&mut rates),
@@ -221,22 +221,18 @@ fn slo(slo: &Slo, best: &[Best]) -> Vec<Entry> {
     let text = |miss: &Miss| match (&slo.misses[..], miss.cause, &miss.scope) {
         ([_], Cause::Value { .. }, Some(Scope { count: 2.., .. })) => {
             // `Best` has its own nearest, which also goes by problems and by the mean of the repetitions.
-            let has_nearest = has_best && best.iter().all(|best| best.obstacle.is_some());
-            format!("the {} miss: {}", if has_nearest { "smallest" } else { "nearest" }, missed_value(miss))
+            format!(
+                "the {} miss: {}",
+                if findings.has_only_nearest() { "smallest" } else { "nearest" },
+                missed_value(miss)
+            )
         }
         _ => miss_text(miss),
     };
     let before =
         |miss: &Miss| miss.p99_before_fault_ns.map(|ns| format!("; before the fault, p99 was {}", time_text(ns)));
-    // The verdict has already said which condition would allow the best.
-    let is_new =
-        |miss: &&Miss| allowable.is_none() || !matches!(miss.cause, Cause::Invalid { allowed_by: Some(_), .. });
-    entries.extend(
-        slo.misses
-            .iter()
-            .filter(is_new)
-            .map(|miss| Entry::new(Role::Item, text(miss) + &before(miss).unwrap_or_default())),
-    );
+    entries
+        .extend(slo.misses.iter().map(|miss| Entry::new(Role::Item, text(miss) + &before(miss).unwrap_or_default())));
     entries.extend(rates.iter().map(|rate| Entry::new(Role::Item, format!("met {rate}"))));
     entries
 }
