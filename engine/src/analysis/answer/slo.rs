@@ -174,7 +174,7 @@ fn quoted_misses(limits: &Limits, limit: &Limit, group: &Group) -> Vec<Miss> {
             cause,
             is_lower_bound: point.is_cut_short(limit.figure),
             is_without_fault: point.is_worst_without_fault(limit.figure),
-            p99_before_fault_ns: p99_before_fault_ns(point, limit),
+            p99_before_fault_ns: p99_before_fault_ns(point, limit).filter(|_| matches!(cause, Cause::Value { .. })),
             at: Place::of(&point.at, &axes),
             repetitions: point.lines.len(),
             scope: Some(Scope::of(&missing.iter().map(|(point, _)| &point.at).collect::<Vec<_>>(), &all, &axes)),
