@@ -108,12 +108,12 @@ fn falls_behind(point: &PointRecord) -> bool {
     let is_even = point.completed_per_s * point.response_ns.p50 as f64 / 1e9 >= (sent - answered) / 3.0;
     // On a lossy link, one retransmission at the window's end leaves a backlog too.
     let has_loss = point.axes.get("loss").and_then(serde_json::Value::as_f64) > Some(0.0);
-    // So do a few large values that arrive close together.
+    // A few large values that arrive close together also leave a backlog.
     let has_mixed_sizes =
         point.axes.get("payload").and_then(serde_json::Value::as_str).is_some_and(|it| it.contains('+'));
     let deviations = if is_even && !has_loss && !has_mixed_sizes { 1.0 } else { 3.0 };
     let surplus = if is_random { deviations * sent.sqrt() } else { 0.0 };
-    // The two vary independently, so their variances add up.
+    // Arrivals and commands in flight vary independently, so their variances add up.
     answered == 0.0 || sent - answered > (0.01 * sent).max(chance.hypot(surplus)).max(GROWN * longest)
 }
 
