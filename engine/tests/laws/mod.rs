@@ -17,6 +17,7 @@ use std::{env, thread};
 
 use case::Case;
 use run::{Broken, Stop};
+use throughput::Peak;
 
 #[test]
 #[ignore = "long"]
@@ -77,6 +78,13 @@ fn try_seeds(seeds: &Range<u64>) -> Vec<(u64, Stop)> {
 
 fn try_laws(case: &Case) -> Result<(), Stop> {
     let peak = throughput::closed_loop(case)?;
+    let Err(stop) = try_open_loops(case, peak) else { return Ok(()) };
+    // The laws hold below max throughput. An estimate that was nearly right gets no second try, which chance could pass.
+    let steady = throughput::steady_peak(case)?;
+    if steady.per_s < 0.85 * peak.per_s { try_open_loops(case, steady) } else { Err(stop) }
+}
+
+fn try_open_loops(case: &Case, peak: Peak) -> Result<(), Stop> {
     recovery::after_fault(case, peak)?;
     throughput::open_loop(case, peak.per_s)
 }

@@ -183,7 +183,7 @@ fn has_lost_majority(line: &Json) -> bool {
 /// Returns the commands that arrive during the longest snapshot, if the program names it and it outlasts the clients' wait at the end
 /// of a run.
 fn commands_behind_snapshot(line: &Json) -> f64 {
-    let stalls = line["stalls"].as_array().into_iter().flatten();
+    let stalls = line["stalls"].as_array().into_iter().flatten().filter(|stall| stall["cause"] == "snapshot_write");
     let longest_s = stalls.map(|stall| number(stall, "/longest_ns") / 1e9).fold(0.0, f64::max);
     let is_named = warning(line, "snapshot_write_stall").is_some();
     if is_named && longest_s > DRAIN_S { longest_s * number(line, "/offered_per_s") } else { 0.0 }

@@ -32,18 +32,38 @@ pub(super) fn closed_loop(case: &Case) -> Result<Peak, Stop> {
     }
     // Between regions, a congestion window takes many seconds to shrink to what its losses allow.
     if case.has("network.loss") && case.has("network.round_trips") || require_equal_throughput(&run).is_err() {
-        run = Run::of(&config, 5.0, 40.0, 2)?;
+        run = long_run(&config)?;
         require_equal_throughput(&run)?;
     }
+    Ok(peak_of(&run))
+}
+
+/// Measures the closed loops for long enough that a congestion window settles under packet loss.
+pub(super) fn steady_peak(case: &Case) -> Result<Peak, Stop> {
+    let run = long_run(&case.config(&PROTOCOLS, None))?;
+    let point = run.point();
+    // A leader that is the only voter does not wait for replication. In a closed loop, its own clients then take the share of those
+    // that wait at a learner, which an open loop does not allow.
+    if case.has("cluster.entry") && point.cluster.observers > 0 && point.servers() == point.cluster.observers + 1 {
+        return steady_peak(&case.with("cluster.learners", "0"));
+    }
+    Ok(peak_of(&run))
+}
+
+fn long_run(config: &str) -> Result<Run, Stop> {
+    Run::of(config, 5.0, 40.0, 2)
+}
+
+fn peak_of(run: &Run) -> Peak {
     // A window may hold a round of responses more than its share, which Little's law does not count.
     let outstanding = number(&run.lines()[0], "/axes/outstanding");
     let throughput = |protocol| {
         run.mean(protocol, "/completed_per_s").min(1e9 * outstanding / run.mean(protocol, "/response_ns/mean"))
     };
-    Ok(Peak {
+    Peak {
         per_s: PROTOCOLS.map(throughput).into_iter().fold(f64::INFINITY, f64::min),
         wire_bytes_per_command: run.mean("raft", "/cost/wire_bytes_per_command"),
-    })
+    }
 }
 
 /// Tries open loops of one protocol, below and above the throughput of the closed loop.
