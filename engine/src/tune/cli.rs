@@ -230,6 +230,7 @@ impl TuneArgs {
         folder.document["outcome"] = json!(outcome);
         folder.document["recommendation"] = json!(outcome.recommended().map(|each| each.settings.to_string()));
         folder.document["limit"] = json!(remarks.limit);
+        folder.document["remedy"] = json!(remarks.remedy);
         folder.document["problems"] = json!(remarks.problems);
         folder.document["range"] = json!(remarks.range);
         folder.document["answer"] = json!(as_texts(&findings::lines(&outcome, &remarks, &space, &plan)));

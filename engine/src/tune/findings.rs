@@ -43,14 +43,7 @@ pub(super) fn lines(outcome: &TuneOutcome, remarks: &Remarks, space: &Space, pla
     let strict = (space.objective.lowers_cost() && plan.slo.under().is_empty()).then(|| {
         "without an SLO, settings that miss any node are ruled out; a limit on residue allows them".to_owned()
     });
-    // A larger value gains nothing if the advice for the bottleneck names other keys.
-    let is_named =
-        |(key, _): &(&Key, Vec<Value>)| remarks.limit.as_ref().is_none_or(|limit| limit.contains(&key.full()));
-    let edges = outcome
-        .chosen()
-        .filter(|_| space.axes.iter().any(is_named))
-        .map(|chosen| at_edges(chosen, outcome, space, plan))
-        .unwrap_or_default();
+    let edges = outcome.chosen().map(|chosen| at_edges(chosen, outcome, remarks, space, plan)).unwrap_or_default();
     let mut lines = vec![
         Line::new("Recommended", recommendation(outcome, space, plan)),
         Line::new(
@@ -114,7 +107,7 @@ fn worth(space: &Space, level: &LoadLevel) -> f64 {
 }
 
 /// Names each key whose largest or smallest value is chosen, and beats all finalists that have another.
-fn at_edges(chosen: &Contender, outcome: &TuneOutcome, space: &Space, plan: &Plan) -> Vec<String> {
+fn at_edges(chosen: &Contender, outcome: &TuneOutcome, remarks: &Remarks, space: &Space, plan: &Plan) -> Vec<String> {
     let is_beaten = |other: &Contender| {
         let levels = chosen.level().zip(other.level());
         levels.map(|(own, other)| {
@@ -124,6 +117,10 @@ fn at_edges(chosen: &Contender, outcome: &TuneOutcome, space: &Space, plan: &Pla
     };
     let text = |(key, values): &(&Key, Vec<Value>)| {
         let name = key.full();
+        // Another value gains nothing if the advice for the bottleneck names only other keys.
+        if remarks.remedy.as_ref().is_some_and(|remedy| !remedy.contains(&name)) {
+            return None;
+        }
         let own = chosen.settings.get(&name)?;
         let others = outcome.contenders.iter().filter(|other| other.settings.get(&name) != Some(own));
         if !others.filter_map(is_beaten).reduce(|all, each| all && each)? {

@@ -25,6 +25,8 @@ const REFUTED: &str = "In an earlier run of the search, these settings had a cas
 pub(super) struct Remarks {
     /// The bottleneck.
     pub(super) limit: Option<String>,
+    /// The advice for it, which `limit` includes.
+    pub(super) remedy: Option<String>,
     pub(super) problems: Vec<String>,
     /// Under a fixed load of commands, the lowest and the highest value of all runs at full length.
     pub(super) range: Option<[f64; 2]>,
@@ -49,7 +51,8 @@ impl Remarks {
         found.extend(narrow_margin(chosen, slo, objective, steps));
         found.extend(dropped(outcome, slo, objective, steps));
         found.extend(refuted_once(chosen, outcome, slo, objective, steps));
-        Self { limit: bottleneck(chosen, steps, dir), problems: found, range: range(chosen, objective, steps) }
+        let (limit, remedy) = bottleneck(chosen, steps, dir).unzip();
+        Self { limit, remedy: remedy.flatten(), problems: found, range: range(chosen, objective, steps) }
     }
 
     pub(super) fn stored(document: &Json) -> Self {
@@ -191,7 +194,12 @@ fn run_of(step: &Step, dir: &Path) -> Option<StoredRun> {
     StoredRun::read(runs_in(&[dir.join(&step.run)]).first()?).ok()
 }
 
-fn bottleneck(Contender { settings, ceiling, .. }: &Contender, steps: &[Step], dir: &Path) -> Option<String> {
+/// Returns what keeps a finalist from a higher rate, and the advice if that is a resource.
+fn bottleneck(
+    Contender { settings, ceiling, .. }: &Contender,
+    steps: &[Step],
+    dir: &Path,
+) -> Option<(String, Option<String>)> {
     let ceiling = ceiling.as_ref()?;
     let beyond = ceiling.beyond?;
     let rate = |step: &Step| if let TrialLoad::Open { rate } = step.trial.load { rate } else { f64::INFINITY };
@@ -207,9 +215,11 @@ fn bottleneck(Contender { settings, ceiling, .. }: &Contender, steps: &[Step], d
         Some(SloVerdict::Missed(why)) => format!("At {} commands/s it misses the SLO: {why}.", rate_text(beyond)),
         _ => String::new(),
     };
+    let remedy = named.as_ref().map(|(_, found)| found.remedy.clone());
     let limit = named.map(|(step, found)| match step.trial.load {
         TrialLoad::Open { rate } => found.text(&format!(" when {} commands/s are offered", rate_text(rate))),
         _ => found.text(" at the peak of a closed loop"),
     });
-    Some(format!("{} {missed}", limit.unwrap_or_default()).trim().to_owned()).filter(|text| !text.is_empty())
+    let text = format!("{} {missed}", limit.unwrap_or_default()).trim().to_owned();
+    (!text.is_empty()).then_some((text, remedy))
 }
