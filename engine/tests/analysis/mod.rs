@@ -11,6 +11,7 @@ mod eligibility;
 mod export;
 mod export_consumers;
 mod growth;
+mod nearest;
 mod oracle;
 mod remarks;
 mod report;

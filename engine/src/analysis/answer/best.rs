@@ -12,7 +12,7 @@ use super::findings::{
     Verdict,
 };
 use super::problems;
-use super::ranking::{Ranking, cost, difference};
+use super::ranking::{Ranking, cost, difference, is_near};
 use super::sacrifices::{sacrifice, with_graver};
 use crate::analysis::evidence::{Difference, Evidence};
 use crate::analysis::lists::{bounds, distinct, grouped, median};
@@ -168,6 +168,7 @@ impl<'a> Contest<'a> {
             warnings: Vec::new(),
             sacrifices: self.sacrifices(&leaders, ranking.row),
             alternatives: Vec::new(),
+            better: None,
             has_effect: outcomes.iter().any(|outcome| outcome.has_effect()),
             ties_somewhere: outcomes.iter().any(|outcome| outcome.leading.len() > leaders.len()),
             extremes: Vec::new(),
@@ -193,6 +194,7 @@ impl<'a> Contest<'a> {
             if problems::has(only.first().point, "no_election") {
                 best.warnings.push("the fault left too few voters to replace the leader".into());
             }
+            best.better = self.better_than_nearest(only);
             let next = ranking.others().find(|(cell, _)| !only.leading.contains(&self.place(cell)));
             best.next = next.map(|(cell, difference)| Candidate {
                 at: self.place(cell),
@@ -204,12 +206,28 @@ impl<'a> Contest<'a> {
         best
     }
 
-    /// Returns the lowest and the highest value of each metric at some points.
+    fn better_than_nearest(&self, outcome: &Outcome<'_>) -> Option<Alternative> {
+        let (nearest, figure) = (outcome.obstacle()?, self.metrics[0].figure);
+        let alike =
+            outcome.ranking.ruled_out.iter().filter(|(_, it)| it.doubt == nearest.doubt && it.missed_conditions == 0);
+        let (cell, _) = alike.min_by(|a, b| cost(figure, a.0.size()).total_cmp(&cost(figure, b.0.size())))?;
+        let at = self.place(cell);
+        (!outcome.level.contains(&at)).then(|| Alternative {
+            at,
+            extremes: self.extremes(&[cell.point]),
+            consequence: None,
+        })
+    }
+
+    /// Returns the lowest and the highest value of each metric at some points, each named by its conditions.
     fn extremes(&self, points: &[&Point]) -> Vec<(Metric, [Value; 2])> {
+        let conditions = self.conditions();
+        let found =
+            |cell: &Cell<'_>| Value { name: Place::of(&cell.point.at, &conditions).to_string(), ..cell.found() };
         let of_metric = |cells: &Cells<'_>| {
             let mut own: Vec<&Cell<'_>> = points.iter().filter_map(|point| cells.of_point(point)).collect();
             own.shared_sort_by(|a, b| a.size().total_cmp(&b.size()));
-            Some((Metric(cells.figure), [own.first()?.found(), own.last()?.found()]))
+            Some((Metric(cells.figure), [found(own.first()?), found(own.last()?)]))
         };
         self.metrics.iter().map_while(of_metric).collect()
     }
@@ -247,8 +265,8 @@ impl<'a> Contest<'a> {
         None
     }
 
-    /// Returns the candidates that fail for another reason than the SLO, and in some row have a better value than the best, or meet
-    /// the SLO that the nearest misses.
+    /// Returns the candidates that fail for another reason than the SLO, and in some row have a better value than the best, or come
+    /// closer to the SLO than the nearest.
     fn passed_over(&self, outcomes: &[&Outcome<'_>]) -> Vec<RuledOut> {
         let figure = self.metrics[0].figure;
         let mut cases = Vec::new();
@@ -257,8 +275,9 @@ impl<'a> Contest<'a> {
                 _ if own.kind == ObstacleKind::MissesSlo => false,
                 None => cell.is_exact() && cost(figure, cell.size()) < cost(figure, outcome.first().size()),
                 Some(nearest) => {
-                    let meets_slo = own.kind <= ObstacleKind::Failure && own.missed_conditions == 0;
-                    nearest.kind == ObstacleKind::MissesSlo && meets_slo
+                    let is_nearer = own.missed_conditions == 0
+                        || own.missed_conditions <= nearest.missed_conditions && own.distance < nearest.distance;
+                    nearest.kind == ObstacleKind::MissesSlo && own.kind <= ObstacleKind::Failure && is_nearer
                 }
             });
             cases.extend(better.map(|(cell, obstacle)| (obstacle.doubt, cell.name.as_str())));
@@ -299,8 +318,10 @@ impl<'a> Contest<'a> {
             Some(AcrossFault { at, before_ns: median(&before)?, after_ns })
         };
         let mut others: Vec<AcrossFault> = others.iter().filter_map(across).collect();
+        let best = across(best)?;
+        others.retain(|other| !is_near(other.after_ns[0], best.after_ns[0]));
         others.shared_sort_by(|a, b| a.after_ns[0].total_cmp(&b.after_ns[0]));
-        Some([across(best)?].into_iter().chain(others).take(MAX_NAMED).collect())
+        Some([best].into_iter().chain(others).take(MAX_NAMED).collect())
     }
 
     /// Returns the guarantees that some of the leaders give up, and that some candidate keeps.

@@ -131,10 +131,13 @@ pub(super) struct Slo {
 }
 
 impl Slo {
-    /// Returns true if a further condition would allow the only obstacle of a point, such as its rejected commands.
-    pub(super) fn could_allow(&self, obstacle: &Obstacle) -> bool {
-        let is_its = |miss: &Miss| matches!(miss.cause, Cause::Invalid { doubt, allowed_by: Some(_), .. } if doubt == obstacle.doubt);
-        obstacle.kind == ObstacleKind::Failure && obstacle.missed_conditions == 0 && self.misses.iter().any(is_its)
+    /// Returns the metric whose condition would allow the only obstacle of a point, such as its rejected commands.
+    pub(super) fn allowing(&self, obstacle: &Obstacle) -> Option<&'static str> {
+        let is_only_obstacle = obstacle.kind == ObstacleKind::Failure && obstacle.missed_conditions == 0;
+        self.misses.iter().find_map(|miss| match miss.cause {
+            Cause::Invalid { doubt, allowed_by, .. } if is_only_obstacle && doubt == obstacle.doubt => allowed_by,
+            _ => None,
+        })
     }
 }
 
@@ -288,11 +291,11 @@ pub(super) struct Best {
     /// The value of each metric, and the best of the other settings. Only a scope of one condition has them.
     pub(super) values: Vec<(Metric, Value)>,
     pub(super) next: Option<Candidate>,
-    /// Candidates that are not eligible, and have a better value, or meet the SLO that the nearest misses.
+    /// Candidates that are not eligible, and have a better value, or come closer to the SLO than the nearest.
     pub(super) ruled_out: Vec<RuledOut>,
     /// Candidates that miss the SLO, but cannot be told from the best by that metric, which is the `doubt`.
     pub(super) narrow_misses: Vec<RuledOut>,
-    /// If their latency does not recover from a fault: their p99, and then that of the other settings with the lowest after it.
+    /// If their latency does not recover from a fault: their p99, and then those of other settings that differ, the lowest first.
     pub(super) p99_across_fault: Vec<AcrossFault>,
     /// The share of the load that they complete during or after a fault, if that is clearly less than all.
     pub(super) completed_in_fault: Option<f64>,
@@ -307,6 +310,8 @@ pub(super) struct Best {
     pub(super) sacrifices: Vec<Sacrifice>,
     /// The best settings that keep the last of those guarantees, and then the best that keep all.
     pub(super) alternatives: Vec<Alternative>,
+    /// If no point is eligible: the settings with the best value that have the same obstacle, and meet the SLO's conditions too.
+    pub(super) better: Option<Alternative>,
 }
 
 impl Best {

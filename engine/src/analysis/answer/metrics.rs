@@ -26,6 +26,8 @@ const OF_AXES: [(&str, &str); 5] = [
 ];
 /// Metrics that fill the places which the main ones leave.
 const FURTHER: [&str; 2] = ["stream-bytes-per-second", "settled"];
+/// Axes, each with a cost that it saves at the price of a main metric.
+const OF_COSTS: [(&str, &str); 1] = [("linger", "cpu")];
 
 impl Layout<'_> {
     /// Returns the figures of the question that some point has, or else those of the SLO and the family's main ones that are not all
@@ -75,6 +77,7 @@ impl Layout<'_> {
             .chain(own)
             .chain(others.into_iter().map(|figure| self.in_time(figure, &points)))
             .chain(FURTHER.map(Figure::known))
+            .chain(OF_COSTS.into_iter().filter(|(axis, _)| varies(axis)).map(|(_, name)| Figure::known(name)))
             .filter(tells)
             .map(|figure| self.comparable(figure, &points))
         {

@@ -17,29 +17,39 @@ use crate::analysis::points::{Point, amount};
 pub(super) fn of(point: &Point, figure: Figure, limits: Option<&Limits>) -> Option<Obstacle> {
     let outage = lasting_outage(point);
     let flaw = || {
-        let flaw = all_timed_out(point)
+        let flaw = overload(point, figure)
+            .filter(|_| outage.is_none())
+            .or_else(|| all_timed_out(point))
             .or_else(|| instability(point))
             .or(outage)
             .or_else(|| failure(point, figure, limits))
             .or_else(|| lack_of_values(point, figure))
             .or_else(|| growing_queue(point, figure))
             .or_else(|| fresh_by_luck(point, limits?))?;
-        let Some(limits) = limits else { return Some(flaw) };
-        // Different flaws have no common measure, but their misses of the SLO do.
-        let missed_conditions = missed_by_value(point, limits);
-        let miss = if missed_conditions > 0 { missed_slo(point, limits) } else { None };
-        // An overload in a minority of the repetitions may be a stall, and says less than the miss.
-        if miss.is_some() && flaw.doubt == OVERLOADED {
-            return miss;
-        }
-        let Obstacle { distance, missed, is_without_fault, .. } = miss.unwrap_or(flaw);
-        Some(Obstacle { distance, missed_conditions, missed, is_without_fault, ..flaw })
+        Some(limits.map_or(flaw, |limits| with_miss(&flaw, point, limits)))
     };
     violation(point, limits)
-        .or_else(|| overload(point, figure).filter(|_| outage.is_none()).map(|it| slo_if_slight(&it, point, limits)))
         .or_else(flaw)
         .or_else(|| limits.map_or_else(|| timeouts(point, figure), |limits| missed_slo(point, limits)))
         .or_else(|| lost_quorum(point, figure))
+}
+
+/// Adds a point's miss of the SLO to its flaw, because different flaws have no common measure. The miss replaces an overload that
+/// stalls can explain.
+fn with_miss(flaw: &Obstacle, point: &Point, limits: &Limits) -> Obstacle {
+    let missed_conditions = missed_by_value(point, limits);
+    let miss = if missed_conditions > 0 { missed_slo(point, limits) } else { None };
+    let is_usual_overload = flaw.kind == ObstacleKind::Overload;
+    let is_calm = point.results.iter().all(|it| it.errors + it.shed == 0) && !is_usual(point, "deposed");
+    let may_be_stall = flaw.doubt == OVERLOADED && (!is_usual_overload || flaw.may_be_stall && is_calm);
+    match miss {
+        Some(miss) if may_be_stall => miss,
+        _ if is_usual_overload => *flaw,
+        _ => {
+            let Obstacle { distance, missed, is_without_fault, .. } = miss.unwrap_or(*flaw);
+            Obstacle { distance, missed_conditions, missed, is_without_fault, ..*flaw }
+        }
+    }
 }
 
 /// Returns a violation that no condition of the SLO allows.
@@ -126,14 +136,6 @@ pub(super) fn saturated(point: &Point) -> Option<Bottleneck> {
     let behind = point.results.iter().filter(|result| result.missing_share() > MIN_MISSING_SHARE);
     let all: Vec<&Bottleneck> = behind.filter_map(|result| result.saturated.as_ref()).collect();
     (2 * all.len() > point.results.len()).then(|| all[0].clone())
-}
-
-/// Returns the miss of the SLO in place of an overload that stalls can explain, and that says less.
-fn slo_if_slight(overload: &Obstacle, point: &Point, limits: Option<&Limits>) -> Obstacle {
-    let has_no_errors = point.results.iter().all(|result| result.errors + result.shed == 0);
-    let is_stall = overload.may_be_stall && has_no_errors;
-    let limits = limits.filter(|limits| is_stall && !is_usual(point, "deposed") && missed_by_value(point, limits) > 0);
-    limits.and_then(|limits| missed_slo(point, limits)).unwrap_or(*overload)
 }
 
 /// Finds a failing warning that reaches the ranked metric, or one of the SLO.

@@ -19,8 +19,10 @@ pub(super) fn of(group: &Group, curves: &[Curve<'_>]) -> Vec<Problem> {
     let problem = |kind: &WarningKind| {
         let Telling::First(head) = kind.telling else { return None };
         let expected: BTreeSet<_> = curves.iter().flat_map(|curve| expected_on(kind, curve)).collect();
-        let unexpected = group.points.iter().filter(|point| !expected.contains(&point.at));
-        let cases: Vec<_> = unexpected.filter_map(|point| Some((point, in_point(kind, point)?))).collect();
+        let mut cases: Vec<_> = group.points.iter().filter_map(|point| Some((point, in_point(kind, point)?))).collect();
+        // A problem that is named counts every rate that the config lists.
+        let is_news = cases.iter().any(|(point, _)| !expected.contains(&point.at));
+        cases.retain(|(point, _)| is_news && !point.is_searched || !expected.contains(&point.at));
         let (point, (worst, count)) = cases.iter().rev().max_by(|a, b| a.1.0.weight().total_cmp(&b.1.0.weight()))?;
         let some: Vec<_> = cases.iter().map(|(point, _)| &point.at).collect();
         let checked = group.points.iter().filter(|point| is_sought(kind, point)).map(|point| &point.at);

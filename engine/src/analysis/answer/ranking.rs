@@ -123,7 +123,7 @@ impl Obstacle {
     }
 }
 
-fn is_near(a: f64, b: f64) -> bool {
+pub(super) fn is_near(a: f64, b: f64) -> bool {
     ratio(a, b).max(ratio(b, a)) <= 1.0 + MIN_DIFFERENCE
 }
 

@@ -73,11 +73,6 @@ fn remarks(best: &Best, scope: &str) -> Vec<String> {
         let beside = if beside.is_empty() { String::new() } else { format!(" and {beside}") };
         remarks.push(format!("with {}{beside}, {consequence}", coordinate(axis, &values)));
     }
-    let alternative = |Alternative { at, extremes, consequence }: &Alternative| {
-        let but = consequence.map(|it| format!(", but then {it}")).unwrap_or_default();
-        let values = listed(extremes, |(Metric(figure), ends)| named(*figure, &ends[1]) + &range(*figure, ends), ", ");
-        format!("{at} ({values}{but})")
-    };
     if let Some(sacrifice) = remarks.last_mut().filter(|_| !best.alternatives.is_empty()) {
         *sacrifice = format!("{sacrifice}; to avoid that, choose {}", listed(&best.alternatives, alternative, ", or "));
     }
@@ -95,10 +90,16 @@ fn remarks(best: &Best, scope: &str) -> Vec<String> {
         remarks.push(format!("no election in {all} only shows that they are more than {third} apart on average"));
     }
     for RuledOut { names, doubt } in &best.ruled_out {
-        let merit = best.obstacle.map_or_else(|| format!("better by {}", name(figure)), |_| "within the SLO".into());
+        let merit = best.obstacle.map_or_else(|| format!("better by {}", name(figure)), |_| "nearer to the SLO".into());
         remarks.push(format!("{merit}, but ruled out: {} ({doubt})", some_of(names)));
     }
     remarks
+}
+
+fn alternative(Alternative { at, extremes, consequence }: &Alternative) -> String {
+    let but = consequence.map(|it| format!(", but then {it}")).unwrap_or_default();
+    let values = listed(extremes, |(Metric(figure), ends)| named(*figure, &ends[1]) + &range(*figure, ends), ", ");
+    format!("{at} ({values}{but})")
 }
 
 fn rise(AcrossFault { at, before_ns, after_ns }: &AcrossFault) -> String {
@@ -151,7 +152,7 @@ fn leaders(best: &Best, findings: &Findings) -> String {
     let within_slo = if excludes_some && figure.name != SLO_RATE.name { " within the SLO" } else { "" };
     // Settings that are only too noisy to tell from the best may have quite another value.
     let whose = match &best.tie_break {
-        _ if best.undecided.is_empty() || best.has_lower_bounds => String::new(),
+        _ if best.undecided.is_empty() || best.has_lower_bounds || figure.name == SLO_RATE.name => String::new(),
         Some(tie_break) if !tie_break.best.contains(&best.at) => " at best".into(),
         _ => format!(" with {}", best.at),
     };
@@ -159,15 +160,18 @@ fn leaders(best: &Best, findings: &Findings) -> String {
     let others = if all.len() == 1 { texts.get(1..).unwrap_or_default() } else { &[] };
     let (names, end) = (alternatives(&all), best_end(figure));
     let mut clauses = vec![format!("{names} has the {end} {metric}{within_slo}{everywhere}{value}{}", with(others))];
-    if best.has_lower_bounds && !best.undecided.is_empty() {
-        clauses.push("lower bounds cannot tell which".into());
-    } else if !best.undecided.is_empty() {
-        clauses.push("too noisy to tell which".into());
+    if !best.undecided.is_empty() {
+        let cause = if best.has_lower_bounds {
+            "lower bounds cannot tell which"
+        } else if figure.name == SLO_RATE.name {
+            "the offered rates are too far apart to tell which"
+        } else {
+            "too noisy to tell which"
+        };
+        clauses.push(cause.into());
     } else if !best.tied.is_empty() {
-        let further: Vec<&str> = best.values.iter().skip(1).map(|(Metric(figure), _)| name(*figure)).collect();
-        let has_none = best.tie_break.is_none() && !further.is_empty();
-        let also =
-            if has_none { format!(", and {} cannot separate them", joined(&further, "and")) } else { String::new() };
+        let has_none = best.tie_break.is_none() && best.values.len() > 1;
+        let also = if has_none { ", and no other metric separates them" } else { "" };
         clauses.push(format!("they tie{}{also}", within(best.within)));
     }
     if best.ties_somewhere {
@@ -221,10 +225,11 @@ fn nearest(best: &Best, obstacle: &Obstacle, slo: Option<&Slo>) -> String {
             ("carries the load", format!(", which completes {completed:.0} % of it{doubt}"))
         }
         (ObstacleKind::Failure, _) if slo.is_some() && obstacle.missed_conditions == 0 => {
-            if slo.is_some_and(|slo| slo.could_allow(obstacle)) {
+            if slo.is_some_and(|slo| slo.allowing(obstacle).is_some()) {
+                let better = best.better.as_ref().map(|it| format!("; {} meets them too", alternative(it)));
                 return format!(
-                    "{nearest} is the best if you accept that it {doubt}: it meets the conditions of the SLO{values}; a setting with a better {} has more problems, or gains little and is worse by the next metric",
-                    name(best.metric.0)
+                    "{nearest} is the best if you accept that it {doubt}: it meets the conditions of the SLO{values}{}",
+                    better.unwrap_or_default()
                 );
             }
             return format!("{nearest} meets the conditions of the SLO{values}, but is ruled out ({doubt})");
@@ -242,7 +247,16 @@ fn value_texts(best: &Best) -> Vec<(String, String)> {
         .values
         .iter()
         .map(|(Metric(figure), value)| (named(*figure, value), amount_with_interval(*figure, value) + side(value)));
-    let ranges = best.extremes.iter().map(|(Metric(figure), ends)| (named(*figure, &ends[1]), range(*figure, ends)));
+    let ranges = best.extremes.iter().map(|(Metric(figure), ends)| {
+        // If all settings tie, the conditions are what a reader wants to compare.
+        let [low, high] = ends.each_ref().map(|end| amount(*figure, end) + side(end));
+        let text = if *figure == best.metric.0 && !best.has_effect && low != high {
+            format!("from {low} at {} to {high} at {}", ends[0].name, ends[1].name)
+        } else {
+            range(*figure, ends)
+        };
+        (named(*figure, &ends[1]), text)
+    });
     single.chain(ranges).collect()
 }
 

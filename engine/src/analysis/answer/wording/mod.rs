@@ -14,6 +14,7 @@ use super::findings::{
 use crate::analysis::limits::Cause;
 use crate::analysis::lines::{Entry, Line, Role};
 use crate::analysis::lists::{grouped, listed};
+use crate::analysis::max_throughput::SLO_RATE;
 use crate::analysis::places::{MAX_NAMED, Scope, coordinate};
 
 mod effects;
@@ -159,7 +160,9 @@ fn problem(problem: &Problem) -> String {
 
 fn slo(slo: &Slo, findings: &Findings) -> Vec<Entry> {
     let has_best = !findings.best.is_empty();
-    let allowable = findings.best.iter().filter_map(|best| best.obstacle).find(|obstacle| slo.could_allow(obstacle));
+    let mut obstacles = findings.best.iter().filter_map(|best| best.obstacle);
+    let allowable = obstacles.find_map(|obstacle| Some((obstacle.doubt, slo.allowing(&obstacle)?)));
+    let mut misses: Vec<&Miss> = slo.misses.iter().collect();
     let mut rates = rates_within(&slo.curves);
     let verdict = match &slo.met_at {
         _ if slo.misses.is_empty() => met_up_to(&mut rates),
@@ -179,8 +182,9 @@ fn slo(slo: &Slo, findings: &Findings) -> Vec<Entry> {
             )
         }
         None if slo.curves.iter().any(|curve| curve.rate.is_some()) => "missed by some curves".into(),
-        None => allowable.map_or("missed".into(), |it| {
-            format!("missed: the best meets its conditions, but {}, and no condition allows that", it.doubt)
+        None => allowable.map_or("missed".into(), |(doubt, name)| {
+            misses.retain(|miss| !matches!(miss.cause, Cause::Invalid { doubt: own, .. } if own == doubt));
+            format!("missed: the best meets its conditions, but {doubt}; a condition on {name} would allow that")
         }),
     };
     let mut entries = vec![Entry::main(format!("{} is {verdict}", slo.conditions))];
@@ -232,7 +236,7 @@ fn slo(slo: &Slo, findings: &Findings) -> Vec<Entry> {
     let before =
         |miss: &Miss| miss.p99_before_fault_ns.map(|ns| format!("; before the fault, p99 was {}", time_text(ns)));
     entries
-        .extend(slo.misses.iter().map(|miss| Entry::new(Role::Item, text(miss) + &before(miss).unwrap_or_default())));
+        .extend(misses.into_iter().map(|miss| Entry::new(Role::Item, text(miss) + &before(miss).unwrap_or_default())));
     entries.extend(rates.iter().map(|rate| Entry::new(Role::Item, format!("met {rate}"))));
     entries
 }
@@ -418,8 +422,14 @@ fn basis(findings: &Findings, lacks_intervals: bool) -> Vec<Entry> {
     let mut entries: Vec<Entry> = basis.systems.iter().map(|system| Entry::new(Role::Detail, system)).collect();
     entries.push(Entry::main(format!("{}; {amount}", basis.conditions.text(MAX_SETTINGS))));
     entries.extend(precision(basis).map(Entry::main));
-    if findings.best.iter().any(|best| !best.undecided.is_empty() && !best.has_lower_bounds) {
-        let remedy = if basis.has_auto_repetitions { "raise run.budget" } else { "try --set repetitions=auto" };
+    if let Some(best) = findings.best.iter().find(|best| !best.undecided.is_empty() && !best.has_lower_bounds) {
+        let remedy = if best.metric.0.name == SLO_RATE.name {
+            "list closer rates in load.rate"
+        } else if basis.has_auto_repetitions {
+            "raise run.budget"
+        } else {
+            "try --set repetitions=auto"
+        };
         entries.push(Entry::main(format!("to tell the best settings apart, {remedy}")));
     }
     if !basis.ignored_settings.is_empty() {

@@ -1,0 +1,69 @@
+//! The answer to a run in which no setting is eligible, or all settings tie.
+
+use serde_json::json;
+
+use super::best::findings;
+
+#[test]
+fn a_named_overload_counts_every_listed_rate() {
+    let config = "name = 'x'
+        cluster.transport = 'sim'
+        cost.command = ['500us', '2ms']
+        load.rate = [1_000, 4_000]
+        run = { warmup = '100ms', duration = '1s' }";
+    let found = findings(config, &[]);
+    let overload = found["problems"].as_array().unwrap().iter().find(|it| it["kind"] == "overload").unwrap();
+    assert_eq!(overload["scope"]["count"], 3);
+}
+
+#[test]
+fn a_queue_limit_that_sheds_a_little_less_than_the_nearest_is_named() {
+    let config = "name = 'x'
+        cluster.transport = 'sim'
+        cost.command = '500us'
+        batch.commands = 1
+        shedding = { policy = 'queue', max_queue = [20, 100] }
+        load.rate = 1_000
+        run.duration = '6s'
+        faults = [{ at = '1s', kind = 'load', factor = 4, for = '2s' }]
+        question = { metrics = ['availability', 'p99'], slo = 'p99<100ms' }";
+    let best = findings(config, &[])["best"][0].take();
+    assert_eq!((&best["at"], &best["better"]["at"]), (&json!({"max_queue": "20"}), &json!({"max_queue": "100"})));
+}
+
+#[test]
+fn an_unstable_setting_that_misses_the_slo_by_less_than_the_nearest_is_named() {
+    let config = "name = 'x'
+        cluster = { transport = 'sim', election_timeout = ['60ms', '2s'], heartbeat = '25ms' }
+        network = { delay = '20ms', jitter = '8ms', jitter_distribution = 'pareto' }
+        load.rate = 100
+        run.duration = '15s'
+        faults = [{ at = '9s', kind = 'kill' }]
+        question.slo = 'downtime<50ms'";
+    let best = findings(config, &[])["best"][0].take();
+    assert_eq!((&best["at"], &best["ruled_out"][0]["names"]), (&json!({"election_timeout": "2s"}), &json!(["60ms"])));
+}
+
+#[test]
+fn settings_that_tie_come_with_the_conditions_of_their_lowest_and_highest_value() {
+    let config = "name = 'x'
+        cluster = { transport = 'sim', protocol = ['raft', 'multipaxos'] }
+        network.delay = ['5ms', '1ms']
+        load.rate = 200
+        run.duration = '1s'";
+    let ends = findings(config, &[])["best"][0]["extremes"][0][1].take();
+    assert_eq!([&ends[0]["name"], &ends[1]["name"]], ["delay=1ms", "delay=5ms"]);
+}
+
+#[test]
+fn a_sweep_of_linger_shows_the_cpu_time_that_it_saves() {
+    let config = "name = 'x'
+        cluster.transport = 'sim'
+        batch.linger = ['0s', '5ms']
+        load.rate = 2_000
+        run.duration = '1s'";
+    let cpu = findings(config, &[])["metrics"][2].take();
+    let values = &cpu["rows"][0]["values"];
+    assert_eq!(cpu["metric"], "cpu");
+    assert!(values[0]["value"].as_f64() > values[1]["value"].as_f64());
+}
