@@ -429,3 +429,14 @@ fn a_burst_at_the_end_of_a_short_run_over_long_routes_is_no_overload() {
     ran.has("/completed_per_s", 180.0..185.0);
     assert_eq!(warning(&ran.lines()[0], "overloaded"), None);
 }
+
+#[test]
+fn the_writes_of_all_groups_fill_the_link_to_a_clients_entry() {
+    let lines = "cluster.machine = 'kv'\nreads.mode = 'index'\nnetwork.bandwidth = '4MB'
+        load = { rate = 1_600, payload = '8KiB', reads = 0.5, keys = 'uniform:50' }";
+    for entry in ["entry=forward", "entry=redirect"] {
+        let ran = SimulatedRun::of_protocols(lines, &["protocol=raft", "replicas=5", "groups=5", "duration=1s", entry]);
+        let evidence = ran.lines()[0]["limit"]["evidence"].to_string();
+        assert!(evidence.contains("from client 0 to replica 4"), "{entry}: {evidence}");
+    }
+}

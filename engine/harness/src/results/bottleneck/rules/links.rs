@@ -4,6 +4,7 @@ use quorumbench_protocols::{Head, NodeId};
 
 use super::{Bottleneck, Evidence, Resource, Used, percent};
 use crate::cluster::NodeRole;
+use crate::spec::EntryName;
 use crate::spec::derived::relays::RouteLink;
 use crate::text::bytes_text;
 
@@ -109,13 +110,10 @@ impl Evidence<'_> {
     fn of_clients(&self, is_outbound: bool) -> impl Iterator<Item = Traffic> {
         let clients = self.nodes().filter(|(_, node)| node.role == NodeRole::Client);
         clients.flat_map(move |(id, node)| {
-            let index = id - self.point.cluster.replicas;
-            let replicas: Vec<usize> = match self.point.entry_of(index).or(self.point.home_of(index)) {
-                Some(replica) if self.point.cluster.groups == 1 => vec![replica],
-                _ => self.serving().map(|(id, _)| id).collect(),
-            };
+            let (replicas, own_share) = self.peers_of_client(id - self.point.cluster.replicas, is_outbound);
             let spread = self.spread_share(is_outbound);
-            let share = spread / self.point.cluster.replicas as f64 + (1.0 - spread) / replicas.len() as f64;
+            let share =
+                spread / self.point.cluster.replicas as f64 + (1.0 - spread) * own_share / replicas.len() as f64;
             let bytes_per_s = if is_outbound { node.sent_bytes_per_s } else { node.received_bytes_per_s };
             let bytes_per_s = share * bytes_per_s.unwrap_or_default();
             replicas.into_iter().map(move |replica| {
@@ -123,6 +121,28 @@ impl Evidence<'_> {
                 Traffic { from, to, bytes_per_s }
             })
         })
+    }
+
+    /// Returns the replicas whose links carry most of a client's bytes in one direction, and their share of those bytes.
+    fn peers_of_client(&self, client: usize, is_outbound: bool) -> (Vec<usize>, f64) {
+        let Self { point, .. } = self;
+        let Some(entry) = point.entry_of(client) else {
+            return match point.home_of(client) {
+                Some(home) if point.cluster.groups == 1 => (vec![home], 1.0),
+                _ => (self.serving().map(|(id, _)| id).collect(), 1.0),
+            };
+        };
+        let is_redirected = point.cluster.entry == EntryName::Redirect;
+        if is_outbound && is_redirected {
+            // The batches of groups that the entry does not lead are sent a second time.
+            let led = f64::from(self.measured.outcome.groups_led[entry][1]) / f64::from(point.cluster.groups);
+            (vec![entry], 1.0 / (2.0 - led))
+        } else if !is_outbound && (is_redirected || point.reads_apart().is_some()) {
+            // Responses then come straight from the leaders.
+            (self.nodes().filter(|(_, node)| node.role == NodeRole::Leader).map(|(id, _)| id).collect(), 1.0)
+        } else {
+            (vec![entry], 1.0)
+        }
     }
 
     /// Returns the share of a client's bytes that belongs to reads which any replica serves. Writes still go to a leader.
