@@ -1,10 +1,13 @@
 //! The doubts about the figures of a point, over its repetitions.
 
 use quorumbench_harness::figures::{Combine, Figure, Scale};
+use quorumbench_harness::results::Percentiles;
 use quorumbench_harness::results::PointWarning;
 use quorumbench_harness::results::doubts::{Doubt, FLAGGED, POLLED, WarningKind, doubts, is_cut_short, warned};
 use quorumbench_harness::results::warnings::{GENERATOR_LIMITED, OVERLOADED};
+use quorumbench_harness::sorting::SharedSort;
 use quorumbench_harness::spec::MIN_ROUNDS;
+use serde::Deserialize;
 use serde_json::Value as Json;
 
 use super::points::{Point, amount};
@@ -67,6 +70,26 @@ impl Point {
         } else {
             [value; 2]
         }
+    }
+
+    /// Returns the medians of two regions if half of the commands come from the faster ones, and those two are far apart. Chance then
+    /// decides which of them the median of all commands is.
+    pub(super) fn median_step(&self) -> Option<[f64; 2]> {
+        const MIN_STEP: f64 = 1.1;
+        let regions = self.lines.first()?["regions"]["each"].as_object()?.values();
+        let mut times: Vec<_> = regions.filter_map(|it| Percentiles::deserialize(&it["response_ns"]).ok()).collect();
+        times.shared_sort_by_key(|times| times.p50);
+        let all: f64 = times.iter().map(|times| times.count as f64).sum();
+        let mut faster: f64 = 0.0;
+        for pair in times.windows(2) {
+            faster += pair[0].count as f64;
+            // The number of commands in one half has a standard deviation of half the root of all.
+            let is_half = (faster - all / 2.0).abs() <= 1.5 * all.sqrt();
+            if is_half && pair[1].p50 as f64 > MIN_STEP * pair[0].p90 as f64 {
+                return Some([pair[0].p50 as f64, pair[1].p50 as f64]);
+            }
+        }
+        None
     }
 
     /// Returns the share of the repetitions with a warning.

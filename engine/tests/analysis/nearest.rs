@@ -1,4 +1,4 @@
-//! The answer to a run in which no setting is eligible, or all settings tie.
+//! The answer to a run in which no setting is eligible, or none is shown to be better.
 
 use serde_json::json;
 
@@ -66,4 +66,36 @@ fn a_sweep_of_linger_shows_the_cpu_time_that_it_saves() {
     let values = &cpu["rows"][0]["values"];
     assert_eq!(cpu["metric"], "cpu");
     assert!(values[0]["value"].as_f64() > values[1]["value"].as_f64());
+}
+
+#[test]
+fn a_median_between_two_regions_decides_nothing() {
+    let config = "name = 'x'
+        cluster = { transport = 'sim', replicas = 5, leader = ['a', 'b'], election_timeout = '2s' }
+        network.round_trips = 'a-b 50ms, a-c 80ms, a-d 200ms, b-c 125ms, b-d 165ms, c-d 170ms'
+        network.regions = 'a+a+b+c+d'
+        network.client_regions = 'all'
+        load = { rate = 400, clients = 4 }
+        run = { warmup = '3s', duration = '3s' }";
+    for seed in ["seed=1", "seed=2", "seed=3"] {
+        assert_eq!(findings(config, &[seed])["best"][0]["metric"], "mean");
+        let best = findings(config, &[seed, "question.metrics=p50"])["best"][0].take();
+        assert_eq!(best["has_effect"], false, "{seed}");
+    }
+}
+
+#[test]
+fn a_slow_follower_keeps_p99_and_a_slow_leader_does_not() {
+    let config = |target: &str| {
+        format!(
+            "name = 'x'
+            cluster.transport = 'sim'
+            cost.command = '100us'
+            load.rate = 1_000
+            run.duration = '3s'
+            faults = [{{ at = '1s', kind = 'slow', factor = 3, target = '{target}' }}]"
+        )
+    };
+    assert_eq!(findings(&config("follower"), &[])["faults_kept_p99"], true);
+    assert_eq!(findings(&config("leader"), &[])["faults_kept_p99"], false);
 }

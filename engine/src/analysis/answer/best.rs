@@ -169,6 +169,7 @@ impl<'a> Contest<'a> {
             sacrifices: self.sacrifices(&leaders, ranking.row),
             alternatives: Vec::new(),
             better: None,
+            has_lost_quorum: outcomes[0].has_lost_quorum(),
             has_effect: outcomes.iter().any(|outcome| outcome.has_effect()),
             ties_somewhere: outcomes.iter().any(|outcome| outcome.leading.len() > leaders.len()),
             extremes: Vec::new(),
@@ -318,8 +319,11 @@ impl<'a> Contest<'a> {
             Some(AcrossFault { at, before_ns: median(&before)?, after_ns })
         };
         let mut others: Vec<AcrossFault> = others.iter().filter_map(across).collect();
-        let best = across(best)?;
-        others.retain(|other| !is_near(other.after_ns[0], best.after_ns[0]));
+        let mut best = across(best)?;
+        if others.iter().all(|other| is_near(other.after_ns[0], best.after_ns[0])) {
+            best.at = Place::of(&ranking.row.conditions, conditions);
+            others.clear();
+        }
         others.shared_sort_by(|a, b| a.after_ns[0].total_cmp(&b.after_ns[0]));
         Some([best].into_iter().chain(others).take(MAX_NAMED).collect())
     }

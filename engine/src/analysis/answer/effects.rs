@@ -24,7 +24,8 @@ pub(super) fn of(study: &Study<'_>, winners: &[&Point], best: &[Best]) -> Vec<Ax
         let is_level = largest.as_ref().is_some_and(|span| {
             matches!(span.verdict, Some(Verdict::Same | Verdict::TooNoisy)) && span.failing.is_empty()
         });
-        let elsewhere = if is_level { elsewhere(metrics, deciding, winners) } else { Vec::new() };
+        let elsewhere =
+            if is_level { elsewhere(metrics, deciding, winners) } else { savings(metrics, deciding, winners) };
         let names = metrics[0].layout.compared.iter().map(|axis| axis.name.clone()).filter(|name| name != LED_BY);
         if !effects.is_empty() || largest.is_some() {
             let axis = Axis { axes: names.collect(), is_asked: index == 0, largest, elsewhere, effects };
@@ -51,6 +52,17 @@ fn elsewhere(metrics: &[Cells<'_>], deciding: usize, winners: &[&Point]) -> Vec<
     let mut of_metrics = metrics.iter().filter_map(|cells| Some(Span { failing: Vec::new(), ..span(cells, winners)? }));
     let with_other_settings = span(&metrics[deciding], &[]).filter(Span::has_effect);
     of_metrics.find(Span::has_effect).into_iter().chain(with_other_settings).collect()
+}
+
+/// Returns the effects of an axis on the costs that it is there to save.
+fn savings(metrics: &[Cells<'_>], deciding: usize, winners: &[&Point]) -> Vec<Span> {
+    let saved =
+        metrics.iter().filter(|cells| cells.figure != metrics[deciding].figure && cells.layout.saves(cells.figure));
+    let spans = saved.filter_map(|cells| largest(cells, winners));
+    spans
+        .map(|(_, span)| Span { failing: Vec::new(), missing_slo: Vec::new(), ..span })
+        .filter(Span::has_effect)
+        .collect()
 }
 
 /// Returns the worst value of an axis over its best, with a number that is higher for a larger effect. The other settings are those

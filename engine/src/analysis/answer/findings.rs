@@ -30,6 +30,8 @@ pub(crate) struct Findings {
     pub(super) problems: Vec<Problem>,
     /// True if there were faults, and no client noticed any.
     pub(super) faults_were_harmless: bool,
+    /// True if, besides, p99 stayed as it was before the first fault.
+    pub(super) faults_kept_p99: bool,
     /// The metrics of the question that no point has.
     pub(super) not_measured: Vec<Metric>,
     pub(super) slo: Option<Slo>,
@@ -282,6 +284,8 @@ pub(super) struct Best {
     pub(super) is_only_candidate: bool,
     /// True if no other settings were run under them, for example because they do not support a fault.
     pub(super) is_only_supported: bool,
+    /// True if the faults took their quorum away.
+    pub(super) has_lost_quorum: bool,
     /// False if no candidate is shown to be worse.
     pub(super) has_effect: bool,
     /// True if further settings are as good under some of the conditions.
@@ -295,7 +299,7 @@ pub(super) struct Best {
     pub(super) ruled_out: Vec<RuledOut>,
     /// Candidates that miss the SLO, but cannot be told from the best by that metric, which is the `doubt`.
     pub(super) narrow_misses: Vec<RuledOut>,
-    /// If their latency does not recover from a fault: their p99, and then those of other settings that differ, the lowest first.
+    /// If their latency does not recover from a fault: their p99, and then that of the other settings with the lowest after it.
     pub(super) p99_across_fault: Vec<AcrossFault>,
     /// The share of the load that they complete during or after a fault, if that is clearly less than all.
     pub(super) completed_in_fault: Option<f64>,
@@ -324,7 +328,7 @@ impl Best {
 /// The p99 of some settings before the first fault, and after the last.
 #[derive(Debug, Serialize)]
 pub(super) struct AcrossFault {
-    /// The settings, and the conditions if the scope has several.
+    /// The settings, unless all eligible ones are alike, and the conditions if the scope has several.
     pub(super) at: Place,
     pub(super) before_ns: f64,
     /// The median and the highest of the repetitions, in which different replicas may have become the leader.
@@ -444,7 +448,8 @@ pub(super) struct Axis {
     pub(super) is_asked: bool,
     /// The largest effect on the metric that ranks the settings.
     pub(super) largest: Option<Span>,
-    /// If that is no effect: the first effect on another metric, and the largest on the same metric with other settings.
+    /// If that is no effect: the first effect on another metric, and the largest on the same metric with other settings. Otherwise
+    /// the effect on a cost that the axis saves.
     pub(super) elsewhere: Vec<Span>,
     /// An effect for each metric, the main one first.
     pub(super) effects: Vec<Effect>,

@@ -51,7 +51,12 @@ impl Layout<'_> {
         };
         // Faults are what a config with any asks about. A slow replica shows in the tail latency rather than as downtime.
         let is_slowed = points.iter().all(|point| is_only_slowed(point));
-        let main = self.family.main.iter().map(|&name| if name == DOWNTIME && is_slowed { "p99" } else { name });
+        let has_median_step = points.iter().any(|point| point.median_step().is_some());
+        let main = self.family.main.iter().map(|&name| match name {
+            DOWNTIME if is_slowed => "p99",
+            "p50" if has_median_step => "mean",
+            _ => name,
+        });
         let (of_faults, others): (Vec<_>, Vec<_>) = main.map(Figure::known).partition(|figure| figure.is_of_faults());
         let is_here = |family: &&registry::Family| family.tables.iter().flat_map(|table| table.figures).any(has);
         let own = registry::families().filter(is_here).flat_map(|family| family.main).map(|name| Figure::known(name));
@@ -99,6 +104,11 @@ impl Layout<'_> {
             }
         }
         figures
+    }
+
+    /// Returns true for a cost that the compared axis is there to save.
+    pub(super) fn saves(&self, figure: Figure) -> bool {
+        self.compared.iter().any(|axis| OF_COSTS.contains(&(axis.name.as_str(), figure.name)))
     }
 
     /// Returns a figure, or its time if it counts periods whose length differs between these points.

@@ -110,6 +110,7 @@ impl Answer {
                 && groups.iter().any(|group| group.results().next().is_some()),
             problems: with_curves().flat_map(|(group, curves)| problems::of(group, &curves.all)).collect(),
             faults_were_harmless: groups.iter().any(problems::has_harmless_faults),
+            faults_kept_p99: groups.iter().any(|it| problems::has_harmless_faults(it) && problems::keeps_p99(it)),
             not_measured,
             slo,
             metrics: values::of(&groups, &compared, &question, &best),

@@ -54,6 +54,14 @@ pub(super) fn has_harmless_faults(group: &Group) -> bool {
     group.results().any(|result| !result.faults.is_empty()) && group.points.iter().all(is_served)
 }
 
+/// Returns true if no repetition with faults has a p99 that is more than a tenth above the one before its first fault.
+pub(super) fn keeps_p99(group: &Group) -> bool {
+    group.results().filter(|result| !result.faults.is_empty()).all(|result| {
+        let before_ns = result.effects.first().and_then(|effect| effect.usual_p99_ns);
+        before_ns.is_some_and(|before_ns| result.response_ns.p99 <= before_ns + before_ns / 10)
+    })
+}
+
 /// Returns true if a point has no warning that shows in the service of its clients.
 pub(super) fn is_served(point: &Point) -> bool {
     let is_of_service =

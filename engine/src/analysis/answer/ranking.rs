@@ -190,10 +190,18 @@ pub(super) fn difference(all: &Cells<'_>, cells: [&Cell<'_>; 2]) -> Difference {
     let is_disturbed = worse.handicap(&cells, disturbs).is_some();
     let is_luck = cells[0].is_zero_by_chance(all.figure, other) || cells[1].is_zero_by_chance(all.figure, base);
     let is_luck = is_luck || cells.iter().all(|cell| is_backoff(cell, all.figure)) && difference.factor() < MAX_BACKOFF;
+    let is_luck = is_luck || all.figure.name == "p50" && may_swap_medians(cells);
     if is_luck || is_disturbed && difference.factor() < MAX_DISTURBANCE {
         difference.evidence = Evidence::Noisy;
     }
     difference
+}
+
+/// Returns true if chance decides which of two medians is the lower, because one of them falls between two regions.
+fn may_swap_medians(cells: [&Cell<'_>; 2]) -> bool {
+    let steps = cells.map(|cell| cell.point.median_step());
+    let [[low, high], [other_low, other_high]] = [0, 1].map(|index| steps[index].unwrap_or([cells[index].size(); 2]));
+    steps.iter().any(Option::is_some) && low <= other_high && other_low <= high
 }
 
 /// Returns true for a tail latency of a few repetitions that retransmission timeouts decide. One more lost packet doubles it.

@@ -9,8 +9,8 @@ use quorumbench_harness::text::{joined, percent_text, thousands, time_text};
 use super::values::{amount, amount_with_interval, best_end, missed, name, with_unit};
 use crate::analysis::answer::caveats::Caveat;
 use crate::analysis::answer::findings::{
-    AcrossFault, Alternative, Axis, Best, Candidate, Extent, Findings, Metric, Obstacle, ObstacleKind, RuledOut, Slo,
-    Span, TieBreak, Value, Verdict,
+    AcrossFault, Alternative, Axis, Best, Candidate, Extent, Findings, Metric, Obstacle, ObstacleKind, RuledOut,
+    Saturation, Span, TieBreak, Value, Verdict,
 };
 use crate::analysis::lines::{Entry, Role};
 use crate::analysis::lists::{bounds, distinct, grouped, listed};
@@ -25,7 +25,8 @@ pub(super) fn best(findings: &Findings) -> Vec<Entry> {
     let mut said = BTreeSet::new();
     for best in &findings.best {
         let text = match best.obstacle {
-            Some(ref obstacle) => nearest(best, obstacle, findings.slo.as_ref()),
+            Some(ref obstacle) => nearest(best, obstacle, findings),
+            None if best.has_lost_quorum => format!("the faults leave no quorum; {}", leaders(best, findings)),
             None => leaders(best, findings),
         };
         let scope = best.scope.full_suffix(MAX_NAMED);
@@ -104,11 +105,13 @@ fn alternative(Alternative { at, extremes, consequence }: &Alternative) -> Strin
 
 fn rise(AcrossFault { at, before_ns, after_ns }: &AcrossFault) -> String {
     let [before, usual, worst] = [*before_ns, after_ns[0], after_ns[1]].map(time_text);
-    if is_multiple(after_ns[1] / after_ns[0]) {
-        format!("from {before} to {usual} with {at} ({worst} in the worst repetition)")
+    let with = if at.is_empty() { String::new() } else { format!(" with {at}") };
+    let worst = if is_multiple(after_ns[1] / after_ns[0]) {
+        format!(" ({worst} in the worst repetition)")
     } else {
-        format!("from {before} to {usual} with {at}")
-    }
+        String::new()
+    };
+    format!("from {before} to {usual}{with}{worst}")
 }
 
 /// Returns a statement for each axis. An axis of several studies has that of the first in which it has an effect.
@@ -152,7 +155,7 @@ fn leaders(best: &Best, findings: &Findings) -> String {
     let within_slo = if excludes_some && figure.name != SLO_RATE.name { " within the SLO" } else { "" };
     // Settings that are only too noisy to tell from the best may have quite another value.
     let whose = match &best.tie_break {
-        _ if best.undecided.is_empty() || best.has_lower_bounds || figure.name == SLO_RATE.name => String::new(),
+        _ if best.undecided.is_empty() || best.has_lower_bounds => String::new(),
         Some(tie_break) if !tie_break.best.contains(&best.at) => " at best".into(),
         _ => format!(" with {}", best.at),
     };
@@ -168,10 +171,14 @@ fn leaders(best: &Best, findings: &Findings) -> String {
         } else {
             "too noisy to tell which"
         };
-        clauses.push(cause.into());
+        let why = findings.bottlenecks.iter().find_map(|saturation| match saturation {
+            Saturation::LowerBound { why, .. } if best.has_lower_bounds && best.part.is_empty() => Some(why),
+            _ => None,
+        });
+        clauses.push(why.map_or_else(|| cause.into(), |why| format!("{cause}: {why}")));
     } else if !best.tied.is_empty() {
         let has_none = best.tie_break.is_none() && best.values.len() > 1;
-        let also = if has_none { ", and no other metric separates them" } else { "" };
+        let also = if has_none { ", and no other metric below separates them" } else { "" };
         clauses.push(format!("they tie{}{also}", within(best.within)));
     }
     if best.ties_somewhere {
@@ -197,7 +204,8 @@ fn runner_up(figure: Figure, Candidate { at, value, ratio, verdict }: &Candidate
     format!("next is {at} ({distance}{doubt})")
 }
 
-fn nearest(best: &Best, obstacle: &Obstacle, slo: Option<&Slo>) -> String {
+fn nearest(best: &Best, obstacle: &Obstacle, findings: &Findings) -> String {
+    let slo = findings.slo.as_ref();
     let nearest = alternatives(&best.leaders());
     let (doubt, values) = (obstacle.doubt, with(&value_texts(best)));
     let (claim, why) = match (obstacle.kind, obstacle.missed) {
@@ -208,7 +216,13 @@ fn nearest(best: &Best, obstacle: &Obstacle, slo: Option<&Slo>) -> String {
             let more = if obstacle.missed_conditions > 1 { ", and another condition is missed" } else { "" };
             let flaw = if kind == ObstacleKind::Failure { format!(" ({doubt})") } else { String::new() };
             let cause = if obstacle.is_without_fault { super::WITHOUT_FAULT } else { "" };
-            let worst = if obstacle.distance < 1.0 { " in the worst repetition" } else { "" };
+            let worst = match findings.basis.repetitions {
+                Some([_, most]) if most > 1 && figure.combine == Combine::Sum => {
+                    format!(" in {most} repetitions together, because a condition on a count limits their sum")
+                }
+                _ if obstacle.distance < 1.0 => " in the worst repetition".into(),
+                _ => String::new(),
+            };
             (
                 "meets the SLO",
                 format!(
@@ -303,7 +317,7 @@ fn largest_effect(span: &Span, is_measured: bool) -> String {
     let [best_amount, worst_amount] = [&span.best, worst].map(|value| amount(figure, value));
     let ratio = span.ratio.filter(|&ratio| has_telling_ratios(figure) && distance(ratio, false) != "0");
     let [mut best_name, worst_name] = [&span.best, worst].map(|value| quoted(&value.name));
-    if verdict.differs() && span.tied.len() < MAX_NAMES {
+    if verdict.differs() && ratio.is_some() && span.tied.len() < MAX_NAMES {
         best_name =
             joined(&[best_name].into_iter().chain(span.tied.iter().map(|name| quoted(name))).collect::<Vec<_>>(), "or");
     }

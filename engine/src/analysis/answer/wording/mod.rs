@@ -29,7 +29,8 @@ const MAX_SETTINGS: usize = 14;
 pub(super) fn lines(findings: &Findings) -> Vec<Line> {
     let mut values: Vec<Line> = findings.metrics.iter().map(|values| values::line(values, findings)).collect();
     if findings.faults_were_harmless {
-        let text = "none: after each fault, the gaps between responses were usual for this load";
+        let p99 = if findings.faults_kept_p99 { ", and p99 stayed within 10 % of its earlier value" } else { "" };
+        let text = format!("none: after each fault, the gaps between responses were usual for this load{p99}");
         values.insert(0, Line::new("Downtime", [Entry::main(text)]));
     }
     let [mut grave, mut others] = problems(findings);
@@ -46,7 +47,8 @@ pub(super) fn lines(findings: &Findings) -> Vec<Line> {
     ];
     // A curve is overloaded on purpose.
     let has_failure = findings.knee.is_none() && spans().next().is_some_and(|span| !span.failing.is_empty());
-    let leading = if has_decision || has_failure { 0 } else { values.len().min(1) };
+    let leads = findings.faults_were_harmless || !has_decision && !has_failure;
+    let leading = if leads { values.len().min(1) } else { 0 };
     lines.extend(values.drain(..leading));
     lines.push(Line::new("Sustained", findings.knee.iter().map(|it| Entry::main(knee(it)))));
     lines.push(Line::new("What matters", effects::axes(findings)));
@@ -214,7 +216,7 @@ fn slo(slo: &Slo, findings: &Findings) -> Vec<Entry> {
         } else {
             "by the mean, and some trials miss it"
         };
-        entries.push(Entry::main(format!("that is {part}{}: {name} reaches {value}", scope.full_suffix(MAX_NAMED))));
+        entries.push(Entry::main(format!("it is met {part}{}: {name} reaches {value}", scope.full_suffix(MAX_NAMED))));
     }
     entries.extend(slo.may_time_out_at.iter().map(|scope| {
         let at = scope.full_suffix(MAX_NAMED);
@@ -231,6 +233,7 @@ fn slo(slo: &Slo, findings: &Findings) -> Vec<Entry> {
                 missed_value(miss)
             )
         }
+        ([_], _, Some(_)) if slo.met_at.is_some() => missed_value(miss),
         _ => miss_text(miss),
     };
     let before =

@@ -20,8 +20,11 @@ pub(super) fn line(values: &Values, findings: &Findings) -> Line {
     let is_plain = figure.percentile().is_some()
         || ["throughput", "no-service", "mean", MAX_THROUGHPUT.name, SLO_RATE.name].contains(&figure.name);
     let mut notes = Vec::from_iter((!is_plain).then(|| figure.definition.to_owned()));
-    if figure.combine == Combine::Sum && findings.basis.repetitions.is_some_and(|[_, most]| most > 1) {
+    let is_repeated = findings.basis.repetitions.is_some_and(|[_, most]| most > 1);
+    if is_repeated && figure.combine == Combine::Sum {
         notes.push("the sum of all repetitions".into());
+    } else if is_repeated && figure.is_share() && all().any(|it| it.value >= 1.0 && !it.doubts.is_empty()) {
+        notes.push("in a typical repetition".into());
     }
     if figure.name == "no-service" && findings.problems.iter().any(|problem| problem.kind == "other_outage") {
         notes.push("without the outages that no fault caused".into());
