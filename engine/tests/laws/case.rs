@@ -184,10 +184,11 @@ impl Case {
         config
     }
 
-    /// Returns the line that adds the fault to a config.
-    pub(super) fn faults(&self) -> String {
+    /// Returns the line that adds the fault to a config, with a point for each of its times.
+    pub(super) fn faults(&self, times_s: &[f64]) -> String {
+        let at: Vec<String> = times_s.iter().map(|time_s| format!("{time_s}s")).collect();
         let Self { fault, target, fault_s, .. } = self;
-        format!("faults = [{{ at = '{FAULT_AT_S}s', kind = '{fault}', target = '{target}', for = '{fault_s}s' }}]\n")
+        format!("faults = [{{ at = {at:?}, kind = '{fault}', target = '{target}', for = '{fault_s}s' }}]\n")
     }
 
     fn try_add(&mut self, key: &str, value: &str) {
@@ -199,8 +200,9 @@ impl Case {
 
     /// Returns whether each protocol takes all settings. A key without an effect is an error, which keeps out other families' keys.
     fn is_valid(&self) -> bool {
-        let parses =
-            |protocol, rate| Spec::parse(&(self.config(&[protocol], rate) + &self.faults()), "law", &[]).is_ok();
+        let parses = |protocol, rate| {
+            Spec::parse(&(self.config(&[protocol], rate) + &self.faults(&[FAULT_AT_S])), "law", &[]).is_ok()
+        };
         PROTOCOLS.into_iter().all(|protocol| parses(protocol, None) && parses(protocol, Some("100")))
     }
 

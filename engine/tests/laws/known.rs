@@ -440,3 +440,12 @@ fn the_writes_of_all_groups_fill_the_link_to_a_clients_entry() {
         assert!(evidence.contains("from client 0 to replica 4"), "{entry}: {evidence}");
     }
 }
+
+#[test]
+fn waits_behind_large_values_after_a_fault_do_not_prolong_its_recovery() {
+    let lines = "cluster.machine = 'kv'\nbatch.formed_by = 'leader'\ncost.sync = '5ms'\nrun.seed = 60028
+        load = { rate = 61, payload = '95% 1KiB + 5% 32KiB', reads = 0.5, keys = 'zipf:200:0.9' }
+        faults = [{ at = '1s', kind = 'power-off', target = 'follower', for = '1s' }]";
+    let set = ["protocol=raft", "replicas=7", "nic=50Mbit", "warmup=500ms", "duration=6400ms", "repetitions=16"];
+    SimulatedRun::of_protocols(lines, &set).has("/faults/0/throughput_back_ns", 0.0..1.5e9);
+}

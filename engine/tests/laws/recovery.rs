@@ -8,6 +8,8 @@ use super::throughput::Peak;
 
 const MAX_UTILISATION: f64 = 0.7;
 const WARMUP_S: f64 = 0.5;
+/// Times of a fault that meet every phase of the cycle of snapshots.
+const SPREAD_FAULTS_S: [f64; 8] = [1.0, 1.3, 1.7, 2.2, 2.8, 3.5, 4.3, 5.2];
 /// The shortest time for which clients wait for responses at the end of a run.
 const DRAIN_S: f64 = 2.0;
 
@@ -45,13 +47,24 @@ impl Trial<'_> {
             self.require_no_collapse(&run)?;
             return Ok(Some(self.highest_utilisation(&run) / MAX_UTILISATION));
         }
-        obeys(&run).map(|()| None)
+        self.require_recovery(&run)?;
+        if self.takes_snapshots() && self.require_equal_times(&run).is_err() {
+            // A snapshot during the catch-up replaces the rest of the log. All repetitions take theirs at nearly the same times.
+            let allowed_s = run.lines().iter().map(|line| self.allowed_s(&run, line)).fold(0.0, f64::max);
+            run = self.run_at(&SPREAD_FAULTS_S, allowed_s + 2.0, 2)?;
+        }
+        self.require_equal_times(&run).map(|()| None)
     }
 
     fn run(&self, after_s: f64, repetitions: u32) -> Result<Run, Stop> {
+        self.run_at(&[FAULT_AT_S], after_s, repetitions)
+    }
+
+    /// Runs a point for each protocol and each time of the fault.
+    fn run_at(&self, times_s: &[f64], after_s: f64, repetitions: u32) -> Result<Run, Stop> {
         let rate = format!("{:.0}", self.utilisation * self.peak.per_s);
-        let config = self.case.config(&PROTOCOLS, Some(&rate)) + &self.case.faults();
-        Run::of(&config, WARMUP_S, FAULT_AT_S + self.case.fault_s + after_s, repetitions)
+        let config = self.case.config(&PROTOCOLS, Some(&rate)) + &self.case.faults(times_s);
+        Run::of(&config, WARMUP_S, times_s[times_s.len() - 1] + self.case.fault_s + after_s, repetitions)
     }
 
     fn highest_utilisation(&self, run: &Run) -> f64 {
@@ -141,6 +154,9 @@ impl Trial<'_> {
         let utilisation = self.highest_utilisation(run);
         let head_start_s = if has_election { self.replay_s() * utilisation / (1.0 - utilisation) } else { 0.0 };
         let multipaxos = (multipaxos + head_start_s).min(multipaxos.max(raft));
+        // Raft's follower receives only as fast as its disk writes, so only there can a later snapshot replace the rest of the log.
+        let may_skip_log = self.takes_snapshots() && self.case.has("cost.disk_bandwidth");
+        let raft = if may_skip_log { raft.max(multipaxos) } else { raft };
         // A new leader sends to a paused replica's socket at once, but ZAB's must wait until that replica connects.
         if self.case.fault == "pause" && has_election {
             return require("catch-up", &[raft, multipaxos], slack_s);

@@ -56,5 +56,5 @@ pub(super) fn longest_usual_wait_ns(median_ns: u64) -> u64 {
 }
 
 /// The shortest wait without a fault or an election that counts as an outage. Busy machines cause shorter ones.
-const MIN_OTHER_OUTAGE_NS: u64 = 100_000_000;
+pub(super) const MIN_OTHER_OUTAGE_NS: u64 = 100_000_000;
 const MAX_USUAL_WAIT_NS: u64 = 1_000_000_000;

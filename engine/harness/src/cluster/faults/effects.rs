@@ -1,7 +1,8 @@
 //! The service after each fault: the outage that it began, and the throughput that it left.
 //!
 //! An outage belongs to the fault that began it, however many follow, and counts for no other. One that begins after a
-//! second of service, and four election timeouts after the last fault stopped hampering the cluster, belongs to none.
+//! second of service, and four election timeouts after the last fault stopped hampering the cluster, belongs to none. So does one
+//! below 100 ms, without an election, that begins 100 ms after that.
 //! The answer names the longest such outage, also in a run without faults, if it spans an election, or is far longer
 //! than the median latency.
 
@@ -15,6 +16,7 @@ use super::done::Done;
 use super::offer::Offer;
 use super::recovery::{Aftermath, Demand};
 use super::report::{FaultReport, gap_ns};
+use crate::cluster::downtime::MIN_OTHER_OUTAGE_NS;
 use crate::cluster::event::{Event, EventKind, voters_up};
 use crate::registry::usual_wait_ns;
 use crate::sorting::SharedSort;
@@ -189,8 +191,18 @@ impl Evidence<'_> {
         // A stream with few commands meets a fault late.
         let streams = (load.clients * usize::from(cluster.groups)) as f64;
         let arrival_ns = load.arrival.rate().map_or(0, |rate| (5e9 * streams / rate) as u64);
-        let calm_ns = MIN_CALM_NS.max(4 * cluster.election_timeout.as_nanos() as u64).max(arrival_ns);
-        wait.during.start.saturating_sub(since) >= calm_ns && !self.is_silent(since, wait.during.start)
+        // A fault may cause an election long after its end. A short wait without one has another cause by then, such as a large value.
+        let calm_ns = if wait.length_ns() < MIN_OTHER_OUTAGE_NS && !self.has_election(wait) {
+            MIN_OTHER_OUTAGE_NS
+        } else {
+            MIN_CALM_NS.max(4 * cluster.election_timeout.as_nanos() as u64)
+        };
+        wait.during.start.saturating_sub(since) >= calm_ns.max(arrival_ns) && !self.is_silent(since, wait.during.start)
+    }
+
+    fn has_election(&self, wait: &Wait) -> bool {
+        let during = wait.during.start.cast_signed()..wait.during.end.cast_signed();
+        self.events.iter().any(|event| event.kind == EventKind::Leader && during.contains(&event.at_ns))
     }
 
     /// Returns the outage of a paused client that had nothing in flight, and so did not wait.
