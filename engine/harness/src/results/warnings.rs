@@ -67,7 +67,9 @@ pub enum Warning {
     #[error("too_few_samples: {} from {count} commands", percentiles.join(", "))]
     TooFewSamples { percentiles: Vec<&'static str>, count: u64 },
     /// Commands were never answered.
-    #[error("unanswered: {commands} commands timed out; their latency is counted up to that moment")]
+    #[error(
+        "unanswered: {commands} commands got no response in time; their latency is counted until the client gave up"
+    )]
     Unanswered { commands: u64 },
     /// No command that was due in the window was ever answered.
     #[error(

@@ -91,7 +91,7 @@ const SERVICE: &[WarningKind] = &[
         .marks(Failing, OVERLOADED).told("Overloaded: ").of_overload(),
     found("dead_client", Commands(faults::dead_client)),
     loss_or_violation(ERRORS, Some("/commands"), UNANSWERED).of_overload(),
-    warning("unanswered", "commands timed out; their latency is counted up to that moment",
+    warning("unanswered", "commands got no response in time; their latency is counted until the client gave up",
         "raise load.timeout, or lower the load")
         .marks(Failing, UNANSWERED).unless_shared().measured_by(ERRORS).of_overload(),
     loss_or_violation(&["shed", "availability"], Some("/commands"), "rejected commands").of_overload(),

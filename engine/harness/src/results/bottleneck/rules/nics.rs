@@ -3,7 +3,7 @@
 use quorumbench_node::relays::Topology;
 use quorumbench_protocols::NodeId;
 
-use super::{Bottleneck, Evidence, MIN_SATURATED, Resource, Used, percent};
+use super::{Bottleneck, Evidence, MIN_BACKLOGGED, MIN_SATURATED, Resource, Used, percent};
 use crate::cluster::{NodeRole, NodeUse};
 use crate::text::bytes_text;
 
@@ -28,7 +28,9 @@ impl Evidence<'_> {
         let of_replicas = self.fullest_nic(replicas.flat_map(both));
         // A client's NIC is as full as that of a replica to which it alone sends.
         let of_clients = self.fullest_nic((self.point.cluster.replicas..self.point.nodes()).flat_map(both));
-        let is_fuller = of_clients.as_ref()?.share > of_replicas.as_ref().map_or(0.0, |used| used.share) + MAX_TIE;
+        let replicas_share = of_replicas.as_ref().map_or(0.0, |used| used.share);
+        // More clients gain nothing if a replica's NIC is full too.
+        let is_fuller = of_clients.as_ref()?.share > replicas_share + MAX_TIE && replicas_share < MIN_BACKLOGGED;
         if is_fuller { of_clients } else { of_replicas }
     }
 
