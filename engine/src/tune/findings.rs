@@ -77,7 +77,7 @@ fn recommendation(outcome: &TuneOutcome, space: &Space, plan: &Plan) -> Vec<Entr
         TuneConclusion::NoBetter if space.axes.is_empty() => return Vec::new(),
         TuneConclusion::NoBetter => Entry::main(match promising {
             Some(other) => format!(
-                "undecided: {} has the best median, but is not shown to be better than the current {}",
+                "undecided: {} has a better median, but is not shown to be better than the current {}",
                 other.settings.text(),
                 plan.default.text()
             ),

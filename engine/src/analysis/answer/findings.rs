@@ -125,7 +125,10 @@ pub(super) struct Slo {
     pub(super) unstable_at: Option<Scope>,
     /// The metrics of random trials whose condition allows no case, and is met. No number of trials proves that.
     pub(super) unproven: Vec<Metric>,
-    pub(super) slow_parts: Vec<SlowPart>,
+    /// The points that meet a condition, although their slowest trials or their worst region do not.
+    pub(super) slow_parts: Vec<WorseValue>,
+    /// The points that meet a condition on a count, although theory expects more cases.
+    pub(super) lucky: Vec<WorseValue>,
     /// The points that meet a condition on downtime only on the large side of a network partition.
     pub(super) cut_off_at: Option<Scope>,
     /// The points that meet a condition on errors, and whose clients may time out in another election.
@@ -151,9 +154,9 @@ pub(super) struct Measurement {
     pub(super) value: f64,
 }
 
-/// The points that meet a condition, although their slowest trials or their worst region do not, and the highest value of those.
+/// The points that meet a condition, and the highest of their related values that miss it.
 #[derive(Debug, Serialize)]
-pub(super) struct SlowPart {
+pub(super) struct WorseValue {
     pub(super) metric: Metric,
     pub(super) value: f64,
     pub(super) scope: Scope,

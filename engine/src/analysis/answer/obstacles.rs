@@ -25,7 +25,7 @@ pub(super) fn of(point: &Point, figure: Figure, limits: Option<&Limits>) -> Opti
             .or_else(|| failure(point, figure, limits))
             .or_else(|| lack_of_values(point, figure))
             .or_else(|| growing_queue(point, figure))
-            .or_else(|| fresh_by_luck(point, limits?))?;
+            .or_else(|| met_by_luck(point, limits?))?;
         Some(limits.map_or(flaw, |limits| with_miss(&flaw, point, limits)))
     };
     violation(point, limits)
@@ -171,12 +171,19 @@ fn lost_quorum(point: &Point, figure: Figure) -> Option<Obstacle> {
     Some(Obstacle { is_void_if_shared: true, ..Obstacle::new(ObstacleKind::Failure, doubt.kind.mark) })
 }
 
-/// Finds quorums that had no stale read only because the run was short, under an SLO that allows none.
-fn fresh_by_luck(point: &Point, limits: &Limits) -> Option<Obstacle> {
-    let allows_none = |limit: &Limit| limit.figure.name == "stale-reads" && !limit.admits(f64::EPSILON);
-    let is_luck = has_disjoint_quorums(point) && limits.limits().iter().any(allows_none);
-    (is_luck && missed_slo(point, limits).is_none())
-        .then(|| Obstacle::new(ObstacleKind::Doubt, "its quorums need not overlap, so reads can be stale"))
+/// Finds a point that meets the SLO only because the run was too short for a stale read, or for the cases that theory expects.
+fn met_by_luck(point: &Point, limits: &Limits) -> Option<Obstacle> {
+    let doubt = |limit: &Limit| match limit.figure {
+        Figure { name: "stale-reads", .. } if !limit.admits(f64::EPSILON) && has_disjoint_quorums(point) => {
+            Some("its quorums need not overlap, so reads can be stale")
+        }
+        Figure { combine: Combine::Sum, .. } if !limit.admits(point.theory(limit.figure)?) => {
+            Some("theory expects it to miss the SLO")
+        }
+        _ => None,
+    };
+    let doubt = limits.limits().iter().find_map(doubt)?;
+    missed_slo(point, limits).is_none().then(|| Obstacle::new(ObstacleKind::Doubt, doubt))
 }
 
 /// Finds a cluster that elects leaders without a fault in half of its repetitions. Its median may look like that of a stable one.

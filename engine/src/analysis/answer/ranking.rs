@@ -9,6 +9,7 @@ use quorumbench_harness::sorting::SharedSort;
 
 use super::cells::{Cell, Cells, Row};
 use super::findings::{Extent, Metric, Obstacle, ObstacleKind};
+use super::problems;
 use crate::analysis::compare::statistics::ratio;
 use crate::analysis::evidence::{Chance, Circumstances, Difference, Evidence, MIN_DIFFERENCE, range_of_ratios};
 use crate::analysis::points::amount;
@@ -233,10 +234,18 @@ fn obstacle_among(cell: &Cell<'_>, candidates: &[&Cell<'_>]) -> Option<Obstacle>
         own
     } else if is_cut_off(&cell) && !candidates.iter().all(is_cut_off) {
         Some(Obstacle::new(ObstacleKind::Failure, "down on the small side"))
+    } else if candidates.iter().any(|other| is_steadier(other, cell)) {
+        Some(Obstacle::new(ObstacleKind::Doubt, "healthy leaders were deposed in some runs"))
     } else {
         let doubt = cell.handicap(candidates, is_doubtful);
         doubt.map(|mark| Obstacle::new(ObstacleKind::Doubt, mark)).or(own)
     }
+}
+
+/// Returns true if a longer election timeout kept the healthy leaders that another cell lost.
+fn is_steadier(cell: &Cell<'_>, other: &Cell<'_>) -> bool {
+    let [own_ns, other_ns] = [cell, other].map(|it| amount(it.point.axis("election_timeout")));
+    own_ns > other_ns && problems::has(other.point, "deposed") && !problems::has(cell.point, "deposed")
 }
 
 fn is_doubtful(kind: &WarningKind) -> bool {

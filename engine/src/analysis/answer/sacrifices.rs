@@ -13,10 +13,9 @@ pub(super) fn sacrifice(axis: &str, point: &Point) -> Option<&'static str> {
     let listed = rows.find(|(own, values, _)| *own == axis && values.contains(&value)).map(|(_, _, text)| *text);
     listed.or_else(|| match axis {
         "protocol" => ProtocolName::named(value)?.merges().then_some("replicas agree only eventually"),
-        "election_timeout" => ["timeout_too_short", "deposed"]
-            .iter()
-            .any(|code| problems::has(point, code))
-            .then_some("a stall can depose a healthy leader"),
+        "election_timeout" => {
+            problems::has(point, "timeout_too_short").then_some("a stall can depose a healthy leader")
+        }
         "client_timeout" => may_time_out(point).then_some("commands can time out during an election"),
         "resend" => (amount(value)? < point.value(Figure::known("p50"))?)
             .then_some("clients resend before a response can arrive"),

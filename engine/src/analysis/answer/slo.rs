@@ -4,7 +4,7 @@ use quorumbench_harness::figures::{Combine, Figure};
 use quorumbench_harness::results::WORLD;
 use serde_json::{Value as Json, json};
 
-use super::findings::{Measurement, Metric, Miss, NarrowMargin, Slo, SloRate, SlowPart, WORST_REGION};
+use super::findings::{Measurement, Metric, Miss, NarrowMargin, Slo, SloRate, WORST_REGION, WorseValue};
 use super::problems;
 use super::ranking::{MANY_ELECTIONS, cost};
 use super::sacrifices::may_time_out;
@@ -59,6 +59,10 @@ pub(super) fn judge(limits: &Limits, groups: &[Group]) -> Slo {
         fastest,
         above_fastest: above_fastest.flatten(),
         unproven: limits.limits().iter().filter(|limit| is_unproven(limit)).map(|limit| Metric(limit.figure)).collect(),
+        lucky: groups
+            .iter()
+            .flat_map(|group| limits.limits().iter().filter_map(|it| lucky_count(limits, it, group)))
+            .collect(),
         slow_parts: groups
             .iter()
             .flat_map(|group| limits.limits().iter().filter_map(|it| slow_part(limits, it, group)))
@@ -69,7 +73,7 @@ pub(super) fn judge(limits: &Limits, groups: &[Group]) -> Slo {
     }
 }
 
-fn slow_part(limits: &Limits, limit: &Limit, group: &Group) -> Option<SlowPart> {
+fn slow_part(limits: &Limits, limit: &Limit, group: &Group) -> Option<WorseValue> {
     let name = limit.figure.name;
     let is_mean = limit.figure.is_mean() && !limit.figure.is_share();
     let named = Figure::named(&if is_mean { format!("{name}-p99") } else { format!("{WORST_REGION}{name}") });
@@ -78,12 +82,31 @@ fn slow_part(limits: &Limits, limit: &Limit, group: &Group) -> Option<SlowPart> 
         Some(figure) => point.value(figure),
         None => point.lines.iter().filter_map(|line| tail.p99_of_trials(line)).reduce(f64::max),
     };
+    worse_value(limits, limit, group, tail, &of_point)
+}
+
+/// Finds the points that meet a condition on a count, although theory expects more cases.
+fn lucky_count(limits: &Limits, limit: &Limit, group: &Group) -> Option<WorseValue> {
+    if limit.figure.combine != Combine::Sum {
+        return None;
+    }
+    worse_value(limits, limit, group, limit.figure, &|point| point.theory(limit.figure))
+}
+
+/// Returns the points that meet the limits, and would miss one by another of their values.
+fn worse_value(
+    limits: &Limits,
+    limit: &Limit,
+    group: &Group,
+    figure: Figure,
+    of_point: &dyn Fn(&Point) -> Option<f64>,
+) -> Option<WorseValue> {
     let [met, all] = met(limits, group);
-    let mut tails: Vec<_> = met.into_iter().filter_map(|point| Some((&point.at, of_point(point)?))).collect();
-    tails.retain(|&(_, value)| !limit.admits(value));
-    let (some, values): (Vec<_>, Vec<f64>) = tails.into_iter().unzip();
+    let mut worse: Vec<_> = met.into_iter().filter_map(|point| Some((&point.at, of_point(point)?))).collect();
+    worse.retain(|&(_, value)| !limit.admits(value));
+    let (some, values): (Vec<_>, Vec<f64>) = worse.into_iter().unzip();
     let (value, all) = (values.into_iter().reduce(f64::max)?, all.iter().map(|point| &point.at).collect::<Vec<_>>());
-    Some(SlowPart { metric: Metric(tail), value, scope: Scope::of(&some, &all, &group.axes_but(&[WORLD])) })
+    Some(WorseValue { metric: Metric(figure), value, scope: Scope::of(&some, &all, &group.axes_but(&[WORLD])) })
 }
 
 /// Returns the points that meet the limits, and have a flaw.

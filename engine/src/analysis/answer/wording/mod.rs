@@ -8,8 +8,8 @@ use quorumbench_harness::text::{bytes_text, joined, percent_text, rate_text, sho
 
 use super::caveats::{Basis, Caveat, Inequality, UnlimitedResource};
 use super::findings::{
-    Findings, IGNORE_BUSY, Knee, Measurement, Miss, NarrowMargin, Problem, Saturation, Slo, SloRate, SlowPart,
-    Unfinished, Value, WORST_REGION,
+    Findings, IGNORE_BUSY, Knee, Measurement, Miss, NarrowMargin, Problem, Saturation, Slo, SloRate, Unfinished, Value,
+    WORST_REGION, WorseValue,
 };
 use crate::analysis::limits::Cause;
 use crate::analysis::lines::{Entry, Line, Role};
@@ -209,7 +209,7 @@ fn slo(slo: &Slo, findings: &Findings) -> Vec<Entry> {
             "the condition on {name} held in these trials, but more trials may find a rare case"
         )));
     }
-    for SlowPart { metric, value, scope } in &slo.slow_parts {
+    for WorseValue { metric, value, scope } in &slo.slow_parts {
         let (name, value) = (metric.0.label(), values::with_unit(metric.0, *value));
         let part = if name.starts_with(WORST_REGION) {
             "over all clients, and those of some region miss it"
@@ -217,6 +217,12 @@ fn slo(slo: &Slo, findings: &Findings) -> Vec<Entry> {
             "by the mean, and some trials miss it"
         };
         entries.push(Entry::main(format!("it is met {part}{}: {name} reaches {value}", scope.full_suffix(MAX_NAMED))));
+    }
+    for WorseValue { metric, value, scope } in &slo.lucky {
+        let (name, value, at) = (metric.0.label(), metric.0.text(*value), scope.full_suffix(MAX_NAMED));
+        entries.push(Entry::main(format!(
+            "it is met only by luck{at}: theory expects {value} {name}, and a longer run would miss it"
+        )));
     }
     entries.extend(slo.may_time_out_at.iter().map(|scope| {
         let at = scope.full_suffix(MAX_NAMED);

@@ -1,4 +1,4 @@
-//! The answer to a run in which no setting is eligible, or none is shown to be better.
+//! The answer where the values alone do not decide: no setting is eligible, all tie, or one wins by luck.
 
 use serde_json::json;
 
@@ -98,4 +98,32 @@ fn a_slow_follower_keeps_p99_and_a_slow_leader_does_not() {
     };
     assert_eq!(findings(&config("follower"), &[])["faults_kept_p99"], true);
     assert_eq!(findings(&config("leader"), &[])["faults_kept_p99"], false);
+}
+
+#[test]
+fn a_saga_without_anomalies_meets_the_slo_only_by_luck() {
+    let config = "name = 'x'
+        cluster = { transport = 'sim', machine = 'bank', groups = 3 }
+        transactions = { scheme = ['2pc', 'saga'], accounts = 300_000, audits = 0.05 }
+        load.rate = 300
+        run.duration = '2s'
+        question.slo = 'anomalies<=0'";
+    let found = findings(config, &[]);
+    assert_eq!(found["slo"]["misses"], json!([]));
+    assert_eq!(found["slo"]["lucky"][0]["scope"]["at"], json!([{"scheme": ["saga"]}]));
+    assert_eq!(found["best"][0]["is_only_eligible"], true);
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn a_timeout_that_lost_a_healthy_leader_once_yields_to_a_longer_one_that_lost_none() {
+    let config = "name = 'x'
+        cluster = { transport = 'sim', election_timeout = ['150ms', '400ms'], heartbeat = '10ms' }
+        network = { delay = '3ms', jitter = '4ms', jitter_distribution = 'pareto' }
+        load.rate = 300
+        run = { duration = '20s', repetitions = 5, seed = 6103 }
+        faults = [{ at = '8s', kind = 'power-off' }]";
+    let best = findings(config, &[])["best"][0].take();
+    assert_eq!(best["at"], json!({"election_timeout": "400ms"}));
+    assert_eq!(best["ruled_out"], json!([{"names": ["150ms"], "doubt": "healthy leaders were deposed in some runs"}]));
 }
