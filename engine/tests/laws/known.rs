@@ -449,3 +449,16 @@ fn waits_behind_large_values_after_a_fault_do_not_prolong_its_recovery() {
     let set = ["protocol=raft", "replicas=7", "nic=50Mbit", "warmup=500ms", "duration=6400ms", "repetitions=16"];
     SimulatedRun::of_protocols(lines, &set).has("/faults/0/throughput_back_ns", 0.0..1.5e9);
 }
+
+#[test]
+#[ignore = "long unless optimised"]
+fn a_retry_storm_of_read_modify_writes_after_a_fault_names_the_setting() {
+    let lines = "cluster.machine = 'kv'\nload = { rate = 700, payload = '2KiB', rmw = 0.3, keys = 'uniform:100' }
+        faults = [{ at = '1s', kind = 'pause', target = [0, 1], for = '2s' }]";
+    let set = ["protocol=raft", "nic=50Mbit", "duration=12s"];
+    let storm = SimulatedRun::of_protocols(lines, &set);
+    assert!(warning(&storm.lines()[0], "hot_key").is_some_and(|text| text.contains("load.on_conflict")));
+
+    let advised = SimulatedRun::of_protocols(lines, &[&set[..], &["on_conflict=fail"]].concat());
+    advised.has("/errors", 0.0..1.0);
+}
