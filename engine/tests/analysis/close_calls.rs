@@ -127,3 +127,18 @@ fn a_timeout_that_lost_a_healthy_leader_once_yields_to_a_longer_one_that_lost_no
     assert_eq!(best["at"], json!({"election_timeout": "400ms"}));
     assert_eq!(best["ruled_out"], json!([{"names": ["150ms"], "doubt": "healthy leaders were deposed in some runs"}]));
 }
+
+#[test]
+#[ignore = "long unless optimised"]
+fn a_curve_that_ties_under_load_and_loses_at_a_light_one_comes_with_the_winner_there() {
+    let config = "name = 'x'
+        cluster.transport = 'sim'
+        batch.linger = ['0s', '5ms']
+        cost = { slot = '300us', command = '100us' }
+        load = { rate = 'auto', clients = 4 }
+        run = { warmup = '200ms', duration = '1s', seed = 6414 }";
+    let found = findings(config, &[]);
+    assert_eq!(found["best"][1]["tie_break"]["best"], json!([{"linger": "5ms"}]));
+    let lightest = &found["best"][2];
+    assert_eq!((&lightest["at"], &lightest["tied"]), (&json!({"linger": "0s"}), &json!([])));
+}

@@ -299,7 +299,8 @@ impl<'a> Contest<'a> {
                 };
                 let is_count = figure.is_share() || figure.combine == Combine::Sum;
                 let is_rare = pair.0.is_zero_by_chance(figure, &pair.1.compared());
-                if is_rare || !is_count && difference(cells, pair.into()).evidence != Evidence::Differs {
+                let is_close = |it: Difference| it.evidence != Evidence::Differs && it.factor() < MAX_NARROW;
+                if is_rare || !is_count && is_close(difference(cells, pair.into())) {
                     cases.push((figure.label(), self.place(cell).to_string()));
                 }
             }
@@ -484,4 +485,6 @@ fn is_open(difference: &Difference) -> bool {
 }
 
 const MAX_OPEN: f64 = 2.0;
+/// The factor from which a noisy miss of the SLO is not said to be as good as the best.
+const MAX_NARROW: f64 = 1.5;
 const MAX_FALLEN_SHARE: f64 = 0.9;

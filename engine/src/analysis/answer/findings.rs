@@ -326,6 +326,11 @@ impl Best {
     pub(super) fn leaders(&self) -> Vec<&Place> {
         [&self.at].into_iter().chain(&self.tied).chain(&self.undecided).collect()
     }
+
+    /// Returns the leaders that remain after a tie-break.
+    pub(super) fn recommended(&self) -> Vec<&Place> {
+        self.tie_break.as_ref().map_or_else(|| self.leaders(), |tie_break| tie_break.best.iter().collect())
+    }
 }
 
 /// The p99 of some settings before the first fault, and after the last.

@@ -164,7 +164,8 @@ fn winners_at_light_load(study: &Study<'_>, at_equal_load: &[Best]) -> Vec<Best>
     // Only the first metric counts, because the lowest rate has too few commands for tail latencies.
     let contest = Contest::of(&study.at_light_load[..1], 0);
     let mut found: Vec<Best> = contest.iter().flat_map(Contest::findings).collect();
-    let is_new = |own: &Best| at_equal_load.iter().all(|other| !own.leaders().contains(&&other.at));
+    let is_new =
+        |own: &Best| at_equal_load.iter().all(|other| other.recommended().iter().any(|it| !own.leaders().contains(it)));
     found.retain(|own| own.obstacle.is_none() && !at_equal_load.is_empty() && is_new(own));
     found
 }

@@ -67,7 +67,7 @@ pub(super) fn judge(limits: &Limits, groups: &[Group]) -> Slo {
             .iter()
             .flat_map(|group| limits.limits().iter().filter_map(|it| slow_part(limits, it, group)))
             .collect(),
-        unstable_at: met_although(limits, groups, |point| problems::is_usual(point, "deposed")),
+        unstable_at: met_although(limits, groups, |point| problems::has(point, "deposed")),
         may_time_out_at: met_although(limits, groups, |point| is_limited("errors") && may_time_out(point)),
         cut_off_at: met_although(limits, groups, |point| is_limited("no-service") && problems::has(point, "cut_off")),
     }
