@@ -133,7 +133,7 @@ fn a_timeout_that_lost_a_healthy_leader_once_yields_to_a_longer_one_that_lost_no
 fn a_curve_that_ties_under_load_and_loses_at_a_light_one_comes_with_the_winner_there() {
     let config = "name = 'x'
         cluster.transport = 'sim'
-        batch.linger = ['0s', '5ms']
+        batch.linger = ['0s', '1ms', '5ms']
         cost = { slot = '300us', command = '100us' }
         load = { rate = 'auto', clients = 4 }
         run = { warmup = '200ms', duration = '1s', seed = 6414 }";

@@ -462,3 +462,10 @@ fn a_retry_storm_of_read_modify_writes_after_a_fault_names_the_setting() {
     let advised = SimulatedRun::of_protocols(lines, &[&set[..], &["on_conflict=fail"]].concat());
     advised.has("/errors", 0.0..1.0);
 }
+
+#[test]
+fn cores_that_lead_no_group_add_nothing_to_the_load_of_a_link() {
+    let lines = "network.bandwidth = '4MB'\nload = { rate = 2_500, payload = '8KiB' }";
+    let set = ["protocol=raft", "replicas=5", "groups=5", "cores=3", "nic=100Mbit", "duration=1s"];
+    assert_eq!(SimulatedRun::of_protocols(lines, &set).lines()[0]["limit"]["name"], "a leader's NIC");
+}

@@ -115,7 +115,9 @@ impl Evidence<'_> {
             let share =
                 spread / self.point.cluster.replicas as f64 + (1.0 - spread) * own_share / replicas.len() as f64;
             let bytes_per_s = if is_outbound { node.sent_bytes_per_s } else { node.received_bytes_per_s };
-            let bytes_per_s = share * bytes_per_s.unwrap_or_default();
+            // Frames that wait for a full NIC count as sent, although no link has carried them.
+            let max_bytes_per_s = self.point.nic().map_or(f64::INFINITY, |nic| nic as f64);
+            let bytes_per_s = share * bytes_per_s.unwrap_or_default().min(max_bytes_per_s);
             replicas.into_iter().map(move |replica| {
                 let (from, to) = if is_outbound { (id, replica) } else { (replica, id) };
                 Traffic { from, to, bytes_per_s }
@@ -185,8 +187,17 @@ impl Evidence<'_> {
 
     fn utilisation(&self, Traffic { from, to, bytes_per_s }: Traffic) -> f64 {
         let bandwidth = self.point.way(from, to).bandwidth.filter(|_| from != to);
-        // The other cores of both ends share the link, and send as much.
-        bandwidth.map_or(0.0, |bandwidth| self.point.cores() as f64 * bytes_per_s / bandwidth as f64)
+        bandwidth.map_or(0.0, |bandwidth| self.sharing_cores(from, to) as f64 * bytes_per_s / bandwidth as f64)
+    }
+
+    /// Returns the number of cores that use a link about as much as its own ends do. With few groups, only some cores of a server lead.
+    fn sharing_cores(&self, from: usize, to: usize) -> usize {
+        let Self { point, .. } = self;
+        if point.cores() == 1 || !self.routes.is_empty() {
+            return point.cores();
+        }
+        let server = point.server_of(if from < point.cluster.replicas { from } else { to });
+        self.serving().filter(|&(id, _)| point.server_of(id) == server).count().max(1)
     }
 }
 
