@@ -8,7 +8,7 @@ use super::throughput::Peak;
 
 const MAX_UTILISATION: f64 = 0.7;
 const WARMUP_S: f64 = 0.5;
-/// Times of a fault that meet every phase of the cycle of snapshots.
+/// Start times of a fault, spread so that they fall at different distances from a snapshot.
 const SPREAD_FAULTS_S: [f64; 8] = [1.0, 1.3, 1.7, 2.2, 2.8, 3.5, 4.3, 5.2];
 /// The shortest time for which clients wait for responses at the end of a run.
 const DRAIN_S: f64 = 2.0;

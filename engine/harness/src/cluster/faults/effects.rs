@@ -1,8 +1,8 @@
 //! The service after each fault: the outage that it began, and the throughput that it left.
 //!
 //! An outage belongs to the fault that began it, however many follow, and counts for no other. One that begins after a
-//! second of service, and four election timeouts after the last fault stopped hampering the cluster, belongs to none. So does one
-//! below 100 ms, without an election, that begins 100 ms after that.
+//! second of service, and four election timeouts after the last fault stopped hampering the cluster, belongs to none.
+//! For an outage below 100 ms without an election, 100 ms of service are enough.
 //! The answer names the longest such outage, also in a run without faults, if it spans an election, or is far longer
 //! than the median latency.
 
