@@ -4,7 +4,7 @@ use quorumbench_node::measure::{Outage, Wait, Window};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::event::EventKind;
+use super::event::has_election;
 use super::outcome::Outcome;
 use crate::registry::wait_for_blocks;
 use crate::spec::Point;
@@ -43,10 +43,8 @@ impl Outcome {
         let service = &self.recording.service;
         let by_design_ns = wait_for_blocks(point).max(8 * point.longest_way()).as_nanos() as u64;
         let usual_ns = longest_usual_wait_ns(service.value_at_quantile(0.5)).max(by_design_ns);
-        let during = outage.at_ns.cast_signed()..(outage.at_ns + outage.length_ns).cast_signed();
-        let has_election =
-            self.events.iter().any(|event| event.kind == EventKind::Leader && during.contains(&event.at_ns));
-        has_election || outage.length_ns > usual_ns.max(MIN_OTHER_OUTAGE_NS) && !service.is_empty()
+        has_election(&self.events, &(outage.at_ns..outage.at_ns + outage.length_ns))
+            || outage.length_ns > usual_ns.max(MIN_OTHER_OUTAGE_NS) && !service.is_empty()
     }
 }
 

@@ -1,5 +1,7 @@
 //! Events while a point is measured, and the voters that they leave.
 
+use std::ops::Range;
+
 use crate::fault_kinds::FaultEffect;
 use crate::spec::{FaultKind, Point};
 use quorumbench_protocols::quorum::majority;
@@ -25,6 +27,13 @@ impl Event {
         let mut last = || earlier.find(|other| other.kind == EventKind::Leader || other.node == self.node);
         self.kind == EventKind::Leader && last().is_none_or(|last| last.kind != self.kind || last.node != self.node)
     }
+}
+
+/// Returns whether a replica became leader `during` a part of the window. The `events` are in order of time.
+pub(super) fn has_election(events: &[Event], during: &Range<u64>) -> bool {
+    let [start, end] =
+        [during.start, during.end].map(|at_ns| events.partition_point(|event| event.at_ns < at_ns.cast_signed()));
+    events[start..end.max(start)].iter().any(|event| event.kind == EventKind::Leader)
 }
 
 /// Kind of event in a cluster.

@@ -17,7 +17,7 @@ use super::offer::Offer;
 use super::recovery::{Aftermath, Demand};
 use super::report::{FaultReport, gap_ns};
 use crate::cluster::downtime::MIN_OTHER_OUTAGE_NS;
-use crate::cluster::event::{Event, EventKind, voters_up};
+use crate::cluster::event::{Event, has_election, voters_up};
 use crate::registry::usual_wait_ns;
 use crate::sorting::SharedSort;
 use crate::spec::{Arrival, Fault, FaultKind, Point};
@@ -164,12 +164,9 @@ impl Evidence<'_> {
         let usual = early.iter().map(Wait::length_ns).max().unwrap_or_default();
         // The time before the fault may have too few waits to show how long a large value holds up the others.
         let by_latency = if self.offer.is_some() { usual_p99_ns.unwrap_or(0).min(MAX_USUAL_P99_NS) } else { 0 };
-        let elections = self.events.iter().filter(|event| event.kind == EventKind::Leader);
-        let elections: BTreeSet<u64> = elections.filter_map(|event| event.at_ns.try_into().ok()).collect();
         waits.retain(|wait| {
-            let has_election = elections.range(wait.during.clone()).next().is_some();
             wait.length_ns() > 2 * usual.max(by_latency)
-                || has_election
+                || has_election(self.events, &wait.during)
                 || wait.during.end == length && wait.length_ns() > usual
         });
         waits.shared_sort_by_key(|wait| wait.during.start);
@@ -192,17 +189,12 @@ impl Evidence<'_> {
         let streams = (load.clients * usize::from(cluster.groups)) as f64;
         let arrival_ns = load.arrival.rate().map_or(0, |rate| (5e9 * streams / rate) as u64);
         // A fault may cause an election long after its end. A short wait without one has another cause by then, such as a large value.
-        let calm_ns = if wait.length_ns() < MIN_OTHER_OUTAGE_NS && !self.has_election(wait) {
+        let calm_ns = if wait.length_ns() < MIN_OTHER_OUTAGE_NS && !has_election(self.events, &wait.during) {
             MIN_OTHER_OUTAGE_NS
         } else {
             MIN_CALM_NS.max(4 * cluster.election_timeout.as_nanos() as u64)
         };
         wait.during.start.saturating_sub(since) >= calm_ns.max(arrival_ns) && !self.is_silent(since, wait.during.start)
-    }
-
-    fn has_election(&self, wait: &Wait) -> bool {
-        let during = wait.during.start.cast_signed()..wait.during.end.cast_signed();
-        self.events.iter().any(|event| event.kind == EventKind::Leader && during.contains(&event.at_ns))
     }
 
     /// Returns the outage of a paused client that had nothing in flight, and so did not wait.
