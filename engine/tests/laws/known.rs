@@ -469,3 +469,10 @@ fn cores_that_lead_no_group_add_nothing_to_the_load_of_a_link() {
     let set = ["protocol=raft", "replicas=5", "groups=5", "cores=3", "nic=100Mbit", "duration=1s"];
     assert_eq!(SimulatedRun::of_protocols(lines, &set).lines()[0]["limit"]["name"], "a leader's NIC");
 }
+
+#[test]
+fn a_window_that_is_full_because_commits_wait_at_a_nic_is_not_the_bottleneck() {
+    let lines = "load = { rate = 1_400, payload = '8KiB', clients = 3 }";
+    let set = ["protocol=raft", "groups=8", "window=8", "delay=250us", "nic=50Mbit", "warmup=1s", "duration=3s"];
+    assert_eq!(SimulatedRun::of_protocols(lines, &set).lines()[0]["limit"]["name"], "a leader's NIC");
+}

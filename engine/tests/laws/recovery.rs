@@ -39,8 +39,7 @@ impl Trial<'_> {
         // Most cases need neither the whole allowed time, nor a mean over several random timeouts and losses.
         for repetitions in [1, 4, 16] {
             if !is_too_busy(&run) && obeys(&run).is_err() {
-                let allowed_s = run.lines().iter().map(|line| self.allowed_s(&run, line)).fold(0.0, f64::max);
-                run = self.run(allowed_s + 2.0, repetitions)?;
+                run = self.run(self.observed_s(&run), repetitions)?;
             }
         }
         if is_too_busy(&run) {
@@ -50,8 +49,7 @@ impl Trial<'_> {
         self.require_recovery(&run)?;
         if self.takes_snapshots() && self.require_equal_times(&run).is_err() {
             // A snapshot during the catch-up replaces the rest of the log. All repetitions take theirs at nearly the same times.
-            let allowed_s = run.lines().iter().map(|line| self.allowed_s(&run, line)).fold(0.0, f64::max);
-            run = self.run_at(&SPREAD_FAULTS_S, allowed_s + 2.0, 2)?;
+            run = self.run_at(&SPREAD_FAULTS_S, self.observed_s(&run), 2)?;
         }
         self.require_equal_times(&run).map(|()| None)
     }
@@ -86,6 +84,11 @@ impl Trial<'_> {
         // Clients fit their batches to the first leaders, so a busier one pays for the headers of batches that are too small.
         let headers = (number(line, "/cost/wire_bytes_per_command") / self.peak.wire_bytes_per_command).clamp(1.0, 1.5);
         utilisation * headers * most("end") / most("start")
+    }
+
+    /// Returns how long a run must go on after the fault to show that each protocol has recovered in time.
+    fn observed_s(&self, run: &Run) -> f64 {
+        run.lines().iter().map(|line| self.allowed_s(run, line)).fold(0.0, f64::max) + 2.0
     }
 
     /// Returns three times the time for an election, and for the spare capacity to make up for it and for the fault.

@@ -35,11 +35,12 @@
 //! 1. The most utilised CPU, link, NIC or disk, if the whole load moves from one to the next, so that their shares add
 //!    up to 80 %, and takes five times as long as one command would. If nodes outnumber cores, these stand for any CPU.
 //!    In a closed loop with full batches and room in its window, it is `load.outstanding`.
-//! 2. `batch.window`, if it is 90 % full, batches wait for it, and commits are as quick as when idle.
-//! 3. `load.outstanding` or `load.in_flight_limit`, if it is reached, and commits are as quick as when idle.
-//! 4. A replica's CPU, if it is 80 % busy.
-//! 5. Any NIC that is 97 % busy, although the window is full: the clients' batches may delay the commits.
-//! 6. The locks of transactions, if 30 % of the first attempts hit one.
+//! 2. A replica's NIC that is 97 % busy, if commits take five times as long as the config's delays and syncs.
+//! 3. `batch.window`, if it is 90 % full, batches wait for it, and commits are as quick as when idle.
+//! 4. `load.outstanding` or `load.in_flight_limit`, if it is reached, and commits are as quick as when idle.
+//! 5. A replica's CPU, if it is 80 % busy.
+//! 6. Any NIC that is 97 % busy, although the window is full: the clients' batches may delay the commits.
+//! 7. The locks of transactions, if 30 % of the first attempts hit one.
 //!
 //! A commit is as quick as when idle up to 2.5 times the shortest, plus 200 us. In virtual time without loss, where
 //! every speed is known, this is not asked.
@@ -159,6 +160,11 @@ impl<'a> Evidence<'a> {
             .or_else(|| {
                 self.convoy(&[&disk, &replica, &peers, &nic], &[&client, &requests, &other_nic])
                     .map(|limit| self.or_shared_cores(limit))
+            })
+            // Under a lasting backlog at a replica's NIC, even the shortest commit has waited there.
+            .or_else(|| {
+                above(&other_nic, MIN_BACKLOGGED)
+                    .filter(|limit| limit.resource == Resource::Nic && self.has_outgrown_delays())
             })
             .or_else(|| self.in_flight())
             .or_else(|| above(&replica, MIN_NEARLY_BUSY))

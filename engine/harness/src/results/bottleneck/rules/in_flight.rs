@@ -79,6 +79,11 @@ impl Evidence<'_> {
         (took_ns <= MAX_DELAY_GROWTH * delay_ns && !lacks_cpu).then(|| self.in_flight())?
     }
 
+    /// Returns whether the config's delays explain so little of the time in flight that most of it is spent in a queue.
+    pub(super) fn has_outgrown_delays(&self) -> bool {
+        self.time_in_flight_ns().is_some_and(|(took_ns, delay_ns)| took_ns >= MIN_CONVOY_GROWTH * delay_ns)
+    }
+
     /// Names the most utilised of the resources that work one after the other on the whole load. They are those of the commit, and
     /// those of clients.
     pub(super) fn convoy(&self, of_commit: &[&Option<Used>], of_clients: &[&Option<Used>]) -> Option<Bottleneck> {
