@@ -12,6 +12,7 @@ HOME=$(getent passwd "$(id -u)" | cut -d: -f6)
 
 # Set up in a new process namespace, so that everything ends with this command.
 if [ "${1-}" != inside ]; then
+    [ -x /usr/sbin/sshd ] || { echo "four-hosts.sh: /usr/sbin/sshd is missing. Install openssh-server." >&2; exit 1; }
     exec unshare --mount --net --uts --pid --fork --kill-child=KILL --mount-proc \
         "$(realpath "$0")" inside "$(realpath "$1")" "$2"
 fi
