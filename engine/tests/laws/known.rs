@@ -476,3 +476,12 @@ fn a_window_that_is_full_because_commits_wait_at_a_nic_is_not_the_bottleneck() {
     let set = ["protocol=raft", "groups=8", "window=8", "delay=250us", "nic=50Mbit", "warmup=1s", "duration=3s"];
     assert_eq!(SimulatedRun::of_protocols(lines, &set).lines()[0]["limit"]["name"], "a leader's NIC");
 }
+
+#[test]
+#[ignore = "long unless optimised"]
+fn a_cpu_that_is_busy_with_frames_which_wait_for_a_nic_is_not_the_bottleneck() {
+    let lines = "cost = { frame = '100us', kib = '25us' }\nbatch = { commands = 256, formed_by = 'leader' }
+        load = { rate = 920, payload = '16KiB', clients = 3 }";
+    let set = ["protocol=zab", "replicas=5", "groups=16", "delay=2ms", "nic=100Mbit", "warmup=1s", "duration=15s"];
+    assert_eq!(SimulatedRun::of_protocols(lines, &set).lines()[0]["limit"]["name"], "a leader's NIC");
+}

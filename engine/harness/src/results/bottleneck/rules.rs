@@ -12,7 +12,8 @@
 //! 1. The disk, if it spends 85 % of its time on bytes, syncs left out.
 //! 2. A link, if committed batches, or answers, take 85 % of its configured bandwidth.
 //! 3. The leader's NIC, if it sends 97 % of the time, and no follower of the quorum is as busy. With relays, also a
-//!    relay's NIC, or the leader's if it receives 97 % of the time. The leader's sending side wins a tie.
+//!    relay's NIC, or the leader's if it receives 97 % of the time. The leader's sending side wins a tie. Any other
+//!    NIC of a replica counts if the mean commit takes ten times as long as the shortest.
 //! 4. A real connection on which data waits most of the time; or a connection's send buffer or QUIC window, if 85 % of it is
 //!    in flight; or `batch.linger`, if a closed loop's commands spend a quarter of their time on it; or `batch.window`, or the
 //!    outstanding commands, if they are used up, and the config's delays and syncs explain the time within 30 %, unless a
@@ -121,6 +122,8 @@ impl<'a> Evidence<'a> {
         let above = |used: &Option<Used>, min: f64| {
             used.as_ref().filter(|used| used.share >= min).map(|used| used.limit.clone())
         };
+        let full_replica_nic = above(&other_nic, MIN_BACKLOGGED).filter(|limit| limit.resource == Resource::Nic);
+        let do_followers_keep_up = follower.is_none_or(|(_, busy)| busy < MIN_BACKLOGGED);
         let is_client_busier = client.as_ref().map(|used| used.share) >= replica.as_ref().map(|used| used.share);
         self.server_errors()
             .or_else(|| self.streams())
@@ -130,7 +133,9 @@ impl<'a> Evidence<'a> {
             .or_else(|| self.loss_bursts())
             .or_else(|| above(&disk, MIN_SATURATED))
             .or_else(|| above(&commits, MIN_SATURATED))
-            .or_else(|| above(&nic, MIN_BACKLOGGED).filter(|_| follower.is_none_or(|(_, busy)| busy < MIN_BACKLOGGED)))
+            .or_else(|| above(&nic, MIN_BACKLOGGED).filter(|_| do_followers_keep_up))
+            // A leader's CPU may be busy with frames that then wait for the NIC of a follower.
+            .or_else(|| full_replica_nic.clone().filter(|_| do_followers_keep_up && self.has_slowed_commits()))
             .or_else(|| self.forwarder())
             .or_else(|| self.backlogged_connection(false))
             .or_else(|| above(&connection, MIN_SATURATED))
@@ -162,10 +167,7 @@ impl<'a> Evidence<'a> {
                     .map(|limit| self.or_shared_cores(limit))
             })
             // Under a lasting backlog at a replica's NIC, even the shortest commit has waited there.
-            .or_else(|| {
-                above(&other_nic, MIN_BACKLOGGED)
-                    .filter(|limit| limit.resource == Resource::Nic && self.has_outgrown_delays())
-            })
+            .or_else(|| full_replica_nic.filter(|_| self.has_outgrown_delays()))
             .or_else(|| self.in_flight())
             .or_else(|| above(&replica, MIN_NEARLY_BUSY))
             .or_else(|| above(&other_nic, MIN_BACKLOGGED))
