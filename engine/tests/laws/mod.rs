@@ -86,7 +86,7 @@ fn try_laws(case: &Case) -> Result<(), Stop> {
 
 fn try_open_loops(case: &Case, peak: Peak) -> Result<(), Stop> {
     recovery::after_fault(case, peak)?;
-    throughput::open_loop(case, peak.per_s)
+    throughput::open_loop(case, peak)
 }
 
 /// Removes each setting without which the same law is still broken.

@@ -13,6 +13,8 @@ pub(super) struct Peak {
     /// The lowest throughput, which max throughput is at least.
     pub(super) per_s: f64,
     pub(super) wire_bytes_per_command: f64,
+    /// The bytes a second that the clients of the case's protocol sent.
+    request_bytes_per_s: f64,
 }
 
 /// Tries a closed loop of each protocol.
@@ -35,7 +37,7 @@ pub(super) fn closed_loop(case: &Case) -> Result<Peak, Stop> {
         run = long_run(&config)?;
         require_equal_throughput(&run)?;
     }
-    Ok(peak_of(&run))
+    Ok(peak_of(case, &run))
 }
 
 /// Measures the closed loops for long enough that a congestion window settles under packet loss.
@@ -47,14 +49,14 @@ pub(super) fn steady_peak(case: &Case) -> Result<Peak, Stop> {
     if case.has("cluster.entry") && point.cluster.observers > 0 && point.servers() == point.cluster.observers + 1 {
         return steady_peak(&case.with("cluster.learners", "0"));
     }
-    Ok(peak_of(&run))
+    Ok(peak_of(case, &run))
 }
 
 fn long_run(config: &str) -> Result<Run, Stop> {
     Run::of(config, 5.0, 40.0, 2)
 }
 
-fn peak_of(run: &Run) -> Peak {
+fn peak_of(case: &Case, run: &Run) -> Peak {
     // A window may hold a round of responses more than its share, which Little's law does not count.
     let outstanding = number(&run.lines()[0], "/axes/outstanding");
     let throughput = |protocol| {
@@ -63,14 +65,26 @@ fn peak_of(run: &Run) -> Peak {
     Peak {
         per_s: PROTOCOLS.map(throughput).into_iter().fold(f64::INFINITY, f64::min),
         wire_bytes_per_command: run.mean("raft", "/cost/wire_bytes_per_command"),
+        request_bytes_per_s: run.mean_of(case.protocol, request_bytes_per_s),
     }
 }
 
+fn request_bytes_per_s(line: &Json) -> f64 {
+    let nodes = line["nodes"]["each"].as_array().expect("nodes");
+    nodes.iter().filter(|node| node["role"] == "client").map(|client| number(client, "/sent_bytes_per_s")).sum()
+}
+
 /// Tries open loops of one protocol, below and above the throughput of the closed loop.
-pub(super) fn open_loop(case: &Case, peak: f64) -> Result<(), Stop> {
-    let at = |share: f64| case.config(&[case.protocol], Some(&format!("{:.0}", share * peak)));
-    Run::of(&at(0.7), 1.0, 3.0, 1)?.require_quiet()?;
-    advice_works(case, 2.0 * peak, 3.0).or_else(|_| advice_works(case, 2.0 * peak, 15.0))?;
+pub(super) fn open_loop(case: &Case, peak: Peak) -> Result<(), Stop> {
+    let config = case.config(&[case.protocol], Some(&format!("{:.0}", 0.7 * peak.per_s)));
+    let mut run = Run::of(&config, 1.0, 3.0, 1)?;
+    // A short window may draw so many large values that its load is not below max throughput, and `overloaded` is true.
+    let line = &run.lines()[0];
+    if warning(line, "overloaded").is_some() && request_bytes_per_s(line) >= 0.95 * peak.request_bytes_per_s {
+        run = Run::of(&config, 1.0, 30.0, 1)?;
+    }
+    run.require_quiet()?;
+    advice_works(case, 2.0 * peak.per_s, 3.0).or_else(|_| advice_works(case, 2.0 * peak.per_s, 15.0))?;
     // A curve costs more than all other runs together.
     if !case.seed.is_multiple_of(25) {
         return Ok(());
