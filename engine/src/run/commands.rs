@@ -259,6 +259,7 @@ fn evaluate(job: &mut Job<'_>, examined: Examined) -> Result<(PointRecord, Measu
     result.warnings.extend(settings::capped_setting(experiment.spec, point));
     result.warnings.extend(hosts.iter().flat_map(|hosts| placed::warnings(point, outcome, hosts, check)));
     result.warnings.extend(stalls::warnings(point, stalls, result.response_ns.p50));
+    result.warnings.extend(stalls::snapshot_storm(point, stalls, &result));
     result.chosen.extend(hosts.iter().flat_map(|hosts| placed::chosen(point, hosts)));
     result.core_round_trip_ns = round_trip;
     references.compare(point, &mut result);

@@ -1,9 +1,9 @@
 //! Warnings about stalls of nodes.
 
 use quorumbench_harness::cluster::{Stall, StallCause};
-use quorumbench_harness::results::PointWarning;
+use quorumbench_harness::results::{PointRecord, PointWarning};
 use quorumbench_harness::spec::Point;
-use quorumbench_harness::text::{thousands, time_text};
+use quorumbench_harness::text::{bytes_text, thousands, time_text};
 
 /// Returns a warning for each stall that is long, or stands out from the median response time.
 pub(super) fn warnings(point: &Point, stalls: &[Stall], p50_ns: u64) -> impl Iterator<Item = PointWarning> {
@@ -11,6 +11,34 @@ pub(super) fn warnings(point: &Point, stalls: &[Stall], p50_ns: u64) -> impl Ite
         .iter()
         .filter(move |stall| stall.longest_ns > MAX_UNNAMED_NS.min(2 * p50_ns))
         .map(|stall| warning(point, stall))
+}
+
+/// Warns if a cluster fell behind after a fault, because the commands that wait for one snapshot make the next one due. A point
+/// without faults has a bottleneck instead.
+pub(super) fn snapshot_storm(point: &Point, stalls: &[Stall], result: &PointRecord) -> Option<PointWarning> {
+    let stall = stalls.iter().find(|stall| stall.cause == StallCause::SnapshotWrite)?;
+    let is_behind = result.errors > 0 || result.is_overloaded();
+    let is_repeated = stall.count > point.servers() as u64;
+    if result.faults.is_empty() || result.is_warned("early_overload") || !is_behind || !is_repeated {
+        return None;
+    }
+    let stored_share = (1.0 - point.read_share()) * point.copies() as f64 / point.voters() as f64;
+    let writes = stored_share * point.load.arrival.rate()? * stall.longest_ns as f64 / 1e9;
+    let bytes = writes * point.payloads().mean() as f64;
+    let slots = writes / result.cost.commands_per_slot;
+    let (amount, key) = if bytes >= point.cluster.snapshot_bytes as f64 {
+        (bytes_text(bytes), "cluster.snapshot_bytes")
+    } else if slots >= point.cluster.snapshot_slots as f64 {
+        (format!("{} slots", thousands(slots)), "cluster.snapshot_slots")
+    } else {
+        return None;
+    };
+    let length = time_text(stall.longest_ns as f64);
+    let text = format!(
+        "one snapshot makes the next one due: the longest took {length}, and the load writes {amount} in that time; raise {key} \
+         well above that"
+    );
+    Some(PointWarning::new("snapshot_storm", text))
 }
 
 fn warning(point: &Point, stall: &Stall) -> PointWarning {

@@ -485,3 +485,19 @@ fn a_cpu_that_is_busy_with_frames_which_wait_for_a_nic_is_not_the_bottleneck() {
     let set = ["protocol=zab", "replicas=5", "groups=16", "delay=2ms", "nic=100Mbit", "warmup=1s", "duration=15s"];
     assert_eq!(SimulatedRun::of_protocols(lines, &set).lines()[0]["limit"]["name"], "a leader's NIC");
 }
+
+#[test]
+#[ignore = "long unless optimised"]
+fn snapshots_that_make_each_other_due_after_a_fault_name_the_setting() {
+    let lines = "cluster.machine = 'kv'\nstorage.blocking = true\ncost = { sync = '1ms', disk_bandwidth = '4MB' }
+        load = { rate = 330, payload = '8KiB', inserts = 0.4, keys = 'uniform:200' }
+        faults = [{ at = '1s', kind = 'isolate', target = 'follower', for = '2s' }]";
+    let storm = SimulatedRun::of_protocols(lines, &["duration=25s", "snapshot_bytes=4MiB"]);
+    for line in &storm.lines() {
+        assert!(warning(line, "snapshot_storm").is_some_and(|text| text.contains("cluster.snapshot_bytes")));
+    }
+
+    let advised = SimulatedRun::of_protocols(lines, &["duration=25s", "snapshot_bytes=64MiB"]);
+    advised.has("/errors", 0.0..1.0);
+    assert!(advised.lines().iter().all(|line| warning(line, "snapshot_storm").is_none()));
+}

@@ -9,6 +9,9 @@ use serde_json::Value as Json;
 
 use crate::support::desk::Desk;
 
+/// The warnings that name a key with which no protocol can work.
+const HOPELESS: [&str; 3] = ["timeout_too_short", "hot_key", "snapshot_storm"];
+
 /// The reason why a config is not tried further.
 #[derive(Debug)]
 pub(super) enum Stop {
@@ -45,7 +48,7 @@ impl Run {
         run.require("it runs", run.document["points"].is_array(), || said.err.clone())?;
         let is_hopeless = |line: &Json| {
             let has_backed_off = line["limit"]["name"] == "bursts of packet loss";
-            has_backed_off || warning(line, "timeout_too_short").or(warning(line, "hot_key")).is_some()
+            has_backed_off || HOPELESS.iter().any(|code| warning(line, code).is_some())
         };
         if run.lines().iter().any(is_hopeless) {
             return Err(Stop::Hopeless);

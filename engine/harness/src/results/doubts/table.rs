@@ -60,6 +60,8 @@ const SERVICE: &[WarningKind] = &[
         "raise cluster.election_timeout, or lower load.payload or batch.bytes").told(""),
     warning(HOT_KEY, "read-modify-writes at a hot key conflicted so often that some timed out, or outlasted the run",
         "set load.on_conflict to \"fail\", or spread load.keys").told(""),
+    warning("snapshot_storm", "after a fault, snapshots took so long that each made the next one due, and the cluster fell behind",
+        "raise cluster.snapshot_bytes or cluster.snapshot_slots, or use a faster disk").told(""),
     found("no_quorum", Commands(faults::no_quorum)),
     found("no_election", Commands(faults::no_election)),
     found("minority", Line(faults::lacks_quorum)).marks(Doubtful, QUORUM).unless_shared().untold(),
