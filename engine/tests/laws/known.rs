@@ -501,3 +501,12 @@ fn snapshots_that_make_each_other_due_after_a_fault_name_the_setting() {
     advised.has("/errors", 0.0..1.0);
     assert!(advised.lines().iter().all(|line| warning(line, "snapshot_storm").is_none()));
 }
+
+#[test]
+fn the_only_relay_of_a_larger_rotating_group_fills_its_links() {
+    let lines = "cluster.relays = 'rotating:3'\nload = { rate = 970, payload = '8KiB', clients = 2 }";
+    let set = ["protocol=raft", "replicas=5", "window=64", "delay=500us", "bandwidth=4MB", "warmup=1s", "duration=3s"];
+    let ran = SimulatedRun::of_protocols(lines, &set);
+    ran.has("/completed_per_s", 470.0..490.0);
+    assert_eq!(ran.lines()[0]["limit"]["name"], "a link between replicas");
+}

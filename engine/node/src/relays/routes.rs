@@ -80,6 +80,11 @@ impl Routes {
         matches!(self.topology, Topology::Rotating(_))
     }
 
+    /// Returns the choices of relays that a leader with these healthy `followers` takes in turn.
+    pub fn rankings(&self, followers: PeerSet) -> impl ExactSizeIterator<Item = Ranking> + use<> {
+        (0..self.relays_per_group(followers)).map(|turn| Ranking { turn, demoted: PeerSet::EMPTY })
+    }
+
     /// Fills `hops` with one for each recipient of a leader's frame, relays before those behind them.
     pub fn plan(&self, leader: NodeId, to: PeerSet, ranking: Ranking, hops: &mut Vec<Hop>) {
         hops.clear();
@@ -135,14 +140,18 @@ impl Routes {
         {
             return each(relay, to.without(relay));
         }
-        // Connections get equal shares of a full NIC, so each group has as many relays as the smallest one, or that would fall behind.
-        let relays = (to.minus(demoted).len() / fan_out).max(1);
+        let relays = self.relays_per_group(to.minus(demoted));
         for first in 0..fan_out.min(to.len()) {
             let mut members = self.nearest_first(sender, to, demoted).skip(first).step_by(fan_out);
             let group: PeerSet = members.clone().collect();
             let relay = members.nth(turn % relays).expect("the index is within the group");
             each(relay, group.without(relay));
         }
+    }
+
+    fn relays_per_group(&self, healthy: PeerSet) -> usize {
+        // Connections get equal shares of a full NIC, so each group has as many relays as the smallest one, or that would fall behind.
+        if let Topology::Rotating(fan_out) = self.topology { (healthy.len() / fan_out).max(1) } else { 1 }
     }
 
     fn split_by_region(

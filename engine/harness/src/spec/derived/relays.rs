@@ -54,28 +54,18 @@ impl Point {
 
     /// Returns the links from a group's leader to its first members, with or without relays.
     pub(crate) fn route_links(&self, group: u16, leader: usize) -> Vec<RouteLink> {
-        let link = |from: NodeId, to: NodeId, share, onward: PeerSet| RouteLink {
+        let rankings = match self.routes() {
+            Some(routes) => routes.rankings(self.followers(group, leader)).collect(),
+            None => vec![Ranking::default()],
+        };
+        let share = 1.0 / rankings.len() as f64;
+        let link = |Hop { from, to, onward, .. }| RouteLink {
             from: from.0 as usize,
             to: to.0 as usize,
             share,
             serves: onward.with(to),
         };
-        let rotates = matches!(self.relays(), Some(Topology::Rotating(_)));
-        let mut links = Vec::new();
-        for hop in self.hops(group, leader) {
-            if !rotates {
-                links.push(link(hop.from, hop.to, 1.0, hop.onward));
-            } else if hop.relays.is_empty() {
-                // Each member of the relay group takes this hop in turn.
-                let members = hop.onward.with(hop.to);
-                let share = 1.0 / members.len() as f64;
-                for relay in members.iter() {
-                    links.push(link(hop.from, relay, share, members));
-                    links.extend(members.without(relay).iter().map(|to| link(relay, to, share, PeerSet::EMPTY)));
-                }
-            }
-        }
-        links
+        rankings.into_iter().flat_map(|ranking| self.ranked_hops(group, leader, ranking)).map(link).collect()
     }
 
     /// Returns the delay from a leader to each replica, if each link takes its delay plus `jitters` times its mean jitter.
@@ -91,14 +81,22 @@ impl Point {
     }
 
     pub(in crate::spec) fn hops(&self, group: u16, leader: usize) -> Vec<Hop> {
+        self.ranked_hops(group, leader, Ranking::default())
+    }
+
+    fn ranked_hops(&self, group: u16, leader: usize, ranking: Ranking) -> Vec<Hop> {
         let from = NodeId(leader as u32);
-        let observers = PeerSet::first(self.voters() + self.cluster.observers).minus(PeerSet::first(self.voters()));
-        let followers = (self.voters_of(group) | observers).without(from);
+        let followers = self.followers(group, leader);
         let mut hops = followers.iter().map(|to| Hop { from, to, ..Hop::default() }).collect();
         if let Some(routes) = self.routes() {
-            routes.plan(from, followers, Ranking::default(), &mut hops);
+            routes.plan(from, followers, ranking, &mut hops);
         }
         hops
+    }
+
+    fn followers(&self, group: u16, leader: usize) -> PeerSet {
+        let observers = PeerSet::first(self.voters() + self.cluster.observers).minus(PeerSet::first(self.voters()));
+        (self.voters_of(group) | observers).without(NodeId(leader as u32))
     }
 }
 
