@@ -51,7 +51,22 @@ impl Trial<'_> {
             // A snapshot during the catch-up replaces the rest of the log. All repetitions take theirs at nearly the same times.
             run = self.run_at(&SPREAD_FAULTS_S, self.observed_s(&run), 2)?;
         }
-        self.require_equal_times(&run).map(|()| None)
+        self.require_equal_times(&run).or_else(|stop| self.require_equal_times_by_placement(&run, stop)).map(|()| None)
+    }
+
+    /// Compares the repetitions whose busiest replica ends with as many groups, because a random timeout also picks a random successor.
+    /// Returns `stop` if the protocols have no such repetitions in common.
+    fn require_equal_times_by_placement(&self, run: &Run, stop: Stop) -> Result<(), Stop> {
+        let groups = 1..=run.point().cluster.groups;
+        let placements = groups.map(|led| run.only(|line| most_groups_led(line, "end") == f64::from(led)));
+        let has_all_protocols = |run: &Run| {
+            PROTOCOLS.iter().all(|&protocol| run.lines().iter().any(|line| line["axes"]["protocol"] == protocol))
+        };
+        let common: Vec<Run> = placements.filter(has_all_protocols).collect();
+        if common.is_empty() {
+            return Err(stop);
+        }
+        common.iter().try_for_each(|run| self.require_equal_times(run))
     }
 
     fn run(&self, after_s: f64, repetitions: u32) -> Result<Run, Stop> {
@@ -71,19 +86,16 @@ impl Trial<'_> {
 
     /// Returns the share of max throughput that the load is at most, during a catch-up with the leaders where the fault has left them.
     fn utilisation_after(&self, line: &Json) -> f64 {
-        let most = |when: &str| {
-            let groups_led = line["leaders"][when].as_array().into_iter().flatten().filter_map(Json::as_f64);
-            groups_led.fold(1.0, f64::max)
-        };
+        let [most_before, most_after] = ["start", "end"].map(|when| most_groups_led(line, when));
         // A follower that is more than its window behind needs a copy of its own, which relays would otherwise save the leader.
         let copies = if self.case.has("cluster.relays") && self.case.has("batch.window") { 2.0 } else { 1.0 };
         let utilisation = copies * self.case.far_link_slowdown() * self.utilisation;
-        if most("end") <= most("start") {
+        if most_after <= most_before {
             return utilisation;
         }
         // Clients fit their batches to the first leaders, so a busier one pays for the headers of batches that are too small.
         let headers = (number(line, "/cost/wire_bytes_per_command") / self.peak.wire_bytes_per_command).clamp(1.0, 1.5);
-        utilisation * headers * most("end") / most("start")
+        utilisation * headers * most_after / most_before
     }
 
     /// Returns how long a run must go on after the fault to show that each protocol has recovered in time.
@@ -192,6 +204,12 @@ impl Trial<'_> {
     fn reports_catch_up(&self) -> bool {
         !self.case.has("cluster.copies")
     }
+}
+
+/// Returns the groups that the busiest replica leads at the `start` or the `end` of the window.
+fn most_groups_led(line: &Json, when: &str) -> f64 {
+    let groups_led = line["leaders"][when].as_array().into_iter().flatten().filter_map(Json::as_f64);
+    groups_led.fold(1.0, f64::max)
 }
 
 fn has_lost_majority(line: &Json) -> bool {

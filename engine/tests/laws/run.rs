@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use quorumbench::spec::{Point, Spec};
 use quorumbench_harness::results::doubts::{WarningSeverity, warning_kinds};
-use serde_json::Value as Json;
+use serde_json::{Value as Json, json};
 
 use crate::support::desk::Desk;
 
@@ -58,6 +58,12 @@ impl Run {
 
     pub(super) fn lines(&self) -> &[Json] {
         self.document["points"].as_array().expect("points")
+    }
+
+    /// Returns the run with only some of its points.
+    pub(super) fn only(&self, keep: impl Fn(&Json) -> bool) -> Self {
+        let points: Vec<&Json> = self.lines().iter().filter(|line| keep(line)).collect();
+        Self { config: self.config.clone(), document: json!({ "points": points }) }
     }
 
     /// Returns the settings of the first point.
