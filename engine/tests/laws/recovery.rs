@@ -58,7 +58,7 @@ impl Trial<'_> {
     /// Returns `stop` if the protocols have no such repetitions in common.
     fn require_equal_times_by_placement(&self, run: &Run, stop: Stop) -> Result<(), Stop> {
         let groups = 1..=run.point().cluster.groups;
-        let placements = groups.map(|led| run.only(|line| most_groups_led(line, "end") == f64::from(led)));
+        let placements = groups.map(|led| run.only(|line| most_groups_led(line, "end") as u16 == led));
         let has_all_protocols = |run: &Run| {
             PROTOCOLS.iter().all(|&protocol| run.lines().iter().any(|line| line["axes"]["protocol"] == protocol))
         };
