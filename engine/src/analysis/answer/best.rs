@@ -242,25 +242,30 @@ impl<'a> Contest<'a> {
                 let tied = outcome.ranking.ranked.iter().filter(|cell| level.contains(&self.place(cell)));
                 let row = Row::of(tied.map(|cell| cells.of_point(cell.point).cloned()).collect::<Option<_>>()?);
                 let ranking = Ranking::of_valid(cells, &row);
-                let kept = ranking.others().filter(|(_, it)| it.evidence != Evidence::Differs).map(|(cell, _)| cell);
-                order = ranking.ranked.first().copied().into_iter().chain(kept).map(|cell| self.place(cell)).collect();
-                if let Some((beaten, _)) = ranking.others().find(|(_, it)| it.evidence == Evidence::Differs) {
-                    gaps.push(([ranking.ranked[0].found(), beaten.found()], &outcome.ranking.row.conditions));
+                // A candidate that only noise keeps among the best must not outlast one with a better value.
+                let last_kept = ranking.differences.iter().rposition(|it| it.evidence != Evidence::Differs);
+                let kept = last_kept.map_or(1, |index| index + 2);
+                order = ranking.ranked.iter().take(kept).map(|cell| self.place(cell)).collect();
+                if let Some(beaten) = ranking.ranked.get(kept) {
+                    let values: Vec<_> =
+                        ranking.ranked[..kept].iter().map(|cell| (self.place(cell), cell.found())).collect();
+                    gaps.push((values, beaten.found(), &outcome.ranking.row.conditions));
                 }
                 let kept: BTreeSet<&Place> = order.iter().collect();
                 leaders.retain(|place| kept.contains(place));
             }
             order.retain(|place| leaders.contains(place));
             if order.len() < level.len() {
-                let size = |[own, other]: &[Value; 2]| (own.value - other.value).abs();
-                let (values, at) = gaps.into_iter().max_by(|a, b| size(&a.0).total_cmp(&size(&b.0)))?;
-                let values_at = if outcomes.len() > 1 { Place::of(at, &self.conditions()) } else { Place::default() };
-                return (!order.is_empty()).then_some(TieBreak {
-                    metric: Metric(cells.figure),
-                    best: order,
-                    values,
-                    values_at,
+                // The quoted value is a winner's, and if possible from a row in which no other candidate is ahead of it.
+                let quotes = gaps.into_iter().filter_map(|(values, beaten, at)| {
+                    let (rank, (_, own)) =
+                        values.into_iter().enumerate().find(|(_, (place, _))| order.contains(place))?;
+                    Some((rank == 0, [own, beaten], at))
                 });
+                let size = |[own, other]: &[Value; 2]| (own.value - other.value).abs();
+                let (_, values, at) = quotes.max_by(|a, b| a.0.cmp(&b.0).then(size(&a.1).total_cmp(&size(&b.1))))?;
+                let values_at = if outcomes.len() > 1 { Place::of(at, &self.conditions()) } else { Place::default() };
+                return Some(TieBreak { metric: Metric(cells.figure), best: order, values, values_at });
             }
         }
         None
