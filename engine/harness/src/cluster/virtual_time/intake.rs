@@ -1,7 +1,8 @@
 //! Frames that have reached a replica, and wait for a turn that has time for them.
 //!
 //! A real replica reads a limited amount from each socket in a turn, so a flood of requests does not hold up the frames of its
-//! peers. Here clients and peers have a queue each, and a turn takes a limited CPU time from both.
+//! peers. Here clients and peers have a queue each, and a turn takes a limited CPU time from both. With several consensus groups,
+//! batches come from several peers. Those then share their time equally, so that the burst of one does not silence another.
 //!
 //! A replica whose state machine falls behind takes requests only as fast as it completes them. Without that backpressure, an
 //! overloaded leader would spend its CPU on commands that it never gets to apply.
@@ -11,7 +12,7 @@ use std::collections::VecDeque;
 use quorumbench_node::load::batch::BatchHead;
 use quorumbench_node::load::request::Request;
 use quorumbench_node::relays::is_of_relays;
-use quorumbench_protocols::{Frame, Head};
+use quorumbench_protocols::{Frame, Head, NodeId};
 
 use crate::cluster::groups::is_heartbeat;
 use crate::cluster::work::{Prices, Work};
@@ -27,6 +28,7 @@ pub(super) struct Intake {
     copies: u64,
     /// The mean bytes that a read returns.
     value_bytes: u64,
+    has_several_groups: bool,
     peers: FrameQueue,
     clients: FrameQueue,
     /// The last turns that took no requests, because frames of peers were waiting.
@@ -35,10 +37,20 @@ pub(super) struct Intake {
 
 #[derive(Debug)]
 struct FrameQueue {
-    frames: VecDeque<(FrameCost, Frame)>,
+    /// The senders that have frames waiting.
+    senders: Vec<Sender>,
     /// The cost of the frames in the next turn, and the state machine's work that was taken and is not done.
     taken: FrameCost,
     max: FrameCost,
+}
+
+#[derive(Debug)]
+struct Sender {
+    /// `None` for all senders whose frames are taken in the order of arrival.
+    id: Option<NodeId>,
+    frames: VecDeque<(FrameCost, Frame)>,
+    /// The CPU time that its frames have had. The sender with the least is next, as in fair queueing.
+    served_ns: u64,
 }
 
 /// The CPU time that frames cause.
@@ -61,6 +73,7 @@ impl Intake {
             prices: if point.batches_at_leader() { Prices { slot: 0, ..prices } } else { prices },
             copies: point.copies() as u64,
             value_bytes: point.payloads().mean() as u64,
+            has_several_groups: point.cluster.groups > 1,
             skipped_turns: 0,
             peers: FrameQueue::new(max),
             clients: FrameQueue::new(if point.get::<Policy>(&POLICY) == Policy::None { max } else { unlimited }),
@@ -81,7 +94,7 @@ impl Intake {
         if queue.has_room() {
             queue.take(cost, frame, inbox);
         } else {
-            queue.frames.push_back((cost, frame));
+            queue.push((is_of_peer && self.has_several_groups).then_some(frame.head.from), cost, frame);
         }
     }
 
@@ -92,7 +105,7 @@ impl Intake {
         let machine_ns = if is_behind { self.clients.taken.machine_ns.saturating_sub(done_ns) } else { 0 };
         self.peers.refill(FrameCost::default(), inbox);
         // The leader of one group follows in others. Its own requests must not take the time that their slots need.
-        let skips = !self.peers.frames.is_empty() && self.skipped_turns < 2 * self.copies;
+        let skips = !self.peers.senders.is_empty() && self.skipped_turns < 2 * self.copies;
         self.skipped_turns = if skips { self.skipped_turns + 1 } else { 0 };
         self.clients.refill(FrameCost { turn_ns: if skips { self.clients.max.turn_ns } else { 0 }, machine_ns }, inbox);
         !inbox.is_empty()
@@ -100,7 +113,7 @@ impl Intake {
 
     /// Adds all frames of peers to the inbox. They must come before the news that a connection has closed.
     pub(super) fn flush_peers(&mut self, inbox: &mut Vec<Frame>) {
-        inbox.extend(self.peers.frames.drain(..).map(|(_, frame)| frame));
+        inbox.extend(self.peers.senders.drain(..).flat_map(|sender| sender.frames).map(|(_, frame)| frame));
     }
 
     pub(super) fn clear(&mut self) {
@@ -123,14 +136,33 @@ impl Intake {
 
 impl FrameQueue {
     fn new(max: FrameCost) -> Self {
-        Self { frames: VecDeque::new(), taken: FrameCost::default(), max }
+        Self { senders: Vec::new(), taken: FrameCost::default(), max }
+    }
+
+    fn push(&mut self, id: Option<NodeId>, cost: FrameCost, frame: Frame) {
+        if let Some(sender) = self.senders.iter_mut().find(|sender| sender.id == id) {
+            sender.frames.push_back((cost, frame));
+        } else {
+            let served_ns = self.senders.iter().map(|sender| sender.served_ns).min().unwrap_or(0);
+            self.senders.push(Sender { id, frames: VecDeque::from([(cost, frame)]), served_ns });
+        }
+    }
+
+    fn pop(&mut self) -> Option<(FrameCost, Frame)> {
+        let (index, sender) = self.senders.iter_mut().enumerate().min_by_key(|(_, sender)| sender.served_ns)?;
+        let (cost, frame) = sender.frames.pop_front()?;
+        sender.served_ns += cost.turn_ns;
+        if sender.frames.is_empty() {
+            self.senders.remove(index);
+        }
+        Some((cost, frame))
     }
 
     /// Begins a turn that has `taken` so much already.
     fn refill(&mut self, taken: FrameCost, inbox: &mut Vec<Frame>) {
         self.taken = taken;
         while self.has_room()
-            && let Some((cost, frame)) = self.frames.pop_front()
+            && let Some((cost, frame)) = self.pop()
         {
             self.take(cost, frame, inbox);
         }

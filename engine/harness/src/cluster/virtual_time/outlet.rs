@@ -1,7 +1,7 @@
 //! Frames that a replica has produced, and that wait for a turn that has time to send them.
 //!
 //! A real replica writes a limited amount to each socket in a turn, so one follower's catch-up does not hold up the heartbeats of
-//! the others. Here a turn spends a limited CPU time on each peer.
+//! the others. Here a turn spends a limited CPU time on sending, which the peers share equally.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -14,7 +14,7 @@ use crate::spec::Point;
 #[derive(Debug)]
 pub(super) struct Outlet {
     prices: Prices,
-    /// The time that a turn spends at most on one peer, apart from its last frame.
+    /// The time that a turn spends at most on sending, apart from the last frames for each peer.
     max_ns: u64,
     waiting: BTreeMap<NodeId, VecDeque<Transmit>>,
 }
@@ -37,16 +37,24 @@ impl Outlet {
                 self.waiting.entry(peer).or_default().push_back(copy);
             }
         }
-        for queue in self.waiting.values_mut() {
-            let mut spent_ns = 0;
-            while spent_ns <= self.max_ns
-                && let Some(transmit) = queue.pop_front()
-            {
-                spent_ns += cost_ns(&transmit);
-                transmits.push(transmit);
+        let mut left_ns = self.max_ns;
+        // The time that some peers do not need goes to the others.
+        while let Some(share_ns) = left_ns.checked_div(self.waiting.len() as u64) {
+            for queue in self.waiting.values_mut() {
+                let mut spent_ns = 0;
+                while spent_ns <= share_ns
+                    && let Some(transmit) = queue.pop_front()
+                {
+                    spent_ns += cost_ns(&transmit);
+                    transmits.push(transmit);
+                }
+                left_ns = left_ns.saturating_sub(spent_ns);
+            }
+            self.waiting.retain(|_, queue| !queue.is_empty());
+            if left_ns == 0 {
+                break;
             }
         }
-        self.waiting.retain(|_, queue| !queue.is_empty());
     }
 
     /// Drops the frames for a peer whose connection has closed.
