@@ -13,7 +13,7 @@ pub(super) fn warnings(point: &Point, stalls: &[Stall], p50_ns: u64) -> impl Ite
         .map(|stall| warning(point, stall))
 }
 
-/// Warns if a cluster fell behind after a fault, because the commands that wait for one snapshot make the next one due. A point
+/// Warns if a cluster fell behind after a fault, because the backlog of one snapshot makes the next one due. A point
 /// without faults has a bottleneck instead.
 pub(super) fn snapshot_storm(point: &Point, stalls: &[Stall], result: &PointRecord) -> Option<PointWarning> {
     let stall = stalls.iter().find(|stall| stall.cause == StallCause::SnapshotWrite)?;
@@ -23,20 +23,27 @@ pub(super) fn snapshot_storm(point: &Point, stalls: &[Stall], result: &PointReco
         return None;
     }
     let stored_share = (1.0 - point.read_share()) * point.copies() as f64 / point.voters() as f64;
-    let writes = stored_share * point.load.arrival.rate()? * stall.longest_ns as f64 / 1e9;
-    let bytes = writes * point.payloads().mean() as f64;
-    let slots = writes / result.cost.commands_per_slot;
-    let (amount, key) = if bytes >= point.cluster.snapshot_bytes as f64 {
-        (bytes_text(bytes), "cluster.snapshot_bytes")
-    } else if slots >= point.cluster.snapshot_slots as f64 {
-        (format!("{} slots", thousands(slots)), "cluster.snapshot_slots")
+    let writes_per_s = stored_share * point.load.arrival.rate()?;
+    let write_bytes = point.payloads().mean() as f64;
+    // Only the bandwidth that the load leaves makes up for a snapshot.
+    let bandwidth = point.disk_of(stall.replica as usize).bandwidth.map_or(f64::INFINITY, |bandwidth| bandwidth as f64);
+    let spare_share = 1.0 - writes_per_s * write_bytes / bandwidth;
+    if spare_share <= 0.0 {
+        return None;
+    }
+    let writes = writes_per_s * stall.longest_ns as f64 / 1e9 / spare_share;
+    // Batches shrink as a backlog does, so each write may take a slot.
+    let (amount, key) = if writes * write_bytes >= point.cluster.snapshot_bytes as f64 {
+        (bytes_text(writes * write_bytes), "cluster.snapshot_bytes")
+    } else if writes >= point.cluster.snapshot_slots as f64 {
+        (format!("up to {} slots", thousands(writes)), "cluster.snapshot_slots")
     } else {
         return None;
     };
     let length = time_text(stall.longest_ns as f64);
     let text = format!(
-        "one snapshot makes the next one due: the longest took {length}, and the load writes {amount} in that time; raise {key} \
-         well above that"
+        "one snapshot makes the next one due: the longest took {length}, and the load writes {amount} until the disk has \
+         caught up; raise {key} well above that"
     );
     Some(PointWarning::new("snapshot_storm", text))
 }
