@@ -13,14 +13,19 @@ pub(super) const TIMEOUT_TOO_SHORT: &str = "timeout_too_short";
 
 /// Warns if one slot or one election takes longer than the election timeout.
 pub fn timeout_too_short(point: &Point, measured: &Measured) -> Option<PointWarning> {
-    let short = short_timeout(point, &measured.outcome).or_else(|| explain_false_alarm(point, measured))?;
+    let of_config = short_timeout(point, &measured.outcome);
+    let short = of_config.or_else(|| explain_false_alarm(point, measured))?;
     let hit_leader = |fault: &FaultReport| fault.node.map(|id| id.0 as usize) == point.first_leader(0);
     let is_explained = measured.elections == 1 && matches!(&measured.outcome.faults[..], [only] if hit_leader(only));
     let is_quiet = measured.elections + measured.peer_traffic.reroutes == 0;
-    Some(PointWarning::new(
-        TIMEOUT_TOO_SHORT,
-        if is_explained || is_quiet { short.text_without_elections() } else { short.to_string() },
-    ))
+    let text = match () {
+        () if is_explained || is_quiet => short.text_without_elections(),
+        () if of_config.is_none() && measured.peer_traffic.reroutes > 0 => {
+            format!("{short}; a leader bypasses a relay after a third of the timeout")
+        }
+        () => short.to_string(),
+    };
+    Some(PointWarning::new(TIMEOUT_TOO_SHORT, text))
 }
 
 /// Finds the cause of an election or a reroute in a point without faults.
