@@ -510,3 +510,54 @@ fn the_only_relay_of_a_larger_rotating_group_fills_its_links() {
     ran.has("/completed_per_s", 470.0..490.0);
     assert_eq!(ran.lines()[0]["limit"]["name"], "a link between replicas");
 }
+
+#[test]
+#[ignore = "long unless optimised"]
+fn a_snapshot_storm_counts_what_the_load_writes_until_the_disk_has_caught_up() {
+    let lines = "cluster.machine = 'kv'\ncost = { sync = '1ms', disk_bandwidth = '10MB' }
+        load = { rate = 1_200, payload = '4KiB', keys = 'uniform:1000', preload = 'on' }
+        faults = [{ at = '2s', kind = 'pause', for = '1s' }]";
+    let storm_with = |setting| {
+        let ran = SimulatedRun::of_protocols(lines, &["protocol=raft", "warmup=0s", "duration=20s", setting]);
+        warning(&ran.lines()[0], "snapshot_storm").map(str::to_owned)
+    };
+    // The load writes 2 MB during a snapshot of 0.4 s, and leaves half of the disk to make up for it.
+    assert!(storm_with("snapshot_bytes=3MiB").is_some_and(|text| text.contains("cluster.snapshot_bytes")));
+    assert!(storm_with("snapshot_slots=50").is_some_and(|text| text.contains("cluster.snapshot_slots")));
+    assert_eq!(storm_with("snapshot_bytes=8MiB"), None);
+}
+
+/// Three leaders, each of whose NICs receives the requests of its clients and the batches of two other groups.
+const FULL_NICS: &str =
+    "cluster.groups = 3\nbatch.commands = 1\nload = { rate = 5_000, payload = '4KiB', clients = 3 }";
+
+#[test]
+fn an_overload_counts_although_the_cluster_speeds_up_once_the_load_ends() {
+    let set = ["protocol=raft", "window=64", "nic=100Mbit", "delay=1ms", "warmup=500ms", "duration=2s"];
+    let ran = SimulatedRun::of_protocols(FULL_NICS, &set);
+    ran.has("/errors", 0.0..1.0);
+    assert!(warning(&ran.lines()[0], "overloaded").is_some());
+}
+
+#[test]
+fn a_window_is_not_the_bottleneck_if_groups_share_a_full_nic() {
+    let set = ["protocol=raft", "window=8", "nic=100Mbit", "delay=1ms", "warmup=500ms", "duration=2s"];
+    assert_eq!(SimulatedRun::of_protocols(FULL_NICS, &set).lines()[0]["limit"]["name"], "a leader's NIC");
+}
+
+#[test]
+fn a_window_that_waits_for_two_syncs_comes_before_a_nic_with_room() {
+    let lines = "batch = { commands = 1, window = 48 }\ncost.sync = '20ms'\nload = { rate = 2_500, payload = '4KiB' }";
+    let ran = SimulatedRun::of_protocols(lines, &["protocol=raft", "nic=100Mbit", "delay=1ms", "duration=2s"]);
+    ran.has("/completed_per_s", 1180.0..1220.0);
+    assert_eq!(ran.lines()[0]["limit"]["name"], "batch.window");
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn the_burst_of_one_peer_does_not_hide_the_reports_of_another() {
+    let lines = "cluster.relays = 'chain'\nbatch.formed_by = 'leader'\ncost = { kib = '50us', disk_bandwidth = '4MB' }
+        load = { arrival = 'closed', payload = '8KiB' }";
+    let ran = SimulatedRun::of_protocols(lines, &["groups=3", "election_timeout=200ms", "warmup=1s", "duration=3s"]);
+    ran.has("/routing/reroutes", 0.0..1.0);
+}

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::encode::decode_histogram;
 use super::percentiles::Percentiles;
 use super::record::PointRecord;
 use super::warnings::{CPU_QUOTA, OVERLOADED, SATURATED};
@@ -68,11 +69,13 @@ impl PointRecord {
     pub(crate) fn has_growing_queue(&self) -> bool {
         let backlog_ns = self.window_ns as f64 * self.missing_share();
         let Percentiles { p50, p90, max, .. } = self.response_ns;
-        // A queue that grows evenly has twice this between its median and its end.
+        // A queue that grows evenly has at least twice this between its median and its end.
         let is_long = |ns: u64| ns as f64 >= backlog_ns / 4.0;
         let has_distances = self.is_virtual() || self.link.is_some();
         let is_beyond_chance = self.is_virtual() || backlog_ns >= MIN_REAL_BACKLOG_NS.min(self.window_ns as f64 / 10.0);
-        self.errors > 0 || is_beyond_chance && is_long(p90) && (!has_distances || is_long(max.saturating_sub(p50)))
+        // A cluster may speed up once the load ends, and then only the first half of the response times grows.
+        let p10 = || decode_histogram(&self.histograms.response).map_or(p50, |times| times.value_at_quantile(0.1));
+        self.errors > 0 || is_beyond_chance && is_long(p90) && (!has_distances || is_long(max.saturating_sub(p10())))
     }
 
     /// Returns whether the generator lacked CPU time because the cluster took it. More clients would not help.

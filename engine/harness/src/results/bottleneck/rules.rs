@@ -26,8 +26,8 @@
 //! 8. The HTTP connections of a described system, if half of the requests wait for one; or a real connection that its
 //!    receiver holds back; or the congestion window, if a
 //!    lossy link carries half of what that allows, or a link between replicas, if all frames take 85 % of it, both unless
-//!    another NIC is 97 % busy; or the leader's NIC, if all frames take 85 % of it; or the disk, if bytes take 60 % of its
-//!    time; or a connection's window, if 60 % of it is in flight and commands queue.
+//!    another NIC is 97 % busy; or the leader's NIC, if all frames take 85 % of it, unless a full window waits only for
+//!    syncs; or the disk, if bytes take 60 % of its time; or a connection's window, if 60 % of it is in flight and commands queue.
 //! 9. A client's link, another NIC or a client's CPU, if the window has room, and the link or NIC is offered 85 % of
 //!    its bandwidth, or the client is 90 % busy. One that is offered 97 % comes first.
 //!
@@ -36,7 +36,8 @@
 //! 1. The most utilised CPU, link, NIC or disk, if the whole load moves from one to the next, so that their shares add
 //!    up to 80 %, and takes five times as long as one command would. If nodes outnumber cores, these stand for any CPU.
 //!    In a closed loop with full batches and room in its window, it is `load.outstanding`.
-//! 2. A replica's NIC that is 97 % busy, if commits take five times as long as the config's delays and syncs.
+//! 2. A replica's NIC that is 97 % busy, if commits take five times as long as the config's delays and syncs, or there are
+//!    several groups.
 //! 3. `batch.window`, if it is 90 % full, batches wait for it, and commits are as quick as when idle.
 //! 4. `load.outstanding` or `load.in_flight_limit`, if it is reached, and commits are as quick as when idle.
 //! 5. A replica's CPU, if it is 80 % busy.
@@ -150,7 +151,7 @@ impl<'a> Evidence<'a> {
             .or_else(|| self.congestion_window().filter(|_| !has_full_nic))
             // Frames that wait for a full NIC count as sent, although no link has carried them.
             .or_else(|| above(&peers, MIN_SATURATED).filter(|_| !has_full_nic))
-            .or_else(|| above(&nic, MIN_SATURATED))
+            .or_else(|| above(&nic, MIN_SATURATED).filter(|_| !self.does_window_wait_for_syncs()))
             .or_else(|| above(&disk, MIN_WRITING))
             .or_else(|| above(&connection, MIN_WINDOW_USED))
             .or_else(|| {
@@ -166,8 +167,9 @@ impl<'a> Evidence<'a> {
                 self.convoy(&[&disk, &replica, &peers, &nic], &[&client, &requests, &other_nic])
                     .map(|limit| self.or_shared_cores(limit))
             })
-            // Under a lasting backlog at a replica's NIC, even the shortest commit has waited there.
-            .or_else(|| full_replica_nic.filter(|_| self.has_outgrown_delays()))
+            // Under a lasting backlog at a replica's NIC, even the shortest commit has waited there. With several groups, a larger
+            // window has no room on a NIC that a leader's clients fill, because the batches of other groups arrive there too.
+            .or_else(|| full_replica_nic.filter(|_| self.has_outgrown_delays() || self.point.cluster.groups > 1))
             .or_else(|| self.in_flight())
             .or_else(|| above(&replica, MIN_NEARLY_BUSY))
             .or_else(|| above(&other_nic, MIN_BACKLOGGED))

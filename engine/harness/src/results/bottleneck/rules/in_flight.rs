@@ -79,6 +79,13 @@ impl Evidence<'_> {
         (took_ns <= MAX_DELAY_GROWTH * delay_ns && !lacks_cpu).then(|| self.in_flight())?
     }
 
+    /// Returns whether the window is full of batches that wait for no more than the delays, their own sync and the one before it.
+    pub(super) fn does_window_wait_for_syncs(&self) -> bool {
+        let sync_ns = self.point.cost.sync.as_nanos() as f64;
+        let is_explained = |(took_ns, delay_ns): (f64, f64)| took_ns <= delay_ns + sync_ns;
+        self.is_window_full() && self.time_in_flight_ns().is_some_and(is_explained)
+    }
+
     /// Returns whether the config's delays explain so little of the time in flight that most of it is spent in a queue.
     pub(super) fn has_outgrown_delays(&self) -> bool {
         self.time_in_flight_ns().is_some_and(|(took_ns, delay_ns)| took_ns >= MIN_CONVOY_GROWTH * delay_ns)
