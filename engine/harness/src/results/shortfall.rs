@@ -68,14 +68,25 @@ impl PointRecord {
     /// window's end, which delays few commands, and after a warm-up shorter than a round trip, which delays none.
     pub(crate) fn has_growing_queue(&self) -> bool {
         let backlog_ns = self.window_ns as f64 * self.missing_share();
-        let Percentiles { p50, p90, max, .. } = self.response_ns;
-        // A queue that grows evenly has at least twice this between its median and its end.
+        let Percentiles { p90, max, .. } = self.response_ns;
+        // A queue that grows evenly has twice this between its median and its end.
         let is_long = |ns: u64| ns as f64 >= backlog_ns / 4.0;
         let has_distances = self.is_virtual() || self.link.is_some();
         let is_beyond_chance = self.is_virtual() || backlog_ns >= MIN_REAL_BACKLOG_NS.min(self.window_ns as f64 / 10.0);
-        // A cluster may speed up once the load ends, and then only the first half of the response times grows.
-        let p10 = || decode_histogram(&self.histograms.response).map_or(p50, |times| times.value_at_quantile(0.1));
-        self.errors > 0 || is_beyond_chance && is_long(p90) && (!has_distances || is_long(max.saturating_sub(p10())))
+        self.errors > 0
+            || is_beyond_chance
+                && is_long(p90)
+                && (!has_distances || is_long(max.saturating_sub(self.early_response_ns())))
+    }
+
+    /// Returns the response time from which the growth of a queue counts. If a cluster speeds up once the load ends, only the first
+    /// response times grow. They also do while a bounded queue fills, but that one has stopped growing if commands were shed.
+    fn early_response_ns(&self) -> u64 {
+        let p50 = self.response_ns.p50;
+        if self.shed > 0 {
+            return p50;
+        }
+        decode_histogram(&self.histograms.response).map_or(p50, |times| times.value_at_quantile(0.1))
     }
 
     /// Returns whether the generator lacked CPU time because the cluster took it. More clients would not help.
