@@ -32,10 +32,12 @@ pub(super) fn snapshot_storm(point: &Point, stalls: &[Stall], result: &PointReco
         return None;
     }
     let writes = writes_per_s * stall.longest_ns as f64 / 1e9 / spare_share;
-    // Batches shrink as a backlog does, so each write may take a slot.
+    let log_bytes_at_slots = point.cluster.snapshot_slots as f64 * result.cost.commands_per_slot * write_bytes;
+    let is_due_by_slots = log_bytes_at_slots < point.cluster.snapshot_bytes as f64;
     let (amount, key) = if writes * write_bytes >= point.cluster.snapshot_bytes as f64 {
         (bytes_text(writes * write_bytes), "cluster.snapshot_bytes")
-    } else if writes >= point.cluster.snapshot_slots as f64 {
+    } else if is_due_by_slots && writes >= point.cluster.snapshot_slots as f64 {
+        // Batches shrink as a backlog does, so each write may take a slot.
         (format!("up to {} slots", thousands(writes)), "cluster.snapshot_slots")
     } else {
         return None;

@@ -392,15 +392,6 @@ fn writes_fill_the_link_to_the_leader_although_stale_reads_may_go_anywhere() {
 }
 
 #[test]
-fn a_snapshot_that_stalls_a_slow_disk_is_named_with_the_time_of_its_bytes() {
-    let lines = "cluster.machine = 'kv'\ncluster.snapshot_slots = 100\ncluster.snapshot_basis = 'delivered'
-        cost.disk_bandwidth = '4MB'\nload = { rate = 100, payload = '8KiB', keys = 'uniform:50' }";
-    let ran = SimulatedRun::of_protocols(lines, &["protocol=raft", "warmup=2s", "duration=2s"]);
-    ran.has("/stalls/0/longest_ns", 95e6..110e6);
-    assert!(warning(&ran.lines()[0], "snapshot_write_stall").is_some_and(|text| text.contains("snapshot_slots")));
-}
-
-#[test]
 #[ignore = "long unless optimised"]
 fn a_restarted_replica_joins_the_routes_only_over_its_new_connections() {
     let lines = "cluster.machine = 'kv'\ncluster.relays = 'thrifty'\ncost = { slot = '200us', command = '1ms' }
@@ -487,44 +478,12 @@ fn a_cpu_that_is_busy_with_frames_which_wait_for_a_nic_is_not_the_bottleneck() {
 }
 
 #[test]
-#[ignore = "long unless optimised"]
-fn snapshots_that_make_each_other_due_after_a_fault_name_the_setting() {
-    let lines = "cluster.machine = 'kv'\nstorage.blocking = true\ncost = { sync = '1ms', disk_bandwidth = '4MB' }
-        load = { rate = 330, payload = '8KiB', inserts = 0.4, keys = 'uniform:200' }
-        faults = [{ at = '1s', kind = 'isolate', target = 'follower', for = '2s' }]";
-    let storm = SimulatedRun::of_protocols(lines, &["duration=25s", "snapshot_bytes=4MiB"]);
-    for line in &storm.lines() {
-        assert!(warning(line, "snapshot_storm").is_some_and(|text| text.contains("cluster.snapshot_bytes")));
-    }
-
-    let advised = SimulatedRun::of_protocols(lines, &["duration=25s", "snapshot_bytes=64MiB"]);
-    advised.has("/errors", 0.0..1.0);
-    assert!(advised.lines().iter().all(|line| warning(line, "snapshot_storm").is_none()));
-}
-
-#[test]
 fn the_only_relay_of_a_larger_rotating_group_fills_its_links() {
     let lines = "cluster.relays = 'rotating:3'\nload = { rate = 970, payload = '8KiB', clients = 2 }";
     let set = ["protocol=raft", "replicas=5", "window=64", "delay=500us", "bandwidth=4MB", "warmup=1s", "duration=3s"];
     let ran = SimulatedRun::of_protocols(lines, &set);
     ran.has("/completed_per_s", 470.0..490.0);
     assert_eq!(ran.lines()[0]["limit"]["name"], "a link between replicas");
-}
-
-#[test]
-#[ignore = "long unless optimised"]
-fn a_snapshot_storm_counts_what_the_load_writes_until_the_disk_has_caught_up() {
-    let lines = "cluster.machine = 'kv'\ncost = { sync = '1ms', disk_bandwidth = '10MB' }
-        load = { rate = 1_200, payload = '4KiB', keys = 'uniform:1000', preload = 'on' }
-        faults = [{ at = '2s', kind = 'pause', for = '1s' }]";
-    let storm_with = |setting| {
-        let ran = SimulatedRun::of_protocols(lines, &["protocol=raft", "warmup=0s", "duration=20s", setting]);
-        warning(&ran.lines()[0], "snapshot_storm").map(str::to_owned)
-    };
-    // The load writes 2 MB during a snapshot of 0.4 s, and leaves half of the disk to make up for it.
-    assert!(storm_with("snapshot_bytes=3MiB").is_some_and(|text| text.contains("cluster.snapshot_bytes")));
-    assert!(storm_with("snapshot_slots=50").is_some_and(|text| text.contains("cluster.snapshot_slots")));
-    assert_eq!(storm_with("snapshot_bytes=8MiB"), None);
 }
 
 /// Three leaders, each of whose NICs receives the requests of its clients and the batches of two other groups.
@@ -558,6 +517,10 @@ fn a_window_that_waits_for_two_syncs_comes_before_a_nic_with_room() {
 fn the_burst_of_one_peer_does_not_hide_the_reports_of_another() {
     let lines = "cluster.relays = 'chain'\nbatch.formed_by = 'leader'\ncost = { kib = '50us', disk_bandwidth = '4MB' }
         load = { arrival = 'closed', payload = '8KiB' }";
-    let ran = SimulatedRun::of_protocols(lines, &["groups=3", "election_timeout=200ms", "warmup=1s", "duration=3s"]);
-    ran.has("/routing/reroutes", 0.0..1.0);
+    let set = ["groups=3", "election_timeout=200ms", "warmup=1s", "duration=3s"];
+    SimulatedRun::of_protocols(lines, &set).has("/routing/reroutes", 0.0..1.0);
+
+    // In the third repetition, a sync frees so much of a leader's window that one turn cannot send it all.
+    let sharded = ["protocol=zab", "replicas=4", "copies=3", "jitter=1ms", "seed=72185", "repetitions=3"];
+    SimulatedRun::of_protocols(lines, &[&set[..], &sharded].concat()).has("/routing/reroutes", 0.0..1.0);
 }

@@ -9,6 +9,7 @@ mod gossip;
 mod known;
 mod recovery;
 mod run;
+mod snapshots;
 mod throughput;
 
 use std::ops::Range;

@@ -120,7 +120,7 @@ pub struct Node<P, M> {
     /// disk work too.
     #[doc(hidden)]
     pub max_commands_before_output: Option<u64>,
-    /// The waiting batches that a turn submits at most, because sending them takes time.
+    /// The slots that a turn submits at most, because sending them takes time.
     #[doc(hidden)]
     pub max_submitted: usize,
     /// The last turn that has reached this limit.

@@ -286,8 +286,10 @@ impl Evidence<'_> {
         let outages = outages.iter().flatten().map(|outage| outage.at_ns..outage.at_ns + outage.length_ns);
         let outages: Vec<Range<u64>> = outages.filter(|outage| outage.start < next && outage.end > at).collect();
         let end = self.end(index).min(next);
-        let spans: Vec<Span> =
+        let mut spans: Vec<Span> =
             [at..end, end..next].into_iter().filter_map(|during| self.span(during, &outages)).collect();
+        // Only the longest outage of a fault is listed, so a time without any response may be a shorter one.
+        spans.retain(|span| span.completed > 0 || outages.is_empty());
         // A change of the load is judged by the time in which it lasts.
         let judged = if let FaultKind::Load { .. } = self.faults[index].kind { 1 } else { 2 };
         spans.into_iter().take(judged).min_by(|a, b| a.per_second().total_cmp(&b.per_second()))

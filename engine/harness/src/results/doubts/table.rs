@@ -42,7 +42,6 @@ pub const ENDLESS: &str = "endless";
 const GIVEN_UP: &str = "given_up";
 
 const ERRORS: &[&str] = &["errors", "availability"];
-const QUORUM: &str = "lost the quorum";
 const UNANSWERED: &str = "left commands without a response";
 const DISTURBED: &str = "disturbed";
 const LESS_LOAD: &str = "lower load.rate, or let \"auto\" find the max throughput";
@@ -64,9 +63,9 @@ const SERVICE: &[WarningKind] = &[
         "raise cluster.snapshot_bytes or cluster.snapshot_slots, or use a faster disk").told(""),
     found("no_quorum", Commands(faults::no_quorum)),
     found("no_election", Commands(faults::no_election)),
-    found("minority", Line(faults::lacks_quorum)).marks(Doubtful, QUORUM).unless_shared().untold(),
+    found("minority", Line(faults::lacks_quorum)).marks(Doubtful, "lost the quorum").unless_shared().untold(),
     warning("no_majority", "faults left too few replicas to decide anything", "use more replicas, or spread them over more zones")
-        .marks(Doubtful, QUORUM).unless_shared(),
+        .marks(Doubtful, "fell behind without a quorum").unless_shared(),
     found("lasting_outage", Commands(faults::lasting_outage)),
     found(ENDLESS, Source::Figure).marks(Failing, "down until the run ended").reaches(is_endless).untold(),
     found("outage", Commands(faults::outage)),

@@ -144,11 +144,8 @@ impl<P: Protocol, M: Machine> Node<P, M> {
 
     #[inline(never)]
     pub(super) fn admit(&mut self, now: Nanos) {
-        if self.batching.is_some() {
-            return self.admit_together(now);
-        }
-        if self.service.waiting.len() > self.max_submitted {
-            return self.admit_some(now);
+        if self.batching.is_some() || self.service.waiting.len() > self.max_submitted {
+            return self.admit_by_slot(now);
         }
         let protocol_now = self.protocol_time(now);
         while !self.service.waiting.is_empty() && self.protocol.room() > 0 {
@@ -168,41 +165,21 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         }
     }
 
-    /// Submits as many batches of a long queue as one turn may. Such a queue forms at once when a missing batch arrives.
-    #[cold]
-    fn admit_some(&mut self, now: Nanos) {
+    /// Fills the window one slot at a time, with as many slots as one turn may send. A long queue forms at once when a missing batch
+    /// arrives, or when a sync frees much of the window.
+    #[inline(never)]
+    fn admit_by_slot(&mut self, now: Nanos) {
         if self.is_turn_full() {
             return;
         }
+        let commit_ns = self.service.admission.as_ref().map_or(0, |admission| admission.last_commit_ns);
         for _ in 0..self.max_submitted {
-            if self.protocol.room() == 0 {
+            let waiting = &mut self.service.waiting;
+            if waiting.is_empty() || self.protocol.room() == 0 {
                 return;
             }
-            let Some(batch) = self.service.waiting.pop_front() else { return };
-            self.timer.dequeued += 1;
-            if let Some(admission) = &mut self.service.admission {
-                admission.on_submitted(now, &batch);
-            }
-            self.step(now, Input::Submit(&batch));
-        }
-        self.limited_turn = Some(self.stats.turns);
-    }
-
-    /// Returns whether the last turn has left batches for the next one, although the window may have room.
-    pub(super) fn is_turn_full(&self) -> bool {
-        self.limited_turn == Some(self.stats.turns)
-    }
-
-    /// Fills the window with slots of several batches each.
-    #[inline(never)]
-    fn admit_together(&mut self, now: Nanos) {
-        let commit_ns = self.service.admission.as_ref().map_or(0, |admission| admission.last_commit_ns);
-        while !self.service.waiting.is_empty()
-            && self.protocol.room() > 0
-            && let Some(count) =
-                self.batching.as_mut().and_then(|it| it.take_slot(now, &self.service.waiting, commit_ns))
-        {
-            let waiting = &mut self.service.waiting;
+            let count = self.batching.as_mut().map_or(Some(1), |batching| batching.take_slot(now, waiting, commit_ns));
+            let Some(count) = count else { return };
             self.timer.dequeued += count as u64;
             if let Some(admission) = &mut self.service.admission {
                 admission.on_submitted(now, &waiting[0]);
@@ -211,6 +188,14 @@ impl<P: Protocol, M: Machine> Node<P, M> {
             let slot = single.unwrap_or_else(|| bundle::join(waiting.drain(..count)));
             self.step(now, Input::Submit(&slot));
         }
+        if !self.service.waiting.is_empty() {
+            self.limited_turn = Some(self.stats.turns);
+        }
+    }
+
+    /// Returns whether the last turn has left batches for the next one, although the window may have room.
+    pub(super) fn is_turn_full(&self) -> bool {
+        self.limited_turn == Some(self.stats.turns)
     }
 
     /// The time until which a slot waits for more batches, if the window has room for it.
