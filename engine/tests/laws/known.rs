@@ -524,3 +524,18 @@ fn the_burst_of_one_peer_does_not_hide_the_reports_of_another() {
     let sharded = ["protocol=zab", "replicas=4", "copies=3", "jitter=1ms", "seed=72185", "repetitions=3"];
     SimulatedRun::of_protocols(lines, &[&set[..], &sharded].concat()).has("/routing/reroutes", 0.0..1.0);
 }
+
+#[test]
+#[ignore = "long unless optimised"]
+fn followers_that_fall_out_of_the_routes_put_a_point_in_doubt() {
+    let lines = "cluster.relays = 'tree:3'\ncluster.snapshot_slots = 500\nnetwork.bandwidth = '10MB'
+        load = { arrival = 'closed', outstanding = 64, payload = '16KiB' }";
+    let set = ["protocol=zab", "replicas=7", "groups=3", "cores=2", "seed=77222", "warmup=5s", "duration=10s"];
+    let with = |window| SimulatedRun::of_protocols(lines, &[&set[..], &[window]].concat());
+    assert!(warning(&with("window=8").lines()[0], "partly_relayed").is_some());
+
+    // Two groups share the link from replica 1 to replica 4, so each of the three carries 5 MB/s.
+    let advised = with("window=4096");
+    advised.has("/completed_per_s", 870.0..930.0);
+    assert_eq!(warning(&advised.lines()[0], "partly_relayed"), None);
+}

@@ -35,7 +35,7 @@ pub(super) fn closed_loop(case: &Case) -> Result<Peak, Stop> {
     // Between regions, a congestion window takes many seconds to shrink to what its losses allow.
     if case.has("network.loss") && case.has("network.round_trips") || require_equal_throughput(&run).is_err() {
         run = long_run(&config)?;
-        require_equal_throughput(&run)?;
+        require_equal_throughput(&run).or_else(|stop| require_equal_throughput_on_routes(case, &run, stop))?;
     }
     Ok(peak_of(case, &run))
 }
@@ -114,6 +114,14 @@ fn require_equal_throughput(run: &Run) -> Result<(), Stop> {
     run.require("equal protocols", low >= 0.85 * high, || {
         format!("the throughputs are {raft:.0}, {multipaxos:.0} and {zab:.0}/s")
     })
+}
+
+/// Follows the advice of `partly_relayed`, and compares again. Returns `stop` if no point has that warning.
+fn require_equal_throughput_on_routes(case: &Case, run: &Run, stop: Stop) -> Result<(), Stop> {
+    if run.lines().iter().all(|line| warning(line, "partly_relayed").is_none()) {
+        return Err(stop);
+    }
+    require_equal_throughput(&long_run(&case.with("batch.window", "4096").config(&PROTOCOLS, None))?)
 }
 
 /// Returns the throughput with each swap of a read-modify-write, since chance decides how often one at a hot key is repeated.

@@ -47,7 +47,7 @@ mod node_report;
 mod orders;
 mod outcome;
 mod pages;
-mod peer_traffic;
+pub(crate) mod peer_traffic;
 mod processes;
 mod regions;
 mod replica;

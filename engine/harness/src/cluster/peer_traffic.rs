@@ -13,6 +13,9 @@ pub(crate) struct PeerTraffic {
     pub(crate) cross_region_bytes: u64,
     /// Frames passed on for a leader.
     pub(crate) relayed_frames: u64,
+    /// Bytes of leaders' payloads that any replica sent, and those that relays did.
+    pub(crate) payload_bytes: u64,
+    pub(crate) relayed_bytes: u64,
     /// Followers that a leader took out of its routes.
     pub(crate) reroutes: u64,
 }
@@ -30,7 +33,13 @@ impl PeerTraffic {
         for Transmit { to, head, body } in transmits {
             let copies = to.iter().filter(|&id| remote.contains(id)).count();
             self.cross_region_bytes += (copies * (Head::BYTES + body.len())) as u64;
-            self.relayed_frames += u64::from(Envelope::read(head).is_some_and(|envelope| envelope.origin != head.from));
+            let Some(envelope) = Envelope::read(head) else { continue };
+            let bytes = envelope.payload_bytes(body) as u64;
+            self.payload_bytes += bytes;
+            if envelope.origin != head.from {
+                self.relayed_frames += 1;
+                self.relayed_bytes += bytes;
+            }
         }
     }
 
@@ -38,6 +47,8 @@ impl PeerTraffic {
         Self {
             cross_region_bytes: self.cross_region_bytes + other.cross_region_bytes,
             relayed_frames: self.relayed_frames + other.relayed_frames,
+            payload_bytes: self.payload_bytes + other.payload_bytes,
+            relayed_bytes: self.relayed_bytes + other.relayed_bytes,
             reroutes: self.reroutes + other.reroutes,
         }
     }

@@ -51,6 +51,12 @@ impl Envelope {
         Some(Self { origin: NodeId(origin.try_into().ok()?), epoch, recipients, onward, may_skip, demoted })
     }
 
+    /// Returns the bytes of the leader's payload in a body.
+    #[doc(hidden)]
+    pub fn payload_bytes(&self, body: &Payload) -> usize {
+        body.len().saturating_sub(Self::bytes(self.recipients.len()))
+    }
+
     pub(super) fn head(self, from: NodeId, group: u16) -> Head {
         let Self { origin, epoch, recipients, onward, may_skip, demoted } = self;
         let words = [origin.0.into(), epoch, recipients.bits(), onward.bits(), may_skip.bits(), demoted.bits()];

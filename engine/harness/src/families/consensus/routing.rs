@@ -5,6 +5,7 @@ use serde::Serialize;
 use serde_json::json;
 
 use crate::cluster::Measured;
+use crate::cluster::peer_traffic::PeerTraffic;
 use crate::registry::{Findings, LinePart};
 use crate::results::PointWarning;
 use crate::results::doubts::{WarningKind, WarningSeverity, warning};
@@ -30,6 +31,13 @@ pub(super) const WARNING_KINDS: &[WarningKind] = &[
         "send one frame to `Recipients::Peers`",
     )
     .marks(WarningSeverity::Doubtful, "with unused relays")
+    .told(""),
+    warning(
+        "partly_relayed",
+        "followers that were far behind got their entries directly, so the results are not those of cluster.relays",
+        "lower the load, or raise batch.window",
+    )
+    .marks(WarningSeverity::Doubtful, "with bypassed relays")
     .told(""),
 ];
 
@@ -68,11 +76,12 @@ fn findings(point: &Point, measured: &Measured) -> Option<Findings> {
 /// Returns a warning if frames did not take their routes, and no fault explains that.
 fn off_route(point: &Point, measured: &Measured) -> Option<PointWarning> {
     let topology = point.relays()?;
-    let leader = point.first_leader(0)?;
+    let planned_share = planned_relayed_share(point)?;
+    let PeerTraffic { reroutes, relayed_frames, payload_bytes, relayed_bytes, .. } = measured.peer_traffic;
     if !measured.outcome.faults.is_empty() {
         return None;
     }
-    if measured.peer_traffic.reroutes > 0 {
+    if reroutes > 0 {
         return Some(PointWarning::new(
             "rerouted",
             format!(
@@ -81,14 +90,42 @@ fn off_route(point: &Point, measured: &Measured) -> Option<PointWarning> {
             ),
         ));
     }
-    let needs_relays = point.route_links(0, leader).iter().any(|link| link.from != leader);
-    (needs_relays && measured.peer_traffic.relayed_frames == 0 && measured.outcome.busiest.slots > 0).then(|| {
-        PointWarning::new(
-            "nothing_relayed",
-            format!(
-                "cluster.relays \"{topology}\" had no effect, because no frame of the leader had enough \
-             recipients; the protocol must send one frame to `Recipients::Peers`"
-            ),
-        )
-    })
+    if planned_share == 0.0 || measured.outcome.busiest.slots == 0 {
+        return None;
+    }
+    if relayed_frames == 0 {
+        let text = format!(
+            "cluster.relays \"{topology}\" had no effect, because no frame of the leader had enough recipients; the protocol must \
+             send one frame to `Recipients::Peers`"
+        );
+        return Some(PointWarning::new("nothing_relayed", text));
+    }
+    let share = relayed_bytes as f64 / payload_bytes as f64;
+    // A window with few slots may end before its last ones are relayed.
+    if measured.outcome.busiest.slots >= MIN_SLOTS && share < MIN_ON_ROUTE * planned_share {
+        let text = format!(
+            "relays sent {:.0} % of the copies of entries, and not the {:.0} % of cluster.relays \"{topology}\", because a follower \
+             that is far behind gets its entries directly; lower the load, or raise batch.window",
+            100.0 * share,
+            100.0 * planned_share
+        );
+        return Some(PointWarning::new("partly_relayed", text));
+    }
+    None
 }
+
+/// Returns the share of an entry's copies that relays send, in the group where it is lowest.
+fn planned_relayed_share(point: &Point) -> Option<f64> {
+    let mut lowest: f64 = 1.0;
+    for group in 0..point.cluster.groups {
+        let leader = point.first_leader(group)?;
+        let links = point.route_links(group, leader);
+        let relayed = links.iter().filter(|link| link.from != leader).count();
+        lowest = lowest.min(relayed as f64 / links.len().max(1) as f64);
+    }
+    Some(lowest)
+}
+
+/// The part of their planned share that relays send, unless followers have left the routes.
+const MIN_ON_ROUTE: f64 = 0.8;
+const MIN_SLOTS: u64 = 100;
