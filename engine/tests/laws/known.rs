@@ -539,3 +539,14 @@ fn followers_that_fall_out_of_the_routes_put_a_point_in_doubt() {
     advised.has("/completed_per_s", 870.0..930.0);
     assert_eq!(warning(&advised.lines()[0], "partly_relayed"), None);
 }
+
+#[test]
+#[ignore = "long unless optimised"]
+fn batches_leave_room_on_a_link_for_the_commits_of_zab() {
+    let lines = "cluster.relays = 'tree:3'\nnetwork = { delay = '250us', bandwidth = '4MB' }
+        load = { rate = 5_200, ycsb = 'workloada recordcount=200' }
+        faults = [{ at = '1s', kind = 'pause', target = 'follower', for = '1s' }]";
+    let ran = SimulatedRun::of_protocols(lines, &["replicas=4", "warmup=500ms", "duration=4s"]);
+    // The paused follower's socket has taken the load, so only the frames that its bypass repeated are left to make up for.
+    ran.has("/faults/0/catch_up_ns", 0.0..200e6);
+}

@@ -37,8 +37,9 @@ pub(super) fn resources_of(point: &Point, client: usize) -> Vec<Resource> {
     let mut links: Vec<f64> = followers.iter().map(slowest_link).collect();
     links.shared_sort_by(f64::total_cmp);
     let slowest_of_quorum = point.quorums().phase2().checked_sub(2).and_then(|last| links.get(last));
-    resources
-        .extend(slowest_of_quorum.map(|&byte_ns| resource(cores * sharers, envelope_bytes * byte_ns, byte_ns, 0.0)));
+    // A link also carries a notice of each batch's commit. Notices count for every protocol, so that all get the same clients.
+    let extra_bytes = Head::BYTES as f64 + 2.0 * envelope_bytes;
+    resources.extend(slowest_of_quorum.map(|&byte_ns| resource(cores * sharers, extra_bytes * byte_ns, byte_ns, 0.0)));
     if point.is_virtual() {
         let Prices { turn, frame, kib, send, slot, command } = Prices::of(point);
         let logs = groups * point.copies() as f64 / point.cluster.replicas as f64;
@@ -57,7 +58,7 @@ pub(super) fn resources_of(point: &Point, client: usize) -> Vec<Resource> {
         let received = 1.0 + followed;
 
         // Acknowledgements, notices of commits and responses can serve several batches, but only once the CPU is saturated and
-        // its turns are long. So each batch pays for its own. Notices count for every protocol, so that all get the same clients.
+        // its turns are long. So each batch pays for its own.
         let batches = received + copies;
         let heads = 1.0 + acknowledgements + copies + 2.0 * followed;
         // A batch of reads beside the log has a request and a response, and with ReadIndex a round of heartbeats.
