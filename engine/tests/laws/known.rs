@@ -550,3 +550,13 @@ fn batches_leave_room_on_a_link_for_the_commits_of_zab() {
     // The paused follower's socket has taken the load, so only the frames that its bypass repeated are left to make up for.
     ran.has("/faults/0/catch_up_ns", 0.0..200e6);
 }
+
+#[test]
+#[ignore = "long unless optimised"]
+fn a_closed_loop_waits_for_the_last_responses_of_its_slowest_group() {
+    let lines = "cluster.machine = 'kv'\ncluster.relays = 'tree:2'\ncluster.election_timeout = '1s'\ncost.sync = '5ms'
+        reads = { mode = 'index', followers = true }\nnetwork = { delay = '500us', nic = '25Mbit' }
+        load = { arrival = 'closed', clients = 3, reads = 0.2, keys = 'zipf:200:0.9', payload = '8KiB' }";
+    let set = ["protocol=zab", "replicas=7", "groups=3", "window=8", "seed=81465", "warmup=6.2s", "duration=24.8s"];
+    SimulatedRun::of_protocols(lines, &set).has("/errors", 0.0..1.0);
+}

@@ -9,8 +9,8 @@ use super::{ClientOptions, Pace, SEARCH_PAUSE_NS};
 use crate::load::planner::Planner;
 use crate::measure::{Recorder, Window};
 
-/// The time for which a closed loop awaits the next response after its window: at least this long, and so many times the longest
-/// gap between responses so far.
+/// The time for which a closed loop awaits the next response after its window: at least this long, as long as its slowest response
+/// so far, and so many times the longest gap between responses.
 const MIN_DRAIN_NS: u64 = 2_000_000_000;
 const MAX_GAP_GROWTH: u64 = 3;
 
@@ -106,11 +106,15 @@ impl Shared {
     /// than any fixed limit, although no command has failed.
     #[inline]
     pub(super) fn on_responses(&mut self, now: Nanos) {
-        let Stage::Loading { pace: Pace::Closed { .. }, window, give_up_at, .. } = &mut self.stage else { return };
+        let Stage::Loading { pace: Pace::Closed { .. }, recorder, window, give_up_at } = &mut self.stage else {
+            return;
+        };
         // Responses come in bursts, which can be a whole round apart.
         let last = self.responded_at.replace(now).unwrap_or(window.from);
         self.longest_gap_ns = self.longest_gap_ns.max(now.saturating_since(last));
-        let patience_ns = if now > window.until { MIN_DRAIN_NS } else { 0 }.max(MAX_GAP_GROWTH * self.longest_gap_ns);
+        // The responses of other groups may have hidden the gaps of the slowest one, which is now the only one left.
+        let min_ns = if now > window.until { MIN_DRAIN_NS.max(recorder.longest_response_ns()) } else { 0 };
+        let patience_ns = min_ns.max(MAX_GAP_GROWTH * self.longest_gap_ns);
         *give_up_at = now.later(patience_ns).min(window.until.later(self.max_drain_ns)).max(*give_up_at);
     }
 

@@ -220,6 +220,10 @@ impl Recorder {
         commands
     }
 
+    pub(crate) fn longest_response_ns(&self) -> u64 {
+        self.response.max().max(self.current.max())
+    }
+
     /// Returns whether the times of this kind of operation are recorded apart.
     #[inline]
     pub(crate) fn records(&self, kind: OperationKind) -> bool {
