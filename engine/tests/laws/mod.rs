@@ -8,6 +8,7 @@ mod case;
 mod gossip;
 mod known;
 mod recovery;
+mod relays;
 mod run;
 mod snapshots;
 mod throughput;

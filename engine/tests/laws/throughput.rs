@@ -121,7 +121,10 @@ fn require_equal_throughput_on_routes(case: &Case, run: &Run, stop: Stop) -> Res
     if run.lines().iter().all(|line| warning(line, "partly_relayed").is_none()) {
         return Err(stop);
     }
-    require_equal_throughput(&long_run(&case.with("batch.window", "4096").config(&PROTOCOLS, None))?)
+    let advised = long_run(&case.with("batch.window", "4096").config(&PROTOCOLS, None))?;
+    let remaining = advised.lines().iter().find_map(|line| warning(line, "partly_relayed"));
+    advised.require("advice works", remaining.is_none(), || remaining.unwrap_or_default().to_owned())?;
+    require_equal_throughput(&advised)
 }
 
 /// Returns the throughput with each swap of a read-modify-write, since chance decides how often one at a hot key is repeated.

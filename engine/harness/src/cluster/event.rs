@@ -30,7 +30,7 @@ impl Event {
 }
 
 /// Returns whether a replica became leader `during` a part of the window. The `events` are in order of time.
-pub(super) fn has_election(events: &[Event], during: &Range<u64>) -> bool {
+pub(crate) fn has_election(events: &[Event], during: &Range<u64>) -> bool {
     let [start, end] =
         [during.start, during.end].map(|at_ns| events.partition_point(|event| event.at_ns < at_ns.cast_signed()));
     events[start..end.max(start)].iter().any(|event| event.kind == EventKind::Leader)

@@ -4,8 +4,8 @@ use schemars::{JsonSchema, SchemaGenerator};
 use serde::Serialize;
 use serde_json::json;
 
-use crate::cluster::Measured;
 use crate::cluster::peer_traffic::PeerTraffic;
+use crate::cluster::{FaultReport, Measured, Outcome, has_election};
 use crate::registry::{Findings, LinePart};
 use crate::results::PointWarning;
 use crate::results::doubts::{WarningKind, WarningSeverity, warning};
@@ -76,12 +76,10 @@ fn findings(point: &Point, measured: &Measured) -> Option<Findings> {
 /// Returns a warning if frames did not take their routes, and no fault explains that.
 fn off_route(point: &Point, measured: &Measured) -> Option<PointWarning> {
     let topology = point.relays()?;
-    let planned_share = planned_relayed_share(point)?;
-    let PeerTraffic { reroutes, relayed_frames, payload_bytes, relayed_bytes, .. } = measured.peer_traffic;
-    if !measured.outcome.faults.is_empty() {
-        return None;
-    }
-    if reroutes > 0 {
+    let Measured { outcome, peer_traffic, .. } = measured;
+    let PeerTraffic { reroutes, relayed_frames, payload_bytes, relayed_bytes, .. } = *peer_traffic;
+    let planned_shares = planned_relayed_shares(point)?;
+    if reroutes > 0 && outcome.faults.is_empty() {
         return Some(PointWarning::new(
             "rerouted",
             format!(
@@ -90,7 +88,9 @@ fn off_route(point: &Point, measured: &Measured) -> Option<PointWarning> {
             ),
         ));
     }
-    if planned_share == 0.0 || measured.outcome.busiest.slots == 0 {
+    let healthy_share = healthy_share(outcome);
+    let needs_relays = planned_shares.iter().any(|&share| share > 0.0);
+    if !needs_relays || healthy_share < MIN_HEALTHY_SHARE || outcome.busiest.slots == 0 {
         return None;
     }
     if relayed_frames == 0 {
@@ -101,8 +101,9 @@ fn off_route(point: &Point, measured: &Measured) -> Option<PointWarning> {
         return Some(PointWarning::new("nothing_relayed", text));
     }
     let share = relayed_bytes as f64 / payload_bytes as f64;
-    // A window with few slots may end before its last ones are relayed.
-    if measured.outcome.busiest.slots >= MIN_SLOTS && share < MIN_ON_ROUTE * planned_share {
+    // The load may go to any group.
+    let planned_share = planned_shares.into_iter().fold(1.0, f64::min);
+    if outcome.busiest.slots >= MIN_SLOTS && share < MIN_ON_ROUTE * healthy_share * planned_share {
         let text = format!(
             "relays sent {:.0} % of the copies of entries, and not the {:.0} % of cluster.relays \"{topology}\", because a follower \
              that is far behind gets its entries directly; lower the load, or raise batch.window",
@@ -114,18 +115,31 @@ fn off_route(point: &Point, measured: &Measured) -> Option<PointWarning> {
     None
 }
 
-/// Returns the share of an entry's copies that relays send, in the group where it is lowest.
-fn planned_relayed_share(point: &Point) -> Option<f64> {
-    let mut lowest: f64 = 1.0;
-    for group in 0..point.cluster.groups {
+/// Returns, for each group, the share of an entry's copies that relays send.
+fn planned_relayed_shares(point: &Point) -> Option<Vec<f64>> {
+    let share_of = |group| {
         let leader = point.first_leader(group)?;
         let links = point.route_links(group, leader);
         let relayed = links.iter().filter(|link| link.from != leader).count();
-        lowest = lowest.min(relayed as f64 / links.len().max(1) as f64);
+        Some(relayed as f64 / links.len().max(1) as f64)
+    };
+    (0..point.cluster.groups).map(share_of).collect()
+}
+
+/// Returns the share of the window without a fault or its catch-up. That is zero if the routes have changed for good: a new leader
+/// has others, and so has a cluster whose replica did not come back.
+fn healthy_share(outcome: &Outcome) -> f64 {
+    let Outcome { faults, events, window_ns, .. } = outcome;
+    let length_ns = |fault: &FaultReport| Some(fault.until_ns?.abs_diff(fault.at_ns?) + fault.catch_up_ns?);
+    match faults.iter().map(length_ns).sum::<Option<u64>>() {
+        Some(faults_ns) if !has_election(events, &(0..*window_ns)) => 1.0 - faults_ns as f64 / *window_ns as f64,
+        _ => 0.0,
     }
-    Some(lowest)
 }
 
 /// The part of their planned share that relays send, unless followers have left the routes.
 const MIN_ON_ROUTE: f64 = 0.8;
+/// The share of a window that must be free of faults for its traffic to show the routes.
+const MIN_HEALTHY_SHARE: f64 = 0.5;
+/// The fewest slots whose copies are counted, because a window may end before its last slots are relayed.
 const MIN_SLOTS: u64 = 100;
