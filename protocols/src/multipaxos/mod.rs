@@ -36,7 +36,7 @@ use std::ops::Range;
 use std::vec::Drain;
 
 use self::leader::Leader;
-use self::message::{ACCEPT, Accept, Decided, Message, PreVote};
+use self::message::{ACCEPT, Accept, Decided, Learned, Message, PreVote};
 use self::replica::Replica;
 use self::scout::Scout;
 use crate::burst::Burst;
@@ -249,6 +249,7 @@ impl MultiPaxos {
                 if self.role() != Role::Leader {
                     self.on_catch_up(now, from);
                     self.replica.on_learned(&learned, &frame.body, out);
+                    self.report_caught_up(&learned);
                 }
             }
             Message::Chunk(chunk) => {
@@ -302,6 +303,17 @@ impl MultiPaxos {
         {
             self.replica.timer.rearm(now);
             follower.heard_at = now;
+            follower.answer_due = true;
+        }
+    }
+
+    /// Tells the leader that this node has learned all that is decided, if no accept will. The leader sends accepts only to nodes
+    /// that are near, and by the next heartbeat this one may be far behind again.
+    fn report_caught_up(&mut self, learned: &Learned) {
+        if let State::Follower(follower) = &mut self.state
+            && learned.slot == learned.decided
+            && self.replica.next_slot() == learned.slot + 1
+        {
             follower.answer_due = true;
         }
     }
