@@ -208,17 +208,30 @@ fn a_closed_loop_waits_for_the_last_responses_of_its_slowest_group() {
 
 #[test]
 #[ignore = "long unless optimised"]
-fn a_fault_explains_direct_copies_only_until_its_replica_has_caught_up() {
-    let is_warned = |load: &str, length: &str| {
-        let lines = format!(
-            "cluster.relays = 'tree:3'\nnetwork.bandwidth = '10MB'\nload = {{ {load}, payload = '16KiB' }}
-            faults = [{{ at = '1s', kind = 'pause', target = 'follower', for = '{length}' }}]"
-        );
-        let set = ["protocol=zab", "replicas=7", "window=8", "warmup=5s", "duration=10s"];
-        let groups = if load.contains("closed") { ["groups=3", "cores=2"] } else { ["groups=1", "cores=1"] };
-        warning(&SimulatedRun::of_protocols(&lines, &[&set[..], &groups].concat()).lines()[0], "partly_relayed")
-            .is_some()
-    };
-    assert!(is_warned("arrival = 'closed', outstanding = 64", "200ms"));
-    assert!(!is_warned("rate = 100", "4s"));
+fn a_short_fault_does_not_explain_followers_that_stay_out_of_the_routes() {
+    let lines = "cluster.relays = 'tree:3'\nnetwork.bandwidth = '10MB'
+        load = { arrival = 'closed', outstanding = 64, payload = '16KiB' }
+        faults = [{ at = '1s', kind = 'pause', target = 'follower', for = '200ms' }]";
+    let set = ["protocol=zab", "replicas=7", "groups=3", "cores=2", "window=8", "warmup=5s", "duration=15s"];
+    assert!(warning(&SimulatedRun::of_protocols(lines, &set).lines()[0], "partly_relayed").is_some());
+}
+
+#[test]
+fn a_broken_link_explains_direct_copies_until_its_ends_relay_again() {
+    let lines = "cluster.relays = 'chain'\ncluster.election_timeout = '1s'\nload.rate = 100
+        faults = [{ at = '1s', kind = 'cut', from = 1, to = 2, for = '500ms' }]";
+    for duration in ["duration=5s", "duration=9s"] {
+        let ran = SimulatedRun::of_protocols(lines, &[duration]);
+        ran.has("/routing/reroutes", 2.0..3.0);
+        assert!(ran.lines().iter().all(|line| warning(line, "partly_relayed").is_none()));
+    }
+}
+
+#[test]
+fn an_acceptor_that_has_caught_up_gets_accepts_again() {
+    let lines = "cluster.relays = 'tree:2'\nbatch.window = 4\nload.rate = 1_000
+        faults = [{ at = '500ms', kind = 'isolate', target = 'follower', for = '60ms' }]";
+    let ran = SimulatedRun::of_protocols(lines, &["protocol=multipaxos", "replicas=5", "duration=3s"]);
+    // Between two heartbeats, more than eight windows are decided. Relays send two of the four copies of each of 3,000 slots.
+    ran.has("/routing/relayed_frames", 5_000.0..6_500.0);
 }

@@ -88,7 +88,7 @@ fn off_route(point: &Point, measured: &Measured) -> Option<PointWarning> {
             ),
         ));
     }
-    let healthy_share = healthy_share(outcome);
+    let healthy_share = healthy_share(point, outcome);
     let needs_relays = planned_shares.iter().any(|&share| share > 0.0);
     if !needs_relays || healthy_share < MIN_HEALTHY_SHARE || outcome.busiest.slots == 0 {
         return None;
@@ -126,11 +126,15 @@ fn planned_relayed_shares(point: &Point) -> Option<Vec<f64>> {
     (0..point.cluster.groups).map(share_of).collect()
 }
 
-/// Returns the share of the window without a fault or its catch-up. That is zero if the routes have changed for good: a new leader
-/// has others, and so has a cluster whose replica did not come back.
-fn healthy_share(outcome: &Outcome) -> f64 {
+/// Returns the share of the window in which no fault explains direct copies. That is zero if the routes have changed for good: a new
+/// leader has others, and so has a cluster whose replica did not come back.
+fn healthy_share(point: &Point, outcome: &Outcome) -> f64 {
     let Outcome { faults, events, window_ns, .. } = outcome;
-    let length_ns = |fault: &FaultReport| Some(fault.until_ns?.abs_diff(fault.at_ns?) + fault.catch_up_ns?);
+    // The ends of a broken link stay bypassed for two election timeouts. That wait doubles while the fault lasts, so the last one
+    // may be as long as the fault.
+    let wait_ns = 3 * point.cluster.election_timeout.as_nanos() as u64;
+    let length_ns =
+        |fault: &FaultReport| Some(2 * fault.until_ns?.abs_diff(fault.at_ns?) + wait_ns + fault.catch_up_ns?);
     match faults.iter().map(length_ns).sum::<Option<u64>>() {
         Some(faults_ns) if !has_election(events, &(0..*window_ns)) => 1.0 - faults_ns as f64 / *window_ns as f64,
         _ => 0.0,

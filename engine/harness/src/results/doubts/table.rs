@@ -238,7 +238,11 @@ fn overload(result: &PointRecord) -> Option<Found> {
         .filter(|_| result.is_warned(OVERLOADED) && !result.effects.iter().any(Effect::has_lasted))?;
     let [answered, of] = [result.completed_per_s, offered].map(rate_text);
     let load = if result.is_stream() { "updates" } else { "commands" };
-    let text = format!("{OVERLOADED}: only {answered} of {of} {load}/s completed");
+    let text = if answered == of {
+        format!("{OVERLOADED}: only {:.1} % of {of} {load}/s completed", 100.0 * result.completed_per_s / offered)
+    } else {
+        format!("{OVERLOADED}: only {answered} of {of} {load}/s completed")
+    };
     Some(Found { size: Some(1.0 - result.completed_per_s / offered), text })
 }
 
