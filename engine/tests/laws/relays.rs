@@ -235,3 +235,20 @@ fn an_acceptor_that_has_caught_up_gets_accepts_again() {
     // Between two heartbeats, more than eight windows are decided. Relays send two of the four copies of each of 3,000 slots.
     ran.has("/routing/relayed_frames", 5_000.0..6_500.0);
 }
+
+#[test]
+fn a_batch_with_many_large_values_causes_no_reroute() {
+    let lines = "cluster.relays = 'chain'\nbatch.bytes = '256KiB'\nnetwork = { delay = '250us', nic = '25Mbit' }
+        cost.kib = '50us'\nload = { arrival = 'closed', outstanding = 64, payload = '95% 1KiB + 5% 32KiB' }";
+    let ran = SimulatedRun::of_protocols(lines, &["replicas=4", "warmup=1s", "duration=3s"]);
+    ran.has("/routing/reroutes", 0.0..1.0);
+}
+
+#[test]
+fn the_cpu_time_of_a_long_chain_causes_no_reroute() {
+    let lines = "cluster.relays = 'chain'\nbatch.bytes = '256KiB'\nnetwork.delay = '250us'\ncost.kib = '50us'
+        load = { arrival = 'closed', outstanding = 64, payload = '4KiB' }";
+    // Each of the six hops takes 25 ms of CPU time, which is more than a third of the election timeout in all.
+    let ran = SimulatedRun::of_protocols(lines, &["replicas=7", "warmup=1s", "duration=3s"]);
+    ran.has("/routing/reroutes", 0.0..1.0);
+}

@@ -36,7 +36,9 @@ impl Point {
     pub(crate) fn routes(&self) -> Option<Routes> {
         let topology = self.relays()?;
         let nic = self.nic();
-        let batch_bytes = (self.full_batch() * self.command_bytes()).max(self.load.payload) as u64;
+        let batch_bytes = self.large_batch_bytes() as u64;
+        // One replica's CPU sends the batch, and the next one's receives it.
+        let cpu_ns = if self.is_virtual() { 2 * self.cost.kib.as_nanos() as u64 * batch_bytes / 1024 } else { 0 };
         let link = |from, to| {
             if !self.has_links() {
                 return LinkTimes::default();
@@ -45,11 +47,21 @@ impl Point {
             let bandwidth = way.bandwidth.into_iter().chain(nic).min();
             LinkTimes {
                 delay_ns: (way.delay + way.jitter).as_nanos() as u64,
-                batch_ns: bandwidth.map_or(0, |bandwidth| nic_ns(batch_bytes, bandwidth)),
+                batch_ns: cpu_ns + bandwidth.map_or(0, |bandwidth| nic_ns(batch_bytes, bandwidth)),
             }
         };
         let regions = (0..self.cluster.replicas).map(|id| self.region_of(id)).collect();
         Some(Routes::new(topology, self.voters(), self.quorums().phase2(), regions, &link))
+    }
+
+    /// Returns the bytes of a full batch that has drawn unusually many large values: three standard deviations above the mean.
+    fn large_batch_bytes(&self) -> usize {
+        let commands = self.full_batch();
+        let payloads = self.payloads();
+        // The Bhatia-Davis inequality bounds the variance of a value's size. The bound is zero if all have one size.
+        let variance = payloads.mean() as f64 * (payloads.largest() - payloads.mean()) as f64;
+        let excess = (3.0 * (commands as f64 * variance).sqrt()) as usize;
+        (commands * self.command_bytes() + excess).min(self.batch.bytes).max(self.load.payload)
     }
 
     /// Returns the links from a group's leader to its first members, with or without relays.
