@@ -35,6 +35,8 @@ fn worlds(mutant: Mutant) -> ScenarioOverrides {
         Mutant::Q2 => (3, 1, ReadsMode::Log, "early-timeout delay reordering transfer"),
         Mutant::Q8 => (3, 1, ReadsMode::Index, "clog delay"),
         Mutant::MP4 => (3, 1, ReadsMode::Log, "early-timeout delay reordering clog"),
+        // With reads outside the log, a leader that has missed an election may serve a stale one before it chooses a second value.
+        Mutant::P8 => return ScenarioOverrides { reads: Some(ReadsMode::Log), ..ScenarioOverrides::default() },
         _ => return ScenarioOverrides::default(),
     };
     let cluster = SimCluster {
