@@ -307,8 +307,8 @@ impl MultiPaxos {
         }
     }
 
-    /// Tells the leader that this node has learned all that is decided, if no accept will. The leader sends accepts only to nodes
-    /// that are near, and by the next heartbeat this one may be far behind again.
+    /// Tells the leader that this node has learned all decided slots, unless it has accepts to acknowledge anyway. The leader sends
+    /// no accepts to a node that is far behind, and by the next heartbeat this one may be far behind again.
     fn report_caught_up(&mut self, learned: &Learned) {
         if let State::Follower(follower) = &mut self.state
             && learned.slot == learned.decided

@@ -101,7 +101,7 @@ fn off_route(point: &Point, measured: &Measured) -> Option<PointWarning> {
         return Some(PointWarning::new("nothing_relayed", text));
     }
     let share = relayed_bytes as f64 / payload_bytes as f64;
-    // The load may go to any group.
+    // The lowest share is the safe one, because all of the load may go to that group.
     let planned_share = planned_shares.into_iter().fold(1.0, f64::min);
     if outcome.busiest.slots >= MIN_SLOTS && share < MIN_ON_ROUTE * healthy_share * planned_share {
         let text = format!(
@@ -131,7 +131,7 @@ fn planned_relayed_shares(point: &Point) -> Option<Vec<f64>> {
 fn healthy_share(point: &Point, outcome: &Outcome) -> f64 {
     let Outcome { faults, events, window_ns, .. } = outcome;
     // The ends of a broken link stay bypassed for two election timeouts. That wait doubles while the fault lasts, so the last one
-    // may be as long as the fault.
+    // may be as long as the fault. A third timeout covers the time to detect the link.
     let wait_ns = 3 * point.cluster.election_timeout.as_nanos() as u64;
     let length_ns =
         |fault: &FaultReport| Some(2 * fault.until_ns?.abs_diff(fault.at_ns?) + wait_ns + fault.catch_up_ns?);

@@ -37,7 +37,7 @@ impl Point {
         let topology = self.relays()?;
         let nic = self.nic();
         let batch_bytes = self.large_batch_bytes() as u64;
-        // One replica's CPU sends the batch, and the next one's receives it.
+        // CPU time counts twice on each hop: at the sender, and at the receiver.
         let cpu_ns = if self.is_virtual() { 2 * self.cost.kib.as_nanos() as u64 * batch_bytes / 1024 } else { 0 };
         let link = |from, to| {
             if !self.has_links() {
