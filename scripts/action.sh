@@ -258,9 +258,11 @@ store_run() {
 }
 
 judge() {
-    local summary runs=("$tree/$NAME"/*/)
+    local summary gate=(--fail-on "$fail_on") runs=("$tree/$NAME"/*/)
     terms+=("${accepting[@]}")
-    "$QUORUMBENCH" history "$tree/$NAME" --fail-on "$fail_on" "${terms[@]}" || verdict=$?
+    # A broken reference keeps its exit code, because without it a slower runner looks like a slower commit.
+    [ "$verdict" = 0 ] || gate=()
+    "$QUORUMBENCH" history "$tree/$NAME" "${gate[@]}" "${terms[@]}" || verdict=$?
     if ! summary=$("$QUORUMBENCH" history "$tree/$NAME" --markdown "${terms[@]}" 2>&1); then
         complain "${summary#error: }" 2>/dev/null
         terms=()

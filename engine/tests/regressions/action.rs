@@ -115,6 +115,17 @@ fn a_reference_that_no_longer_builds_fails_until_another_is_accepted() {
 
 #[test]
 #[ignore = "long"]
+fn a_night_without_its_reference_fails_with_an_error_although_it_is_slower() {
+    let script = r"
+        commit 1000; git push --quiet origin main; night job
+        commit 9000; git push --quiet origin main; BUILD+='; grep -q 9000 bench'; night job
+        grep -q 'the reference, .* cannot be measured' ../summary";
+    let said = in_project(&Desk::new(""), script);
+    assert_eq!((said.code, said.out.as_str()), (Some(0), "01"), "{said:?}");
+}
+
+#[test]
+#[ignore = "long"]
 fn a_build_that_fails_now_and_then_is_blamed_and_never_offered_for_acceptance() {
     // Each build fails once if a file names it, and so passes a second measurement.
     let script = r#"
