@@ -209,7 +209,7 @@ const FAULTS: &[Figure] = &[
         .rank(1).awaited(left_behind),
     less("catch-up-bytes", "/faults/*/catch_up_bytes", Bytes, "bytes that replicas received to catch up").rank(9),
     less("lag", "/faults/*/lag_slots", Number, "largest lag of the affected replica, in log slots that it has not both applied and stored").rank(5),
-    less("lag-grows", "/faults/*/lag_grows", Number, "1 if a replica's lag was still growing at the end, otherwise 0")
+    less("lag-grows", "/faults/*/lag_grows", Number, "1 if a replica's lag still grew at the end of its slowdown or the run, otherwise 0")
         .rank(2),
     less("others-keep", "/faults/*/others_kept_bytes", Bytes, "largest log that another replica kept in memory")
         .rank(10),

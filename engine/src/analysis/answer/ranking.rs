@@ -38,8 +38,10 @@ impl<'a> Ranking<'a> {
     /// all fail alike, unless the failure decides their values.
     pub(super) fn of_valid(cells: &Cells<'_>, row: &'a Row<'a>) -> Self {
         Self::of(cells, row, &|cell, obstacle, has_sound| {
-            let mut kinds = cell.doubts.iter().map(|doubt| doubt.kind);
-            let is_void = kinds.any(|it| it.severity == WarningSeverity::Failing && !it.compares_if_shared);
+            // A doubt in a minority of the repetitions does not set apart a cell that fails for the same reason as the others.
+            let mut decisive = cell.doubts.iter().filter(|it| it.share >= 0.5 || it.kind.mark == obstacle.doubt);
+            let is_void =
+                decisive.any(|it| it.kind.severity == WarningSeverity::Failing && !it.kind.compares_if_shared);
             obstacle.kind >= ObstacleKind::Failure && (has_sound || is_void)
         })
     }

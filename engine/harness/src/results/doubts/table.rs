@@ -103,7 +103,7 @@ const SERVICE: &[WarningKind] = &[
     found("unfinished", Commands(faults::unfinished)),
     found("behind", Line(faults::not_caught_up)),
     found("deposed", Commands(deposed)).of_overload(),
-    warning("lag_grows", "the lag of a replica that a fault hit was still growing at the end",
+    warning("lag_grows", "a replica's lag was still growing when its slowdown ended, or at the end of the run",
         "lower the load, or raise batch.window").told(""),
     stall(StallCause::Machine, "the state machine stalled a replica",
         "lower batch.commands, or make the state machine faster"),
@@ -239,7 +239,7 @@ fn overload(result: &PointRecord) -> Option<Found> {
     let [answered, of] = [result.completed_per_s, offered].map(rate_text);
     let load = if result.is_stream() { "updates" } else { "commands" };
     let text = if answered == of {
-        format!("{OVERLOADED}: only {:.1} % of {of} {load}/s completed", 100.0 * result.completed_per_s / offered)
+        format!("{OVERLOADED}: only {:.1} % of {of} {load}/s completed", 100.0 * (1.0 - result.missing_share()))
     } else {
         format!("{OVERLOADED}: only {answered} of {of} {load}/s completed")
     };

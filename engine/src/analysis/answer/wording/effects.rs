@@ -340,7 +340,7 @@ fn largest_effect(span: &Span, is_measured: bool) -> String {
     });
     let is_without_cases = figure.combine == Combine::Sum && worst.value == 0.0 && span.failing.is_empty();
     let caution = if is_without_cases {
-        "; none occurred with these settings, but a longer run or other faults may cause some"
+        "; none occurred with the best settings, but a longer run or other faults may cause some"
     } else {
         ""
     };
