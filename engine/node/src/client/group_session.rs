@@ -178,7 +178,9 @@ impl GroupSession {
         // Planned operations are spaced only if they go through the log.
         let has_writes = |planner: &Planner| f64::from(planner.mix().shares.of(OperationKind::Read) < 1.0);
         let logged = shared.planner.as_deref().map_or(0.0, has_writes).max(self.commands.logged_share());
-        let spacing = limits.spacing(arrival_ns, logged);
+        // A batch stops growing once the client has all of its commands in flight, so a longer distance would only idle.
+        let until_limit_ns = shared.options.in_flight_limit as f64 * arrival_ns / f64::from(shared.options.groups);
+        let spacing = limits.spacing(arrival_ns, logged).at_most(until_limit_ns);
         self.spacing = Some(if is_even && logged >= 1.0 { spacing.without_chance(arrival_ns) } else { spacing });
     }
 

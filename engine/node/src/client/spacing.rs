@@ -104,6 +104,11 @@ impl Spacing {
         Self { crowded_from_ns: self.places * arrival_ns + 1.0, ..self }
     }
 
+    /// Returns the spacing in which no resource asks for a distance above `max_ns`.
+    pub(super) fn at_most(self, max_ns: f64) -> Self {
+        Self { least_ns: self.least_ns.min(max_ns), reads_ns: self.reads_ns.min(max_ns as u64), ..self }
+    }
+
     /// The least time between two batches, unless the next one is full.
     ///
     /// A place in the window is free again after a commit, so a client with `p` places may send every `commit / p`.
