@@ -50,8 +50,13 @@ impl Aftermath<'_> {
             shortfall = grown.clamp(0.0, tolerance);
             grown > tolerance
         };
-        let back =
-            self.last_disruption(bins(&self.scope).filter(is_bad).map(|bin| (bin as u64 + 1) * BIN_NS), &|_| false)?;
+        // A fault that takes down one group in five may leave a shortfall that is within the tolerance.
+        let lowers_throughput = |outage: &Outage| {
+            let (answered, expected) = self.sums(bins(&(outage.at_ns..end_of(outage))));
+            outage.at_ns < self.undone && answered < BACK * expected
+        };
+        let moments = bins(&self.scope).filter(is_bad).map(|bin| (bin as u64 + 1) * BIN_NS);
+        let back = self.last_disruption(moments, &lowers_throughput)?;
         let rest = back..self.scope.end;
         let (answered, expected) = self.sums(bins(&rest));
         // A cluster at its limit answers at its own pace, which by chance may be close to that of the arrivals for a while.
