@@ -8,7 +8,7 @@ use quorumbench_node::settings::OnConflict;
 use super::{Bottleneck, Evidence, MIN_BUSY, MIN_CONTENDED, Resource, Used, commands_text, percent};
 use crate::cluster::{NodeRole, StageTimes};
 use crate::spec::Placement;
-use crate::spec::keys::{COMMAND, FORMED_BY, SEND};
+use crate::spec::keys::{BLOCKING, COMMAND, FORMED_BY, SEND};
 use crate::systems::described::CONNECTIONS;
 use crate::text::time_text;
 
@@ -233,7 +233,9 @@ impl Evidence<'_> {
             () if is_writing => ", or raise cost.disk_bandwidth",
             () => ", or lower cost.sync",
         };
-        (share >= MIN_SYNCING).then(|| (format!(", {} of it in disk syncs", percent(share)), remedy))
+        // Commands also wait for a replica that is blocked in an earlier sync, which no stage tells apart.
+        let at_least = if point.get::<bool>(&BLOCKING) { "at least " } else { "" };
+        (share >= MIN_SYNCING).then(|| (format!(", {at_least}{} of it in disk syncs", percent(share)), remedy))
     }
 
     /// Returns whether the commands without a response, if any, only waited too long for a place in flight.

@@ -5,6 +5,7 @@ use quorumbench_protocols::NodeId;
 
 use super::{Bottleneck, Evidence, MIN_BACKLOGGED, MIN_SATURATED, Resource, Used, percent};
 use crate::cluster::{NodeRole, NodeUse};
+use crate::spec::FirstLeader;
 use crate::text::bytes_text;
 
 impl Evidence<'_> {
@@ -44,24 +45,32 @@ impl Evidence<'_> {
             >= MIN_SATURATED * self.measured.nodes.each[leader].received_bytes_per_s.unwrap_or_default()
     }
 
-    /// Returns the remedy for a leader's sending side. Relays and groups help if an only leader sends several copies.
-    fn remedy_for_leader(&self, leader: usize) -> &'static str {
+    /// Returns the remedy for a leader's sending side. Relays and further leaders help if it sends several copies, and other
+    /// replicas have bandwidth to spare.
+    fn remedy_for_leader(&self, leader: usize) -> String {
         let Self { point, .. } = self;
         let node = &self.measured.nodes.each[leader];
         let replicates = 2.0 * node.unstored.peer_bytes_per_s > node.sent_bytes_per_s.unwrap_or_default();
         let copies: f64 =
             point.route_links(0, leader).iter().filter(|link| link.from == leader).map(|link| link.share).sum();
-        if !replicates || copies < 1.5 || point.cluster.groups > 1 {
-            "Raise network.nic"
-        } else if matches!(point.relays(), Some(Topology::Thrifty | Topology::Regions)) {
-            "Raise network.nic or cluster.groups, or set cluster.relays to \"chain\""
-        } else if point.relays().is_some() {
-            "Raise network.nic or cluster.groups, or choose cluster.relays with a smaller fan-out"
-        } else if point.cluster.protocol.takes_relays() {
-            "Raise network.nic or cluster.groups, or set cluster.relays"
-        } else {
-            "Raise network.nic or cluster.groups"
+        let replicas = &self.measured.nodes.each[..point.cluster.replicas];
+        let mean_share = replicas.iter().map(|node| share(node, Direction::Sent)).sum::<f64>() / replicas.len() as f64;
+        let is_spread = point.cluster.groups > 1 && share(node, Direction::Sent) < MIN_IMBALANCE * mean_share;
+        if !replicates || copies < 1.5 || is_spread {
+            return "Raise network.nic".into();
         }
+        let leaders = match point.cluster.leader {
+            _ if point.cluster.groups == 1 => " or cluster.groups",
+            FirstLeader::Auto => "",
+            _ => ", or set cluster.leader to \"auto\"",
+        };
+        let relays = match point.relays() {
+            Some(Topology::Thrifty | Topology::Regions) => ", or set cluster.relays to \"chain\"",
+            Some(_) => ", or choose cluster.relays with a smaller fan-out",
+            None if point.cluster.protocol.takes_relays() => ", or set cluster.relays",
+            None => "",
+        };
+        format!("Raise network.nic{leaders}{relays}")
     }
 
     fn fullest_nic(&self, nics: impl Iterator<Item = (usize, Direction)>) -> Option<Used> {
@@ -73,15 +82,17 @@ impl Evidence<'_> {
             NodeRole::Leader if direction == Direction::Sent => {
                 (format!("{} NIC", self.owner(id)), id, self.remedy_for_leader(id))
             }
-            NodeRole::Client => ("a client's NIC".into(), id - self.point.cluster.replicas, "Raise load.clients"),
-            _ => (format!("{} NIC", self.owner(id)), id, "Raise network.nic"),
+            NodeRole::Client => {
+                ("a client's NIC".into(), id - self.point.cluster.replicas, "Raise load.clients".into())
+            }
+            _ => (format!("{} NIC", self.owner(id)), id, "Raise network.nic".into()),
         };
         let node = if nodes[id].role == NodeRole::Client { node } else { self.point.server_of(node) };
         let kind = if nodes[id].role == NodeRole::Client { "client" } else { "replica" };
         let verb = if direction == Direction::Sent { "sent" } else { "received" };
         let evidence = format!("{kind} {node} {verb} at {} of its NIC bandwidth of {bandwidth}/s", percent(share));
         let resource = if nodes[id].role == NodeRole::Client { Resource::Generator } else { Resource::Nic };
-        Some(Used { share, limit: Bottleneck::new(resource, &name, evidence, &self.or_fewer_bytes(remedy)) })
+        Some(Used { share, limit: Bottleneck::new(resource, &name, evidence, &self.or_fewer_bytes(&remedy)) })
     }
 }
 
@@ -97,3 +108,5 @@ fn share(node: &NodeUse, direction: Direction) -> f64 {
 
 /// The difference in utilisation up to which two NICs are equally full.
 const MAX_TIE: f64 = 0.02;
+/// The multiple of the replicas' mean utilisation from which one of several leaders carries more than its share.
+const MIN_IMBALANCE: f64 = 1.5;
