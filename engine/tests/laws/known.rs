@@ -358,3 +358,56 @@ fn a_window_that_waits_for_two_syncs_comes_before_a_nic_with_room() {
     ran.has("/completed_per_s", 1180.0..1220.0);
     assert_eq!(ran.lines()[0]["limit"]["name"], "batch.window");
 }
+
+#[test]
+fn a_client_at_its_limit_in_flight_does_not_pace_its_batches_as_well() {
+    let lines =
+        "network.nic = '100Mbit'\ncost.sync = '1ms'\nload = { rate = 8_000, payload = '1KiB', in_flight_limit = 20 }";
+    for warmup in ["warmup=500ms", "warmup=2s"] {
+        let ran = SimulatedRun::of_protocols(lines, &[warmup, "duration=2s"]);
+        // A batch of 20 takes 6 ms, and smaller ones overlap. The leader's NIC carries fewer than 6,000 commands/s.
+        ran.has("/completed_per_s", 3_300.0..6_000.0);
+        assert!(ran.lines().iter().all(|line| line["limit"]["name"] == "load.in_flight_limit"));
+    }
+}
+
+#[test]
+fn throughput_is_not_back_while_one_group_in_five_is_down() {
+    let lines =
+        "cluster.replicas = 5\ncluster.groups = 5\ncost.sync = '5ms'\nstorage.blocking = true\nbatch.commands = 8
+        load = { rate = 1_000, payload = '1KiB', clients = 5 }
+        faults = [{ at = '1s', kind = 'isolate', target = 'leader', for = '1s' }]";
+    let ran = SimulatedRun::of_protocols(lines, &["relays=thrifty", "nic=20Mbit", "delay=250us", "duration=3s"]);
+    // The election takes one to two timeouts of 300 ms, less the time since the last heartbeat.
+    ran.has("/faults/0/throughput_back_ns", 250e6..750e6);
+}
+
+#[test]
+fn a_replica_that_leads_all_groups_is_told_to_share_them() {
+    let lines =
+        "cluster.replicas = 5\ncluster.groups = 5\nload = { arrival = 'closed', payload = '4KiB', clients = 5 }\n";
+    for (leader, remedy) in [
+        ("0", "Raise network.nic, or set cluster.leader to \"auto\", or set cluster.relays, or lower load.payload"),
+        ("'auto'", "Raise network.nic, or lower load.payload"),
+    ] {
+        for line in run(&format!("{lines}cluster.leader = {leader}")).lines() {
+            assert_eq!(line["limit"]["remedy"], remedy);
+        }
+    }
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn elections_behind_a_batch_with_many_large_values_name_a_timeout_that_avoids_them() {
+    let lines = "cluster.replicas = 9\nbatch.bytes = '256KiB'\nnetwork = { nic = '25Mbit', delay = '500us' }
+        load = { arrival = 'closed', outstanding = 64, clients = 3, payload = '95% 1KiB + 5% 32KiB' }";
+    // Eight copies of 22 values take 230 ms if one of them is large, and 310 ms if three are.
+    let ran = SimulatedRun::of_protocols(lines, &["duration=30s"]);
+    assert!(ran.elections() > 0);
+    for line in ran.lines() {
+        let text = warning(&line, "timeout_too_short").expect("a warning");
+        let advised = format!("election_timeout={}", text.split('"').nth(1).expect("a timeout"));
+        let protocol = format!("protocol={}", line["axes"]["protocol"].as_str().expect("a name"));
+        assert_eq!(SimulatedRun::of_protocols(lines, &["duration=30s", &advised, &protocol]).elections(), 0);
+    }
+}

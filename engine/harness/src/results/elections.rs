@@ -51,7 +51,8 @@ pub(super) fn short_timeout(point: &Point, outcome: &Outcome) -> Option<ShortTim
     let of_slot = |commands| point.timeout_in_slot(commands);
     let in_slot = of_slot(1).or_else(|| of_slot(point.max_slot_commands()));
     let certain = in_slot.or_else(|| point.timeout_in_sync(1.0)).or_else(|| point.timeout_in_election());
-    let at_worst = || point.timeout_at_worst(1).or_else(|| point.timeout_in_rotation());
+    let at_worst =
+        || point.timeout_in_large_slot().or_else(|| point.timeout_at_worst(1)).or_else(|| point.timeout_in_rotation());
     if outcome.faults.is_empty() { certain.or_else(at_worst) } else { certain }
 }
 

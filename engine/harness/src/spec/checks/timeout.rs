@@ -51,15 +51,23 @@ impl Point {
 
     /// Finds that followers time out while the leader replicates a slot of so many commands.
     pub(crate) fn timeout_in_slot(&self, commands: usize) -> Option<ShortTimeout> {
+        self.timeout_in_bytes(self.slot_bytes(commands))
+    }
+
+    /// Finds that followers time out while the leader replicates a full slot with unusually many large values.
+    pub(crate) fn timeout_in_large_slot(&self) -> Option<ShortTimeout> {
+        self.timeout_in_bytes(self.large_slot_bytes())
+    }
+
+    fn timeout_in_bytes(&self, bytes: usize) -> Option<ShortTimeout> {
         if !self.has_timed_elections() {
             return None;
         }
-        let [alone, bytes] = [1, commands].map(|commands| self.slot_bytes(commands));
         let sending = (0..).zip(self.first_leaders()).map(|(group, id)| self.sending_time(group, id, bytes)).max()?;
         let turns = self.turn_time(bytes);
         let (cause, time) = match () {
             () if turns > sending => (Cause::Turn, turns),
-            () if bytes < 2 * alone => (Cause::Value { bytes }, sending),
+            () if bytes < 2 * self.slot_bytes(1) => (Cause::Value { bytes }, sending),
             () => (Cause::Batch { bytes }, sending),
         };
         self.short_timeout(cause, time, self.cluster.heartbeat + sending + turns)
@@ -71,7 +79,7 @@ impl Point {
             return None;
         }
         let stall = |cause, time| self.short_timeout(cause, time, parts * (self.cluster.heartbeat + time));
-        let bytes = self.slot_bytes(self.max_slot_commands());
+        let bytes = self.large_slot_bytes();
         // With several groups, or with values to read, each replica may send to every node, and receive from every node.
         let nic = self.nic().filter(|_| self.cluster.groups > 1 || self.read_share() > 0.0);
         let connections = (self.servers() - 1 + self.load.clients) * self.cores();
@@ -86,7 +94,7 @@ impl Point {
         if !self.has_timed_elections() || !self.routes()?.rotates() {
             return None;
         }
-        let bytes = self.slot_bytes(self.max_slot_commands());
+        let bytes = self.large_slot_bytes();
         let time = Duration::from_nanos(shared_nic_ns(bytes as u64, self.servers() - 1, self.nic()?));
         self.short_timeout(Cause::SharedNics { bytes }, time, self.cluster.heartbeat + time)
     }
@@ -135,12 +143,28 @@ impl Point {
 
     /// Returns the bytes of a slot whose largest command is the largest of the load.
     fn slot_bytes(&self, commands: usize) -> usize {
-        let write_share = 1.0 - self.read_share();
-        let largest = if write_share > 0.0 { self.payloads().largest() } else { 0 };
-        // Reads that bypass the log leave its slots to the writes.
-        let write_share = if self.reads_apart().is_some() { write_share.ceil() } else { write_share };
-        let others = ((commands - 1) as f64 * write_share) as usize * self.payloads().mean();
-        let batch = Batch::HEADER_BYTES + commands * self.command_overhead() + largest + others;
+        let largest = if self.read_share() < 1.0 { self.payloads().largest() } else { 0 };
+        self.frame_bytes(commands, largest + self.writes_among(commands - 1) * self.payloads().mean())
+    }
+
+    /// Returns the bytes of a full slot that has drawn unusually many large values.
+    fn large_slot_bytes(&self) -> usize {
+        let commands = self.max_slot_commands();
+        let writes = self.writes_among(commands);
+        let values =
+            (writes * self.payloads().mean() + self.excess_bytes(writes)).min(writes * self.payloads().largest());
+        self.frame_bytes(commands, values).max(self.slot_bytes(commands))
+    }
+
+    /// Returns how many of a slot's commands are writes. Reads that bypass the log leave its slots to the writes.
+    fn writes_among(&self, commands: usize) -> usize {
+        let share = 1.0 - self.read_share();
+        (commands as f64 * if self.reads_apart().is_some() { share.ceil() } else { share }) as usize
+    }
+
+    /// Returns the bytes of the frame for a slot whose commands have so many bytes of values in all.
+    fn frame_bytes(&self, commands: usize, values: usize) -> usize {
+        let batch = Batch::HEADER_BYTES + commands * self.command_overhead() + values;
         Head::BYTES + self.envelope_bytes() + batch.min(self.batch.bytes)
     }
 

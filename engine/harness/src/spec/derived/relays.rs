@@ -54,14 +54,10 @@ impl Point {
         Some(Routes::new(topology, self.voters(), self.quorums().phase2(), regions, &link))
     }
 
-    /// Returns the bytes of a full batch that has drawn unusually many large values: three standard deviations above the mean.
+    /// Returns the bytes of a full batch that has drawn unusually many large values.
     fn large_batch_bytes(&self) -> usize {
         let commands = self.full_batch();
-        let payloads = self.payloads();
-        // The Bhatia-Davis inequality bounds the variance of a value's size. The bound is zero if all have one size.
-        let variance = payloads.mean() as f64 * (payloads.largest() - payloads.mean()) as f64;
-        let excess = (3.0 * (commands as f64 * variance).sqrt()) as usize;
-        (commands * self.command_bytes() + excess).min(self.batch.bytes).max(self.load.payload)
+        (commands * self.command_bytes() + self.excess_bytes(commands)).min(self.batch.bytes).max(self.load.payload)
     }
 
     /// Returns the links from a group's leader to its first members, with or without relays.

@@ -80,6 +80,14 @@ impl Point {
         self.command_overhead() + self.payloads().mean()
     }
 
+    /// Returns the bytes by which so many values may together exceed their mean size: three standard deviations.
+    pub(in crate::spec) fn excess_bytes(&self, values: usize) -> usize {
+        let payloads = self.payloads();
+        // The Bhatia-Davis inequality bounds the variance of a value's size. The bound is zero if all have one size.
+        let variance = payloads.mean() as f64 * (payloads.largest() - payloads.mean()) as f64;
+        (3.0 * (values as f64 * variance).sqrt()) as usize
+    }
+
     /// Returns the bytes of a write in a batch, besides its value.
     pub(crate) fn command_overhead(&self) -> usize {
         let key = if self.cluster.machine == MachineName::Kv { Batch::KEY_BYTES } else { 0 };
