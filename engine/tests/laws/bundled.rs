@@ -21,6 +21,10 @@ fn no_bundled_config_raises_a_failing_warning_that_it_does_not_provoke() {
         if !points.iter().all(|point| point.has_load() && has_links(point)) {
             continue;
         }
+        // A fault may provoke any warning.
+        if points.iter().all(|point| !point.faults().is_empty()) {
+            continue;
+        }
         let set = set_arguments(&["transport=sim", "repetitions=1"]);
         let said = Desk::new("").run(&[&["run", config.name(), "--quiet", "--json"], &set[..]].concat());
         let document: Json =
