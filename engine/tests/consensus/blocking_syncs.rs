@@ -105,11 +105,10 @@ fn the_bundled_config_names_the_timeouts_that_each_disk_bears() {
 #[ignore = "long"]
 fn one_overloaded_repetition_does_not_single_out_a_timeout_if_all_are_too_short() {
     let set = ["sync=p50 4ms, p99 20ms, max 8s", "election_timeout=250ms,1s,2s", "jitter=50us", "duration=5m"];
-    let said =
-        Desk::new("").run(&[&["run", "disk-timeout", "--quiet"], &crate::support::set_arguments(&set)[..]].concat());
-    let text = said.out.split_whitespace().collect::<Vec<_>>().join(" ");
-    assert!(text.contains("in only 1 of 3 repetitions") && !text.contains("fails with"), "{text}");
+    let ran = SimulatedRun::bundled("disk-timeout", &set);
+    ran.says("in only 1 of 3 repetitions");
+    ran.never_says("fails with");
     // The answer and the warning state the same share.
-    let shares: Vec<_> = text.split("verloaded: only ").skip(1).map(|rest| rest.split(' ').next()).collect();
-    assert!(shares.len() == 2 && shares[0] == shares[1], "{text}");
+    ran.says("Overloaded: only 98.8 %");
+    assert!(ran.lines().iter().any(|line| line["warnings"].to_string().contains("overloaded: only 98.8 %")));
 }

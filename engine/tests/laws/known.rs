@@ -365,8 +365,8 @@ fn a_client_at_its_limit_in_flight_does_not_pace_its_batches_as_well() {
         "network.nic = '100Mbit'\ncost.sync = '1ms'\nload = { rate = 8_000, payload = '1KiB', in_flight_limit = 20 }";
     for warmup in ["warmup=500ms", "warmup=2s"] {
         let ran = SimulatedRun::of_protocols(lines, &[warmup, "duration=2s"]);
-        // A batch of 20 takes 6 ms, and smaller ones overlap. The leader's NIC carries fewer than 6,000 commands/s.
-        ran.has("/completed_per_s", 3_300.0..6_000.0);
+        // One batch of 20 commands is in flight at a time, and its response takes 6 ms.
+        ran.has("/completed_per_s", 3_300.0..3_400.0);
         assert!(ran.lines().iter().all(|line| line["limit"]["name"] == "load.in_flight_limit"));
     }
 }
