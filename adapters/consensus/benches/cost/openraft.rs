@@ -12,9 +12,7 @@ use futures_util::stream::BoxStream;
 use futures_util::{FutureExt, Stream, StreamExt, TryStreamExt};
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError};
 use openraft::network::RPCOption;
-use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult, VoteRequest, VoteResponse,
-};
+use openraft::raft::{AppendEntriesRequest, AppendResult, SnapshotResponse, VoteRequest, VoteResponse};
 use openraft::storage::{EntryResponder, IOFlushed, RaftLogStorage, RaftStateMachine};
 use openraft::type_config::alias::{EntryOf, LogIdOf, SnapshotMetaOf, SnapshotOf, StoredMembershipOf, VoteOf};
 use openraft::{
@@ -108,19 +106,20 @@ impl RaftNetworkV2<Types> for Network {
         &mut self,
         request: AppendEntriesRequest<Types>,
         _: RPCOption,
-    ) -> RpcResult<AppendEntriesResponse<Types>> {
-        received(self.peer().append_entries(transmit(&request)).await)
+    ) -> RpcResult<AppendResult<Types>> {
+        acknowledged(self.peer().append_entries(transmit(&request)).await)
     }
 
     fn stream_append<S>(
         &mut self,
         requests: S,
         _: RPCOption,
-    ) -> BoxFuture<'_, RpcResult<BoxStream<'_, RpcResult<StreamAppendResult<Types>>>>>
+    ) -> BoxFuture<'_, RpcResult<BoxStream<'_, RpcResult<AppendResult<Types>>>>>
     where
         S: Stream<Item = AppendEntriesRequest<Types>> + Send + Unpin + 'static,
     {
-        future::ok(self.peer().stream_append(requests.map(|request| transmit(&request))).map(received).boxed()).boxed()
+        future::ok(self.peer().stream_append(requests.map(|request| transmit(&request))).map(acknowledged).boxed())
+            .boxed()
     }
 
     async fn vote(&mut self, request: VoteRequest<Types>, _: RPCOption) -> RpcResult<VoteResponse<Types>> {
@@ -148,6 +147,12 @@ fn transmit<M: Serialize + DeserializeOwned>(message: &M) -> M {
 
 fn received<M: Serialize + DeserializeOwned>(response: Result<M, impl ToString>) -> RpcResult<M> {
     response.map(|response| transmit(&response)).map_err(|error| NetworkError::from_string(error).into())
+}
+
+/// Transmits the response to an append. A rejection has no encoding of its own, and none occurs while the nodes are measured.
+fn acknowledged(response: Result<AppendResult<Types>, impl ToString>) -> RpcResult<AppendResult<Types>> {
+    let response = response.map_err(NetworkError::from_string)?;
+    Ok(response.map(|matched| transmit(&matched)))
 }
 
 /// A node's log, and a state machine that counts.

@@ -13,8 +13,8 @@ use futures_util::{FutureExt, Stream, StreamExt};
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{Backoff, RPCOption, stream_append_sequential};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult, TransferLeaderRequest,
-    TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse, VoteRequest,
+    VoteResponse,
 };
 use openraft::type_config::alias::SnapshotOf;
 use openraft::{EmptyNode, RaftNetworkFactory, RaftNetworkV2};
@@ -114,18 +114,18 @@ impl RaftNetworkV2<Types> for Client {
         &mut self,
         request: AppendEntriesRequest<Types>,
         _: RPCOption,
-    ) -> RpcResult<AppendEntriesResponse<Types>> {
+    ) -> RpcResult<AppendResult<Types>> {
         let Some(Reply::Heartbeat(response)) = self.call(Request::Heartbeat(request)).await else {
             return Err(no_reply());
         };
-        Ok(response)
+        Ok(response.into())
     }
 
     fn stream_append<S>(
         &mut self,
         requests: S,
         option: RPCOption,
-    ) -> BoxFuture<'_, RpcResult<BoxStream<'_, RpcResult<StreamAppendResult<Types>>>>>
+    ) -> BoxFuture<'_, RpcResult<BoxStream<'_, RpcResult<AppendResult<Types>>>>>
     where
         S: Stream<Item = AppendEntriesRequest<Types>> + Send + Unpin + 'static,
     {
@@ -208,7 +208,7 @@ struct Pipeline<'a, S> {
 
 impl<S: Stream<Item = AppendEntriesRequest<Types>> + Unpin> Pipeline<'_, S> {
     /// Returns the next response. A follower stops at its first error, so a success also stands for lost ones before it.
-    fn receive(&mut self, context: &mut Context<'_>) -> Option<RpcResult<StreamAppendResult<Types>>> {
+    fn receive(&mut self, context: &mut Context<'_>) -> Option<RpcResult<AppendResult<Types>>> {
         while let Poll::Ready(Some((sequence, reply))) = self.replies.poll_next_unpin(context) {
             let oldest = self.address.sequence - self.in_flight.len() as u64;
             if !(oldest..self.address.sequence).contains(&sequence) {
@@ -216,7 +216,7 @@ impl<S: Stream<Item = AppendEntriesRequest<Types>> + Unpin> Pipeline<'_, S> {
             }
             self.entries_in_flight -= self.in_flight.drain(..=(sequence - oldest) as usize).sum::<usize>();
             self.timeout = None;
-            return Some(if let Reply::Append(response) = reply { Ok(response) } else { Err(broken()) });
+            return Some(if let Reply::Append(response) = reply { Ok(response.into()) } else { Err(broken()) });
         }
         None
     }
@@ -236,7 +236,7 @@ impl<S: Stream<Item = AppendEntriesRequest<Types>> + Unpin> Pipeline<'_, S> {
 }
 
 impl<S: Stream<Item = AppendEntriesRequest<Types>> + Unpin> Stream for Pipeline<'_, S> {
-    type Item = RpcResult<StreamAppendResult<Types>>;
+    type Item = RpcResult<AppendResult<Types>>;
 
     fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         if let Some(response) = self.receive(context) {

@@ -4,7 +4,7 @@ use std::fmt;
 
 use bytes::Bytes;
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult, TransferLeaderRequest,
+    AppendEntriesRequest, AppendError, AppendResult, ConflictHint, SnapshotResponse, TransferLeaderRequest,
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::type_config::alias;
@@ -153,16 +153,48 @@ pub(super) struct Chunk {
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum Reply {
-    Append(StreamAppendResult<Types>),
+    Append(AppendReply),
     /// A request of the stream is missing, so the follower has closed it.
     Broken,
-    Heartbeat(AppendEntriesResponse<Types>),
+    Heartbeat(AppendReply),
     PreVote(VoteResponse<Types>),
     Vote(VoteResponse<Types>),
     Transfer(TransferLeaderResponse<Types>),
     /// The bytes of a snapshot that the follower has.
     Received(usize),
     Installed(SnapshotResponse<Types>),
+}
+
+/// An [`AppendResult`], whose encoding openraft leaves to the application.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) enum AppendReply {
+    Matched(Option<LogId>),
+    Conflict { log_id: LogId, hint: Option<Vec<LogId>> },
+    HigherVote(Vote),
+}
+
+impl From<AppendResult<Types>> for AppendReply {
+    fn from(result: AppendResult<Types>) -> Self {
+        match result {
+            Ok(matched) => Self::Matched(matched),
+            Err(AppendError::Conflict { log_id, hint }) => {
+                Self::Conflict { log_id, hint: hint.map(|hint| hint.log_ids) }
+            }
+            Err(AppendError::HigherVote(vote)) => Self::HigherVote(vote),
+        }
+    }
+}
+
+impl From<AppendReply> for AppendResult<Types> {
+    fn from(reply: AppendReply) -> Self {
+        match reply {
+            AppendReply::Matched(matched) => Ok(matched),
+            AppendReply::Conflict { log_id, hint } => {
+                Err(AppendError::Conflict { log_id, hint: hint.map(ConflictHint::new) })
+            }
+            AppendReply::HigherVote(vote) => Err(AppendError::HigherVote(vote)),
+        }
+    }
 }
 
 pub(super) fn encode(message: &impl Serialize, capacity: usize) -> Bytes {

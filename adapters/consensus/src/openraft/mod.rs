@@ -78,7 +78,7 @@ struct Status {
 
 impl OpenRaft {
     /// The library and its version.
-    pub const VERSION: &str = "openraft 0.10.0-alpha.37";
+    pub const VERSION: &str = "openraft 0.10.2";
     /// The differences from quorumbench's Raft that affect a measurement.
     pub const DIFFERENCES: &str = "its tasks on one thread per node; copies payloads; trims its log only by snapshots";
 

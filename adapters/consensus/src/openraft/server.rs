@@ -50,7 +50,7 @@ impl Server {
         match request {
             Request::Append(request) => self.on_append(address, request, executor),
             Request::Heartbeat(request) => self.answer(address, executor, |raft| async move {
-                raft.append_entries(request).await.ok().map(Reply::Heartbeat)
+                raft.append_entries(request).await.ok().map(|response| Reply::Heartbeat(response.into()))
             }),
             Request::PreVote(request) => {
                 self.answer(
@@ -79,7 +79,7 @@ impl Server {
                 let mut responses = pin!(raft.stream_append(requests));
                 let mut address = Address { sequence: 0, ..address };
                 while let Some(Ok(response)) = responses.next().await {
-                    shared.lock().reply(address, &Reply::Append(response));
+                    shared.lock().reply(address, &Reply::Append(response.into()));
                     address.sequence += 1;
                 }
             });
