@@ -3,8 +3,9 @@
 use quorumbench_protocols::Prng;
 use serde_json::Value as Json;
 
+use super::broken::{Broken, conclude, require, run_safely};
 use super::run::number;
-use crate::support::desk::{Desk, whole};
+use crate::support::desk::whole;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Style {
@@ -13,7 +14,7 @@ enum Style {
     Rumor { k: u32 },
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq)]
 struct Gossip {
     nodes: u32,
     style: Style,
@@ -30,11 +31,9 @@ struct Gossip {
 #[test]
 #[ignore = "long"]
 fn drawn_gossip_obeys_the_laws() {
-    for seed in super::seeds().step_by(SEEDS_PER_DRAW) {
-        let gossip = Gossip::draw(seed);
-        gossip.check_trials();
-        gossip.check_stream();
-    }
+    let seeds = super::seeds().step_by(SEEDS_PER_DRAW);
+    let broken = seeds.filter_map(|seed| Some((seed, Gossip::draw(seed).try_laws().err()?))).collect();
+    conclude(broken, |seed, broken| Gossip::draw(seed).shrink(broken));
 }
 
 fn pick<T: Copy>(prng: &mut Prng, values: &[T]) -> T {
@@ -59,8 +58,35 @@ impl Gossip {
         }
     }
 
+    fn try_laws(self) -> Result<(), Broken> {
+        self.check_trials()?;
+        self.check_stream()
+    }
+
+    /// Gives each setting its simplest value, if the same law is then still broken.
+    fn shrink(mut self, mut broken: Broken) -> Broken {
+        let steps: [fn(Self) -> Self; 6] = [
+            |gossip| Self { nodes: 30, ..gossip },
+            |gossip| Self { payload: 100, ..gossip },
+            |gossip| Self { loss: 0.0, ..gossip },
+            |gossip| Self { delay_ms: 1, ..gossip },
+            |gossip| Self { send_order: "concurrent", ..gossip },
+            |gossip| Self { message_cpu_us: 0, ..gossip },
+        ];
+        for step in steps {
+            let smaller = step(self);
+            if smaller != self
+                && let Err(again) = smaller.try_laws()
+                && again.stands_for(&broken)
+            {
+                (self, broken) = (smaller, again);
+            }
+        }
+        broken
+    }
+
     /// Runs this config beside one with twice the peers.
-    fn run(self, rest: &str) -> (Json, String) {
+    fn run(self, rest: &str) -> Result<(Json, String), Broken> {
         let Self { nodes, payload, loss, nic, delay_ms, send_order, message_cpu_us, .. } = self;
         let peers = [self.peers, 2 * self.peers];
         let cpu = format!("gossip.message_cpu = '{message_cpu_us}us'");
@@ -79,9 +105,9 @@ impl Gossip {
              network = {{ delay = '{delay_ms}ms', nic = '{nic}B' }}\ngossip.style = {style}\ngossip.payload = '{payload}B'\n\
              gossip.loss = {loss:?}\ngossip.send_order = '{send_order}'\n{rest}\n"
         );
-        let said = Desk::new(&config).run(&["run", "x.toml", "--quiet", "--json"]);
-        assert_eq!(said.code, Some(0), "{config}{}", said.err);
-        (whole(&said.out), config)
+        let said = run_safely(&config, &[])?;
+        require("it runs", said.code == Some(0), &config, || said.err.clone())?;
+        Ok((whole(&said.out), config))
     }
 
     /// Returns the row that is of this config.
@@ -118,21 +144,23 @@ impl Gossip {
         if self.style == (Style::Mesh { idontwant: true }) { [0.45, 1.0 + announcement] } else { [1.0; 2] }
     }
 
-    fn check_trials(self) {
-        let (document, config) = self.run("gossip.trials = 30");
+    fn check_trials(self) -> Result<(), Broken> {
+        let (document, config) = self.run("gossip.trials = 30")?;
         let line = self.own(&document["points"]);
         let coverage = number(line, "/epidemic/coverage/mean");
-        assert!((coverage - self.coverage()).abs() < 0.02, "reach: {coverage}, not {}\n{config}", self.coverage());
+        let expected = self.coverage();
+        require("reach", (coverage - expected).abs() < 0.02, &config, || format!("{coverage}, not {expected}"))?;
         let message = self.message_bytes() - if matches!(self.style, Style::Rumor { .. }) { 16.0 } else { 0.0 };
         let ratio = number(line, "/timed/update_bytes/mean") / (coverage * self.copies() * message);
         let [least, most] = self.idontwant_factors(64.0 / message);
-        assert!((0.92 * least..1.03 * most).contains(&ratio), "bytes: {ratio} of those of arithmetic\n{config}");
+        let is_near = (0.92 * least..1.03 * most).contains(&ratio);
+        require("bytes", is_near, &config, || format!("{ratio} of those of arithmetic"))
     }
 
-    fn check_stream(self) {
+    fn check_stream(self) -> Result<(), Broken> {
         // In rounds, updates share their messages.
         if matches!(self.style, Style::Rumor { .. }) {
-            return;
+            return Ok(());
         }
         let small = Self { nodes: 30, ..self };
         let on_wire = small.message_bytes() + 90.0 * (small.message_bytes() / 1448.0).ceil();
@@ -145,13 +173,15 @@ impl Gossip {
         let duration_ms = (4e5 / expected).max(40.0 * f64::from(small.delay_ms)).ceil();
         for seed in 1..=2 {
             let run = format!("run = {{ warmup = '0s', duration = '{duration_ms}ms', seed = {seed} }}");
-            let (document, config) = small.run(&format!("load = {{ stream = true, rate = 'auto' }}\n{run}"));
+            let (document, config) = small.run(&format!("load = {{ stream = true, rate = 'auto' }}\n{run}"))?;
             let own = number(small.own(&document["curves"]), "/max_throughput");
             let is_near = (0.85 * of_laggard / most..1.15 / least).contains(&(own / expected));
-            assert!(is_near, "max throughput: {own}, not {expected}\n{config}");
+            require("max throughput", is_near, &config, || format!("{own}, not {expected}"))?;
             let best = document["findings"]["best"][0]["at"].as_object().and_then(|at| at.values().next());
-            assert_eq!(best, Some(&small.peers.to_string().into()), "verdict\n{config}");
+            let is_best = best == Some(&small.peers.to_string().into());
+            require("verdict", is_best, &config, || format!("the best is {best:?}, not {}", small.peers))?;
         }
+        Ok(())
     }
 }
 

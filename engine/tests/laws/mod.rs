@@ -1,8 +1,9 @@
 //! Laws that every config obeys, tried on configs that are drawn from the table of keys.
 //!
-//! Each config that breaks a law is printed as a file for `quorumbench run`, and the first one is also shrunk.
-//! `QUORUMBENCH_LAWS=FIRST..END` selects other seeds.
+//! Each config that breaks a law is printed as a file for `quorumbench run`, and those that fail the test or are
+//! reported are also shrunk. `QUORUMBENCH_LAWS=FIRST..END` selects other seeds.
 
+mod broken;
 mod bundled;
 mod case;
 mod gossip;
@@ -17,24 +18,30 @@ use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::{env, thread};
 
+use broken::{Broken, conclude, require};
 use case::Case;
-use run::{Broken, Stop};
+use run::Stop;
 use throughput::Peak;
 
 #[test]
 #[ignore = "long"]
 fn drawn_configs_obey_the_laws() {
     let seeds = seeds();
-    let stops = try_seeds(&seeds);
-    let hopeless = stops.iter().filter(|(_, stop)| matches!(stop, Stop::Hopeless)).count();
-    let count = seeds.count();
-    println!("{count} configs: {} break a law, and {hopeless} are hopeless", stops.len() - hopeless);
-    for (seed, stop) in stops {
-        if let Stop::Broken(broken) = stop {
-            panic!("\n# Shrunk, seed {seed} {}", shrink(Case::draw(seed), broken));
+    let mut broken = Vec::new();
+    let mut hopeless = 0;
+    for (seed, stop) in try_seeds(&seeds) {
+        match stop {
+            Stop::Hopeless => hopeless += 1,
+            Stop::Broken(law) => broken.push((seed, law)),
         }
     }
-    assert!(hopeless <= 1 + count / 10, "so many excuses would hide a broken law");
+    let count = seeds.end - seeds.start;
+    println!("{count} configs: {} break a law, and {hopeless} are hopeless", broken.len());
+    conclude(broken, |seed, broken| shrink(Case::draw(seed), broken));
+    let why = || format!("{hopeless} of {count} configs are excused, which could hide a broken law");
+    if let Err(excuses) = require("few excuses", hopeless <= 1 + count / 10, "", why) {
+        conclude(vec![(seeds.start, excuses)], |_, excuses| excuses);
+    }
 }
 
 #[test]
@@ -81,6 +88,9 @@ fn try_seeds(seeds: &Range<u64>) -> Vec<(u64, Stop)> {
 fn try_laws(case: &Case) -> Result<(), Stop> {
     let peak = throughput::closed_loop(case)?;
     let Err(stop) = try_open_loops(case, peak) else { return Ok(()) };
+    if stop.is_violation() {
+        return Err(stop);
+    }
     // The laws hold below max throughput. An estimate that was nearly right gets no second try, which chance could pass.
     let steady = throughput::steady_peak(case)?;
     if steady.per_s < 0.85 * peak.per_s { try_open_loops(case, steady) } else { Err(stop) }
@@ -96,7 +106,7 @@ fn shrink(mut case: Case, mut broken: Broken) -> Broken {
     for index in (0..case.settings.len()).rev() {
         if let Some(smaller) = case.without(index)
             && let Err(Stop::Broken(again)) = try_laws(&smaller)
-            && again.law == broken.law
+            && again.stands_for(&broken)
         {
             (case, broken) = (smaller, again);
         }

@@ -1,13 +1,12 @@
 //! A run of a drawn config, and the law that holds for every point without a fault.
 
-use std::fmt;
 use std::time::Duration;
 
 use quorumbench::spec::{Point, Spec};
 use quorumbench_harness::results::doubts::{WarningSeverity, warning_kinds};
 use serde_json::{Value as Json, json};
 
-use crate::support::desk::Desk;
+use super::broken::{Broken, require, run_safely};
 
 /// The warnings that name a key with which no protocol can work.
 const HOPELESS: [&str; 3] = ["timeout_too_short", "hot_key", "snapshot_storm"];
@@ -20,16 +19,14 @@ pub(super) enum Stop {
     Broken(Broken),
 }
 
-#[derive(Debug)]
-pub(super) struct Broken {
-    pub(super) law: &'static str,
-    pub(super) why: String,
-    pub(super) config: String,
-}
+impl Stop {
+    /// Gives a config a second try, unless it has violated safety, which no other run can undo.
+    pub(super) fn or_retry(self, retry: impl FnOnce() -> Result<(), Self>) -> Result<(), Self> {
+        if self.is_violation() { Err(self) } else { retry() }
+    }
 
-impl fmt::Display for Broken {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "breaks the law \"{}\": {}\n{}", self.law, self.why, self.config)
+    pub(super) fn is_violation(&self) -> bool {
+        matches!(self, Self::Broken(broken) if broken.is_violation())
     }
 }
 
@@ -43,7 +40,7 @@ impl Run {
         let config = format!(
             "{config}run.warmup = '{warmup_s:.1}s'\nrun.duration = '{duration_s:.1}s'\nrun.repetitions = {repetitions}\n"
         );
-        let said = Desk::new(&config).run(&["run", "x.toml", "--quiet", "--json"]);
+        let said = run_safely(&config, &["--check"]).map_err(Stop::Broken)?;
         let run = Self { document: serde_json::from_str(&said.out).unwrap_or_default(), config };
         run.require("it runs", run.document["points"].is_array(), || said.err.clone())?;
         let is_hopeless = |line: &Json| {
@@ -83,7 +80,7 @@ impl Run {
     }
 
     pub(super) fn require(&self, law: &'static str, holds: bool, why: impl FnOnce() -> String) -> Result<(), Stop> {
-        if holds { Ok(()) } else { Err(Stop::Broken(Broken { law, why: why(), config: self.config.clone() })) }
+        require(law, holds, &self.config, why).map_err(Stop::Broken)
     }
 
     /// Requires that no point has an election, a reroute, a failed command or a failing warning.
@@ -123,4 +120,11 @@ pub(super) fn round_trip_s(point: &Point) -> f64 {
     let nodes = 0..point.nodes();
     let trips = nodes.clone().flat_map(|from| nodes.clone().map(move |to| point.round_trip(from, to, 1)));
     (trips.max().unwrap_or(Duration::ZERO) + point.cost.sync).as_secs_f64()
+}
+
+#[test]
+fn only_a_broken_law_of_figures_gets_a_second_try() {
+    let retry = |law| Stop::Broken(Broken::of(law)).or_retry(|| Ok(()));
+    assert!(retry("advice works").is_ok());
+    assert!(retry(super::broken::SAFETY).is_err_and(|stop| stop.is_violation()));
 }

@@ -84,13 +84,14 @@ pub(super) fn open_loop(case: &Case, peak: Peak) -> Result<(), Stop> {
         run = Run::of(&config, 1.0, 30.0, 1)?;
     }
     run.require_quiet()?;
-    advice_works(case, 2.0 * peak.per_s, 3.0).or_else(|_| advice_works(case, 2.0 * peak.per_s, 15.0))?;
+    advice_works(case, 2.0 * peak.per_s, 3.0)
+        .or_else(|stop| stop.or_retry(|| advice_works(case, 2.0 * peak.per_s, 15.0)))?;
     // A curve costs more than all other runs together.
     if !case.seed.is_multiple_of(25) {
         return Ok(());
     }
     // A short window holds few of the rare large values.
-    max_throughput(case, 2.0).or_else(|_| max_throughput(case, 20.0))
+    max_throughput(case, 2.0).or_else(|stop| stop.or_retry(|| max_throughput(case, 20.0)))
 }
 
 fn require_equal_throughput(run: &Run) -> Result<(), Stop> {
