@@ -1,6 +1,7 @@
 //! Rules for the repository itself: its style, layers, manual, packages and promises.
 
 mod ci;
+mod dependencies;
 #[cfg(feature = "fuzzing")]
 mod fuzzed;
 mod layers;
