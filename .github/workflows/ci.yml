@@ -11,14 +11,20 @@ env:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    # Twice what `.ci/run` takes on two slow cores.
-    timeout-minutes: 120
+    # What all parts of `.ci/run` together take on two slow cores, and half as much again.
+    timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [lints, readme, long_a, long_b]
     steps:
       - uses: actions/checkout@v5
       # A fixed version, because each release of Clippy has new lints.
       - run: rustup toolchain install 1.95.0 --profile minimal --component rustfmt,clippy && rustup default 1.95.0
       # Links of packets and the outside witness need root.
-      - run: sudo --preserve-env=QUORUMBENCH_SKIP env "PATH=$PATH" "HOME=$HOME" .ci/run
+      - env:
+          PART: ${{ matrix.part }}
+        run: sudo --preserve-env=QUORUMBENCH_SKIP env "PATH=$PATH" "HOME=$HOME" .ci/run "$PART"
   oldest-rust:
     runs-on: ubuntu-24.04
     timeout-minutes: 30

@@ -15,7 +15,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [units, assertions, searches, seeds, sweeps, laws, hosts, systems, examples, netem, figures, verdicts, fuzz, stalls, release]
+        part: [units, assertions, searches, seeds, sweeps, laws, hosts, systems, examples, netem, figures, verdicts, fuzz, stalls, release, audit]
     steps:
       - uses: actions/checkout@v5
       - run: rustup toolchain install 1.95.0 --profile minimal --component clippy && rustup default 1.95.0
@@ -34,7 +34,7 @@ jobs:
       - if: matrix.part != 'systems' && matrix.part != 'examples'
         env:
           PART: ${{ matrix.part }}
-        run: sudo --preserve-env=QUORUMBENCH_SKIP env "PATH=$PATH" "HOME=$HOME" .ci/nightly "$PART"
+        run: sudo --preserve-env=QUORUMBENCH_SKIP,GITHUB_STEP_SUMMARY env "PATH=$PATH" "HOME=$HOME" .ci/nightly "$PART"
   # Counts of instructions, which a shared runner cannot disturb, against those of earlier nights.
   history:
     runs-on: ubuntu-24.04

@@ -103,22 +103,69 @@ fn programs() -> Vec<Program> {
     programs
 }
 
-/// Returns whether one call runs all tests of a program but those that it skips, and others run exactly these.
+/// Returns whether one call runs all tests of a program but those that it skips, and others run these.
 fn runs_all_of(program: &Program, selections: &[Selection]) -> bool {
-    let reaching = || selections.iter().filter(|selection| selection.reaches(program));
+    let reaching: Vec<_> = selections.iter().filter(|selection| selection.reaches(program)).collect();
+    let is_run_by = |name: &String, other: &Selection| other.filters.contains(name);
+    let is_run_whole = |name: &String| reaching.iter().any(|other| is_run_by(name, other) && other.skips.is_empty());
+    // A half of the long tests leaves some of its own to the night.
     let is_run_elsewhere =
-        |name: &String| reaching().any(|other| other.filters.contains(name) && other.skips.is_empty());
-    reaching().any(|selection| selection.filters.is_empty() && selection.skips.iter().all(is_run_elsewhere))
+        |name: &String| reaching.iter().any(|other| is_run_by(name, other) && other.skips.iter().all(is_run_whole));
+    reaching.iter().any(|selection| selection.filters.is_empty() && selection.skips.iter().all(is_run_elsewhere))
+}
+
+/// Returns the parts of a script, which are both its functions and its list.
+fn parts_of(script: &str) -> Vec<String> {
+    let script = read(script);
+    let parts: Vec<_> = script.lines().filter_map(|line| line.strip_prefix("part_")?.strip_suffix("() {")).collect();
+    assert!(script.contains(&format!("\nparts=({})\n", parts.join(" "))), "{parts:?}");
+    parts.into_iter().map(str::to_owned).collect()
+}
+
+/// Returns the checks of `.ci/run` as the workflow runs them, with one call for each part.
+fn checks_of_jobs() -> String {
+    parts_of(".ci/run").iter().map(|part| output_of("bash", &[".ci/run", "--list", part])).collect()
+}
+
+fn read(path: &str) -> String {
+    fs::read_to_string(root().join(path)).expect(path)
 }
 
 #[test]
 fn each_test_is_selected_by_one_of_the_two_scripts() {
-    let selections: Vec<_> = checks().lines().filter_map(Selection::of).collect();
     let programs = programs();
     assert!(programs.len() > 10, "{programs:?}");
-    for program in programs {
-        assert!(runs_all_of(&program, &selections), "no script runs all tests of {program:?}");
+    for checks in [checks(), checks_of_jobs() + &output_of("bash", &[".ci/nightly", "--list"])] {
+        let selections: Vec<_> = checks.lines().filter_map(Selection::of).collect();
+        for program in &programs {
+            assert!(runs_all_of(program, &selections), "not all tests of {program:?} are run by:\n{checks}");
+        }
     }
+}
+
+#[test]
+fn the_jobs_together_have_the_checks_of_the_whole_gate() {
+    let whole = output_of("bash", &[".ci/run", "--list"]);
+    let jobs = checks_of_jobs();
+    let long_tests = whole.lines().find(|check| check.contains("--profile optimised")).expect("long tests");
+    let halves: Vec<_> = jobs.lines().filter_map(|check| check.strip_prefix(long_tests)).collect();
+    let [names, skips] = halves[..] else { panic!("two halves: {halves:?}") };
+    assert_eq!(skips, names.replace(' ', " --skip "), "one half skips exactly the other");
+    let others = |checks: &str| -> BTreeSet<String> {
+        checks.lines().filter(|check| !check.starts_with(long_tests)).map(str::to_owned).collect()
+    };
+    assert_eq!(others(&jobs), others(&whole));
+}
+
+#[test]
+fn the_gate_simulates_a_fixed_number_of_fixed_seeds() {
+    let checks = output_of("bash", &[".ci/run", "--list"]);
+    let simulations: Vec<_> = checks.lines().filter(|check| check.contains(" sim ")).collect();
+    assert!(!simulations.is_empty());
+    for check in simulations {
+        assert!(check.contains(" --seed 1 --seeds ") && !check.contains("--seconds"), "{check}");
+    }
+    assert!(!checks.contains("QUORUMBENCH_LAWS"), "{checks}");
 }
 
 #[test]
@@ -135,6 +182,9 @@ fn a_test_that_both_scripts_leave_out_is_noticed() {
     {
         assert!(!runs_all(&[most, rest]), "{rest}");
     }
+    let half = "--features p/f -- --include-ignored --skip slowest slow";
+    assert!(runs_all(&[most, half, "--features p/f -- --include-ignored slowest"]));
+    assert!(!runs_all(&[most, half]));
 }
 
 /// The README's command also runs the examples in comments, and the tests that exist only without a feature.
@@ -148,7 +198,8 @@ fn the_gate_runs_the_readmes_command() {
 #[test]
 fn each_name_that_the_scripts_select_by_is_that_of_a_test_or_a_module() {
     let sources: String = tracked().into_iter().filter(|(path, _)| is_rust(path)).map(|(_, text)| text).collect();
-    for name in checks().lines().filter_map(Selection::of).flat_map(|selection| selection.filters) {
+    for name in (checks() + &checks_of_jobs()).lines().filter_map(Selection::of).flat_map(|selection| selection.filters)
+    {
         let last = name.trim_end_matches(':').rsplit(':').next().expect("a name");
         assert!(
             sources.is_empty()
@@ -163,21 +214,25 @@ fn each_fuzzer_and_each_script_that_checks_something_has_its_place() {
     let checks = checks();
     let fuzzers = fs::read_dir(root().join("fuzz/fuzz_targets")).expect("fuzzers");
     let fuzzers = fuzzers.map(|file| file.expect("readable").file_name().to_string_lossy().replace(".rs", " --"));
-    let scripts = ["scripts/witness.sh\n", "scripts/measurements/growth.py ", "scripts/crash-loop.sh ", ".ci/stalls "];
+    let scripts = [
+        ".ci/lint\n",
+        "scripts/witness.sh\n",
+        "scripts/measurements/growth.py ",
+        "scripts/crash-loop.sh ",
+        ".ci/stalls ",
+    ];
     for part in fuzzers.chain(scripts.map(str::to_owned)) {
         assert!(checks.contains(&part), "no {part:?} in {checks}");
     }
 }
 
 #[test]
-fn the_scheduled_workflow_runs_every_part_of_the_nightly_script() {
-    let read = |path: &str| fs::read_to_string(root().join(path)).expect(path);
-    let script = read(".ci/nightly");
-    let parts: Vec<_> = script.lines().filter_map(|line| line.strip_prefix("part_")?.strip_suffix("() {")).collect();
-    assert!(script.contains(&format!("\nparts=({})\n", parts.join(" "))), "{parts:?}");
-    let workflow = read(".github/workflows/nightly.yml");
-    assert!(
-        workflow.contains("schedule:") && workflow.contains(&format!("part: [{}]\n", parts.join(", "))),
-        "{parts:?}"
-    );
+fn a_workflow_runs_every_part_of_each_script() {
+    for (script, workflow, trigger) in [(".ci/run", "ci", "pull_request:"), (".ci/nightly", "nightly", "schedule:")] {
+        let workflow = read(&format!(".github/workflows/{workflow}.yml"));
+        let matrix = format!("part: [{}]\n", parts_of(script).join(", "));
+        for expected in [trigger, &matrix, &format!("{script} \"$PART\"\n")] {
+            assert!(workflow.contains(expected), "no {expected:?} in {workflow}");
+        }
+    }
 }
