@@ -428,7 +428,7 @@ fn hostile_names_are_only_names() {
 
 /// Returns how often the plotting library contains a script tag.
 fn library_mentions() -> usize {
-    include_str!("../../src/analysis/report/vendor/uPlot.iife.min.js").matches("<script").count()
+    include_str!("../../src/analysis/report/assets/vendor/uPlot.iife.min.js").matches("<script").count()
 }
 
 #[test]

@@ -8,27 +8,27 @@ use sha2::{Digest, Sha256};
 use super::document::ReportDocument;
 use super::layout::PageLayout;
 
-/// uPlot 1.6.32, by Leon Sorokin, under the MIT licence. `vendor/` has the licence and the files' checksums.
-const LIBRARY: &str = include_str!("vendor/uPlot.iife.min.js");
-const LIBRARY_STYLE: &str = include_str!("vendor/uPlot.min.css");
+/// uPlot 1.6.32, by Leon Sorokin, under the MIT licence. `assets/vendor/` has the licence and the files' checksums.
+const LIBRARY: &str = include_str!("assets/vendor/uPlot.iife.min.js");
+const LIBRARY_STYLE: &str = include_str!("assets/vendor/uPlot.min.css");
 /// The page's own scripts, which share one scope.
 const SCRIPT: &str = concat!(
     "(() => {\n\"use strict\";\n",
-    include_str!("numbers.js"),
-    include_str!("address.js"),
-    include_str!("sheet.js"),
-    include_str!("axis.js"),
-    include_str!("plane.js"),
-    include_str!("image.js"),
-    include_str!("save.js"),
-    include_str!("chart.js"),
-    include_str!("plot.js"),
-    include_str!("parts.js"),
-    include_str!("stacks.js"),
-    include_str!("app.js"),
+    include_str!("assets/numbers.js"),
+    include_str!("assets/address.js"),
+    include_str!("assets/sheet.js"),
+    include_str!("assets/axis.js"),
+    include_str!("assets/plane.js"),
+    include_str!("assets/image.js"),
+    include_str!("assets/save.js"),
+    include_str!("assets/chart.js"),
+    include_str!("assets/plot.js"),
+    include_str!("assets/parts.js"),
+    include_str!("assets/stacks.js"),
+    include_str!("assets/app.js"),
     "})();"
 );
-const STYLE: &str = include_str!("style.css");
+const STYLE: &str = include_str!("assets/style.css");
 
 #[derive(Template)]
 #[template(path = "page.html")]
@@ -93,7 +93,7 @@ mod tests {
     #[test]
     fn the_library_is_what_was_published() {
         let files: [(&str, &[u8]); 3] = [
-            ("LICENSE", include_bytes!("vendor/LICENSE")),
+            ("LICENSE", include_bytes!("assets/vendor/LICENSE")),
             ("uPlot.iife.min.js", LIBRARY.as_bytes()),
             ("uPlot.min.css", LIBRARY_STYLE.as_bytes()),
         ];
@@ -104,6 +104,6 @@ mod tests {
             }
             let _ = writeln!(sums, "  {name}");
         }
-        assert_eq!(sums, include_str!("vendor/SHA256SUMS"));
+        assert_eq!(sums, include_str!("assets/vendor/SHA256SUMS"));
     }
 }
