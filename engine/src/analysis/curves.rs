@@ -190,7 +190,7 @@ impl<'a> Step<'a> {
 
     /// Returns whether a run may add rounds to this step alone.
     pub(super) fn takes_rounds(&self) -> bool {
-        self.point().has_auto_repetitions && !self.point().is_virtual()
+        self.point().has_auto_repetitions && !self.point().is_simulated()
     }
 
     /// Formats the rate.
@@ -227,7 +227,7 @@ impl<'a> Step<'a> {
         let (commonest, _) = kinds.into_iter().max_by_key(|(shortfall, alike)| (alike.len(), *shortfall))?;
         // In virtual time the bottleneck knows better: a client whose NIC is full sends on time, and one that is late may still
         // saturate the cluster.
-        let bottleneck = if self.point().is_virtual() { self.point().bottleneck() } else { None };
+        let bottleneck = if self.point().is_simulated() { self.point().bottleneck() } else { None };
         let commonest = match bottleneck.map(|bottleneck| bottleneck.resource) {
             Some(Resource::Generator) => Shortfall::Generator,
             Some(Resource::Cpu | Resource::Elections) if commonest == Shortfall::Generator => Shortfall::Cluster,

@@ -41,12 +41,12 @@ impl Point {
 
     /// Returns true if the point's run measures so many windows that some meet a pause of the machine.
     pub(super) fn has_noisy_windows(&self) -> bool {
-        self.has_many_windows() || self.has_auto_repetitions && !self.is_virtual()
+        self.has_many_windows() || self.has_auto_repetitions && !self.is_simulated()
     }
 
     /// Returns true if the point was measured often enough for a trimmed mean.
     pub(super) fn has_many_windows(&self) -> bool {
-        !self.is_virtual() && self.lines.len() >= MIN_ROUNDS
+        !self.is_simulated() && self.lines.len() >= MIN_ROUNDS
     }
 
     /// Returns the range that a value of a single repetition could have had with another seed. It is wide for a time or an

@@ -105,7 +105,7 @@ impl Point {
         let mut estimate = Estimate::of_lines(figure, &self.lines)?;
         // Near saturation, a stall of the machine leaves a queue for the rest of a short window, and multiplies its latency by ten.
         // More windows may meet one than a trimmed mean leaves out.
-        if self.is_searched && self.has_auto_repetitions && !self.is_virtual() && figure.scale == Scale::Time {
+        if self.is_searched && self.has_auto_repetitions && !self.is_simulated() && figure.scale == Scale::Time {
             estimate = Estimate { rounds: estimate.rounds, ..Estimate::of(figure, estimate.values)? };
         }
         let ends = self.lines.iter().map(|line| trials_interval(figure, line)).collect::<Option<Vec<_>>>();

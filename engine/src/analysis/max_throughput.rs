@@ -40,7 +40,7 @@ impl<'a> Curve<'a> {
         let [low, high] = match LogSample::of(&estimate.values) {
             Some(logs) => logs.interval(),
             // The only noise in a single simulated window is the Poisson error of its count.
-            None if self.lightest().is_virtual() && estimate.values.len() == 1 => {
+            None if self.lightest().is_simulated() && estimate.values.len() == 1 => {
                 let commands = estimate.value * self.saturated()?.point().results[0].window_ns as f64 / 1e9;
                 [-1.0, 1.0].map(|sign| estimate.value * (sign * 1.96 / commands.sqrt()).exp())
             }
@@ -49,7 +49,7 @@ impl<'a> Curve<'a> {
         let high = high.max(estimate.value * (1.0 + self.unanswered_writes()));
         // Student's interval of two or three seeds can be far wider than the sustained and the overloaded rate allow.
         let [low, high] = match self.saturated() {
-            Some(step) if self.lightest().is_virtual() => {
+            Some(step) if self.lightest().is_simulated() => {
                 [low.max(highest / SIMULATED_TOLERANCE), high.min(step.rate.max(estimate.value * ONE_STEP))]
             }
             _ => [low, high],
@@ -80,7 +80,7 @@ impl<'a> Curve<'a> {
         self.saturated = self.find_saturated();
         let Some(max) = self.overloaded_throughput() else { return self };
         let is_known = max.values.len() >= MIN_ROUNDS;
-        if self.lightest().is_virtual() && !is_known {
+        if self.lightest().is_simulated() && !is_known {
             return self;
         }
         let is_cluster_limited = if is_known {
@@ -121,7 +121,7 @@ impl<'a> Curve<'a> {
         let highest = self.highest_sustained()?;
         if self.past_max_throughput().is_empty() || !self.lightest().results[0].faults.is_empty() {
             None
-        } else if self.lightest().is_virtual() {
+        } else if self.lightest().is_simulated() {
             self.simulated_overload(highest)
         } else {
             self.measured_overload(highest)
@@ -202,7 +202,7 @@ impl<'a> Curve<'a> {
         }
         // A rate that failed only in a longer probe shows no bottleneck.
         let is_sustained = |step: &Step<'_>| step.results().all(|result| result.shortfall().is_none());
-        if self.lightest().is_virtual() && self.past_max_throughput().iter().all(is_sustained) {
+        if self.lightest().is_simulated() && self.past_max_throughput().iter().all(is_sustained) {
             return self.steps.last().map(|last| last.rate * ONE_STEP).into_iter().collect();
         }
         let Some(saturated) = self.saturated() else { return Vec::new() };
@@ -228,7 +228,7 @@ impl<'a> Curve<'a> {
 
     /// Returns the median throughput of the windows past the max throughput of a measured curve.
     fn rough_throughput(&self) -> Option<f64> {
-        if self.lightest().is_virtual() { None } else { median(&self.early_throughputs(self.past_max_throughput())) }
+        if self.lightest().is_simulated() { None } else { median(&self.early_throughputs(self.past_max_throughput())) }
     }
 
     /// Returns the throughput of these steps in the rounds that all rates have. Later rounds may have met a faster machine.
@@ -245,7 +245,8 @@ impl<'a> Curve<'a> {
 /// that as a difference between two equal candidates.
 pub(super) fn share_overloads(curves: &mut [Curve<'_>]) {
     let overload = |curve: &Curve<'_>| {
-        let step = curve.saturated().filter(|step| step.point().has_auto_repetitions && !step.point().is_virtual())?;
+        let step =
+            curve.saturated().filter(|step| step.point().has_auto_repetitions && !step.point().is_simulated())?;
         Some((step.rate, curve.overloaded_throughput()?.value))
     };
     let candidates: Vec<_> = contenders(&*curves, |curve| curve.lightest()).into_iter().filter_map(overload).collect();

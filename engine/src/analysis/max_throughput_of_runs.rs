@@ -71,7 +71,7 @@ impl MaxThroughput {
             rates: curve.highest_rates(),
             measured: curve
                 .max_throughput()
-                .filter(|max| !curve.lightest().is_virtual() && max.values.len() >= MIN_ROUNDS),
+                .filter(|max| !curve.lightest().is_simulated() && max.values.len() >= MIN_ROUNDS),
             failed: curve
                 .past_max_throughput()
                 .first()

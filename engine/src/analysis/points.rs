@@ -190,7 +190,8 @@ impl Point {
         self.axis("arrival") == "closed"
     }
 
-    pub(super) fn is_virtual(&self) -> bool {
+    /// Returns true if the point ran without a wall clock: in virtual time, or in rounds.
+    pub(super) fn is_simulated(&self) -> bool {
         self.axis(WORLD) != "real"
     }
 

@@ -44,7 +44,7 @@ impl Summary {
             }
             // Measured and simulated times have separate tables. Those of searched curves are left to the report.
             let (simulated, measured): (Vec<&Point>, Vec<&Point>) =
-                group.points.iter().filter(|point| !point.is_searched).partition(|point| point.is_virtual());
+                group.points.iter().filter(|point| !point.is_searched).partition(|point| point.is_simulated());
             summary.tables.extend(Tables::new(group, measured, asked, width).all());
             let mut tables = Tables::new(group, simulated, asked, width).all();
             if let Some(first) = tables.first_mut() {

@@ -8,7 +8,7 @@ use crate::analysis::points::{Group, Point, amount, contenders};
 /// Returns each unlimited resource of which some point needs more than ordinary servers have to spare.
 pub(super) fn unlimited(group: &Group) -> Vec<Caveat> {
     let mut points = contenders(&group.points, |point| point);
-    points.retain(|point| point.is_virtual() && !point.results.is_empty());
+    points.retain(|point| point.is_simulated() && !point.results.is_empty());
     let mut caveats = Vec::new();
     for resource in [UnlimitedResource::Disk, UnlimitedResource::Nic, UnlimitedResource::Cpu] {
         let demand = points.iter().filter_map(|point| unlimited_demand(point, resource)).fold(0.0, f64::max);

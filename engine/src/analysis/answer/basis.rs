@@ -184,7 +184,7 @@ pub(super) fn too_busy(groups: &[Group], compared: &Compared<'_>) -> Option<f64>
         |point: &Point| point.at.iter().any(|(axis, value)| axis.ends_with("endpoints") && value != AUTO);
     let is_cpu_bound = |point: &Point| point.is_closed() || point.value(Figure::known("p50")) < Some(MAX_CPU_BOUND_NS);
     let is_sensitive = !figure.is_of_faults() && !figure.is_counted() && group.points.iter().any(is_cpu_bound);
-    let is_exempt = group.points.iter().any(|point| point.is_virtual() || has_endpoints(point));
+    let is_exempt = group.points.iter().any(|point| point.is_simulated() || has_endpoints(point));
     let share = mean_interference(group);
     (is_sensitive && !is_exempt && share >= MAX_INTERFERENCE && env::var_os(IGNORE_BUSY).is_none()).then_some(share)
 }
@@ -248,14 +248,14 @@ fn mean_interference(group: &Group) -> f64 {
 
 fn slow_baseline(group: &Group) -> Option<Caveat> {
     // The single rates of a measured curve are not compared with the baseline's, and have too few windows for that.
-    let compared = group.points.iter().filter(|point| point.is_virtual() || !point.is_searched);
+    let compared = group.points.iter().filter(|point| point.is_simulated() || !point.is_searched);
     let points = compared.filter(|point| point.share_warned("slow_floor") > 0.5).count();
     (points > 0).then_some(Caveat::SlowBaseline { points })
 }
 
 fn simulated_bottlenecks(group: &Group) -> Vec<Caveat> {
     let curves = group.curves();
-    let simulated = curves.iter().filter(|curve| curve.lightest().is_virtual());
+    let simulated = curves.iter().filter(|curve| curve.lightest().is_simulated());
     let mut resources: Vec<Resource> = simulated.filter_map(|curve| Some(curve.bottleneck()?.resource)).collect();
     // A stream has no `[cost]`: its CPU times are those that the user has set.
     resources.retain(|&resource| resource != Resource::Cpu || curves[0].lightest().axis("stream") != "true");

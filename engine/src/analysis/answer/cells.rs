@@ -341,9 +341,9 @@ impl<'a> Layout<'a> {
     /// Returns the axes that users choose. The transport is one only among real networks.
     pub(super) fn settings(&self) -> Vec<&'a Varied> {
         let candidates = contenders(self.points.iter().copied(), |point| point);
-        let measured = candidates.iter().filter(|point| !point.is_virtual() && point.axis(TRANSPORT) != MEMORY);
+        let measured = candidates.iter().filter(|point| !point.is_simulated() && point.axis(TRANSPORT) != MEMORY);
         let has_networks = distinct(measured.map(|point| point.axis(TRANSPORT))).len() > 1;
-        let has_one_world = candidates.iter().all(|point| point.is_virtual() == candidates[0].is_virtual());
+        let has_one_world = candidates.iter().all(|point| point.is_simulated() == candidates[0].is_simulated());
         let is_chosen =
             |axis: &&Varied| !is_condition(&axis.name) && (has_networks && has_one_world || axis.name != TRANSPORT);
         self.axes.iter().copied().filter(|axis| is_chosen(axis) && axis.varies(&candidates)).collect()

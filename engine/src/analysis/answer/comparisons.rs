@@ -129,7 +129,7 @@ impl<'a> Compared<'a> {
                         "ratio": Some(difference.ratio).filter(|ratio| ratio.is_normal()),
                         "interval": difference.interval,
                         "verdict": difference.evidence.name(),
-                        "one_seed": difference.is_of_one_repetition && base.point.is_virtual() && other.point.is_virtual(),
+                        "one_seed": difference.is_of_one_repetition && base.point.is_simulated() && other.point.is_simulated(),
                     }));
                 }
             }

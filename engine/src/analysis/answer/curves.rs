@@ -92,9 +92,9 @@ impl<'a> Curves<'a> {
 
     /// Returns the cells of all curves. Measured and simulated curves do not compare, and have their own.
     pub(super) fn cells(&self, group: &'a Group, question: &Question, limits: Option<&Limits>) -> Vec<CurveCells<'a>> {
-        let worlds = grouped(&self.all, |curve| curve.lightest().is_virtual());
-        let of_world = |(is_virtual, curves): &(bool, Vec<&Curve<'a>>)| {
-            let world = match is_virtual {
+        let worlds = grouped(&self.all, |curve| curve.lightest().is_simulated());
+        let of_world = |(is_simulated, curves): &(bool, Vec<&Curve<'a>>)| {
+            let world = match is_simulated {
                 _ if worlds.len() == 1 => "",
                 true => "when simulated",
                 false => "when measured",
@@ -209,7 +209,7 @@ fn slo_rate_cell<'a>(curve: &Curve<'_>, max: Cell<'a>, limits: &Limits) -> Cell<
 /// rate, or it misses the SLO at several light loads.
 fn failure_below(curve: &Curve<'_>, rate: f64, limits: &Limits) -> Option<Obstacle> {
     let mut light_misses = 0;
-    for step in curve.steps.iter().filter(|step| step.rate < rate && step.holds() && step.point().is_virtual()) {
+    for step in curve.steps.iter().filter(|step| step.rate < rate && step.holds() && step.point().is_simulated()) {
         match limits.first_miss(step) {
             Some((_, Cause::Invalid { doubt, .. })) => return Some(Obstacle::new(ObstacleKind::Doubt, doubt)),
             Some((figure, Cause::Value { .. })) if figure.name != "throughput" && 2.0 * step.rate <= rate => {

@@ -219,12 +219,14 @@ fn excused(group: &Group, curves: &Curves<'_>) -> usize {
 pub(super) fn parts<'a>(groups: &'a [Group], question: &Question, limits: Option<&Limits>) -> Vec<Vec<Cells<'a>>> {
     let mut parts = Vec::new();
     for group in groups {
-        let kind = |point: &&Point| (group.family.key == COMMANDS.key).then(|| (point.is_virtual(), point.is_closed()));
+        let kind =
+            |point: &&Point| (group.family.key == COMMANDS.key).then(|| (point.is_simulated(), point.is_closed()));
         let kinds = grouped(&group.points, kind);
         let differ = |of: fn((bool, bool)) -> bool| kinds.iter().any(|(kind, _)| kind.map(of) != kinds[0].0.map(of));
-        let [worlds_differ, loops_differ] = [differ(|(is_virtual, _)| is_virtual), differ(|(_, is_closed)| is_closed)];
+        let [worlds_differ, loops_differ] =
+            [differ(|(is_simulated, _)| is_simulated), differ(|(_, is_closed)| is_closed)];
         for (_, points) in &kinds {
-            let world = if points[0].is_virtual() { "when simulated" } else { "when measured" };
+            let world = if points[0].is_simulated() { "when simulated" } else { "when measured" };
             let kind = if points[0].is_closed() { "in a closed loop" } else { "in an open loop" };
             let name: Vec<&str> =
                 worlds_differ.then_some(world).into_iter().chain(loops_differ.then_some(kind)).collect();

@@ -123,7 +123,7 @@ fn overload(point: &Point, figure: Figure) -> Option<Obstacle> {
 fn is_saturated(point: &Point) -> bool {
     let has_stalls = amount(point.axis("loss")) > Some(0.0) || point.results.iter().any(|it| !it.faults.is_empty());
     // A curve's search has its own verdict on each rate.
-    if !point.is_virtual() || point.is_closed() || point.is_searched || has_stalls {
+    if !point.is_simulated() || point.is_closed() || point.is_searched || has_stalls {
         return false;
     }
     let behind = point.results.iter().filter(|result| result.is_behind());

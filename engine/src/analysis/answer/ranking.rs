@@ -164,7 +164,7 @@ pub(super) fn difference(all: &Cells<'_>, cells: [&Cell<'_>; 2]) -> Difference {
         return Difference::without_interval(ratio, if is_above { Evidence::Differs } else { Evidence::Bounded });
     }
     let over_seeds = cells.map(|cell| cell.point.range_over_seeds(all.figure, cell.size()));
-    let chance = if !cells.iter().all(|cell| cell.point.is_virtual()) {
+    let chance = if !cells.iter().all(|cell| cell.point.is_simulated()) {
         Chance::Independent
     } else if over_seeds.iter().any(|[low, high]| low < high) {
         Chance::Election

@@ -249,7 +249,7 @@ fn narrow_margin(limits: &Limits, limit: &Limit, group: &Group) -> Option<Narrow
     let curves = group.curves();
     let searched = contenders(&curves, |curve| curve.lightest()).into_iter().filter(|curve| curve.is_searched());
     let highest: Vec<&Point> = searched.filter_map(|curve| Some(limits.highest_within(curve)?.point())).collect();
-    met.extend(highest.iter().filter(|point| point.is_virtual() && point.lines.len() > 1));
+    met.extend(highest.iter().filter(|point| point.is_simulated() && point.lines.len() > 1));
     all.extend(group.points.iter().filter(|point| point.is_searched));
     let narrow: Vec<_> = met.into_iter().filter_map(|point| Some((point, worst_if_narrow(limit, point)?))).collect();
     let &(point, value) = narrow.iter().max_by(|a, b| cost(figure, a.1).total_cmp(&cost(figure, b.1)))?;

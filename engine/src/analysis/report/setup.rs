@@ -71,7 +71,7 @@ fn applying(resolved: &Json) -> Json {
 
 /// Returns the prefixes of keys about sockets and disks, if no point uses them.
 pub(super) fn unused_hardware(groups: &[Group]) -> Vec<&'static str> {
-    let measured = || groups.iter().flat_map(|group| &group.points).filter(|point| !point.is_virtual());
+    let measured = || groups.iter().flat_map(|group| &group.points).filter(|point| !point.is_simulated());
     let mut prefixes = Vec::new();
     if measured().all(|point| point.axis("transport") == "mem") {
         prefixes.extend(OF_SOCKETS);

@@ -37,7 +37,7 @@ fn plots(curves: &Curves<'_>, figure: Figure, width: usize) -> Vec<String> {
                 format!("Latency ({}) over throughput ({})", figure.name, some[0].lightest().rate_unit()),
                 Place::of(&shared, &curves.axes).to_string(),
             ];
-            title.extend(some[0].lightest().is_virtual().then(|| "simulated".to_owned()));
+            title.extend(some[0].lightest().is_simulated().then(|| "simulated".to_owned()));
             title.retain(|part| !part.is_empty());
             let lines: Vec<Line> = some.iter().map(|curve| line(curves, curve, figure)).collect();
             let title = wrap(&visible(&title.join(", ")), width, "");
@@ -51,7 +51,7 @@ fn line(curves: &Curves<'_>, curve: &Curve<'_>, figure: Figure) -> Line {
     let dot = |step: &Step<'_>| Some((step.rate, step.point().value(figure)?));
     let leaves_at = curve.max_throughput().filter(|max| max.interval.is_some()).map(|max| max.value);
     // In short windows, a rate above the max throughput may be sustained by luck.
-    let is_below = |step: &&Step<'_>| leaves_at.is_none_or(|max| step.rate <= max) || curve.lightest().is_virtual();
+    let is_below = |step: &&Step<'_>| leaves_at.is_none_or(|max| step.rate <= max) || curve.lightest().is_simulated();
     Line {
         name: visible(&curve_name(curve, &curves.compared)),
         dots: curve.steps.iter().filter(|step| step.holds()).filter(is_below).filter_map(dot).collect(),
