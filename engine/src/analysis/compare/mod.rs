@@ -55,7 +55,7 @@ pub(crate) use interleave::{Build, INTERLEAVED, InterleaveFailure, UntilKnown, i
 pub use interleave::{InterleaveError, Interleaving, SIDES, end_with_conductor, interleave};
 pub(crate) use matching::gated_value;
 use matching::{
-    Axes, Sample, apart, circumstances, design, lost, only, other_defaults, other_leaders, other_origins, pairs,
+    Axes, Pair, Sample, apart, circumstances, design, lost, only, other_defaults, other_leaders, other_origins, pairs,
     stand_ins, voids,
 };
 pub use quorumbench_harness::figures::{Figure as Metric, Unit};
@@ -273,17 +273,7 @@ impl Comparison {
     ) -> Result<Self, Incomparable> {
         let metrics = &terms.metrics;
         let mut notes = circumstances(base, new);
-        let differences = other_origins(base, new, metrics);
-        if !differences.is_empty() {
-            if !terms.across_hosts {
-                return Err(Incomparable::Fingerprint(differences));
-            }
-            let what = listed(differences, |(what, _)| what, ", ");
-            notes.push(format!("across hosts: the runs differ in {what}"));
-        }
-        if let Some((name, _)) = [("base", base), ("new", new)].iter().find(|(_, run)| run.points.is_empty()) {
-            return Err(Incomparable::Empty(name));
-        }
+        notes.extend(check_origins(base, new, terms)?);
         let mut runs = [base.clone(), new.clone()];
         set_described_defaults_aside(&mut runs);
         let defaults = Defaults::align(&mut runs);
@@ -304,68 +294,18 @@ impl Comparison {
         notes.extend(voids(&pairs));
         notes.extend(other_leaders(&pairs));
         notes.extend(stand_ins(&pairs, metrics));
-        let lost = lost(base, new, &pairs, metrics);
         let mut samples: Vec<Sample<'_>> = curves.iter().map(CurvePair::sample).collect();
         samples.extend(pairs.iter().flat_map(|pair| pair.samples(metrics, design)));
-        if let Some(worlds) = disjoint([base, new], WORLD) {
-            return Err(Incomparable::Worlds(worlds.map(|names| names.join(" and "))));
-        }
-        if !lost.is_empty() && pairs.len() + curves.len() > 0 {
-            if !terms.partial || samples.is_empty() {
-                return Err(Incomparable::Lost(lost));
-            }
-            notes.push(format!("the new run lacks {}", lost.join(", ")));
-        }
-        if samples.is_empty() {
-            let apart = apart(base, new, &axes.shared);
-            let is_apart = pairs.is_empty() && !apart.is_empty();
-            return Err(if is_apart { Incomparable::NoSharedPoint(apart) } else { Incomparable::NothingInCommon });
-        }
-        let (counted, measured): (Vec<_>, Vec<_>) =
-            samples[curves.len()..].iter().partition(|sample| sample.metric.is_counted());
-        let mut of_counted = judge_samples(design, &counted, counted_threshold).into_iter();
-        let of_max_throughputs = curves.iter().map(|curve| judge_max_throughputs(curve, terms.threshold));
-        let mut of_measured = of_max_throughputs.chain(judge_samples(design, &measured, terms.threshold));
-        let on_virtual_machine = |run: &StoredRun| run.manifest.pointer("/host/virtual_machine") == Some(&true.into());
-        let drifts = design == Design::Samples && [base, new].into_iter().any(on_virtual_machine);
-        let mut beyond_doubt = 0;
-        let row = |sample: &Sample<'_>| {
-            let is_counted = sample.metric.is_counted();
-            let mut judged =
-                if is_counted { of_counted.next() } else { of_measured.next() }.expect("every row has a judgement");
-            let found = sample.disturbances(&judged, design, drifts);
-            let was_disturbed = found.iter().any(|each| each.kind != DisturbanceKind::Drift);
-            let disturbances = disturbance::doubts(found, sample.metric, &mut judged, terms.threshold);
-            beyond_doubt += usize::from(was_disturbed && disturbances.is_empty());
-            let warned = sample.pair.warned(sample.metric);
-            let mut row = ComparisonRow {
-                point: only(sample.pair.point, &shown),
-                metric: sample.metric,
-                repetitions: [sample.base.len(), sample.new.len()],
-                judged,
-                doubtful: !warned.is_empty() || !disturbances.is_empty(),
-                warned,
-                disturbances,
-            };
-            row.mark_lower_bounds(
-                [(base, sample.pair.base), (new, sample.pair.new)]
-                    .map(|(run, lines)| lower_bounds::is_lower_bound(run, sample.metric, lines)),
-            );
-            row
-        };
-        let mut rows: Vec<ComparisonRow> = samples.iter().map(row).collect();
+        let matched = Matched { base, new, terms, design, shown, curves: &curves, pairs: &pairs, samples };
+        notes.extend(matched.check_overlap(&axes)?);
+
+        let (mut rows, note_on_disturbances) = matched.rows(counted_threshold);
         if !is_one_program {
-            notes.extend(doubt_by_defaults(&mut rows, &samples, &defaults, [base, new]));
+            notes.extend(doubt_by_defaults(&mut rows, &matched.samples, &defaults, [base, new]));
         }
-        notes.extend(failures::fail_unreplicated(&mut rows, &samples));
-        if beyond_doubt > 0 {
-            let all = rows.len();
-            notes.push(format!(
-                "the machine was disturbed, but {beyond_doubt} of {all} rows changed more than that explains"
-            ));
-        }
-        let failed = pairs.iter().filter_map(|pair| failures::row(pair, only(pair.point, &shown), new, design, terms));
-        notes.extend(failures::merge(failed.collect(), &mut rows));
+        notes.extend(failures::fail_unreplicated(&mut rows, &matched.samples));
+        notes.extend(note_on_disturbances);
+        notes.extend(failures::merge(matched.failed_rows(), &mut rows));
         notes.extend(disturbed(&rows));
         notes.extend(bounded(&rows));
         Ok(Self { rows, design, notes })
@@ -379,6 +319,109 @@ impl Comparison {
     /// Returns true if any row is undecided, because of too few repetitions for the noise, or a disturbed machine.
     pub fn is_inconclusive(&self) -> bool {
         !self.rows.iter().all(ComparisonRow::is_decided)
+    }
+}
+
+/// Refuses an empty run, and runs of different machines or builds. Returns a note if the terms allow the latter.
+fn check_origins(base: &StoredRun, new: &StoredRun, terms: &Terms) -> Result<Option<String>, Incomparable> {
+    let differences = other_origins(base, new, &terms.metrics);
+    if !differences.is_empty() && !terms.across_hosts {
+        return Err(Incomparable::Fingerprint(differences));
+    }
+    if let Some((name, _)) = [("base", base), ("new", new)].iter().find(|(_, run)| run.points.is_empty()) {
+        return Err(Incomparable::Empty(name));
+    }
+    let what = listed(&differences, |(what, _)| what.clone(), ", ");
+    Ok((!differences.is_empty()).then(|| format!("across hosts: the runs differ in {what}")))
+}
+
+/// The curves and points that two runs have in common.
+struct Matched<'a> {
+    base: &'a StoredRun,
+    new: &'a StoredRun,
+    terms: &'a Terms,
+    design: Design,
+    /// The axes that name a row.
+    shown: BTreeSet<&'a str>,
+    curves: &'a [CurvePair<'a>],
+    pairs: &'a [Pair<'a>],
+    /// A sample for each curve, and then one for each metric of each pair.
+    samples: Vec<Sample<'a>>,
+}
+
+impl Matched<'_> {
+    /// Refuses runs that have too little in common. Returns a note if the terms allow the new run to lack results.
+    fn check_overlap(&self, axes: &Axes<'_>) -> Result<Option<String>, Incomparable> {
+        if let Some(worlds) = disjoint([self.base, self.new], WORLD) {
+            return Err(Incomparable::Worlds(worlds.map(|names| names.join(" and "))));
+        }
+        let lost = lost(self.base, self.new, self.pairs, &self.terms.metrics);
+        if !lost.is_empty() && self.pairs.len() + self.curves.len() > 0 {
+            if !self.terms.partial || self.samples.is_empty() {
+                return Err(Incomparable::Lost(lost));
+            }
+            return Ok(Some(format!("the new run lacks {}", lost.join(", "))));
+        }
+        if self.samples.is_empty() {
+            let apart = apart(self.base, self.new, &axes.shared);
+            let is_apart = self.pairs.is_empty() && !apart.is_empty();
+            return Err(if is_apart { Incomparable::NoSharedPoint(apart) } else { Incomparable::NothingInCommon });
+        }
+        Ok(None)
+    }
+
+    /// Returns a row for each sample, and a note if some changed more than a disturbance of the machine explains.
+    fn rows(&self, counted_threshold: f64) -> (Vec<ComparisonRow>, Option<String>) {
+        let on_virtual_machine = |run: &StoredRun| run.manifest.pointer("/host/virtual_machine") == Some(&true.into());
+        let drifts = self.design == Design::Samples && [self.base, self.new].into_iter().any(on_virtual_machine);
+        let mut rows = Vec::new();
+        let mut beyond_doubt = 0;
+        for (sample, mut judged) in self.samples.iter().zip(self.judgements(counted_threshold)) {
+            let found = sample.disturbances(&judged, self.design, drifts);
+            let was_disturbed = found.iter().any(|each| each.kind != DisturbanceKind::Drift);
+            let disturbances = disturbance::doubts(found, sample.metric, &mut judged, self.terms.threshold);
+            beyond_doubt += usize::from(was_disturbed && disturbances.is_empty());
+            rows.push(self.row(sample, judged, disturbances));
+        }
+        let all = rows.len();
+        let note =
+            format!("the machine was disturbed, but {beyond_doubt} of {all} rows changed more than that explains");
+        (rows, (beyond_doubt > 0).then_some(note))
+    }
+
+    /// Judges each sample. Counts and measurements have their own thresholds, and their tests are corrected separately.
+    fn judgements(&self, counted_threshold: f64) -> Vec<Judged> {
+        let (counted, measured): (Vec<_>, Vec<_>) =
+            self.samples[self.curves.len()..].iter().partition(|sample| sample.metric.is_counted());
+        let mut of_counted = judge_samples(self.design, &counted, counted_threshold).into_iter();
+        let of_max_throughputs = self.curves.iter().map(|curve| judge_max_throughputs(curve, self.terms.threshold));
+        let mut of_measured = of_max_throughputs.chain(judge_samples(self.design, &measured, self.terms.threshold));
+        let next =
+            |sample: &Sample<'_>| if sample.metric.is_counted() { of_counted.next() } else { of_measured.next() };
+        self.samples.iter().map(next).map(|judged| judged.expect("every row has a judgement")).collect()
+    }
+
+    fn row(&self, sample: &Sample<'_>, judged: Judged, disturbances: Vec<Disturbance>) -> ComparisonRow {
+        let warned = sample.pair.warned(sample.metric);
+        let mut row = ComparisonRow {
+            point: only(sample.pair.point, &self.shown),
+            metric: sample.metric,
+            repetitions: [sample.base.len(), sample.new.len()],
+            judged,
+            doubtful: !warned.is_empty() || !disturbances.is_empty(),
+            warned,
+            disturbances,
+        };
+        let sides = [(self.base, sample.pair.base), (self.new, sample.pair.new)];
+        row.mark_lower_bounds(sides.map(|(run, lines)| lower_bounds::is_lower_bound(run, sample.metric, lines)));
+        row
+    }
+
+    /// Returns a row for each point at which a measured program failed.
+    fn failed_rows(&self) -> Vec<ComparisonRow> {
+        let row =
+            |pair: &Pair<'_>| failures::row(pair, only(pair.point, &self.shown), self.new, self.design, self.terms);
+        self.pairs.iter().filter_map(row).collect()
     }
 }
 
