@@ -67,6 +67,15 @@ pub(super) struct Point {
     pub(super) search_end: Option<Probe>,
 }
 
+/// The kind of time in which a point ran.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum World {
+    /// Rounds of a whole population, without a clock.
+    Population,
+    Real,
+    Virtual,
+}
+
 /// Error for a result line that does not match its schema.
 #[derive(Debug, thiserror::Error)]
 #[error("{run}: points.jsonl has an invalid line: {}; was it edited?", shortened(source))]
@@ -190,9 +199,17 @@ impl Point {
         self.axis("arrival") == "closed"
     }
 
+    pub(super) fn world(&self) -> World {
+        match self.axis(WORLD) {
+            "real" => World::Real,
+            "virtual" => World::Virtual,
+            _ => World::Population,
+        }
+    }
+
     /// Returns true if the point ran without a wall clock: in virtual time, or in rounds.
     pub(super) fn is_simulated(&self) -> bool {
-        self.axis(WORLD) != "real"
+        self.world() != World::Real
     }
 
     pub(super) fn is_floor(&self) -> bool {

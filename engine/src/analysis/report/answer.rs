@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use quorumbench_harness::results::doubts::warned;
-use quorumbench_harness::results::{PointRecord, StoredRun, WORLD};
+use quorumbench_harness::results::{PointRecord, StoredRun};
 use quorumbench_harness::text::joined;
 use serde_json::Value as Json;
 
@@ -13,7 +13,7 @@ use crate::analysis::answer::Answer;
 use crate::analysis::curves::provoked_overloads;
 use crate::analysis::limits::Limits;
 use crate::analysis::lines::as_texts;
-use crate::analysis::points::{BadLine, Group, Point, run_names};
+use crate::analysis::points::{BadLine, Group, Point, World, run_names};
 use crate::analysis::subjects;
 use crate::analysis::summary::doubts::checked;
 
@@ -87,83 +87,15 @@ fn answers(runs: &[StoredRun], layout: &mut PageLayout) -> Result<Vec<String>, B
 /// Returns signs of how far the results can be trusted.
 fn badges(runs: &[StoredRun], groups: &[Group]) -> Vec<Badge> {
     let commands = &groups[0];
-    let mut badges = Vec::new();
-    let points = || groups.iter().flat_map(|group| &group.points);
-    badges.extend(runs.iter().filter_map(unfinished));
-    for world in points().map(|point| point.axis(WORLD)).collect::<BTreeSet<_>>() {
-        let why = match world {
-            "real" => "on a wall clock, on real threads",
-            "virtual" => "in virtual time, so not comparable with measured results",
-            _ => "in rounds, without a clock",
-        };
-        let text = if world == "real" { "measured" } else { "simulated" };
-        badges.push(badge(BadgeLevel::Plain, text.into(), why));
-    }
-    for closed in [false, true] {
-        if commands.points.iter().any(|point| point.is_closed() == closed) {
-            let (text, why) = if closed {
-                ("closed loop", "a fixed number of commands is in flight: it finds the peak, and flatters latency")
-            } else {
-                (
-                    "open loop",
-                    "commands are sent on schedule, and timed from when they were due: latency is corrected for coordinated omission",
-                )
-            };
-            badges.push(badge(BadgeLevel::Plain, text.into(), why));
-        }
-    }
-    let repetitions: BTreeSet<usize> = points().map(|point| point.lines.len()).collect();
-    if let (Some(least), Some(most)) = (repetitions.first(), repetitions.last()) {
-        let text = match (least, most) {
-            (1, 1) => "1 repetition".into(),
-            _ if least == most => format!("{least} repetitions"),
-            _ => format!("{least} to {most} repetitions"),
-        };
-        badges.push(match least {
-            0 | 1 if commands.points.is_empty() => badge(BadgeLevel::Plain, text, "its intervals come from its trials"),
-            0 | 1 => badge(BadgeLevel::Doubtful, text, "a single run does not show the variation between runs"),
-            _ => badge(BadgeLevel::Plain, text, "each on a fresh cluster"),
-        });
-    }
-    let results = || commands.results();
-    if !commands.points.is_empty() && results().all(PointRecord::is_verified) {
-        let checked = checked(&results().collect::<Vec<_>>());
-        if let Some(checked) = checked.filter(|checked| !checked.is_linearizable) {
-            badges.push(badge(BadgeLevel::Plain, "checked".into(), &checked.properties));
-        } else if results().any(|result| result.axis("mode") == "stale") {
-            let why = "all logs were verified, but stale reads are not linearizable";
-            badges.push(badge(BadgeLevel::Plain, "checked".into(), why));
-        } else {
-            badges.push(badge(
-                BadgeLevel::Good,
-                "checked".into(),
-                "every measured run was verified to be linearizable",
-            ));
-        }
-    }
+    let worlds: BTreeSet<World> = groups.iter().flat_map(|group| &group.points).map(Point::world).collect();
+    let mut badges: Vec<Badge> = runs.iter().filter_map(unfinished).collect();
+    badges.extend(worlds.into_iter().map(world));
+    badges.extend(loops(commands));
+    badges.extend(repetitions(groups));
+    badges.extend(verified(commands));
     badges.extend(void(commands));
     badges.extend(doubtful(groups));
-    if runs.iter().any(|run| run.fingerprint.get("profile").is_some_and(|profile| profile == "debug")) {
-        badges.push(badge(
-            BadgeLevel::Bad,
-            "debug build".into(),
-            "built without optimisation: the results are not representative",
-        ));
-    }
-    if runs.iter().any(|run| run.commit.ends_with("-dirty")) {
-        badges.push(badge(
-            BadgeLevel::Doubtful,
-            "uncommitted changes".into(),
-            "built from changes that are not committed",
-        ));
-    }
-    if runs.windows(2).any(|pair| !pair[0].differences(&pair[1]).is_empty()) {
-        badges.push(badge(
-            BadgeLevel::Bad,
-            "different hosts".into(),
-            "runs of different machines or builds are not comparable",
-        ));
-    }
+    badges.extend(origins(runs));
     badges
 }
 
@@ -177,6 +109,62 @@ fn unfinished(run: &StoredRun) -> Option<Badge> {
         format!("{state}: {} of {} points", count("finished_points"), count("planned_points")),
         why,
     ))
+}
+
+fn world(world: World) -> Badge {
+    let (text, why) = match world {
+        World::Population => ("simulated", "in rounds, without a clock"),
+        World::Real => ("measured", "on a wall clock, on real threads"),
+        World::Virtual => ("simulated", "in virtual time, so not comparable with measured results"),
+    };
+    badge(BadgeLevel::Plain, text.into(), why)
+}
+
+/// Returns a badge for each kind of loop that some point has.
+fn loops(commands: &Group) -> Vec<Badge> {
+    let mut badges = Vec::new();
+    if !commands.points.iter().all(Point::is_closed) {
+        let why = "commands are sent on schedule, and timed from when they were due: latency is corrected for coordinated omission";
+        badges.push(badge(BadgeLevel::Plain, "open loop".into(), why));
+    }
+    if commands.points.iter().any(Point::is_closed) {
+        let why = "a fixed number of commands is in flight: it finds the peak, and flatters latency";
+        badges.push(badge(BadgeLevel::Plain, "closed loop".into(), why));
+    }
+    badges
+}
+
+fn repetitions(groups: &[Group]) -> Option<Badge> {
+    let counts: BTreeSet<usize> =
+        groups.iter().flat_map(|group| &group.points).map(|point| point.lines.len()).collect();
+    let (least, most) = counts.first().zip(counts.last())?;
+    let text = match (least, most) {
+        (1, 1) => "1 repetition".into(),
+        _ if least == most => format!("{least} repetitions"),
+        _ => format!("{least} to {most} repetitions"),
+    };
+    let has_commands = !groups[0].points.is_empty();
+    Some(match least {
+        0 | 1 if !has_commands => badge(BadgeLevel::Plain, text, "its intervals come from its trials"),
+        0 | 1 => badge(BadgeLevel::Doubtful, text, "a single run does not show the variation between runs"),
+        _ => badge(BadgeLevel::Plain, text, "each on a fresh cluster"),
+    })
+}
+
+/// Returns a badge if `--check` verified every repetition.
+fn verified(commands: &Group) -> Option<Badge> {
+    if commands.points.is_empty() || !commands.results().all(PointRecord::is_verified) {
+        return None;
+    }
+    let results: Vec<&PointRecord> = commands.results().collect();
+    let text = "checked".into();
+    Some(match checked(&results) {
+        Some(checked) if !checked.is_linearizable => badge(BadgeLevel::Plain, text, &checked.properties),
+        _ if results.iter().any(|result| result.axis("mode") == "stale") => {
+            badge(BadgeLevel::Plain, text, "all logs were verified, but stale reads are not linearizable")
+        }
+        _ => badge(BadgeLevel::Good, text, "every measured run was verified to be linearizable"),
+    })
 }
 
 /// Returns a badge if some repetitions answered nothing.
@@ -196,6 +184,24 @@ fn doubtful(groups: &[Group]) -> Option<Badge> {
     let why = format!("{}: their rows are in italics, and Warnings lists them", Vec::from_iter(codes).join(", "));
     let level = if doubted < all { BadgeLevel::Doubtful } else { BadgeLevel::Bad };
     (doubted > 0).then(|| badge(level, format!("{doubted} of {all} runs doubtful"), &why))
+}
+
+/// Returns a badge for each flaw of the builds and machines that the runs come from.
+fn origins(runs: &[StoredRun]) -> Vec<Badge> {
+    let mut badges = Vec::new();
+    if runs.iter().any(|run| run.fingerprint.get("profile").is_some_and(|profile| profile == "debug")) {
+        let why = "built without optimisation: the results are not representative";
+        badges.push(badge(BadgeLevel::Bad, "debug build".into(), why));
+    }
+    if runs.iter().any(|run| run.commit.ends_with("-dirty")) {
+        let why = "built from changes that are not committed";
+        badges.push(badge(BadgeLevel::Doubtful, "uncommitted changes".into(), why));
+    }
+    if runs.windows(2).any(|pair| !pair[0].differences(&pair[1]).is_empty()) {
+        let why = "runs of different machines or builds are not comparable";
+        badges.push(badge(BadgeLevel::Bad, "different hosts".into(), why));
+    }
+    badges
 }
 
 /// Returns all points but those that the run has overloaded on purpose, to find the max throughput.
