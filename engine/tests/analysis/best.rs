@@ -31,9 +31,29 @@ const CURVES: &str = "name = 'x'
     load = { rate = 'auto', payload = '8KiB' }
     run = { warmup = '100ms', duration = '1s' }";
 
+/// Five replicas of Multi-Paxos, of which the leader has one neighbour.
+pub(super) const FLEXIBLE: &str = "name = 'x'
+    cluster = { transport = 'sim', protocol = 'multipaxos', replicas = 5, election_timeout = '600ms', leader = 0 }
+    quorum = { phase1 = 4, phase2 = [2, 3] }
+    network = { round_trips = 'a-b 10ms, a-c 60ms, b-c 66ms', regions = 'a+b+c+c+c', client_regions = 'a' }
+    load.rate = 200
+    run = { warmup = '500ms', duration = '9s' }
+    question.metrics = ['p50', 'downtime']\n";
+
+/// A leader that is paused once, and so replaced after a random timeout of 300 to 600 ms.
+pub(super) const FAILOVER: &str = "name = 'x'
+    cluster.transport = 'sim'
+    load.rate = 300
+    run = { warmup = '100ms', duration = '3s' }
+    faults = [{ at = '500ms', kind = 'pause', for = '1s' }]\n";
+
 pub(super) fn findings(config: &str, set: &[&str]) -> Json {
     let said = Desk::new(config).run(&[&["run", "x.toml", "--quiet", "--json"], &set_arguments(set)[..]].concat());
     whole(&said.out)["findings"].take()
+}
+
+pub(super) fn kinds_of_problems(findings: &Json) -> Vec<&str> {
+    findings["problems"].as_array().unwrap().iter().filter_map(|problem| problem["kind"].as_str()).collect()
 }
 
 #[test]

@@ -1,25 +1,28 @@
 //! What is made of results: answers, curves, reports, exports and searches for settings.
 
 mod answers;
+mod axis_effects;
 mod best;
+mod best_remarks;
 mod bottlenecks;
-mod causes;
-mod close_calls;
 mod curves;
-mod decisions;
 mod doubts;
 mod eligibility;
 mod export;
 mod export_consumers;
 mod growth;
+mod named_bottlenecks;
+mod nearest;
 mod oracle;
-mod remarks;
+mod problems;
+mod ranking;
 mod report;
 #[cfg(feature = "browser")]
 mod report_browser;
+mod slo_verdicts;
 mod stored_slo;
 mod tune;
 mod tune_families;
+mod tune_remarks;
 mod unanswered;
-mod verdicts;
 mod warnings;

@@ -1,67 +1,66 @@
-//! The effects that decide an answer, and the problems that have no stored warning.
+//! The problems that an answer finds without a stored warning, such as outages and overloads.
 
-use serde_json::{Value as Json, json};
+use serde_json::Value as Json;
 
+use super::best::{FAILOVER, FLEXIBLE, findings, kinds_of_problems};
 use crate::support::desk::Desk;
 use crate::support::set_arguments;
 use crate::support::simulated_run::{CLUSTER, FOLLOWERS_DIE, OPEN, SimulatedRun};
 
-/// Returns a run in which basic Paxos takes a round trip more than the other protocols.
-fn candidates(set: &[&str]) -> SimulatedRun {
-    SimulatedRun::of_cluster("", &[&["protocol=raft,paxos", "delay=1ms", "rate=50", "duration=500ms"], set].concat())
+#[test]
+fn a_fault_that_leaves_too_few_voters_for_an_election_is_a_problem_although_the_leader_survives() {
+    let kill = |targets: &str| {
+        findings(&format!("{FLEXIBLE}faults = [{{ at = '6s', kind = 'kill', target = {targets} }}]"), &[])
+    };
+    assert!(kinds_of_problems(&kill("[3, 4]")).contains(&"no_election"));
+    assert!(!kinds_of_problems(&kill("4")).contains(&"no_election"));
 }
 
 #[test]
-#[ignore = "long unless optimised"]
-fn a_winner_has_its_lead_and_one_seed_says_that_it_is_one() {
-    for (ran, is_single) in [(candidates(&[]), true), (candidates(&["repetitions=4"]), false)] {
-        assert_eq!(
-            [&ran.best()["at"], &ran.best()["next"]["at"]],
-            [&json!({"protocol": "raft"}), &json!({"protocol": "paxos"})]
-        );
-        ran.spans("protocol", ["raft", "paxos"], 1.9..2.0);
-        let span = ran.largest("protocol");
-        assert!(span["is_of_one_repetition"] == is_single && span["interval"].is_null() == is_single, "{span}");
-    }
+fn a_client_timeout_at_the_median_latency_is_no_overload() {
+    let found = findings(FAILOVER, &["load.timeout=10ms", "delay=4ms", "jitter=1ms", "duration=30s"]);
+    let kinds = kinds_of_problems(&found);
+    assert!(kinds.contains(&"errors") && !kinds.contains(&"early_overload"), "{kinds:?}");
 }
 
 #[test]
-fn a_tie_needs_evidence() {
-    let ran = candidates(&["protocol=raft,zab", "repetitions=4"]);
-    let zab = json!([{"protocol": "zab"}]);
-    assert!(ran.best()["tied"] == zab && ran.best()["within"].as_f64() < Some(0.01), "{}", ran.best());
-    let findings = ran.findings_after(|_, line| {
-        let is_raft = line["axes"]["protocol"] == "raft";
-        let ms =
-            if is_raft { [3, 4, 6, 7] } else { [2, 5, 7, 9] }[line["repetition"].as_u64().expect("a number") as usize];
-        line["response_ns"]["p50"] = (ms * 1_000_000).into();
-    });
-    assert_eq!([&findings["best"][0]["tied"], &findings["best"][0]["undecided"]], [&json!([]), &zab]);
+fn commands_that_wait_for_the_limit_in_flight_name_it_first() {
+    let config = "name = 'x'
+        cluster.transport = 'sim'
+        load = { rate = 2500, in_flight_limit = 8, timeout = '1s' }
+        cost.sync = '4ms'
+        run.duration = '3s'";
+    let found = findings(config, &[]);
+    let generator = found["problems"].as_array().unwrap().iter().find(|it| it["kind"] == "generator").unwrap();
+    assert!(generator["description"].as_str().unwrap().contains("load.in_flight_limit"));
 }
 
 #[test]
-fn settings_that_violate_a_property_neither_win_nor_tie_and_are_named_first() {
-    let twins = ["protocol=raft,multipaxos,tendermint", "liar=twins", "replicas=5", "clients=5", "signatures=none"];
-    let ran = SimulatedRun::of_cluster(
-        "question.figures = ['p50']",
-        &[&twins[..], &["delay=10ms", "rate=50", "duration=1s"]].concat(),
-    );
-    ran.begins("Problems: Slots in which honest replicas disagree");
-    assert_eq!(ran.best()["at"], json!({"protocol": "tendermint"}));
-    assert_eq!(ran.best()["ruled_out"], json!([{"names": ["multipaxos", "raft"], "doubt": "violated agreement"}]));
+fn a_named_overload_counts_every_listed_rate() {
+    let config = "name = 'x'
+        cluster.transport = 'sim'
+        cost.command = ['500us', '2ms']
+        load.rate = [1_000, 4_000]
+        run = { warmup = '100ms', duration = '1s' }";
+    let found = findings(config, &[]);
+    let overload = found["problems"].as_array().unwrap().iter().find(|it| it["kind"] == "overload").unwrap();
+    assert_eq!(overload["scope"]["count"], 3);
 }
 
 #[test]
-#[ignore = "long unless optimised"]
-fn a_condition_has_an_effect_and_never_wins() {
-    let delays = SimulatedRun::of_cluster("", &["delay=1ms,2ms,5ms", "rate=100", "duration=500ms", "repetitions=4"]);
-    delays.spans("delay", ["1ms", "5ms"], 4.7..4.9);
-    let nodes = SimulatedRun::bundled("gossip-scale", &["nodes=[100,1000,10_000]", "trials=30"]);
-    nodes.spans("nodes", ["100", "10,000"], 1.7..2.1);
-    for (ran, metric) in [(delays, "p50: "), (nodes, "Rounds: ")] {
-        assert!(ran.best().is_null(), "{}", ran.best());
-        ran.begins(metric);
-    }
+fn a_slow_follower_keeps_p99_and_a_slow_leader_does_not() {
+    let config = |target: &str| {
+        format!(
+            "name = 'x'
+            cluster.transport = 'sim'
+            cost.command = '100us'
+            load.rate = 1_000
+            run.duration = '3s'
+            faults = [{{ at = '1s', kind = 'slow', factor = 3, target = '{target}' }}]"
+        )
+    };
+    assert_eq!(findings(&config("follower"), &[])["faults_kept_p99"], true);
+    assert_eq!(findings(&config("leader"), &[])["faults_kept_p99"], false);
 }
 
 #[test]
@@ -137,18 +136,4 @@ fn a_replica_that_stays_behind_is_named() {
     let link = "links = [{ from = 'replicas', to = 2, bandwidth = '100KB' }]";
     SimulatedRun::of_cluster(link, &["rate=200", "payload=1KB", "cluster.leader=0"])
         .begins("Problems: Replica 2 fell behind");
-}
-
-#[test]
-fn a_disturbance_takes_a_winner_away_only_if_it_is_unequal() {
-    let busy = json!(["busy_machine: other programs took 80 % of the cores"]);
-    for (disturbed, is_decided) in [([4, 4], true), ([0, 2], true), ([0, 3], false)] {
-        let findings = candidates(&["repetitions=4"]).findings_after(|_, line| {
-            if line["repetition"].as_u64() < Some(disturbed[usize::from(line["axes"]["protocol"] == "paxos")]) {
-                line["warnings"] = busy.clone();
-            }
-        });
-        assert_eq!(findings["problems"][0]["kind"], "busy_machine");
-        assert_eq!(findings["best"][0]["undecided"] == json!([]), is_decided, "{disturbed:?}");
-    }
 }

@@ -1,7 +1,8 @@
-//! Answers name the cause: a slow disk, a limit in flight, or a second limit on the key under study.
+//! Answers name the bottleneck: a slow disk, a limit in flight, locks, or a second limit on the key under study.
 
 use serde_json::Value as Json;
 
+use super::best::findings;
 use crate::support::desk::{Desk, whole};
 use crate::support::simulated_run::{SimulatedRun, only_line};
 
@@ -85,4 +86,26 @@ fn tune_tries_one_of_the_candidates_that_the_configs_limit_makes_equal() {
     let search = tune("batch.commands = [1, 4, 8, 16]\nbatch.bytes = '40KiB'");
     assert_eq!(search["candidates"], 2);
     assert!(search["answer"].to_string().contains("Problems: batch.bytes makes the higher values"), "{search}");
+}
+
+#[test]
+fn transactions_that_wait_for_each_other_name_their_locks() {
+    let config = "name = 'x'
+        cluster = { transport = 'sim', machine = 'bank', groups = 4 }
+        transactions = { scheme = '2pc', accounts = 40 }
+        network = { delay = '2ms', client_delay = '1ms' }
+        load = { rate = 600, clients = 2 }
+        run = { warmup = '100ms', duration = '2s' }";
+    assert_eq!(findings(config, &[])["bottlenecks"][0]["bottleneck"]["resource"], "locks");
+}
+
+#[test]
+fn a_closed_loop_at_hot_keys_is_not_told_to_add_commands() {
+    let config = "name = 'x'
+        cluster = { transport = 'sim', machine = 'kv' }
+        load = { arrival = 'closed', outstanding = 32, rmw = 1.0, keys = ['uniform:4', 'uniform:1000'] }
+        network.delay = '2ms'
+        run = { warmup = '100ms', duration = '1s' }";
+    let bottlenecks = findings(config, &[])["bottlenecks"].take();
+    assert_eq!([0, 1].map(|index| &bottlenecks[index]["bottleneck"]["name"]), ["hot keys", "load.outstanding"]);
 }
