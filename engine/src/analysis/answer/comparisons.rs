@@ -7,8 +7,8 @@ use quorumbench_harness::sorting::{InsertAll, SharedSort};
 use quorumbench_harness::spec::Question;
 use serde_json::{Value as Json, json};
 
-use super::best::Contest;
 use super::cells::{Cell, Cells, Row};
+use super::contest::Contest;
 use super::curves::Curves;
 use super::ranking::{self, Ranking};
 use crate::analysis::evidence::{Difference, Evidence};

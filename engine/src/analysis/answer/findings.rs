@@ -5,6 +5,7 @@
 use quorumbench_harness::figures::Figure;
 use quorumbench_harness::results::Bottleneck;
 use serde::{Serialize, Serializer};
+use serde_json::{Value as Json, json};
 
 use super::caveats::{Basis, Inequality};
 use crate::analysis::evidence::{Difference, Evidence};
@@ -14,8 +15,6 @@ use crate::analysis::places::{Place, Scope};
 
 /// The variable with which a run has its figures however busy the machine was.
 pub(super) const IGNORE_BUSY: &str = "QUORUMBENCH_IGNORE_BUSY";
-/// The prefix of the metrics of the region with the highest latency.
-pub(super) const WORST_REGION: &str = "worst-region-";
 
 #[derive(Debug, Default, Serialize)]
 pub(crate) struct Findings {
@@ -114,25 +113,9 @@ pub(super) struct Slo {
     pub(super) misses: Vec<Miss>,
     /// The points that meet it, if only some do.
     pub(super) met_at: Option<Scope>,
-    /// For each condition, the points that meet the SLO but might not in another repetition.
-    pub(super) narrow: Vec<NarrowMargin>,
     pub(super) curves: Vec<SloRate>,
-    /// The smallest closed loop that meets it with about the highest throughput, if only some meet it.
-    pub(super) fastest: Option<Measurement>,
-    /// The next larger closed loop, if it misses the SLO with a higher throughput.
-    pub(super) above_fastest: Option<Measurement>,
-    /// The points that meet it, and yet lose their leader without a fault.
-    pub(super) unstable_at: Option<Scope>,
-    /// The metrics of random trials whose condition allows no case, and is met. No number of trials proves that.
-    pub(super) unproven: Vec<Metric>,
-    /// The points that meet a condition, although their slowest trials or their worst region do not.
-    pub(super) slow_parts: Vec<WorseValue>,
-    /// The points that meet a condition on a count, although theory expects more cases.
-    pub(super) lucky: Vec<WorseValue>,
-    /// The points that meet a condition on downtime only on the large side of a network partition.
-    pub(super) cut_off_at: Option<Scope>,
-    /// The points that meet a condition on errors, and whose clients may time out in another election.
-    pub(super) may_time_out_at: Option<Scope>,
+    #[serde(flatten, serialize_with = "fields_of")]
+    pub(super) remarks: Vec<Remark>,
 }
 
 impl Slo {
@@ -146,28 +129,42 @@ impl Slo {
     }
 }
 
+/// The result of one rule in `remarks/`.
+#[derive(Debug)]
+pub(super) struct Remark {
+    /// Its sentences; none if the rule does not apply.
+    pub(super) texts: Vec<String>,
+    /// True for a remark on the SLO that opens `Best` instead, if the answer has that line.
+    pub(super) opens_best: bool,
+    fields: Vec<(&'static str, Json)>,
+}
+
+impl Remark {
+    pub(super) fn new(texts: impl IntoIterator<Item = String>) -> Self {
+        Self { texts: texts.into_iter().collect(), opens_best: false, fields: Vec::new() }
+    }
+
+    pub(super) fn opening_best(self) -> Self {
+        Self { opens_best: true, ..self }
+    }
+
+    /// Adds a field to the finding in `--json`. That is for fields which scripts already rely on; a new remark needs none.
+    pub(super) fn with_field(mut self, name: &'static str, value: impl Serialize) -> Self {
+        self.fields.push((name, json!(value)));
+        self
+    }
+}
+
+fn fields_of<S: Serializer>(remarks: &[Remark], serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.collect_map(remarks.iter().flat_map(|remark| &remark.fields).map(|(name, value)| (name, value)))
+}
+
 /// The value of a metric at one point.
 #[derive(Debug, Serialize)]
 pub(super) struct Measurement {
     pub(super) metric: Metric,
     pub(super) at: Place,
     pub(super) value: f64,
-}
-
-/// The points that meet a condition, and the highest of their related values that miss it.
-#[derive(Debug, Serialize)]
-pub(super) struct WorseValue {
-    pub(super) metric: Metric,
-    pub(super) value: f64,
-    pub(super) scope: Scope,
-}
-
-#[derive(Debug, Serialize)]
-pub(super) struct NarrowMargin {
-    /// The repetition that comes closest to the threshold.
-    pub(super) closest: Measurement,
-    pub(super) repetitions: usize,
-    pub(super) scope: Scope,
 }
 
 #[derive(Debug, Serialize)]
@@ -298,27 +295,13 @@ pub(super) struct Best {
     /// The value of each metric, and the best of the other settings. Only a scope of one condition has them.
     pub(super) values: Vec<(Metric, Value)>,
     pub(super) next: Option<Candidate>,
-    /// Candidates that are not eligible, and have a better value, or come closer to the SLO than the nearest.
-    pub(super) ruled_out: Vec<RuledOut>,
-    /// Candidates that miss the SLO, but cannot be told from the best by that metric, which is the `doubt`.
-    pub(super) narrow_misses: Vec<RuledOut>,
-    /// If their latency does not recover from a fault: their p99, and then that of the other settings with the lowest after it.
-    pub(super) p99_across_fault: Vec<AcrossFault>,
-    /// The share of the load that they complete during or after a fault, if that is clearly less than all.
-    pub(super) completed_in_fault: Option<f64>,
-    /// True if that is a share of the throughput before the fault, because a closed loop offers no fixed load.
-    pub(super) is_closed_loop: bool,
-    /// If no point is eligible: the settings that are overloaded because their clients cannot send the load.
-    pub(super) limited_by_generator: Vec<Place>,
-    /// If the best have had no election: the length of all their repetitions.
-    pub(super) stable_for_ns: Option<u64>,
-    /// The warnings of the best point that none of its values measures. Only a scope of one condition has them.
-    pub(super) warnings: Vec<String>,
-    pub(super) sacrifices: Vec<Sacrifice>,
-    /// The best settings that keep the last of those guarantees, and then the best that keep all.
-    pub(super) alternatives: Vec<Alternative>,
+    /// True if a remark names candidates that would do better, but are ruled out.
+    #[serde(skip)]
+    pub(super) has_passed_over: bool,
     /// If no point is eligible: the settings with the best value that have the same obstacle, and meet the SLO's conditions too.
     pub(super) better: Option<Alternative>,
+    #[serde(flatten, serialize_with = "fields_of")]
+    pub(super) remarks: Vec<Remark>,
 }
 
 impl Best {
@@ -331,27 +314,6 @@ impl Best {
     pub(super) fn recommended(&self) -> Vec<&Place> {
         self.tie_break.as_ref().map_or_else(|| self.leaders(), |tie_break| tie_break.best.iter().collect())
     }
-}
-
-/// The p99 of some settings before the first fault, and after the last.
-#[derive(Debug, Serialize)]
-pub(super) struct AcrossFault {
-    /// The settings, unless all eligible ones are alike, and the conditions if the scope has several.
-    pub(super) at: Place,
-    pub(super) before_ns: f64,
-    /// The median and the highest of the repetitions, in which different replicas may have become the leader.
-    pub(super) after_ns: [f64; 2],
-}
-
-/// A value among the best settings that gives up a guarantee.
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-pub(super) struct Sacrifice {
-    pub(super) axis: String,
-    pub(super) value: String,
-    /// The other settings without which that value keeps the guarantee.
-    #[serde(skip_serializing_if = "Place::is_empty")]
-    pub(super) beside: Place,
-    pub(super) consequence: &'static str,
 }
 
 #[derive(Debug, Serialize)]

@@ -2,6 +2,7 @@
 //!
 //! The stored points are laid out as *cells*: a metric for each value of an axis, in a row for each setting of the others. From these
 //! come the [`Findings`], which are data. `wording` renders them as labelled lines, and nothing reads those again.
+//! Each remark on the best settings or on the SLO has its rule and its wording in a file of `remarks`.
 
 use quorumbench_harness::figures::{COMMANDS, Figure};
 use quorumbench_harness::results::{StoredRun, replace_record};
@@ -23,6 +24,8 @@ mod bottlenecks;
 mod caveats;
 mod cells;
 mod comparisons;
+mod compliance;
+mod contest;
 mod curves;
 mod effects;
 mod findings;
@@ -30,15 +33,16 @@ mod metrics;
 mod obstacles;
 mod problems;
 mod ranking;
+mod remarks;
 mod sacrifices;
 mod slo;
 mod values;
 mod wording;
 
-use best::Contest;
 pub(super) use cells::Cells;
 use cells::{Cell, Layout};
 use comparisons::{Compared, Study, deciding};
+use contest::Contest;
 pub(super) use curves::Curves;
 use findings::{Best, Findings, Metric, ObstacleKind};
 pub(crate) use wording::capitalized;

@@ -1,21 +1,18 @@
 //! The verdict of an SLO on a run.
 
-use quorumbench_harness::figures::{Combine, Figure};
+use quorumbench_harness::figures::Figure;
 use quorumbench_harness::results::WORLD;
 use serde_json::{Value as Json, json};
 
-use super::findings::{Measurement, Metric, Miss, NarrowMargin, Slo, SloRate, WORST_REGION, WorseValue};
-use super::problems;
-use super::ranking::{MANY_ELECTIONS, cost};
-use super::sacrifices::may_time_out;
+use super::compliance::{Compliance, partly_met};
+use super::findings::{Metric, Miss, Slo, SloRate};
+use super::ranking::cost;
+use super::remarks;
 use super::wording::miss_text;
 use crate::analysis::curves::{Curve, Step};
-use crate::analysis::evidence::MIN_DIFFERENCE;
 use crate::analysis::limits::{Cause, Limit, Limits};
-use crate::analysis::lists::bounds;
 use crate::analysis::places::{Place, Scope, curve_name, stored_axes};
 use crate::analysis::points::{Group, LED_BY, Point, RATE, contenders};
-use crate::analysis::ratios::LogSample;
 
 /// Judges each limit at all points of its family. Floors count only where there is nothing else. A searched curve is overloaded on
 /// purpose, and needs only one rate that meets all limits.
@@ -42,107 +39,9 @@ pub(super) fn judge(limits: &Limits, groups: &[Group]) -> Slo {
         let [some, all] = partly_met(limits, group)?.map(|points| points.iter().map(|it| &it.at).collect::<Vec<_>>());
         Some(Scope::of(&some, &all, &group.axes_but(&[WORLD])))
     });
-    let narrow = groups
-        .iter()
-        .flat_map(|group| limits.limits().iter().filter_map(|it| narrow_margin(limits, it, group)))
-        .collect();
-    let is_limited = |name: &str| limits.figures().any(|figure| figure.name == name);
     let is_met = misses.is_empty() || met_at.is_some();
-    let is_unproven = |limit: &Limit| is_met && limit.forbids_rare_case();
-    let (fastest, above_fastest) = groups.iter().find_map(|group| fastest_closed_loop(limits, group)).unzip();
-    Slo {
-        conditions: limits.text().into(),
-        misses,
-        met_at,
-        narrow,
-        curves: rates,
-        fastest,
-        above_fastest: above_fastest.flatten(),
-        unproven: limits.limits().iter().filter(|limit| is_unproven(limit)).map(|limit| Metric(limit.figure)).collect(),
-        lucky: groups
-            .iter()
-            .flat_map(|group| limits.limits().iter().filter_map(|it| lucky_count(limits, it, group)))
-            .collect(),
-        slow_parts: groups
-            .iter()
-            .flat_map(|group| limits.limits().iter().filter_map(|it| slow_part(limits, it, group)))
-            .collect(),
-        unstable_at: met_although(limits, groups, |point| problems::has(point, "deposed")),
-        may_time_out_at: met_although(limits, groups, |point| is_limited("errors") && may_time_out(point)),
-        cut_off_at: met_although(limits, groups, |point| is_limited("no-service") && problems::has(point, "cut_off")),
-    }
-}
-
-fn slow_part(limits: &Limits, limit: &Limit, group: &Group) -> Option<WorseValue> {
-    let name = limit.figure.name;
-    let is_mean = limit.figure.is_mean() && !limit.figure.is_share();
-    let named = Figure::named(&if is_mean { format!("{name}-p99") } else { format!("{WORST_REGION}{name}") });
-    let tail = named.or(is_mean.then_some(limit.figure))?;
-    let of_point = |point: &Point| match named {
-        Some(figure) => point.value(figure),
-        None => point.lines.iter().filter_map(|line| tail.p99_of_trials(line)).reduce(f64::max),
-    };
-    worse_value(limits, limit, group, tail, &of_point)
-}
-
-/// Finds the points that meet a condition on a count, although theory expects more cases.
-fn lucky_count(limits: &Limits, limit: &Limit, group: &Group) -> Option<WorseValue> {
-    if limit.figure.combine != Combine::Sum {
-        return None;
-    }
-    worse_value(limits, limit, group, limit.figure, &|point| point.theory(limit.figure))
-}
-
-/// Returns the points that meet the limits, and would miss one by another of their values.
-fn worse_value(
-    limits: &Limits,
-    limit: &Limit,
-    group: &Group,
-    figure: Figure,
-    of_point: &dyn Fn(&Point) -> Option<f64>,
-) -> Option<WorseValue> {
-    let [met, all] = met(limits, group);
-    let mut worse: Vec<_> = met.into_iter().filter_map(|point| Some((&point.at, of_point(point)?))).collect();
-    worse.retain(|&(_, value)| !limit.admits(value));
-    let (some, values): (Vec<_>, Vec<f64>) = worse.into_iter().unzip();
-    let (value, all) = (values.into_iter().reduce(f64::max)?, all.iter().map(|point| &point.at).collect::<Vec<_>>());
-    Some(WorseValue { metric: Metric(figure), value, scope: Scope::of(&some, &all, &group.axes_but(&[WORLD])) })
-}
-
-/// Returns the points that meet the limits, and have a flaw.
-fn met_although(limits: &Limits, groups: &[Group], has_flaw: impl Fn(&Point) -> bool) -> Option<Scope> {
-    groups.iter().find_map(|group| {
-        let [mut met, all] = met(limits, group);
-        met.retain(|point| has_flaw(point));
-        let [some, all] = [met, all].map(|points| points.iter().map(|point| &point.at).collect::<Vec<_>>());
-        (!some.is_empty()).then(|| Scope::of(&some, &all, &group.axes_but(&[WORLD])))
-    })
-}
-
-/// Returns the fastest closed loop within the SLO, and the next larger one if that is faster still.
-fn fastest_closed_loop(limits: &Limits, group: &Group) -> Option<(Measurement, Option<Measurement>)> {
-    let throughput = Figure::known("throughput");
-    let outstanding = group.axis("outstanding")?;
-    let [met, _] = partly_met(limits, group)?;
-    let closed = met.into_iter().filter(|point| point.is_closed());
-    let values = closed.filter_map(|point| Some((point, point.value(throughput)?)));
-    let highest = values.clone().map(|(_, value)| value).reduce(f64::max)?;
-    // Past saturation, more commands in flight only add latency.
-    let near = values.filter(|&(_, value)| value * (1.0 + MIN_DIFFERENCE) >= highest);
-    let (point, value) =
-        near.min_by(|a, b| outstanding.rank(a.0).cmp(&outstanding.rank(b.0)).then(b.1.total_cmp(&a.1)))?;
-    let others = group.axes_but(&[WORLD, LED_BY, "outstanding"]);
-    let is_next = |next: &&Point| {
-        outstanding.rank(next) == outstanding.rank(point) + 1
-            && Place::of(&next.at, &others) == Place::of(&point.at, &others)
-    };
-    let next = group.points.iter().find(is_next).and_then(|next| Some((next, next.value(throughput)?)));
-    let measurement = |(point, value): (&Point, f64)| Measurement {
-        metric: Metric(throughput),
-        at: Place::of(&point.at, &group.axes_but(&[WORLD])),
-        value,
-    };
-    Some((measurement((point, value)), next.filter(|next| next.1 > value * (1.0 + MIN_DIFFERENCE)).map(measurement)))
+    let remarks = remarks::on_slo(&Compliance { limits, groups, is_met });
+    Slo { conditions: limits.text().into(), misses, met_at, curves: rates, remarks }
 }
 
 /// Returns the verdict as the field `slo` of `--json` has it.
@@ -223,72 +122,6 @@ fn excess(figure: Figure, cause: Cause) -> f64 {
         Cause::NeverEnded | Cause::UnfinishedTrials | Cause::Overloaded => f64::INFINITY,
         Cause::NotMeasured | Cause::TooFewCommands { .. } => f64::MIN,
     }
-}
-
-/// Returns the points that meet all limits, and those that are judged.
-fn met<'a>(limits: &Limits, group: &'a Group) -> [Vec<&'a Point>; 2] {
-    let is_limited = |point: &&Point| limits.figures().any(|figure| !figure.is_of_absent_operation(&point.lines[0]));
-    let all = contenders(group.points.iter().filter(|point| !point.is_searched).filter(is_limited), |point| point);
-    let meets = |point: &&Point| limits.limits().iter().all(|limit| limits.missed_by(limit, point).is_none());
-    [all.iter().copied().filter(meets).collect(), all]
-}
-
-/// Returns the same, if only some points meet the limits.
-fn partly_met<'a>(limits: &Limits, group: &'a Group) -> Option<[Vec<&'a Point>; 2]> {
-    Some(met(limits, group)).filter(|[met, all]| (1..all.len()).contains(&met.len()))
-}
-
-fn narrow_margin(limits: &Limits, limit: &Limit, group: &Group) -> Option<NarrowMargin> {
-    let (figure, axes) = (limit.figure, group.axes_but(&[WORLD]));
-    let [mut met, mut all] = met(limits, group);
-    if met.is_empty() {
-        // `Best` then says of such a point that it meets the conditions.
-        let is_allowable = |cause| matches!(cause, Cause::Invalid { allowed_by: Some(_), .. });
-        met.extend(all.iter().filter(|point| limits.missed_by(limit, point).is_some_and(is_allowable)));
-    }
-    let curves = group.curves();
-    let searched = contenders(&curves, |curve| curve.lightest()).into_iter().filter(|curve| curve.is_searched());
-    let highest: Vec<&Point> = searched.filter_map(|curve| Some(limits.highest_within(curve)?.point())).collect();
-    met.extend(highest.iter().filter(|point| point.is_simulated() && point.lines.len() > 1));
-    all.extend(group.points.iter().filter(|point| point.is_searched));
-    let narrow: Vec<_> = met.into_iter().filter_map(|point| Some((point, worst_if_narrow(limit, point)?))).collect();
-    let &(point, value) = narrow.iter().max_by(|a, b| cost(figure, a.1).total_cmp(&cost(figure, b.1)))?;
-    let some: Vec<_> = narrow.iter().map(|(point, _)| &point.at).collect();
-    Some(NarrowMargin {
-        closest: Measurement { metric: Metric(figure), at: Place::of(&point.at, &axes), value },
-        repetitions: point.lines.len(),
-        scope: Scope::of(&some, &all.iter().map(|point| &point.at).collect::<Vec<_>>(), &axes),
-    })
-}
-
-/// Returns the worst value of a point that meets a limit, if one more repetition might miss it.
-fn worst_if_narrow(limit: &Limit, point: &Point) -> Option<f64> {
-    let figure = limit.figure;
-    let values: Vec<f64> = point.lines.iter().filter_map(|line| figure.limited_value(line)).collect();
-    let next = match values[..] {
-        _ if values.is_empty() || figure.combine == Combine::Sum => return None,
-        _ if figure.is_share() && (figure.more_is_better || values.len() < 3) => return None,
-        [only] => {
-            let of_trials = point.estimate(figure).and_then(|estimate| estimate.interval);
-            of_trials.unwrap_or_else(|| point.range_over_seeds(figure, only))
-        }
-        // Two values give a useless prediction interval, but a third may well lie as far beyond them as they are apart.
-        [one, other] => {
-            let beyond = [2.0 * one - other, 2.0 * other - one];
-            bounds(point.range_over_seeds(figure, one.midpoint(other)).into_iter().chain(beyond))
-        }
-        _ => {
-            // A few random election timeouts may all be short. ZAB's is not random.
-            let [low, high] = bounds(values.iter().copied());
-            let may_be_lucky = values.len() < MANY_ELECTIONS && high > (1.0 + MIN_DIFFERENCE) * low;
-            let of_timeouts = point.range_over_seeds(figure, point.value(figure)?).into_iter().filter(|_| may_be_lucky);
-            bounds(of_timeouts.chain(LogSample::of(&values)?.prediction_interval()))
-        }
-    };
-    if next.iter().all(|&end| limit.admits(end)) {
-        return None;
-    }
-    values.into_iter().reduce(|a, b| figure.worse(a, b))
 }
 
 fn highest_rate(limits: &Limits, group: &Group, curve: &Curve<'_>) -> SloRate {

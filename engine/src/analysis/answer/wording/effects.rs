@@ -4,24 +4,27 @@ use std::collections::BTreeSet;
 
 use quorumbench_harness::figures::{Combine, Figure};
 use quorumbench_harness::sorting::SharedSort;
-use quorumbench_harness::text::{joined, percent_text, thousands, time_text};
+use quorumbench_harness::text::{joined, percent_text, thousands};
 
 use super::values::{amount, amount_with_interval, best_end, missed, name, with_unit};
 use crate::analysis::answer::caveats::Caveat;
 use crate::analysis::answer::findings::{
-    AcrossFault, Alternative, Axis, Best, Candidate, Extent, Findings, Metric, Obstacle, ObstacleKind, RuledOut,
-    Saturation, Span, TieBreak, Value, Verdict,
+    Alternative, Axis, Best, Candidate, Extent, Findings, Metric, Obstacle, ObstacleKind, RuledOut, Saturation, Span,
+    TieBreak, Value, Verdict,
 };
 use crate::analysis::lines::{Entry, Role};
 use crate::analysis::lists::{bounds, distinct, grouped, listed};
 use crate::analysis::max_throughput::SLO_RATE;
-use crate::analysis::places::{MAX_NAMED, Place, alternatives, axis_text, coordinate, quoted};
+use crate::analysis::places::{MAX_NAMED, Place, alternatives, axis_text, quoted};
 use crate::analysis::points;
 
 /// Returns a statement for each condition that has a best of its own, each with the remarks on it that are new.
 pub(super) fn best(findings: &Findings) -> Vec<Entry> {
-    let mut entries =
-        Vec::from_iter(findings.slo.iter().filter(|_| !findings.best.is_empty()).find_map(super::fastest));
+    if findings.best.is_empty() {
+        return Vec::new();
+    }
+    let opening = findings.slo.iter().flat_map(|slo| &slo.remarks).filter(|remark| remark.opens_best);
+    let mut entries: Vec<Entry> = opening.flat_map(|remark| &remark.texts).map(Entry::main).collect();
     let mut said = BTreeSet::new();
     for best in &findings.best {
         let text = match best.obstacle {
@@ -35,7 +38,8 @@ pub(super) fn best(findings: &Findings) -> Vec<Entry> {
         if best.obstacle.is_some_and(|obstacle| obstacle.kind == ObstacleKind::Outage) && !best.has_effect {
             continue;
         }
-        entries.extend(remarks(best, &scope).into_iter().filter(|it| said.insert(it.clone())).map(Entry::main));
+        let remarks = best.remarks.iter().flat_map(|remark| &remark.texts);
+        entries.extend(remarks.filter(|&text| said.insert(text)).map(Entry::main));
     }
     if findings.has_only_nearest() {
         for caveat in &findings.basis.caveats {
@@ -47,71 +51,10 @@ pub(super) fn best(findings: &Findings) -> Vec<Entry> {
     entries
 }
 
-fn remarks(best: &Best, scope: &str) -> Vec<String> {
-    let figure = best.metric.0;
-    let mut remarks = Vec::new();
-    if let Some(share) = best.completed_in_fault.filter(|_| best.has_effect || best.obstacle.is_none()) {
-        let whole = if best.is_closed_loop { "its earlier throughput" } else { "the load that is offered" };
-        remarks.push(format!(
-            "these values are of the whole run; with the fault{scope}, it serves only {:.0} % of {whole}",
-            100.0 * share
-        ));
-    }
-    if !best.p99_across_fault.is_empty() {
-        remarks.push(format!(
-            "the fault{scope} has a lasting effect: p99 goes {}",
-            listed(&best.p99_across_fault, rise, "; ")
-        ));
-    }
-    for RuledOut { names, doubt } in &best.narrow_misses {
-        let names = some_of(names);
-        remarks.push(format!(
-            "{names} missed the SLO{scope}, but may be as good: the difference in {doubt} is within the noise, so the best may miss it in another run too"
-        ));
-    }
-    for ((axis, beside, consequence), alike) in grouped(&best.sacrifices, |it| (&it.axis, &it.beside, it.consequence)) {
-        let values: Vec<&String> = alike.iter().map(|it| &it.value).collect();
-        let beside = if beside.is_empty() { String::new() } else { format!(" and {beside}") };
-        remarks.push(format!("with {}{beside}, {consequence}", coordinate(axis, &values)));
-    }
-    if let Some(sacrifice) = remarks.last_mut().filter(|_| !best.alternatives.is_empty()) {
-        *sacrifice = format!("{sacrifice}; to avoid that, choose {}", listed(&best.alternatives, alternative, ", or "));
-    }
-    if best.obstacle.is_none() && !best.warnings.is_empty() {
-        remarks.push(format!("the result{scope} has a warning: {}", joined(&best.warnings, "and")));
-    }
-    if !best.limited_by_generator.is_empty() {
-        let names = alternatives(&best.limited_by_generator.iter().collect::<Vec<_>>());
-        remarks
-            .push(format!("with {names}, the load generator was the bottleneck, not the cluster; raise load.clients"));
-    }
-    if let Some(ns) = best.stable_for_ns.filter(|_| best.obstacle.is_none()) {
-        // The rule of three: no case in a time T bounds the rate at 3 / T, with 95 % confidence.
-        let [all, third] = [ns, ns / 3].map(|ns| time_text(ns as f64));
-        remarks.push(format!("no election in {all} only shows that they are more than {third} apart on average"));
-    }
-    for RuledOut { names, doubt } in &best.ruled_out {
-        let merit = best.obstacle.map_or_else(|| format!("better by {}", name(figure)), |_| "nearer to the SLO".into());
-        remarks.push(format!("{merit}, but ruled out: {} ({doubt})", some_of(names)));
-    }
-    remarks
-}
-
-fn alternative(Alternative { at, extremes, consequence }: &Alternative) -> String {
+pub(in crate::analysis::answer) fn alternative(Alternative { at, extremes, consequence }: &Alternative) -> String {
     let but = consequence.map(|it| format!(", but then {it}")).unwrap_or_default();
     let values = listed(extremes, |(Metric(figure), ends)| named(*figure, &ends[1]) + &range(*figure, ends), ", ");
     format!("{at} ({values}{but})")
-}
-
-fn rise(AcrossFault { at, before_ns, after_ns }: &AcrossFault) -> String {
-    let [before, usual, worst] = [*before_ns, after_ns[0], after_ns[1]].map(time_text);
-    let with = if at.is_empty() { String::new() } else { format!(" with {at}") };
-    let worst = if is_multiple(after_ns[1] / after_ns[0]) {
-        format!(" ({worst} in the worst repetition)")
-    } else {
-        String::new()
-    };
-    format!("from {before} to {usual}{with}{worst}")
 }
 
 /// Returns a statement for each axis. An axis of several studies has that of the first in which it has an effect.
@@ -251,7 +194,7 @@ fn nearest(best: &Best, obstacle: &Obstacle, findings: &Findings) -> String {
         _ if !best.has_effect => return format!("every setting fails ({doubt})"),
         _ => ("is free of problems", format!(" ({doubt}){values}")),
     };
-    let which = if best.ruled_out.is_empty() { "" } else { " that is free of problems" };
+    let which = if best.has_passed_over { " that is free of problems" } else { "" };
     format!("no setting{which} {claim}; the nearest is {nearest}{why}")
 }
 
@@ -355,7 +298,7 @@ fn place(at: &Place) -> String {
     if at.is_empty() { String::new() } else { format!(", at {at}") }
 }
 
-fn some_of(names: &[String]) -> String {
+pub(in crate::analysis::answer) fn some_of(names: &[String]) -> String {
     match names.split_at_checked(MAX_NAMES) {
         Some((first, more @ [_, _, ..])) => format!("{} and {} more", first.join(", "), more.len()),
         _ => joined(names, "and"),
@@ -387,7 +330,7 @@ fn interval_text(ratio: f64, ends: [f64; 2]) -> String {
     }
 }
 
-fn is_multiple(ratio: f64) -> bool {
+pub(in crate::analysis::answer) fn is_multiple(ratio: f64) -> bool {
     ratio.max(ratio.recip()) >= MIN_MULTIPLE
 }
 

@@ -7,10 +7,7 @@ use quorumbench_harness::sorting::SharedSort;
 use quorumbench_harness::text::{bytes_text, joined, percent_text, rate_text, short_time_text, thousands, time_text};
 
 use super::caveats::{Basis, Caveat, Inequality, UnlimitedResource};
-use super::findings::{
-    Findings, IGNORE_BUSY, Knee, Measurement, Miss, NarrowMargin, Problem, Saturation, Slo, SloRate, Unfinished, Value,
-    WORST_REGION, WorseValue,
-};
+use super::findings::{Findings, IGNORE_BUSY, Knee, Miss, Problem, Saturation, Slo, SloRate, Unfinished, Value};
 use crate::analysis::limits::Cause;
 use crate::analysis::lines::{Entry, Line, Role};
 use crate::analysis::lists::{grouped, listed};
@@ -20,7 +17,9 @@ use crate::analysis::places::{MAX_NAMED, Scope, coordinate};
 mod effects;
 mod values;
 
+pub(super) use effects::{alternative, is_multiple, some_of};
 pub(in crate::analysis) use values::spread;
+pub(super) use values::{name, with_unit};
 
 /// Most settings that Basis names. The report's section on the config has all.
 const MAX_SETTINGS: usize = 14;
@@ -161,15 +160,26 @@ fn problem(problem: &Problem) -> String {
 }
 
 fn slo(slo: &Slo, findings: &Findings) -> Vec<Entry> {
+    let mut misses: Vec<&Miss> = slo.misses.iter().collect();
+    let mut rates = rates_within(&slo.curves);
+    let verdict = slo_verdict(slo, findings, &mut misses, &mut rates);
+    let mut entries = vec![Entry::main(format!("{} is {verdict}", slo.conditions))];
+    let remarks = slo.remarks.iter().filter(|remark| !remark.opens_best || findings.best.is_empty());
+    entries.extend(remarks.flat_map(|remark| &remark.texts).map(Entry::main));
+    entries.extend(misses.into_iter().map(|miss| Entry::new(Role::Item, miss_item(miss, slo, findings))));
+    entries.extend(rates.iter().map(|rate| Entry::new(Role::Item, format!("met {rate}"))));
+    entries
+}
+
+/// Returns words such as `met` or `missed by some curves`. Takes the misses and the rates that these cover out of their lists.
+fn slo_verdict(slo: &Slo, findings: &Findings, misses: &mut Vec<&Miss>, rates: &mut Vec<String>) -> String {
     let has_best = !findings.best.is_empty();
     let mut obstacles = findings.best.iter().filter_map(|best| best.obstacle);
     let allowable = obstacles.find_map(|obstacle| Some((obstacle.doubt, slo.allowing(&obstacle)?)));
-    let mut misses: Vec<&Miss> = slo.misses.iter().collect();
-    let mut rates = rates_within(&slo.curves);
-    let verdict = match &slo.met_at {
-        _ if slo.misses.is_empty() => met_up_to(&mut rates),
+    match &slo.met_at {
+        _ if slo.misses.is_empty() => met_up_to(rates),
         Some(scope) if scope.at.len() > 1 && !rates.is_empty() => {
-            format!("missed at {} of {} points, and {}", scope.of - scope.count, scope.of, met_up_to(&mut rates))
+            format!("missed at {} of {} points, and {}", scope.of - scope.count, scope.of, met_up_to(rates))
         }
         Some(Scope { except: Some(rule), .. }) => format!("missed at {rule}, and met elsewhere"),
         Some(scope) if scope.at.is_empty() || scope.at.len() > MAX_NAMED && has_best => {
@@ -188,49 +198,12 @@ fn slo(slo: &Slo, findings: &Findings) -> Vec<Entry> {
             misses.retain(|miss| !matches!(miss.cause, Cause::Invalid { doubt: own, .. } if own == doubt));
             format!("missed: the best meets its conditions, but {doubt}; a condition on {name} would allow that")
         }),
-    };
-    let mut entries = vec![Entry::main(format!("{} is {verdict}", slo.conditions))];
-    entries.extend(slo.cut_off_at.iter().map(|scope| {
-        let at = scope.full_suffix(MAX_NAMED);
-        Entry::main(format!(
-            "that counts only the large side of the partition{at}; clients on the small side were down"
-        ))
-    }));
-    if !has_best {
-        entries.extend(fastest(slo));
     }
-    entries.extend(slo.narrow.iter().map(|narrow| Entry::main(narrow_margin(narrow))));
-    let unstable = |scope: &Scope| {
-        format!("although it is met{}, healthy leaders were deposed there", scope.full_suffix(MAX_NAMED))
-    };
-    for metric in &slo.unproven {
-        let name = metric.0.label();
-        entries.push(Entry::main(format!(
-            "the condition on {name} held in these trials, but more trials may find a rare case"
-        )));
-    }
-    for WorseValue { metric, value, scope } in &slo.slow_parts {
-        let (name, value) = (metric.0.label(), values::with_unit(metric.0, *value));
-        let part = if name.starts_with(WORST_REGION) {
-            "over all clients, and those of some region miss it"
-        } else {
-            "by the mean, and some trials miss it"
-        };
-        entries.push(Entry::main(format!("it is met {part}{}: {name} reaches {value}", scope.full_suffix(MAX_NAMED))));
-    }
-    for WorseValue { metric, value, scope } in &slo.lucky {
-        let (name, value, at) = (metric.0.label(), metric.0.text(*value), scope.full_suffix(MAX_NAMED));
-        entries.push(Entry::main(format!(
-            "it is met only by luck{at}: theory expects {value} {name}, and a longer run would miss it"
-        )));
-    }
-    entries.extend(slo.may_time_out_at.iter().map(|scope| {
-        let at = scope.full_suffix(MAX_NAMED);
-        Entry::main(format!("the margin is narrow{at}: another election may outlast load.timeout, and cause errors"))
-    }));
-    entries.extend(slo.unstable_at.iter().map(unstable).map(Entry::main));
-    // The verdict has the number of points that miss the SLO, which a single condition need not repeat.
-    let text = |miss: &Miss| match (&slo.misses[..], miss.cause, &miss.scope) {
+}
+
+/// Words a miss below the verdict. That has the number of points that miss the SLO, which a single condition need not repeat.
+fn miss_item(miss: &Miss, slo: &Slo, findings: &Findings) -> String {
+    let text = match (&slo.misses[..], miss.cause, &miss.scope) {
         ([_], Cause::Value { .. }, Some(Scope { count: 2.., .. })) => {
             // `Best` has its own nearest, which also goes by problems and by the mean of the repetitions.
             format!(
@@ -242,31 +215,14 @@ fn slo(slo: &Slo, findings: &Findings) -> Vec<Entry> {
         ([_], _, Some(_)) if slo.met_at.is_some() => missed_value(miss),
         _ => miss_text(miss),
     };
-    let before =
-        |miss: &Miss| miss.p99_before_fault_ns.map(|ns| format!("; before the fault, p99 was {}", time_text(ns)));
-    entries
-        .extend(misses.into_iter().map(|miss| Entry::new(Role::Item, text(miss) + &before(miss).unwrap_or_default())));
-    entries.extend(rates.iter().map(|rate| Entry::new(Role::Item, format!("met {rate}"))));
-    entries
+    let before = miss.p99_before_fault_ns.map(|ns| format!("; before the fault, p99 was {}", time_text(ns)));
+    text + &before.unwrap_or_default()
 }
 
 /// Takes the first few rates out of their list, and returns words such as `met up to 5,000/s with raft`.
 fn met_up_to(rates: &mut Vec<String>) -> String {
     let first: Vec<String> = rates.drain(..rates.len().min(MAX_NAMED)).collect();
     format!("met {}", first.join("; ")).trim_end().into()
-}
-
-fn fastest(slo: &Slo) -> Option<Entry> {
-    let text = |Measurement { metric, at, value }: &Measurement| {
-        format!("{}{}", values::with_unit(metric.0, *value), at.suffix())
-    };
-    let met = text(slo.fastest.as_ref()?);
-    Some(Entry::main(match slo.above_fastest.as_ref().map(text) {
-        Some(missed) => format!(
-            "the highest throughput within the SLO is between {met}, which meets it, and {missed}, which does not"
-        ),
-        None => format!("the highest throughput within the SLO is about {met}"),
-    }))
 }
 
 /// Returns words such as `up to 5,000/s with raft and zab` for each of the highest rates that meet the SLO, in descending order.
@@ -283,19 +239,6 @@ fn rates_within(curves: &[SloRate]) -> Vec<String> {
     let mut groups = grouped(curves, rate);
     groups.shared_sort_by_key(|&((rate, ..), _)| Reverse(rate));
     groups.into_iter().filter_map(text).collect()
-}
-
-fn narrow_margin(NarrowMargin { closest, repetitions, scope }: &NarrowMargin) -> String {
-    let (figure, place) = (closest.metric.0, closest.at.suffix());
-    let (name, value) = (figure.label(), values::with_unit(figure, closest.value));
-    let repetitions = if *repetitions == 1 {
-        "a single repetition".into()
-    } else {
-        format!("the worst of {repetitions} repetitions")
-    };
-    let closest = if scope.count > 1 { place.as_str() } else { "" };
-    let place = if scope.count > 1 { scope.suffix() } else { place.clone() };
-    format!("the margin is narrow{place}: {name} is {value}{closest} in {repetitions}, and another may miss the SLO")
 }
 
 pub(super) fn miss_text(miss: &Miss) -> String {
@@ -334,10 +277,7 @@ fn missed_value(miss: &Miss) -> String {
         Cause::Invalid { value, doubt, allowed_by } => {
             let allowing =
                 allowed_by.map(|name| format!("; a condition on {name} would allow that")).unwrap_or_default();
-            format!(
-                "{name} is {bound}{}{place}, but that does not count ({doubt}{allowing})",
-                values::with_unit(figure, value)
-            )
+            format!("{name} is {bound}{}{place}, but that does not count ({doubt}{allowing})", with_unit(figure, value))
         }
         Cause::Unproven { value, bound, trials } => {
             let [value, bound] = [value, bound].map(|share| figure.text(share));
@@ -460,8 +400,7 @@ fn precision(basis: &Basis) -> Option<String> {
         return Some(format!("results are known to within {}", percent_text(worst)));
     }
     // A tail is far noisier than a median, and would hide how well the main metric is known.
-    let each =
-        basis.precisions.iter().map(|(metric, it)| format!("{} for {}", percent_text(*it), values::name(metric.0)));
+    let each = basis.precisions.iter().map(|(metric, it)| format!("{} for {}", percent_text(*it), name(metric.0)));
     Some(format!(
         "results are known to within {}; raise run.budget to narrow that",
         joined(&each.collect::<Vec<_>>(), "and")

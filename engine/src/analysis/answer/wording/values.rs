@@ -52,7 +52,7 @@ pub(super) fn line(values: &Values, findings: &Findings) -> Line {
 }
 
 /// Returns the name of a metric in a sentence.
-pub(super) fn name(figure: Figure) -> &'static str {
+pub(in crate::analysis::answer) fn name(figure: Figure) -> &'static str {
     match figure.name {
         name if name == MAX_THROUGHPUT.name => "max throughput",
         name if name == SLO_RATE.name => "rate within the SLO",
@@ -64,7 +64,7 @@ pub(super) const fn best_end(figure: Figure) -> &'static str {
     if figure.more_is_better { "highest" } else { "lowest" }
 }
 
-pub(super) fn with_unit(figure: Figure, value: f64) -> String {
+pub(in crate::analysis::answer) fn with_unit(figure: Figure, value: f64) -> String {
     match figure.scale {
         Scale::PerSecond => figure.short_text(value) + "/s",
         _ if figure.is_in_periods() => figure.text(value) + " periods",
