@@ -13,13 +13,14 @@ use quorumbench_node::replica::machine::{Kv, Version};
 use quorumbench_protocols::{Config, Head, NodeId, PeerSet};
 use quorumbench_transports::mem::{self, Mem};
 use quorumbench_transports::quic::{Authority, Credentials, Quic, QuicOptions};
-use quorumbench_transports::shape::{LinkState, Shape};
+use quorumbench_transports::shape::Shape;
 use quorumbench_transports::tls::Tls;
 use quorumbench_transports::tokio_tcp::TokioTcp;
 use quorumbench_transports::uring::Uring;
 use quorumbench_transports::{Clock, Counters, Mesh, Options, Role, Transport};
 use serde::{Deserialize, Serialize};
 
+use super::orders::Shaped;
 use super::setup::NodeSetup;
 use crate::packets::Network;
 use crate::process::ports::{ReservedPort, bind, reserve};
@@ -267,14 +268,6 @@ fn frames_on_the_way(point: &Point) -> usize {
     } else {
         slots
     }
-}
-
-/// Links from one node to all others, for a node that delays its own frames.
-#[derive(Clone, Debug)]
-pub(super) struct Shaped {
-    links: Vec<LinkState>,
-    link_bytes: usize,
-    clock: Clock,
 }
 
 impl Shaped {

@@ -5,21 +5,38 @@ use std::num::NonZeroU64;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 
+use parking_lot::Mutex;
 use quorumbench_protocols::NodeId;
 use quorumbench_transports::{Counters, Transport, helpers};
 use rustix::thread::set_current_timer_slack;
 
+use super::control::Control;
 use super::endpoint::{self, Endpoint, Shaping};
 use super::faults::FaultInjector;
 use super::log::Log;
 use super::node_report::NodeReport;
-use super::orders::Shared;
+use super::orders::{Orders, Shaped, Shared, StatsSlot};
 use super::setup::NodeSetup;
 use super::turns::{RunningClient, RunningNode, RunningReplica};
 use crate::host::{self, NodeCpus};
 use crate::process::error::DriveError;
-use crate::spec::Point;
+use crate::spec::{Placement, Point};
 use crate::threading::spawn_named;
+
+impl Shared {
+    pub(super) fn new(point: &Point, setup: NodeSetup, control: Control) -> Arc<Self> {
+        let may_be_killed = setup.record.timeline && point.cluster.placement != Placement::Threads;
+        Arc::new(Self {
+            orders: Orders::default(),
+            status: setup.record.timeline.then(Mutex::default),
+            sends_trace: may_be_killed && setup.record.trace,
+            stats_slot: may_be_killed.then(StatsSlot::default),
+            nodes: point.nodes(),
+            shaped: Shaped::of(point, setup, control.clock()),
+            control,
+        })
+    }
+}
 
 /// State of a replica that outlives the thread that ran it.
 pub(super) struct ReplicaEnd {

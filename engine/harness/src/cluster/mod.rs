@@ -18,10 +18,9 @@ use quorumbench_transports::socket;
 use crate::check::witness::Trace;
 use crate::host;
 use crate::packets::Network;
-use crate::registry;
+use crate::registry::{self, SystemInfo};
 use crate::remote::{self, HostsReport};
 use crate::spec::{Placement, Point, ProtocolName, Run};
-use crate::systems::described::CONNECTIONS;
 use crate::text::{program, thousands};
 use footprint::Footprint;
 
@@ -88,12 +87,13 @@ pub(crate) use processes::{NodeFailure, Process};
 pub(crate) use regions::RegionTimes;
 pub(crate) use replica::Replica;
 use running::Cluster;
+pub(crate) use running::StartCluster;
 use setup::{NodeSetup, RecordOptions};
 pub use sharing::QuotaUse;
 use sharing::{MachineTimes, MachineUse};
 pub use stages::{StageTimes, Stages};
 pub use stalls::{Stall, StallCause};
-use system::SystemCluster;
+pub(crate) use system::SystemCluster;
 pub(crate) use system::{RecordedOperation, SystemReport, TrialFindings, WatchEvent, WatcherReport};
 pub use system::{keeper, start_time, try_described, try_hosts};
 use threads::Threads;
@@ -257,7 +257,7 @@ pub fn measure_partly(
         !interrupted.load(Ordering::Relaxed)
     };
     let mut cluster: Box<dyn Cluster> = match point.cluster.protocol.info().system {
-        Some(info) => Box::new(SystemCluster::start(point, (info, run), &setups, &control, network, goes_on)?),
+        Some(info) => (info.start)(point, run, &setups, &control, network, goes_on)?,
         None if point.is_virtual() => Box::new(World::new(point, seed, faults, record, &control, goes_on)),
         None if point.cluster.placement == Placement::Threads => {
             Box::new(Threads::start(point, &setups, &control, network)?)
@@ -381,27 +381,23 @@ pub(crate) fn feed_replica(point: &Point, frames: &[quorumbench_protocols::Frame
 
 /// Adds the causes that only a protocol from elsewhere has to a lack of answers.
 fn of_guest(protocol: ProtocolName, error: DriveError) -> DriveError {
-    match error {
-        DriveError::NoAnswer { waited }
-            if protocol.info().settings.iter().any(|key| key.name == CONNECTIONS)
-                && protocol.description_file().is_some() =>
-        {
+    match (&error, protocol.info().system) {
+        (DriveError::NoAnswer { waited }, Some(SystemInfo { connections_key: Some(key), .. })) => {
             DriveError::at(protocol.name())(std::io::Error::other(format!(
                 "its members are up, but did not respond on all connections within {} s; if they have a fixed number of \
-                 threads, set `{protocol}.{CONNECTIONS}` below that",
+                 threads, set `{protocol}.{key}` below that",
                 waited.as_secs()
             )))
         }
-        DriveError::NoAnswer { waited } if protocol.info().system.is_some() => {
-            let setting =
-                protocol.info().system.and_then(|info| info.connection_limit).unwrap_or("its connection limit");
+        (DriveError::NoAnswer { waited }, Some(system)) => {
+            let setting = system.connection_limit.unwrap_or("its connection limit");
             DriveError::at(protocol.name())(std::io::Error::other(format!(
                 "its members are up, but did not accept the connections of all clients within {} s; lower \
                  `load.clients`, or raise {setting} or the limit of open files (`ulimit -n`)",
                 waited.as_secs()
             )))
         }
-        DriveError::NoAnswer { waited } | DriveError::NoVirtualAnswer { waited } if protocol.is_guest() => {
+        (DriveError::NoAnswer { waited } | DriveError::NoVirtualAnswer { waited }, _) if protocol.is_guest() => {
             DriveError::at(protocol.name())(std::io::Error::other(format!(
                 "no replica responded to a client within {} s; perhaps `cluster.heartbeat` or \
                  `cluster.election_timeout` is shorter than a round trip, or the protocol has a bug, which `{} sim \

@@ -1,21 +1,20 @@
 //! State shared between a replica's thread and the conductor: orders to the replica; its status, trace and statistics back.
 
 use std::collections::VecDeque;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
 use quorumbench_node::replica::reconfiguration::{Reconfiguration, WantedVoters};
 use quorumbench_node::replica::rollback::Rollback;
 use quorumbench_protocols::{LogSize, NodeId, PeerSet, Slot};
+use quorumbench_transports::Clock;
+use quorumbench_transports::shape::LinkState;
 use serde::{Deserialize, Serialize};
 
 use super::control::Control;
-use super::endpoint::Shaped;
 use super::node_report::NodeReport;
-use super::setup::NodeSetup;
 use crate::fault_kinds::FaultEffect;
-use crate::spec::{FaultKind, Placement, Point};
+use crate::spec::{FaultKind, Point};
 
 /// An order from the conductor to a replica's thread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -264,19 +263,12 @@ pub(super) struct Shared {
     pub(super) shaped: Option<Shaped>,
 }
 
-impl Shared {
-    pub(super) fn new(point: &Point, setup: NodeSetup, control: Control) -> Arc<Self> {
-        let may_be_killed = setup.record.timeline && point.cluster.placement != Placement::Threads;
-        Arc::new(Self {
-            orders: Orders::default(),
-            status: setup.record.timeline.then(Mutex::default),
-            sends_trace: may_be_killed && setup.record.trace,
-            stats_slot: may_be_killed.then(StatsSlot::default),
-            nodes: point.nodes(),
-            shaped: Shaped::of(point, setup, control.clock()),
-            control,
-        })
-    }
+/// Links from one node to all others, for a node that delays its own frames.
+#[derive(Clone, Debug)]
+pub(super) struct Shaped {
+    pub(super) links: Vec<LinkState>,
+    pub(super) link_bytes: usize,
+    pub(super) clock: Clock,
 }
 
 #[cfg(test)]

@@ -4,15 +4,22 @@ use std::time::Duration;
 
 use quorumbench_protocols::Nanos;
 
-use super::control::{Begun, LOOK_NS};
+use super::control::{Begun, Control, LOOK_NS};
 use super::faults::FaultTarget;
 use super::outcome::ClusterReport;
+use super::setup::NodeSetup;
+use crate::packets::Network;
 use crate::process::error::DriveError;
+use crate::spec::{Point, Run};
 
 /// Time in which every node on this machine learns of a schedule.
 pub(super) const LEAD_NS: u64 = LOOK_NS + 5_000_000;
 /// Longest sleep of the conductor between two checks of the cluster.
 const TICK: Duration = Duration::from_millis(5);
+
+/// Starts a cluster and its clients. It calls the last argument every few milliseconds, and gives up if that returns false.
+pub(crate) type StartCluster =
+    fn(&Point, Run, &[NodeSetup], &Control, Network, &mut dyn FnMut() -> bool) -> Result<Box<dyn Cluster>, DriveError>;
 
 /// A running cluster with its clients, in threads, processes or virtual time. Dropping it ends all of them.
 pub(super) trait Cluster: FaultTarget {

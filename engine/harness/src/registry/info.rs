@@ -7,7 +7,7 @@ use std::time::Duration;
 use quorumbench_protocols::deltas::Propagation;
 use quorumbench_protocols::{CommitNotice, Feature, PeerSet, Protocol};
 
-use crate::cluster::Builder;
+use crate::cluster::{Builder, StartCluster, SystemCluster};
 use crate::sim::cli::SimArgs;
 use crate::sim::{CheckedProtocol, Opaque, Simulator};
 use crate::spec::settings::routing::Routing;
@@ -74,6 +74,7 @@ pub struct ProtocolInfo {
 #[doc(hidden)]
 pub struct SystemInfo {
     pub(crate) adapter: &'static dyn System,
+    pub(crate) start: StartCluster,
     /// The port of an endpoint that names none.
     pub(crate) usual_port: Option<u16>,
     /// The quota of the members that a run starts.
@@ -100,6 +101,8 @@ pub struct SystemInfo {
     pub(crate) limit_questions: &'static [NewSession],
     /// The setting of a member that limits the connections from one address.
     pub(crate) connection_limit: Option<&'static str>,
+    /// The key for the size of the clients' pool of connections to each member; `None` without a pool.
+    pub(crate) connections_key: Option<&'static str>,
     /// The pause between two questions for the status of a user's member.
     pub(crate) status_pause: Duration,
     /// The command of its own client that removes all keys below `ROOT`.
@@ -119,6 +122,7 @@ impl SystemInfo {
     pub const fn new(adapter: &'static dyn System) -> Self {
         Self {
             adapter,
+            start: SystemCluster::start,
             usual_port: None,
             usual_quota: None,
             max_value_bytes: usize::MAX,
@@ -133,6 +137,7 @@ impl SystemInfo {
             tells_value_limit: false,
             limit_questions: &[],
             connection_limit: None,
+            connections_key: None,
             status_pause: Duration::from_millis(250),
             removal: None,
             variables: None,

@@ -24,7 +24,6 @@ use super::setup::{NodeSetup, RecordOptions};
 use crate::host::NodeCpus;
 use crate::packets::{LinkFault, LinkLoss, Network};
 use crate::process::error::DriveError;
-use crate::registry::SystemInfo;
 use crate::spec::{Point, Run};
 use crate::systems::growth::Growth;
 use crate::text::console::note;
@@ -52,7 +51,7 @@ use upkeep::Upkeep;
 use watchers::Watchers;
 
 /// A system with its clients.
-pub(super) struct SystemCluster {
+pub(crate) struct SystemCluster {
     service: Arc<Service>,
     /// `None` for a user's own cluster.
     members: Option<StartedMembers>,
@@ -86,23 +85,23 @@ struct MembersReading {
 
 impl SystemCluster {
     /// Starts or finds the members, waits until they serve, and starts the clients. `goes_on` is called every few milliseconds.
-    pub(super) fn start(
+    pub(crate) fn start(
         point: &Point,
-        (info, timing): (SystemInfo, Run),
+        timing: Run,
         setups: &[NodeSetup],
         control: &Control,
         network: Network,
         goes_on: &mut dyn FnMut() -> bool,
-    ) -> Result<Self, DriveError> {
+    ) -> Result<Box<dyn Cluster>, DriveError> {
         let failed = DriveError::at(point.cluster.protocol.name());
         let trial = trial::findings(point, goes_on)?;
         let mut cluster = Self::new(point, control, network).map_err(failed)?;
         cluster.trial = trial;
         cluster.is_checked = setups.iter().any(|setup| setup.record.trace);
-        let prepared = cluster.prepare(Growth::of(point, info, timing), goes_on);
+        let prepared = cluster.prepare(Growth::of(point, cluster.service.info, timing), goes_on);
         prepared.map_err(|error| if goes_on() { failed(error) } else { DriveError::Interrupted })?;
         setups[point.cluster.replicas..].iter().try_for_each(|&setup| cluster.start_client(setup)).map_err(failed)?;
-        Ok(cluster)
+        Ok(Box::new(cluster))
     }
 
     /// Finds the members, or reserves their ports and folders.

@@ -39,6 +39,7 @@ pub(crate) fn info_of(file: &DescriptionFile) -> Result<&'static ProtocolInfo, S
 /// Describes a system. `lender` is the built-in one whose wire protocol it has.
 fn info(description: &'static Description, lender: Option<&ProtocolInfo>) -> ProtocolInfo {
     let mut system = SystemInfo { description: Some(description), ..SystemInfo::new(description) };
+    system.connections_key = description.http().map(|_| CONNECTIONS);
     if let Some(SystemInfo { needs_keys, warm_up_writes, stale_reads, .. }) = lender.and_then(|info| info.system) {
         system = SystemInfo { needs_keys, warm_up_writes, stale_reads, ..system };
     }

@@ -9,13 +9,12 @@ use super::{Bottleneck, Evidence, MIN_BUSY, MIN_CONTENDED, Resource, Used, comma
 use crate::cluster::{NodeRole, StageTimes};
 use crate::spec::Placement;
 use crate::spec::keys::{BLOCKING, COMMAND, FORMED_BY, SEND};
-use crate::systems::described::CONNECTIONS;
 use crate::text::time_text;
 
 impl Evidence<'_> {
     /// Names the streams that a member of a system allows a connection, if most requests waited for one.
     pub(super) fn streams(&self) -> Option<Bottleneck> {
-        if self.has_pool() {
+        if self.connections_key().is_some() {
             return None;
         }
         let counts = self.measured.system.as_ref()?.counts;
@@ -42,14 +41,14 @@ impl Evidence<'_> {
     pub(super) fn pool(&self) -> Option<Bottleneck> {
         let counts = self.measured.system.as_ref()?.counts;
         let share = counts.held as f64 / counts.all as f64;
-        let key = format!("{}.{CONNECTIONS}", self.point.cluster.protocol);
+        let key = format!("{}.{}", self.point.cluster.protocol, self.connections_key()?);
         let evidence = format!("{} of the requests waited for a free connection", percent(share));
-        (self.has_pool() && share >= MIN_WAITING_FOR_POOL)
+        (share >= MIN_WAITING_FOR_POOL)
             .then(|| Bottleneck::new(Resource::Outstanding, &key, evidence, &format!("Raise {key}")))
     }
 
-    fn has_pool(&self) -> bool {
-        self.point.description().is_some_and(|description| description.http().is_some())
+    fn connections_key(&self) -> Option<&'static str> {
+        self.point.cluster.protocol.info().system?.connections_key
     }
 
     /// Names the linger of a closed loop whose users spend much of their time in batches that wait for more commands.
