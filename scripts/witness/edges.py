@@ -48,7 +48,7 @@ class Readings:
 
 
 def edges_of(thread, point):
-    """Returns the edges of the nodes on a thread (engine/harness/src/cluster/meter.rs)."""
+    """Returns the edges of the nodes on a thread (engine/harness/src/cluster/reports/meter.rs)."""
     role, more_nodes = NODE_THREAD.fullmatch(thread.name).groups('0')
     # A shared thread has a meter for each node and one of its own. A replica's own thread takes a third reading when it ends.
     meters = int(more_nodes) + 2 if point.shares_threads else 1

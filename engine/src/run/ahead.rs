@@ -7,7 +7,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use crossbeam::channel::{Receiver, Sender, unbounded};
-use quorumbench_harness::cluster::footprint::Footprint;
+use quorumbench_harness::cluster::Footprint;
 use quorumbench_harness::host;
 use quorumbench_harness::spec::{Point, Run};
 

@@ -13,10 +13,10 @@ use std::time::Duration;
 use quorumbench_transports::Clock;
 use serde::{Deserialize, Serialize};
 
-use super::control::Control;
-use super::roles::{self, RoleCounter};
-use super::running::Cluster as _;
-use super::setup::RecordOptions;
+use super::faults::running::Cluster as _;
+use super::nodes::setup::RecordOptions;
+use super::reports::control::Control;
+use super::reports::roles::{self, RoleCounter};
 use super::virtual_time::World;
 use super::{Conducted, conduct};
 use crate::host::instructions::{self, Callgrind, HardwareCounter, Instructions};

@@ -22,84 +22,54 @@ use crate::registry::{self, SystemInfo};
 use crate::remote::{self, HostsReport};
 use crate::spec::{Placement, Point, ProtocolName, Run};
 use crate::text::{program, thousands};
-use footprint::Footprint;
 
 pub use crate::spec::{Fault, FaultKind, Target};
 
-mod build;
-mod connections;
-mod control;
-mod core_thread;
 pub mod counting;
-mod downtime;
-pub(crate) mod endpoint;
-mod event;
-mod faults;
-pub mod footprint;
-mod groups;
-mod head_start;
-mod layout;
-mod log;
-pub(crate) mod loops;
-mod meter;
-mod node_report;
-mod orders;
-mod outcome;
-mod pages;
-pub(crate) mod peer_traffic;
-mod processes;
-mod regions;
-mod replica;
-mod resources;
-mod roles;
-mod running;
-mod setup;
-mod sharing;
-mod stages;
-mod stalls;
+pub(crate) mod faults;
+pub(crate) mod nodes;
+pub(crate) mod real;
+pub(crate) mod reports;
 mod system;
-mod threads;
-mod turns;
-mod utilisation;
 mod virtual_time;
-mod work;
 
 pub use crate::packets::{Effort, LinkCounts, LinkLine, PacketsReport, gain_privileges, mover, probe_packets};
 pub use crate::process::child::{ChildError, set_program};
 pub use crate::process::error::DriveError;
-pub(crate) use build::Builder;
-pub use connections::{Connection, Connections};
-pub use control::Phase;
-use control::{Begun, Control};
-pub use downtime::LongestWait;
-pub use event::{Event, EventKind, VotersUp};
-pub(crate) use event::{has_election, voters_up};
 pub use faults::OBSERVED;
+pub use faults::downtime::LongestWait;
+pub use faults::outcome::Outcome;
+use faults::running::Cluster;
+pub(crate) use faults::running::StartCluster;
 use faults::{FaultPlan, Pacer, Progress};
 pub use faults::{FaultReport, Side, SplitReport};
-pub(crate) use groups::{Groups, is_heartbeat, split};
-pub use layout::CpuLayout;
-pub use node_report::{Memory, Usage};
-pub use outcome::Outcome;
-use processes::Processes;
-pub use processes::node;
-pub(crate) use processes::{NodeFailure, Process};
-pub(crate) use regions::RegionTimes;
-pub(crate) use replica::Replica;
-use running::Cluster;
-pub(crate) use running::StartCluster;
-use setup::{NodeSetup, RecordOptions};
-pub use sharing::QuotaUse;
-use sharing::{MachineTimes, MachineUse};
-pub use stages::{StageTimes, Stages};
-pub use stalls::{Stall, StallCause};
+pub(crate) use nodes::build::Builder;
+pub use nodes::footprint::Footprint;
+pub(crate) use nodes::groups::{Groups, is_heartbeat, split};
+pub use nodes::layout::CpuLayout;
+pub(crate) use nodes::replica::Replica;
+use nodes::setup::{NodeSetup, RecordOptions};
+use real::processes::Processes;
+pub use real::processes::node;
+pub(crate) use real::processes::{NodeFailure, Process};
+pub use real::sharing::QuotaUse;
+use real::sharing::{MachineTimes, MachineUse};
+use real::threads::Threads;
+pub use reports::connections::{Connection, Connections};
+pub use reports::control::Phase;
+use reports::control::{Begun, Control};
+pub use reports::event::{Event, EventKind, VotersUp};
+pub(crate) use reports::event::{has_election, voters_up};
+pub use reports::node_report::{Memory, Usage};
+pub(crate) use reports::regions::RegionTimes;
+pub use reports::stages::{StageTimes, Stages};
+pub use reports::stalls::{Stall, StallCause};
+pub(crate) use reports::system::{RecordedOperation, SystemReport, TrialFindings, WatchEvent, WatcherReport};
+pub use reports::utilisation::{NodeRole, NodeUse, NodeUses};
+pub use reports::work::Work;
 pub(crate) use system::SystemCluster;
-pub(crate) use system::{RecordedOperation, SystemReport, TrialFindings, WatchEvent, WatcherReport};
 pub use system::{keeper, start_time, try_described, try_hosts};
-use threads::Threads;
-pub use utilisation::{NodeRole, NodeUse, NodeUses};
 use virtual_time::World;
-pub use work::Work;
 
 /// Optional records of a run, besides its figures.
 #[derive(Clone, Debug, Default)]
@@ -202,7 +172,7 @@ pub struct Measured {
     pub(crate) elections: u64,
     /// The longest wait of a sampled turn for its sync.
     pub(crate) longest_sync_ns: u64,
-    pub(crate) peer_traffic: peer_traffic::PeerTraffic,
+    pub(crate) peer_traffic: reports::peer_traffic::PeerTraffic,
     /// `None` unless the point's protocol is a system.
     pub(crate) system: Option<SystemReport>,
     /// The error for which these results are only partial.
@@ -240,7 +210,7 @@ pub fn measure_partly(
     let timeline = !faults.is_empty() || point.observes_faults();
     let record = RecordOptions { trace: traced, timeline, fates, live: live.is_some(), restarts };
     tcp_congestion(point)?;
-    let mut control = Control::new(head_start::clock(point));
+    let mut control = Control::new(real::head_start::clock(point));
     control.live = live;
     begin_preloading(point, &control)?;
     if restarts && !point.remembers() {
@@ -250,7 +220,7 @@ pub fn measure_partly(
     let layout = CpuLayout::of(point);
     let mut setups = NodeSetup::all(point, seed, record, &layout.clone().unwrap_or_default());
     setups.iter_mut().for_each(|setup| setup.footprint = footprint);
-    let _pages = pages::SmallPages::of(point);
+    let _pages = real::pages::SmallPages::of(point);
     let network = Network::of(point, seed, control.clock())?;
     let goes_on = &mut || {
         progress(Phase::Starting);
@@ -283,11 +253,15 @@ pub fn measure_partly(
     let has_no_node = report.hosts.is_some() && !point.cluster.protocol.info().has_clients_here;
     let process_cpu_ns = if has_no_node { 0 } else { machine.process_cpu_ns } + report.elsewhere_cpu_ns;
     let hosts = report.hosts.clone();
-    let stalls::Stalls(stalls) = report.nodes.iter().map(|node| &node.stalls).collect();
+    let reports::stalls::Stalls(stalls) = report.nodes.iter().map(|node| &node.stalls).collect();
     let notes = report.nodes.iter_mut().map(|node| std::mem::take(&mut node.notes)).collect();
     let counts = report.nodes.iter().map(|node| node.counts.clone()).collect();
-    let peer_traffic =
-        report.nodes.iter().map(|node| node.peer_traffic).reduce(peer_traffic::PeerTraffic::plus).unwrap_or_default();
+    let peer_traffic = report
+        .nodes
+        .iter()
+        .map(|node| node.peer_traffic)
+        .reduce(reports::peer_traffic::PeerTraffic::plus)
+        .unwrap_or_default();
     let longest_wait = control.longest_wait().zip(control.window());
     let regions = RegionTimes::all(point, &report.nodes);
     let work =
@@ -370,7 +344,7 @@ fn begin_preloading(point: &Point, control: &Control) -> Result<(), DriveError> 
 #[cfg(feature = "fuzzing")]
 pub(crate) fn feed_replica(point: &Point, frames: &[quorumbench_protocols::Frame]) {
     let storage = quorumbench_node::replica::node::StorageMode::Immediate;
-    let mut replica = build::build(point, quorumbench_protocols::NodeId(0), 1, storage);
+    let mut replica = nodes::build::build(point, quorumbench_protocols::NodeId(0), 1, storage);
     replica.turn(Nanos(1));
     for (step, frame) in (1..).zip(frames) {
         replica.inbox().push(frame.clone());
@@ -530,7 +504,7 @@ fn conduct(
         plan.turn(now, cluster)?;
         if now
             > (give_up_at + PATIENCE.as_nanos() as u64)
-                .max(window.until + 1 + setup::max_drain(point).as_nanos() as u64)
+                .max(window.until + 1 + nodes::setup::max_drain(point).as_nanos() as u64)
         {
             return Err(DriveError::Stuck { waited: PATIENCE });
         }

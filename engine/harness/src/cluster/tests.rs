@@ -2,10 +2,10 @@
 
 use quorumbench_transports::Clock;
 
-use super::control::Notice;
 use super::faults::FaultTarget;
-use super::orders::{Order, ReplicaStatus};
-use super::outcome::ClusterReport;
+use super::faults::outcome::ClusterReport;
+use super::reports::control::Notice;
+use super::reports::orders::{Order, ReplicaStatus};
 use super::*;
 use crate::spec::Spec;
 

@@ -8,7 +8,7 @@ use crate::spec::FaultKind;
 
 /// Begins or ends a change of the load, or a pause or the crash of a client with a workload. Returns whether the client
 /// stopped or went on.
-pub(in crate::cluster) fn set_client_fault(client: &mut Client, now: Nanos, kind: FaultKind, on: bool) -> bool {
+pub(crate) fn set_client_fault(client: &mut Client, now: Nanos, kind: FaultKind, on: bool) -> bool {
     if let Some(surge) = surge_of(kind, now) {
         client.set_surge(surge, on);
         return false;

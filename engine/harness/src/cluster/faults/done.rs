@@ -4,13 +4,13 @@ use quorumbench_node::replica::rollback::Rollback;
 use quorumbench_protocols::{Nanos, NodeId, PeerSet};
 
 use super::roster::Hit;
-use crate::cluster::orders::{NodeSet, Sides};
+use crate::cluster::reports::orders::{NodeSet, Sides};
 use crate::spec::{Fault, Nodes, Point, Target};
 use crate::text::joined;
 
 /// Record of one fault.
 #[derive(Clone, Debug, Default)]
-pub(in crate::cluster) struct Done {
+pub(crate) struct Done {
     /// Nothing until the fault begins.
     pub(super) hit: Hit,
     /// Time of the order that started the fault.

@@ -16,24 +16,24 @@ use super::done::Done;
 use super::offer::Offer;
 use super::recovery::{Aftermath, Demand};
 use super::report::{FaultReport, gap_ns};
-use crate::cluster::downtime::MIN_OTHER_OUTAGE_NS;
-use crate::cluster::event::{Event, has_election, voters_up};
+use crate::cluster::faults::downtime::MIN_OTHER_OUTAGE_NS;
+use crate::cluster::reports::event::{Event, has_election, voters_up};
 use crate::registry::usual_wait_ns;
 use crate::sorting::SharedSort;
 use crate::spec::{Arrival, Fault, FaultKind, Point};
 
 /// The measurements from which effects are found.
-pub(in crate::cluster) struct Evidence<'a> {
-    pub(in crate::cluster) point: &'a Point,
-    pub(in crate::cluster) window: Window,
-    pub(in crate::cluster) timeline: &'a Timeline,
-    pub(in crate::cluster) events: &'a [Event],
-    pub(in crate::cluster) faults: &'a [FaultReport],
-    pub(in crate::cluster) done: &'a [(Fault, Done)],
+pub(crate) struct Evidence<'a> {
+    pub(crate) point: &'a Point,
+    pub(crate) window: Window,
+    pub(crate) timeline: &'a Timeline,
+    pub(crate) events: &'a [Event],
+    pub(crate) faults: &'a [FaultReport],
+    pub(crate) done: &'a [(Fault, Done)],
     /// `None` in a closed loop.
-    pub(in crate::cluster) offer: Option<&'a Offer>,
+    pub(crate) offer: Option<&'a Offer>,
     /// For each replica of a store, the writes that it has of each replica; empty lists for other protocols.
-    pub(in crate::cluster) writes: &'a [&'a [u64]],
+    pub(crate) writes: &'a [&'a [u64]],
 }
 
 /// A long wait, in nanoseconds from the start of the window.
@@ -45,7 +45,7 @@ struct Wait {
 
 impl Evidence<'_> {
     /// Returns the effect of each fault, and the outages that none of them began.
-    pub(in crate::cluster) fn effects(&self) -> (Vec<Effect>, Vec<Outage>) {
+    pub(crate) fn effects(&self) -> (Vec<Effect>, Vec<Outage>) {
         let usual_p99_ns = self.timeline.p99(0..(self.first_start() / SLICE_NS) as usize);
         let usual_trip_ns = usual_p99_ns.unwrap_or(4 * self.point.longest_way().as_nanos() as u64);
         let baseline_per_s =
@@ -102,7 +102,7 @@ impl Evidence<'_> {
 
     /// Returns the report of a fault with the times of recovery, and with its dip. Its gap leaves out the outages of faults at
     /// other times, and the `others`.
-    pub(in crate::cluster) fn with_recovery(&self, index: usize, effects: &[Effect], others: &[Outage]) -> FaultReport {
+    pub(crate) fn with_recovery(&self, index: usize, effects: &[Effect], others: &[Outage]) -> FaultReport {
         let (mut report, effect) = (self.faults[index], &effects[index]);
         let of_others = effects.iter().enumerate().filter(|&(other, _)| !self.is_simultaneous(other, index));
         let foreign =
@@ -137,7 +137,7 @@ impl Evidence<'_> {
     }
 
     /// Returns the longest of all waits, however usual it is, except those on the small side of a partition.
-    pub(in crate::cluster) fn longest_wait_ns(&self) -> u64 {
+    pub(crate) fn longest_wait_ns(&self) -> u64 {
         self.waits().filter(|wait| self.cut_off_by(wait).is_none()).map(|wait| wait.length_ns()).max().unwrap_or(0)
     }
 

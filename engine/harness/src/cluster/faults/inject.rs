@@ -8,11 +8,11 @@ use quorumbench_protocols::{Frame, Head, Nanos, NodeId, PeerSet};
 use quorumbench_transports::Transport;
 use quorumbench_transports::shape::Faulty;
 
-use crate::cluster::control::LOOK_NS;
-use crate::cluster::event::EventKind;
-use crate::cluster::log::Log;
-use crate::cluster::orders::{Links, Order, ReplicaStatus, Shared, Sides};
-use crate::cluster::replica::Replica;
+use crate::cluster::nodes::log::Log;
+use crate::cluster::nodes::replica::Replica;
+use crate::cluster::reports::control::LOOK_NS;
+use crate::cluster::reports::event::EventKind;
+use crate::cluster::reports::orders::{Links, Order, ReplicaStatus, Shared, Sides};
 use crate::spec::FaultKind;
 
 /// Faults in progress on a replica, in real or virtual time.

@@ -6,8 +6,8 @@ use quorumbench_node::measure::{Effect, MIN_WAIT_NS, Outage, Timeline, Window};
 use quorumbench_protocols::{Nanos, NodeId, PeerSet};
 
 use super::report::{FaultReport, gap_ns};
-use crate::cluster::downtime::longest_usual_wait_ns;
-use crate::cluster::system::report::SystemReport;
+use crate::cluster::faults::downtime::longest_usual_wait_ns;
+use crate::cluster::reports::system::SystemReport;
 use crate::sorting::SharedSort;
 use crate::spec::FaultKind;
 
@@ -39,7 +39,7 @@ struct Incident {
 
 /// Returns a fault for each election, each lost member and each stalled one in the window, or one for several in the same outage.
 /// Their outages leave the timeline's other ones.
-pub(in crate::cluster) fn of(system: &SystemReport, window: Window, timeline: &mut Timeline) -> Vec<FaultReport> {
+pub(crate) fn of(system: &SystemReport, window: Window, timeline: &mut Timeline) -> Vec<FaultReport> {
     system.by_member.unknown.iter().for_each(|&at| timeline.unknown(at, 1));
     let mut incidents: Vec<Incident> = timeline
         .other_outages
@@ -286,7 +286,7 @@ const MAX_DRAIN_NS: u64 = 10_000_000_000;
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::system::report::{Absence, Election, MemberRequests, MemberWait};
+    use crate::cluster::reports::system::{Absence, Election, MemberRequests, MemberWait};
 
     const MS: u64 = 1_000_000;
 

@@ -11,7 +11,7 @@ use super::report::FaultReport;
 use crate::spec::Point;
 
 /// The rate of an open loop over the window.
-pub(in crate::cluster) struct Offer {
+pub(crate) struct Offer {
     rate: f64,
     /// Their times count from the start of the window.
     surges: Vec<Surge>,
@@ -19,7 +19,7 @@ pub(in crate::cluster) struct Offer {
 
 impl Offer {
     /// Returns `None` for a closed loop.
-    pub(in crate::cluster) fn of(point: &Point, faults: &[FaultReport]) -> Option<Self> {
+    pub(crate) fn of(point: &Point, faults: &[FaultReport]) -> Option<Self> {
         let time = |at: i64| Nanos(at.max(0).cast_unsigned());
         let surge = |fault: &FaultReport| {
             let until = fault.until_ns.map_or(Nanos::NEVER, time);
@@ -29,7 +29,7 @@ impl Offer {
     }
 
     /// Returns the mean rate in a time.
-    pub(in crate::cluster) fn per_second(&self, during: Range<u64>) -> f64 {
+    pub(crate) fn per_second(&self, during: Range<u64>) -> f64 {
         if self.surges.is_empty() {
             return self.rate;
         }

@@ -15,8 +15,8 @@ use quorumbench_protocols::{Nanos, NodeId};
 
 use super::done::Done;
 use super::plan::FaultPlan;
-use crate::cluster::control::Control;
-use crate::cluster::event::{Event, EventKind, voters_up};
+use crate::cluster::reports::control::Control;
+use crate::cluster::reports::event::{Event, EventKind, voters_up};
 use crate::spec::{Fault, FaultKind, Nodes, Point, Target};
 
 /// Decides when a point may take its next step.

@@ -9,9 +9,9 @@ use quorumbench_protocols::{Nanos, NodeId, PeerSet};
 
 use super::done::{Done, SAMPLE_NS, Sample};
 use super::roster::{Hit, Roster, both, only};
-use crate::cluster::control::Control;
-use crate::cluster::event::EventKind;
-use crate::cluster::orders::{Links, Order, ReplicaStatus, Sides};
+use crate::cluster::reports::control::Control;
+use crate::cluster::reports::event::EventKind;
+use crate::cluster::reports::orders::{Links, Order, ReplicaStatus, Sides};
 use crate::packets::LinkLoss;
 use crate::process::error::DriveError;
 use crate::sorting::SharedSort;
@@ -158,7 +158,7 @@ impl FaultPlan {
     }
 
     /// Returns each fault with its record.
-    pub(in crate::cluster) fn into_done(self) -> Vec<(Fault, Done)> {
+    pub(crate) fn into_done(self) -> Vec<(Fault, Done)> {
         self.faults.into_iter().zip(self.done).collect()
     }
 

@@ -11,8 +11,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::done::{Done, Sample};
-use crate::cluster::event::{Event, EventKind, VotersUp, voters_up};
-use crate::cluster::orders::Sides;
+use crate::cluster::reports::event::{Event, EventKind, VotersUp, voters_up};
+use crate::cluster::reports::orders::Sides;
 use crate::fault_kinds::FaultEffect;
 use crate::sorting::SharedSort;
 use crate::spec::{Fault, FaultKind, Point};
@@ -66,7 +66,7 @@ pub struct FaultReport {
 }
 
 /// Returns the effects of a plan's faults. The times of events may be off by `clock_error_ns`.
-pub(in crate::cluster) fn of(
+pub(crate) fn of(
     faults: &[(Fault, Done)],
     point: &Point,
     window: Window,

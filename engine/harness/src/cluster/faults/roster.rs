@@ -2,7 +2,7 @@
 
 use quorumbench_protocols::{NodeId, PeerSet, Prng};
 
-use crate::cluster::orders::{Links, NodeSet};
+use crate::cluster::reports::orders::{Links, NodeSet};
 use crate::spec::{Fault, FaultKind, Point, Target};
 
 /// The roles of all replicas.
@@ -21,7 +21,7 @@ pub(super) struct Roster {
 
 /// The nodes that a fault hits.
 #[derive(Clone, Copy, Debug, Default)]
-pub(in crate::cluster) struct Hit {
+pub(crate) struct Hit {
     /// The node whose event marks the start: the first core of the last replica, or a client. `None` if no single node stands for the
     /// fault.
     pub(super) node: Option<NodeId>,

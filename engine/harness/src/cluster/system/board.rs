@@ -8,7 +8,7 @@ use std::io::{self, ErrorKind};
 
 use quorumbench_protocols::Nanos;
 
-use super::report::{Absence, Election};
+use crate::cluster::reports::system::{Absence, Election};
 use crate::sorting::SharedSort;
 use crate::systems::MemberStatus;
 

@@ -16,8 +16,8 @@ use quorumbench_transports::storage::{FileWrite, FileWritten};
 use quorumbench_transports::{Clock, ConnectionChange, Counters, Transport};
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::report::{RecordedOperation, RequestCounts, hash_of};
 use super::service::Service;
+use crate::cluster::reports::system::{RecordedOperation, RequestCounts, hash_of};
 use crate::systems::connection::{MemberConnection, wait};
 use crate::systems::described::Description;
 use crate::systems::{SystemReply, SystemRequest};

@@ -9,8 +9,8 @@ use quorumbench_protocols::NodeId;
 use quorumbench_transports::Clock;
 use rustix::process::Signal;
 
-use crate::cluster::endpoint::fresh_run;
-use crate::cluster::node_report::NodeReport;
+use crate::cluster::real::endpoint::fresh_run;
+use crate::cluster::reports::node_report::NodeReport;
 use crate::packets::Network;
 use crate::process::ports::{ReservedPort, reserve};
 use crate::remote::{HostsReport, PointHosts};

@@ -11,16 +11,17 @@ use quorumbench_protocols::{Nanos, NodeId};
 use quorumbench_transports::Transport;
 use rustix::process::Signal;
 
-use super::control::{Begun, Control};
-use super::endpoint::fresh_run;
-use super::event::EventKind;
+use super::faults::outcome::ClusterReport;
+use super::faults::running::Cluster;
 use super::faults::{ActiveFaults, FaultTarget};
-use super::loops;
-use super::node_report::{NodeReport, Usage};
-use super::orders::{Order, ReplicaStatus, Shared};
-use super::outcome::ClusterReport;
-use super::running::Cluster;
-use super::setup::{NodeSetup, RecordOptions};
+use super::nodes::setup::{NodeSetup, RecordOptions};
+use super::real::endpoint::fresh_run;
+use super::real::loops;
+use super::reports::control::{Begun, Control};
+use super::reports::event::EventKind;
+use super::reports::node_report::{NodeReport, Usage};
+use super::reports::orders::{Order, ReplicaStatus, Shared};
+use super::reports::system::{RecordedOperation, SystemReport, TrialFindings, first_writes};
 use crate::host::NodeCpus;
 use crate::packets::{LinkFault, LinkLoss, Network};
 use crate::process::error::DriveError;
@@ -35,7 +36,6 @@ mod formation;
 mod gateway;
 mod guard;
 mod members;
-pub(super) mod report;
 mod service;
 mod trial;
 mod upkeep;
@@ -44,7 +44,6 @@ mod watchers;
 use gateway::Gateway;
 use members::{Driver, StartedMembers};
 pub use members::{keeper, try_hosts};
-pub(crate) use report::{RecordedOperation, SystemReport, TrialFindings, WatchEvent, WatcherReport};
 use service::Service;
 pub use trial::{start_time, try_described};
 use upkeep::Upkeep;
@@ -384,12 +383,7 @@ impl Cluster for SystemCluster {
         };
         let failure = self.service.failure().or(removal_error).or(read_error).map(|error| self.failed(error));
         let system = Some(SystemReport {
-            first_writes: self
-                .service
-                .point
-                .preload()
-                .map(|it| report::first_writes(&it, &history))
-                .unwrap_or_default(),
+            first_writes: self.service.point.preload().map(|it| first_writes(&it, &history)).unwrap_or_default(),
             history,
             last_reads,
             watchers: watchers.map_err(|error| self.failed(error))?,

@@ -11,9 +11,9 @@ use rustc_hash::FxHashMap;
 
 use super::board::{FIRST_QUESTIONS, StatusBoard};
 use super::guard::Guard;
-use super::report::{MemberRecords, RecordedOperation, RequestCounts};
-use crate::cluster::control::Control;
-use crate::cluster::event::EventKind;
+use crate::cluster::reports::control::Control;
+use crate::cluster::reports::event::EventKind;
+use crate::cluster::reports::system::{MemberRecords, RecordedOperation, RequestCounts};
 use crate::registry::SystemInfo;
 use crate::spec::{Point, size_text};
 use crate::systems::address::MemberAddress;

@@ -12,11 +12,11 @@ use parking_lot::Mutex;
 use quorumbench_protocols::Settings;
 use rustix::process::Signal;
 
-use super::report::TrialFindings;
 use super::upkeep::Upkeep;
 use super::{SystemCluster, look};
-use crate::cluster::control::Control;
-use crate::cluster::head_start;
+use crate::cluster::real::head_start;
+use crate::cluster::reports::control::Control;
+use crate::cluster::reports::system::TrialFindings;
 use crate::packets::Network;
 use crate::process::error::DriveError;
 use crate::spec::{Durability, Point, ProtocolName};

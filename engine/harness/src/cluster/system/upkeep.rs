@@ -10,8 +10,8 @@ use bytes::BytesMut;
 use quorumbench_node::load::preload::Preload;
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::report::{RecordedOperation, hash_of};
 use super::service::Service;
+use crate::cluster::reports::system::{RecordedOperation, hash_of};
 use crate::packets::Network;
 use crate::systems::connection::MemberConnection;
 use crate::systems::{SystemReply, SystemRequest};

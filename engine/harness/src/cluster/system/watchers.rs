@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use quorumbench_protocols::NodeId;
 
-use super::report::{RecordedOperation, WatchEvent, WatcherReport};
 use super::service::Service;
+use crate::cluster::reports::system::{RecordedOperation, WatchEvent, WatcherReport};
 use crate::packets::Network;
 use crate::systems::connection::{MemberConnection, wait};
 use crate::systems::{SystemReply, SystemRequest};

@@ -14,8 +14,8 @@ use quorumbench_node::load::request::Request;
 use quorumbench_node::relays::is_of_relays;
 use quorumbench_protocols::{Frame, Head, NodeId};
 
-use crate::cluster::groups::is_heartbeat;
-use crate::cluster::work::{Prices, Work};
+use crate::cluster::nodes::groups::is_heartbeat;
+use crate::cluster::reports::work::{Prices, Work};
 use crate::spec::Point;
 use crate::spec::keys::POLICY;
 use crate::spec::settings::shedding::Policy;

@@ -13,14 +13,14 @@ use quorumbench_transports::ConnectionChange;
 use super::intake::Intake;
 use super::outlet::Outlet;
 use crate::check::witness::ReplicaTrace;
-use crate::cluster::build::{self, Builder, Incarnations};
 use crate::cluster::faults::ActiveFaults;
-use crate::cluster::meter::CounterSnapshot;
-use crate::cluster::peer_traffic::PeerTraffic;
-use crate::cluster::replica::Replica;
-use crate::cluster::roles::{Role, RoleCounter};
-use crate::cluster::setup::{self, RecordOptions};
-use crate::cluster::stalls::{MIN_STALL_NS, Stall, StallCause, Stalls};
+use crate::cluster::nodes::build::{self, Builder, Incarnations};
+use crate::cluster::nodes::replica::Replica;
+use crate::cluster::nodes::setup::{self, RecordOptions};
+use crate::cluster::reports::meter::CounterSnapshot;
+use crate::cluster::reports::peer_traffic::PeerTraffic;
+use crate::cluster::reports::roles::{Role, RoleCounter};
+use crate::cluster::reports::stalls::{MIN_STALL_NS, Stall, StallCause, Stalls};
 use crate::spec::Point;
 
 /// A node with its disk and its faults.

@@ -4,7 +4,7 @@ use schemars::{JsonSchema, SchemaGenerator};
 use serde::Serialize;
 use serde_json::json;
 
-use crate::cluster::peer_traffic::PeerTraffic;
+use crate::cluster::reports::peer_traffic::PeerTraffic;
 use crate::cluster::{FaultReport, Measured, Outcome, has_election};
 use crate::registry::{Findings, LinePart};
 use crate::results::PointWarning;

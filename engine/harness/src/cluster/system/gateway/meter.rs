@@ -9,7 +9,7 @@ use quorumbench_node::measure::WaitTimer;
 use quorumbench_protocols::Nanos;
 use rustc_hash::FxHashSet;
 
-use crate::cluster::system::report::{MemberRecords, MemberRequests, MemberWait};
+use crate::cluster::reports::system::{MemberRecords, MemberRequests, MemberWait};
 
 pub(super) struct MemberMeter {
     /// The timers of each endpoint's writes and reads. A member without a leader still serves stale reads.

@@ -6,8 +6,8 @@ use std::net::{Ipv4Addr, SocketAddr};
 use quorumbench_protocols::NodeId;
 
 use super::groups::ProcessGroups;
-use crate::cluster::endpoint::fresh_run;
-use crate::cluster::log;
+use crate::cluster::nodes::log;
+use crate::cluster::real::endpoint::fresh_run;
 use crate::packets::Network;
 use crate::process::ports::{ReservedPort, reserve};
 use crate::spec::{Placement, Point};

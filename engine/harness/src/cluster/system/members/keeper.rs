@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 
 use super::local::LocalMembers;
 use super::{MemberProcesses as _, ports_of};
-use crate::cluster::endpoint::fresh_run;
+use crate::cluster::real::endpoint::fresh_run;
 use crate::packets::Network;
 use crate::process::channel::{Inlet, Outlet};
 use crate::process::child::{self, ChildError};

@@ -9,7 +9,7 @@ use rustix::process::Signal;
 
 use super::MemberProcesses;
 use super::groups::{MemberUsage, ProcessGroups};
-use crate::cluster::log;
+use crate::cluster::nodes::log;
 use crate::packets::Network;
 use crate::spec::Point;
 use crate::systems::{MemberPlan, MemberPorts, System, SystemSettings};

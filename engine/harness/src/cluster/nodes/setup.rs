@@ -1,0 +1,247 @@
+//! Settings from which a node is made, in any thread or process.
+
+use std::time::Duration;
+
+use quorumbench_node::client::{Client, ClientOptions, Pace};
+use quorumbench_node::load::keys::KeyChooser;
+use quorumbench_node::load::planner::{PlannedMix, Planner};
+use quorumbench_node::load::{Arrivals, CommandStream, Mix, Schedule};
+use quorumbench_node::replica::machine::bank::commands::MAX_COMMAND_BYTES;
+use quorumbench_protocols::{Nanos, NodeId, Prng, ReadMode};
+use serde::{Deserialize, Serialize};
+
+use super::footprint::Footprint;
+use super::layout::CpuLayout;
+use super::resources::resources_of;
+use crate::host::NodeCpus;
+use crate::registry;
+use crate::spec::{Arrival, KeyPattern, Keys, MachineName, PARTIAL_BATCHES, Point};
+
+/// Optional records that nodes keep.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "independent options")]
+pub(crate) struct RecordOptions {
+    /// Requests, answers and applied commands.
+    pub(crate) trace: bool,
+    /// Completion times of commands, and the status of replicas.
+    pub(crate) timeline: bool,
+    /// The fate of each client's commands.
+    pub(crate) fates: bool,
+    /// Live counters of the clients.
+    pub(crate) live: bool,
+    /// The records of replicas without a disk, because a fault restarts one.
+    pub(crate) restarts: bool,
+}
+
+/// Settings of one node, made before the node itself.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct NodeSetup {
+    id: u32,
+    /// Seed of the replica, or of the client's commands.
+    pub(crate) seed: u64,
+    /// Seed of the client's arrivals.
+    pace_seed: u64,
+    pub(crate) cpus: NodeCpus,
+    pub(crate) record: RecordOptions,
+    /// The memory that a replica takes before its first start.
+    pub(crate) footprint: Option<Footprint>,
+}
+
+impl NodeSetup {
+    /// Returns the settings of all nodes of `point`, replicas first.
+    pub(crate) fn all(point: &Point, seed: u64, record: RecordOptions, layout: &CpuLayout) -> Vec<Self> {
+        let mut prng = Prng::new(seed);
+        let setup = |index: usize| {
+            let cpus = NodeCpus { own: layout.nodes.get(index).copied(), log: layout.logs.get(index).copied() };
+            let seed = prng.next_u64();
+            let pace_seed = if index < point.cluster.replicas { 0 } else { prng.next_u64() };
+            Self { id: index as u32, seed, pace_seed, cpus, record, footprint: None }
+        };
+        (0..point.nodes()).map(setup).collect()
+    }
+
+    pub(crate) fn id(&self) -> NodeId {
+        NodeId(self.id)
+    }
+
+    pub(crate) fn is_replica(&self, point: &Point) -> bool {
+        self.client_index(point).is_none()
+    }
+
+    /// Returns the client's index among the clients; `None` for a replica.
+    fn client_index(&self, point: &Point) -> Option<usize> {
+        (self.id as usize).checked_sub(point.cluster.replicas)
+    }
+
+    /// Returns a name for messages, such as `replica 2` or `client 0`.
+    pub(crate) fn name(&self, point: &Point) -> String {
+        self.client_index(point).map_or_else(|| point.replica_name(self.id as usize), |index| format!("client {index}"))
+    }
+
+    pub(crate) fn client(&self, point: &Point) -> Client {
+        client(point, self.id(), self.seed, self.record)
+    }
+
+    pub(crate) fn pace(&self, point: &Point) -> impl FnOnce(Nanos) -> Pace + use<> {
+        pace(point, self.client_index(point).expect("only clients have a pace"), self.pace_seed)
+    }
+}
+
+pub(crate) fn client(point: &Point, id: NodeId, seed: u64, record: RecordOptions) -> Client {
+    let (load, batch) = (&point.load, &point.batch);
+    // A client that sent its ready commands together would batch for a leader that cannot keep up.
+    let batch_commands = if point.batches_at_leader() { 1 } else { batch.commands };
+    let options = ClientOptions {
+        id,
+        replicas: point.cluster.replicas,
+        groups: point.cluster.groups,
+        batch_commands,
+        batch_bytes: batch.bytes,
+        linger: if point.batches_at_leader() { Duration::ZERO } else { batch.linger },
+        resend: point.resend_time(),
+        in_flight_limit: load.in_flight_limit.div_ceil(load.clients),
+        // A coordinator's queries decide nothing, so stale reads are enough for them.
+        reads: if point.has_transactions() { Some(ReadMode::Stale) } else { point.reads_apart() },
+        anywhere: point.reads.followers || point.reads.mode.is_anywhere(point.cluster.protocol),
+    };
+    let mix = match point.cluster.machine {
+        MachineName::Null => Mix::Opaque { payload: load.payload },
+        MachineName::Text => Mix::Opaque { payload: 0 },
+        MachineName::Bank => Mix::Opaque { payload: MAX_COMMAND_BYTES },
+        MachineName::Kv => {
+            // A swap is as long as a put whose value also has the expected version.
+            let payload = load.payload + if point.swaps() { size_of::<u64>() } else { 0 };
+            Mix::Kv { payload, reads: load.reads, keys: load.keys }
+        }
+    };
+    let mut commands = CommandStream::new(mix, seed);
+    commands.preload = point.preload();
+    let mut client = Client::new(options, commands).with_timeout(load.timeout);
+    client.drain_for(max_drain(point));
+    let index = id.0 as usize - point.cluster.replicas;
+    if let Some(planner) = planner(point, index, seed) {
+        client.plan_with(planner, point.full_batch().min(batch_commands));
+    }
+    if point.cluster.machine == MachineName::Kv {
+        client.record_kinds(point.shares(), load.payload);
+    }
+    if let Some(workload) = registry::families().find_map(|family| (family.workload)(point, id, seed, record.trace)) {
+        client.run(workload);
+    }
+    if point.is_sharded() {
+        for group in 0..point.cluster.groups {
+            client.place(group, point.voters_of(group), NodeId(point.first_leader(group).unwrap_or_default() as u32));
+        }
+    }
+    if point.sheds() {
+        client.fail_when_busy();
+    }
+    if record.fates {
+        client.keep_fates();
+    }
+    if record.trace {
+        client.keep_trace();
+    }
+    if record.timeline {
+        client.keep_timeline();
+    }
+    if !point.cluster.protocol.is_floor() {
+        let bandwidths = (0..point.cluster.replicas).filter_map(|replica| point.way(id.0 as usize, replica).bandwidth);
+        let bandwidth = bandwidths.chain(point.nic()).min().filter(|_| point.has_links());
+        client.probe_after(4 * point.longest_way() + registry::wait_for_blocks(point), bandwidth);
+    }
+    if let Some(distances) = point.distances(index, point.cluster.replicas - point.cluster.spares) {
+        client.prefer_near(&distances);
+    }
+    let home = point.home_of(index).map(|home| NodeId(home as u32));
+    if let Some(home) = home.filter(|_| point.cluster.protocol.merges()) {
+        return client.at_home_at(home);
+    }
+    if let Some(entry) = point.entry_of(index) {
+        client = client.entering_at(NodeId(entry as u32));
+    }
+    if point.batches_at_leader() {
+        return client;
+    }
+    // Reads beside the log would wait for a share of the writes' time.
+    let bounds_batches = point.has_auto_window && point.reads_apart().is_none();
+    let usual_window = if bounds_batches { batch.window.min(PARTIAL_BATCHES * load.clients) } else { batch.window };
+    match home {
+        None => client.with_window(usual_window, load.clients).with_resources(resources_of(point, id.0 as usize)),
+        Some(home) => {
+            let window = match point.cluster.protocol {
+                protocol if protocol.is_chain() => batch.window,
+                protocol if protocol.is_guest() => usual_window,
+                // Basic Paxos decides one slot at a time.
+                _ => 1,
+            };
+            let homes: Vec<_> = (0..load.clients).map(|client| point.home_of(client)).collect();
+            let sharers = homes.iter().map(|home| homes.iter().filter(|other| *other == home).count()).max();
+            let mut client = client.with_window(window, sharers.unwrap_or(1)).at_home_at(home);
+            if point.cluster.backoff.is_zero() {
+                client.search_at_first();
+            }
+            client
+        }
+    }
+}
+
+/// Returns client `index`'s share of the load. Rates are divided evenly, and constant arrivals of the clients take turns.
+/// Outstanding commands are divided evenly too, the remainder going to the first clients.
+pub(crate) fn pace(point: &Point, index: usize, seed: u64) -> impl FnOnce(Nanos) -> Pace + use<> {
+    let (arrival, clients) = (point.load.arrival, point.load.clients);
+    move |begin| {
+        let open = |schedule, rate: f64| {
+            Pace::Open(Arrivals::new(schedule, rate / clients as f64, begin, seed).in_turn(index, clients))
+        };
+        match arrival {
+            Arrival::Poisson { rate } => open(Schedule::Poisson, rate),
+            Arrival::Constant { rate } => open(Schedule::Constant, rate),
+            Arrival::Closed { outstanding } => {
+                Pace::Closed { outstanding: outstanding / clients + usize::from(index < outstanding % clients) }
+            }
+        }
+    }
+}
+
+/// Returns the planner of a point's client; `None` if a [`CommandStream`], which is faster, can draw
+/// its load.
+fn planner(point: &Point, client: usize, seed: u64) -> Option<Planner> {
+    let (has_keys, groups) = (point.cluster.machine == MachineName::Kv, point.cluster.groups);
+    let has_plain_keys = match point.key_pattern() {
+        KeyPattern::Plain(Keys::Uniform { count }) => {
+            count.is_multiple_of(groups.into()) || count >= MIN_EVEN_KEYS * u64::from(groups)
+        }
+        KeyPattern::Plain(_) => groups == 1,
+        _ => false,
+    };
+    // A stream decides between reads and writes only when a batch leaves, so its reads would wait while writes are spaced.
+    let is_mixed = point.reads_apart().is_some() && point.load.reads > 0.0 && point.load.reads < 1.0;
+    let is_spaced = point.load.arrival.is_open()
+        && !point.cluster.protocol.merges()
+        && (point.has_links() || !point.has_auto_window);
+    // A stream also draws once for a whole batch, so reads would exceed their share where `batch.bytes` holds fewer writes than reads.
+    let is_uneven = point.full_batch() < point.batch.commands;
+    if has_plain_keys && point.has_plain_operations() && !(is_mixed && (is_spaced || is_uneven)) {
+        return None;
+    }
+    let mix = PlannedMix {
+        shares: point.shares(),
+        payloads: point.payloads(),
+        on_conflict: point.on_conflict(),
+        has_keys,
+        preloaded_keys: point.preloaded_keys(),
+        groups,
+        reads_apart: point.reads_apart().is_some(),
+        batch_bytes: point.batch.bytes,
+    };
+    Some(Planner::new(mix, KeyChooser::new(point.key_pattern(), client, point.load.clients, groups), seed))
+}
+
+/// Fewest uniform keys of a group at which one more or less does not matter.
+const MIN_EVEN_KEYS: u64 = 100;
+
+/// Returns the longest time after the window for which a closed loop waits while responses still arrive.
+pub(crate) fn max_drain(point: &Point) -> Duration {
+    Duration::from_secs(if point.is_virtual() { 600 } else { 10 })
+}

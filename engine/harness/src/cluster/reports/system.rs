@@ -1,0 +1,229 @@
+//! The results that only a run of a system has.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+use std::time::Duration;
+
+use bytes::BytesMut;
+use hdrhistogram::Histogram;
+use quorumbench_node::load::preload::Preload;
+use quorumbench_node::measure::{Window, histogram};
+use quorumbench_protocols::Nanos;
+
+/// The results of a run of a system, besides its outcome.
+#[derive(Clone, Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a finding of its own")]
+pub(crate) struct SystemReport {
+    /// The versions that the members told.
+    pub(crate) versions: BTreeSet<String>,
+    /// The names of the endpoints of a user's cluster, and what the run saw of it. All four are empty for started members.
+    pub(crate) endpoints: Vec<String>,
+    pub(crate) elections: Vec<Election>,
+    pub(crate) absences: Vec<Absence>,
+    /// The endpoints at which several members answered.
+    pub(crate) proxies: Vec<usize>,
+    /// True if a member did not tell this user its role.
+    pub(crate) is_denied: bool,
+    /// The bytes that the point was allowed to write at its start, and their limit in words.
+    pub(crate) allowance: Option<(u64, String)>,
+    pub(crate) counts: RequestCounts,
+    /// The last of the errors that `counts` has.
+    pub(crate) last_error: String,
+    pub(crate) window: Option<Window>,
+    pub(crate) watchers: Vec<WatcherReport>,
+    /// The command line of member 0; empty if the run did not start it.
+    pub(crate) command: Vec<String>,
+    /// True if the leader was not among the endpoints.
+    pub(crate) is_forwarded: bool,
+    /// The operations of all clients, if the run is checked or has watchers.
+    pub(crate) history: Vec<RecordedOperation>,
+    /// The preloaded value of each key in the history, as a write before all those operations.
+    pub(crate) first_writes: Vec<RecordedOperation>,
+    /// A read of each written key, after all those operations.
+    pub(crate) last_reads: Vec<RecordedOperation>,
+    /// True if those reads failed, so that lost writes may be unseen.
+    pub(crate) lacks_last_reads: bool,
+    /// The message about keys that could not be removed.
+    pub(crate) keys_left: Option<String>,
+    pub(crate) by_member: MemberRecords,
+    pub(crate) trial: TrialFindings,
+    /// True if a started member has told an applied index.
+    pub(crate) tells_applied: bool,
+    /// The CPU time of a described system's driver in the window.
+    pub(crate) driver_cpu_ns: Option<u64>,
+}
+
+/// The findings of a described system's trial.
+#[derive(Clone, Copy, Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a finding of its own")]
+pub(crate) struct TrialFindings {
+    /// The time from the start of the first member until the cluster was ready.
+    pub(crate) start_time: Duration,
+    /// True if the leader acknowledged a write while all followers were paused.
+    pub(crate) is_unreplicated: bool,
+    /// True if it served a read then.
+    pub(crate) has_local_reads: bool,
+    /// True if an open write held up a later request on its connection.
+    pub(crate) is_serial: bool,
+    /// True if it closes each connection after one response.
+    pub(crate) closes_connections: bool,
+}
+
+/// The service that clients got from each member of a user's cluster.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct MemberRecords {
+    /// The requests in the window, by endpoint.
+    pub(crate) requests: Vec<MemberRequests>,
+    pub(crate) waits: Vec<MemberWait>,
+    /// The send times of writes that were repeated after an error which left their outcome unknown.
+    pub(crate) unknown: Vec<Nanos>,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct MemberRequests {
+    /// The time of each request until its response or its failure.
+    pub(crate) latencies: Histogram<u64>,
+    pub(crate) errors: u64,
+}
+
+/// A long time in which a client had writes, or reads, waiting for one member, and none of them succeeded.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct MemberWait {
+    pub(crate) endpoint: usize,
+    pub(crate) during: Range<Nanos>,
+}
+
+/// The first news of a leader.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Election {
+    pub(crate) at: Nanos,
+    pub(crate) term: u64,
+    /// The endpoint at which it answers, if it has one of its own.
+    pub(crate) leader: Option<usize>,
+}
+
+/// A time in which an endpoint did not answer.
+#[derive(Clone, Debug)]
+pub(crate) struct Absence {
+    pub(crate) endpoint: usize,
+    pub(crate) from: Nanos,
+    /// `None` if it never came back.
+    pub(crate) until: Option<Nanos>,
+    pub(crate) cause: String,
+}
+
+/// Counts of the requests that clients sent.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct RequestCounts {
+    pub(crate) all: u64,
+    /// Requests that waited because their connection had `max_open` others.
+    pub(crate) held: u64,
+    pub(crate) max_open: usize,
+    /// Commands that waited in the client because the guard allowed no further request.
+    pub(crate) throttled: u64,
+    /// Requests that were refused because the login had expired.
+    pub(crate) expired: u64,
+    /// Commands' requests that were refused, or that failed with an unknown outcome.
+    pub(crate) errors: u64,
+    /// Writes that a member had not answered when their client ended.
+    pub(crate) abandoned: u64,
+}
+
+/// The events that a watcher got.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct WatcherReport {
+    pub(crate) events: Vec<WatchEvent>,
+    /// True if a compaction removed events while the watcher was away, as a system may.
+    pub(crate) has_gap: bool,
+    /// The reason why it had no working watch at the end. The system is then not to blame for the last events.
+    pub(crate) failure: Option<String>,
+}
+
+/// A write as it reached a watcher.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct WatchEvent {
+    pub(crate) key: u64,
+    pub(crate) version: u64,
+    pub(crate) at_ns: u64,
+}
+
+/// A request that a member got, unless it certainly had no effect. Systems do not recognize copies, so each copy is one.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct RecordedOperation {
+    pub(crate) key: u64,
+    pub(crate) is_write: bool,
+    /// The hash of the value that was written or read; `None` for an absent key.
+    pub(crate) value: Option<u64>,
+    pub(crate) client: u32,
+    pub(crate) member: u32,
+    pub(crate) sent_ns: u64,
+    /// The time that its command had waited before, in the client and in earlier requests; 0 without watchers.
+    pub(crate) waited_ns: u64,
+    /// `None` for a write whose outcome is unknown.
+    pub(crate) answered_ns: Option<u64>,
+    /// The version that the reply had, if the system tells it.
+    pub(crate) version: Option<u64>,
+    /// The version that a compare-and-swap expected. One that found another is a read.
+    pub(crate) expected: Option<u64>,
+}
+
+impl MemberRecords {
+    pub(crate) fn add(&mut self, other: Self) {
+        self.requests.resize_with(other.requests.len(), MemberRequests::default);
+        for (sum, more) in self.requests.iter_mut().zip(other.requests) {
+            sum.latencies += more.latencies;
+            sum.errors += more.errors;
+        }
+        self.waits.extend(other.waits);
+        self.unknown.extend(other.unknown);
+    }
+}
+
+impl MemberWait {
+    pub(crate) fn length_within(&self, window: Window) -> u64 {
+        window.overlap_ns(self.during.start, self.during.end)
+    }
+}
+
+impl Default for MemberRequests {
+    fn default() -> Self {
+        Self { latencies: histogram(), errors: 0 }
+    }
+}
+
+impl RequestCounts {
+    pub(crate) fn add(&mut self, other: Self) {
+        (self.all, self.held, self.expired) =
+            (self.all + other.all, self.held + other.held, self.expired + other.expired);
+        self.abandoned += other.abandoned;
+        self.errors += other.errors;
+        self.throttled += other.throttled;
+        self.max_open = self.max_open.max(other.max_open);
+    }
+}
+
+/// Returns the writes of those preloaded keys that a history has.
+pub(crate) fn first_writes(preload: &Preload, history: &[RecordedOperation]) -> Vec<RecordedOperation> {
+    let keys: BTreeSet<u64> = history.iter().map(|operation| operation.key).filter(|&key| key < preload.keys).collect();
+    let mut bytes = BytesMut::new();
+    let write = |key| {
+        bytes.clear();
+        preload.command(key).write_value(&mut bytes);
+        let value = Some(hash_of(&bytes));
+        RecordedOperation {
+            key,
+            is_write: true,
+            value,
+            sent_ns: 1,
+            answered_ns: Some(1),
+            ..RecordedOperation::default()
+        }
+    };
+    keys.into_iter().map(write).collect()
+}
+
+/// Returns the hash that stands for a value in a history. Written values differ in their first eight bytes.
+pub(crate) fn hash_of(value: &[u8]) -> u64 {
+    let (first, rest) = value.split_first_chunk().unwrap_or((&[0; 8], value));
+    u64::from_le_bytes(*first) ^ u64::from(crc32c::crc32c(rest))
+}
