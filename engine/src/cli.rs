@@ -12,7 +12,7 @@ use quorumbench_harness::sim::cli::SimArgs;
 use quorumbench_harness::text::console::{CommandError, exit, fail, note, print, shown, typed};
 use quorumbench_harness::text::program;
 use quorumbench_harness::text::terminal::width;
-use quorumbench_harness::{host, remote};
+use quorumbench_harness::{host, remote, systems};
 
 use crate::analysis::compare::cli::CompareArgs;
 use crate::analysis::export::cli::ExportArgs;
@@ -145,7 +145,7 @@ impl Cli {
             Command::Host => return child(remote::host()),
             Command::Count => return child(cluster::counting::serve()),
             Command::Member { run, command } => return child(foreign::member(run, &command)),
-            Command::Keeper => return child(cluster::keeper()),
+            Command::Keeper => return child(systems::keeper()),
             Command::Sweeper => return child(foreign::sweep()),
             Command::Mover => return child(cluster::mover()),
         };

@@ -18,13 +18,12 @@
 //! | [`process`] | child processes of a run: start, messages, ports, failures |
 //! | `packets` | emulated links that carry real packets |
 //! | [`remote`] | other machines: reaching them, and the agent on each |
-//! | [`systems`] | services with processes of their own, such as etcd: the contract of an adapter, and connections |
 //! | [`cluster`] | one point, run: threads, processes, virtual time, links, faults |
 //! | [`results`] | stored results, and the warnings and doubts about them |
 //! | [`runner`] | the interface between a run and a kind of experiment |
 //! | [`trials`] | parts that trials among many nodes share: hosts on real transports, links, limits, threads |
 //! | [`sim`] | the simulator: seeded faults, and checks of every safety property |
-//! | `families` | a folder for each family, with its protocols, keys, figures, runs and configs; [`gossip`] and [`crdt`] are parts |
+//! | `families` | a folder for each family, with its protocols, keys, figures, runs and configs; [`systems`], [`gossip`] and [`crdt`] are parts |
 //!
 //! The exceptions are [`registry`], from which every folder reads the families and the protocols that a program adds, and
 //! `released`, which keeps the public names of their types.
@@ -45,7 +44,6 @@ pub mod host;
 mod packets;
 pub mod process;
 pub mod remote;
-pub mod systems;
 
 pub mod cluster;
 pub mod results;
@@ -61,4 +59,5 @@ mod released;
 #[cfg(feature = "fuzzing")]
 #[doc(hidden)]
 pub use families::fuzzing;
+pub use families::systems;
 pub use released::{crdt, gossip};

@@ -6,6 +6,7 @@ use quorumbench_harness::host::doctor::cli::DoctorArgs;
 use quorumbench_harness::remote::{self, Connected, HostList};
 use quorumbench_harness::sorting::SharedSort;
 use quorumbench_harness::spec::{Placement, Point, Run, Spec, TransportName};
+use quorumbench_harness::systems::try_hosts;
 use quorumbench_harness::text::console::{CommandError, note, print};
 use serde_json::Value as Json;
 
@@ -93,8 +94,8 @@ impl HostsArgs {
         let (described, others): (Vec<_>, Vec<_>) =
             points.iter().cloned().partition(|point| point.cluster.protocol.description_file().is_some());
         // A description that does not fit the hosts is bad usage, as it is on this machine.
-        cluster::try_hosts(&described).map_err(CommandError::usage)?;
-        cluster::try_hosts(&others)?;
+        try_hosts(&described).map_err(CommandError::usage)?;
+        try_hosts(&others)?;
         let line = all.overview(&points)?;
         if !quiet {
             note(&line);

@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
-use quorumbench_harness::cluster;
 use quorumbench_harness::results::searched::SEARCHED;
 use quorumbench_harness::runner::job::PointRun;
 use quorumbench_harness::runner::references::without_protocol;
 use quorumbench_harness::sorting::SharedSort;
 use quorumbench_harness::spec::{Key, Kind, MAX_ROUNDS, Point, ProtocolName, Run, Spec};
+use quorumbench_harness::systems;
 use quorumbench_protocols::Prng;
 use serde_json::{Map, Value as Json};
 
@@ -143,5 +143,5 @@ pub(super) fn rounds_in(lines: &[Json]) -> usize {
 
 /// Returns the minimum duration of one repetition of a point.
 pub(super) fn lasts(point: &Point, run: Run) -> Duration {
-    point.estimate().unwrap_or(cluster::start_time(point) + run.warmup + run.duration)
+    point.estimate().unwrap_or(systems::start_time(point) + run.warmup + run.duration)
 }

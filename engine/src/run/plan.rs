@@ -7,7 +7,7 @@ use quorumbench_harness::cluster::CpuLayout;
 use quorumbench_harness::host::core_ids;
 use quorumbench_harness::sorting::SharedSort;
 use quorumbench_harness::spec::{Placement, Point, Run, Spec, StoppingRule, duration_text};
-use quorumbench_harness::systems::described;
+use quorumbench_harness::systems::described_commands;
 use quorumbench_harness::text::terminal::{fill, visible, wrap};
 use quorumbench_harness::text::{joined, share_text};
 use serde_json::{Map, Value as Json};
@@ -47,7 +47,7 @@ pub(super) fn summary(spec: &Spec, on_hosts: &[String], width: usize) -> String 
 /// Returns the commands that start the described systems. They are not wrapped, so that they can be copied.
 pub(crate) fn commands_text(spec: &Spec) -> String {
     let mut text = String::new();
-    for (system, lines) in described::commands(&spec.points()) {
+    for (system, lines) in described_commands(&spec.points()) {
         let _ = writeln!(text, "Each probe and each repetition starts {system} anew, which adds to the time.");
         let _ = writeln!(text, "Commands of {system} at its first point, with other ports in the run:");
         lines.iter().for_each(|line| _ = writeln!(text, "  {}", visible(line)));

@@ -8,7 +8,7 @@ use quorumbench_harness::runner::finished::RunError;
 use quorumbench_harness::spec::{DescriptionFile, Point, ProtocolName, Spec, names_protocol};
 use quorumbench_harness::text::console::CommandError;
 use quorumbench_harness::text::shell_word;
-use quorumbench_harness::{bundled, cluster};
+use quorumbench_harness::{bundled, systems};
 
 use super::sweep::with_logs;
 
@@ -110,7 +110,7 @@ pub(crate) fn mismatch(name: &str, stored: &DescriptionFile) -> Option<String> {
 pub(super) fn run_trials(points: &[Point], out: &Path, interrupted: &AtomicBool) -> Result<(), RunError> {
     let described = points.iter().filter(|point| point.cluster.protocol.description_file().is_some());
     let had_folder = out.exists();
-    let tried = cluster::try_described(&with_logs(described.cloned().collect(), out), interrupted);
+    let tried = systems::try_described(&with_logs(described.cloned().collect(), out), interrupted);
     if tried.is_err() && !had_folder {
         let _ = std::fs::remove_dir(out);
     }

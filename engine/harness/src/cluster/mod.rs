@@ -30,7 +30,6 @@ pub(crate) mod faults;
 pub(crate) mod nodes;
 pub(crate) mod real;
 pub(crate) mod reports;
-mod system;
 mod virtual_time;
 
 pub use crate::packets::{Effort, LinkCounts, LinkLine, PacketsReport, gain_privileges, mover, probe_packets};
@@ -67,8 +66,6 @@ pub use reports::stalls::{Stall, StallCause};
 pub(crate) use reports::system::{RecordedOperation, SystemReport, TrialFindings, WatchEvent, WatcherReport};
 pub use reports::utilisation::{NodeRole, NodeUse, NodeUses};
 pub use reports::work::Work;
-pub(crate) use system::SystemCluster;
-pub use system::{keeper, start_time, try_described, try_hosts};
 use virtual_time::World;
 
 /// Optional records of a run, besides its figures.

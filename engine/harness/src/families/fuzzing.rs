@@ -4,12 +4,13 @@ use std::sync::LazyLock;
 
 use quorumbench_protocols::Frame;
 
-use super::{described, editing};
+use super::editing;
+use super::systems::described;
 use crate::cluster::feed_replica;
+use crate::families::systems::adapter::{System as _, SystemSession, SystemSettings};
+use crate::families::systems::described::description::sample_settings;
 use crate::registry;
 use crate::spec::{DescriptionFile, Point, Spec};
-use crate::systems::described::sample_settings;
-use crate::systems::{System as _, SystemSession, SystemSettings};
 
 /// Gives a replica of the point, or a host of its trials, one frame in each turn.
 pub fn feed(point: &Point, frames: &[Frame]) {

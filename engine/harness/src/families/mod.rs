@@ -3,7 +3,6 @@
 mod byzantine;
 mod chains;
 pub(crate) mod consensus;
-pub(crate) mod described;
 mod editing;
 #[cfg(feature = "fuzzing")]
 pub mod fuzzing;
@@ -12,7 +11,7 @@ mod libraries;
 mod quorums;
 pub(crate) mod stores;
 pub(crate) mod swim;
-mod systems;
+pub mod systems;
 pub(crate) mod transactions;
 
 use crate::registry::Family;
@@ -31,7 +30,7 @@ pub(crate) const FAMILIES: &[&Family] = &[
     &chains::nakamoto::FAMILY,
     &editing::FAMILY,
     &systems::FAMILY,
-    &described::FAMILY,
+    &systems::described::FAMILY,
     &consensus::FAULTS,
 ];
 
@@ -51,5 +50,5 @@ pub(crate) const LISTED: &[&Family] = &[
     &chains::nakamoto::FAMILY,
     &editing::FAMILY,
     &systems::FAMILY,
-    &described::FAMILY,
+    &systems::described::FAMILY,
 ];

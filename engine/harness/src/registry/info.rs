@@ -7,15 +7,16 @@ use std::time::Duration;
 use quorumbench_protocols::deltas::Propagation;
 use quorumbench_protocols::{CommitNotice, Feature, PeerSet, Protocol};
 
-use crate::cluster::{Builder, StartCluster, SystemCluster};
+use crate::cluster::{Builder, StartCluster};
+use crate::families::systems::adapter::log::LogModel;
+use crate::families::systems::adapter::memory::MemoryModel;
+use crate::families::systems::adapter::{System, SystemSession, SystemSettings};
+use crate::families::systems::cluster::SystemCluster;
+use crate::families::systems::described::description::Description;
 use crate::sim::cli::SimArgs;
 use crate::sim::{CheckedProtocol, Opaque, Simulator};
 use crate::spec::settings::routing::Routing;
 use crate::spec::{ExperimentKind, Point};
-use crate::systems::described::Description;
-use crate::systems::log::LogModel;
-use crate::systems::memory::MemoryModel;
-use crate::systems::{System, SystemSession, SystemSettings};
 
 /// The description of a protocol: its name, what it can do, and the functions that build and check it.
 #[derive(Clone, Copy, Debug)]

@@ -20,7 +20,8 @@ pub(crate) use lists::flattened;
 pub use names::{check_name, check_protocol_name};
 
 use crate::bundled::BundledConfig;
-use crate::families::{FAMILIES, LISTED, described};
+use crate::families::systems::described;
+use crate::families::{FAMILIES, LISTED};
 use crate::figures::{ResultKind, Table};
 use crate::spec::{DescriptionFile, Point, ProtocolName};
 use lists::gathered;

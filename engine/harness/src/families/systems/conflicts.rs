@@ -3,6 +3,9 @@
 use quorumbench_protocols::SettingError;
 
 use super::etcd;
+use crate::families::systems::adapter::SystemSettings;
+use crate::families::systems::adapter::address::WrittenEndpoint;
+use crate::families::systems::adapter::tls::{has_tls, tls_of};
 use crate::registry::SystemInfo;
 use crate::spec::checks::conflict::Conflict;
 use crate::spec::keys::{
@@ -12,9 +15,6 @@ use crate::spec::settings::routing::Routing;
 use crate::spec::{
     CounterName, Durability, Emulation, EntryName, Key, MachineName, Placement, Point, ReadsMode, Spec, size_text,
 };
-use crate::systems::SystemSettings;
-use crate::systems::address::WrittenEndpoint;
-use crate::systems::tls::{has_tls, tls_of};
 use crate::text::thousands;
 
 pub(super) fn conflict(point: &Point) -> Option<Conflict> {

@@ -1,13 +1,31 @@
-//! Systems: etcd and `ZooKeeper`, and the rules, figures and check that all [systems](crate::systems) share.
+//! Systems: key-value services that run as processes of their own, such as etcd, under the engine's load, faults and checks.
+//!
+//! | place | content |
+//! |---|---|
+//! | `adapter/` | the contract that a system implements ([`System`], [`SystemSession`]), and the connections to its members |
+//! | `etcd/`, `zookeeper/` | the built-in adapters |
+//! | `described/` | the adapter of a system that a TOML file describes, and the parser of that file |
+//! | `cluster/` | starts or finds the members, runs the trial, and carries the clients' commands to them |
+//! | the other files | the rules, results and check that all systems share |
 
+pub(crate) mod adapter;
 mod check;
+pub(crate) mod cluster;
 mod conflicts;
+pub(crate) mod described;
 mod drill;
 mod etcd;
 mod notes;
 mod results;
 mod watches;
 mod zookeeper;
+
+pub use adapter::{
+    MemberPlan, MemberPorts, MemberStatus, SessionBuffers, System, SystemReply, SystemRequest, SystemSession,
+    SystemSettings,
+};
+pub use cluster::{keeper, start_time, try_described, try_hosts};
+pub use described::description::commands as described_commands;
 
 use crate::bundled::configs;
 use crate::registry::Family;

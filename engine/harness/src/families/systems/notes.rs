@@ -3,12 +3,12 @@
 use std::env;
 
 use super::etcd;
+use crate::families::systems::adapter::growth::{GUESSED_BYTES, Growth, TotalGrowth, USUAL_OPEN_BYTES};
 use crate::registry::SystemInfo;
 use crate::sorting::SharedSort;
 use crate::spec::keys::{FOLLOWERS, RESEND};
 use crate::spec::settings::routing::Routing;
 use crate::spec::{OperationKind, Point, Run, Spec, size_text};
-use crate::systems::growth::{GUESSED_BYTES, Growth, TotalGrowth, USUAL_OPEN_BYTES};
 use crate::text::{bytes_text, joined, thousands};
 
 /// Describes the writes of some points, given their growths, as the end of a sentence.

@@ -18,7 +18,7 @@ use parking_lot::Mutex;
 use prost::Message;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-use crate::systems::SessionBuffers;
+use crate::families::systems::adapter::SessionBuffers;
 
 /// The message that a call returned, or the server's error.
 pub(super) type GrpcAnswer = Result<Bytes, GrpcStatus>;

@@ -9,10 +9,10 @@ use std::time::Duration;
 use quorumbench_protocols::SettingError;
 
 use super::login::PASSWORD;
+use crate::families::systems::adapter::{MemberPlan, SystemSettings, find_program};
 use crate::host::linked_folder::{self, LINK};
 use crate::spec::duration_text;
 use crate::spec::parsing::flags::{Flag, refuse_repeated};
-use crate::systems::{MemberPlan, SystemSettings, find_program};
 
 pub(super) fn program(settings: &SystemSettings) -> Result<PathBuf, String> {
     find_program(settings.program.as_deref().unwrap_or(Path::new("etcd"))).ok_or_else(|| match &settings.program {

@@ -3,7 +3,9 @@
 use std::fmt::Write as _;
 use std::io;
 
-use crate::systems::{MemberStatus, SessionBuffers, SystemReply, SystemRequest, SystemSession, SystemSettings};
+use crate::families::systems::adapter::{
+    MemberStatus, SessionBuffers, SystemReply, SystemRequest, SystemSession, SystemSettings,
+};
 
 /// A request for `/metrics` in HTTP/1.0, so that the answer comes without chunks.
 struct MetricsQuestion {

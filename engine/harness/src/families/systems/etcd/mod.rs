@@ -13,11 +13,11 @@ use std::process::Command;
 
 use quorumbench_protocols::{Feature, SettingError};
 
+use crate::families::systems::adapter::log::LogModel;
+use crate::families::systems::adapter::memory::{MemoryCost, MemoryModel};
+use crate::families::systems::adapter::{MemberPlan, System, SystemSession, SystemSettings};
 use crate::registry::{CLIENT_SETTINGS, OwnSetting, ProtocolInfo, SYSTEM_SETTINGS, SettingForm, SystemInfo, flattened};
 use crate::spec::settings::routing::Routing;
-use crate::systems::log::LogModel;
-use crate::systems::memory::{MemoryCost, MemoryModel};
-use crate::systems::{MemberPlan, System, SystemSession, SystemSettings};
 use login::NOBODY;
 pub(super) use login::{ENDPOINTS, login, user};
 use session::EtcdSession;

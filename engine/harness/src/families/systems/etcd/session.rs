@@ -13,7 +13,9 @@ use super::messages::{
     RangeRequest, RangeResponse, StatusResponse, TARGET_MOD, TxnRequest, TxnResponse, WatchCreateRequest, WatchRequest,
     WatchResponse,
 };
-use crate::systems::{Keepalive, MemberStatus, SessionBuffers, SystemReply, SystemRequest, SystemSession};
+use crate::families::systems::adapter::{
+    Keepalive, MemberStatus, SessionBuffers, SystemReply, SystemRequest, SystemSession,
+};
 
 #[expect(clippy::struct_excessive_bools, reason = "the member tells each of these by itself")]
 pub(super) struct EtcdSession {

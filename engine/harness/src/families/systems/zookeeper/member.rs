@@ -11,11 +11,11 @@ use std::time::Duration;
 use quorumbench_protocols::SettingError;
 
 use super::session;
+use crate::families::systems::adapter::{MemberPlan, SystemSettings, find_program};
 use crate::host::at_home;
 use crate::host::linked_folder::{self, LINK};
 use crate::spec::duration_text;
 use crate::spec::parsing::flags::{Flag, refuse_repeated};
-use crate::systems::{MemberPlan, SystemSettings, find_program};
 
 /// Returns the class path.
 pub(super) fn program(settings: &SystemSettings) -> Result<PathBuf, String> {

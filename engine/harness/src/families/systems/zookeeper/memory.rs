@@ -1,6 +1,6 @@
 //! The heap that a member of `ZooKeeper` needs for nodes, writes and open requests.
 
-use crate::systems::memory::{MemoryCost, MemoryModel};
+use crate::families::systems::adapter::memory::{MemoryCost, MemoryModel};
 
 pub(super) const MODEL: MemoryModel = MemoryModel {
     key_bytes: 384,

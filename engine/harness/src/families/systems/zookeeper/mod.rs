@@ -12,10 +12,10 @@ use std::time::Duration;
 
 use quorumbench_protocols::{Feature, SettingError};
 
+use crate::families::systems::adapter::log::{LogModel, SnapshotModel};
+use crate::families::systems::adapter::{MemberPlan, System, SystemSession, SystemSettings};
 use crate::registry::{CLIENT_SETTINGS, OwnSetting, ProtocolInfo, SYSTEM_SETTINGS, SettingForm, SystemInfo, flattened};
 use crate::spec::settings::routing::Routing;
-use crate::systems::log::{LogModel, SnapshotModel};
-use crate::systems::{MemberPlan, System, SystemSession, SystemSettings};
 
 pub(super) static INFO: ProtocolInfo = ProtocolInfo {
     features: &[Feature::IndexReads, Feature::SyncedReads, Feature::StaleReads],

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::{Buf as _, BufMut as _, Bytes, BytesMut};
 
-use crate::systems::{SessionBuffers, SystemReply, SystemRequest, SystemSession};
+use crate::families::systems::adapter::{SessionBuffers, SystemReply, SystemRequest, SystemSession};
 
 /// A connection with a session of its own.
 #[derive(Default)]

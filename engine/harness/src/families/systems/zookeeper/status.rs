@@ -2,7 +2,9 @@
 
 use std::io;
 
-use crate::systems::{MemberStatus, SessionBuffers, SystemReply, SystemRequest, SystemSession, SystemSettings};
+use crate::families::systems::adapter::{
+    MemberStatus, SessionBuffers, SystemReply, SystemRequest, SystemSession, SystemSettings,
+};
 
 struct StatusQuestion {
     word: &'static str,

@@ -1,0 +1,106 @@
+//! A user's own cluster: reaching its endpoints, and deciding whether it can be measured.
+
+use std::collections::BTreeSet;
+use std::io::{self, ErrorKind};
+
+use parking_lot::Mutex;
+
+use super::board::{FIRST_QUESTIONS, WatchedMember};
+use super::service::Service;
+use crate::families::systems::adapter::address::{MemberAddress, WrittenEndpoint};
+use crate::families::systems::adapter::growth::{Growth, write_bytes};
+use crate::families::systems::adapter::tls::tls_of;
+use crate::registry::SystemInfo;
+use crate::spec::{OperationKind, Point};
+use crate::text::console::note;
+use crate::text::{mib_text, thousands, three_digits};
+
+/// Finds the members that a user's `endpoints` name. Some of them may be down.
+pub(super) fn reach(point: &Point, info: SystemInfo) -> io::Result<Vec<MemberAddress>> {
+    let tls = tls_of(point).map_err(io::Error::other)?;
+    let (mut addresses, mut failures) = (Vec::new(), Vec::new());
+    for text in point.endpoints() {
+        let endpoint = WrittenEndpoint::parse(text, info.usual_port).map_err(io::Error::other)?;
+        let failed = |error| {
+            io::Error::other(format!(
+                "cannot connect to {endpoint}: {error}; correct `{}.endpoints`",
+                point.cluster.protocol
+            ))
+        };
+        let (address, error) = endpoint.reach(tls.as_ref());
+        addresses.push(address);
+        failures.extend(error.map(failed));
+    }
+    if failures.len() == addresses.len() { Err(failures.swap_remove(0)) } else { Ok(addresses) }
+}
+
+/// Returns whether all endpoints were asked, and some serve. A member that knows a leader shows that a majority is up.
+///
+/// # Errors
+/// No endpoint can serve, or they are of several clusters.
+pub(super) fn serves(service: &Service) -> io::Result<bool> {
+    let board = service.board.lock();
+    let has_failed = |member: &WatchedMember| {
+        member.is_passed_over() || member.error.as_ref().is_some_and(|error| error.kind() != ErrorKind::Other)
+    };
+    if board.members.iter().all(has_failed) {
+        // A refusal says more than the silence of a member that is down.
+        let is_refusal = |id: &usize| board.members[*id].error.is_some() && board.members[*id].is_passed_over();
+        let id = (0..board.members.len()).find(is_refusal).unwrap_or_default();
+        return Err(failure(service, &service.addresses[id], board.members[id].error.as_ref()));
+    }
+    let clusters: BTreeSet<u64> = board.serving().map(|id| board.members[id].status.cluster_id).collect();
+    if clusters.len() > 1 {
+        return Err(io::Error::other("the endpoints belong to different clusters"));
+    }
+    Ok(!clusters.is_empty() && board.members.iter().all(|member| member.asked >= FIRST_QUESTIONS || has_failed(member)))
+}
+
+fn failure(service: &Service, address: &MemberAddress, error: Option<&io::Error>) -> io::Error {
+    let (name, table) = (&address.name, service.point.cluster.protocol);
+    let tls = match address.tls {
+        _ if service.point.settings.text("ca").is_err() => String::new(),
+        None => format!(", and set `{table}.ca` if it has TLS"),
+        Some(_) => format!(", and leave `{table}.ca` out if it has no TLS"),
+    };
+    io::Error::other(match error {
+        None => format!("{name} is a learner, which takes no writes; add a voting member to `{table}.endpoints`"),
+        Some(error) if error.kind() == ErrorKind::PermissionDenied => format!("{name}: {error}"),
+        Some(error) => format!("{name}: {error}; use a client port of {table}{tls}"),
+    })
+}
+
+/// Prints the limit that a point has found, unless an earlier point had the same.
+pub(super) fn tell_limit(service: &Service, growth: Growth) {
+    static TOLD: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+    let Some((bytes, limit)) = service.guard.allowance() else { return };
+    if !TOLD.lock().insert(limit.clone()) {
+        return;
+    }
+    let Service { point, info, guard, .. } = service;
+    let system = point.cluster.protocol;
+    let (who, what) = if info.keeps_versions { ("the run", "database") } else { ("a point", "memory") };
+    let added = mib_text(bytes);
+    note(&format!(
+        "note: {who} may add {added} to the {what} of each member of {system}, which keeps it within {limit}"
+    ));
+    if growth.total.is_some() {
+        return;
+    }
+    if let Some((writes, key)) = guard.max_writes() {
+        let write_share = 1.0 - point.shares().of(OperationKind::Read);
+        let time = match point.load.arrival.rate().map(|rate| writes as f64 / (rate * write_share)) {
+            Some(seconds @ 120.0..) => format!(", which take {} minutes at this rate", thousands(seconds / 60.0)),
+            Some(seconds) => format!(", which take {} s at this rate", three_digits(seconds)),
+            None => String::new(),
+        };
+        note(&format!("note: `{system}.{key}` stops the run after at most {} writes{time}", thousands(writes as f64)));
+    } else if info.keeps_versions {
+        let value_bytes = point.payloads().mean();
+        let writes = bytes / write_bytes(point, value_bytes);
+        let memory = mib_text(info.memory.estimate(growth.keys.min(writes), writes, value_bytes));
+        note(&format!(
+            "note: that many writes take up to {memory} of a member's memory; if it has less to spare, set `{system}.max_bytes`"
+        ));
+    }
+}

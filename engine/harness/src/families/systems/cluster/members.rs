@@ -1,0 +1,207 @@
+//! The processes of a system that the run has started, on this machine or on its hosts.
+
+use std::fmt::Debug;
+use std::io;
+use std::net::SocketAddr;
+
+use quorumbench_node::measure::Window;
+use quorumbench_protocols::NodeId;
+use quorumbench_transports::Clock;
+use rustix::process::Signal;
+
+use crate::cluster::real::endpoint::fresh_run;
+use crate::cluster::reports::node_report::NodeReport;
+use crate::families::systems::adapter::address::MemberAddress;
+use crate::families::systems::adapter::{MemberPorts, System};
+use crate::packets::Network;
+use crate::process::ports::{ReservedPort, reserve};
+use crate::remote::{HostsReport, PointHosts};
+use crate::spec::{Placement, Point};
+
+mod driver;
+mod groups;
+mod hosted;
+mod keeper;
+mod last_words;
+mod local;
+
+pub(super) use driver::Driver;
+use groups::MemberUsage;
+use hosted::HostedMembers;
+pub use keeper::keeper;
+use local::LocalMembers;
+
+/// The members of a system, each with a folder and ports. Dropping them ends all processes, and removes all files.
+#[derive(Debug)]
+pub(super) struct StartedMembers {
+    /// Dropped first, so that it does not see its members fail.
+    pub(super) driver: Option<Driver>,
+    processes: Box<dyn MemberProcesses>,
+    pub(super) ports: Vec<MemberPorts>,
+    is_up: Vec<bool>,
+    /// The command line of member 0.
+    pub(super) command: Vec<String>,
+    /// The ports of members on this machine.
+    _reserved: Vec<ReservedPort>,
+    /// `None` on this machine. Dropped last, when no member uses the hosts' ports and folders any more.
+    hosts: Option<PointHosts>,
+}
+
+/// The processes of all members, wherever they run.
+trait MemberProcesses: Debug {
+    /// Starts a member that is down, and returns its command line.
+    fn start(&mut self, id: usize, network: &Network) -> io::Result<Vec<String>>;
+
+    /// Kills a member, and waits for its end.
+    fn kill(&mut self, id: usize);
+
+    /// Fails if a member has ended unasked. It does not wait.
+    fn check(&mut self) -> io::Result<()>;
+
+    fn signal(&self, id: usize, signal: Signal);
+
+    /// Returns whether a member has a thread that is not stopped; false for a member on another host, whose threads cannot be seen.
+    fn has_running_thread(&self, _id: usize) -> bool {
+        false
+    }
+
+    fn usage(&self, id: usize) -> MemberUsage;
+
+    fn last_words(&self, id: usize) -> String;
+}
+
+impl StartedMembers {
+    /// Reserves ports, finds the program and creates the folders, but starts no member.
+    pub(super) fn new(point: &Point, adapter: &'static dyn System, run: u64, network: &Network) -> io::Result<Self> {
+        let hosts = (point.cluster.placement == Placement::Hosts).then(|| PointHosts::of(point)).transpose()?;
+        let (mut reserved, mut addresses) = (Vec::new(), Vec::new());
+        for id in 0..point.cluster.replicas {
+            if let Some(hosts) = &hosts {
+                addresses.extend(hosts.reserve_exactly(point, id)?);
+                continue;
+            }
+            let id = NodeId(id as u32);
+            for _ in 0..PORTS {
+                let port = network.at(id, || reserve(network.address(point, id), true))??;
+                addresses.push(port.address);
+                reserved.push(port);
+            }
+        }
+        let ports = ports_of(&addresses);
+        let processes: Box<dyn MemberProcesses> = match &hosts {
+            Some(hosts) => Box::new(HostedMembers::new(point, hosts, &addresses)?),
+            None => Box::new(LocalMembers::new(point, adapter, run, &ports)?),
+        };
+        let driver = Driver::of(point, network)?;
+        Ok(Self {
+            driver,
+            processes,
+            is_up: vec![false; ports.len()],
+            ports,
+            command: Vec::new(),
+            _reserved: reserved,
+            hosts,
+        })
+    }
+
+    /// Starts a member that is down.
+    pub(super) fn start(&mut self, id: usize, network: &Network) -> io::Result<()> {
+        let command = self.processes.start(id, network)?;
+        self.is_up[id] = true;
+        if id == 0 {
+            self.command = command;
+        }
+        Ok(())
+    }
+
+    pub(super) fn kill(&mut self, id: usize) {
+        self.processes.kill(id);
+        self.is_up[id] = false;
+    }
+
+    /// # Errors
+    /// A member has ended unasked, or a host is lost.
+    pub(super) fn check(&mut self) -> io::Result<()> {
+        self.hosts.as_ref().map_or(Ok(()), PointHosts::check)?;
+        self.processes.check()?;
+        self.driver.as_mut().map_or(Ok(()), Driver::check)
+    }
+
+    /// Returns the observations of the hosts, given the reports of all nodes; `None` on this machine.
+    pub(super) fn hosts_report(&mut self, point: &Point, nodes: &[NodeReport]) -> io::Result<Option<HostsReport>> {
+        let Some(hosts) = &self.hosts else { return Ok(None) };
+        // The usage of a member that has failed meanwhile is unknown.
+        self.processes.check()?;
+        let cpu_ns: Vec<u64> = nodes.iter().map(|node| node.usage.cpu_ns).collect();
+        hosts.report(point, &cpu_ns, None).map(Some)
+    }
+
+    /// Makes each host observe its cores in the window.
+    pub(super) fn begin(&self, window: Window, clock: Clock) {
+        self.hosts.iter().for_each(|hosts| hosts.begin(window, clock));
+    }
+
+    pub(super) fn signal(&self, id: usize, signal: Signal) {
+        self.processes.signal(id, signal);
+    }
+
+    pub(super) fn has_running_thread(&self, id: usize) -> bool {
+        self.processes.has_running_thread(id)
+    }
+
+    pub(super) fn is_up(&self, id: usize) -> bool {
+        self.is_up[id]
+    }
+
+    pub(super) fn addresses(&self) -> Vec<MemberAddress> {
+        let address = |(id, ports): (usize, &MemberPorts)| {
+            let place = self.hosts.as_ref().map(|hosts| format!(" on {}", hosts.name(id))).unwrap_or_default();
+            match &self.driver {
+                Some(driver) => {
+                    MemberAddress::fixed(format!("member {id}{place} (through the driver)"), driver.address())
+                }
+                None => MemberAddress::fixed(format!("member {id}{place}"), ports.client),
+            }
+        };
+        self.ports.iter().enumerate().map(address).collect()
+    }
+
+    /// Returns the CPU time of all incarnations of a member, in the kernel's ticks of about 10 ms.
+    pub(super) fn cpu_ns(&self, id: usize) -> u64 {
+        self.processes.usage(id).cpu_ns
+    }
+
+    pub(super) fn peak_rss_bytes(&self, id: usize) -> u64 {
+        self.processes.usage(id).peak_rss_bytes
+    }
+
+    /// Quotes the lines of a member's output that may explain a failure; empty without any.
+    pub(super) fn last_words(&self, id: usize) -> String {
+        self.processes.last_words(id)
+    }
+}
+
+/// Checks that the connected hosts can start the members of these points.
+///
+/// # Errors
+/// A host lacks the program, the address or a port. The message names each host that lacks the program.
+pub fn try_hosts(points: &[Point]) -> io::Result<()> {
+    let mut tried = Vec::new();
+    for point in points.iter().filter(|point| point.cluster.placement == Placement::Hosts) {
+        let Some(info) = point.cluster.protocol.info().system else { continue };
+        let needs = (point.cluster.protocol, point.cluster.replicas, &point.settings);
+        if !tried.contains(&needs) {
+            tried.push(needs);
+            StartedMembers::new(point, info.adapter, fresh_run(), &Network::default())?;
+        }
+    }
+    Ok(())
+}
+
+/// Groups the addresses of all members, which are in the order of their ids.
+fn ports_of(addresses: &[SocketAddr]) -> Vec<MemberPorts> {
+    addresses.chunks(PORTS).map(|own| MemberPorts { client: own[0], peers: [own[1], own[2]] }).collect()
+}
+
+/// The number of addresses in [`MemberPorts`].
+const PORTS: usize = 3;

@@ -1,0 +1,117 @@
+//! Systems that a user describes in a TOML file: the parser of that file, the commands that start a member, the wire protocols
+//! `lines` and HTTP, and the results that only these systems have. The rules and the check of all systems apply to them too.
+
+pub(crate) mod description;
+pub(crate) mod encoding;
+pub(crate) mod http;
+mod lines;
+pub(crate) mod parse;
+mod parse_http;
+pub(crate) mod placeholders;
+pub(crate) mod quoting;
+mod reader;
+mod results;
+mod scope;
+pub(crate) mod template;
+#[cfg(test)]
+mod tests;
+
+use quorumbench_protocols::Feature;
+
+use crate::bundled::configs;
+use crate::families::systems::described::description::{CONNECTIONS, Description};
+use crate::families::systems::described::encoding::MIN_UNIQUE_VALUE_BYTES;
+use crate::registry::{Family, OwnSetting, ProtocolInfo, SYSTEM_SETTINGS, SettingForm, SystemInfo};
+use crate::spec::checks::conflict::Conflict;
+use crate::spec::keys::{CLIENTS, ENTRY, MODE, PAYLOAD, PROTOCOL};
+use crate::spec::{DescriptionFile, EntryName, Key, Point, ReadsMode, Spec, SpecError};
+
+pub(crate) static FAMILY: Family = Family {
+    conflict,
+    preflight: |point| point.description().map_or(Ok(()), |description| description.find_driver(point)),
+    subject: "your own system",
+    configs: configs!("system-curve" "system-failover" "system-gate"),
+    part: Some(results::PART),
+    warning_kinds: results::WARNING_KINDS,
+    ..Family::EMPTY
+};
+
+/// Parses a description, and returns its `ProtocolInfo`, which lives as long as the program.
+pub(crate) fn info_of(file: &DescriptionFile) -> Result<&'static ProtocolInfo, SpecError> {
+    let (description, lender) = parse::parse(file)?;
+    Ok(Box::leak(Box::new(info(Box::leak(Box::new(description)), lender))))
+}
+
+/// Describes a system. `lender` is the built-in one whose wire protocol it has.
+fn info(description: &'static Description, lender: Option<&ProtocolInfo>) -> ProtocolInfo {
+    let mut system = SystemInfo { description: Some(description), ..SystemInfo::new(description) };
+    system.connections_key = description.http().map(|_| CONNECTIONS);
+    if let Some(SystemInfo { needs_keys, warm_up_writes, stale_reads, .. }) = lender.and_then(|info| info.system) {
+        system = SystemInfo { needs_keys, warm_up_writes, stale_reads, ..system };
+    }
+    let mut settings = SYSTEM_SETTINGS.to_vec();
+    settings.extend(description.http().map(|_| CONNECTIONS_SETTING));
+    for (name, default) in &description.settings {
+        settings.push(OwnSetting::new(name, SettingForm::Axis, default, "a setting of the system's description"));
+    }
+    let features: &[Feature] = match lender {
+        Some(info) => {
+            info.features.iter().copied().filter(|&feature| feature != Feature::Transfer).collect::<Vec<_>>().leak()
+        }
+        None if description.http().is_some_and(|api| api.stale_get.is_none()) => &[Feature::IndexReads],
+        None => &[Feature::IndexReads, Feature::StaleReads],
+    };
+    ProtocolInfo {
+        features,
+        settings: settings.leak(),
+        min_checked_value_bytes: MIN_UNIQUE_VALUE_BYTES,
+        ..ProtocolInfo::of_system(&description.name, "system: described by a file that --system names", system)
+    }
+}
+
+fn conflict(point: &Point) -> Option<Conflict> {
+    let description = point.description()?;
+    let system = point.cluster.protocol;
+    let own_key = |name| Spec::keys().iter().copied().find(|key| key.section == system.name() && key.name == name);
+    let refused = |key: &'static Key, why: &str, help: &str| {
+        Some(Conflict { keys: [key, &PROTOCOL], message: format!("{key} {why}"), help: help.into() })
+    };
+    if point.is_attached() {
+        return refused(
+            own_key("endpoints")?,
+            "names a running cluster, which a description cannot measure",
+            "leave it out",
+        );
+    }
+    if description.has_text_protocol() && point.payloads().smallest() == 0 {
+        return refused(
+            &PAYLOAD,
+            &format!("has empty values, which {system} cannot tell from absent keys"),
+            "set it to at least 1B",
+        );
+    }
+    if description.driver.is_some() && point.cluster.entry != EntryName::Leader {
+        return refused(&ENTRY, &format!("chooses a member, but the driver of {system} does that"), "leave it out");
+    }
+    if point.reads.mode == ReadsMode::Stale && description.http()?.stale_get.is_none() {
+        return refused(&MODE, "is \"stale\", but the description has no such read", "add `http.stale_get` to it");
+    }
+    let connections = point.settings.count(CONNECTIONS).ok()?;
+    let min = point.load.clients as u64;
+    if !(min..=MAX_CONNECTIONS).contains(&connections) {
+        return refused(
+            own_key(CONNECTIONS)?,
+            &format!("must be from {min}, which is {CLIENTS}, to {MAX_CONNECTIONS}"),
+            "change it",
+        );
+    }
+    None
+}
+
+const CONNECTIONS_SETTING: OwnSetting = OwnSetting::new(
+    CONNECTIONS,
+    SettingForm::Axis,
+    "128",
+    "HTTP connections to each member, which the clients share; each has one request open at a time",
+);
+const MAX_CONNECTIONS: u64 = 4096;

@@ -1,0 +1,241 @@
+//! Parses and validates a description. Whatever it accepts has an effect.
+
+use std::path::{Component, Path, PathBuf};
+
+use super::parse_http;
+use super::reader::{Entry, Table, parse_toml};
+use super::scope::{Place, Scope};
+use crate::families::systems::described::description::{CONNECTIONS, Description, Wire};
+use crate::families::systems::described::placeholders::{DURABILITY, ELECTION_MS, HEARTBEAT_MS, MemberList, OF_DRIVER};
+use crate::families::systems::described::template::Template;
+use crate::registry::{self, ProtocolInfo, SYSTEM_SETTINGS};
+use crate::spec::{DescriptionFile, Durability, Source, SpecError, kind_of};
+use crate::text::folded;
+
+const KEYS: [&str; 11] =
+    ["name", "start", "join", "driver", "durability", "wire", "settings", "lists", "files", "env", "http"];
+
+/// Returns a description, and the built-in system whose wire protocol it has.
+pub(crate) fn parse(file: &DescriptionFile) -> Result<(Description, Option<&'static ProtocolInfo>), SpecError> {
+    let source = Source { file: shown_path(&file.path), text: &file.text };
+    let document = parse_toml(&source)?;
+    let table = Entry::whole(&source, &document).table()?.only(&KEYS, &advice)?;
+    let name = name(table.required("name", "\"my-store\"")?)?;
+    let mut scope = Scope::default();
+    let (setting_entries, list_entries) = (table.entries_of("settings")?, table.entries_of("lists")?);
+    let settings = setting_entries.iter().map(|entry| setting(entry, &mut scope)).collect::<Result<_, _>>()?;
+    let lists = list_entries.iter().map(|entry| list(entry, &mut scope)).collect::<Result<_, _>>()?;
+    let start_entry = table.required("start", "[\"./server\", \"--listen={client}\"]")?;
+    let start = command(start_entry, &mut scope, Place::Member)?;
+    let join = table.get("join").map(|entry| command(entry, &mut scope, Place::Member)).transpose()?;
+    let driver = table.get("driver").map(|entry| command(entry, &mut scope, Place::Driver)).transpose()?;
+    let variables =
+        table.entries_of("env")?.iter().map(|entry| variable(entry, &mut scope)).collect::<Result<_, _>>()?;
+    let files = table
+        .entries_of("files")?
+        .iter()
+        .map(|entry| files(entry, Path::new(""), &mut scope))
+        .collect::<Result<Vec<_>, _>>()?;
+    match table.get("driver") {
+        Some(entry) if !OF_DRIVER.iter().any(|name| scope.is_used(name)) => {
+            return Err(entry.error("does not say where to listen", "pass it {driver}, or {driver_port}"));
+        }
+        None if !scope.is_used("client") && !scope.is_used("client_port") => {
+            return Err(start_entry
+                .error("does not say where to listen for clients", "pass it {client}, or {host} and {client_port}"));
+        }
+        _ => {}
+    }
+    let (wire, lender) = wire(&table, &mut scope)?;
+    if let Some(unused) = setting_entries.iter().chain(&list_entries).find(|entry| !scope.is_used(entry.name)) {
+        return Err(unused.name_error(
+            "is used by no template",
+            &format!("write {{{}}} where it belongs, or leave it out", unused.name),
+        ));
+    }
+    let description = Description {
+        file: file.clone(),
+        name,
+        start,
+        join,
+        driver,
+        variables,
+        files: files.concat(),
+        lists,
+        settings,
+        durability: durability(&table, &scope)?,
+        takes_election_timeout: scope.is_used(ELECTION_MS),
+        takes_heartbeat: scope.is_used(HEARTBEAT_MS),
+        wire,
+    };
+    Ok((description, lender))
+}
+
+/// Returns a path relative to the current folder, if it is within that.
+fn shown_path(path: &Path) -> String {
+    let current = std::env::current_dir().unwrap_or_default();
+    path.strip_prefix(current).unwrap_or(path).display().to_string()
+}
+
+/// Returns the help for a key that a description lacks on purpose, or has elsewhere.
+fn advice(key: &str) -> Option<String> {
+    let help = match key {
+        "endpoints" => "a description starts its members, and cannot measure a running cluster",
+        "tls" | "ca" | "cert" => "descriptions do not support TLS; start the members without it, or use a driver",
+        "cas" | "swap" | "compare_and_swap" => "descriptions do not support compare-and-swap; leave it out",
+        "transfer" => "descriptions do not support leadership transfer; leave it out",
+        "cluster" | "load" | "run" | "faults" => {
+            "this is a key of a config; --system takes the description of a system"
+        }
+        CONNECTIONS => "set it in the config, or with --set connections=N",
+        _ if parse_http::KEYS.contains(&key) => "write it below `[http]`",
+        _ if KEYS.contains(&key) => "write it above `[http]`",
+        _ => return None,
+    };
+    Some(help.into())
+}
+
+fn name(entry: &Entry<'_>) -> Result<String, SpecError> {
+    let name = entry.text()?;
+    registry::check_protocol_name(name, &registry::known()).map_err(|why| entry.error(&why, "choose another"))?;
+    Ok(name.into())
+}
+
+fn check_own_name(entry: &Entry<'_>, scope: &Scope) -> Result<(), SpecError> {
+    registry::check_name(entry.name).map_err(|why| entry.name_error(&why, "rename it"))?;
+    if scope.is_taken(entry.name) {
+        return Err(entry.name_error("has the name of another placeholder", "rename it"));
+    }
+    Ok(())
+}
+
+fn setting(entry: &Entry<'_>, scope: &mut Scope) -> Result<(String, String), SpecError> {
+    check_own_name(entry, scope)?;
+    if entry.name == CONNECTIONS
+        || RESERVED.contains(&entry.name)
+        || SYSTEM_SETTINGS.iter().any(|it| it.name == entry.name)
+    {
+        return Err(entry.name_error("has the name of a key that systems have already", "rename it"));
+    }
+    if entry.items().is_some() {
+        return Err(
+            entry.error("is a default, and so cannot be a list", "list its values in the config, or with --set")
+        );
+    }
+    let default = entry.scalar().filter(|default| kind_of(default).is_some());
+    let wrong = || {
+        entry.error(
+            "must have the form of true, 4, 0.5, 10ms, 64KiB or one word",
+            "write any other text into the template",
+        )
+    };
+    scope.settings.push(entry.name.into());
+    Ok((entry.name.into(), default.ok_or_else(wrong)?))
+}
+
+/// Parses the template of a list's item, or a table with that and its options.
+fn list(entry: &Entry<'_>, scope: &mut Scope) -> Result<MemberList, SpecError> {
+    check_own_name(entry, scope)?;
+    let mut item = entry.clone();
+    let mut separator = ",";
+    let mut has_only_others = false;
+    if entry.is_table() {
+        let table = entry.table()?.only(&["item", "separator", "only_others"], &|_| None)?;
+        item = table.required("item", "\"{peer}\"")?.clone();
+        separator = table.get("separator").map_or(Ok(separator), Entry::text)?;
+        has_only_others = table.get("only_others").map_or(Ok(false), Entry::switch)?;
+    }
+    if item.text()?.len() + separator.len() > MAX_ITEM_BYTES {
+        return Err(entry.error(&format!("is longer than {MAX_ITEM_BYTES} bytes"), "shorten it"));
+    }
+    let item = scope.template(&item, item.text()?, Place::ListItem)?;
+    scope.lists.push(entry.name.into());
+    Ok(MemberList { name: entry.name.into(), item, separator: separator.into(), has_only_others })
+}
+
+fn command(entry: &Entry<'_>, scope: &mut Scope, place: Place) -> Result<Vec<Template>, SpecError> {
+    let words = entry.items().filter(|words| !words.is_empty()).ok_or_else(|| {
+        entry.error(
+            "must be a list of a program and its arguments",
+            "no shell splits it, so write it as in [\"./server\", \"--id={id}\"]",
+        )
+    })?;
+    words.iter().map(|word| scope.template(word, word.text()?, place)).collect()
+}
+
+fn variable(entry: &Entry<'_>, scope: &mut Scope) -> Result<(String, Template), SpecError> {
+    if entry.name.is_empty() || entry.name.contains(['=', '\0']) {
+        return Err(entry.name_error("is not the name of a variable", "rename it"));
+    }
+    Ok((entry.name.into(), scope.template(entry, entry.text()?, Place::Member)?))
+}
+
+/// Parses a file. TOML reads `files.zoo.cfg` as a table `zoo`, which continues the name that begins with `stem`.
+fn files(entry: &Entry<'_>, stem: &Path, scope: &mut Scope) -> Result<Vec<(PathBuf, Template)>, SpecError> {
+    let path = if stem.as_os_str().is_empty() {
+        entry.name.into()
+    } else {
+        PathBuf::from(format!("{}.{}", stem.display(), entry.name))
+    };
+    if entry.is_table() {
+        let nested =
+            entry.table()?.entries.iter().map(|entry| files(entry, &path, scope)).collect::<Result<Vec<_>, _>>()?;
+        return Ok(nested.concat());
+    }
+    let is_inside = path.components().all(|part| matches!(part, Component::Normal(_) | Component::CurDir));
+    if !is_inside || path.file_name().is_none() || entry.name.contains('\0') {
+        return Err(entry.name_error("is not a file in the member's folder", "write a relative path without `..`"));
+    }
+    Ok(vec![(path, scope.template(entry, entry.text()?, Place::Member)?)])
+}
+
+fn wire(table: &Table<'_>, scope: &mut Scope) -> Result<(Wire, Option<&'static ProtocolInfo>), SpecError> {
+    let named = table.get("wire").map(|entry| Ok::<_, SpecError>((entry, folded(entry.text()?)))).transpose()?;
+    let is_lines = table.get("http").is_none() && named.as_ref().is_none_or(|(_, name)| name == "lines");
+    if is_lines {
+        return Ok((Wire::Lines, None));
+    }
+    if let Some(driver) = table.get("driver") {
+        return Err(driver.name_error("serves `lines`, but the description has another wire protocol", "leave one out"));
+    }
+    let Some((entry, name)) = named.filter(|(_, name)| name != "http") else {
+        let http = table.get("http").ok_or_else(|| table.missing("[http]", "add it, with `put` and `get`"))?;
+        let api = parse_http::parse(&http.table()?.only(&parse_http::KEYS, &advice)?, scope)?;
+        return Ok((Wire::Http(Box::new(api)), None));
+    };
+    if table.get("http").is_some() {
+        return Err(entry.error("names another wire protocol than `[http]`", "leave one out"));
+    }
+    match registry::built_in().find(|info| info.name == name).and_then(|info| Some((info, info.system?))) {
+        Some((info, system)) => Ok((Wire::Of(system.adapter), Some(info))),
+        None => Err(entry.error(
+            "must be \"lines\", \"http\", \"etcd\" or \"zookeeper\"",
+            "a system with another protocol, such as RESP or its own gRPC, needs a `driver`",
+        )),
+    }
+}
+
+fn durability(table: &Table<'_>, scope: &Scope) -> Result<Option<Durability>, SpecError> {
+    const VALUES: &str = "\"fsync\", \"page-cache\" or \"none\"";
+    match (table.get(DURABILITY), scope.is_used(DURABILITY)) {
+        (None, true) => Ok(None),
+        (None, false) => {
+            let help = format!(
+                "say where a write is before it is acknowledged, as {VALUES}; or pass {{{DURABILITY}}} to the members"
+            );
+            Err(table.missing(DURABILITY, &help))
+        }
+        (Some(entry), true) => {
+            Err(entry.name_error("is fixed, but a template passes {durability} on", "leave one out"))
+        }
+        (Some(entry), false) => {
+            let written = folded(entry.text()?);
+            let found = Durability::ALL.iter().copied().find(|each| folded(each.name()) == written);
+            found.map(Some).ok_or_else(|| entry.error(&format!("must be {VALUES}"), "choose one"))
+        }
+    }
+}
+
+/// Keys of the built-in systems, which shared code reads from the table of any system.
+const RESERVED: [&str; 5] = ["ca", "cert", "user", "quota", "keepalive_time"];
+const MAX_ITEM_BYTES: usize = 1000;

@@ -1,0 +1,102 @@
+//! The values of the placeholders that describe a member and its cluster.
+
+use std::path::Path;
+
+use quorumbench_protocols::Settings;
+
+use super::template::Template;
+use crate::families::systems::adapter::SystemSettings;
+use crate::spec::duration_text;
+
+/// Placeholders that differ between members. Those of the first member also exist with the prefix `first.`.
+pub(crate) const OF_MEMBER: [&str; 9] =
+    ["id", "number", "host", "client", "client_port", "peer", "peer_port", "peer2", "peer2_port"];
+pub(crate) const OF_CLUSTER: [&str; 4] = ["members", ELECTION_MS, HEARTBEAT_MS, DURABILITY];
+pub(crate) const FIRST: &str = "first.";
+pub(crate) const ELECTION_MS: &str = "election_ms";
+pub(crate) const HEARTBEAT_MS: &str = "heartbeat_ms";
+pub(crate) const DURABILITY: &str = "durability";
+/// The folder of the description.
+pub(crate) const HERE: &str = "here";
+/// The folder in which the process runs.
+pub(crate) const FOLDER: &str = "folder";
+pub(crate) const OF_DRIVER: [&str; 2] = ["driver", "driver_port"];
+
+/// A placeholder that stands for one item for each member.
+#[derive(Clone, Debug)]
+pub(crate) struct MemberList {
+    pub(crate) name: String,
+    pub(crate) item: Template,
+    pub(crate) separator: String,
+    /// True if it leaves out the member whose template it is in.
+    pub(crate) has_only_others: bool,
+}
+
+/// The values for the templates of one member, which `settings` names.
+#[derive(Clone, Copy)]
+pub(super) struct Placeholders<'a> {
+    pub(super) settings: &'a SystemSettings,
+    pub(super) lists: &'a [MemberList],
+    pub(super) here: &'a Path,
+    /// `None` in requests.
+    pub(super) folder: Option<&'a Path>,
+}
+
+impl Placeholders<'_> {
+    /// Replaces all placeholders except those of a request's key and value.
+    pub(super) fn fill(&self, template: &Template) -> Template {
+        template.fill(&|name| match self.lists.iter().find(|list| list.name == name) {
+            Some(list) => Some(self.join(list)),
+            None => self.value(name, self.settings.member),
+        })
+    }
+
+    pub(super) fn render(&self, template: &Template) -> String {
+        self.fill(template).to_text()
+    }
+
+    fn join(&self, list: &MemberList) -> String {
+        let members = 0..self.settings.cluster.len();
+        let listed = members.filter(|&member| !list.has_only_others || member != self.settings.member);
+        let items: Vec<String> =
+            listed.map(|member| list.item.fill(&|name| self.value(name, member)).to_text()).collect();
+        items.join(&list.separator)
+    }
+
+    fn value(&self, name: &str, member: usize) -> Option<String> {
+        let settings = self.settings;
+        if let Some(name) = name.strip_prefix(FIRST) {
+            return self.value(name, settings.first_leader);
+        }
+        let ports = settings.cluster.get(member)?;
+        Some(match name {
+            "id" => member.to_string(),
+            "number" => (member + 1).to_string(),
+            "host" => ports.client.ip().to_string(),
+            "client" => ports.client.to_string(),
+            "client_port" => ports.client.port().to_string(),
+            "peer" => ports.peers[0].to_string(),
+            "peer_port" => ports.peers[0].port().to_string(),
+            "peer2" => ports.peers[1].to_string(),
+            "peer2_port" => ports.peers[1].port().to_string(),
+            "members" => settings.cluster.len().to_string(),
+            "driver" => settings.driver?.to_string(),
+            "driver_port" => settings.driver?.port().to_string(),
+            ELECTION_MS => settings.election_timeout.as_millis().to_string(),
+            HEARTBEAT_MS => settings.heartbeat.as_millis().to_string(),
+            DURABILITY => settings.durability.name().into(),
+            HERE => self.here.display().to_string(),
+            FOLDER => self.folder?.display().to_string(),
+            _ => return setting_text(&settings.own, name),
+        })
+    }
+}
+
+/// Returns a setting as programs usually take it. A size is a number of bytes.
+fn setting_text(own: &Settings, name: &str) -> Option<String> {
+    let text = own.count(name).map(|count| count.to_string());
+    let text = text.or_else(|_| own.switch(name).map(|is_on| is_on.to_string()));
+    let text = text.or_else(|_| own.number(name).map(|number| number.to_string()));
+    let text = text.or_else(|_| own.duration(name).map(duration_text));
+    text.or_else(|_| own.text(name).map(str::to_owned)).ok()
+}
