@@ -19,7 +19,8 @@
 //! | `packets` | emulated links that carry real packets |
 //! | [`remote`] | other machines: reaching them, and the agent on each |
 //! | [`cluster`] | one point, run: threads, processes, virtual time, links, faults |
-//! | [`results`] | stored results, and the warnings and doubts about them |
+//! | [`results`] | stored results |
+//! | [`diagnosis`] | the warnings, doubts and bottleneck of a result |
 //! | [`runner`] | the interface between a run and a kind of experiment |
 //! | [`trials`] | parts that trials among many nodes share: hosts on real transports, links, limits, threads |
 //! | [`sim`] | the simulator: seeded faults, and checks of every safety property |
@@ -46,6 +47,7 @@ pub mod process;
 pub mod remote;
 
 pub mod cluster;
+pub mod diagnosis;
 pub mod results;
 pub mod runner;
 

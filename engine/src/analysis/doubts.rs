@@ -1,10 +1,9 @@
 //! The doubts about the figures of a point, over its repetitions.
 
+use quorumbench_harness::diagnosis::doubts::{Doubt, FLAGGED, POLLED, WarningKind, doubts, is_cut_short, warned};
+use quorumbench_harness::diagnosis::warnings::{GENERATOR_LIMITED, OVERLOADED};
 use quorumbench_harness::figures::{Combine, Figure, Scale};
-use quorumbench_harness::results::Percentiles;
-use quorumbench_harness::results::PointWarning;
-use quorumbench_harness::results::doubts::{Doubt, FLAGGED, POLLED, WarningKind, doubts, is_cut_short, warned};
-use quorumbench_harness::results::warnings::{GENERATOR_LIMITED, OVERLOADED};
+use quorumbench_harness::results::{Percentiles, PointWarning};
 use quorumbench_harness::sorting::SharedSort;
 use quorumbench_harness::spec::MIN_ROUNDS;
 use serde::Deserialize;

@@ -1,9 +1,9 @@
 //! Limits on figures, such as `p99<5ms`, of which an SLO consists.
 
+use quorumbench_harness::diagnosis::doubts::failing;
+use quorumbench_harness::diagnosis::warnings::{OVERLOADED, commands_beyond};
 use quorumbench_harness::figures::{COMMANDS, Combine, Figure, ResultKind, Scale};
 use quorumbench_harness::results::StoredRun;
-use quorumbench_harness::results::doubts::failing;
-use quorumbench_harness::results::warnings::{OVERLOADED, commands_beyond};
 use quorumbench_harness::spec::{OperationKind, Question, Spec, duration_ns, figure_help, size_bytes};
 use quorumbench_harness::text::terminal::visible;
 use quorumbench_harness::text::{folded, joined};

@@ -138,7 +138,9 @@ pub mod results {
 
     /// Warnings: reasons to doubt a figure, stored next to it.
     pub mod warnings {
-        pub use quorumbench_harness::results::warnings::{PERCENTILES, Warning, of_epidemic, samples_needed, warnings};
+        pub use quorumbench_harness::diagnosis::warnings::{
+            PERCENTILES, Warning, of_epidemic, samples_needed, warnings,
+        };
     }
 }
 

@@ -5,8 +5,8 @@ use std::path::PathBuf;
 
 use clap::Args;
 use quorumbench_harness::bundled::{self, BundledConfig};
+use quorumbench_harness::diagnosis::doubts::{reference as warnings, warning_kinds};
 use quorumbench_harness::figures::{self, Figure};
-use quorumbench_harness::results::doubts::{reference as warnings, warning_kinds};
 use quorumbench_harness::spec::{keys::reference, question};
 use quorumbench_harness::text::console::{CommandError, print};
 use quorumbench_harness::text::program;

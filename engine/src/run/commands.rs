@@ -5,17 +5,20 @@ use std::sync::atomic::AtomicBool;
 
 use quorumbench_harness::check::witness::{Claim, Trace, WitnessViolation};
 use quorumbench_harness::cluster::{self, Connections, DriveError, Extras, Measured, Phase};
+use quorumbench_harness::diagnosis::doubts::named;
+use quorumbench_harness::diagnosis::rules::elections::timeout_too_short;
+use quorumbench_harness::diagnosis::rules::hot_key::hot_key;
+use quorumbench_harness::diagnosis::rules::lag::lagging_replica;
+use quorumbench_harness::diagnosis::rules::{hosts as placed, settings, stalls};
+use quorumbench_harness::diagnosis::warnings::{
+    LIVELOCK, NOT_LINEARIZABLE, OVERLOADED, PARTIAL, UNCHECKED, VIOLATED, Warning, early_overload, warnings,
+};
 use quorumbench_harness::host;
 use quorumbench_harness::host::instructions::Instructions;
 use quorumbench_harness::registry::{self, Findings};
-use quorumbench_harness::results::doubts::named;
 use quorumbench_harness::results::searched::SearchedCurve;
-use quorumbench_harness::results::warnings::{
-    LIVELOCK, NOT_LINEARIZABLE, OVERLOADED, PARTIAL, UNCHECKED, VIOLATED, Warning, early_overload, warnings,
-};
 use quorumbench_harness::results::{
-    Bottleneck, ByOperation, ByRegion, FamilyParts, OwnCount, PointLine, PointRecord, PointWarning, Resource, hot_key,
-    lagging_replica, timeout_too_short,
+    Bottleneck, ByOperation, ByRegion, FamilyParts, OwnCount, PointLine, PointRecord, PointWarning, Resource,
 };
 use quorumbench_harness::runner::Runner;
 use quorumbench_harness::runner::finished::{Finished, RunError};
@@ -27,8 +30,8 @@ use quorumbench_node::measure::live::Live;
 use quorumbench_protocols::ReadMode;
 use serde_json::Value as Json;
 
+use crate::run::figures;
 use crate::run::hosts::run_of;
-use crate::run::{figures, placed, settings, stalls};
 
 /// Returns the runner of a point: that of a family, or else the one with clients and a cluster.
 pub(super) fn runner_of(point: &Point) -> &'static dyn Runner {

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use quorumbench_harness::cluster::{self, Event, FaultReport, LinkLine, Measured, Outcome, PacketsReport, Usage};
+use quorumbench_harness::diagnosis::warnings::{CPU_QUOTA, GENERATOR_LIMITED, OVERLOADED, Warning};
 use quorumbench_harness::host::disk::Disk;
-use quorumbench_harness::results::warnings::{CPU_QUOTA, GENERATOR_LIMITED, OVERLOADED, Warning};
 use quorumbench_harness::results::{
     CommandCost, EventLine, FaultLine, Histograms, Leaders, LinkStats, POINT_SCHEMA, Packets, Percentiles, PointRecord,
     PointWarning, Polling, StorageStats, TransactionResult, encode_histogram,

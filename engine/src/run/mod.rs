@@ -26,14 +26,11 @@ mod ladder;
 mod notes;
 mod order;
 mod output;
-mod placed;
 mod plan;
 mod rate_search;
 mod rates;
 mod resume;
 pub(crate) mod search;
-mod settings;
-mod stalls;
 mod sweep;
 pub(crate) mod systems;
 

@@ -4,10 +4,10 @@ use std::env;
 use std::fmt::Write as _;
 use std::path::Path;
 
+use quorumbench_harness::diagnosis::warnings::PARTIAL;
 use quorumbench_harness::figures::Figure;
 use quorumbench_harness::remote;
 use quorumbench_harness::results::searched::SEARCHED;
-use quorumbench_harness::results::warnings::PARTIAL;
 use quorumbench_harness::results::{PointRecord, PointResult, RUN_SCHEMA, StoredRun, read_manifest};
 use quorumbench_harness::spec::Spec;
 use quorumbench_harness::text::console::{CommandError, exit, note, print, print_coloured, say};

@@ -13,8 +13,8 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use quorumbench_harness::cluster::{self, DriveError, Extras, Measured};
+use quorumbench_harness::diagnosis::warnings::warnings;
 use quorumbench_harness::results::searched::{Probe, SearchedCurve};
-use quorumbench_harness::results::warnings::warnings;
 use quorumbench_harness::results::{PointRecord, Shortfall};
 use quorumbench_harness::runner::Prober;
 use quorumbench_harness::runner::job::PointRun;

@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use quorumbench_harness::diagnosis::doubts::{Source, failing, named, warned};
 use quorumbench_harness::figures::{Figure, ResultKind};
 use quorumbench_harness::results::PointRecord;
-use quorumbench_harness::results::doubts::{Source, failing, named, warned};
 use quorumbench_harness::spec::SpecError;
 use quorumbench_harness::text::console::{note, shown, typed};
 use quorumbench_harness::text::{thousands, time_text};

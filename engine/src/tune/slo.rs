@@ -2,9 +2,9 @@
 
 use std::fmt;
 
+use quorumbench_harness::diagnosis::doubts::{ENDLESS, named};
+use quorumbench_harness::diagnosis::warnings::OVERLOADED;
 use quorumbench_harness::figures::{COMMANDS, Figure};
-use quorumbench_harness::results::doubts::{ENDLESS, named};
-use quorumbench_harness::results::warnings::OVERLOADED;
 use quorumbench_harness::spec::Spec;
 use quorumbench_harness::text::{joined, thousands};
 use serde::{Deserialize, Serialize};

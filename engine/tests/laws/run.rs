@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use quorumbench::spec::{Point, Spec};
-use quorumbench_harness::results::doubts::{WarningSeverity, warning_kinds};
+use quorumbench_harness::diagnosis::doubts::{WarningSeverity, warning_kinds};
 use serde_json::{Value as Json, json};
 
 use super::broken::{Broken, require, run_safely};

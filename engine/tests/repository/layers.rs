@@ -29,6 +29,7 @@ const LAYERS: [(&str, &[&str]); 3] = [
             "remote",
             "cluster",
             "results",
+            "diagnosis",
             "runner",
             "trials",
             "sim",
@@ -83,7 +84,7 @@ fn assert_layered(folder: &str, layers: &[&str]) {
 
 /// The folders that `registry/` imports: the families, and the types in their descriptions.
 const IMPORTED_BY_REGISTRY: &[&str] =
-    &["bundled", "check", "cluster", "families", "figures", "results", "runner", "sim", "spec", "trials"];
+    &["bundled", "check", "cluster", "diagnosis", "families", "figures", "results", "runner", "sim", "spec", "trials"];
 /// The files outside of `families/` that import `registry`.
 const MAX_REGISTRY_USERS: usize = 33;
 

@@ -152,7 +152,7 @@ fn one_file_names_the_warning_of_overload() {
     let names_it = |text: &str| text.split("mod tests {").next().is_some_and(|code| code.contains("\"overloaded"));
     let files: Vec<_> =
         sources().into_iter().filter(|(path, text)| is_source(path) && names_it(text)).map(|(path, _)| path).collect();
-    assert_eq!(files, ["engine/harness/src/results/warnings.rs"]);
+    assert_eq!(files, ["engine/harness/src/results/point_warning.rs"]);
 }
 
 #[test]

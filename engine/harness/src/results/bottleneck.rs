@@ -4,8 +4,6 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
-mod rules;
-
 /// The resource that limited an overloaded point or a closed loop.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[doc(hidden)]
@@ -63,7 +61,7 @@ impl Bottleneck {
         format!("{}{place}: {}.{remedy}", self.name, self.evidence)
     }
 
-    fn new(resource: Resource, name: &str, evidence: String, remedy: &str) -> Self {
+    pub(crate) fn new(resource: Resource, name: &str, evidence: String, remedy: &str) -> Self {
         Self { resource, name: name.into(), evidence, remedy: remedy.into() }
     }
 }

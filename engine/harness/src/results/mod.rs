@@ -5,10 +5,7 @@
 
 mod bottleneck;
 mod counters;
-pub mod doubts;
-mod elections;
 mod encode;
-mod lag;
 mod latest;
 mod line;
 mod machines;
@@ -23,18 +20,15 @@ mod shortfall;
 pub mod store;
 mod stored;
 mod trials;
-pub mod warnings;
 
 pub use bottleneck::{Bottleneck, Resource};
 pub use counters::OwnCount;
-pub use elections::timeout_too_short;
 pub use encode::{decode_histogram, encode_histogram};
 pub use encode::{log_head, log_line};
-pub use lag::lagging_replica;
 pub use latest::{RESULTS, latest_runs};
 pub use line::{FamilyParts, PointLine};
 pub use machines::Machines;
-pub use operations::{ByOperation, hot_key};
+pub use operations::ByOperation;
 pub use percentiles::Percentiles;
 pub(crate) use percentiles::number_or_nan;
 pub(crate) use point::axis_text;
@@ -44,7 +38,8 @@ pub use point::{
 };
 #[doc(hidden)]
 pub use point::{CommandCost as Cost, LinkStats as Link, StorageStats as Storage};
-pub use point_warning::PointWarning;
+pub(crate) use point_warning::SATURATED;
+pub use point_warning::{CPU_QUOTA, OVERLOADED, PointWarning};
 pub use record::{HostsLine, PointRecord, Steps};
 pub use regions::ByRegion;
 pub use shortfall::Shortfall;

@@ -4,8 +4,8 @@ use serde::{Deserialize, Serialize};
 
 use super::encode::decode_histogram;
 use super::percentiles::Percentiles;
+use super::point_warning::{CPU_QUOTA, OVERLOADED, SATURATED};
 use super::record::PointRecord;
-use super::warnings::{CPU_QUOTA, OVERLOADED, SATURATED};
 
 /// The cause for which a rate did not hold. Only the first says anything about the protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -49,7 +49,7 @@ impl PointRecord {
     }
 
     /// Returns whether the load is a stream of gossip, and not commands.
-    pub(super) fn is_stream(&self) -> bool {
+    pub(crate) fn is_stream(&self) -> bool {
         self.axes.get("stream").is_some_and(|stream| *stream == true)
     }
 

@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use super::finished::RunError;
+use crate::diagnosis::doubts::warned;
+use crate::diagnosis::warnings::Warning;
 use crate::figures::Figure;
 use crate::host::at_home;
 use crate::host::disk::Disk;
 use crate::host::instructions::Instructions;
 use crate::remote;
-use crate::results::doubts::warned;
-use crate::results::warnings::Warning;
 use crate::results::{Floor, Percentiles, PointRecord};
 use crate::spec::{Durability, FirstLeader, Point, ProtocolName, Spec};
 

@@ -2,9 +2,9 @@
 
 use std::env;
 
+use quorumbench_harness::diagnosis::doubts::{Telling, warning_kinds};
+use quorumbench_harness::diagnosis::warnings::BUSY_MACHINE;
 use quorumbench_harness::figures::{Figure, ResultKind};
-use quorumbench_harness::results::doubts::{Telling, warning_kinds};
-use quorumbench_harness::results::warnings::BUSY_MACHINE;
 use quorumbench_harness::results::{Coordinates, PointWarning, Resource, StoredRun, WORLD};
 use quorumbench_harness::spec::keys::value::AUTO;
 use quorumbench_harness::spec::{MAX_ROUNDS, ProtocolName};

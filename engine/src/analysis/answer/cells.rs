@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorumbench_harness::diagnosis::doubts::{Doubt, ENDLESS, LOWER_BOUNDS, WarningKind, WarningSeverity};
 use quorumbench_harness::figures::{Figure, ResultKind};
-use quorumbench_harness::results::doubts::{Doubt, ENDLESS, LOWER_BOUNDS, WarningKind, WarningSeverity};
 use quorumbench_harness::results::{Coordinates, WORLD};
 use quorumbench_harness::sorting::{InsertAll, SharedSort};
 use quorumbench_harness::spec::Question;

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use quorumbench_harness::diagnosis::doubts::WarningSeverity;
+use quorumbench_harness::diagnosis::warnings::OVERLOADED;
 use quorumbench_harness::figures::Figure;
-use quorumbench_harness::results::doubts::WarningSeverity;
-use quorumbench_harness::results::warnings::OVERLOADED;
 use quorumbench_harness::results::{Coordinates, WORLD};
 use quorumbench_harness::sorting::InsertAll;
 use quorumbench_harness::spec::Question;

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use quorumbench_harness::diagnosis::doubts::{WarningKind, WarningSeverity};
 use quorumbench_harness::figures::Figure;
 use quorumbench_harness::results::Coordinates;
-use quorumbench_harness::results::doubts::{WarningKind, WarningSeverity};
 use quorumbench_harness::sorting::SharedSort;
 
 use super::cells::{Cell, Cells, Row};

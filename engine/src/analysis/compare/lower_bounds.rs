@@ -1,8 +1,8 @@
 //! Values that are only lower bounds, such as a downtime that lasted until the run ended.
 
+use quorumbench_harness::diagnosis::doubts::is_cut_short;
 use quorumbench_harness::figures::Figure;
 use quorumbench_harness::results::StoredRun;
-use quorumbench_harness::results::doubts::is_cut_short;
 use serde_json::Value as Json;
 
 use crate::analysis::estimate::Estimate;

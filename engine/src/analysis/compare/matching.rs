@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorumbench_harness::diagnosis::doubts::doubts;
+use quorumbench_harness::diagnosis::warnings::BUSY_MACHINE;
 use quorumbench_harness::figures::{ResultKind, void};
 use quorumbench_harness::host::fingerprint::CARGO_PROFILE;
-use quorumbench_harness::results::doubts::doubts;
-use quorumbench_harness::results::warnings::BUSY_MACHINE;
 use quorumbench_harness::results::{Coordinates, Leaders, StoredRun, THREADS, WORLD, counter_of, default_of};
 use quorumbench_harness::sorting::InsertAll;
 use quorumbench_harness::spec::ThreadsName;

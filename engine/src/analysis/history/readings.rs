@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use quorumbench_harness::diagnosis::warnings::BUSY_MACHINE;
 use quorumbench_harness::figures::Combine;
 use quorumbench_harness::host::Interference;
-use quorumbench_harness::results::warnings::BUSY_MACHINE;
 use quorumbench_harness::results::{Coordinates, PointWarning, StoredRun, WORLD, counter_of};
 use quorumbench_harness::sorting::{InsertAll, SharedSort};
 use serde::Deserialize;

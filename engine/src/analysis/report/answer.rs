@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use quorumbench_harness::results::doubts::warned;
+use quorumbench_harness::diagnosis::doubts::warned;
 use quorumbench_harness::results::{PointRecord, StoredRun};
 use quorumbench_harness::text::joined;
 use serde_json::Value as Json;

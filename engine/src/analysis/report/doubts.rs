@@ -8,7 +8,7 @@ use quorumbench_harness::sorting::InsertAll;
 
 use super::document::Dot;
 use crate::analysis::points::{Group, Point};
-pub(super) use quorumbench_harness::results::warnings::OVERLOADED;
+pub(super) use quorumbench_harness::diagnosis::warnings::OVERLOADED;
 
 /// The points of a group that do not hold their rates.
 pub(super) struct Overloads<'a> {

@@ -2,9 +2,9 @@
 
 use std::fmt::Write as _;
 
+use quorumbench_harness::diagnosis::warnings::{GENERATOR_LIMITED, NOT_LINEARIZABLE, UNCHECKED};
 use quorumbench_harness::figures::Figure;
 use quorumbench_harness::registry::{self, Checked};
-use quorumbench_harness::results::warnings::{GENERATOR_LIMITED, NOT_LINEARIZABLE, UNCHECKED};
 use quorumbench_harness::results::{Percentiles, PointRecord, PointWarning, WORLD};
 use quorumbench_harness::text::prefix;
 use quorumbench_harness::text::terminal::wrap;

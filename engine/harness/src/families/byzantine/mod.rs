@@ -9,12 +9,12 @@ use serde_json::{Value as Json, json};
 
 use crate::check::witness::{Trace, WitnessViolation};
 use crate::cluster::Measured;
+use crate::diagnosis::doubts::{Found, Source, WarningKind, WarningSeverity, found, loss_or_violation};
+use crate::diagnosis::warnings::NOT_LINEARIZABLE;
 use crate::figures::Scale::Number;
 use crate::figures::{Figure, Needs, Table, less};
 use crate::registry::{Family, Findings, LinePart, Requirement};
 use crate::results::PointWarning;
-use crate::results::doubts::{Found, Source, WarningKind, WarningSeverity, found, loss_or_violation};
-use crate::results::warnings::NOT_LINEARIZABLE;
 use crate::spec::Point;
 use crate::spec::checks::conflict::{Conflict, excluded};
 use crate::spec::keys::{BYZANTINE, GROUPS, MACHINE, PROTOCOL, REPLICAS};

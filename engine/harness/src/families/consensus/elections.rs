@@ -5,9 +5,9 @@ use serde::Serialize;
 use serde_json::json;
 
 use crate::cluster::{EventKind, Measured};
+use crate::diagnosis::doubts::{WarningKind, warning};
 use crate::registry::{Findings, LinePart};
 use crate::results::PointWarning;
-use crate::results::doubts::{WarningKind, warning};
 use crate::spec::Point;
 
 pub(super) const PART: LinePart = LinePart {

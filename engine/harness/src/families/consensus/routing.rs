@@ -6,9 +6,9 @@ use serde_json::json;
 
 use crate::cluster::reports::peer_traffic::PeerTraffic;
 use crate::cluster::{FaultReport, Measured, Outcome, has_election};
+use crate::diagnosis::doubts::{WarningKind, WarningSeverity, warning};
 use crate::registry::{Findings, LinePart};
 use crate::results::PointWarning;
-use crate::results::doubts::{WarningKind, WarningSeverity, warning};
 use crate::spec::Point;
 
 pub(super) const PART: LinePart = LinePart {

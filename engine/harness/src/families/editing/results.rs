@@ -9,10 +9,10 @@ use super::keys::{EDITOR, is_editing};
 use super::typing::TypingNotes;
 use crate::check::witness::WitnessViolation;
 use crate::cluster::Measured;
+use crate::diagnosis::doubts::{WarningKind, warning};
 use crate::figures::Scale::{Bytes, Number, Time};
 use crate::figures::{Figure, Needs, Table, less};
 use crate::registry::{Checked, Findings, LinePart, Requirement};
-use crate::results::doubts::{WarningKind, warning};
 use crate::results::{PointRecord, PointWarning};
 use crate::spec::{MachineName, Point};
 

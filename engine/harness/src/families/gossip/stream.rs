@@ -17,11 +17,11 @@ use super::hosts::{self, StreamCounts};
 use super::keys::INTERVAL;
 use super::{duration, warnings};
 use crate::cluster::DriveError;
+use crate::diagnosis::warnings::Warning;
 use crate::registry::LinePart;
-use crate::results::warnings::{SATURATED, Warning};
 use crate::results::{
     Bottleneck, CommandCost, FamilyParts, Histograms, NodeHosts, POINT_SCHEMA, Percentiles, PointLine, PointRecord,
-    PointWarning, Real, Resource, encode_histogram,
+    PointWarning, Real, Resource, SATURATED, encode_histogram,
 };
 use crate::runner::finished::{Finished, RunError};
 use crate::runner::job::Job;

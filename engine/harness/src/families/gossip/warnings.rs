@@ -5,10 +5,10 @@ use serde_json::Value as Json;
 use super::broadcast::Broadcast;
 use super::keys::UPDATE_RATE;
 use super::results::Timed;
+use crate::diagnosis::doubts::{Found, Source, WarningKind, WarningSeverity, found, loss_or_violation, warning};
+use crate::diagnosis::warnings::{Warning, of_epidemic};
 use crate::figures::Figure;
-use crate::results::doubts::{Found, Source, WarningKind, WarningSeverity, found, loss_or_violation, warning};
-use crate::results::warnings::{SATURATED, Warning, of_epidemic};
-use crate::results::{PointWarning, Real};
+use crate::results::{PointWarning, Real, SATURATED};
 use crate::spec::Point;
 use crate::text::{bytes_text, share_text};
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::results::doubts::{WarningKind, WarningSeverity, warning};
+use crate::diagnosis::doubts::{WarningKind, WarningSeverity, warning};
 use crate::results::{PointRecord, PointWarning};
 use crate::spec::{Point, duration_text};
 

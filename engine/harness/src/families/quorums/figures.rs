@@ -2,10 +2,10 @@
 
 use super::NAME;
 use super::results::UNDECIDED;
+use crate::diagnosis::doubts::{WarningKind, warning};
 use crate::figures::Scale::{Share, Time};
 use crate::figures::{Figure, Needs, Table, less};
 use crate::registry::Requirement;
-use crate::results::doubts::{WarningKind, warning};
 
 pub(super) const TABLES: &[Table] = &[Table {
     section: "quorum",

@@ -15,9 +15,9 @@ use crate::check::linearizability::{self, Verdict};
 use crate::check::witness::WitnessViolation;
 use crate::check::{History, Op, Operation, OperationOutcome};
 use crate::cluster::Measured;
+use crate::diagnosis::warnings::NOT_LINEARIZABLE;
 use crate::registry::{Findings, LinePart};
 use crate::results::PointWarning;
-use crate::results::warnings::NOT_LINEARIZABLE;
 use crate::spec::{Keys, OperationKind, Point};
 use crate::text::{thousands, time_text};
 

@@ -2,7 +2,7 @@
 
 use serde_json::Value as Json;
 
-use crate::results::doubts::{Found, Source, WarningKind, WarningSeverity, found, loss_or_violation};
+use crate::diagnosis::doubts::{Found, Source, WarningKind, WarningSeverity, found, loss_or_violation};
 
 pub(super) const WARNING_KINDS: &[WarningKind] = &[
     loss_or_violation(&["resurrected"], None, "brought deleted items back").breaks_safety(),

@@ -3,7 +3,7 @@
 use quorumbench_protocols::commit::Scheme;
 
 use super::timing::Transfer;
-use crate::results::doubts::{WarningKind, WarningSeverity, loss_or_violation, warning};
+use crate::diagnosis::doubts::{WarningKind, WarningSeverity, loss_or_violation, warning};
 use crate::results::{PointRecord, PointWarning};
 use crate::spec::{Point, Transactions, duration_text};
 use crate::text::{thousands, time_text};

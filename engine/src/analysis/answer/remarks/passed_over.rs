@@ -38,7 +38,7 @@ fn text(RuledOut { names, doubt }: &RuledOut, choice: &Choice<'_>) -> String {
 
 #[cfg(test)]
 mod tests {
-    use quorumbench_harness::results::warnings::OVERLOADED;
+    use quorumbench_harness::diagnosis::warnings::OVERLOADED;
     use serde_json::json;
 
     use super::*;

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
+use quorumbench_harness::diagnosis::warnings::OVERLOADED;
 use quorumbench_harness::figures::Figure;
-use quorumbench_harness::results::warnings::OVERLOADED;
 use quorumbench_harness::results::{CommandCost, POINT_SCHEMA, StoredRun};
 use quorumbench_harness::spec::Question;
 use serde_json::{Value as Json, json};

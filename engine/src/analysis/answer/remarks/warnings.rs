@@ -29,7 +29,7 @@ fn find(choice: &Choice<'_>) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use quorumbench_harness::results::doubts::named;
+    use quorumbench_harness::diagnosis::doubts::named;
     use serde_json::json;
 
     use super::*;

@@ -5,9 +5,9 @@ use std::sync::atomic::AtomicBool;
 use quorumbench_protocols::Nanos;
 
 use super::{Progress, in_virtual_time};
+use crate::diagnosis::warnings::of_epidemic;
 use crate::families::gossip::epidemic::epidemic;
 use crate::families::gossip::population::Tally;
-use crate::results::warnings::of_epidemic;
 use crate::results::{Epidemic, PointWarning};
 use crate::spec::Point;
 use crate::trials::hosts::tests::{Conditions, MS, STALL_NS, Trials, first_cycle, parse};

@@ -8,10 +8,10 @@ use serde_json::json;
 
 use crate::check::witness::WitnessViolation;
 use crate::cluster::{Measured, SystemReport, TrialFindings};
+use crate::diagnosis::doubts::WarningSeverity::Failing;
+use crate::diagnosis::doubts::{WarningKind, warning};
 use crate::registry::{Findings, LinePart};
 use crate::results::PointWarning;
-use crate::results::doubts::WarningSeverity::Failing;
-use crate::results::doubts::{WarningKind, warning};
 use crate::spec::keys::{DURABILITY, ELECTION_TIMEOUT, MODE};
 use crate::spec::{Point, ReadsMode};
 use crate::text::thousands;

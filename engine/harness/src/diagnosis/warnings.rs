@@ -11,21 +11,18 @@ use crate::results::{PointWarning, Real};
 use crate::spec::{Key, Point, ProtocolName, Wait};
 use crate::text::{bytes_text, rate_text, thousands, time_or_none, time_text};
 
-// The codes that several files name. `analysis::doubts` has the table of all.
+#[doc(hidden)]
+pub use crate::results::{CPU_QUOTA, OVERLOADED};
+
+// The codes that several files name. `doubts` has the table of all.
 #[doc(hidden)]
 pub const BUSY_MACHINE: &str = "busy_machine";
-#[doc(hidden)]
-pub const CPU_QUOTA: &str = "cpu_quota";
 #[doc(hidden)]
 pub const GENERATOR_LIMITED: &str = "generator_limited";
 #[doc(hidden)]
 pub const LIVELOCK: &str = "livelock";
 #[doc(hidden)]
 pub const NOT_LINEARIZABLE: &str = "not_linearizable";
-#[doc(hidden)]
-pub const OVERLOADED: &str = "overloaded";
-/// The code of a resource that is too small for the offered rate.
-pub(crate) const SATURATED: &str = "saturated";
 /// The code of a connection that was slower than in its steady state.
 pub(crate) const SLOW_START: &str = "slow_start";
 /// The code of a connection that was faster than in its steady state.
@@ -40,14 +37,14 @@ pub const UNCHECKED: &str = "unchecked";
 pub enum Warning {
     /// The system answered only this share of the offered commands.
     #[error(
-        "overloaded: only {:.1} % of the offered load completed; the percentiles reflect the length of the run, not \
+        "{OVERLOADED}: only {:.1} % of the offered load completed; the percentiles reflect the length of the run, not \
          the speed of the system",
         share * 100.0
     )]
     Overloaded { share: f64 },
     /// The system was so far behind that it answered none of the commands due in the window.
     #[error(
-        "overloaded: only {:.1} % of the offered load completed, and none of the commands due in the window",
+        "{OVERLOADED}: only {:.1} % of the offered load completed, and none of the commands due in the window",
         share * 100.0
     )]
     NoneInTime { share: f64 },

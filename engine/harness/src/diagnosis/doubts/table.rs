@@ -8,15 +8,15 @@ use super::kind::Source::{self, Commands, Line};
 use super::kind::WarningSeverity::{Disturbing, Doubtful, Failing};
 use super::kind::{Found, WarningKind, found, loss_or_violation, warning};
 use crate::cluster::{EventKind, StallCause};
-use crate::fault_kinds::{FaultEffect, FaultInfo};
-use crate::figures::{Figure, void};
-use crate::registry;
-use crate::results::elections::TIMEOUT_TOO_SHORT;
-use crate::results::operations::HOT_KEY;
-use crate::results::warnings::{
+use crate::diagnosis::rules::elections::TIMEOUT_TOO_SHORT;
+use crate::diagnosis::rules::hot_key::HOT_KEY;
+use crate::diagnosis::warnings::{
     BUSY_MACHINE, CPU_QUOTA, GENERATOR_LIMITED, LIVELOCK, NOT_LINEARIZABLE, OVERLOADED, PARTIAL, SLOW_START, UNCHECKED,
     UNSETTLED, VIOLATED, commands_beyond, is_mostly_lag,
 };
+use crate::fault_kinds::{FaultEffect, FaultInfo};
+use crate::figures::{Figure, void};
+use crate::registry;
 use crate::results::{Bottleneck, FaultLine, PointRecord, PointWarning, Resource};
 use crate::text::rate_text;
 
@@ -321,7 +321,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::results::doubts::failing;
+    use crate::diagnosis::doubts::failing;
 
     #[test]
     fn an_unfinished_outage_without_a_fault_meets_no_limit_on_downtime() {

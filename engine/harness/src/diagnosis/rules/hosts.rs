@@ -1,15 +1,15 @@
 //! The places of the nodes of a point, and warnings about them.
 
-use quorumbench_harness::cluster::{EventKind, Outcome};
-use quorumbench_harness::remote::{HostsReport, LOOSE_NS, UNLISTED};
-use quorumbench_harness::results::{HostsLine, PointWarning};
-use quorumbench_harness::spec::{Point, ProtocolName};
-use quorumbench_harness::text::time_text;
+use crate::cluster::{EventKind, Outcome};
+use crate::remote::{HostsReport, LOOSE_NS, UNLISTED};
+use crate::results::{HostsLine, PointWarning};
+use crate::spec::{Point, ProtocolName};
+use crate::text::time_text;
 use quorumbench_transports::quic::QuicOptions;
 use serde_json::{Map, Value as Json};
 
 /// Returns the part of a stored line that says where the point ran.
-pub(super) fn line(point: &Point, hosts: &HostsReport) -> HostsLine {
+pub fn line(point: &Point, hosts: &HostsReport) -> HostsLine {
     let (replicas, clients) = hosts.names.split_at(point.cluster.replicas);
     HostsLine {
         replicas: replicas.to_vec(),
@@ -20,7 +20,7 @@ pub(super) fn line(point: &Point, hosts: &HostsReport) -> HostsLine {
 }
 
 /// Returns the places that the program chose, so that they stand in a table whose rows differ in them.
-pub(super) fn chosen(point: &Point, hosts: &HostsReport) -> Map<String, Json> {
+pub fn chosen(point: &Point, hosts: &HostsReport) -> Map<String, Json> {
     let (replicas, clients) = hosts.places.split_at(point.cluster.replicas);
     let client_host = match () {
         () if clients.contains(&UNLISTED) => "here",
@@ -34,7 +34,7 @@ pub(super) fn chosen(point: &Point, hosts: &HostsReport) -> Map<String, Json> {
 }
 
 /// Returns the warnings about the hosts of a point, which was verified if it `is_checked`.
-pub(super) fn warnings(point: &Point, outcome: &Outcome, hosts: &HostsReport, is_checked: bool) -> Vec<PointWarning> {
+pub fn warnings(point: &Point, outcome: &Outcome, hosts: &HostsReport, is_checked: bool) -> Vec<PointWarning> {
     let checks_clocks = is_checked && !point.cluster.protocol.info().has_clients_here;
     let compares_clocks = checks_clocks || !outcome.faults.is_empty() || outcome.staleness.is_some();
     let warnings = [

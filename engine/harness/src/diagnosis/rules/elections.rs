@@ -9,7 +9,7 @@ use crate::results::PointWarning;
 use crate::spec::{Point, ShortTimeout};
 
 /// The code of a point whose election timeout expires although no replica has failed.
-pub(super) const TIMEOUT_TOO_SHORT: &str = "timeout_too_short";
+pub(crate) const TIMEOUT_TOO_SHORT: &str = "timeout_too_short";
 
 /// Warns if one slot or one election takes longer than the election timeout.
 pub fn timeout_too_short(point: &Point, measured: &Measured) -> Option<PointWarning> {
@@ -42,7 +42,7 @@ fn explain_false_alarm(point: &Point, measured: &Measured) -> Option<ShortTimeou
     if measured.elections > 0 { point.timeout_in_write(sync, 1) } else { None }
 }
 
-pub(super) fn short_timeout(point: &Point, outcome: &Outcome) -> Option<ShortTimeout> {
+pub(crate) fn short_timeout(point: &Point, outcome: &Outcome) -> Option<ShortTimeout> {
     if outcome.faults.is_empty() && !has_lost_a_leader(point, outcome) {
         let commands = outcome.busiest.commands.div_ceil(outcome.busiest.slots.max(1));
         return point.timeout_in_slot(commands.max(1) as usize);
@@ -57,7 +57,7 @@ pub(super) fn short_timeout(point: &Point, outcome: &Outcome) -> Option<ShortTim
 }
 
 /// Returns whether a replica ever had to find a leader again, or a group had none at an end of the window.
-pub(super) fn has_lost_a_leader(point: &Point, outcome: &Outcome) -> bool {
+pub(crate) fn has_lost_a_leader(point: &Point, outcome: &Outcome) -> bool {
     let groups_led = |at: usize| outcome.groups_led.iter().map(|led| led[at]).sum::<u32>();
     let mut replicas = (0..).map(NodeId).zip(&outcome.totals);
     groups_led(0).min(groups_led(1)) < u32::from(point.cluster.groups)

@@ -2,7 +2,7 @@
 
 use super::{Bottleneck, Evidence, MIN_BUSY, Resource, Used, commands_text, percent};
 use crate::cluster::{NodeRole, NodeUse};
-use crate::results::warnings::BUSY_MACHINE;
+use crate::diagnosis::warnings::BUSY_MACHINE;
 use crate::spec::{Placement, Wait};
 use crate::text::{bytes_text, three_digits, time_text};
 

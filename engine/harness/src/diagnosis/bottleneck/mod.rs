@@ -52,12 +52,9 @@
 
 use quorumbench_protocols::Head;
 
-use super::{Bottleneck, Resource};
 use crate::cluster::{Measured, NodeRole, NodeUse, Stages};
 use crate::host::disk::Disk;
-use crate::results::PointWarning;
-use crate::results::record::PointRecord;
-use crate::results::shortfall::Shortfall;
+use crate::results::{Bottleneck, PointRecord, PointWarning, Resource, Shortfall};
 use crate::sorting::SharedSort;
 use crate::spec::keys::{MAX_RATE, POLICY};
 use crate::spec::settings::shedding::Policy;

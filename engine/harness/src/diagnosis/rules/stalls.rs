@@ -1,12 +1,12 @@
 //! Warnings about stalls of nodes.
 
-use quorumbench_harness::cluster::{Stall, StallCause};
-use quorumbench_harness::results::{PointRecord, PointWarning};
-use quorumbench_harness::spec::Point;
-use quorumbench_harness::text::{bytes_text, thousands, time_text};
+use crate::cluster::{Stall, StallCause};
+use crate::results::{PointRecord, PointWarning};
+use crate::spec::Point;
+use crate::text::{bytes_text, thousands, time_text};
 
 /// Returns a warning for each stall that is long, or stands out from the median response time.
-pub(super) fn warnings(point: &Point, stalls: &[Stall], p50_ns: u64) -> impl Iterator<Item = PointWarning> {
+pub fn warnings(point: &Point, stalls: &[Stall], p50_ns: u64) -> impl Iterator<Item = PointWarning> {
     stalls
         .iter()
         .filter(move |stall| stall.longest_ns > MAX_UNNAMED_NS.min(2 * p50_ns))
@@ -15,7 +15,7 @@ pub(super) fn warnings(point: &Point, stalls: &[Stall], p50_ns: u64) -> impl Ite
 
 /// Warns if a cluster fell behind after a fault, because the backlog of one snapshot makes the next one due. A point
 /// without faults has a bottleneck instead.
-pub(super) fn snapshot_storm(point: &Point, stalls: &[Stall], result: &PointRecord) -> Option<PointWarning> {
+pub fn snapshot_storm(point: &Point, stalls: &[Stall], result: &PointRecord) -> Option<PointWarning> {
     let stall = stalls.iter().find(|stall| stall.cause == StallCause::SnapshotWrite)?;
     let is_behind = result.errors > 0 || result.is_overloaded();
     let is_repeated = stall.count > point.servers() as u64;
@@ -82,7 +82,7 @@ const MAX_UNNAMED_NS: u64 = 20_000_000;
 
 #[cfg(test)]
 mod tests {
-    use quorumbench_harness::spec::Spec;
+    use crate::spec::Spec;
 
     use super::*;
 

@@ -1,7 +1,7 @@
 //! The rule for a cluster that loses its leaders without a fault. Resent commands then fill resources that are not the cause.
 
 use super::{Bottleneck, Evidence, Resource};
-use crate::results::elections::{has_lost_a_leader, short_timeout};
+use crate::diagnosis::rules::elections::{has_lost_a_leader, short_timeout};
 use crate::spec::duration_text;
 use crate::spec::keys::ELECTION_TIMEOUT;
 

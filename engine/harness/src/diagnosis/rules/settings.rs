@@ -1,21 +1,17 @@
 //! Warnings about a setting that decided a point's figures.
 
-use quorumbench_harness::cluster::{Event, EventKind, Outcome};
-use quorumbench_harness::results::warnings::LIVELOCK;
-use quorumbench_harness::results::{PointRecord, PointWarning};
-use quorumbench_harness::spec::{Cap, Point, Spec, duration_text};
-use quorumbench_harness::text::{joined, thousands, time_text};
+use crate::cluster::{Event, EventKind, Outcome};
+use crate::diagnosis::warnings::LIVELOCK;
+use crate::results::{PointRecord, PointWarning};
+use crate::spec::{Cap, Point, Spec, duration_text};
+use crate::text::{joined, thousands, time_text};
 use quorumbench_node::measure::Outage;
 
 /// The most that a leader has in flight to one follower: the protocols' private `MAX_WINDOWS_SENT` and `MAX_SLOTS_SENT`.
 const FOLLOWER_WINDOWS: usize = 8;
 const FOLLOWER_SLOTS: usize = 1 << 17;
 
-pub(super) fn warnings(
-    point: &Point,
-    outcome: &Outcome,
-    result: &PointRecord,
-) -> impl Iterator<Item = PointWarning> + use<> {
+pub fn warnings(point: &Point, outcome: &Outcome, result: &PointRecord) -> impl Iterator<Item = PointWarning> + use<> {
     let protocol = point.cluster.protocol;
     let has_distances =
         point.has_links() && protocol.has_leader() && !protocol.is_floor() && protocol.info().uses_transports;
@@ -26,7 +22,7 @@ pub(super) fn warnings(
 }
 
 /// Warns if a second limit makes a point equal to another of its sweep. A config that varies that limit too knows of it.
-pub(super) fn capped_setting(spec: &Spec, point: &Point) -> Option<PointWarning> {
+pub fn capped_setting(spec: &Spec, point: &Point) -> Option<PointWarning> {
     point.batch_caps().into_iter().chain(point.load_caps()).find_map(|cap| {
         let Cap { key, by, .. } = cap;
         let equal: Vec<String> =

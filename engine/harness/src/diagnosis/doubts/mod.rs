@@ -2,8 +2,8 @@
 
 use serde_json::{Value as Json, json};
 
+use crate::diagnosis::warnings::{GENERATOR_LIMITED, UNCHECKED, is_mostly_lag};
 use crate::figures::Figure;
-use crate::results::warnings::{GENERATOR_LIMITED, UNCHECKED, is_mostly_lag};
 use crate::results::{Percentiles, PointRecord, PointWarning};
 
 mod faults;

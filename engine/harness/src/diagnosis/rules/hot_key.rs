@@ -1,0 +1,28 @@
+//! Read-modify-writes that starve each other at a hot key.
+
+use quorumbench_node::measure::OutcomeCounts;
+use quorumbench_node::settings::{OnConflict, OperationKind};
+
+use crate::cluster::{Measured, Outcome};
+use crate::results::PointWarning;
+use crate::spec::Point;
+
+/// The code of a point whose read-modify-writes starve each other.
+pub(crate) const HOT_KEY: &str = "hot_key";
+
+/// Warns if read-modify-writes timed out or outlasted the window while most swaps conflicted, and no outage explains that. Of all
+/// swaps on one version of a key, only one succeeds, whatever the protocol. The backlog of an outage can thus start a retry storm.
+pub fn hot_key(point: &Point, measured: &Measured) -> Option<PointWarning> {
+    let OutcomeCounts { swaps, conflicts, .. } = measured.operations.as_ref()?.outcomes;
+    let is_retried = point.shares().of(OperationKind::Rmw) > 0.0 && point.on_conflict() == OnConflict::Retry;
+    let Outcome { faults, recording, window_ns, .. } = &measured.outcome;
+    let longest_ns = recording.response.max();
+    let outage_ns = faults.iter().filter_map(|fault| fault.gap_ns).max().unwrap_or(0);
+    let outlasts_faults = faults.is_empty() || longest_ns > (window_ns / 2).max(4 * outage_ns);
+    let is_starved = outlasts_faults && (recording.tally.unanswered > 0 || longest_ns > *window_ns);
+    (is_retried && is_starved && 2 * conflicts > swaps).then(|| {
+        PointWarning::new(HOT_KEY, format!("{} % of all swaps conflicted, and some read-modify-writes retried until they timed out or the load ended; set load.on_conflict \
+             to \"fail\", or spread load.keys",
+            100 * conflicts / swaps))
+    })
+}
