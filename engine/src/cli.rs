@@ -8,11 +8,11 @@ use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use quorumbench_harness::cluster::{self, ChildError};
 use quorumbench_harness::host::doctor::cli::DoctorArgs;
 use quorumbench_harness::process::foreign;
-use quorumbench_harness::sim::cli::SimArgs;
 use quorumbench_harness::text::console::{CommandError, exit, fail, note, print, shown, typed};
 use quorumbench_harness::text::program;
 use quorumbench_harness::text::terminal::width;
 use quorumbench_harness::{host, remote, systems};
+use quorumbench_simulator::cli::SimArgs;
 
 use crate::analysis::compare::cli::CompareArgs;
 use crate::analysis::export::cli::ExportArgs;

@@ -1,18 +1,19 @@
 //! The benchmarking engine: it generates load, runs clusters, measures, and stores and summarises results.
 //!
-//! The engine is three crates. This one exports the stable items of the other two, so a program depends only on it.
+//! The engine is four crates. This one exports the stable items of the other three, so a program depends only on it.
 //!
 //! | crate | role | modules here |
 //! |---|---|---|
 //! | `quorumbench-node` | is measured | [`load`], [`replica`], [`measure`], [`client`] |
-//! | `quorumbench-harness` | runs one point | [`spec`], [`check`], [`host`], [`remote`], [`systems`], [`cluster`], [`results`], [`sim`], [`gossip`], [`crdt`] |
+//! | `quorumbench-harness` | runs one point | [`spec`], [`check`], [`host`], [`remote`], [`systems`], [`cluster`], [`results`], [`gossip`], [`crdt`] |
+//! | `quorumbench-simulator` | checks the protocols under faults | [`sim`] |
 //! | `quorumbench` | runs experiments, and interprets their results | those below |
 //!
 //! Each folder of this crate imports only from folders above it in this table:
 //!
 //! | folder | content |
 //! |---|---|
-//! | `api` | the public paths of the other two crates |
+//! | `api` | the public paths of the other three crates |
 //! | [`progress`] | display of a running experiment: bar, full screen, Prometheus |
 //! | [`analysis`] | interpretation of results: answer, tables, report, comparison, history, exports |
 //! | [`run`] | an experiment: every point in a fair order, each stored at once |
@@ -79,6 +80,7 @@ pub mod fuzzing;
 
 pub use api::harness::*;
 pub use api::node::*;
+pub use api::simulator::*;
 /// The allocator that the built-in protocols are measured with. A [`Program`] makes it the global one.
 pub use mimalloc::MiMalloc as Allocator;
 pub use program::Program;

@@ -3,12 +3,12 @@
 use std::process::ExitCode;
 
 use quorumbench_harness::registry::{self, OwnSetting, ProtocolInfo, SettingForm, SystemInfo};
-use quorumbench_harness::sim::CheckedProtocol;
 use quorumbench_harness::spec::kind_of;
 use quorumbench_harness::systems::System;
 use quorumbench_harness::text::console::{exit, fail};
 use quorumbench_harness::text::program;
 use quorumbench_protocols::Protocol;
+use quorumbench_simulator::{CheckedProtocol, Simulator, checkers};
 
 use crate::cli::Cli;
 
@@ -35,6 +35,7 @@ pub struct Program {
     name: &'static str,
     version: &'static str,
     infos: Vec<ProtocolInfo>,
+    simulators: Vec<(&'static str, Simulator)>,
     /// The first mistake in the calls so far.
     mistake: Option<String>,
 }
@@ -42,18 +43,20 @@ pub struct Program {
 impl Program {
     /// Creates a program. Its help, its results and its lines to paste have this name and version.
     pub fn new(name: &'static str, version: &'static str) -> Self {
-        Self { name, version, infos: Vec::new(), mistake: None }
+        Self { name, version, infos: Vec::new(), simulators: Vec::new(), mistake: None }
     }
 
     /// Adds a protocol under a name for `cluster.protocol`, with one line on its purpose for `list`. The simulator judges it by
     /// what it delivers.
-    pub fn protocol<P: Protocol + Send + 'static>(self, name: &'static str, purpose: &'static str) -> Self {
+    pub fn protocol<P: Protocol + Send + 'static>(mut self, name: &'static str, purpose: &'static str) -> Self {
+        self.simulators.push((name, Simulator::opaque::<P>()));
         self.with(&ProtocolInfo::of::<P>(name, purpose).guest())
     }
 
     /// Adds a protocol as [`protocol`](Self::protocol) does. The simulator checks the properties of its paper too.
-    pub fn checked_protocol<P: CheckedProtocol>(self, name: &'static str, purpose: &'static str) -> Self {
-        self.with(&ProtocolInfo::checked::<P>(name, purpose).guest())
+    pub fn checked_protocol<P: CheckedProtocol>(mut self, name: &'static str, purpose: &'static str) -> Self {
+        self.simulators.push((name, Simulator::of::<P>()));
+        self.with(&ProtocolInfo::of::<P>(name, purpose).guest())
     }
 
     /// Adds a system under a name for `cluster.protocol`: a key-value service whose members are processes of their own. Its table
@@ -81,6 +84,9 @@ impl Program {
         }
         if !registry::add(&self.infos.leak().iter().collect::<Vec<_>>()) {
             return fail(exit::USAGE, &"a config was read before `Program::run`, which must add its protocols first");
+        }
+        for (name, simulator) in self.simulators {
+            checkers::add(name, simulator);
         }
         Cli::read().execute()
     }

@@ -23,7 +23,6 @@
 //! | [`diagnosis`] | the warnings, doubts and bottleneck of a result |
 //! | [`runner`] | the interface between a run and a kind of experiment |
 //! | [`trials`] | parts that trials among many nodes share: hosts on real transports, links, limits, threads |
-//! | [`sim`] | the simulator: seeded faults, and checks of every safety property |
 //! | `families` | a folder for each family, with its protocols, keys, figures, runs and configs; [`systems`], [`gossip`] and [`crdt`] are parts |
 //!
 //! The exceptions are [`registry`], from which every folder reads the families and the protocols that a program adds, and
@@ -51,7 +50,6 @@ pub mod diagnosis;
 pub mod results;
 pub mod runner;
 
-pub mod sim;
 pub mod trials;
 
 mod families;
@@ -61,5 +59,5 @@ mod released;
 #[cfg(feature = "fuzzing")]
 #[doc(hidden)]
 pub use families::fuzzing;
-pub use families::systems;
+pub use families::{simulated, systems};
 pub use released::{crdt, gossip};

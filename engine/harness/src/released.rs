@@ -50,10 +50,6 @@ pub(crate) mod results {
     pub use crate::families::transactions::results::{PerUser, TransactionResult, TransactionTheory};
 }
 
-pub(crate) mod sim {
-    pub use crate::families::swim::properties as swim;
-}
-
 impl Point {
     /// Returns whether the results are simulated, and hence the same on every machine.
     pub fn is_computed(&self) -> bool {

@@ -17,7 +17,8 @@ use quorumbench_harness::spec::keys::RATE;
 use quorumbench_harness::spec::{CounterName, MachineName, Point, Spec};
 use quorumbench_harness::text::console::{CommandError, exit, note, print, stop_on_signals, typed};
 use quorumbench_harness::text::terminal;
-use quorumbench_harness::{bundled, cluster, results, sim};
+use quorumbench_harness::{bundled, cluster, results};
+use quorumbench_simulator::{lacks, try_out};
 
 use super::hosts::{HostsArgs, settle_tcp};
 use super::output::{draw, places_text, show};
@@ -169,7 +170,7 @@ impl RunArgs {
             if self.hosts.list().is_some() && specs.iter().any(Spec::lists_tcp) {
                 note("note: the hosts decide whether \"tcp\" is uring or tokio-tcp; this list shows what it is here");
             }
-            if let Some(why) = specs.iter().flat_map(Spec::points).find_map(|point| sim::lacks(&point)) {
+            if let Some(why) = specs.iter().flat_map(Spec::points).find_map(|point| lacks(&point)) {
                 note(&format!("note: it cannot run here: {why}"));
             }
             let text = if self.verbose { details } else { summary };
@@ -179,7 +180,7 @@ impl RunArgs {
         if let Some(conflict) = self.conflict(&specs) {
             return Err(CommandError::usage(conflict));
         }
-        specs.iter().try_for_each(|spec| sim::try_out(&spec.points())).map_err(CommandError::usage)?;
+        specs.iter().try_for_each(|spec| try_out(&spec.points())).map_err(CommandError::usage)?;
         cluster::set_program(THIS_PROGRAM);
         // Until all hosts are connected, Ctrl-C ends this process at once, and so the connections. Interleaved builds are programs
         // of their own, and connect themselves.

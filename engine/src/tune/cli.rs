@@ -16,7 +16,8 @@ use quorumbench_harness::spec::{Point, Spec, Value, protocols_with_trials};
 use quorumbench_harness::text::console::{CommandError, exit, note, print, say, stop_on_signals, typed};
 use quorumbench_harness::text::files::MAX_RECORD;
 use quorumbench_harness::text::{program, shortened};
-use quorumbench_harness::{bundled, cluster, sim};
+use quorumbench_harness::{bundled, cluster};
+use quorumbench_simulator::try_out;
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
 
@@ -149,7 +150,7 @@ impl TuneArgs {
         if let (_, Some(left_out)) = self.hosts.fitting(spec.clone()).map_err(CommandError::usage)? {
             return Err(CommandError::usage(left_out));
         }
-        sim::try_out(&spec.points()).map_err(CommandError::usage)?;
+        try_out(&spec.points()).map_err(CommandError::usage)?;
         // Child processes run this very program, even if its file has been replaced since.
         cluster::set_program("/proc/self/exe");
         let _hosts = self.hosts.connect(std::slice::from_ref(spec), None, self.quiet)?;

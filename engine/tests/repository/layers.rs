@@ -32,7 +32,6 @@ const LAYERS: [(&str, &[&str]); 3] = [
             "diagnosis",
             "runner",
             "trials",
-            "sim",
             "families",
         ],
     ),
@@ -84,7 +83,7 @@ fn assert_layered(folder: &str, layers: &[&str]) {
 
 /// The folders that `registry/` imports: the families, and the types in their descriptions.
 const IMPORTED_BY_REGISTRY: &[&str] =
-    &["bundled", "check", "cluster", "diagnosis", "families", "figures", "results", "runner", "sim", "spec", "trials"];
+    &["bundled", "check", "cluster", "diagnosis", "families", "figures", "results", "runner", "spec", "trials"];
 /// The files outside of `families/` that import `registry`.
 const MAX_REGISTRY_USERS: usize = 33;
 
@@ -117,8 +116,8 @@ fn the_circle_through_the_registry_does_not_grow() {
 }
 
 #[test]
-fn four_files_name_swim_outside_its_folder() {
-    let is_outside = |path: &str| path.starts_with("engine/") && !path.starts_with("engine/harness/src/families/swim/");
+fn only_lists_and_exports_name_swim_outside_its_folders() {
+    let is_outside = |path: &str| path.starts_with("engine/") && !path.contains("/src/families/swim/");
     // The parts of `released.rs` count as that file.
     let is_outside = |path: &str| is_outside(path) && !path.starts_with("engine/harness/src/released/");
     let files = sources().into_iter().filter(|(path, text)| is_outside(path) && text.to_lowercase().contains("swim"));
@@ -127,7 +126,11 @@ fn four_files_name_swim_outside_its_folder() {
         "engine/harness/src/families/mod.rs",
         "engine/harness/src/released.rs",
         "engine/harness/src/spec/settings/point.rs",
+        "engine/simulator/src/checkers.rs",
+        "engine/simulator/src/families/mod.rs",
+        "engine/simulator/src/lib.rs",
         "engine/src/api/harness.rs",
+        "engine/src/api/simulator.rs",
     ];
     assert_eq!(paths, allowed, "shared code walks the list of families, and names none");
 }
@@ -261,7 +264,8 @@ fn the_arrows_between_the_crates_point_one_way() {
     for (package, below) in [
         ("engine/node", &["protocols", "transports"][..]),
         ("engine/harness", &["commit", "node", "protocols", "transports"]),
-        ("engine", &["commit", "harness", "node", "protocols", "transports"]),
+        ("engine/simulator", &["harness", "node", "protocols"]),
+        ("engine", &["commit", "harness", "node", "protocols", "simulator", "transports"]),
     ] {
         let all = dependencies(package);
         let ours: Vec<_> = all.iter().filter_map(|name| name.strip_prefix("quorumbench-")).collect();

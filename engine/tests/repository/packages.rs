@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The folders of the crates.
-const PACKAGES: [&str; 8] = [
+const PACKAGES: [&str; 9] = [
     "protocols",
     "transports",
     "adapters/consensus",
@@ -13,6 +13,7 @@ const PACKAGES: [&str; 8] = [
     "engine/git-commit",
     "engine/node",
     "engine/harness",
+    "engine/simulator",
 ];
 
 fn root() -> PathBuf {

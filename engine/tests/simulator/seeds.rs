@@ -16,8 +16,6 @@ use quorumbench::sim::{
     SimCluster, SimFault, protocols, report, shrink,
 };
 use quorumbench::spec::{ProtocolName, ReadsMode};
-use quorumbench_harness::sim::Coverage;
-use quorumbench_harness::sim::protocols::run_with_coverage;
 use quorumbench_protocols::paxos::Paxos;
 use quorumbench_protocols::quorum::Quorums;
 use quorumbench_protocols::raft::Raft;
@@ -26,6 +24,8 @@ use quorumbench_protocols::{
     Config, DeliveryKind, Head, Input, Malformed, Nanos, NodeId, Outbox, Payload, Protocol, ReadAnswer, ReadOutcome,
     Record, Slot,
 };
+use quorumbench_simulator::Coverage;
+use quorumbench_simulator::protocols::run_with_coverage;
 
 /// Simulates Raft with this seed, and returns the outcome with the whole trace.
 fn traced(seed: u64) -> (SeedOutcome, String) {

@@ -16,6 +16,16 @@ pub(crate) mod transactions;
 
 use crate::registry::Family;
 
+/// The parts of families that `quorumbench-simulator` runs and checks.
+#[doc(hidden)]
+pub mod simulated {
+    pub use super::chains::tendermint::cryptography::Keys;
+    pub use super::chains::tendermint::is_quorum;
+    pub use super::swim::observed::{Observed, Survivor};
+    pub use super::swim::scenario::Scenario;
+    pub use super::swim::virtual_time::trial;
+}
+
 /// All families, in the order of their keys and figures. Configs and exports have that order, so a new family comes last.
 pub(crate) const FAMILIES: &[&Family] = &[
     &consensus::FAMILY,

@@ -28,7 +28,7 @@ pub struct Family {
     /// Finds settings that exclude each other. It is asked about the points of all families.
     pub(crate) conflict: fn(&Point) -> Option<Conflict>,
     /// Says why a point cannot run with this build or on this machine. It is asked before a run, and not about stored ones.
-    pub(crate) preflight: fn(&Point) -> Result<(), String>,
+    pub preflight: fn(&Point) -> Result<(), String>,
     /// Returns its notes about a whole run, such as all that it adds to a cluster.
     pub run_notes: fn(&Spec) -> Vec<String>,
     /// Returns its notes about a search in place of those, from the heaviest run of each candidate.

@@ -1,7 +1,5 @@
 //! The description of one protocol.
 
-use std::process::ExitCode;
-
 use std::time::Duration;
 
 use quorumbench_protocols::deltas::Propagation;
@@ -13,12 +11,10 @@ use crate::families::systems::adapter::memory::MemoryModel;
 use crate::families::systems::adapter::{System, SystemSession, SystemSettings};
 use crate::families::systems::cluster::SystemCluster;
 use crate::families::systems::described::description::Description;
-use crate::sim::cli::SimArgs;
-use crate::sim::{CheckedProtocol, Opaque, Simulator};
 use crate::spec::settings::routing::Routing;
 use crate::spec::{ExperimentKind, Point};
 
-/// The description of a protocol: its name, what it can do, and the functions that build and check it.
+/// The description of a protocol: its name, what it can do, and the functions that build it.
 #[derive(Clone, Copy, Debug)]
 #[doc(hidden)]
 #[expect(clippy::struct_excessive_bools, reason = "independent properties")]
@@ -42,7 +38,6 @@ pub struct ProtocolInfo {
     /// True if followers start an election when the leader's connection closes: in this system, or in the one that the protocol
     /// comes from.
     pub elects_on_disconnect: bool,
-    pub(crate) checker: Option<Checker>,
     /// True if the protocol's code is not this project's: a library, or that of a program.
     pub is_guest: bool,
     /// The crate and version of a library.
@@ -170,15 +165,6 @@ pub(crate) enum Role {
     Trials(ExperimentKind),
 }
 
-/// The way in which `sim` checks a protocol.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum Checker {
-    /// Worlds with clients, whose commands the protocol orders.
-    Log(Simulator),
-    /// A command of the family, which gets the first seed and the number of seeds.
-    Own(fn(&SimArgs, u64, u64) -> ExitCode),
-}
-
 /// A key that a protocol declares for itself.
 #[derive(Clone, Copy, Debug)]
 #[doc(hidden)]
@@ -270,7 +256,6 @@ impl ProtocolInfo {
             bears_twins: |_| false,
             commit_notice: None,
             elects_on_disconnect: false,
-            checker: None,
             is_guest: false,
             version: None,
             differences: None,
@@ -308,21 +293,11 @@ impl ProtocolInfo {
 
     /// Describes a floor, which survives no faults and so is not checked.
     pub(crate) const fn floor<P: Protocol + Send + 'static>(name: &'static str, purpose: &'static str) -> Self {
-        Self { role: Role::Floor, ..Self::unchecked::<P>(name, purpose) }
+        Self { role: Role::Floor, ..Self::of::<P>(name, purpose) }
     }
 
-    /// Describes a protocol that is checked by what it delivers.
+    /// Describes a protocol that orders commands in a log.
     pub const fn of<P: Protocol + Send + 'static>(name: &'static str, purpose: &'static str) -> Self {
-        Self { checker: Some(Checker::Log(Simulator::of::<Opaque<P>>())), ..Self::unchecked::<P>(name, purpose) }
-    }
-
-    /// Describes a protocol that is checked by the properties of its paper too.
-    pub const fn checked<P: CheckedProtocol>(name: &'static str, purpose: &'static str) -> Self {
-        Self { checker: Some(Checker::Log(Simulator::of::<P>())), ..Self::unchecked::<P>(name, purpose) }
-    }
-
-    /// Describes a protocol that the simulator does not check, unless its family adds a checker.
-    pub(crate) const fn unchecked<P: Protocol + Send + 'static>(name: &'static str, purpose: &'static str) -> Self {
         Self {
             features: P::FEATURES,
             builder: Some(Builder::of::<P>()),
@@ -344,13 +319,8 @@ impl ProtocolInfo {
         index < self.features.len()
     }
 
-    /// Returns the simulator of a protocol that has a log.
-    pub(crate) const fn simulator(&self) -> Option<Simulator> {
-        if let Some(Checker::Log(simulator)) = self.checker { Some(simulator) } else { None }
-    }
-
     /// Says how to get a library that this build lacks; `None` for any other protocol.
-    pub(crate) fn missing(&self) -> Option<String> {
+    pub fn missing(&self) -> Option<String> {
         (self.role == Role::Led && self.builder.is_none() && self.system.is_none()).then(|| {
             format!(
                 "{} is not in this build: get it with `cargo install --path engine --features libraries`, in the repository",

@@ -91,8 +91,8 @@ pub use parsing::error::SpecError;
 pub(crate) use parsing::error::{Complaint, Source, nearest};
 pub use parsing::question::{MAX_FIGURES, Question, figure_help, is_of_question, without_question};
 pub use parsing::ycsb::is_ycsb_property;
+pub(crate) use quorumbench_node::settings::KeyPattern;
 pub use quorumbench_node::settings::units::{duration_ns, duration_text, size_bytes, size_text};
-pub(crate) use quorumbench_node::settings::{KeyPattern, OnConflict, Payloads, Shares};
 pub use quorumbench_node::settings::{Keys, OperationKind, SyncTimes, rounded};
 pub(crate) use settings::names::TRANSPORTS;
 pub use settings::names::{
@@ -148,7 +148,8 @@ impl Spec {
     }
 
     /// Returns the config of one protocol that has only these overrides.
-    pub(crate) fn of_protocol(protocol: ProtocolName, overrides: &[String]) -> Result<Self, SpecError> {
+    #[doc(hidden)]
+    pub fn of_protocol(protocol: ProtocolName, overrides: &[String]) -> Result<Self, SpecError> {
         Self::parse(&format!("name = 'defaults'\ncluster.protocol = '{protocol}'"), "the defaults", overrides)
     }
 

@@ -190,7 +190,7 @@ pub fn visible(text: &str) -> String {
 /// Escapes the control characters that a terminal would obey, and keeps tabs and line ends. Those that a JSON string may hold
 /// are escaped as JSON does, so that a document keeps its meaning. Also escapes the workflow commands that a runner of
 /// GitHub Actions would obey: `::name` at the start of a line, and `##[name]` anywhere.
-pub(crate) fn harmless(text: &str) -> String {
+pub fn harmless(text: &str) -> String {
     let mut harmless = String::with_capacity(text.len());
     for (at, c) in text.char_indices() {
         match c {

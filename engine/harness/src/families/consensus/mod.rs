@@ -1,7 +1,6 @@
 //! Consensus: protocols that order commands in a log, and the floors that they are compared with.
 #![expect(clippy::disallowed_types, reason = "only a protocol's family names it")]
 
-mod checked;
 mod elections;
 mod routing;
 
@@ -51,21 +50,21 @@ pub(super) static TOOLS: Family = Family {
 };
 
 pub(crate) static RAFT: ProtocolInfo =
-    ProtocolInfo::checked::<Raft>("raft", "consensus: Raft, a leader replicates each batch to a majority");
-pub(crate) static MULTIPAXOS: ProtocolInfo = ProtocolInfo::checked::<MultiPaxos>(
+    ProtocolInfo::of::<Raft>("raft", "consensus: Raft, a leader replicates each batch to a majority");
+pub(crate) static MULTIPAXOS: ProtocolInfo = ProtocolInfo::of::<MultiPaxos>(
     "multipaxos",
     "consensus: Multi-Paxos, slots are decided in any order by any quorum",
 );
 pub(crate) static ZAB: ProtocolInfo = ProtocolInfo {
     elects_on_disconnect: true,
-    ..ProtocolInfo::checked::<Zab>(
+    ..ProtocolInfo::of::<Zab>(
         "zab",
         "atomic broadcast: ZAB, as ZooKeeper has it: a primary proposes, a quorum acknowledges, a COMMIT follows",
     )
 };
 pub(crate) static PAXOS: ProtocolInfo = ProtocolInfo {
     commit_notice: Some(CommitNotice::Immediate),
-    ..ProtocolInfo::checked::<Paxos>(
+    ..ProtocolInfo::of::<Paxos>(
         "paxos",
         "consensus: basic Paxos, every slot decided from scratch, any replica proposes",
     )

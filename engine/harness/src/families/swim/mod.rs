@@ -1,24 +1,22 @@
 //! SWIM: nodes crash, and the others find out.
 
-mod check;
 mod conflicts;
 mod figures;
 mod hosts;
 mod keys;
 mod member;
 mod nodes;
-mod observed;
-pub mod properties;
+pub(super) mod observed;
 pub(crate) mod results;
 mod run;
-mod scenario;
+pub(super) mod scenario;
 pub(crate) mod settings;
 mod tally;
-mod virtual_time;
+pub(super) mod virtual_time;
 mod warnings;
 
 use crate::bundled::configs;
-use crate::registry::{Checker, Family, ProtocolInfo, Role, Trials};
+use crate::registry::{Family, ProtocolInfo, Role, Trials};
 use crate::spec::{ExperimentKind, ProtocolName};
 use crate::trials::hosts::serve;
 
@@ -42,11 +40,8 @@ pub(super) static FAMILY: Family = Family {
     ..Family::EMPTY
 };
 
-pub(crate) static SWIM: ProtocolInfo = ProtocolInfo {
-    checker: Some(Checker::Own(check::execute)),
-    ..ProtocolInfo::new(
-        "swim",
-        "failure detection: SWIM, nodes ping each other and gossip about failures, by the rules in [swim]",
-        Role::Trials(ExperimentKind::Detection),
-    )
-};
+pub(crate) static SWIM: ProtocolInfo = ProtocolInfo::new(
+    "swim",
+    "failure detection: SWIM, nodes ping each other and gossip about failures, by the rules in [swim]",
+    Role::Trials(ExperimentKind::Detection),
+);

@@ -9,7 +9,8 @@ use crate::trials::links::Passed;
 
 /// Observations of some hosts, or of all.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Observed {
+#[doc(hidden)]
+pub struct Observed {
     pub(super) crash_at: Nanos,
     /// Time at which a node crashed, or left because it heard of its own death.
     pub(super) stopped: BTreeMap<NodeId, Nanos>,
@@ -17,20 +18,20 @@ pub(crate) struct Observed {
     pub(super) declared: BTreeMap<NodeId, Nanos>,
     pub(super) failed_probes: Vec<FailedProbe>,
     /// Nodes that run at the end.
-    pub(super) survivors: Vec<Survivor>,
+    pub survivors: Vec<Survivor>,
     /// Members that a node on the other side of the split declared dead, from its start on.
     pub(super) dead_across: BTreeSet<NodeId>,
     /// Time at which a member was first declared dead by a node that no split had separated from it.
     pub(super) declared_nearby: BTreeMap<NodeId, Nanos>,
     /// A node that took a crashed member back, in an incarnation that it knew to be dead, and that member.
-    pub(super) revival: Option<(NodeId, NodeId)>,
+    pub revival: Option<(NodeId, NodeId)>,
     /// Periods that nodes have begun.
     pub(super) periods: u64,
     pub(super) probes: u64,
-    pub(super) messages: u64,
+    pub messages: u64,
     pub(super) bytes: u64,
     /// Frames that their recipients refused.
-    pub(super) malformed: u64,
+    pub malformed: u64,
     /// Frames between nodes of the same host.
     pub(super) handed_over: u64,
     pub(super) passed: Passed,
@@ -50,14 +51,15 @@ pub(super) struct FailedProbe {
 
 /// A node that runs at the end of a trial.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Survivor {
-    pub(super) id: NodeId,
+#[doc(hidden)]
+pub struct Survivor {
+    pub id: NodeId,
     /// Time since which it holds each crashed node to be dead, by id; [`Nanos::NEVER`] if it does not.
-    pub(super) knows_since: Vec<Nanos>,
+    pub knows_since: Vec<Nanos>,
     /// Time since which it has all founders in its list that did not crash; [`Nanos::NEVER`] if it has not.
-    pub(super) has_founders_since: Nanos,
+    pub has_founders_since: Nanos,
     /// The same for the newcomers.
-    pub(super) has_newcomers_since: Nanos,
+    pub has_newcomers_since: Nanos,
     pub(super) messages_per_period: f64,
 }
 
@@ -95,12 +97,12 @@ impl Observed {
     }
 
     /// Returns the members that were declared dead while they were running, and within reach.
-    pub(super) fn false_deaths(&self) -> impl Iterator<Item = NodeId> {
+    pub fn false_deaths(&self) -> impl Iterator<Item = NodeId> {
         self.declared_nearby.iter().filter(|&(&member, &at)| self.ran_until(member, at)).map(|(&member, _)| member)
     }
 
     /// Counts the probes that failed although their target was running.
-    pub(super) fn false_alarms(&self) -> usize {
+    pub fn false_alarms(&self) -> usize {
         self.failed_probes.iter().filter(|probe| self.ran_until(probe.target, probe.due)).count()
     }
 

@@ -18,12 +18,13 @@ use crate::spec::{Key, Point};
 /// The nodes that crash have the lowest ids, and those that a split cuts off the next. Newcomers have the highest ids, and slow
 /// nodes those before.
 #[derive(Clone, Debug)]
-pub(super) struct Scenario {
+#[doc(hidden)]
+pub struct Scenario {
     /// The configuration of node 0.
     pub(super) rules: SwimConfig,
     pub(super) extensions: SwimExtensions,
     pub(super) crashing: Range<u32>,
-    pub(super) cut_off: Range<u32>,
+    pub cut_off: Range<u32>,
     pub(super) slow: Range<u32>,
     pub(super) newcomers: Range<u32>,
     pub(super) crash_ns: u64,
@@ -34,7 +35,7 @@ pub(super) struct Scenario {
 }
 
 impl Scenario {
-    pub(super) fn of(point: &Point) -> Self {
+    pub fn of(point: &Point) -> Self {
         let swim = &point.swim;
         let (nodes, crashes) = (point.cluster.nodes as u32, swim.crashes as u32);
         let (rules, extensions) = (rules(point), extensions(point));

@@ -29,7 +29,7 @@ pub(super) fn in_virtual_time<'a>(
 }
 
 /// Runs one trial in virtual time. Returns `None` if `go_on`, called between events, returns false.
-pub(super) fn trial(point: &Point, prng: &Prng, mutant: Switch, go_on: &dyn Fn() -> bool) -> Option<Observed> {
+pub fn trial(point: &Point, prng: &Prng, mutant: Switch, go_on: &dyn Fn() -> bool) -> Option<Observed> {
     let mut nodes = Nodes::new(point, Share { host: 0, hosts: 1, group: 0, start: Nanos::ZERO }, prng, mutant);
     while nodes.next_at() < nodes.ends_at() {
         if !go_on() {

@@ -38,7 +38,8 @@ pub struct Key {
     /// The name by which messages call the key, if that is not the released one.
     pub(crate) usual_name: Option<&'static str>,
     /// True if the protocol that its section is named after has declared it.
-    pub(crate) is_own: bool,
+    #[doc(hidden)]
+    pub is_own: bool,
     /// True if a list of words is one value, which has spaces between them.
     #[doc(hidden)]
     pub takes_words: bool,

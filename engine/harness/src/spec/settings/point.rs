@@ -75,7 +75,8 @@ pub struct Point {
     pub has_auto_window: bool,
     /// Values of the protocol's own keys, and the notice of commits.
     #[serde(default)]
-    pub(crate) settings: Settings,
+    #[doc(hidden)]
+    pub settings: Settings,
     /// Values of the families' keys that differ from their defaults: each key's coordinate, and the value as TOML.
     #[serde(default)]
     pub(in crate::spec) family_values: Vec<(String, String)>,

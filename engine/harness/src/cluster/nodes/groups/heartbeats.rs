@@ -148,7 +148,7 @@ impl Heartbeats {
 
 /// Returns whether a frame is a coalesced heartbeat.
 #[inline]
-pub(crate) fn is_heartbeat(head: &Head) -> bool {
+pub fn is_heartbeat(head: &Head) -> bool {
     head.kind == KIND
 }
 

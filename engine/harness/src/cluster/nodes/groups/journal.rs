@@ -55,9 +55,10 @@ struct Share {
 
 /// A log's records, split by group.
 #[derive(Debug)]
-pub(crate) struct Split {
+#[doc(hidden)]
+pub struct Split {
     /// Records by group, in the group's numbers.
-    pub(crate) records: Vec<Vec<Record>>,
+    pub records: Vec<Vec<Record>>,
     /// The first of these records by group, in the log's numbers; zero if the log was not cut.
     needs: Vec<Lsn>,
     /// Each group's later snapshots in a log that was cut: the group's records before each, and their place in the log.
@@ -70,7 +71,7 @@ pub(crate) struct Split {
 ///
 /// # Errors
 /// [`Malformed`] if a record belongs to none of the groups, or if the log was cut and a group has no snapshot in it.
-pub(crate) fn split(records: Vec<Record>, groups: &[u16], snapshot: Option<u8>) -> Result<Split, Malformed> {
+pub fn split(records: Vec<Record>, groups: &[u16], snapshot: Option<u8>) -> Result<Split, Malformed> {
     let cut = records.first().is_some_and(|first| first.lsn > Lsn(1));
     let last = records.last().map_or(Lsn::ZERO, |last| last.lsn);
     let mut split = Split {
@@ -105,7 +106,7 @@ impl Split {
     ///
     /// A log that was cut for another group may begin with a snapshot that this one never relied on, because a crash tore the
     /// slots that are recorded again behind it. The group has then released a later snapshot, and begins with that.
-    pub(crate) fn recover<N>(
+    pub fn recover<N>(
         &mut self,
         groups: &[u16],
         make: impl Fn(u16, &[Record]) -> Result<N, Malformed>,

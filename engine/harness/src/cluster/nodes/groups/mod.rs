@@ -20,13 +20,15 @@ mod heartbeats;
 mod journal;
 
 use heartbeats::Heartbeats;
-pub(crate) use heartbeats::is_heartbeat;
+pub use heartbeats::is_heartbeat;
 use journal::Journal;
-pub(crate) use journal::{Split, split};
+pub(crate) use journal::Split;
+pub use journal::split;
 
 /// Nodes of all consensus groups of one replica.
 #[derive(Debug)]
-pub(crate) struct Groups<P, M> {
+#[doc(hidden)]
+pub struct Groups<P, M> {
     inbox: Vec<Frame>,
     transmits: Vec<Transmit>,
     /// The index of each group's node; `None` for a group that is on other replicas.
@@ -51,13 +53,13 @@ const DUE: Nanos = Nanos::ZERO;
 
 impl<P: Protocol, M: Machine> Groups<P, M> {
     /// Creates groups with empty logs from a node for each.
-    pub(crate) fn new(nodes: Vec<Node<P, M>>) -> Self {
+    pub fn new(nodes: Vec<Node<P, M>>) -> Self {
         let journal = Journal::new(nodes.len(), P::SNAPSHOT_RECORD);
         Self::with_journal(nodes, journal)
     }
 
     /// Creates groups from nodes rebuilt from the records in `split`.
-    pub(crate) fn recovered(nodes: Vec<Node<P, M>>, split: &Split) -> Self {
+    pub fn recovered(nodes: Vec<Node<P, M>>, split: &Split) -> Self {
         let journal = Journal::resume(split, P::SNAPSHOT_RECORD);
         Self { has_restarted: true, ..Self::with_journal(nodes, journal) }
     }
@@ -74,23 +76,25 @@ impl<P: Protocol, M: Machine> Groups<P, M> {
 
     /// Lets the groups share their [heartbeats], with the timing and the replicas of `config`. Call it after
     /// [`numbered`](Self::numbered).
-    pub(crate) fn with_heartbeats(self, config: &Config) -> Self {
+    #[must_use]
+    pub fn with_heartbeats(self, config: &Config) -> Self {
         // Any replica may relay for any other. After a restart, any may still follow this one, and be unable to say so.
         let tells_all = self.has_restarted || self.nodes.iter().any(|node| node.relaying.is_some());
         Self { heartbeats: Some(Heartbeats::new(config, self.indices.len(), tells_all)), ..self }
     }
 
     /// Plants a bug in the shared log.
-    pub(crate) fn with_mutant(mut self, mutant: Switch) -> Self {
+    #[must_use]
+    pub fn with_mutant(mut self, mutant: Switch) -> Self {
         self.journal.mutant = mutant;
         self
     }
 
-    pub(crate) fn nodes_mut(&mut self) -> &mut [Node<P, M>] {
+    pub fn nodes_mut(&mut self) -> &mut [Node<P, M>] {
         &mut self.nodes
     }
 
-    pub(crate) fn nodes(&self) -> &[Node<P, M>] {
+    pub fn nodes(&self) -> &[Node<P, M>] {
         &self.nodes
     }
 

@@ -50,7 +50,7 @@ pub(in crate::families) static FAMILY: Family = Family {
 
 static INFO: ProtocolInfo = ProtocolInfo {
     role: Role::Chain { has_log: false },
-    ..ProtocolInfo::unchecked::<Nakamoto>(
+    ..ProtocolInfo::of::<Nakamoto>(
         NAKAMOTO,
         "proof of work: the longest chain wins, and a batch is acknowledged after some confirmations",
     )

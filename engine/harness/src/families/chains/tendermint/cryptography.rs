@@ -8,8 +8,9 @@ use ring::signature::{ED25519, Ed25519KeyPair, KeyPair as _, UnparsedPublicKey};
 
 use super::super::keys::Signatures;
 
+/// The keys that one validator knows.
 #[derive(Debug)]
-pub(super) struct Keys {
+pub struct Keys {
     /// The own pair, and the public key of each replica; `None` without signatures.
     ed25519: Option<(Ed25519KeyPair, Vec<Vec<u8>>)>,
 }

@@ -1,11 +1,12 @@
 //! Proof of stake: Tendermint.
 
-mod cryptography;
-mod referee;
+pub(crate) mod cryptography;
 #[cfg(test)]
 mod tests;
 
+use quorumbench_protocols::PeerSet;
 use quorumbench_protocols::tendermint::{Tendermint, TendermintCounts};
+use quorumbench_protocols::twins::LIAR;
 use schemars::{JsonSchema, SchemaGenerator};
 use serde::Serialize;
 use serde_json::json;
@@ -17,7 +18,7 @@ use crate::check::witness::WitnessViolation;
 use crate::cluster::Measured;
 use crate::figures::Scale::Number;
 use crate::figures::{Figure, Needs, Table, less, more};
-use crate::registry::{Checker, Family, Findings, LinePart, ProtocolInfo, Requirement, Role};
+use crate::registry::{Family, Findings, LinePart, ProtocolInfo, Requirement, Role};
 use crate::spec::Point;
 use crate::spec::checks::conflict::excluded;
 use crate::spec::keys::{GROUPS, PROTOCOL};
@@ -47,10 +48,9 @@ pub(in crate::families) static FAMILY: Family = Family {
 
 static INFO: ProtocolInfo = ProtocolInfo {
     role: Role::Chain { has_log: true },
-    checker: Some(Checker::Log(referee::SIMULATOR)),
-    is_quorum: Some(|point, replicas| referee::is_quorum(point.cluster.replicas, point.get(&WEIGHT), replicas)),
+    is_quorum: Some(|point, replicas| is_quorum(point.cluster.replicas, point.get(&WEIGHT), replicas)),
     bears_twins: |point| 2 * point.get::<usize>(&WEIGHT) < point.cluster.replicas - 1,
-    ..ProtocolInfo::unchecked::<Tendermint<Keys>>(
+    ..ProtocolInfo::of::<Tendermint<Keys>>(
         TENDERMINT,
         "proof of stake: Tendermint, which tolerates Byzantine replicas with less than a third of the stake",
     )
@@ -88,6 +88,12 @@ struct Heights {
 struct HeightsTheory {
     /// `(n - 1)(2n + 1)` with equal weights, and without a fault or a Byzantine replica.
     messages: Option<f64>,
+}
+
+/// Returns whether the signers have more than two thirds of the weight. Replica 0 has `weight`, and each other 1.
+pub fn is_quorum(replicas: usize, weight: usize, signers: PeerSet) -> bool {
+    let more = weight - 1;
+    3 * (signers.len() + if signers.contains(LIAR) { more } else { 0 }) > 2 * (replicas + more)
 }
 
 fn is_its(point: &Point) -> bool {
