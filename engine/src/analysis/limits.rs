@@ -127,7 +127,7 @@ impl Limit {
             return points.iter().any(|point| point.shares().of(kind) > 0.0).then_some(()).ok_or_else(why);
         }
         let Some(region) = self.figure.region() else { return Ok(()) };
-        let names = distinct(points.iter().flat_map(|point| point.region_names().split_off(point.cluster.replicas)));
+        let names = distinct(points.iter().flat_map(|point| point.region_names().split_off(point.replica_nodes())));
         let why = || format!("no client is in {region}, only in {}", joined(&names, "and"));
         names.iter().any(|name| folded(name) == folded(region)).then_some(()).ok_or_else(why)
     }

@@ -235,7 +235,7 @@ fn evaluate(job: &mut Job<'_>, examined: Examined) -> Result<(PointRecord, Measu
     let (run, check) = (run_of(experiment.spec, point), has_log_to_check(experiment, point));
     let disk = references.disk_under(point)?;
     let warnings = warnings(point, outcome, disk.as_ref(), round_trip);
-    let mut result = figures::result(experiment.spec.name(), point, point_run, outcome, &warnings);
+    let mut result = figures::result(experiment.spec.name(), point, point_run, &measured, &warnings);
     if point.until_answered.is_some() && u128::from(outcome.window_ns) == run.duration.as_nanos() {
         result.warnings.push(PointWarning::new("limit_reached", LIMIT_REACHED));
     }
@@ -267,7 +267,7 @@ fn evaluate(job: &mut Job<'_>, examined: Examined) -> Result<(PointRecord, Measu
     result.core_round_trip_ns = round_trip;
     references.compare(point, &mut result);
     result.storage =
-        disk.filter(|_| point.cluster.protocol.info().reports_log).map(|disk| figures::storage(&disk, outcome));
+        disk.filter(|_| point.cluster.protocol.info().reports_log).map(|disk| figures::storage(point, &disk, outcome));
     debug_assert!(result.warnings.iter().all(|warning| named(warning.code()).is_some()), "{:?}", result.warnings);
     Ok((result, measured, parts))
 }

@@ -14,6 +14,7 @@ use quorumbench_harness::spec::keys::{CLIENT_LOSS, CONGESTION, GROUPS, OUTSTANDI
 use quorumbench_harness::spec::{Emulation, FaultKind, Mover, Point, PreloadName, Value, quic_congestion_name};
 use quorumbench_harness::text::three_digits;
 use quorumbench_node::measure::{Effect, Recording, Staleness};
+use quorumbench_node::replica::node::NodeStats;
 use serde_json::{Map, Value as Json};
 
 /// Returns a point's result line. The caller adds the reference measurements.
@@ -21,9 +22,10 @@ pub(super) fn result(
     name: &str,
     point: &Point,
     point_run: PointRun,
-    outcome: &Outcome,
+    measured: &Measured,
     warnings: &[Warning],
 ) -> PointRecord {
+    let outcome = &measured.outcome;
     let recording = &outcome.recording;
     let tally = recording.tally;
     // If all commands were given up, their times only tell how long the run was.
@@ -54,7 +56,7 @@ pub(super) fn result(
         staleness_ns: outcome.staleness.as_ref().map(|staleness| Percentiles::from(&staleness.times)),
         merged_share: outcome.staleness.as_ref().and_then(Staleness::merged_share),
         client_core_wait: outcome.client_core_wait(),
-        cost: known_cost(point, cost(point, outcome)),
+        cost: known_cost(point, cost(point, measured)),
         polling: polling(point, outcome),
         link: (point.network.emulation != Emulation::None).then(|| link(point, outcome)),
         memory: outcome.memory,
@@ -88,7 +90,7 @@ fn availability(point: &Point, outcome: &Outcome) -> Option<f64> {
     let weight = timeout.as_nanos() as f64 / response.mean().max(1.0);
     let window_ns = outcome.window_ns.cast_signed();
     let of_clients =
-        outcome.faults.iter().filter(|fault| fault.node.is_some_and(|node| node.0 as usize >= point.cluster.replicas));
+        outcome.faults.iter().filter(|fault| fault.node.is_some_and(|node| node.0 as usize >= point.replica_nodes()));
     let down_ns =
         of_clients.filter_map(|fault| Some(fault.until_ns.unwrap_or(window_ns).min(window_ns) - fault.at_ns?));
     let down = down_ns.sum::<i64>() as f64 / window_ns as f64 / point.load.clients as f64;
@@ -145,14 +147,13 @@ pub(super) fn add_chosen_congestion(point: &Point, result: &mut PointRecord) {
 
 /// Returns whether an event only repeats that of its replica's first core.
 fn is_of_further_core(point: &Point, event: &Event) -> bool {
-    (point.servers()..point.cluster.replicas).contains(&(event.node.0 as usize))
+    (point.servers()..point.replica_nodes()).contains(&(event.node.0 as usize))
 }
 
 fn leaders(point: &Point, outcome: &Outcome) -> Leaders {
-    let servers = point.servers();
-    let of_server = |id: usize, at: usize| outcome.groups_led.iter().skip(id).step_by(servers).map(|led| led[at]).sum();
-    let led = |at: usize| (0..servers.min(outcome.groups_led.len())).map(|id| of_server(id, at)).collect();
-    let regions = point.region_names().into_iter().take(servers).map(str::to_owned).collect();
+    let led =
+        |at: usize| point.by_replica(outcome.groups_led.iter().map(|led| led[at]).enumerate(), u32::saturating_add);
+    let regions = point.region_names().into_iter().take(point.servers()).map(str::to_owned).collect();
     Leaders { start: led(0), end: led(1), regions, uneven: point.is_uneven() }
 }
 
@@ -221,15 +222,16 @@ fn polling(point: &Point, outcome: &Outcome) -> Polling {
     }
 }
 
-fn cost(point: &Point, outcome: &Outcome) -> CommandCost {
+fn cost(point: &Point, measured: &Measured) -> CommandCost {
+    let outcome = &measured.outcome;
     let completed = outcome.recording.tally.completed;
     let per_command = |sum: u64| if completed > 0 { sum as f64 / completed as f64 } else { f64::NAN };
     let both = |of: fn(&Usage) -> u64| per_command(of(&outcome.replicas) + of(&outcome.clients));
     let polling = polling(point, outcome);
     let polling_cpu_ns = polling.replica_cpu_ns + polling.client_cpu_ns;
     let with_polling = |usage: &Usage| usage.cpu_ns + usage.counters.polling_cpu_ns;
-    let slots = outcome.busiest.slots;
-    let per_slot = |sum: u64| (slots > 0).then(|| sum as f64 / slots as f64);
+    let per_slot = |sum: u64| (measured.slots > 0).then(|| sum as f64 / measured.slots as f64);
+    let NodeStats { commands, slots, .. } = outcome.busiest;
     CommandCost {
         cpu_ns_per_command: per_command(outcome.process_cpu_ns.saturating_sub(polling_cpu_ns)),
         replica_cpu_ns_per_command: per_command(with_polling(&outcome.replicas) - polling.replica_cpu_ns),
@@ -237,7 +239,7 @@ fn cost(point: &Point, outcome: &Outcome) -> CommandCost {
         syscalls_per_command: both(|usage| usage.counters.syscalls),
         copied_bytes_per_command: both(|usage| usage.counters.copied_bytes),
         wire_bytes_per_command: both(|usage| usage.counters.sent_bytes),
-        commands_per_slot: per_slot(outcome.busiest.commands).unwrap_or(f64::NAN),
+        commands_per_slot: if slots > 0 { commands as f64 / slots as f64 } else { f64::NAN },
         messages_per_slot: per_slot(outcome.together.messages),
         bytes_per_slot: per_slot(outcome.together.message_bytes),
         rounds_per_slot: per_slot(outcome.together.rounds),
@@ -286,10 +288,11 @@ fn loss_asked(point: &Point, report: &PacketsReport) -> f64 {
     report.links.iter().map(asked).sum::<f64>() / report.together().packets.max(1) as f64
 }
 
-pub(super) fn storage(disk: &Disk, outcome: &Outcome) -> StorageStats {
+pub(super) fn storage(point: &Point, disk: &Disk, outcome: &Outcome) -> StorageStats {
     let counters = outcome.replicas.counters;
     let per_second = |count: u64| count as f64 * 1e9 / outcome.window_ns as f64;
-    let syncs_of_one = counters.file_syncs as f64 / outcome.totals.len() as f64;
+    // Each replica that has a command's group syncs that command.
+    let syncs_of_one = counters.file_syncs as f64 / point.holders() as f64;
     StorageStats {
         file_system: disk.file_system.clone(),
         syncs_per_s: per_second(counters.file_syncs),

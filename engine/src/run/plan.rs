@@ -178,7 +178,7 @@ fn on_this_machine(point: &Point, cores: &[usize]) -> String {
         }
         () if point.is_simulated() => "simulated on this machine".into(),
         () if !cluster.protocol.orders() => {
-            format!("nodes spread over {} {tasks} on this machine", point.on_cores(1, cores.len()).cluster.replicas)
+            format!("nodes spread over {} {tasks} on this machine", point.on_cores(1, cores.len()).workers())
         }
         () => {
             let places = CpuLayout::of(point).map_or_else(
@@ -197,7 +197,7 @@ fn regions(point: &Point) -> Option<String> {
         return Some(format!("regions {} in turn", joined(&names, "and")));
     }
     let names = point.region_names();
-    let (of_replicas, of_clients) = names.split_at(point.cluster.replicas);
+    let (of_replicas, of_clients) = names.split_at(point.replica_nodes());
     Some(format!(
         "replicas in {}; clients in {}",
         of_replicas[..point.servers()].join(", "),

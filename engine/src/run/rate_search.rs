@@ -228,7 +228,7 @@ impl RateSearch<'_> {
         let measured = self.measure(point, warmup(point, self.run, length), length)?;
         let point_run = PointRun { point: 0, repetition: 0, seed: self.run.seed };
         let warnings = warnings(point, &measured.outcome, None, [0.0; 2]);
-        let mut result = figures::result("", point, point_run, &measured.outcome, &warnings);
+        let mut result = figures::result("", point, point_run, &measured, &warnings);
         figures::settle_warnings(point, &measured, &mut result);
         Ok(result)
     }

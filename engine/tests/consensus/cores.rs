@@ -127,3 +127,36 @@ fn a_network_partition_divides_replicas_and_not_cores() {
     assert_eq!(["small", "large"].map(|side| split[side]["replicas"].clone()), [1, 2], "{split}");
     assert!(split["small"]["answered"] == 0 && split["large"]["answered"].as_u64() > Some(0), "{split}");
 }
+
+/// Twelve groups, each with three copies.
+const TWELVE_GROUPS: &str = "name = 'cores'
+    cluster = { transport = 'sim', groups = 12 }
+    batch.commands = 1
+    network.delay = '250us'
+    load = { rate = 3000, clients = 3 }
+    run = { warmup = '100ms', duration = '500ms' }
+";
+
+/// A slot needs two appends and two acknowledgements, and heartbeats add a few messages.
+#[test]
+fn cores_and_copies_change_no_count_per_slot() {
+    let layouts: [&[&str]; 4] =
+        [&["cores=1"], &["cores=4"], &["replicas=12", "copies=3"], &["replicas=5", "copies=3", "cores=2"]];
+    let costs = layouts.map(|set| SimulatedRun::of(TWELVE_GROUPS, set).lines().remove(0)["cost"].take());
+    for (cost, set) in costs.iter().zip(layouts) {
+        for name in ["messages_per_slot", "bytes_per_slot", "commands_per_slot"] {
+            let ratio = cost[name].as_f64().expect(name) / costs[0][name].as_f64().expect(name);
+            assert!((0.9..1.1).contains(&ratio), "{name} with {set:?}: {ratio}");
+        }
+    }
+}
+
+#[test]
+fn the_rollbacks_and_the_log_of_a_replica_are_those_of_all_its_cores() {
+    let config = format!("{TWELVE_GROUPS}faults = [{{ at = '200ms', kind = 'split', target = 0, for = '1s' }}]");
+    let lines = in_order(&SimulatedRun::of(&config, &["cores=[1,4]", "duration=2s"]));
+    for place in ["/split/small/rolled_back", "/split/small/uncommitted", "/others_kept_bytes"] {
+        let [one, four] = [0, 1].map(|at| lines[at]["faults"][0].pointer(place).and_then(Json::as_f64).expect(place));
+        assert!(one > 0.0 && (0.8..1.25).contains(&(four / one)), "{place}: {one} and {four}");
+    }
+}

@@ -140,6 +140,8 @@ pub fn measure_with(
 pub struct Measured {
     pub outcome: Outcome,
     pub trace: Trace,
+    /// The slots that all groups decided in the window.
+    pub slots: u64,
     /// `None` unless the point ran over several hosts.
     pub hosts: Option<HostsReport>,
     pub stalls: Vec<Stall>,
@@ -262,7 +264,7 @@ pub fn measure_partly(
     let longest_wait = control.longest_wait().zip(control.window());
     let regions = RegionTimes::all(point, &report.nodes);
     let work =
-        report.nodes.iter().take(point.cluster.replicas).map(|node| (Work::of(node), node.usage.cpu_ns)).collect();
+        report.nodes.iter().take(point.replica_nodes()).map(|node| (Work::of(node), node.usage.cpu_ns)).collect();
     let operations = report.take_operations();
     let (mut outcome, trace) = report.outcome(point, plan, &control).ok_or(DriveError::Interrupted)?;
     let has_election = outcome.events.iter().any(|event| event.kind == EventKind::Leader && event.at_ns >= 0);
@@ -289,6 +291,7 @@ pub fn measure_partly(
         layout,
         quota,
         trace,
+        slots: report.slots(point),
         hosts,
         stalls,
         stages,

@@ -383,7 +383,7 @@ fn may_hold_writes(point: &Point, outcome: &Outcome) -> bool {
 
 /// Returns whether a fault hit a client. Its commands are then late through no fault of the cluster or the generator.
 fn stops_client(point: &Point, outcome: &Outcome) -> bool {
-    outcome.faults.iter().filter_map(|fault| fault.node).any(|node| node.0 as usize >= point.cluster.replicas)
+    outcome.faults.iter().filter_map(|fault| fault.node).any(|node| node.0 as usize >= point.replica_nodes())
 }
 
 fn no_majority(point: &Point, outcome: &Outcome) -> Option<Warning> {

@@ -15,7 +15,7 @@ impl Hosts {
         let placed: Vec<_> = points.iter().map(|point| (point, self.places(point))).collect();
         let probe = |&host: &usize| {
             let connections = |(point, places): &(&Point, Vec<usize>)| -> Vec<usize> {
-                let replicas = point.cluster.replicas;
+                let replicas = point.replica_nodes();
                 let nodes = (0..places.len()).filter(|&node| places[node] == host);
                 nodes.map(|node| if node < replicas { places.len() - 1 } else { replicas }).collect()
             };

@@ -142,7 +142,7 @@ impl Hosts {
 
     fn measure_links(&self, point: &Point, throughput: bool) -> Result<Vec<([usize; 2], Link)>, HostsError> {
         let places = self.places(point);
-        let replicas = &places[..point.cluster.replicas];
+        let replicas = &places[..point.replica_nodes()];
         let datagrams = point.cluster.transport == TransportName::Quic;
         let mut echoes = Vec::new();
         let mut failed = Vec::new();
@@ -246,7 +246,7 @@ fn judge_link([from, to]: [&str; 2], link: &Link) -> Finding {
 fn ports(point: &Point) -> String {
     match point.cluster.base_port {
         0 => "7100 and above, and name the first with `--set base_port=7100`".into(),
-        base => format!("{base} to {}", point.port(point.cluster.replicas * point.cluster.protocol.info().ports - 1)),
+        base => format!("{base} to {}", point.port(point.replica_nodes() * point.cluster.protocol.info().ports - 1)),
     }
 }
 

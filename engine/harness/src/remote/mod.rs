@@ -205,7 +205,7 @@ impl Hosts {
 
     /// Measures the disks under a point's logs on all hosts with replicas, and returns the slowest.
     pub(crate) fn disk(&self, point: &Point) -> io::Result<Disk> {
-        let places = &self.places(point)[..point.cluster.replicas];
+        let places = &self.places(point)[..point.replica_nodes()];
         let hosts: Vec<_> = (0..self.all.len()).filter(|host| places.contains(host)).collect();
         let disks = in_parallel(&hosts, |&host| {
             let logs = places.iter().filter(|&&place| place == host).count();

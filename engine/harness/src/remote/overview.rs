@@ -80,7 +80,7 @@ impl Hosts {
     fn needs(&self, point: &Point) -> BTreeSet<Need> {
         let (places, datagrams) = (self.places(point), point.cluster.transport == TransportName::Quic);
         let mut needs = BTreeSet::new();
-        for (id, &to) in places[..point.cluster.replicas].iter().enumerate() {
+        for (id, &to) in places[..point.replica_nodes()].iter().enumerate() {
             for (port, is_for_conductor) in ports_of(point, id) {
                 let sources = if is_for_conductor { &[UNLISTED][..] } else { &places };
                 needs.extend(sources.iter().map(|&from| Need { from, to, port, datagrams }));
@@ -91,7 +91,7 @@ impl Hosts {
 
     /// Refuses QUIC between replicas with IPv4 and with IPv6: a replica sends to all others from the socket that it listens on.
     pub(super) fn check_families(&self, point: &Point) -> Result<(), HostsError> {
-        let places = &self.places(point)[..point.cluster.replicas];
+        let places = &self.places(point)[..point.replica_nodes()];
         let hosts = (0..self.all.len()).filter(|host| places.contains(host)).map(|host| &self.all[host]);
         let [old, new] = [true, false].map(|is_old| {
             let alike = hosts.clone().filter(|host| host.address.is_ipv4() == is_old);

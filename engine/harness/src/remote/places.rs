@@ -134,7 +134,7 @@ impl Hosts {
     /// Returns the index of the host for each node of `point`, replicas first.
     pub(super) fn places(&self, point: &Point) -> Vec<usize> {
         if !point.cluster.protocol.orders() {
-            return self.list.for_trials().into_iter().cycle().take(point.cluster.replicas).collect();
+            return self.list.for_trials().into_iter().cycle().take(point.workers()).collect();
         }
         self.roles_for(std::slice::from_ref(point)).places(point)
     }
@@ -168,7 +168,7 @@ impl HostList {
     /// Names the hosts that have nodes in any of these points, which run trials.
     fn names_for_trials(&self, points: &[&Point]) -> Vec<&str> {
         let hosts = self.for_trials();
-        let most = points.iter().map(|point| point.on_cores(hosts.len(), 1).cluster.replicas).max();
+        let most = points.iter().map(|point| point.on_cores(hosts.len(), 1).workers()).max();
         hosts.into_iter().take(most.unwrap_or(0)).map(|host| self.hosts[host].name.as_str()).collect()
     }
 
@@ -181,7 +181,7 @@ impl HostList {
                 return format!("nodes on {}, in turn", self.names_for_trials(&[point]).join(", "));
             }
             let names: Vec<&str> = roles.places(point).iter().map(|&host| self.hosts[host].name.as_str()).collect();
-            let (replicas, clients) = names.split_at(point.cluster.replicas);
+            let (replicas, clients) = names.split_at(point.replica_nodes());
             let clients = if clients.is_empty() { "this machine".into() } else { clients.join(", ") };
             format!("replicas on {}; clients on {clients}", replicas[..point.servers()].join(", "))
         };
@@ -203,7 +203,7 @@ impl HostList {
             let mut places = roles.places(point);
             let leader = point.first_leader(0).unwrap_or_default();
             is_moved |= roles.replicas.get(leader).is_some_and(|&own| own != places[leader]);
-            clients.extend(places.split_off(point.cluster.replicas));
+            clients.extend(places.split_off(point.replica_nodes()));
             replicas.extend(places);
         }
         let names = |fits: &dyn Fn(&usize) -> bool| {
@@ -277,7 +277,7 @@ mod tests {
             let set: Vec<String> = sweep.split(' ').chain(["clients=3"]).map(String::from).collect();
             let points = Spec::parse("name = 'x'", "x.toml", &set).expect("a config").points();
             let roles = Roles::of(&vec![None; hosts], &points);
-            let of_clients = |point: &Point| roles.places(point).split_off(point.cluster.replicas);
+            let of_clients = |point: &Point| roles.places(point).split_off(point.replica_nodes());
             for point in &points {
                 let of_leader = roles.places(point)[point.first_leader(0).expect("a leader")];
                 assert_eq!(of_clients(point), of_clients(&points[0]), "{hosts} hosts, {sweep}");

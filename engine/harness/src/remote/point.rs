@@ -90,7 +90,7 @@ impl PointHosts {
         if point.storage.durability != Durability::None {
             let within = all.hosts.folder(point);
             all.hosts.logged.lock().insert(within.clone());
-            for &host in &all.places[..point.cluster.replicas] {
+            for &host in &all.places[..point.replica_nodes()] {
                 if all.logs[host].is_none() {
                     let question = Question::Logs { within: within.clone() };
                     all.logs[host] = Some(all.hosts.all[host].connection.ask(question)?);
@@ -112,7 +112,7 @@ impl PointHosts {
     /// Reserves a port for each replica. Returns the addresses on which they listen, and those that other nodes dial.
     pub(crate) fn reserve(&self, point: &Point) -> io::Result<[Vec<SocketAddr>; 2]> {
         let (mut listen, mut dial) = (Vec::new(), Vec::new());
-        for id in 0..point.cluster.replicas {
+        for id in 0..point.replica_nodes() {
             let host = self.host(id);
             let wanted = SocketAddr::new(host.listens_at(), point.port(id));
             let datagrams = point.cluster.transport == TransportName::Quic;
@@ -153,7 +153,7 @@ impl PointHosts {
             &hellos.find(|other| other.machine == hello.machine && has_same_cpus(&other.cores)).unwrap_or(hello).cores;
         let beside = |nodes: &[usize]| nodes.iter().filter(|&&place| self.machine(place) == hello.machine).count();
         let (nodes, index) = (beside(&self.places), beside(&self.places[..node]));
-        let logs = point.pinned_logs(beside(&self.places[..point.cluster.replicas]), nodes, cpus.len());
+        let logs = point.pinned_logs(beside(&self.places[..point.replica_nodes()]), nodes, cpus.len());
         let own = point.pinned(cpus, nodes, index);
         NodeCpus { own, log: (own.is_some() && index < logs).then(|| cpus[nodes + index]) }
     }
@@ -257,7 +257,7 @@ impl PointHosts {
             let sum = |each: &Interference| each.others_share + each.stolen_share;
             sum(one).total_cmp(&sum(other))
         });
-        let with_clients = &places[point.cluster.replicas..];
+        let with_clients = &places[point.replica_nodes()..];
         let errors =
             hosts.iter().zip(&of_host).filter(|(host, _)| with_clients.contains(host)).map(|(_, (_, error))| *error);
         let errors: Vec<u64> = errors.collect();

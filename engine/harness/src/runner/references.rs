@@ -53,7 +53,7 @@ impl References {
         let Some(folder) = folder.filter(|_| storage.durability != Durability::None) else {
             return Ok(None);
         };
-        let logs = point.cluster.replicas;
+        let logs = point.replica_nodes();
         let key = (folder.clone(), storage.direct, logs);
         if !self.disks.contains_key(&key) {
             let disk = match hosts {

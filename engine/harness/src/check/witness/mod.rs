@@ -107,7 +107,7 @@ impl Claim {
     #[must_use]
     pub fn under(self, faults: &[Fault], point: &Point) -> Self {
         let fewest = fewest_voters(point, faults);
-        let voters = if point.cluster.spares > 0 { point.cluster.replicas } else { self.voters };
+        let voters = if point.cluster.spares > 0 { point.replica_nodes() } else { self.voters };
         Self {
             voters,
             quorum: if fewest < point.voters() && self.quorum > 0 { quorum::majority(fewest) } else { self.quorum },

@@ -95,14 +95,14 @@ fn end_text(end: NodeSet, point: &Point) -> String {
         .clients
         .iter()
         .next()
-        .and_then(|first| point.region_names().get(point.cluster.replicas + first.0 as usize).copied());
+        .and_then(|first| point.region_names().get(point.replica_nodes() + first.0 as usize).copied());
     let clients = region
         .filter(|_| !has_all_clients)
         .map_or_else(|| "the clients".into(), |name| format!("the clients in {name}"));
     match (end.replicas.len(), !end.clients.is_empty()) {
         (0, _) => clients,
-        (count, true) if count == point.cluster.replicas && has_all_clients => "all nodes".into(),
-        (count, false) if count == point.cluster.replicas => "the replicas".into(),
+        (count, true) if count == point.replica_nodes() && has_all_clients => "all nodes".into(),
+        (count, false) if count == point.replica_nodes() => "the replicas".into(),
         (_, true) => format!("{} with {clients}", replicas_text(end.replicas, point)),
         (_, false) => replicas_text(end.replicas, point),
     }

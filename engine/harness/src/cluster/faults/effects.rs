@@ -201,7 +201,7 @@ impl Evidence<'_> {
     fn paused_client(&self, index: usize) -> Option<Outage> {
         let FaultReport { kind, node, .. } = self.faults[index];
         let (at_ns, end) = (self.start(index)?, self.end(index));
-        let is_client = kind == FaultKind::Pause && node?.0 as usize >= self.point.cluster.replicas;
+        let is_client = kind == FaultKind::Pause && node?.0 as usize >= self.point.replica_nodes();
         let of = if self.point.load.clients > 1 {
             format!("commands from 1 of {} clients", self.point.load.clients)
         } else {

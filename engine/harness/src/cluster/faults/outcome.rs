@@ -35,7 +35,7 @@ pub struct Outcome {
     pub interference: Option<Interference>,
     /// Peak memory of the nodes' processes.
     pub memory: Memory,
-    /// Statistics in the window of the replica that delivered most commands.
+    /// Statistics in the window of the replica that delivered most commands. With `cluster.cores`, each core counts as one.
     pub busiest: NodeStats,
     /// Statistics of all replicas in the window, added up.
     pub together: NodeStats,
@@ -113,6 +113,17 @@ impl ClusterReport {
         self.nodes.iter().flat_map(|node| &node.leading).map(|leading| leading.elections).sum()
     }
 
+    /// Returns the slots that all groups decided in the window. If no replica has all groups, they follow from the slots of all
+    /// copies, and are too few by those that a replica missed while it was down.
+    pub(crate) fn slots(&self, point: &Point) -> u64 {
+        let of_nodes = self.nodes.iter().take(point.replica_nodes()).map(|node| node.stats).enumerate();
+        let replicas = point.by_replica(of_nodes, NodeStats::plus);
+        if point.has_partial_replicas() {
+            return replicas.iter().map(|stats| stats.slots).sum::<u64>() / point.copies() as u64;
+        }
+        replicas.iter().max_by_key(|stats| stats.commands).map_or(0, |stats| stats.slots)
+    }
+
     pub(crate) fn longest_sync_ns(&self) -> u64 {
         let waits = self.nodes.iter().flat_map(|node| &node.leading).flat_map(|leading| &leading.sync_waits);
         waits.map(|wait| wait.ns).max().unwrap_or(0)
@@ -131,7 +142,7 @@ impl ClusterReport {
         let faults = timeline.map(|timeline| self.faults(point, plan, window, timeline, &events));
         let timings: Timings = self.nodes.iter().flat_map(|node| &node.timings).sum();
         let (packets, packet_lateness) = self.packets.take().unzip();
-        let (replicas, clients) = self.nodes.split_at(point.cluster.replicas);
+        let (replicas, clients) = self.nodes.split_at(point.replica_nodes());
         let stats = replicas.iter().map(|node| node.stats);
         let outcome = Outcome {
             recording,
@@ -187,7 +198,7 @@ impl ClusterReport {
         let clock_error_ns = self.hosts.as_ref().map_or(0, |hosts| hosts.clock_error_ns);
         let faults = reports(&done, point, window, timeline, events, clock_error_ns);
         let offer = Offer::of(point, &faults);
-        let writes: Vec<&[u64]> = self.nodes[..point.cluster.replicas].iter().map(|node| &node.writes[..]).collect();
+        let writes: Vec<&[u64]> = self.nodes[..point.replica_nodes()].iter().map(|node| &node.writes[..]).collect();
         let evidence = Evidence {
             point,
             window,

@@ -90,7 +90,7 @@ impl FaultPlan {
             ends: Vec::new(),
             done: vec![Done::default(); faults.len()],
             roster: Roster::new(point, seed),
-            had: vec![0; point.cluster.replicas],
+            had: vec![0; point.replica_nodes()],
             point: point.clone(),
             change: None,
             events: Vec::new(),
@@ -238,7 +238,7 @@ impl FaultPlan {
     fn switch(&mut self, now: Nanos, index: usize, on: bool, cluster: &mut dyn FaultTarget) {
         let (kind, links) = (self.faults[index].kind, self.done[index].hit.links);
         let mut event = EventKind::of_fault(kind, on);
-        let mut node = NodeId(self.point.cluster.replicas as u32);
+        let mut node = NodeId(self.point.replica_nodes() as u32);
         if let Some(Links { from, to, .. }) = links {
             node = from.replicas.iter().chain(to.replicas.iter()).next().unwrap_or(node);
             if let EventKind::Cut { ends } | EventKind::Mended { ends } = &mut event {
@@ -452,7 +452,8 @@ impl FaultPlan {
         if let Some(done) = healed.max_by_key(|done| done.ended).filter(|_| has_counts) {
             let rollback = |id: NodeId| Some((id, cluster.status(id.0 as usize)?.rollback));
             done.rollbacks.retain(|&(id, _)| done.died_since.contains(id));
-            done.rollbacks.extend(done.catching_up.minus(done.died_since).iter().filter_map(rollback));
+            let survivors = self.point.with_all_cores(done.catching_up).minus(done.died_since);
+            done.rollbacks.extend(survivors.iter().filter_map(rollback));
         }
         let begun = (0..self.done.len()).filter(|&index| self.done[index].began.is_some());
         let Some(last) = begun.max_by_key(|&index| self.done[index].began) else { return };
@@ -470,18 +471,26 @@ impl FaultPlan {
             .min_by_key(|&id| self.status(id, cluster).map(|status| status.delivered));
         let Some(node) = slowest.filter(|_| !self.point.has_partial_replicas()) else { return };
         let others = self.point.first_cores(self.roster.all).without(node);
-        let others: Vec<_> = others.iter().filter_map(|other| self.status(other, cluster)).collect();
         if let Some(status) = self.status(node, cluster) {
-            let ahead = others.iter().map(|other| other.delivered).max().unwrap_or_default();
+            let ahead = self.delivered(others, cluster).unwrap_or_default();
+            let kept_bytes = self.kept_bytes(only(node), cluster);
+            let others_kept_bytes = self.kept_bytes(others, cluster);
             self.done[last].samples.push(Sample {
                 at: Nanos(now.0.saturating_sub(cluster.way_ns())),
                 ahead,
                 lag: ahead.saturating_sub(status.delivered),
                 received_bytes: status.received_bytes,
-                kept_bytes: status.kept.bytes,
-                others_kept_bytes: others.iter().map(|other| other.kept.bytes).max().unwrap_or_default(),
+                kept_bytes,
+                others_kept_bytes,
             });
         }
+    }
+
+    /// Returns the most log that one of these replicas keeps in memory, on all its cores together.
+    fn kept_bytes(&self, replicas: PeerSet, cluster: &dyn FaultTarget) -> u64 {
+        let nodes = self.point.with_all_cores(replicas).iter().map(|id| id.0 as usize);
+        let of_nodes = nodes.filter_map(|id| Some((id, cluster.status(id)?.kept.bytes)));
+        self.point.by_replica(of_nodes, u64::saturating_add).into_iter().max().unwrap_or_default()
     }
 }
 

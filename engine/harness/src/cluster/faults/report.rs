@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::done::{Done, Sample};
 use crate::cluster::reports::event::{Event, EventKind, VotersUp, voters_up};
-use crate::cluster::reports::orders::Sides;
+use crate::cluster::reports::orders::{Sides, add_rollbacks};
 use crate::fault_kinds::FaultEffect;
 use crate::sorting::SharedSort;
 use crate::spec::{Fault, FaultKind, Point};
@@ -391,17 +391,18 @@ impl SplitReport {
             let missed_ms = writes.map(|fate| fate.ended_ms).min().unwrap_or(u32::MAX);
             let last_ms =
                 own.iter().filter(is_answered).filter(|fate| fate.ending.reads).map(|fate| fate.ended_ms).max();
-            let rollbacks = done.rollbacks.iter().filter(|(id, _)| is_here(id.0)).map(|(_, counts)| counts);
+            let rollbacks = done.rollbacks.iter().filter(|(id, _)| is_here(id.0));
+            let rollbacks = point.by_replica(rollbacks.map(|&(id, counts)| (id.0 as usize, counts)), add_rollbacks);
             Side {
                 replicas: done.voters.iter().filter(|id| is_here(id.0)).count(),
-                clients: (point.cluster.replicas..point.nodes()).filter(|&id| is_here(id as u32)).count(),
+                clients: (point.replica_nodes()..point.nodes()).filter(|&id| is_here(id as u32)).count(),
                 sent: commands(own.iter()),
                 answered: commands(own.iter().filter(is_answered)),
                 refused: commands(own.iter().filter(|fate| fate.ending.refused && !is_answered(fate))),
                 errors: commands(own.iter().filter(|fate| !fate.ending.answered)),
                 stale_ns: last_ms.map(|last_ms| u64::from(last_ms.saturating_sub(missed_ms)) * BIN_NS),
-                uncommitted: rollbacks.clone().map(|counts| counts.uncommitted).max(),
-                rolled_back: rollbacks.map(|counts| counts.rolled_back).max(),
+                uncommitted: rollbacks.iter().map(|counts| counts.uncommitted).max(),
+                rolled_back: rollbacks.iter().map(|counts| counts.rolled_back).max(),
             }
         });
         if sides.is_small { Self { small: near, large: far } } else { Self { small: far, large: near } }

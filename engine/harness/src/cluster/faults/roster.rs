@@ -38,7 +38,7 @@ impl Hit {
 
 impl Roster {
     pub(super) fn new(point: &Point, seed: u64) -> Self {
-        let all = PeerSet::first(point.cluster.replicas);
+        let all = PeerSet::first(point.replica_nodes());
         Self {
             all,
             down: PeerSet::EMPTY,
@@ -51,7 +51,7 @@ impl Roster {
 
     /// Chooses the nodes of a fault that is due; `None` if it must wait for them. `leader` is the replica that led last.
     pub(super) fn hit(&mut self, fault: Fault, leader: Option<NodeId>, point: &Point) -> Option<Hit> {
-        let first_client = point.cluster.replicas as u32;
+        let first_client = point.replica_nodes() as u32;
         let members = if fault.kind.info().needs_voter() { self.voters } else { self.members() };
         match (fault.kind, fault.target) {
             (FaultKind::Load { .. }, _) => Some(Hit::default()),

@@ -59,7 +59,7 @@ impl Builder {
 }
 
 fn try_settings_as<P: Protocol>(point: &Point) -> Result<(), SettingError> {
-    let ids = (0..point.cluster.replicas as u32).map(NodeId);
+    let ids = (0..point.replica_nodes() as u32).map(NodeId);
     let mut configs = ids.filter_map(|id| Some(config(point, id, *point.groups_of(id).first()?)));
     configs.try_for_each(|config| P::new(&config, 1).configure(&point.settings))
 }

@@ -34,7 +34,7 @@ impl CpuLayout {
         {
             return None;
         }
-        let logs = point.pinned_logs(point.cluster.replicas, nodes, allowed);
+        let logs = point.pinned_logs(point.replica_nodes(), nodes, allowed);
         let cpus = cpus::choose(nodes + logs);
         let threads = if point.shares_threads() { shared_threads(point, cpus.len()) } else { (0..nodes).collect() };
         let (cores, sockets) = cpus::cores_and_sockets(&cpus);
@@ -96,7 +96,7 @@ pub(crate) fn shared_threads(point: &Point, threads: usize) -> Vec<usize> {
 pub(crate) fn rank(point: &Point, id: NodeId) -> u8 {
     match id.0 as usize {
         id if id == point.first_leader(0).unwrap_or_default() => 0,
-        id if id < point.cluster.replicas => 2,
+        id if id < point.replica_nodes() => 2,
         _ if point.cluster.protocol == ProtocolName::Echo => 3,
         _ => 1,
     }

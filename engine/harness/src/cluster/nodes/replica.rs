@@ -246,7 +246,7 @@ impl MeasuredStore {
     pub(crate) fn new(point: &Point, config: &Config, propagation: Propagation, seed: u64) -> Self {
         let limit = LogSize { slots: point.cluster.snapshot_slots, bytes: point.cluster.snapshot_bytes };
         let store = Store::new(config, propagation, point.cluster.machine, limit, seed);
-        let writes = vec![0; point.cluster.replicas];
+        let writes = vec![0; point.replica_nodes()];
         Self {
             store,
             coordination: registry::families().find_map(|family| (family.coordination)(point, config, seed)),

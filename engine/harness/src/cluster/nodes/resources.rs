@@ -22,7 +22,7 @@ pub(crate) fn resources_of(point: &Point, client: usize) -> Vec<Resource> {
     };
     let groups = f64::from(point.cluster.groups);
     // Leaders of several groups are spread over the replicas.
-    let sessions = (groups / point.cluster.replicas as f64).max(1.0);
+    let sessions = (groups / point.replica_nodes() as f64).max(1.0);
     let sharers = sessions * point.load.clients as f64;
     // The cores of a replica share its links, its disk and its NIC.
     let cores = point.cores() as f64;
@@ -42,7 +42,7 @@ pub(crate) fn resources_of(point: &Point, client: usize) -> Vec<Resource> {
     resources.extend(slowest_of_quorum.map(|&byte_ns| resource(cores * sharers, extra_bytes * byte_ns, byte_ns, 0.0)));
     if point.is_virtual() {
         let Prices { turn, frame, kib, send, slot, command } = Prices::of(point);
-        let logs = groups * point.copies() as f64 / point.cluster.replicas as f64;
+        let logs = groups * point.copies() as f64 / point.replica_nodes() as f64;
         let mut disks: Vec<_> = point.voters_of(0).iter().map(|id| point.disk_of(id.0 as usize)).collect();
         disks.shared_sort_by_key(|disk| (std::cmp::Reverse(disk.bandwidth.unwrap_or(usize::MAX)), disk.sync.median()));
         let disk = &disks[point.quorums().phase2().clamp(1, disks.len()) - 1];
@@ -51,7 +51,7 @@ pub(crate) fn resources_of(point: &Point, client: usize) -> Vec<Resource> {
         let sent_by = |id: usize| routes.iter().filter(|link| link.from == id).map(|link| link.share).sum::<f64>();
         // The busiest sender stands for the leader, which it is without relays.
         let has_followers = !followers.is_empty();
-        let copies = if has_followers { (0..point.cluster.replicas).map(sent_by).fold(0.0, f64::max) } else { 0.0 };
+        let copies = if has_followers { (0..point.replica_nodes()).map(sent_by).fold(0.0, f64::max) } else { 0.0 };
         let acknowledgements = followers.len() as f64;
         // For each group that a replica leads, it follows in so many others.
         let followed = if has_followers { (logs / sessions - 1.0).max(0.0) } else { 0.0 };

@@ -54,7 +54,7 @@ impl NodeSetup {
         let setup = |index: usize| {
             let cpus = NodeCpus { own: layout.nodes.get(index).copied(), log: layout.logs.get(index).copied() };
             let seed = prng.next_u64();
-            let pace_seed = if index < point.cluster.replicas { 0 } else { prng.next_u64() };
+            let pace_seed = if index < point.replica_nodes() { 0 } else { prng.next_u64() };
             Self { id: index as u32, seed, pace_seed, cpus, record, footprint: None }
         };
         (0..point.nodes()).map(setup).collect()
@@ -70,7 +70,7 @@ impl NodeSetup {
 
     /// Returns the client's index among the clients; `None` for a replica.
     fn client_index(&self, point: &Point) -> Option<usize> {
-        (self.id as usize).checked_sub(point.cluster.replicas)
+        (self.id as usize).checked_sub(point.replica_nodes())
     }
 
     /// Returns a name for messages, such as `replica 2` or `client 0`.
@@ -93,7 +93,7 @@ pub(crate) fn client(point: &Point, id: NodeId, seed: u64, record: RecordOptions
     let batch_commands = if point.batches_at_leader() { 1 } else { batch.commands };
     let options = ClientOptions {
         id,
-        replicas: point.cluster.replicas,
+        replicas: point.replica_nodes(),
         groups: point.cluster.groups,
         batch_commands,
         batch_bytes: batch.bytes,
@@ -118,7 +118,7 @@ pub(crate) fn client(point: &Point, id: NodeId, seed: u64, record: RecordOptions
     commands.preload = point.preload();
     let mut client = Client::new(options, commands).with_timeout(load.timeout);
     client.drain_for(max_drain(point));
-    let index = id.0 as usize - point.cluster.replicas;
+    let index = id.0 as usize - point.replica_nodes();
     if let Some(planner) = planner(point, index, seed) {
         client.plan_with(planner, point.full_batch().min(batch_commands));
     }
@@ -146,11 +146,11 @@ pub(crate) fn client(point: &Point, id: NodeId, seed: u64, record: RecordOptions
         client.keep_timeline();
     }
     if !point.cluster.protocol.is_floor() {
-        let bandwidths = (0..point.cluster.replicas).filter_map(|replica| point.way(id.0 as usize, replica).bandwidth);
+        let bandwidths = (0..point.replica_nodes()).filter_map(|replica| point.way(id.0 as usize, replica).bandwidth);
         let bandwidth = bandwidths.chain(point.nic()).min().filter(|_| point.has_links());
         client.probe_after(4 * point.longest_way() + registry::wait_for_blocks(point), bandwidth);
     }
-    if let Some(distances) = point.distances(index, point.cluster.replicas - point.cluster.spares) {
+    if let Some(distances) = point.distances(index, point.replica_nodes() - point.cluster.spares) {
         client.prefer_near(&distances);
     }
     let home = point.home_of(index).map(|home| NodeId(home as u32));

@@ -55,7 +55,7 @@ pub(crate) fn start(point: &Arc<Point>, run: u64, mut nodes: Vec<NodeParts>, con
         let (point, control) = (point.clone(), control.clone());
         loops::spawn(name, nodes[0].setup.cpus, move || {
             let tasks = tasks(nodes, &point, run)?;
-            control.await_replicas(tasks.iter().filter(|task| !task.load.is_client).count(), point.cluster.replicas);
+            control.await_replicas(tasks.iter().filter(|task| !task.load.is_client).count(), point.replica_nodes());
             take_turns(tasks, point.cluster.wait, &control)
         })
     };

@@ -111,7 +111,7 @@ pub(crate) type NodeEndpoint = (Endpoint, Option<EndpointConfig>);
 /// Reserves the ports of all replicas.
 pub(crate) fn hold(point: &Point, network: &Network) -> io::Result<Vec<ReservedPort>> {
     let hold = |wanted: SocketAddr| reserve(wanted, point.cluster.transport == TransportName::Quic);
-    let ids = (0..point.cluster.replicas).map(|id| NodeId(id as u32));
+    let ids = (0..point.replica_nodes()).map(|id| NodeId(id as u32));
     ids.map(|id| network.at(id, || hold(network.address(point, id)))?).collect()
 }
 
@@ -211,7 +211,7 @@ const MAX_LINK_FRAMES: usize = 1 << 18;
 
 /// Returns the usual limit of a body, and for a chain one more batch of each replica.
 fn longest_block(point: &Point, usual: usize) -> usize {
-    usual + usize::from(point.cluster.protocol.is_chain()) * point.cluster.replicas * point.batch.bytes
+    usual + usize::from(point.cluster.protocol.is_chain()) * point.servers() * point.batch.bytes
 }
 
 /// Returns the most bytes in the answers to a batch, or in the versions that replicas exchange for it.

@@ -32,7 +32,7 @@ fn behind_ns(point: &Point) -> u64 {
 impl HeadStart {
     /// Returns the head start of a replica. It has none unless the cluster `is_starting`.
     pub(crate) fn of(point: &Point, id: NodeId, is_starting: bool) -> Self {
-        let connected = if point.cluster.transport.has_sockets() { point.cluster.replicas } else { 0 };
+        let connected = if point.cluster.transport.has_sockets() { point.replica_nodes() } else { 0 };
         let is_peer = |peer: &NodeId| *peer != id && point.are_connected(id.0 as usize, peer.0 as usize);
         Self {
             behind_ns: if is_starting { behind_ns(point) } else { 0 },

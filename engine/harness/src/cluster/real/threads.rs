@@ -73,7 +73,7 @@ impl Threads {
         let run = endpoint::fresh_run();
         let failed = DriveError::at(point.cluster.transport.name());
         let (ports, endpoints) = endpoint::endpoints(point, run, control.clock(), &network).map_err(failed)?;
-        let mut cluster = Self {
+        let mut threads = Self {
             control: control.clone(),
             point: Arc::new(point.clone()),
             run,
@@ -87,14 +87,14 @@ impl Threads {
         };
         let has_faults = setups.iter().any(|setup| setup.record.timeline);
         if !has_faults && point.shares_threads() {
-            let nodes = setups.iter().zip(endpoints).zip(&cluster.shared);
+            let nodes = setups.iter().zip(endpoints).zip(&threads.shared);
             let nodes = nodes.map(|((&setup, (endpoint, _)), shared)| NodeParts {
                 setup,
                 endpoint,
                 shared: Arc::clone(shared),
             });
-            cluster.cores = core_thread::start(&cluster.point, run, nodes.collect(), control);
-            return Ok(cluster);
+            threads.cores = core_thread::start(&threads.point, run, nodes.collect(), control);
+            return Ok(threads);
         }
         for (index, (&setup, (endpoint, config))) in setups.iter().zip(endpoints).enumerate() {
             if setup.is_replica(point) {
@@ -108,14 +108,14 @@ impl Threads {
                     incarnations,
                     past: Vec::new(),
                 };
-                cluster.replicas.push(thread);
-                cluster.run_replica(index, None, Meter::default(), endpoint)?;
+                threads.replicas.push(thread);
+                threads.run_replica(index, None, Meter::default(), endpoint)?;
             } else {
-                let body = loops::client_body(point, setup, || endpoint.join(), cluster.shared[index].clone());
-                cluster.clients.push(cluster.spawn(setup, body)?);
+                let body = loops::client_body(point, setup, || endpoint.join(), threads.shared[index].clone());
+                threads.clients.push(threads.spawn(setup, body)?);
             }
         }
-        Ok(cluster)
+        Ok(threads)
     }
 
     /// Starts a replica's thread. `memory` has the replica, and whether it leads already, if it restarts without a log.
@@ -139,7 +139,7 @@ impl Threads {
                 }
                 None => (ReplicaWithLog::make(setup, &point, run, &incarnations, &shared.control)?, false),
             };
-            shared.control.await_replicas(1, point.cluster.replicas);
+            shared.control.await_replicas(1, point.replica_nodes());
             let node = RunningReplica::new(&point, replica, meter, led, setup.id(), shared.clone());
             loops::run_replica(node, endpoint, setup.id(), &shared)
         })?;

@@ -256,7 +256,7 @@ impl RunningClient {
             window: None,
             is_ready: false,
             connections: ConnectionMeter::new(point),
-            watch: StallWatch::new(setup.id().0 - point.cluster.replicas as u32, 0),
+            watch: StallWatch::new(setup.id().0 - point.replica_nodes() as u32, 0),
             reports_answers: point.until_answered.is_some(),
             changes: Vec::new(),
             ignored: Vec::new(),

@@ -217,5 +217,5 @@ pub(crate) fn voters_up(point: &Point, events: &[Event]) -> Vec<VotersSince> {
         let groups_without_quorum = shards.iter().filter(|&&own| !count(own).is_majority()).count();
         VotersSince { from_ns: at_ns, voters: up, is_quorum, group, groups_without_quorum }
     };
-    events.iter().filter(|event| (event.node.0 as usize) < point.cluster.replicas).map(after).collect()
+    events.iter().filter(|event| (event.node.0 as usize) < point.replica_nodes()).map(after).collect()
 }

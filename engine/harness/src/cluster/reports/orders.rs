@@ -94,18 +94,18 @@ impl ReplicaStatus {
     /// Adds up the status of two groups.
     pub(crate) fn plus(self, other: Self) -> Self {
         let kept = LogSize { slots: self.kept.slots + other.kept.slots, bytes: self.kept.bytes + other.kept.bytes };
-        let rollback = Rollback {
-            uncommitted: self.rollback.uncommitted + other.rollback.uncommitted,
-            rolled_back: self.rollback.rolled_back + other.rollback.rolled_back,
-        };
         Self {
             delivered: self.delivered + other.delivered,
             unsynced_commands: self.unsynced_commands + other.unsynced_commands,
             kept,
-            rollback,
+            rollback: add_rollbacks(self.rollback, other.rollback),
             ..Self::default()
         }
     }
+}
+
+pub(crate) const fn add_rollbacks(one: Rollback, other: Rollback) -> Rollback {
+    Rollback { uncommitted: one.uncommitted + other.uncommitted, rolled_back: one.rolled_back + other.rolled_back }
 }
 
 /// Statistics published while a replica runs, because a killed one cannot report.
@@ -199,7 +199,7 @@ impl Sides {
             target,
             replicas,
             clients,
-            first_client: point.cluster.replicas as u32,
+            first_client: point.replica_nodes() as u32,
             is_small: 2 * near <= voters.len(),
         }
     }

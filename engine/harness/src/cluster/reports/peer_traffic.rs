@@ -24,7 +24,7 @@ impl PeerTraffic {
     /// Returns the replicas outside a replica's region; `None` if there is nothing to count.
     pub(crate) fn remote_replicas(point: &Point, id: NodeId) -> Option<PeerSet> {
         let is_remote = |other: &NodeId| point.region_of(other.0 as usize) != point.region_of(id.0 as usize);
-        let remote: PeerSet = PeerSet::first(point.cluster.replicas).iter().filter(is_remote).collect();
+        let remote: PeerSet = PeerSet::first(point.replica_nodes()).iter().filter(is_remote).collect();
         (!remote.is_empty() || point.relays().is_some()).then_some(remote)
     }
 

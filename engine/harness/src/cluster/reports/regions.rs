@@ -20,7 +20,7 @@ impl RegionTimes {
     pub(crate) fn all(point: &Point, nodes: &[NodeReport]) -> Vec<Self> {
         let mut all: Vec<Self> = Vec::new();
         for (client, (name, node)) in
-            point.region_names().into_iter().zip(nodes).skip(point.cluster.replicas).enumerate()
+            point.region_names().into_iter().zip(nodes).skip(point.replica_nodes()).enumerate()
         {
             let Some(recording) = &node.recording else { continue };
             let index = all.iter().position(|region| region.name == name).unwrap_or_else(|| {

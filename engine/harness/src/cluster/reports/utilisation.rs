@@ -123,7 +123,7 @@ impl NodeUse {
     fn of(point: &Point, id: usize, node: &NodeReport, window_ns: u64) -> Self {
         let protocol = point.cluster.protocol;
         let role = match () {
-            () if id >= point.cluster.replicas => NodeRole::Client,
+            () if id >= point.replica_nodes() => NodeRole::Client,
             () if !protocol.has_leader() => NodeRole::Replica,
             () if node.groups_led == [0, 0] => NodeRole::Follower,
             () => NodeRole::Leader,

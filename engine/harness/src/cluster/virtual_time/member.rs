@@ -80,7 +80,7 @@ impl Member {
         goes_on: &mut dyn FnMut(u64) -> bool,
     ) -> Self {
         let disk = disk(point, id, &Prng::new(seed));
-        let actor = if (id.0 as usize) < point.cluster.replicas {
+        let actor = if (id.0 as usize) < point.replica_nodes() {
             let mut replica = build::build(point, id, seed, storage(disk.as_ref()));
             build::preload(point, id, &mut *replica, goes_on);
             if record.trace {

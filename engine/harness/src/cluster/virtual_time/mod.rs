@@ -103,7 +103,7 @@ fn node_seeds(point: &Point, prng: &mut Prng) -> Vec<u64> {
     const DRAWS: usize = 3;
     let mut seeds: Vec<u64> = (0..DRAWS).map(|_| prng.next_u64()).collect();
     let mut further = Prng::new(seeds[0]).fork(seeds[1]);
-    seeds.resize_with(point.cluster.replicas, || further.next_u64());
+    seeds.resize_with(point.replica_nodes(), || further.next_u64());
     seeds.resize_with(point.nodes(), || prng.next_u64());
     seeds
 }
@@ -431,7 +431,7 @@ impl Cluster for World {
                 }
                 Actor::Client(client) if has_begun => client.shorten(begun.window, begun.give_up_at),
                 Actor::Client(client) => {
-                    let pace = setup::pace(&self.point, index - self.point.cluster.replicas, self.prng.next_u64());
+                    let pace = setup::pace(&self.point, index - self.point.replica_nodes(), self.prng.next_u64());
                     client.start(pace(begun.load_from), begun.window, begun.give_up_at);
                     self.schedule(index, begun.load_from);
                 }

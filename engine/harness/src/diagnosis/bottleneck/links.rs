@@ -48,7 +48,7 @@ impl Evidence<'_> {
     /// second that count of a replica's frames to one follower.
     fn between_replicas(&self, utilisation: Utilisation<'_>, max: &dyn Fn(usize) -> f64) -> Vec<Traffic> {
         let Self { point, .. } = self;
-        let copies = if point.is_sharded() { point.copies() } else { point.cluster.replicas - point.cluster.spares };
+        let copies = if point.is_sharded() { point.copies() } else { point.servers() - point.cluster.spares };
         let per_follower =
             |id: usize| self.measured.nodes.each[id].unstored.peer_bytes_per_s / copies.saturating_sub(1).max(1) as f64;
         if !self.routes.is_empty() {
@@ -70,7 +70,7 @@ impl Evidence<'_> {
         let Self { point, measured, .. } = self;
         let slots_per_s = measured.outcome.busiest.slots as f64 * 1e9 / measured.outcome.window_ns as f64;
         let envelopes = point.envelope_bytes() as f64 * slots_per_s / point.groups_of(NodeId(0)).len() as f64;
-        let mut load = vec![vec![0.0; point.cluster.replicas]; point.cluster.replicas];
+        let mut load = vec![vec![0.0; point.replica_nodes()]; point.replica_nodes()];
         for routes in &self.routes {
             let groups = self.routes.iter().filter(|other| other.leader == routes.leader).count();
             for link in &routes.links {
@@ -110,10 +110,9 @@ impl Evidence<'_> {
     fn of_clients(&self, is_outbound: bool) -> impl Iterator<Item = Traffic> {
         let clients = self.nodes().filter(|(_, node)| node.role == NodeRole::Client);
         clients.flat_map(move |(id, node)| {
-            let (replicas, own_share) = self.peers_of_client(id - self.point.cluster.replicas, is_outbound);
+            let (replicas, own_share) = self.peers_of_client(id - self.point.replica_nodes(), is_outbound);
             let spread = self.spread_share(is_outbound);
-            let share =
-                spread / self.point.cluster.replicas as f64 + (1.0 - spread) * own_share / replicas.len() as f64;
+            let share = spread / self.point.replica_nodes() as f64 + (1.0 - spread) * own_share / replicas.len() as f64;
             let bytes_per_s = if is_outbound { node.sent_bytes_per_s } else { node.received_bytes_per_s };
             // Frames that wait for a full NIC count as sent, although no link has carried them.
             let max_bytes_per_s = self.point.nic().map_or(f64::INFINITY, |nic| nic as f64);
@@ -164,7 +163,7 @@ impl Evidence<'_> {
         let links = links.map(|link| (link, self.utilisation(link)));
         let (Traffic { from, to, .. }, share) = links.max_by(|a, b| a.1.total_cmp(&b.1))?;
         let bandwidth = bytes_text(self.point.way(from, to).bandwidth? as f64);
-        let has_client = from.max(to) >= self.point.cluster.replicas;
+        let has_client = from.max(to) >= self.point.replica_nodes();
         let evidence =
             format!("the link {} ran at {} of its bandwidth of {bandwidth}/s", self.ends(from, to), percent(share));
         let is_usual = self.point.way(from, to).bandwidth == self.point.network.usual.bandwidth;
@@ -178,7 +177,7 @@ impl Evidence<'_> {
 
     /// Returns words such as `from client 0 to replica 2`.
     pub(super) fn ends(&self, from: usize, to: usize) -> String {
-        let [from, to] = [from, to].map(|id| match id.checked_sub(self.point.cluster.replicas) {
+        let [from, to] = [from, to].map(|id| match id.checked_sub(self.point.replica_nodes()) {
             Some(client) => format!("client {client}"),
             None => format!("replica {}", self.point.server_of(id)),
         });
@@ -196,7 +195,7 @@ impl Evidence<'_> {
         if point.cores() == 1 || !self.routes.is_empty() {
             return point.cores();
         }
-        let server = point.server_of(if from < point.cluster.replicas { from } else { to });
+        let server = point.server_of(if from < point.replica_nodes() { from } else { to });
         self.serving().filter(|&(id, _)| point.server_of(id) == server).count().max(1)
     }
 }

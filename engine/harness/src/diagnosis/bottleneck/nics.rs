@@ -28,7 +28,7 @@ impl Evidence<'_> {
         let replicas = self.serving().map(|(id, _)| id).chain(self.needed(fuller).map(|(id, _)| id));
         let of_replicas = self.fullest_nic(replicas.flat_map(both));
         // A client's NIC is as full as that of a replica to which it alone sends.
-        let of_clients = self.fullest_nic((self.point.cluster.replicas..self.point.nodes()).flat_map(both));
+        let of_clients = self.fullest_nic((self.point.replica_nodes()..self.point.nodes()).flat_map(both));
         let replicas_share = of_replicas.as_ref().map_or(0.0, |used| used.share);
         // More clients gain nothing if a replica's NIC is full too.
         let is_fuller = of_clients.as_ref()?.share > replicas_share + MAX_TIE && replicas_share < MIN_BACKLOGGED;
@@ -53,7 +53,7 @@ impl Evidence<'_> {
         let replicates = 2.0 * node.unstored.peer_bytes_per_s > node.sent_bytes_per_s.unwrap_or_default();
         let copies: f64 =
             point.route_links(0, leader).iter().filter(|link| link.from == leader).map(|link| link.share).sum();
-        let replicas = &self.measured.nodes.each[..point.cluster.replicas];
+        let replicas = &self.measured.nodes.each[..point.replica_nodes()];
         let mean_share = replicas.iter().map(|node| share(node, Direction::Sent)).sum::<f64>() / replicas.len() as f64;
         let is_spread = point.cluster.groups > 1 && share(node, Direction::Sent) < MIN_IMBALANCE * mean_share;
         if !replicates || copies < 1.5 || is_spread {
@@ -82,9 +82,7 @@ impl Evidence<'_> {
             NodeRole::Leader if direction == Direction::Sent => {
                 (format!("{} NIC", self.owner(id)), id, self.remedy_for_leader(id))
             }
-            NodeRole::Client => {
-                ("a client's NIC".into(), id - self.point.cluster.replicas, "Raise load.clients".into())
-            }
+            NodeRole::Client => ("a client's NIC".into(), id - self.point.replica_nodes(), "Raise load.clients".into()),
             _ => (format!("{} NIC", self.owner(id)), id, "Raise network.nic".into()),
         };
         let node = if nodes[id].role == NodeRole::Client { node } else { self.point.server_of(node) };

@@ -10,7 +10,7 @@ use serde_json::{Map, Value as Json};
 
 /// Returns the part of a stored line that says where the point ran.
 pub fn line(point: &Point, hosts: &HostsReport) -> HostsLine {
-    let (replicas, clients) = hosts.names.split_at(point.cluster.replicas);
+    let (replicas, clients) = hosts.names.split_at(point.replica_nodes());
     HostsLine {
         replicas: replicas.to_vec(),
         clients: clients.to_vec(),
@@ -21,7 +21,7 @@ pub fn line(point: &Point, hosts: &HostsReport) -> HostsLine {
 
 /// Returns the places that the program chose, so that they stand in a table whose rows differ in them.
 pub fn chosen(point: &Point, hosts: &HostsReport) -> Map<String, Json> {
-    let (replicas, clients) = hosts.places.split_at(point.cluster.replicas);
+    let (replicas, clients) = hosts.places.split_at(point.replica_nodes());
     let client_host = match () {
         () if clients.contains(&UNLISTED) => "here",
         () if clients.iter().any(|host| replicas.contains(host)) => "shared",
@@ -64,7 +64,7 @@ fn shared_hosts(point: &Point, hosts: &HostsReport) -> Option<PointWarning> {
 
 /// Warns if a client ran on the host of a replica, and more gravely if that replica served it.
 fn beside_a_replica(point: &Point, outcome: &Outcome, hosts: &HostsReport) -> Option<PointWarning> {
-    let (replicas, clients) = hosts.places.split_at(point.cluster.replicas);
+    let (replicas, clients) = hosts.places.split_at(point.replica_nodes());
     let mut beside = (0..replicas.len()).filter(|&id| clients.contains(&replicas[id]));
     let remedy = if point.cluster.protocol.info().has_clients_here {
         "run quorumbench on a machine without a member"

@@ -62,7 +62,7 @@ fn lags(point: &Point, measured: &Measured) -> Vec<Lag> {
     let per_s = outcome.busiest.commands as f64 * 1e9 / outcome.window_ns as f64;
     let in_transit = per_s * (MAX_BEHIND_S + 4.0 * point.longest_way().as_secs_f64());
     let in_flight = outcome.recording.tally.in_flight_ns as f64 / outcome.window_ns as f64;
-    let members = 0..point.cluster.replicas - point.cluster.spares;
+    let members = 0..point.replica_nodes() - point.cluster.spares;
     let groups: Vec<_> = members.clone().map(|id| point.groups_of(NodeId(id as u32))).collect();
     let lag = |replica: usize| {
         // A replica with other groups has other commands.
@@ -89,18 +89,18 @@ impl Lag {
         let has_losses = point.has_links() && point.has_unsteady_links() || self.loses_like_others(point, measured);
         let has_losses = has_losses && !self.waits_for_disk;
         let is_all_known = point.is_virtual() && measured.outcome.faults.is_empty();
-        let mut others = (0..point.cluster.replicas).filter(|&other| other != self.replica);
+        let mut others = (0..point.replica_nodes()).filter(|&other| other != self.replica);
         (has_losses || is_all_known) && !others.any(|other| is_slower(point, self.replica, other))
     }
 
     /// Returns whether the replica still receives over a real network, and another loses at least half as many of its packets.
     fn loses_like_others(&self, point: &Point, measured: &Measured) -> bool {
         let loss = |replica: usize| {
-            let busiest = measured.connections.iter().find(|it| it.to == replica && it.from < point.cluster.replicas);
+            let busiest = measured.connections.iter().find(|it| it.to == replica && it.from < point.replica_nodes());
             busiest.filter(|it| it.bytes_per_s > 0.0).map_or(0.0, |it| it.retransmits as f64 / it.packets as f64)
         };
         let own = loss(self.replica);
-        own > 0.0 && (0..point.cluster.replicas).any(|other| other != self.replica && 2.0 * loss(other) >= own)
+        own > 0.0 && (0..point.replica_nodes()).any(|other| other != self.replica && 2.0 * loss(other) >= own)
     }
 }
 
@@ -110,7 +110,7 @@ fn is_slower(point: &Point, replica: usize, other: usize) -> bool {
         |own: Option<usize>, other: Option<usize>| own.unwrap_or(usize::MAX) < other.unwrap_or(usize::MAX);
     let is_worse = |own: Way, other: Way| is_narrower(own.bandwidth, other.bandwidth) || own.loss > other.loss;
     let [disk, other_disk] = [replica, other].map(|id| point.disk_of(id));
-    let mut thirds = (0..point.cluster.replicas).filter(|&third| third != replica && third != other);
+    let mut thirds = (0..point.replica_nodes()).filter(|&third| third != replica && third != other);
     is_narrower(disk.bandwidth, other_disk.bandwidth)
         || [0.5, 1.0].into_iter().any(|share| disk.sync.quantile_ns(share) > other_disk.sync.quantile_ns(share))
         || thirds.any(|third| {

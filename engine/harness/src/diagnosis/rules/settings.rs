@@ -80,7 +80,7 @@ fn slow_recovery(point: &Point, outcome: &Outcome) -> Option<PointWarning> {
 /// Warns if a replica is so far from the first leader that it gets fewer slots than are committed.
 fn far_follower(point: &Point, outcome: &Outcome) -> Option<PointWarning> {
     let leader = point.first_leader(0).filter(|_| !point.is_sharded())?;
-    let followers = (0..point.cluster.replicas).filter(|&id| id != leader);
+    let followers = (0..point.servers()).filter(|&id| id != leader);
     let (round_trip, follower) = followers.map(|id| (point.round_trip(leader, id, 1), id)).max()?;
     let most = (FOLLOWER_WINDOWS * point.batch.window).min(FOLLOWER_SLOTS) as f64 / round_trip.as_secs_f64();
     let committed = outcome.busiest.slots as f64 * 1e9 / outcome.window_ns as f64 / f64::from(point.cluster.groups);
@@ -126,7 +126,7 @@ fn resend_limited(point: &Point, outcome: &Outcome) -> Option<PointWarning> {
 fn livelock(point: &Point, outcome: &Outcome) -> Option<PointWarning> {
     let (rounds, slots) = (outcome.together.rounds, outcome.busiest.slots);
     let timeouts = outcome.window_ns / point.cluster.election_timeout.as_nanos() as u64 + 1;
-    let explained = timeouts * point.cluster.replicas as u64 * u64::from(point.cluster.groups);
+    let explained = timeouts * point.servers() as u64 * u64::from(point.cluster.groups);
     (rounds > explained + MAX_ROUNDS_PER_SLOT * slots).then(|| {
         PointWarning::new(
             LIVELOCK,

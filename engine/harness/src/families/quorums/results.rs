@@ -218,7 +218,7 @@ fn history(commands: &[Answered]) -> History {
 }
 
 fn stale_in_theory(point: &Point, NwrRules { write, read, .. }: NwrRules) -> Option<f64> {
-    let replicas = point.cluster.replicas;
+    let replicas = point.servers();
     if write + read > replicas {
         return Some(0.0);
     }

@@ -48,7 +48,7 @@ impl Hosted for FailureDetection {
     }
 
     fn host<'a>(id: u32, point: &'a Point, plan: &Plan, _: &impl Fn() -> Nanos) -> SwimHost<'a> {
-        let hosts = point.cluster.replicas as u32;
+        let hosts = point.workers() as u32;
         let share = Share { host: id, hosts, group: plan.group(), start: plan.first_cycle };
         SwimHost { share, nodes: Some(Nodes::new(point, share, &plan.prng(), Switch::default())) }
     }

@@ -183,7 +183,7 @@ fn of_endpoints(point: &Point, info: SystemInfo) -> Result<(), SettingError> {
         () if etcd::user(&point.settings).is_some_and(|user| user.contains([':', ' '])) => {
             refuse("user", "has a colon or a space; write only the name, since results store it")
         }
-        () if seen.len() != point.cluster.replicas => {
+        () if seen.len() != point.servers() => {
             refuse("endpoints", "must name 1 to 63 members; write HOST:PORT for each")
         }
         () if has("cert") != has("key") => {

@@ -66,7 +66,7 @@ impl Trips {
 
     /// Returns the times on the links alone, to the nearest replica.
     pub(super) fn on_links(point: &Point) -> Self {
-        let first = point.cluster.replicas;
+        let first = point.replica_nodes();
         let clients = (first..first + point.client_places()).filter(|_| point.has_links());
         let nearest =
             clients.flat_map(|client| (0..first).map(move |replica| point.round_trip(client, replica, 0))).min();

@@ -173,7 +173,7 @@ impl Point {
     fn sending_time(&self, group: u16, leader: usize, bytes: usize) -> Duration {
         let hops = self.hops(group, leader);
         let through_nic = self.nic().map_or(Duration::ZERO, |nic| Duration::from_nanos(nic_ns(bytes as u64, nic)));
-        let mut arrivals = vec![Duration::ZERO; self.cluster.replicas];
+        let mut arrivals = vec![Duration::ZERO; self.replica_nodes()];
         for hop in &hops {
             let [from, to] = [hop.from, hop.to].map(|id| id.0 as usize);
             let copies = hops.iter().filter(|other| other.from == hop.from).count() as u32;

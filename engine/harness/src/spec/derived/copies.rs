@@ -58,7 +58,7 @@ pub(in crate::spec) static KEYS_OF_ALL_GROUPS: [&Key; 6] = [&OBSERVERS, &LEADER,
 /// Finds a setting that excludes the number of copies.
 pub(in crate::spec) fn conflict(point: &Point) -> Option<Conflict> {
     let cluster = &point.cluster;
-    let (copies, replicas, protocol) = (cluster.copies, cluster.replicas, cluster.protocol);
+    let (copies, replicas, protocol) = (cluster.copies, point.servers(), cluster.protocol);
     let places = copies * usize::from(cluster.groups);
     let (key, wrong, help) = if copies > replicas {
         (&REPLICAS, format!("{replicas}: a replica holds one copy at most"), format!("it can be at most {replicas}"))

@@ -2,7 +2,8 @@
 //!
 //! The cores of a replica share no state, so each is a node of its own, with its own connections and log. With R replicas, node `i`
 //! is core `i / R` of replica `i % R`. A config is validated while it has one node for each replica, and is expanded afterwards. From
-//! then on, `cluster.replicas` counts the nodes, and [`Point::servers`] the replicas that the config names.
+//! then on, the released field `cluster.replicas` counts the nodes. Only this file reads it: other code says whether it means
+//! [`Point::servers`] or [`Point::replica_nodes`].
 
 use quorumbench_protocols::{NodeId, PeerSet};
 
@@ -26,9 +27,32 @@ impl Point {
         self.cluster.replicas / self.cores()
     }
 
+    /// Returns the number of nodes of all replicas, one for each core. The clients' ids follow theirs.
+    #[doc(hidden)]
+    pub const fn replica_nodes(&self) -> usize {
+        self.cluster.replicas
+    }
+
+    /// Returns the number of threads or processes that share the nodes of trials, in a point from [`Self::on_cores`].
+    #[doc(hidden)]
+    pub const fn workers(&self) -> usize {
+        self.cluster.replicas
+    }
+
+    /// Adds up the values of each replica's cores, which come with their node ids. A replica without any value is left out.
+    #[doc(hidden)]
+    pub fn by_replica<T: Copy>(&self, of_nodes: impl IntoIterator<Item = (usize, T)>, plus: fn(T, T) -> T) -> Vec<T> {
+        let mut sums = vec![None; self.servers()];
+        for (node, value) in of_nodes {
+            let sum = &mut sums[self.server_of(node)];
+            *sum = Some(sum.map_or(value, |sum| plus(sum, value)));
+        }
+        sums.into_iter().flatten().collect()
+    }
+
     /// Returns the first core of the replica that a node belongs to. A client has only one.
     pub(crate) fn server_of(&self, node: usize) -> usize {
-        if self.cores > 1 && node < self.cluster.replicas { node % self.servers() } else { node }
+        if self.cores > 1 && node < self.replica_nodes() { node % self.servers() } else { node }
     }
 
     /// Returns all nodes of the replicas that have one of these.
@@ -49,7 +73,7 @@ impl Point {
 
     /// Returns whether two nodes have a connection: a core has one only to the same core of other replicas, and to the clients.
     pub(crate) fn are_connected(&self, one: usize, other: usize) -> bool {
-        self.cores <= 1 || one.max(other) >= self.cluster.replicas || one / self.servers() == other / self.servers()
+        self.cores <= 1 || one.max(other) >= self.replica_nodes() || one / self.servers() == other / self.servers()
     }
 
     /// Names a node of a replica for a message: `replica 2`, or `core 1 of replica 2`.
@@ -63,7 +87,7 @@ impl Point {
 
     /// Returns the keys to raise for a further core; `None` if the config can have no more.
     pub(crate) fn keys_for_more_cores(&self) -> Option<&'static str> {
-        let fits = self.cluster.replicas + self.servers() <= MAX_NODES;
+        let fits = self.replica_nodes() + self.servers() <= MAX_NODES;
         if self.coordinate(&CORES).is_none() || !fits || conflict_of_any_cores(self).is_some() {
             return None;
         }
@@ -76,7 +100,7 @@ impl Point {
     /// Gives each core of each replica a group to lead, if the config leaves the number of groups open.
     pub(in crate::spec) fn settle_groups(&mut self) {
         if self.coordinate(&GROUPS) == Some(&Value::Auto) {
-            self.cluster.groups = (self.cluster.replicas * self.get::<usize>(&CORES)).min(MAX_GROUPS as usize) as u16;
+            self.cluster.groups = (self.servers() * self.get::<usize>(&CORES)).min(MAX_GROUPS as usize) as u16;
         }
     }
 }
@@ -103,7 +127,7 @@ pub(in crate::spec) fn conflict(point: &Point) -> Option<Conflict> {
     if cores == 1 {
         return None;
     }
-    let (replicas, groups) = (point.cluster.replicas, usize::from(point.cluster.groups));
+    let (replicas, groups) = (point.servers(), usize::from(point.cluster.groups));
     let min_groups = min_groups(point, cores);
     let (key, wrong, help) = if replicas * cores > MAX_NODES {
         let wrong = format!("{replicas}: that is {} cores in all, and {MAX_NODES} is the most", replicas * cores);
@@ -178,7 +202,7 @@ mod tests {
                 let core = usize::from(group) % point.cores();
                 assert!(voters.iter().all(|id| id.0 as usize / point.servers() == core), "{set}");
             }
-            assert!((0..point.cluster.replicas).all(|id| !point.groups_of(NodeId(id as u32)).is_empty()), "{set}");
+            assert!((0..point.replica_nodes()).all(|id| !point.groups_of(NodeId(id as u32)).is_empty()), "{set}");
         }
     }
 
@@ -186,6 +210,13 @@ mod tests {
     fn with_one_group_for_each_core_the_leaders_are_on_different_replicas() {
         let point = points("cores=3 groups=3").expect("valid").remove(0);
         assert_eq!([0, 1, 2].map(|group| point.first_leader(group).map(|id| point.server_of(id))), [0, 1, 2].map(Some));
+    }
+
+    #[test]
+    fn the_cores_of_a_replica_add_up_to_one_value() {
+        let point = points("cores=2").expect("valid").remove(0);
+        assert_eq!((point.servers(), point.replica_nodes()), (3, 6));
+        assert_eq!(point.by_replica([(0, 1), (2, 10), (3, 2), (5, 20)], u64::saturating_add), [3, 30]);
     }
 
     #[test]

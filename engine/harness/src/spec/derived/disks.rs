@@ -62,7 +62,7 @@ pub(in crate::spec) fn lay(
         let points = drafts.iter_mut().map(|draft| &mut draft.point).filter(|point| point.has_virtual_disks());
         let mut is_used = [&PROTOCOL, &TRANSPORT].into_iter().any(&is_overridden);
         for point in points {
-            let replicas = point.cluster.replicas;
+            let replicas = point.servers();
             if id >= replicas {
                 let help = format!("ids are from 0 to {}", replicas - 1);
                 return refusal(format!("{REPLICA} {id} with {REPLICAS} {replicas}"), help);

@@ -17,7 +17,7 @@ use crate::spec::settings::point::{FirstLeader, Point};
 impl Point {
     /// Number of voters, which are the first replicas.
     pub fn voters(&self) -> usize {
-        self.cluster.replicas.saturating_sub(self.cluster.observers + self.cluster.spares)
+        self.replica_nodes().saturating_sub(self.cluster.observers + self.cluster.spares)
     }
 
     /// Quorum sizes among the voters of a group.
@@ -42,9 +42,9 @@ impl Point {
     /// Returns whether results depend on which replica leads, because distances to clients or other replicas differ.
     pub fn is_uneven(&self) -> bool {
         let round_trips = |replica: usize| {
-            let others = (0..self.cluster.replicas + self.client_places()).filter(|&other| other != replica);
+            let others = (0..self.replica_nodes() + self.client_places()).filter(|&other| other != replica);
             let mut all: Vec<_> = others.map(|other| self.round_trip(replica, other, 1)).collect();
-            all[..self.cluster.replicas - 1].sort_unstable();
+            all[..self.replica_nodes() - 1].sort_unstable();
             all
         };
         self.has_links() && (1..self.voters()).any(|replica| round_trips(replica) != round_trips(0))
@@ -86,7 +86,7 @@ impl Point {
     pub fn homes(&self) -> usize {
         let protocol = self.cluster.protocol;
         match self.coordinate(&PROPOSERS) {
-            _ if protocol.merges() || protocol.is_chain() => self.cluster.replicas,
+            _ if protocol.merges() || protocol.is_chain() => self.servers(),
             Some(Value::Auto) => self.most_proposers().min(self.load.clients),
             _ => self.cluster.proposers,
         }
@@ -94,7 +94,7 @@ impl Point {
 
     /// Returns the number of replicas that are no observers, and at least 1 in a config that is yet to be refused.
     pub(in crate::spec) fn most_proposers(&self) -> usize {
-        self.cluster.replicas.saturating_sub(self.cluster.observers).max(1)
+        self.servers().saturating_sub(self.cluster.observers).max(1)
     }
 
     /// Returns the mode that clients ask for if they send reads in batches of their own.
@@ -234,7 +234,7 @@ fn early_resend(point: &Point) -> Option<String> {
         } else {
             point.quorum_round_trip(leader, 1)
         };
-        let clients = point.cluster.replicas..point.cluster.replicas + point.client_places();
+        let clients = point.replica_nodes()..point.replica_nodes() + point.client_places();
         clients.map(|client| point.round_trip(client, leader, 1)).max().unwrap_or_default() + order
     };
     let soonest = point.first_leaders().map(answer).max()?;

@@ -27,7 +27,7 @@ impl Point {
         {
             usual.loss = loss;
         }
-        let about = self.network.links.iter().filter(|link| link.is_about(from, to, self.cluster.replicas));
+        let about = self.network.links.iter().filter(|link| link.is_about(from, to, self.replica_nodes()));
         about.fold(usual, |way, link| link.over(way))
     }
 
@@ -126,7 +126,7 @@ impl Point {
 
     /// Directed links between all replicas, and between them and a client of each place: every kind of link occurs at least once.
     pub(in crate::spec) fn pairs(&self) -> impl Iterator<Item = (usize, usize)> {
-        let (replicas, nodes) = (self.cluster.replicas, self.cluster.replicas + self.client_places());
+        let (replicas, nodes) = (self.replica_nodes(), self.replica_nodes() + self.client_places());
         let all = (0..nodes).flat_map(move |from| (0..nodes).map(move |to| (from, to)));
         all.filter(move |&(from, to)| from != to && from.min(to) < replicas && self.are_connected(from, to))
     }
@@ -235,7 +235,7 @@ impl Table<'_> {
 
     /// The links of a point that the table selects.
     fn pairs(&self, point: &Point) -> impl Iterator<Item = (usize, usize)> {
-        let replicas = point.cluster.replicas;
+        let replicas = point.replica_nodes();
         point.pairs().filter(move |&(from, to)| self.link.is_about(from, to, replicas))
     }
 }
@@ -269,7 +269,7 @@ fn says_something(table: &Table<'_>) -> Option<Wrong> {
 }
 
 fn leads_somewhere(table: &Table<'_>, points: &[&Point]) -> Option<Wrong> {
-    let fewest = points.iter().map(|point| point.cluster.replicas).min()?;
+    let fewest = points.iter().copied().map(Point::servers).min()?;
     for (key, end) in [(&FROM, table.link.from), (&TO, table.link.to)] {
         if let LinkEnd::Replica(id) = end
             && id as usize >= fewest
@@ -306,7 +306,7 @@ fn qualifies(table: &Table<'_>, points: &[&Point], is_overridden: impl Fn(&Key) 
 /// Rejects a key that later tables override on every selected link.
 fn counts(table: &Table<'_>, later: &[Table<'_>], points: &[&Point]) -> Option<Wrong> {
     let is_said_again = |key: &Key, point: &Point, (from, to): (usize, usize)| {
-        let about = later.iter().filter(|table| table.link.is_about(from, to, point.cluster.replicas));
+        let about = later.iter().filter(|table| table.link.is_about(from, to, point.replica_nodes()));
         about.into_iter().any(|table| table.has(key))
     };
     let never = |key: &&'static Key| {
@@ -322,7 +322,7 @@ fn counts(table: &Table<'_>, later: &[Table<'_>], points: &[&Point]) -> Option<W
 /// Finds a link whose properties the emulation cannot provide, and blames the last table that contributed to them.
 fn otherwise(tables: &[Table<'_>], point: &Point) -> Option<SpecError> {
     point.pairs().find_map(|(from, to)| {
-        let about = || tables.iter().rev().filter(|table| table.link.is_about(from, to, point.cluster.replicas));
+        let about = || tables.iter().rev().filter(|table| table.link.is_about(from, to, point.replica_nodes()));
         let last = about().next()?;
         // The distribution of jitter belongs to the table that sets the jitter.
         let belongs = |key: &Key| key.name == JITTER_DISTRIBUTION.name && about().any(|table| table.has(&JITTER));

@@ -82,8 +82,9 @@ impl Point {
     }
 
     /// Returns the number of replicas that have a key.
-    pub(crate) fn holders(&self) -> usize {
-        if self.is_sharded() { self.copies() } else { self.cluster.replicas }
+    #[doc(hidden)]
+    pub fn holders(&self) -> usize {
+        if self.is_sharded() { self.copies() } else { self.servers() }
     }
 }
 

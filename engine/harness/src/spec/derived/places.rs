@@ -19,7 +19,7 @@ impl Point {
 
     /// Returns a node's index among the clients; `None` for a replica, or a node that gossips.
     pub(crate) fn client_index(&self, node: usize) -> Option<usize> {
-        node.checked_sub(self.cluster.replicas).filter(|_| !self.cluster.protocol.shares_hosts())
+        node.checked_sub(self.replica_nodes()).filter(|_| !self.cluster.protocol.shares_hosts())
     }
 
     /// Returns the name of each replica's region, and then of each client's; none without regions.
@@ -47,7 +47,7 @@ impl Point {
     }
 
     pub(crate) fn has_clients_in_several_regions(&self) -> bool {
-        let first = self.cluster.replicas;
+        let first = self.replica_nodes();
         self.has_placed_clients() && (first..self.nodes()).any(|node| self.region_of(node) != self.region_of(first))
     }
 
@@ -56,7 +56,7 @@ impl Point {
         if !self.has_links() || !self.get::<bool>(&NEAREST) {
             return None;
         }
-        let all: Vec<_> = (0..replicas).map(|id| self.round_trip(self.cluster.replicas + client, id, 0)).collect();
+        let all: Vec<_> = (0..replicas).map(|id| self.round_trip(self.replica_nodes() + client, id, 0)).collect();
         all.iter().any(|&distance| distance != all[0]).then_some(all)
     }
 
@@ -65,7 +65,7 @@ impl Point {
         let distances = self.distances(client, replicas)?;
         let least = distances.iter().min();
         let nearest: Vec<usize> = (0..replicas).filter(|&id| Some(&distances[id]) == least).collect();
-        let region = |client: usize| self.region_of(self.cluster.replicas + client);
+        let region = |client: usize| self.region_of(self.replica_nodes() + client);
         Some(nearest[(0..client).filter(|&earlier| region(earlier) == region(client)).count() % nearest.len()])
     }
 

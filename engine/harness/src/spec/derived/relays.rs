@@ -30,7 +30,7 @@ impl Point {
 
     /// Returns the most bytes that relays add to a frame.
     pub(crate) fn envelope_bytes(&self) -> usize {
-        self.relays().map_or(0, |_| Envelope::bytes(self.cluster.replicas - 1))
+        self.relays().map_or(0, |_| Envelope::bytes(self.replica_nodes() - 1))
     }
 
     pub(crate) fn routes(&self) -> Option<Routes> {
@@ -50,7 +50,7 @@ impl Point {
                 batch_ns: cpu_ns + bandwidth.map_or(0, |bandwidth| nic_ns(batch_bytes, bandwidth)),
             }
         };
-        let regions = (0..self.cluster.replicas).map(|id| self.region_of(id)).collect();
+        let regions = (0..self.replica_nodes()).map(|id| self.region_of(id)).collect();
         Some(Routes::new(topology, self.voters(), self.quorums().phase2(), regions, &link))
     }
 
@@ -79,7 +79,7 @@ impl Point {
     /// Returns the delay from a leader to each replica, if each link takes its delay plus `jitters` times its mean jitter.
     pub(in crate::spec) fn route_delays(&self, leader: usize, jitters: u32) -> Vec<Duration> {
         let delay = |from, to| self.way(from, to).delay + jitters * self.way(from, to).jitter;
-        let mut delays: Vec<_> = (0..self.cluster.replicas).map(|to| delay(leader, to)).collect();
+        let mut delays: Vec<_> = (0..self.replica_nodes()).map(|to| delay(leader, to)).collect();
         let group = self.groups_of(NodeId(leader as u32)).first().copied().unwrap_or_default();
         for hop in self.hops(group, leader).iter().filter(|hop| !hop.relays.is_empty()) {
             let [from, to] = [hop.from, hop.to].map(|id| id.0 as usize);

@@ -29,7 +29,7 @@ impl Point {
                 (0..self.voters()).filter(|&id| id != leader).map(|id| round_trip(leader, id)).collect();
             to_voters.sort_unstable();
             let to_quorum = self.quorums().phase2().checked_sub(2).and_then(|last| to_voters.get(last).copied());
-            let clients = self.cluster.replicas..self.cluster.replicas + self.client_places();
+            let clients = self.replica_nodes()..self.replica_nodes() + self.client_places();
             to_quorum.unwrap_or_default() + clients.map(|client| round_trip(client, leader)).max().unwrap_or_default()
         };
         let mut leaders: Vec<usize> = self.first_leaders().collect();

@@ -101,7 +101,7 @@ impl Point {
     /// Returns the number of replicas that the run starts, and whose CPU time it therefore knows.
     #[doc(hidden)]
     pub fn started_replicas(&self) -> usize {
-        if self.is_attached() { 0 } else { self.cluster.replicas }
+        if self.is_attached() { 0 } else { self.replica_nodes() }
     }
 
     /// Returns whether faults come from the cluster's operator. The run can then neither inject nor repeat them.

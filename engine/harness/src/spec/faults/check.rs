@@ -192,7 +192,7 @@ fn in_window(setting: &Setting<'_>, run: Run) -> Option<Wrong> {
 
 fn at_point(setting: &Setting<'_>, point: &Point, spares: usize) -> Option<Wrong> {
     let (kind, target, cluster) = (setting.name(), setting.first().target, &point.cluster);
-    let (protocol, replicas) = (cluster.protocol, cluster.replicas);
+    let (protocol, replicas) = (cluster.protocol, point.servers());
     let of_protocol = |key: &Key, value: &str| format!("{key} \"{value}\" with {PROTOCOL} \"{protocol}\"");
     if let Some(wrong) = systems::at_point(setting) {
         return Some(wrong);

@@ -13,7 +13,7 @@ use crate::spec::settings::point::Point;
 impl Nodes {
     /// Returns the replicas among these nodes.
     pub(crate) fn replicas(self, point: &Point) -> PeerSet {
-        let all = PeerSet::first(point.cluster.replicas);
+        let all = PeerSet::first(point.replica_nodes());
         match self {
             Self::Ids(ids) => point.with_all_cores(ids),
             Self::Region(region) => all.iter().filter(|id| point.region_of(id.0 as usize) == region).collect(),
@@ -25,7 +25,7 @@ impl Nodes {
     /// Returns the clients among these nodes, by their indices.
     pub(crate) fn clients(self, point: &Point) -> PeerSet {
         let all = PeerSet::first(point.load.clients);
-        let region_of = |client: &NodeId| point.region_of(point.cluster.replicas + client.0 as usize);
+        let region_of = |client: &NodeId| point.region_of(point.replica_nodes() + client.0 as usize);
         match self {
             Self::Region(region) => all.iter().filter(|client| region_of(client) == region).collect(),
             Self::Clients | Self::All => all,
@@ -58,7 +58,7 @@ impl Setting<'_> {
     /// Returns the number of voters in a target of several replicas.
     pub(super) fn targeted_voters(&self) -> Option<u32> {
         let Target::Several(nodes) = self.nodes(&TARGET) else { return None };
-        let observers = self.point.voters()..self.point.cluster.replicas;
+        let observers = self.point.voters()..self.point.replica_nodes();
         Some(nodes.replicas(self.point).iter().filter(|id| !observers.contains(&(id.0 as usize))).count() as u32)
     }
 
@@ -78,7 +78,7 @@ pub(super) fn missing(setting: &Setting<'_>, spares: usize) -> Option<Wrong> {
 
 fn missing_in(setting: &Setting<'_>, key: &Key, spares: usize) -> Option<Complaint> {
     let (value, cluster) = (setting.value(key)?, &setting.point.cluster);
-    let (protocol, replicas, named) = (cluster.protocol, cluster.replicas, format!("{key} {}", value.to_toml()));
+    let (protocol, replicas, named) = (cluster.protocol, setting.point.servers(), format!("{key} {}", value.to_toml()));
     let last_id = match setting.nodes(key) {
         Target::Leader | Target::Follower if protocol.is_leaderless() => {
             let complaint =

@@ -436,8 +436,9 @@ table! {
         });
         /// the regions of the clients, round robin; all for each that has a replica, auto for that of replica 0
         CLIENT_REGIONS = places("client_regions").only(WITH_REGIONS).applied_by(|to, value| {
+            let replicas = to.point.servers();
             if let (Some(regions), Value::Label(names)) = (&mut to.point.network.round_trips, value) {
-                regions.place_clients(names, to.point.cluster.replicas);
+                regions.place_clients(names, replicas);
             }
         });
         /// true if a client uses its nearest replica where any may serve it; false for all in turn

@@ -154,7 +154,7 @@ fn heartbeat_in_time(point: &Point) -> Option<Conflict> {
 fn ports_exist(point: &Point) -> Option<Conflict> {
     let base = usize::from(point.cluster.base_port);
     let (key, count) = match point.cluster.hosts {
-        _ if point.cluster.protocol.orders() => (&REPLICAS, point.cluster.replicas),
+        _ if point.cluster.protocol.orders() => (&REPLICAS, point.servers()),
         0 => (&HOSTS, MAX_HOSTS),
         hosts => (&HOSTS, hosts),
     };
@@ -239,7 +239,7 @@ fn protocol_accepts(point: &Point) -> Option<Conflict> {
 }
 
 fn somebody_votes(point: &Point) -> Option<Conflict> {
-    let (observers, replicas) = (point.cluster.observers, point.cluster.replicas);
+    let (observers, replicas) = (point.cluster.observers, point.servers());
     (observers >= replicas).then(|| Conflict {
         keys: [&OBSERVERS, &REPLICAS],
         message: format!("{OBSERVERS} {observers} of {REPLICAS} {replicas} leave no voter"),
@@ -286,7 +286,7 @@ fn round_is_free(point: &Point) -> bool {
         let way = point.way(from, to);
         (way.delay + way.jitter).is_zero() && bytes_at(way.bandwidth) == 0
     };
-    let (replicas, voters, quorum) = (cluster.replicas, point.voters(), point.quorums().phase2());
+    let (replicas, voters, quorum) = (point.servers(), point.voters(), point.quorums().phase2());
     let there_and_back = |a: usize, b: usize| at_once(a, b) && at_once(b, a);
     let decides =
         |leader: usize| (0..voters).filter(|&each| each == leader || there_and_back(leader, each)).count() >= quorum;
@@ -329,7 +329,7 @@ fn stores_have_no_log(point: &Point) -> Option<Conflict> {
 }
 
 fn proposers_exist(point: &Point) -> Option<Conflict> {
-    let (proposers, replicas, clients) = (point.cluster.proposers, point.cluster.replicas, point.load.clients);
+    let (proposers, replicas, clients) = (point.cluster.proposers, point.servers(), point.load.clients);
     let voters = point.most_proposers();
     let (key, most) = match () {
         () if proposers > replicas => (&REPLICAS, format!("{REPLICAS} {replicas}")),

@@ -109,7 +109,7 @@ pub struct Point {
 impl Point {
     /// Number of nodes on the transport: replicas, which come first, and clients. Gossip has [`Cluster::nodes`] instead.
     pub const fn nodes(&self) -> usize {
-        self.cluster.replicas + self.load.clients
+        self.replica_nodes() + self.load.clients
     }
 
     /// Returns whether the point runs in virtual time. Its results never compare with those of real time.

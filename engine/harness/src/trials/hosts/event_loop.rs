@@ -86,8 +86,8 @@ impl<'a, F: Hosted> HostLoop<'a, F> {
         Self {
             id,
             point,
-            clock: HostClock::new(point.cluster.replicas),
-            greetings: Greetings::new(id, point.cluster.replicas as u32),
+            clock: HostClock::new(point.workers()),
+            greetings: Greetings::new(id, point.workers() as u32),
             trial: None,
             group: 0,
             arrived: Vec::new(),

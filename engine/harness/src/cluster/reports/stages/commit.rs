@@ -32,7 +32,7 @@ pub struct CommitTimes {
 impl CommitTimes {
     /// Returns `None` if no replica has waited for a disk.
     pub(super) fn of(point: &Point, nodes: &[NodeReport], commit_ns: f64) -> Option<Self> {
-        let disks: Vec<Waits> = nodes[..point.cluster.replicas].iter().map(Waits::of).collect();
+        let disks: Vec<Waits> = nodes[..point.replica_nodes()].iter().map(Waits::of).collect();
         if disks.iter().all(|waits| waits.0.is_empty()) {
             return None;
         }

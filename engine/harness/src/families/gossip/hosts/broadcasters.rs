@@ -85,7 +85,7 @@ struct Source {
 impl<'a> Broadcasters<'a> {
     pub(super) fn new(id: u32, broadcast: Broadcast<'a>, plan: &Plan) -> Self {
         let point = broadcast.point;
-        let (gossip, nodes, hosts) = (&point.gossip, point.cluster.nodes as u32, point.cluster.replicas as u32);
+        let (gossip, nodes, hosts) = (&point.gossip, point.cluster.nodes as u32, point.workers() as u32);
         let interval_ns = gossip.interval.as_nanos() as u64;
         // All hosts draw the same overlay and the same origins.
         let mut shared = plan.prng();

@@ -51,7 +51,7 @@ pub(crate) struct Host<'a> {
 impl<'a> Host<'a> {
     /// Creates the nodes, and submits the updates whose origins are among them.
     pub(super) fn new(id: u32, point: &'a Point, plan: &Plan, clock: &impl Fn() -> Nanos) -> Self {
-        let (nodes, hosts) = (point.cluster.nodes, point.cluster.replicas as u32);
+        let (nodes, hosts) = (point.cluster.nodes, point.workers() as u32);
         let rules = Rules::new(nodes, &point.gossip);
         let mut prng = plan.prng();
         // Every host draws the configurations of all nodes, to keep the shared random stream in step, but creates only its
@@ -95,7 +95,7 @@ impl<'a> Host<'a> {
 
     /// Tells every node its view.
     fn introduce(&mut self) {
-        let ids = (self.id..).step_by(self.point.cluster.replicas);
+        let ids = (self.id..).step_by(self.point.workers());
         for (id, node) in ids.zip(&mut self.members) {
             self.overlay.view(id).into_iter().for_each(|view| node.set_peers(view));
         }
@@ -282,7 +282,7 @@ impl<'a> Host<'a> {
     }
 
     fn hosts(&self) -> u32 {
-        self.point.cluster.replicas as u32
+        self.point.workers() as u32
     }
 
     fn interval(&self) -> u64 {

@@ -106,7 +106,7 @@ impl Hosted for Progress {
 
     fn queued_frames(point: &Point) -> usize {
         let updates = if point.is_stream() { STREAM_UPDATES } else { point.gossip.rumors };
-        point.cluster.nodes * point.gossip.fanout * updates / point.cluster.replicas
+        point.cluster.nodes * point.gossip.fanout * updates / point.workers()
     }
 
     fn extra_node_ns(point: &Point) -> u64 {

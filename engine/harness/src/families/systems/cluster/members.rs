@@ -75,7 +75,7 @@ impl StartedMembers {
     pub(super) fn new(point: &Point, adapter: &'static dyn System, run: u64, network: &Network) -> io::Result<Self> {
         let hosts = (point.cluster.placement == Placement::Hosts).then(|| PointHosts::of(point)).transpose()?;
         let (mut reserved, mut addresses) = (Vec::new(), Vec::new());
-        for id in 0..point.cluster.replicas {
+        for id in 0..point.servers() {
             if let Some(hosts) = &hosts {
                 addresses.extend(hosts.reserve_exactly(point, id)?);
                 continue;
@@ -189,7 +189,7 @@ pub fn try_hosts(points: &[Point]) -> io::Result<()> {
     let mut tried = Vec::new();
     for point in points.iter().filter(|point| point.cluster.placement == Placement::Hosts) {
         let Some(info) = point.cluster.protocol.info().system else { continue };
-        let needs = (point.cluster.protocol, point.cluster.replicas, &point.settings);
+        let needs = (point.cluster.protocol, point.servers(), &point.settings);
         if !tried.contains(&needs) {
             tried.push(needs);
             StartedMembers::new(point, info.adapter, fresh_run(), &Network::default())?;

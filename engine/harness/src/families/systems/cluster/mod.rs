@@ -99,7 +99,7 @@ impl SystemCluster {
         cluster.is_checked = setups.iter().any(|setup| setup.record.trace);
         let prepared = cluster.prepare(Growth::of(point, cluster.service.info, timing), goes_on);
         prepared.map_err(|error| if goes_on() { failed(error) } else { DriveError::Interrupted })?;
-        setups[point.cluster.replicas..].iter().try_for_each(|&setup| cluster.start_client(setup)).map_err(failed)?;
+        setups[point.replica_nodes()..].iter().try_for_each(|&setup| cluster.start_client(setup)).map_err(failed)?;
         Ok(Box::new(cluster))
     }
 
@@ -119,7 +119,7 @@ impl SystemCluster {
         Ok(Self {
             service: Arc::new(service),
             members,
-            faults: (0..point.cluster.replicas).map(|_| ActiveFaults::default()).collect(),
+            faults: (0..point.servers()).map(|_| ActiveFaults::default()).collect(),
             clients: Vec::new(),
             shared: Vec::new(),
             pollers: Vec::new(),

@@ -121,7 +121,7 @@ impl Service {
 
     /// Returns the node from whose network a member is reached without an emulated link.
     pub(super) fn node_beside(&self, member: usize) -> NodeId {
-        NodeId(if self.settings.driver.is_some() { self.point.cluster.replicas } else { member } as u32)
+        NodeId(if self.settings.driver.is_some() { self.point.replica_nodes() } else { member } as u32)
     }
 
     /// Connects as the system's own client does: requests wait for a leader, and its timeouts apply.

@@ -60,7 +60,7 @@ pub fn start_time(point: &Point) -> Duration {
 /// Returns what the trial of a point has found, and runs it if none has. Only described systems have one.
 pub(super) fn findings(point: &Point, goes_on: &mut dyn FnMut() -> bool) -> Result<TrialFindings, DriveError> {
     let Some(description) = point.description() else { return Ok(TrialFindings::default()) };
-    let key = (point.cluster.protocol, point.cluster.replicas, point.storage.durability, point.settings.clone());
+    let key = (point.cluster.protocol, point.servers(), point.storage.durability, point.settings.clone());
     let known = TRIALS.lock().iter().find(|(other, _)| *other == key).map(|(_, outcome)| outcome.clone());
     let outcome = if let Some(outcome) = known {
         outcome
@@ -102,7 +102,7 @@ fn run(point: &Point, description: &Description, goes_on: &mut dyn FnMut() -> bo
     let [stored, other, absent] = [0, 1, 2].map(|key| trial.cluster.service.layout.path(key));
     trial.create_keys([&stored, &other])?;
     trial.write_and_read(&stored, &absent)?;
-    if point.cluster.replicas > 1 {
+    if point.servers() > 1 {
         trial.pause_followers(&stored, &other, matches!(description.wire, Wire::Lines))?;
     }
     Ok(trial.findings)

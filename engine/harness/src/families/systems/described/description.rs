@@ -246,7 +246,7 @@ pub fn commands(points: &[Point]) -> Vec<(&'static str, Vec<String>)> {
 /// Returns the settings of a point with made-up addresses.
 pub(crate) fn sample_settings(point: &Point) -> SystemSettings {
     let driver = Some(SocketAddr::from((Ipv4Addr::LOCALHOST, SAMPLE_PORT - 1)));
-    SystemSettings { cluster: sample_ports(point.cluster.replicas), driver, ..SystemSettings::of(point) }
+    SystemSettings { cluster: sample_ports(point.servers()), driver, ..SystemSettings::of(point) }
 }
 
 fn sample_ports(members: usize) -> Vec<MemberPorts> {

@@ -30,7 +30,7 @@ impl Driver {
         let Some(description) = point.description().filter(|description| description.driver.is_some()) else {
             return Ok(None);
         };
-        let node = NodeId(point.cluster.replicas as u32);
+        let node = NodeId(point.replica_nodes() as u32);
         let (host, folder) = if point.cluster.placement == Placement::Hosts {
             // `storage.path` is a folder of the hosts.
             (Ipv4Addr::LOCALHOST.into(), std::env::temp_dir().join(format!("quorumbench-{:016x}", fresh_run())))

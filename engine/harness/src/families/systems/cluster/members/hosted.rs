@@ -39,7 +39,7 @@ impl HostedMembers {
     /// Starts a keeper for each member, and waits until all have found the program.
     pub(super) fn new(point: &Point, hosts: &PointHosts, addresses: &[SocketAddr]) -> io::Result<Self> {
         let mut members = Self { keepers: Vec::new() };
-        for id in 0..point.cluster.replicas {
+        for id in 0..point.servers() {
             let mut assignment = Assignment { point: point.clone(), id, addresses: addresses.to_vec() };
             hosts.adapt(id, &mut NodeCpus::default(), &mut assignment.point);
             let keeper = Keeper::start(hosts, &assignment);
