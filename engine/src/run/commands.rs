@@ -5,20 +5,15 @@ use std::sync::atomic::AtomicBool;
 
 use quorumbench_harness::check::witness::{Claim, Trace, WitnessViolation};
 use quorumbench_harness::cluster::{self, Connections, DriveError, Extras, Measured, Phase};
-use quorumbench_harness::diagnosis::doubts::named;
-use quorumbench_harness::diagnosis::rules::elections::timeout_too_short;
-use quorumbench_harness::diagnosis::rules::hot_key::hot_key;
-use quorumbench_harness::diagnosis::rules::lag::lagging_replica;
-use quorumbench_harness::diagnosis::rules::{hosts as placed, settings, stalls};
-use quorumbench_harness::diagnosis::warnings::{
-    LIVELOCK, NOT_LINEARIZABLE, OVERLOADED, PARTIAL, UNCHECKED, VIOLATED, Warning, early_overload, warnings,
-};
+use quorumbench_harness::diagnosis::doubts::Repetition;
+use quorumbench_harness::diagnosis::warnings::{LIVELOCK, NOT_LINEARIZABLE, VIOLATED, Warning, warnings};
 use quorumbench_harness::host;
 use quorumbench_harness::host::instructions::Instructions;
 use quorumbench_harness::registry::{self, Findings};
 use quorumbench_harness::results::searched::SearchedCurve;
 use quorumbench_harness::results::{
     Bottleneck, ByOperation, ByRegion, FamilyParts, OwnCount, PointLine, PointRecord, PointWarning, Resource,
+    StorageStats,
 };
 use quorumbench_harness::runner::Runner;
 use quorumbench_harness::runner::finished::{Finished, RunError};
@@ -27,10 +22,8 @@ use quorumbench_harness::runner::references::References;
 use quorumbench_harness::spec::settings::byzantine::ByzantineName;
 use quorumbench_harness::spec::{Placement, Point, curve_id};
 use quorumbench_node::measure::live::Live;
-use quorumbench_protocols::ReadMode;
 use serde_json::Value as Json;
 
-use crate::run::figures;
 use crate::run::hosts::run_of;
 
 /// Returns the runner of a point: that of a family, or else the one with clients and a cluster.
@@ -119,31 +112,26 @@ const MAX_STALL_RETRIES: usize = 2;
 /// Derives the figures of a measured point, compares them with those of its floors, and stores them.
 pub(super) fn store(mut job: Job<'_>, mut examined: Examined) -> Result<(), RunError> {
     let instructions = count(&mut job)?;
-    let failure = examined.measured.failure.take();
-    let violation = examined.found.violation.take();
-    let is_eventful = violation.is_some() || !examined.measured.outcome.faults.is_empty();
-    if matches!(failure, Some(DriveError::Interrupted)) && job.finished.planned > 1 && !is_eventful {
+    let is_eventful = examined.found.violation.is_some() || !examined.measured.outcome.faults.is_empty();
+    if matches!(examined.measured.failure, Some(DriveError::Interrupted)) && job.finished.planned > 1 && !is_eventful {
         // `--resume` measures such a point of a sweep again, in full.
         return Err(RunError::Interrupted);
     }
-    let (mut result, measured, parts) = evaluate(&mut job, examined)?;
-    mark_partial(&mut result, failure.as_ref(), violation.as_ref());
+    let mut result = evaluate(&mut job, &mut examined)?;
+    let Examined { measured, parts, found: Findings { violation, .. }, .. } = examined;
     let limit = Bottleneck::find(job.point, &measured, &result, job.references.disk_under(job.point)?.as_ref());
     let limit = limit.filter(|_| !result.is_warned(LIVELOCK));
     let connections = Connections::of(&measured.connections);
-    let Measured { outcome, hosts, stalls, stages, nodes, layout, regions, operations, other_outage, counts, .. } =
+    let Measured { outcome, failure, stalls, stages, nodes, layout, regions, operations, other_outage, counts, .. } =
         measured;
-    let host_cpus = hosts.as_ref().map(|hosts| hosts.cpus.clone()).unwrap_or_default();
-    let hosts = hosts.map(|hosts| placed::line(job.point, &hosts));
     result.add_timeline(&outcome.recording);
-    result.hosts = hosts;
     result.instructions = instructions;
     result.stalls = stalls;
     result.connections = connections;
     result.counters = OwnCount::all(&counts, outcome.recording.tally.completed);
     result.regions = ByRegion::of(&regions);
     result.operations = operations.map(|operations| ByOperation::of(job.point, &operations, &outcome.recording));
-    (result.stages, result.nodes, result.layout, result.host_cpus) = (stages, Some(nodes), layout, host_cpus);
+    (result.stages, result.nodes, result.layout) = (stages, Some(nodes), layout);
     if !job.point.load.arrival.is_open() || result.is_behind() && result.commands > 0 {
         result.limit = limit;
     } else {
@@ -160,26 +148,6 @@ pub(super) fn store(mut job: Job<'_>, mut examined: Examined) -> Result<(), RunE
         (None, None) => Ok(()),
     }
 }
-
-/// Adds the warnings of a result whose point has ended badly.
-fn mark_partial(result: &mut PointRecord, failure: Option<&DriveError>, violation: Option<&WitnessViolation>) {
-    let ending = match (failure, violation) {
-        (Some(DriveError::Interrupted), _) => "was interrupted".into(),
-        (Some(error), _) => format!("failed: {error}"),
-        (None, Some(_)) => "failed its check".into(),
-        (None, None) => return,
-    };
-    result
-        .warnings
-        .push(PointWarning::new(PARTIAL, format!("after {:.1} s, the point {ending}", result.window_ns as f64 / 1e9)));
-    if let Some(violation) = violation {
-        result.checked = false;
-        result.warnings.push(PointWarning::new(VIOLATED, violation.to_string()));
-    }
-}
-
-const LIMIT_REACHED: &str = "run.duration ended the window while the point waited for run.until_answered, \
-                             or for a fault; raise the duration";
 
 /// Returns the instructions of the point, which its first repetition counts.
 fn count(job: &mut Job<'_>) -> Result<Option<Instructions>, RunError> {
@@ -228,67 +196,41 @@ fn has_log_to_check(experiment: &Experiment<'_>, point: &Point) -> bool {
 }
 
 /// Returns a point's figures with their warnings.
-fn evaluate(job: &mut Job<'_>, examined: Examined) -> Result<(PointRecord, Measured, FamilyParts), RunError> {
+fn evaluate(job: &mut Job<'_>, examined: &mut Examined) -> Result<PointRecord, RunError> {
     let Job { experiment, point, point_run, ref mut references, .. } = *job;
-    let Examined { measured, parts, found, tcp_congestion, round_trip } = examined;
-    let Measured { outcome, hosts, stalls, .. } = &measured;
-    let (run, check) = (run_of(experiment.spec, point), has_log_to_check(experiment, point));
-    let disk = references.disk_under(point)?;
-    let warnings = warnings(point, outcome, disk.as_ref(), round_trip);
-    let mut result = figures::result(experiment.spec.name(), point, point_run, &measured, &warnings);
-    if point.until_answered.is_some() && u128::from(outcome.window_ns) == run.duration.as_nanos() {
-        result.warnings.push(PointWarning::new("limit_reached", LIMIT_REACHED));
-    }
-    figures::settle_warnings(point, &measured, &mut result);
-    result.tcp_congestion = tcp_congestion;
-    figures::add_chosen_congestion(point, &mut result);
-    (result.checked, result.checked_commands) = (found.checked_commands.is_some(), found.checked_commands.unwrap_or(0));
-    if check && !found.excuses {
+    let Examined { measured, found, tcp_congestion, round_trip, .. } = examined;
+    let mut record = PointRecord::of(experiment.spec.name(), point, point_run.repetition, point_run.seed, measured);
+    record.tcp_congestion = tcp_congestion.take();
+    record.add_chosen_congestion(point);
+    record.core_round_trip_ns = *round_trip;
+    (record.checked, record.checked_commands) = (found.checked_commands.is_some(), found.checked_commands.unwrap_or(0));
+    if has_log_to_check(experiment, point) && !found.excuses {
         // The check has just verified that no acknowledged command is lost.
-        result.faults.iter_mut().for_each(|fault| fault.lost = Some(0));
+        record.faults.iter_mut().for_each(|fault| fault.lost = Some(0));
     }
-    result.faults.iter_mut().zip(found.lost).for_each(|(fault, lost)| fault.lost = lost);
-    result.warnings.extend(found.warnings);
-    result.warnings.extend(early_overload(point, outcome).filter(|_| !result.is_warned(OVERLOADED)));
-    result.warnings.extend(warnings.iter().find_map(malformed_frames));
-    result.warnings.extend(unchecked(point, &result).filter(|_| experiment.check));
-    result.warnings.extend(timeout_too_short(point, &measured));
-    result.warnings.extend(hot_key(point, &measured));
-    result.warnings.extend(lagging_replica(point, &measured));
-    result.warnings.extend(result.unsettled_connection(point, &measured));
-    let own: Vec<_> = registry::families().flat_map(|family| (family.warnings)(point, &result)).collect();
-    result.warnings.extend(own);
-    result.warnings.extend(settings::warnings(point, outcome, &result));
-    result.warnings.extend(settings::capped_setting(experiment.spec, point));
-    result.warnings.extend(hosts.iter().flat_map(|hosts| placed::warnings(point, outcome, hosts, check)));
-    result.warnings.extend(stalls::warnings(point, stalls, result.response_ns.p50));
-    result.warnings.extend(stalls::snapshot_storm(point, stalls, &result));
-    result.chosen.extend(hosts.iter().flat_map(|hosts| placed::chosen(point, hosts)));
-    result.core_round_trip_ns = round_trip;
-    references.compare(point, &mut result);
-    result.storage =
-        disk.filter(|_| point.cluster.protocol.info().reports_log).map(|disk| figures::storage(point, &disk, outcome));
-    debug_assert!(result.warnings.iter().all(|warning| named(warning.code()).is_some()), "{:?}", result.warnings);
-    Ok((result, measured, parts))
-}
+    record.faults.iter_mut().zip(&found.lost).for_each(|(fault, &lost)| fault.lost = lost);
 
-/// Warns apart of the one disturbance that no fault explains.
-fn malformed_frames(warning: &Warning) -> Option<PointWarning> {
-    let Warning::Disturbed { malformed: frames @ 1.., .. } = warning else { return None };
-    Some(PointWarning::new("malformed_frames", format!("{frames} frames could not be read")))
-}
-
-/// Warns if a check has verified nothing.
-fn unchecked(point: &Point, result: &PointRecord) -> Option<PointWarning> {
-    let why = match () {
-        () if !result.checked => "the check has no rule for this protocol and load",
-        () if point.load.reads >= 1.0 && point.reads_apart() == Some(ReadMode::Stale) => {
-            "all commands were stale reads"
-        }
-        () if result.checked_commands == 0 => "no command was recorded",
-        () => return None,
+    let disk = references.disk_under(point)?;
+    let repetition = Repetition {
+        spec: experiment.spec,
+        point,
+        run: run_of(experiment.spec, point),
+        measured,
+        record,
+        disk: disk.as_ref(),
+        is_checked: experiment.check,
+        violation: found.violation.as_ref(),
     };
-    Some(PointWarning::new(UNCHECKED, why))
+    let mut record = repetition.with_warnings(std::mem::take(&mut found.warnings));
+    record.checked &= found.violation.is_none();
+    if let Some(hosts) = &measured.hosts {
+        record.add_hosts(point, hosts);
+    }
+    references.compare(point, &mut record);
+    if point.cluster.protocol.info().reports_log {
+        record.storage = disk.map(|disk| StorageStats::of(point, &disk, &measured.outcome));
+    }
+    Ok(record)
 }
 
 /// Returns the families' parts of the line, and the sum of all findings. The logs are verified if the run `has_logs` to check;

@@ -19,7 +19,6 @@ mod allocator;
 pub(crate) mod cli;
 mod commands;
 pub(crate) mod external;
-mod figures;
 mod guests;
 pub(crate) mod hosts;
 mod ladder;

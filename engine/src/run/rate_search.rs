@@ -13,15 +13,13 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use quorumbench_harness::cluster::{self, DriveError, Extras, Measured};
-use quorumbench_harness::diagnosis::warnings::warnings;
+use quorumbench_harness::diagnosis::doubts::Repetition;
 use quorumbench_harness::results::searched::{Probe, SearchedCurve};
 use quorumbench_harness::results::{PointRecord, Shortfall};
 use quorumbench_harness::runner::Prober;
-use quorumbench_harness::runner::job::PointRun;
 use quorumbench_harness::spec::{Arrival, CurveRates, Point, Run, Spec};
 
 use super::commands::runner_of;
-use super::figures;
 use super::ladder::{self, DOUBLE, SATURATING, STEPS, Search};
 use crate::analysis::compare::statistics::median;
 
@@ -225,12 +223,11 @@ impl RateSearch<'_> {
     }
 
     fn open_loop(&mut self, point: &Point, length: Duration) -> Result<PointRecord, DriveError> {
-        let measured = self.measure(point, warmup(point, self.run, length), length)?;
-        let point_run = PointRun { point: 0, repetition: 0, seed: self.run.seed };
-        let warnings = warnings(point, &measured.outcome, None, [0.0; 2]);
-        let mut result = figures::result("", point, point_run, &measured, &warnings);
-        figures::settle_warnings(point, &measured, &mut result);
-        Ok(result)
+        let measured = &self.measure(point, warmup(point, self.run, length), length)?;
+        let Self { spec, run, .. } = *self;
+        let record = PointRecord::of("", point, 0, run.seed, measured);
+        let probe = Repetition { spec, point, run, measured, record, disk: None, is_checked: false, violation: None };
+        Ok(probe.with_warnings(Vec::new()))
     }
 
     fn measure(&mut self, point: &Point, warmup: Duration, duration: Duration) -> Result<Measured, DriveError> {

@@ -155,6 +155,14 @@ fn one_file_names_the_warning_of_overload() {
     assert_eq!(files, ["engine/harness/src/results/point_warning.rs"]);
 }
 
+#[test]
+fn each_warning_of_the_harness_comes_from_a_row() {
+    let may_create = ["diagnosis/doubts/kind.rs", "diagnosis/warnings.rs", "results/point_warning.rs"];
+    let mut files = sources();
+    files.retain(|(path, _)| path.strip_prefix("engine/harness/src/").is_some_and(|path| !may_create.contains(&path)));
+    assert_eq!(lines_that(&files, |line| line.contains("PointWarning::new")), [""; 0], "use `raised_by` or `warn`");
+}
+
 /// The field counts replicas before a config is validated, and their cores afterwards.
 #[test]
 fn code_says_whether_it_counts_replicas_or_their_nodes() {

@@ -63,7 +63,7 @@ pub use reports::node_report::{Memory, Usage};
 pub(crate) use reports::regions::RegionTimes;
 pub use reports::stages::{StageTimes, Stages};
 pub use reports::stalls::{Stall, StallCause};
-pub(crate) use reports::system::{RecordedOperation, SystemReport, TrialFindings, WatchEvent, WatcherReport};
+pub(crate) use reports::system::{RecordedOperation, SystemReport, WatchEvent, WatcherReport};
 pub use reports::utilisation::{NodeRole, NodeUse, NodeUses};
 pub use reports::work::Work;
 use virtual_time::World;

@@ -2,5 +2,7 @@
 
 mod bottleneck;
 pub mod doubts;
-pub mod rules;
+pub(crate) mod rules;
+#[cfg(test)]
+pub(crate) mod tests;
 pub mod warnings;

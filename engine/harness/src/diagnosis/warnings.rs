@@ -1,7 +1,7 @@
-//! Warnings: reasons to doubt a figure, stored next to it.
+//! The released [`Warning`], and its rules. It does not grow: a new warning is a file in `rules/`.
 
 use hdrhistogram::Histogram;
-use quorumbench_node::measure::{BIN_NS, Effect, INTERVAL_NS, Tally};
+use quorumbench_node::measure::{Effect, INTERVAL_NS, Tally};
 
 use crate::cluster::{Event, FaultReport, Outcome, voters_up};
 use crate::host::Interference;
@@ -9,7 +9,7 @@ use crate::host::disk::Disk;
 use crate::registry::{self, usual_wait_ns};
 use crate::results::{PointWarning, Real};
 use crate::spec::{Key, Point, ProtocolName, Wait};
-use crate::text::{bytes_text, rate_text, thousands, time_or_none, time_text};
+use crate::text::{bytes_text, thousands, time_or_none, time_text};
 
 #[doc(hidden)]
 pub use crate::results::{CPU_QUOTA, OVERLOADED};
@@ -21,12 +21,9 @@ pub const BUSY_MACHINE: &str = "busy_machine";
 pub const GENERATOR_LIMITED: &str = "generator_limited";
 #[doc(hidden)]
 pub const LIVELOCK: &str = "livelock";
+pub(super) const NO_MAJORITY: &str = "no_majority";
 #[doc(hidden)]
 pub const NOT_LINEARIZABLE: &str = "not_linearizable";
-/// The code of a connection that was slower than in its steady state.
-pub(crate) const SLOW_START: &str = "slow_start";
-/// The code of a connection that was faster than in its steady state.
-pub(crate) const UNSETTLED: &str = "unsettled_connection";
 #[doc(hidden)]
 pub const UNCHECKED: &str = "unchecked";
 
@@ -36,11 +33,7 @@ pub const UNCHECKED: &str = "unchecked";
 #[allow(missing_docs)]
 pub enum Warning {
     /// The system answered only this share of the offered commands.
-    #[error(
-        "{OVERLOADED}: only {:.1} % of the offered load completed; the percentiles reflect the length of the run, not \
-         the speed of the system",
-        share * 100.0
-    )]
+    #[error("{OVERLOADED}: {}", overload_text(*share))]
     Overloaded { share: f64 },
     /// The system was so far behind that it answered none of the commands due in the window.
     #[error(
@@ -100,10 +93,7 @@ pub enum Warning {
     #[error("no_leader: the leader was lost, and there was no new one at the end of the window")]
     NoLeader,
     /// Too few replicas were up to decide anything.
-    #[error(
-        "no_majority: for {} too few replicas were up to decide anything, {up} of {replicas} at worst",
-        time_text(*lasted_ns as f64)
-    )]
+    #[error("{}", too_few_up(*up, *replicas, *lasted_ns, None))]
     NoMajority { up: usize, replicas: usize, lasted_ns: u64 },
     /// A replica hit by a fault fell further and further behind.
     #[error(
@@ -173,6 +163,15 @@ impl Warning {
             _ => self.into(),
         }
     }
+
+    /// Converts a warning about commands. One about a lost majority names the group, if each has voters of its own.
+    pub(super) fn with_group(&self, outcome: &Outcome) -> PointWarning {
+        let Self::NoMajority { up, replicas, lasted_ns } = *self else { return self.into() };
+        let effects = outcome.recording.timeline.iter().flat_map(|timeline| &timeline.effects);
+        let worst =
+            outcome.faults.iter().zip(effects).find(|(fault, _)| fault.voters.is_some_and(|voters| voters.up == up));
+        too_few_up(up, replicas, lasted_ns, worst.and_then(|(_, effect)| effect.group))
+    }
 }
 
 impl From<&Warning> for PointWarning {
@@ -184,12 +183,27 @@ impl From<&Warning> for PointWarning {
 
 const GOSSIP_INTERVAL: &str = "gossip.interval";
 
+fn too_few_up(up: usize, replicas: usize, lasted_ns: u64, group: Option<u16>) -> PointWarning {
+    let length = time_text(lasted_ns as f64);
+    let place = group.map(|group| format!(", in group {group}")).unwrap_or_default();
+    let text = format!("for {length} too few replicas were up to decide anything, {up} of {replicas} at worst{place}");
+    PointWarning::new(NO_MAJORITY, text)
+}
+
 fn stalled_hosts(stalls: u64, interval: &str) -> PointWarning {
     let text = format!(
         "a worker thread stalled {stalls} times for more than half a cycle, which delayed messages; use a longer \
          {interval}, or an idle machine"
     );
     PointWarning::new("stalled_hosts", text)
+}
+
+pub(super) fn overload_text(share: f64) -> String {
+    format!(
+        "only {:.1} % of the offered load completed; the percentiles reflect the length of the run, not the speed of \
+         the system",
+        share * 100.0
+    )
 }
 
 fn late_rounds(share: f64, interval: &str) -> PointWarning {
@@ -335,46 +349,19 @@ fn applied_too_few(point: &Point, outcome: &Outcome) -> bool {
 }
 
 /// Returns the commands that the log got through, and those that were offered to it; `None` unless one log has them all.
-fn logged_and_due(point: &Point, outcome: &Outcome) -> Option<[f64; 2]> {
+pub(super) fn logged_and_due(point: &Point, outcome: &Outcome) -> Option<[f64; 2]> {
     let has_all = point.cluster.protocol.has_log() && point.cluster.protocol.info().reports_log && !point.is_sharded();
     let logged = if point.reads_apart().is_some() { 1.0 - point.load.reads } else { 1.0 };
     let due = outcome.recording.tally.intended as f64 * logged - outcome.shed(point) as f64;
     has_all.then_some([outcome.busiest.commands as f64, due])
 }
 
-fn is_short(count: f64, due: f64) -> bool {
+pub(super) fn is_short(count: f64, due: f64) -> bool {
     due - count > (0.1 * due).max(4.0 * due.sqrt())
 }
 
-/// Warns if an open loop lacked answers in both halves of the time before its first fault.
-pub fn early_overload(point: &Point, outcome: &Outcome) -> Option<PointWarning> {
-    let timeline =
-        outcome.recording.timeline.as_ref().filter(|_| point.load.arrival.is_open() && usual_wait_ns(point) == 0)?;
-    let first_ns =
-        outcome.faults.iter().filter_map(|fault| fault.at_ns).min()?.clamp(0, outcome.window_ns.cast_signed());
-    let half = Some(first_ns.cast_unsigned() / BIN_NS / 2).filter(|&half| half >= MIN_HALF_BINS)? as usize;
-    let [early, late] = [0..half, half..2 * half].map(|bins| {
-        let answered = timeline.bins()[bins.clone()].iter().map(|bin| f64::from(bin.completed)).sum::<f64>();
-        [answered, bins.map(|bin| f64::from(timeline.due(bin))).sum()]
-    });
-    // A client timeout near the usual latency causes errors at any load. That is no overload if the log keeps up.
-    let keeps_up = logged_and_due(point, outcome).is_some_and(|[logged, due]| logged >= MIN_LOGGED_SHARE * due);
-    let only_timed_out = point.load.timeout.is_some() && (keeps_up || early[0] + late[0] == 0.0);
-    (!only_timed_out && [early, late].iter().all(|&[answered, due]| is_short(answered, due))).then(|| {
-        let [answered, due] =
-            [0, 1].map(|at| rate_text((early[at] + late[at]) * 1e9 / (2 * half as u64 * BIN_NS) as f64));
-        PointWarning::new(
-            "early_overload",
-            format!("only {answered} of {due} commands/s completed before the first fault"),
-        )
-    })
-}
-
-const MIN_HALF_BINS: u64 = 100;
-const MIN_LOGGED_SHARE: f64 = 0.95;
-
 /// Returns whether a running cluster's last fault was so late that its members may still hold the writes of that time. A follower of
-/// etcd holds one for 7 s if it has forwarded it to a dead leader. [`early_overload`] still finds a rate that is too high.
+/// etcd holds one for 7 s if it has forwarded it to a dead leader. `early_overload` still finds a rate that is too high.
 fn may_hold_writes(point: &Point, outcome: &Outcome) -> bool {
     const MAX_HELD_NS: u64 = 10_000_000_000;
     let mut times = outcome.faults.iter().filter_map(|fault| fault.at_ns);
@@ -461,7 +448,7 @@ fn link_limited(point: &Point, outcome: &Outcome) -> Option<Warning> {
 }
 
 /// Warns about lost connections, refused strangers and malformed frames.
-fn disturbed(outcome: &Outcome) -> Option<Warning> {
+pub(super) fn disturbed(outcome: &Outcome) -> Option<Warning> {
     let counters = outcome.replicas.counters.plus(outcome.clients.counters);
     let frames: u64 = outcome.totals.iter().map(|stats| stats.malformed).sum();
     let (lost, strangers, malformed) = (counters.lost_connections, counters.strangers, counters.malformed + frames);

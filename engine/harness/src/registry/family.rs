@@ -49,8 +49,6 @@ pub struct Family {
     pub check: fn(&Point, &Outcome, &Trace) -> Result<(), WitnessViolation>,
     /// Says what the check has shown of these runs, if any is its own.
     pub checked: fn(&[&PointRecord]) -> Option<Checked>,
-    /// Returns its warnings about a result of commands.
-    pub warnings: fn(&Point, &PointRecord) -> Vec<PointWarning>,
     /// The part that it adds to the result lines of commands.
     pub part: Option<LinePart>,
     /// Figures that it adds to the results of commands.
@@ -61,7 +59,7 @@ pub struct Family {
     pub(crate) results: &'static [&'static ResultKind],
     /// The trade-off between time and cost in those results.
     pub(crate) trade_off: Option<TradeOff>,
-    /// Its warnings, losses and violations.
+    /// Its warnings with their rules, its losses and its violations.
     pub(crate) warning_kinds: &'static [WarningKind],
     /// The figures of an answer without a question, where a point has any of its `tables`.
     pub main: &'static [&'static str],
@@ -85,7 +83,6 @@ impl Family {
         settling_time: |_| Duration::ZERO,
         check: |_, _, _| Ok(()),
         checked: |_| None,
-        warnings: |_, _| Vec::new(),
         part: None,
         tables: &[],
         title: "",
@@ -128,6 +125,7 @@ type Examine = fn(&Point, &Measured, bool) -> Result<Option<Findings>, WitnessVi
 pub struct Findings {
     /// The value of its part of the line.
     pub value: Json,
+    /// The warnings that its check has found in passing. Any other warning has a rule in its row.
     pub warnings: Vec<PointWarning>,
     /// The commands that it has checked in place of a log.
     pub checked_commands: Option<u64>,

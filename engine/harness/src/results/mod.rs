@@ -9,6 +9,7 @@ mod encode;
 mod latest;
 mod line;
 mod machines;
+mod measured;
 mod operations;
 mod percentiles;
 mod point;

@@ -276,6 +276,11 @@ pub struct FaultLine {
 }
 
 impl FaultLine {
+    /// Returns whether the fault left some clients without a quorum.
+    pub(crate) fn loses_side(&self) -> bool {
+        self.minority().is_some() || self.split.is_some_and(|split| split.small.errors > 0)
+    }
+
     /// Returns the effect of its kind; `None` for a fault that was only observed.
     #[doc(hidden)]
     pub fn effect(&self) -> Option<FaultEffect> {

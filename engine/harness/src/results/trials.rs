@@ -1,16 +1,11 @@
 //! Parts of results that the trials of all families share.
 
-use std::time::Duration;
-
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::percentiles::{Percentiles, number_or_nan};
 use crate::host::Interference;
-use crate::results::PointWarning;
 use crate::sorting::SharedSort;
-use crate::spec::Key;
-use crate::text::time_text;
 
 /// A line of `points.jsonl` for a point with trials: one run of all of them.
 #[derive(Serialize, JsonSchema)]
@@ -30,23 +25,6 @@ pub(crate) struct NodeHosts {
     pub(crate) names: Vec<String>,
     /// The most that the clocks of two processes can have differed, and so the error of times from one node to another.
     pub(crate) clock_error_ns: u64,
-}
-
-impl NodeHosts {
-    /// Warns if the clocks' error is more than a tenth of a cycle, whose length `key` sets.
-    pub(crate) fn warning(&self, cycle: Duration, key: &Key) -> Option<PointWarning> {
-        (u128::from(self.clock_error_ns) > cycle.as_nanos() / 10).then(|| {
-            PointWarning::new(
-                "loose_clocks",
-                format!(
-                    "the hosts' clocks agree only to within {}, and rounds and times have the same error; \
-                 raise {}, or run quorumbench close to the hosts",
-                    time_text(self.clock_error_ns as f64),
-                    key.full()
-                ),
-            )
-        })
-    }
 }
 
 /// Costs of epidemics on a real transport.

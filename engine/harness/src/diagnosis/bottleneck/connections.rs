@@ -8,9 +8,7 @@ use quorumbench_node::virtual_time::send_buffer::USABLE_SHARE;
 use super::links::Traffic;
 use super::{Bottleneck, Evidence, MIN_NEARLY_BUSY, MIN_SATURATED, Resource, Used, percent};
 use crate::cluster::Connection;
-use crate::diagnosis::warnings::{SLOW_START, UNSETTLED};
 use crate::host::Root;
-use crate::results::PointWarning;
 use crate::spec::keys::SEND_BUFFER;
 use crate::spec::{Emulation, QuicCongestion, TransportName};
 use crate::text::{bytes_text, thousands, three_digits, time_text};
@@ -173,19 +171,19 @@ impl Evidence<'_> {
         }
     }
 
-    /// Warns if a connection that commands need was still in slow start, or was far faster than its losses allow for long.
-    pub(super) fn unsettled_connection(&self) -> Option<PointWarning> {
+    /// Describes a connection that commands need, and that was still in slow start.
+    pub(in crate::diagnosis) fn slow_start(&self) -> Option<String> {
         let is_starting = |link: Traffic| self.connection(link).is_some_and(|connection| connection.was_in_slow_start);
-        if let Some(link) = self.with_commits(&|link| f64::from(is_starting(link))).find(|&link| is_starting(link)) {
-            return Some(PointWarning::new(
-                SLOW_START,
-                format!(
-                    "the connection {} was still in slow start; raise run.warmup to {}",
-                    self.ends(link.from, link.to),
-                    seconds_text(SLOW_START_ROUND_TRIPS * self.round_trip_s(link))
-                ),
-            ));
-        }
+        let link = self.with_commits(&|link| f64::from(is_starting(link))).find(|&link| is_starting(link))?;
+        Some(format!(
+            "the connection {} was still in slow start; raise run.warmup to {}",
+            self.ends(link.from, link.to),
+            seconds_text(SLOW_START_ROUND_TRIPS * self.round_trip_s(link))
+        ))
+    }
+
+    /// Describes a connection that commands need, and that was far faster than its losses allow for long.
+    pub(in crate::diagnosis) fn unsettled_window(&self) -> Option<String> {
         let window = |link| self.steady_window(link, self.loss_events_per_packet(link));
         let (link, share) = self.fullest_window(&window).filter(|_| !self.has_bbr())?;
         let loss = self.loss_events_per_packet(link);
@@ -195,13 +193,10 @@ impl Evidence<'_> {
         let max_steady = if self.point.load.arrival.is_open() { MAX_STEADY_OPEN } else { MAX_STEADY };
         (share > max_steady && is_short).then(|| {
             let cause = format!("in the long run a packet loss of {} %", three_digits(100.0 * loss));
-            PointWarning::new(
-                UNSETTLED,
-                format!(
-                    "a congestion window has not settled: {}; raise run.warmup and run.duration to {}",
-                    self.carried(link, &cause, window(link)),
-                    seconds_text(SETTLING_LOSSES * between_losses_s)
-                ),
+            format!(
+                "a congestion window has not settled: {}; raise run.warmup and run.duration to {}",
+                self.carried(link, &cause, window(link)),
+                seconds_text(SETTLING_LOSSES * between_losses_s)
             )
         })
     }

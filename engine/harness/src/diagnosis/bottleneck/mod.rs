@@ -54,7 +54,7 @@ use quorumbench_protocols::Head;
 
 use crate::cluster::{Measured, NodeRole, NodeUse, Stages};
 use crate::host::disk::Disk;
-use crate::results::{Bottleneck, PointRecord, PointWarning, Resource, Shortfall};
+use crate::results::{Bottleneck, PointRecord, Resource, Shortfall};
 use crate::sorting::SharedSort;
 use crate::spec::keys::{MAX_RATE, POLICY};
 use crate::spec::settings::shedding::Policy;
@@ -70,7 +70,7 @@ mod processors;
 mod relays;
 
 /// The measurements of a point.
-struct Evidence<'a> {
+pub(super) struct Evidence<'a> {
     point: &'a Point,
     measured: &'a Measured,
     result: &'a PointRecord,
@@ -95,20 +95,16 @@ impl Bottleneck {
     }
 }
 
-impl PointRecord {
-    /// Warns if the figures are those of a connection's start, and not of its steady state.
-    #[doc(hidden)]
-    pub fn unsettled_connection(&self, point: &Point, measured: &Measured) -> Option<PointWarning> {
+impl<'a> Evidence<'a> {
+    /// Returns `None` with faults, and if no connection has a congestion window.
+    pub(super) fn of_connections(point: &'a Point, measured: &'a Measured, result: &'a PointRecord) -> Option<Self> {
         let has_losses = point.has_links() && point.has_unsteady_links();
-        if !self.faults.is_empty() || !has_losses && measured.connections.is_empty() {
+        if !result.faults.is_empty() || !has_losses && measured.connections.is_empty() {
             return None;
         }
-        let routes = relays::routes(point, measured);
-        Evidence { point, measured, result: self, disk: None, routes }.unsettled_connection()
+        Some(Self { point, measured, result, disk: None, routes: relays::routes(point, measured) })
     }
-}
 
-impl<'a> Evidence<'a> {
     fn bottleneck(&self) -> Bottleneck {
         let [disk, replica, client] = [self.disk(), self.replica(), self.client()];
         let [commits, peers, requests] =

@@ -3,6 +3,7 @@
 use serde::Deserialize;
 use serde_json::Value as Json;
 
+use super::repetition::Repetition;
 use crate::cluster::{Stall, StallCause};
 use crate::figures::Figure;
 use crate::results::{FaultLine, PointRecord, PointWarning};
@@ -15,6 +16,8 @@ pub struct WarningKind {
     /// The code of the warning, or the name of the figure that counts the loss or violation.
     pub code: &'static str,
     pub source: Source,
+    /// `None` unless a point with commands gets it by a rule of its own.
+    pub(super) rule: Option<Rule>,
     pub meaning: &'static str,
     pub(super) remedy: &'static str,
     pub severity: WarningSeverity,
@@ -39,6 +42,9 @@ pub struct WarningKind {
     /// Tells whether a fault brings it about, so that it is no news below a table.
     pub(crate) follows_from: fn(&FaultLine) -> bool,
 }
+
+/// Returns the explanation of a warning, if a repetition gets it.
+type Rule = fn(&Repetition<'_>) -> Option<String>;
 
 /// The place where a warning shows.
 #[derive(Clone, Copy)]
@@ -93,6 +99,11 @@ pub(crate) const fn warning(code: &'static str, meaning: &'static str, remedy: &
     WarningKind { meaning, remedy, telling: Telling::Never, ..found(code, Source::Warning) }
 }
 
+/// Describes the warning about stalls with one cause.
+pub(crate) const fn stall(cause: StallCause, meaning: &'static str, remedy: &'static str) -> WarningKind {
+    WarningKind { source: Source::Stall(cause), ..warning(cause.code(), meaning, remedy) }.told("").of_overload()
+}
+
 /// Describes a loss or violation by the figures that measure it. The first of them counts it.
 pub(crate) const fn loss_or_violation(
     figures: &'static [&'static str],
@@ -110,6 +121,7 @@ pub(crate) const fn found(code: &'static str, source: Source) -> WarningKind {
     WarningKind {
         code,
         source,
+        rule: None,
         meaning: "",
         remedy: "",
         severity: WarningSeverity::Note,
@@ -128,6 +140,10 @@ pub(crate) const fn found(code: &'static str, source: Source) -> WarningKind {
 }
 
 impl WarningKind {
+    pub(crate) const fn raised_by(self, rule: Rule) -> Self {
+        Self { rule: Some(rule), ..self }
+    }
+
     pub(crate) const fn marks(self, severity: WarningSeverity, mark: &'static str) -> Self {
         Self { severity, mark, ..self }
     }
@@ -172,8 +188,17 @@ impl WarningKind {
         Self { is_of_overload: true, ..self }
     }
 
-    pub(super) const fn noise(self) -> Self {
+    pub(crate) const fn noise(self) -> Self {
         Self { is_noise: true, ..self }
+    }
+
+    pub(crate) const fn after(self, follows_from: fn(&FaultLine) -> bool) -> Self {
+        Self { follows_from, ..self }
+    }
+
+    /// Returns a warning of this kind, for a check or a trial that finds it in passing.
+    pub(crate) fn warn(&self, text: impl Into<String>) -> PointWarning {
+        PointWarning::new(self.code, text)
     }
 
     /// Returns whether lines store it among their `warnings`. Other kinds are derived from a line's numbers.

@@ -8,12 +8,15 @@ use crate::results::{Percentiles, PointRecord, PointWarning};
 
 mod faults;
 mod kind;
+mod raise;
 pub mod reference;
+mod repetition;
 mod table;
 
 pub use faults::P99AcrossFaults;
 pub use kind::{Found, Source, Telling, WarningKind, WarningSeverity, stored_stall};
-pub(crate) use kind::{found, loss_or_violation, warning};
+pub(crate) use kind::{found, loss_or_violation, stall, warning};
+pub use repetition::Repetition;
 pub use table::{ENDLESS, FLAGGED, LOWER_BOUNDS, POLLED, is_cut_short, named, warning_kinds};
 
 /// A warning that reaches a figure.

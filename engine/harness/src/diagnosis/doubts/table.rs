@@ -1,4 +1,5 @@
-//! The table of warnings. Families add their own rows.
+//! The table of warnings. A row with a rule stands beside that rule in `rules/`, and families add their own rows. The rows that are
+//! written out here are raised by the released `Warning`, or found in stored lines.
 
 use quorumbench_node::measure::Effect;
 use serde_json::Value as Json;
@@ -7,12 +8,10 @@ use super::faults;
 use super::kind::Source::{self, Commands, Line};
 use super::kind::WarningSeverity::{Disturbing, Doubtful, Failing};
 use super::kind::{Found, WarningKind, found, loss_or_violation, warning};
-use crate::cluster::{EventKind, StallCause};
-use crate::diagnosis::rules::elections::TIMEOUT_TOO_SHORT;
-use crate::diagnosis::rules::hot_key::HOT_KEY;
+use crate::cluster::EventKind;
+use crate::diagnosis::rules;
 use crate::diagnosis::warnings::{
-    BUSY_MACHINE, CPU_QUOTA, GENERATOR_LIMITED, LIVELOCK, NOT_LINEARIZABLE, OVERLOADED, PARTIAL, SLOW_START, UNCHECKED,
-    UNSETTLED, VIOLATED, commands_beyond, is_mostly_lag,
+    BUSY_MACHINE, GENERATOR_LIMITED, NO_MAJORITY, OVERLOADED, commands_beyond, is_mostly_lag,
 };
 use crate::fault_kinds::{FaultEffect, FaultInfo};
 use crate::figures::{Figure, void};
@@ -44,52 +43,36 @@ const GIVEN_UP: &str = "given_up";
 const ERRORS: &[&str] = &["errors", "availability"];
 const UNANSWERED: &str = "left commands without a response";
 const DISTURBED: &str = "disturbed";
-const LESS_LOAD: &str = "lower load.rate, or let \"auto\" find the max throughput";
 
 /// Warnings of the service, which come before those that families add.
 #[rustfmt::skip]
 const SERVICE: &[WarningKind] = &[
-    warning(VIOLATED, "--check found a violation in a running cluster, so the run is invalid", "read the members' logs")
-        .marks(Failing, "invalid").told("Invalid: ").breaks_safety(),
-    warning(PARTIAL, "a point on a running cluster was interrupted or failed, and has the results up to then",
-        "to end a drill with Ctrl-C, add --until-stopped")
-        .marks(Doubtful, "partial").told("Partial result: "),
-    warning(TIMEOUT_TOO_SHORT,
-        "one slot takes so long to send or to process, or a vote so long to sync, that cluster.election_timeout can expire without a fault",
-        "raise cluster.election_timeout, or lower load.payload or batch.bytes").told(""),
-    warning(HOT_KEY, "read-modify-writes at a hot key conflicted so often that some timed out, or outlasted the run",
-        "set load.on_conflict to \"fail\", or spread load.keys").told(""),
-    warning("snapshot_storm", "after a fault, snapshots took so long that each made the next one due, and the cluster fell behind",
-        "raise cluster.snapshot_bytes or cluster.snapshot_slots, or use a faster disk").told(""),
+    rules::check::VIOLATED,
+    rules::partial::PARTIAL,
+    rules::elections::TIMEOUT_TOO_SHORT,
+    rules::hot_key::HOT_KEY,
+    rules::snapshot_storm::SNAPSHOT_STORM,
     found("no_quorum", Commands(faults::no_quorum)),
     found("no_election", Commands(faults::no_election)),
     found("minority", Line(faults::lacks_quorum)).marks(Doubtful, "lost the quorum").unless_shared().untold(),
-    warning("no_majority", "faults left too few replicas to decide anything", "use more replicas, or spread them over more zones")
+    warning(NO_MAJORITY, "faults left too few replicas to decide anything", "use more replicas, or spread them over more zones")
         .marks(Doubtful, "fell behind without a quorum").unless_shared(),
     found("lasting_outage", Commands(faults::lasting_outage)),
     found(ENDLESS, Source::Figure).marks(Failing, "down until the run ended").reaches(is_endless).untold(),
     found("outage", Commands(faults::outage)),
     found("cut_off", Commands(faults::cut_off)),
     found("other_outage", Line(faults::other_outage)).of_overload(),
-    warning("resend_limited", "downtime ended only when clients resent their commands", "lower load.resend").told(""),
-    warning(LIVELOCK, "proposers of basic Paxos kept preempting each other, and decided almost nothing",
-        "raise cluster.backoff")
-        .told("Livelock: "),
+    rules::resend::RESEND_LIMITED,
+    rules::proposers::LIVELOCK,
     found("void", Line(no_result)).marks(Failing, "without a valid result").of_overload().noise(),
-    warning(NOT_LINEARIZABLE, "--check found a violation that the point's settings allow",
-        "use settings that guarantee linearizability")
-        .told("Not linearizable: ").breaks_safety(),
-    warning(UNCHECKED, "--check found nothing that it can verify", "use a protocol with a log, or a load with reads that are not stale")
-        .told("Not checked: "),
+    rules::check::NOT_LINEARIZABLE,
+    rules::check::UNCHECKED,
     loss_or_violation(&["lost"], None, "lost writes").breaks_safety(),
     loss_or_violation(&["split"], None, "violated atomicity").breaks_safety(),
     loss_or_violation(&["anomalies"], Some("/transactions/counts/audits"), "failed audits").breaks_safety(),
     found("overload", Commands(overload)).of_overload().noise(),
-    warning(OVERLOADED,
-        "the rate was not sustained: a queue kept growing, so latencies depend on the length of the run", LESS_LOAD)
-        .marks(Failing, OVERLOADED).reaches(|_, figure| figure.name != "throughput").of_overload().noise().after(loses_side),
-    warning("early_overload", "the cluster fell behind before the first fault", LESS_LOAD)
-        .marks(Failing, OVERLOADED).told("Overloaded: ").of_overload(),
+    rules::overload::OVERLOADED,
+    rules::overload::EARLY_OVERLOAD,
     found("dead_client", Commands(faults::dead_client)),
     loss_or_violation(ERRORS, Some("/commands"), UNANSWERED).of_overload(),
     warning("unanswered", "commands got no response in time; their latency is counted until the client gave up",
@@ -105,35 +88,19 @@ const SERVICE: &[WarningKind] = &[
     found("deposed", Commands(deposed)).of_overload(),
     warning("lag_grows", "a replica's lag was still growing when its slowdown ended, or at the end of the run",
         "lower the load, or raise batch.window").told(""),
-    stall(StallCause::Machine, "the state machine stalled a replica",
-        "lower batch.commands, or make the state machine faster"),
-    stall(StallCause::Snapshot, "taking or restoring a snapshot stalled a replica", "raise cluster.snapshot_slots"),
-    stall(StallCause::SnapshotWrite, "writing a snapshot stalled the log",
-        "raise cluster.snapshot_slots, or use a faster disk"),
-    stall(StallCause::Log, "writing the log stalled a replica", "see what else uses the disk"),
-    stall(StallCause::Protocol, "one turn of the protocol, or the hypervisor during it, stalled a replica",
-        "lower batch.window or cluster.snapshot_slots").noise(),
-    stall(StallCause::Client, "one turn of a client, or the hypervisor during it, stalled that client",
-        "raise load.clients, or lower batch.commands").noise(),
-    warning("replica_behind",
-        "a replica without a fault fell far behind, so the results are those of a smaller cluster",
-        "lower the load, or check that replica's disk, links and host")
-        .marks(Failing, "ran without a replica").told("").of_overload(),
-    warning(SLOW_START, "a connection was still in slow start", "raise run.warmup")
-        .marks(Disturbing, "in slow start").told(""),
-    warning(UNSETTLED, "a connection carried more than its packet loss allows in the long run",
-        "raise run.warmup and run.duration")
-        .marks(Doubtful, "before a connection had settled").told(""),
-    warning("capped_setting",
-        "a second limit, such as batch.bytes for batch.commands, makes several values of a sweep the same cluster",
-        "raise the limit that the warning names").told(""),
-    warning("partly_preloaded", "not all keys were written before the load, so reads of the others found nothing",
-        "raise load.preload_limit, or lower load.keys")
-        .marks(Doubtful, "on a partly empty store").unless_shared().told("The store was partly empty: "),
-    warning("shared_hosts", "replicas shared a host, without a network between them", "give each replica a host")
-        .marks(Doubtful, "with replicas that share a host").unless_shared().told(""),
-    warning("local_client", "a replica served a client on its own host", "add a host for the clients")
-        .marks(Doubtful, "with a client beside its replica").unless_shared().told(""),
+    rules::stalls::MACHINE,
+    rules::stalls::SNAPSHOT,
+    rules::stalls::SNAPSHOT_WRITE,
+    rules::stalls::LOG,
+    rules::stalls::PROTOCOL,
+    rules::stalls::CLIENT,
+    rules::lag::REPLICA_BEHIND,
+    rules::connections::SLOW_START,
+    rules::connections::UNSETTLED,
+    rules::capped_setting::CAPPED_SETTING,
+    rules::preload::PARTLY_PRELOADED,
+    rules::hosts::SHARED_HOSTS,
+    rules::hosts::LOCAL_CLIENT,
 ];
 
 /// Warnings of the machine and of the measurement.
@@ -155,9 +122,7 @@ const MEASUREMENT: &[WarningKind] = &[
         .marks(Disturbing, "limited by the generator").unless_shared().reaches(is_late).of_overload().noise().of_generator(),
     warning("late", "commands waited because load.in_flight_limit was reached; their wait is counted", "raise load.in_flight_limit")
         .marks(Disturbing, "throttled by load.in_flight_limit").unless_shared().of_overload().noise(),
-    warning("limit_reached", "run.duration ended a point that was still waiting for responses or for a fault",
-        "raise run.duration")
-        .told("The time limit was reached: "),
+    rules::limit_reached::LIMIT_REACHED,
     found(FLAGGED, Source::Figure).marks(Failing, "unfinished trials, or a doubtful baseline").reaches(is_flagged).untold(),
     found(POLLED, Source::Figure).marks(Doubtful, "lowered by polling").unless_shared().reaches(is_polled).untold(),
     found("no_tail", Source::Figure).marks(Doubtful, "too few commands").reaches(lacks_tail).untold(),
@@ -171,49 +136,35 @@ const NOTES: &[WarningKind] = &[
         .after(|fault| fault.leader_ns.is_some()),
     warning("no_leader", "the leader was lost, and there was no new one at the end",
         "raise run.duration or cluster.election_timeout"),
-    warning("littles_law", "throughput times latency differs from the commands in flight", "raise run.warmup").after(loses_side),
+    warning("littles_law", "throughput times latency differs from the commands in flight", "raise run.warmup").after(FaultLine::loses_side),
     warning("no_steady_state", "throughput was never steady for half of the measured window", "raise run.warmup")
-        .after(loses_side),
+        .after(FaultLine::loses_side),
     warning("too_few_samples", "fewer than ten commands lie beyond a percentile, which tables mark with ~", "raise run.duration"),
     warning("dropped_frames", "frames were dropped because a link was full or down", "without a fault, lower the load")
         .after(cuts_off),
     warning("disturbed", "connections were lost, or came from outside the cluster",
         "use ports that no other program uses").after(cuts_off),
-    warning("malformed_frames", "a node received frames that it could not read", "run one build on all hosts"),
-    warning("window_limited",
-        "batch.window is too small for a distant replica to keep up, or for a new leader to commit twice the load",
-        "raise batch.window"),
-    warning("replica_lagged",
-        "a replica with the same disk and bandwidth as the others was far behind at the end, as random losses or a long distance can cause",
-        "lower the load, if every replica must keep up").told("").of_overload(),
-    warning("more_proposers", "clients of basic Paxos switched to other proposers, which then competed",
-        "raise load.resend"),
+    rules::malformed_frames::MALFORMED_FRAMES,
+    rules::window::WINDOW_LIMITED,
+    rules::lag::REPLICA_LAGGED,
+    rules::proposers::MORE_PROPOSERS,
     warning("coarse_link", "frames were sent late by over a tenth of an emulated delay",
         "set cluster.wait to \"spin\", or use longer delays"),
     warning("shared_cores", "nodes shared cores, so latencies include waiting for one", "use more cores, or --hosts"),
-    warning(CPU_QUOTA, "the nodes used up their CPU quota, so latencies include the time for which they were throttled", "raise the container's CPU limit"),
+    rules::machine::CPU_QUOTA,
     warning("cores_moved", "the hypervisor moved the virtual cores during the point", "repeat the run, or use dedicated cores"),
-    warning("idle_cpu", "nodes polled in an open loop, so CPU time includes their idle time", "set cluster.wait to \"block\""),
+    rules::machine::IDLE_CPU,
     warning("memory_disk", "the logs were in memory", "set storage.path to a disk").told_last(),
     warning("fast_sync", "a sync was faster than any device, so some layer does not wait for the disk",
         "check the disk's write cache").told_last(),
     warning("slow_floor", "a baseline was slower than the point, so there is no ratio to it", "measure on an idle machine"),
-    warning("client_beside_replica", "clients shared the cores of a host with a replica", "add a host for the clients"),
-    warning("small_datagrams", "QUIC's datagrams stayed far below transport.mtu", "lower it, or raise the network's MTU"),
-    warning("loose_clocks", "times measured across hosts are only as exact as the hosts' clocks",
-        "run quorumbench on one of the hosts, or on a machine close to them"),
+    rules::hosts::CLIENT_BESIDE_REPLICA,
+    rules::hosts::SMALL_DATAGRAMS,
+    rules::hosts::LOOSE_CLOCKS,
     warning("debug_build", "the program was built without optimisation", "build it with --release"),
 ];
 
-const fn stall(cause: StallCause, meaning: &'static str, remedy: &'static str) -> WarningKind {
-    WarningKind { source: Source::Stall(cause), ..warning(cause.code(), meaning, remedy) }.told("").of_overload()
-}
-
 impl WarningKind {
-    const fn after(self, follows_from: fn(&FaultLine) -> bool) -> Self {
-        Self { follows_from, ..self }
-    }
-
     const fn of_generator(self) -> Self {
         Self { is_of_generator: true, ..self }
     }
@@ -221,10 +172,6 @@ impl WarningKind {
 
 fn cuts_off(fault: &FaultLine) -> bool {
     FaultInfo::named(&fault.kind).is_some_and(FaultInfo::cuts_off)
-}
-
-fn loses_side(fault: &FaultLine) -> bool {
-    fault.minority().is_some() || fault.split.is_some_and(|split| split.small.errors > 0)
 }
 
 fn no_result(line: &Json) -> Option<Found> {

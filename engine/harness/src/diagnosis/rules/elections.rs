@@ -5,14 +5,15 @@ use std::time::Duration;
 use quorumbench_protocols::NodeId;
 
 use crate::cluster::{FaultReport, Measured, Outcome};
-use crate::results::PointWarning;
+use crate::diagnosis::doubts::{Repetition, WarningKind, warning};
 use crate::spec::{Point, ShortTimeout};
 
-/// The code of a point whose election timeout expires although no replica has failed.
-pub(crate) const TIMEOUT_TOO_SHORT: &str = "timeout_too_short";
+pub(crate) const TIMEOUT_TOO_SHORT: WarningKind = warning("timeout_too_short",
+        "one slot takes so long to send or to process, or a vote so long to sync, that cluster.election_timeout can expire without a fault",
+        "raise cluster.election_timeout, or lower load.payload or batch.bytes").told("").raised_by(timeout_too_short);
 
 /// Warns if one slot or one election takes longer than the election timeout.
-pub fn timeout_too_short(point: &Point, measured: &Measured) -> Option<PointWarning> {
+fn timeout_too_short(Repetition { point, measured, .. }: &Repetition<'_>) -> Option<String> {
     let of_config = short_timeout(point, &measured.outcome);
     let short = of_config.or_else(|| explain_false_alarm(point, measured))?;
     let hit_leader = |fault: &FaultReport| fault.node.map(|id| id.0 as usize) == point.first_leader(0);
@@ -25,7 +26,7 @@ pub fn timeout_too_short(point: &Point, measured: &Measured) -> Option<PointWarn
         }
         () => short.to_string(),
     };
-    Some(PointWarning::new(TIMEOUT_TOO_SHORT, text))
+    Some(text)
 }
 
 /// Finds the cause of an election or a reroute in a point without faults.
@@ -62,4 +63,17 @@ pub(crate) fn has_lost_a_leader(point: &Point, outcome: &Outcome) -> bool {
     let mut replicas = (0..).map(NodeId).zip(&outcome.totals);
     groups_led(0).min(groups_led(1)) < u32::from(point.cluster.groups)
         || replicas.any(|(id, stats)| stats.leader_changes > point.groups_of(id).len() as u64)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::diagnosis::tests::is_raised;
+
+    #[test]
+    fn a_slot_that_takes_longer_than_the_timeout_is_named() {
+        let config = "network.nic = '16Mbit'\nload = { rate = 5, payload = '100KB' }";
+        assert!(is_raised(&TIMEOUT_TOO_SHORT, config, &["election_timeout=60ms", "heartbeat=10ms"]));
+        assert!(!is_raised(&TIMEOUT_TOO_SHORT, config, &["election_timeout=2s"]));
+    }
 }

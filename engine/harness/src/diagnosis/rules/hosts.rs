@@ -1,89 +1,92 @@
-//! The places of the nodes of a point, and warnings about them.
+//! The places of the nodes of a point that ran over several hosts.
+
+use std::time::Duration;
+
+use quorumbench_transports::quic::QuicOptions;
 
 use crate::cluster::{EventKind, Outcome};
-use crate::remote::{HostsReport, LOOSE_NS, UNLISTED};
-use crate::results::{HostsLine, PointWarning};
-use crate::spec::{Point, ProtocolName};
+use crate::diagnosis::doubts::{Repetition, WarningKind, WarningSeverity, warning};
+use crate::remote::{HostsReport, LOOSE_NS};
+use crate::results::{NodeHosts, PointWarning};
+use crate::spec::{Key, Point, ProtocolName};
 use crate::text::time_text;
-use quorumbench_transports::quic::QuicOptions;
-use serde_json::{Map, Value as Json};
 
-/// Returns the part of a stored line that says where the point ran.
-pub fn line(point: &Point, hosts: &HostsReport) -> HostsLine {
-    let (replicas, clients) = hosts.names.split_at(point.replica_nodes());
-    HostsLine {
-        replicas: replicas.to_vec(),
-        clients: clients.to_vec(),
-        clock_error_ns: hosts.clock_error_ns,
-        datagram_bytes: hosts.datagram_bytes,
-    }
-}
+pub(crate) const SHARED_HOSTS: WarningKind =
+    warning("shared_hosts", "replicas shared a host, without a network between them", "give each replica a host")
+        .marks(WarningSeverity::Doubtful, "with replicas that share a host")
+        .unless_shared()
+        .told("")
+        .raised_by(shared_hosts);
 
-/// Returns the places that the program chose, so that they stand in a table whose rows differ in them.
-pub fn chosen(point: &Point, hosts: &HostsReport) -> Map<String, Json> {
-    let (replicas, clients) = hosts.places.split_at(point.replica_nodes());
-    let client_host = match () {
-        () if clients.contains(&UNLISTED) => "here",
-        () if clients.iter().any(|host| replicas.contains(host)) => "shared",
-        () => "own",
-    };
-    let mut chosen = Map::new();
-    chosen.insert("client_host".into(), client_host.into());
-    chosen.extend(point.first_leader(0).map(|id| ("leader_host".into(), hosts.names[id].as_str().into())));
-    chosen
-}
+pub(crate) const LOCAL_CLIENT: WarningKind =
+    warning("local_client", "a replica served a client on its own host", "add a host for the clients")
+        .marks(WarningSeverity::Doubtful, "with a client beside its replica")
+        .unless_shared()
+        .told("")
+        .raised_by(local_client);
 
-/// Returns the warnings about the hosts of a point, which was verified if it `is_checked`.
-pub fn warnings(point: &Point, outcome: &Outcome, hosts: &HostsReport, is_checked: bool) -> Vec<PointWarning> {
-    let checks_clocks = is_checked && !point.cluster.protocol.info().has_clients_here;
-    let compares_clocks = checks_clocks || !outcome.faults.is_empty() || outcome.staleness.is_some();
-    let warnings = [
-        shared_hosts(point, hosts),
-        beside_a_replica(point, outcome, hosts),
-        small_datagrams(point, hosts),
-        loose_clocks(hosts).filter(|_| compares_clocks),
-    ];
-    warnings.into_iter().flatten().collect()
-}
+pub(crate) const CLIENT_BESIDE_REPLICA: WarningKind =
+    warning("client_beside_replica", "clients shared the cores of a host with a replica", "add a host for the clients")
+        .raised_by(client_beside_replica);
 
-fn shared_hosts(point: &Point, hosts: &HostsReport) -> Option<PointWarning> {
+pub(crate) const SMALL_DATAGRAMS: WarningKind = warning(
+    "small_datagrams",
+    "QUIC's datagrams stayed far below transport.mtu",
+    "lower it, or raise the network's MTU",
+)
+.raised_by(small_datagrams);
+
+pub(crate) const LOOSE_CLOCKS: WarningKind = warning(
+    "loose_clocks",
+    "times measured across hosts are only as exact as the hosts' clocks",
+    "run quorumbench on one of the hosts, or on a machine close to them",
+)
+.raised_by(loose_clocks);
+
+fn shared_hosts(Repetition { point, measured, .. }: &Repetition<'_>) -> Option<String> {
+    let hosts = measured.hosts.as_ref()?;
     let places = &hosts.places[..point.servers()];
     let count = (0..places.len()).filter(|&id| !places[..id].contains(&places[id])).count();
     (count < places.len()).then(|| {
-        PointWarning::new(
-            "shared_hosts",
-            format!(
-                "{} replicas shared {count} of the hosts, so that some had no network between them; give each \
+        format!(
+            "{} replicas shared {count} of the hosts, so that some had no network between them; give each \
              replica a host{}",
-                places.len(),
-                if point.cluster.protocol.info().has_clients_here { "" } else { ", and the clients one more" }
-            ),
+            places.len(),
+            if point.cluster.protocol.info().has_clients_here { "" } else { ", and the clients one more" }
         )
     })
 }
 
-/// Warns if a client ran on the host of a replica, and more gravely if that replica served it.
-fn beside_a_replica(point: &Point, outcome: &Outcome, hosts: &HostsReport) -> Option<PointWarning> {
+/// Warns if a replica served a client on its own host.
+fn local_client(Repetition { point, measured, .. }: &Repetition<'_>) -> Option<String> {
+    let hosts = measured.hosts.as_ref()?;
+    let node = beside_clients(point, hosts).find(|&node| has_served(point, &measured.outcome, node))?;
+    let (host, replica) = (&hosts.names[node], point.server_of(node));
+    Some(format!("replica {replica} served a client on its own host, {host}, without the network; {}", remedy(point)))
+}
+
+/// Notes a client on the host of a replica that did not serve it.
+fn client_beside_replica(repetition: &Repetition<'_>) -> Option<String> {
+    if local_client(repetition).is_some() {
+        return None;
+    }
+    let hosts = repetition.measured.hosts.as_ref()?;
+    let host = &hosts.names[beside_clients(repetition.point, hosts).next()?];
+    Some(format!("clients shared the cores of {host} with a replica; {}", remedy(repetition.point)))
+}
+
+/// Lists the nodes of replicas that share their host with a client.
+fn beside_clients<'a>(point: &Point, hosts: &'a HostsReport) -> impl Iterator<Item = usize> + use<'a> {
     let (replicas, clients) = hosts.places.split_at(point.replica_nodes());
-    let mut beside = (0..replicas.len()).filter(|&id| clients.contains(&replicas[id]));
-    let remedy = if point.cluster.protocol.info().has_clients_here {
+    (0..replicas.len()).filter(|&node| clients.contains(&replicas[node]))
+}
+
+fn remedy(point: &Point) -> &'static str {
+    if point.cluster.protocol.info().has_clients_here {
         "run quorumbench on a machine without a member"
     } else {
         "add a host for the clients"
-    };
-    Some(if let Some(id) = beside.clone().find(|&id| has_served(point, outcome, id)) {
-        let (host, id) = (&hosts.names[id], id % point.servers());
-        PointWarning::new(
-            "local_client",
-            format!("replica {id} served a client on its own host, {host}, without the network; {remedy}"),
-        )
-    } else {
-        let host = &hosts.names[beside.next()?];
-        PointWarning::new(
-            "client_beside_replica",
-            format!("clients shared the cores of {host} with a replica; {remedy}"),
-        )
-    })
+    }
 }
 
 /// Returns whether clients talked to a replica in the window.
@@ -105,27 +108,38 @@ fn has_served(point: &Point, outcome: &Outcome, id: usize) -> bool {
 }
 
 /// Warns if datagrams stayed far below an `mtu` that the config has set.
-fn small_datagrams(point: &Point, hosts: &HostsReport) -> Option<PointWarning> {
+fn small_datagrams(Repetition { point, measured, .. }: &Repetition<'_>) -> Option<String> {
+    let hosts = measured.hosts.as_ref()?;
     let (reached, mtu) = (usize::from(hosts.datagram_bytes?), point.transport_options.mtu);
     (mtu != usize::from(QuicOptions::default().mtu) && reached < mtu * 9 / 10).then(|| {
-        PointWarning::new(
-            "small_datagrams",
-            format!(
-                "datagrams reached {reached} bytes, and transport.mtu is {mtu}; lower it, or raise the network's MTU"
-            ),
+        format!("datagrams reached {reached} bytes, and transport.mtu is {mtu}; lower it, or raise the network's MTU")
+    })
+}
+
+fn loose_clocks(Repetition { point, measured, is_checked, .. }: &Repetition<'_>) -> Option<String> {
+    let hosts = measured.hosts.as_ref()?;
+    let protocol = point.cluster.protocol;
+    let checks_clocks = *is_checked && !protocol.merges() && !protocol.info().has_clients_here;
+    let compares_clocks = checks_clocks || !measured.outcome.faults.is_empty() || measured.outcome.staleness.is_some();
+    (compares_clocks && hosts.clock_error_ns > LOOSE_NS).then(|| {
+        format!(
+            "the hosts' clocks are known only to within {}, and so are times of faults, staleness and \
+             the order that --check verifies; run quorumbench on one of the hosts, or close to them",
+            time_text(hosts.clock_error_ns as f64)
         )
     })
 }
 
-fn loose_clocks(hosts: &HostsReport) -> Option<PointWarning> {
-    (hosts.clock_error_ns > LOOSE_NS).then(|| {
-        PointWarning::new(
-            "loose_clocks",
-            format!(
-                "the hosts' clocks are known only to within {}, and so are times of faults, staleness and \
-             the order that --check verifies; run quorumbench on one of the hosts, or close to them",
-                time_text(hosts.clock_error_ns as f64)
-            ),
-        )
-    })
+impl NodeHosts {
+    /// Warns if the clocks' error is more than a tenth of a cycle, whose length `key` sets.
+    pub(crate) fn warning(&self, cycle: Duration, key: &Key) -> Option<PointWarning> {
+        (u128::from(self.clock_error_ns) > cycle.as_nanos() / 10).then(|| {
+            LOOSE_CLOCKS.warn(format!(
+                "the hosts' clocks agree only to within {}, and rounds and times have the same error; \
+                 raise {}, or run quorumbench close to the hosts",
+                time_text(self.clock_error_ns as f64),
+                key.full()
+            ))
+        })
+    }
 }

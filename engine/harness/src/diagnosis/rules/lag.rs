@@ -1,13 +1,27 @@
-//! Warnings about a replica that lacks many commands at the end of a point, although no fault hit it.
+//! A replica that lacks many commands at the end of a point, although no fault hit it.
 
 use quorumbench_protocols::NodeId;
 
 use crate::cluster::{EventKind, Measured};
-use crate::results::PointWarning;
+use crate::diagnosis::doubts::{Repetition, WarningKind, WarningSeverity, warning};
 use crate::sorting::SharedSort;
 use crate::spec::settings::byzantine::ByzantineName;
 use crate::spec::{FaultKind, Point, ProtocolName, Way};
 use crate::text::thousands;
+
+pub(crate) const REPLICA_BEHIND: WarningKind = warning(
+    "replica_behind",
+    "a replica without a fault fell far behind, so the results are those of a smaller cluster",
+    "lower the load, or check that replica's disk, links and host",
+)
+.marks(WarningSeverity::Failing, "ran without a replica")
+.told("")
+.of_overload()
+.raised_by(replica_behind);
+
+pub(crate) const REPLICA_LAGGED: WarningKind = warning("replica_lagged",
+        "a replica with the same disk and bandwidth as the others was far behind at the end, as random losses or a long distance can cause",
+        "lower the load, if every replica must keep up").told("").of_overload().raised_by(replica_lagged);
 
 /// The commands that a replica has stored, and those that a quorum has.
 struct Lag {
@@ -18,32 +32,31 @@ struct Lag {
     waits_for_disk: bool,
 }
 
-/// Warns of a replica that stored far fewer commands than a quorum. If it is as fast as the others, the warning is only a note.
-pub fn lagging_replica(point: &Point, measured: &Measured) -> Option<PointWarning> {
+/// Warns of a replica that stored far fewer commands than a quorum, and is slower than the others.
+fn replica_behind(Repetition { point, measured, .. }: &Repetition<'_>) -> Option<String> {
+    let lag = lags(point, measured).into_iter().find(|lag| !lag.is_by_chance(point, measured))?;
+    let replica = lag.replica_name(point, measured);
+    let [stored, of_quorum] = [lag.stored, lag.of_quorum].map(thousands);
+    Some(format!(
+        "{replica} fell behind, and stored only {stored} of {of_quorum} commands, so the results are those of a smaller \
+         cluster; check that replica and its {}",
+        if lag.waits_for_disk { "disk" } else { "links" }
+    ))
+}
+
+/// Notes such a replica if all that lag are as fast as the others.
+fn replica_lagged(Repetition { point, measured, .. }: &Repetition<'_>) -> Option<String> {
     let lags = lags(point, measured);
-    let slow = lags.iter().find(|lag| !lag.is_by_chance(point, measured));
-    let Lag { replica, stored, of_quorum, waits_for_disk } = *slow.or(lags.first())?;
-    let host = measured.hosts.as_ref().map(|hosts| format!(" on {}", hosts.names[replica])).unwrap_or_default();
-    let [stored, of_quorum] = [stored, of_quorum].map(thousands);
-    let replica = point.replica_name(replica);
-    Some(if slow.is_some() {
-        PointWarning::new(
-            "replica_behind",
-            format!(
-                "{replica}{host} fell behind, and stored only {stored} of {of_quorum} commands, so the \
-             results are those of a smaller cluster; check that replica and its {}",
-                if waits_for_disk { "disk" } else { "links" }
-            ),
-        )
-    } else {
-        PointWarning::new(
-            "replica_lagged",
-            format!(
-                "{replica}{host} had stored {stored} of {of_quorum} commands at the end; a quorum did \
-             not need it, and its disk and bandwidth are like the others'"
-            ),
-        )
-    })
+    if !lags.iter().all(|lag| lag.is_by_chance(point, measured)) {
+        return None;
+    }
+    let lag = lags.first()?;
+    let replica = lag.replica_name(point, measured);
+    let [stored, of_quorum] = [lag.stored, lag.of_quorum].map(thousands);
+    Some(format!(
+        "{replica} had stored {stored} of {of_quorum} commands at the end; a quorum did not need it, and its disk and \
+         bandwidth are like the others'"
+    ))
 }
 
 fn lags(point: &Point, measured: &Measured) -> Vec<Lag> {
@@ -83,6 +96,14 @@ fn lags(point: &Point, measured: &Measured) -> Vec<Lag> {
 }
 
 impl Lag {
+    fn replica_name(&self, point: &Point, measured: &Measured) -> String {
+        let name = point.replica_name(self.replica);
+        match &measured.hosts {
+            Some(hosts) => format!("{name} on {}", hosts.names[self.replica]),
+            None => name,
+        }
+    }
+
     /// Returns whether the replica is known to be as fast as the others. Random losses let one of several equal followers lead
     /// for a long time, and in virtual time the config states every speed.
     fn is_by_chance(&self, point: &Point, measured: &Measured) -> bool {
@@ -122,3 +143,17 @@ fn is_slower(point: &Point, replica: usize, other: usize) -> bool {
 /// Share of the commands that a replica may lack at the end, and time that it may be behind besides emulated delays.
 const MAX_MISSING_SHARE: f64 = 0.1;
 const MAX_BEHIND_S: f64 = 0.25;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::diagnosis::tests::is_raised;
+
+    #[test]
+    fn a_follower_with_a_slow_disk_of_its_own_is_behind() {
+        let with_sync = |sync: &str| format!("cost.sync = '1ms'\ndisks = [{{ replica = 2, sync = '{sync}' }}]");
+        assert!(is_raised(&REPLICA_BEHIND, &with_sync("4s"), &[]));
+        assert!(!is_raised(&REPLICA_LAGGED, &with_sync("4s"), &[]));
+        assert!(!is_raised(&REPLICA_BEHIND, &with_sync("2ms"), &[]));
+    }
+}

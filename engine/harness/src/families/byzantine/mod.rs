@@ -10,11 +10,10 @@ use serde_json::{Value as Json, json};
 use crate::check::witness::{Trace, WitnessViolation};
 use crate::cluster::Measured;
 use crate::diagnosis::doubts::{Found, Source, WarningKind, WarningSeverity, found, loss_or_violation};
-use crate::diagnosis::warnings::NOT_LINEARIZABLE;
+use crate::diagnosis::rules::check::NOT_LINEARIZABLE;
 use crate::figures::Scale::Number;
 use crate::figures::{Figure, Needs, Table, less};
 use crate::registry::{Family, Findings, LinePart, Requirement};
-use crate::results::PointWarning;
 use crate::spec::Point;
 use crate::spec::checks::conflict::{Conflict, excluded};
 use crate::spec::keys::{BYZANTINE, GROUPS, MACHINE, PROTOCOL, REPLICAS};
@@ -114,7 +113,7 @@ fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Fi
     });
     let warnings = match violation {
         Some(violation) if agreement.promised => return Err(violation),
-        Some(violation) if check => vec![PointWarning::new(NOT_LINEARIZABLE, violation.to_string())],
+        Some(violation) if check => vec![NOT_LINEARIZABLE.warn(violation.to_string())],
         _ => Vec::new(),
     };
     Ok(Some(Findings { excuses: !agreement.promised, value: json!(agreement), warnings, ..Findings::default() }))

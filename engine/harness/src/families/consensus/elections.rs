@@ -5,9 +5,8 @@ use serde::Serialize;
 use serde_json::json;
 
 use crate::cluster::{EventKind, Measured};
-use crate::diagnosis::doubts::{WarningKind, warning};
+use crate::diagnosis::doubts::{Repetition, WarningKind, warning};
 use crate::registry::{Findings, LinePart};
-use crate::results::PointWarning;
 use crate::spec::Point;
 
 pub(super) const PART: LinePart = LinePart {
@@ -17,11 +16,12 @@ pub(super) const PART: LinePart = LinePart {
 };
 
 pub(super) const WARNING_KINDS: &[WarningKind] = &[warning(
-    CONCENTRATED,
+    "leaders_concentrated",
     "a busy replica ended up leading more groups than any did at first, which lowers max throughput",
     "lower the load",
 )
-.told("")];
+.told("")
+.raised_by(concentrated_leaders)];
 
 /// The elections in the window.
 #[derive(Serialize, JsonSchema)]
@@ -38,12 +38,14 @@ fn findings(point: &Point, measured: &Measured) -> Option<Findings> {
     let won = events.filter(|event| event.at_ns >= 0 && event.kind == EventKind::Leader).count();
     // Events are those of the first group, but outlast a replica's crash.
     let won = won.max(measured.elections as usize);
-    let warnings = Vec::from_iter(concentrated_leaders(point, measured));
-    Some(Findings { value: json!(Elections { won }), warnings, ..Findings::default() })
+    Some(Findings { value: json!(Elections { won }), ..Findings::default() })
 }
 
 /// Warns if a busy replica has come to lead more groups than any did at first.
-fn concentrated_leaders(point: &Point, measured: &Measured) -> Option<PointWarning> {
+fn concentrated_leaders(Repetition { point, measured, .. }: &Repetition<'_>) -> Option<String> {
+    if !point.cluster.protocol.elects() {
+        return None;
+    }
     let groups_led = &measured.outcome.groups_led;
     let before = groups_led.iter().map(|led| led[0]).max().filter(|&most| most > 0)?;
     let concentrated = groups_led.iter().zip(&measured.nodes.each).enumerate().filter(|(_, (led, _))| led[1] > before);
@@ -52,17 +54,13 @@ fn concentrated_leaders(point: &Point, measured: &Measured) -> Option<PointWarni
         (id, led[1], if nic > cpu { "NIC" } else { "CPU" }, nic.max(cpu))
     });
     let (id, after, resource, share) = used.max_by(|a, b| a.3.total_cmp(&b.3)).filter(|used| used.3 >= MIN_BUSY)?;
-    Some(PointWarning::new(
-        CONCENTRATED,
-        format!(
-            "{} ended up leading {after} groups, where none led more than {before} at first, and its \
+    Some(format!(
+        "{} ended up leading {after} groups, where none led more than {before} at first, and its \
          {resource} was {:.0} % busy; leaders are not rebalanced, so lower the load",
-            point.replica_name(id),
-            100.0 * share
-        ),
+        point.replica_name(id),
+        100.0 * share
     ))
 }
 
-const CONCENTRATED: &str = "leaders_concentrated";
 /// The utilisation over the whole window from which a replica may be overloaded at its end.
 const MIN_BUSY: f64 = 0.8;

@@ -6,9 +6,8 @@ use serde_json::json;
 
 use crate::cluster::reports::peer_traffic::PeerTraffic;
 use crate::cluster::{FaultReport, Measured, Outcome, has_election};
-use crate::diagnosis::doubts::{WarningKind, WarningSeverity, warning};
+use crate::diagnosis::doubts::{Repetition, WarningKind, WarningSeverity, warning};
 use crate::registry::{Findings, LinePart};
-use crate::results::PointWarning;
 use crate::spec::Point;
 
 pub(super) const PART: LinePart = LinePart {
@@ -24,21 +23,24 @@ pub(super) const WARNING_KINDS: &[WarningKind] = &[
         "raise cluster.election_timeout",
     )
     .marks(WarningSeverity::Doubtful, "with bypassed relays")
-    .told(""),
+    .told("")
+    .raised_by(rerouted),
     warning(
         "nothing_relayed",
         "cluster.relays had no effect, because the leader sent each follower frames of its own",
         "send one frame to `Recipients::Peers`",
     )
     .marks(WarningSeverity::Doubtful, "with unused relays")
-    .told(""),
+    .told("")
+    .raised_by(nothing_relayed),
     warning(
         "partly_relayed",
         "followers that were far behind got their entries directly, so the results are not those of cluster.relays",
         "lower the load, or raise batch.window",
     )
     .marks(WarningSeverity::Doubtful, "with bypassed relays")
-    .told(""),
+    .told("")
+    .raised_by(partly_relayed),
 ];
 
 /// The traffic between replicas in the window.
@@ -66,53 +68,62 @@ fn findings(point: &Point, measured: &Measured) -> Option<Findings> {
         relayed_frames: has_relays.then_some(traffic.relayed_frames),
         reroutes: has_relays.then_some(traffic.reroutes),
     };
-    Some(Findings {
-        value: json!(routing),
-        warnings: Vec::from_iter(off_route(point, measured)),
-        ..Findings::default()
+    Some(Findings { value: json!(routing), ..Findings::default() })
+}
+
+fn rerouted(Repetition { point, measured, .. }: &Repetition<'_>) -> Option<String> {
+    let topology = point.relays()?;
+    planned_relayed_shares(point)?;
+    is_rerouted(measured).then(|| {
+        format!(
+            "the leader left the routes of cluster.relays \"{topology}\" without a fault, because a follower stalled for a \
+             third of cluster.election_timeout; raise that timeout"
+        )
     })
 }
 
-/// Returns a warning if frames did not take their routes, and no fault explains that.
-fn off_route(point: &Point, measured: &Measured) -> Option<PointWarning> {
+fn nothing_relayed(Repetition { point, measured, .. }: &Repetition<'_>) -> Option<String> {
     let topology = point.relays()?;
-    let Measured { outcome, peer_traffic, .. } = measured;
-    let PeerTraffic { reroutes, relayed_frames, payload_bytes, relayed_bytes, .. } = *peer_traffic;
-    let planned_shares = planned_relayed_shares(point)?;
-    if reroutes > 0 && outcome.faults.is_empty() {
-        return Some(PointWarning::new(
-            "rerouted",
-            format!(
-                "the leader left the routes of cluster.relays \"{topology}\" without a fault, because a follower \
-             stalled for a third of cluster.election_timeout; raise that timeout"
-            ),
-        ));
-    }
-    let healthy_share = healthy_share(point, outcome);
-    let needs_relays = planned_shares.iter().any(|&share| share > 0.0);
-    if !needs_relays || healthy_share < MIN_HEALTHY_SHARE || outcome.busiest.slots == 0 {
-        return None;
-    }
-    if relayed_frames == 0 {
-        let text = format!(
+    expected_share(point, measured)?;
+    (measured.peer_traffic.relayed_frames == 0).then(|| {
+        format!(
             "cluster.relays \"{topology}\" had no effect, because no frame of the leader had enough recipients; the protocol must \
              send one frame to `Recipients::Peers`"
-        );
-        return Some(PointWarning::new("nothing_relayed", text));
-    }
+        )
+    })
+}
+
+fn partly_relayed(Repetition { point, measured, .. }: &Repetition<'_>) -> Option<String> {
+    let topology = point.relays()?;
+    let planned_share = expected_share(point, measured)?;
+    let PeerTraffic { relayed_frames, payload_bytes, relayed_bytes, .. } = measured.peer_traffic;
     let share = relayed_bytes as f64 / payload_bytes as f64;
-    // The lowest share is the safe one, because all of the load may go to that group.
-    let planned_share = planned_shares.into_iter().fold(1.0, f64::min);
-    if outcome.busiest.slots >= MIN_SLOTS && share < MIN_ON_ROUTE * healthy_share * planned_share {
-        let text = format!(
+    let is_low = share < MIN_ON_ROUTE * healthy_share(point, &measured.outcome) * planned_share;
+    (relayed_frames > 0 && measured.outcome.busiest.slots >= MIN_SLOTS && is_low).then(|| {
+        format!(
             "relays sent {:.0} % of the copies of entries, and not the {:.0} % of cluster.relays \"{topology}\", because a follower \
              that is far behind gets its entries directly; lower the load, or raise batch.window",
             100.0 * share,
             100.0 * planned_share
-        );
-        return Some(PointWarning::new("partly_relayed", text));
+        )
+    })
+}
+
+fn is_rerouted(measured: &Measured) -> bool {
+    measured.peer_traffic.reroutes > 0 && measured.outcome.faults.is_empty()
+}
+
+/// Returns the share of the copies of entries that relays should have sent; `None` if the routes need no relay, or if a reroute or
+/// faults explain any share.
+fn expected_share(point: &Point, measured: &Measured) -> Option<f64> {
+    let planned_shares = planned_relayed_shares(point)?;
+    let needs_relays = planned_shares.iter().any(|&share| share > 0.0);
+    let is_explained = is_rerouted(measured) || healthy_share(point, &measured.outcome) < MIN_HEALTHY_SHARE;
+    if !needs_relays || is_explained || measured.outcome.busiest.slots == 0 {
+        return None;
     }
-    None
+    // The lowest share is the safe one, because all of the load may go to that group.
+    Some(planned_shares.into_iter().fold(1.0, f64::min))
 }
 
 /// Returns, for each group, the share of an entry's copies that relays send.

@@ -13,7 +13,7 @@ use crate::diagnosis::doubts::{WarningKind, warning};
 use crate::figures::Scale::{Bytes, Number, Time};
 use crate::figures::{Figure, Needs, Table, less};
 use crate::registry::{Checked, Findings, LinePart, Requirement};
-use crate::results::{PointRecord, PointWarning};
+use crate::results::PointRecord;
 use crate::spec::{MachineName, Point};
 
 pub(super) const PART: LinePart =
@@ -36,12 +36,14 @@ const FIGURES: &[Figure] = &[
     less("largest-merge", "/text/largest_merge", Number, "most updates merged at once").rank(1),
 ];
 
-pub(super) const WARNING_KINDS: &[WarningKind] = &[warning(
+pub(super) const WARNING_KINDS: &[WarningKind] = &[EDITOR_WAITS];
+
+const EDITOR_WAITS: WarningKind = warning(
     "editor_waits",
     "an editor still lacked an update at the end, so its text was not checked",
     "end the faults sooner",
 )
-.told("")];
+.told("");
 
 /// The work of the editors in the window.
 #[derive(Serialize, JsonSchema)]
@@ -76,10 +78,7 @@ fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Fi
         largest_merge: notes().map(|notes| notes.largest_merge).max().unwrap_or(0),
     };
     let waiting = all.iter().find(|(_, notes)| notes.is_waiting).map(|(replica, _)| {
-        PointWarning::new(
-            "editor_waits",
-            format!("replica {replica} still lacked an update at the end, so its text was not checked"),
-        )
+        EDITOR_WAITS.warn(format!("replica {replica} still lacked an update at the end, so its text was not checked"))
     });
     let checked = notes().filter(|notes| check && !notes.is_waiting).map(|notes| notes.known_edits).max();
     Ok(Some(Findings {

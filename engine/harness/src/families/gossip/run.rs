@@ -76,11 +76,8 @@ fn measure(job: &mut Job<'_>, point: &Point) -> Result<TrialsLine<EpidemicLine>,
 }
 
 fn split_view(split: usize, trials: usize) -> PointWarning {
-    PointWarning::new(
-        "split_view",
-        format!(
-            "in {split} of {trials} trials the overlay was not connected, so some nodes could not be \
+    warnings::SPLIT_VIEW.warn(format!(
+        "in {split} of {trials} trials the overlay was not connected, so some nodes could not be \
          reached at all"
-        ),
-    )
+    ))
 }

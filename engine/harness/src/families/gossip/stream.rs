@@ -21,7 +21,7 @@ use crate::diagnosis::warnings::Warning;
 use crate::registry::LinePart;
 use crate::results::{
     Bottleneck, CommandCost, FamilyParts, Histograms, NodeHosts, POINT_SCHEMA, Percentiles, PointLine, PointRecord,
-    PointWarning, Real, Resource, SATURATED, encode_histogram,
+    Real, Resource, encode_histogram,
 };
 use crate::runner::finished::{Finished, RunError};
 use crate::runner::job::Job;
@@ -157,7 +157,7 @@ fn measure(
     // By the utilisation law, the offered rate needs more than all of a resource, even if this window drew fewer updates.
     let of_offered = result.completed_per_s / broadcast.rate.unwrap_or_default();
     if let Some((_, full)) = fullest.as_ref().filter(|(share, _)| *share >= FULL && share.min(1.0) > of_offered) {
-        result.warnings.push(PointWarning::new(SATURATED, &full.evidence));
+        result.warnings.push(warnings::SATURATED.warn(&full.evidence));
     }
     // The same law tells a burst from an overload where the config states every resource.
     let has_room =

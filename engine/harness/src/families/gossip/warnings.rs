@@ -8,23 +8,48 @@ use super::results::Timed;
 use crate::diagnosis::doubts::{Found, Source, WarningKind, WarningSeverity, found, loss_or_violation, warning};
 use crate::diagnosis::warnings::{Warning, of_epidemic};
 use crate::figures::Figure;
-use crate::results::{PointWarning, Real, SATURATED};
+use crate::results::{self, PointWarning, Real};
 use crate::spec::Point;
 use crate::text::{bytes_text, share_text};
+
+pub(super) const SPLIT_VIEW: WarningKind = warning(
+    "split_view",
+    "the overlay was not connected, so some nodes could not be reached",
+    "raise gossip.view_size",
+)
+.told("");
+
+const LOCAL_HOPS: WarningKind = warning(
+    "local_hops",
+    "over a tenth of the messages of eager push stayed within a worker, where they take no time",
+    "raise cluster.workers, or set network.emulation and a delay",
+)
+.told_last();
+
+const NIC_TOO_SLOW: WarningKind = warning(
+    "nic_too_slow",
+    "gossip.updates_per_second needs more bandwidth than a NIC has; the times are those of a single update",
+    "measure that rate with load.stream",
+)
+.told("");
+
+pub(super) const SATURATED: WarningKind = warning(
+    results::SATURATED,
+    "the rate of a stream of gossip needs more than all of some resource",
+    "lower load.rate",
+)
+.of_overload();
 
 #[rustfmt::skip]
 pub(super) const WARNING_KINDS: &[WarningKind] = &[
     loss_or_violation(REACH, None, "missed nodes"),
     found("never-started", Source::LossOrViolation(Some("/epidemic/trials"))),
-    warning("split_view", "the overlay was not connected, so some nodes could not be reached", "raise gossip.view_size")
-        .told(""),
+    SPLIT_VIEW,
     found("stream-residue", Source::Line(missed_by_stream))
         .marks(WarningSeverity::Failing, "missed nodes").unless_shared().measured_by(&["stream-residue"]).reaches(hides_missed_nodes),
-    warning("local_hops", "over a tenth of the messages of eager push stayed within a worker, where they take no time",
-        "raise cluster.workers, or set network.emulation and a delay").told_last(),
-    warning("nic_too_slow", "gossip.updates_per_second needs more bandwidth than a NIC has; the times are those of a single update",
-        "measure that rate with load.stream").told(""),
-    warning(SATURATED, "the rate of a stream of gossip needs more than all of some resource", "lower load.rate").of_overload(),
+    LOCAL_HOPS,
+    NIC_TOO_SLOW,
+    SATURATED,
 ];
 
 /// The share of messages on the transport below which those in memory decide the time of eager push.
@@ -47,8 +72,7 @@ pub(super) fn warnings(point: &Point, real: Option<&Real>) -> Vec<PointWarning> 
     }
     let mut warnings: Vec<_> = warnings.iter().map(PointWarning::from).collect();
     if is_eager && real.is_some_and(|real| real.link.is_none() && real.travelled < MIN_TRAVELLED) {
-        warnings.push(PointWarning::new(
-            "local_hops",
+        warnings.push(LOCAL_HOPS.warn(
             "messages within a worker overtake those on the transport, so times are too short; raise cluster.workers, \
              or set network.emulation and a delay",
         ));
@@ -61,13 +85,10 @@ pub(super) fn nic_too_slow(point: &Point, timed: &Timed) -> Option<PointWarning>
     let (needed, nic) = (timed.node_bytes_per_s?.mean, point.nic()? as f64);
     (needed > nic && point.coordinate(&UPDATE_RATE) != UPDATE_RATE.default_value().as_ref()).then(|| {
         let [needed, nic] = [needed, nic].map(bytes_text);
-        PointWarning::new(
-            "nic_too_slow",
-            format!(
-                "{UPDATE_RATE} needs {needed}/s of a NIC that has {nic}/s; the times are those of a single update, \
+        NIC_TOO_SLOW.warn(format!(
+            "{UPDATE_RATE} needs {needed}/s of a NIC that has {nic}/s; the times are those of a single update, \
              so measure that rate with load.stream"
-            ),
-        )
+        ))
     })
 }
 

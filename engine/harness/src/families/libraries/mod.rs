@@ -10,7 +10,6 @@ use crate::registry::{Family, OwnSetting, ProtocolInfo, SettingForm};
 pub(super) static FAMILY: Family = Family {
     protocols: &[&RAFT_RS, &OMNIPAXOS, &OPENRAFT],
     note: warnings::late_replies,
-    warnings: warnings::warnings,
     warning_kinds: warnings::WARNING_KINDS,
     subject: "Raft libraries",
     configs: configs!("libraries"),

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use crate::diagnosis::doubts::{WarningKind, WarningSeverity, warning};
-use crate::results::{PointRecord, PointWarning};
 use crate::spec::{Point, duration_text};
 
 pub(super) const WARNING_KINDS: &[WarningKind] = &[warning(
@@ -12,11 +11,8 @@ pub(super) const WARNING_KINDS: &[WarningKind] = &[warning(
     "raise cluster.heartbeat for openraft, and cluster.election_timeout",
 )
 .marks(WarningSeverity::Doubtful, "with heartbeats that time out")
-.told("")];
-
-pub(super) fn warnings(point: &Point, _: &PointRecord) -> Vec<PointWarning> {
-    late_replies(point).map(|why| PointWarning::new("late_heartbeats", why)).into_iter().collect()
-}
+.told("")
+.raised_by(|repetition| late_replies(repetition.point))];
 
 /// Names the timer of a library that ends before a reply can come, and the remedy.
 pub(super) fn late_replies(point: &Point) -> Option<String> {

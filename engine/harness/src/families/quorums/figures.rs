@@ -1,8 +1,6 @@
 //! Figures and warnings of quorums, beside those of all commands.
 
 use super::NAME;
-use super::results::UNDECIDED;
-use crate::diagnosis::doubts::{WarningKind, warning};
 use crate::figures::Scale::{Share, Time};
 use crate::figures::{Figure, Needs, Table, less};
 use crate::registry::Requirement;
@@ -26,11 +24,4 @@ const FIGURES: &[Figure] = &[
         "share of reads that returned an older value than an earlier read").rank(0),
     less("read-time", "/quorum/read_ns", Time, "mean read latency at the coordinator").rank(0),
     less("write-time", "/quorum/write_ns", Time, "mean write latency at the coordinator").rank(0),
-];
-
-#[rustfmt::skip]
-pub(super) const WARNING_KINDS: &[WarningKind] = &[
-    warning(UNDECIDED, "the check of nwr gave up, because too many commands overlap on one key", "use more keys").told(""),
-    warning("sample_full", "stale reads and the check of nwr cover only the start of the run", "lower the load, or use more keys")
-        .told("The metrics "),
 ];

@@ -23,7 +23,7 @@ pub(super) static FAMILY: Family = Family {
     part: Some(results::PART),
     tables: figures::TABLES,
     title: "Quorums",
-    warning_kinds: figures::WARNING_KINDS,
+    warning_kinds: results::WARNING_KINDS,
     main: &["stale-reads", "p50", "p99"],
     ..Family::EMPTY
 };

@@ -15,7 +15,8 @@ use crate::check::linearizability::{self, Verdict};
 use crate::check::witness::WitnessViolation;
 use crate::check::{History, Op, Operation, OperationOutcome};
 use crate::cluster::Measured;
-use crate::diagnosis::warnings::NOT_LINEARIZABLE;
+use crate::diagnosis::doubts::{WarningKind, warning};
+use crate::diagnosis::rules::check::NOT_LINEARIZABLE;
 use crate::registry::{Findings, LinePart};
 use crate::results::PointWarning;
 use crate::spec::{Keys, OperationKind, Point};
@@ -24,8 +25,21 @@ use crate::text::{thousands, time_text};
 pub(super) const PART: LinePart =
     LinePart { key: "quorum", of: findings, schema: SchemaGenerator::subschema_for::<QuorumLine> };
 
-/// The code of a warning.
-pub(super) const UNDECIDED: &str = "check_undecided";
+pub(super) const WARNING_KINDS: &[WarningKind] = &[UNDECIDED, SAMPLE_FULL];
+
+const UNDECIDED: WarningKind = warning(
+    "check_undecided",
+    "the check of nwr gave up, because too many commands overlap on one key",
+    "use more keys",
+)
+.told("");
+
+const SAMPLE_FULL: WarningKind = warning(
+    "sample_full",
+    "stale reads and the check of nwr cover only the start of the run",
+    "lower the load, or use more keys",
+)
+.told("The metrics ");
 
 /// The commands of `nwr` that began in the window, as their coordinators saw them.
 #[derive(Serialize, JsonSchema)]
@@ -80,26 +94,21 @@ fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Fi
         None => None,
         Some(Verdict::Linearizable) => Some(true),
         Some(Verdict::Unknown) => {
-            warnings.push(PointWarning::new(
-                UNDECIDED,
-                "the check gave up, because too many commands overlap on one key; use more keys",
-            ));
+            warnings
+                .push(UNDECIDED.warn("the check gave up, because too many commands overlap on one key; use more keys"));
             None
         }
         Some(violation) if rules.confirm != Confirm::None => {
             return Err(WitnessViolation::OfFamily { property: "linearizability", detail: violation.detail() });
         }
         Some(_) => {
-            warnings.push(PointWarning::new(
-                NOT_LINEARIZABLE,
-                format!(
-                    "of {} reads, {} missed a completed write and {} returned an older value than an \
+            warnings.push(NOT_LINEARIZABLE.warn(format!(
+                "of {} reads, {} missed a completed write and {} returned an older value than an \
                  earlier read; only quorum.confirm rules both out",
-                    thousands(reads.all as f64),
-                    thousands(reads.stale as f64),
-                    thousands(reads.inverted as f64)
-                ),
-            ));
+                thousands(reads.all as f64),
+                thousands(reads.stale as f64),
+                thousands(reads.inverted as f64)
+            )));
             Some(false)
         }
     };
@@ -173,14 +182,11 @@ impl Samples {
         let full_at_ns = self.summaries.iter().map(|summary| summary.full_at_ns).min()?;
         let length_ns = full_at_ns - self.commands.iter().map(|command| command.began_ns).min()?;
         (length_ns < window_ns).then(|| {
-            PointWarning::new(
-                "sample_full",
-                format!(
-                    "stale-reads, inverted-reads and the check cover only the first {}; lower the load, or use \
+            SAMPLE_FULL.warn(format!(
+                "stale-reads, inverted-reads and the check cover only the first {}; lower the load, or use \
                  hundreds of uniform keys",
-                    time_text(length_ns as f64)
-                ),
-            )
+                time_text(length_ns as f64)
+            ))
         })
     }
 }

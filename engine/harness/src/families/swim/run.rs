@@ -66,12 +66,9 @@ fn measure(job: &mut Job<'_>, point: &Point) -> Result<TrialsLine<DetectionLine>
 
 fn unfinished(&Detection { unfinished, crashes, .. }: &Detection) -> Option<PointWarning> {
     (unfinished > 0).then(|| {
-        PointWarning::new(
-            "unfinished",
-            format!(
-                "{unfinished} of {crashes} crashes are missing from the time until all members knew: their \
+        super::warnings::UNFINISHED.warn(format!(
+            "{unfinished} of {crashes} crashes are missing from the time until all members knew: their \
              trial ended first (see swim.periods_after), or no member remained"
-            ),
-        )
+        ))
     })
 }

@@ -2,14 +2,21 @@
 
 use serde_json::Value as Json;
 
-use crate::diagnosis::doubts::{Found, Source, WarningKind, found, loss_or_violation};
+use crate::diagnosis::doubts::{Found, Source, WarningKind, found, loss_or_violation, warning};
 
 pub(super) const WARNING_KINDS: &[WarningKind] = &[
     loss_or_violation(&["false-deaths"], None, "declared live nodes dead"),
     found("unknown_crashes", Source::Line(unknown_crashes)),
     found("unhealed", Source::Line(unhealed)),
     found("unjoined", Source::Line(unjoined)),
+    UNFINISHED,
 ];
+
+pub(super) const UNFINISHED: WarningKind = warning(
+    "unfinished",
+    "a trial of SWIM ended before all members knew of a crash, so the time until all knew leaves that crash out",
+    "raise swim.periods_after",
+);
 
 fn unknown_crashes(line: &Json) -> Option<Found> {
     let (unknown, all) = line["detection"]["unfinished"].as_f64().zip(line["detection"]["crashes"].as_f64())?;

@@ -17,6 +17,7 @@ mod drill;
 mod etcd;
 mod notes;
 mod results;
+mod warnings;
 mod watches;
 mod zookeeper;
 
@@ -42,6 +43,6 @@ pub(super) static FAMILY: Family = Family {
     tables: watches::TABLES,
     title: "Watchers",
     main: &["p50", "p99", "watch-p99"],
-    warning_kinds: results::WARNING_KINDS,
+    warning_kinds: warnings::WARNING_KINDS,
     ..Family::EMPTY
 };

@@ -25,7 +25,6 @@ pub(super) static FAMILY: Family = Family {
     settling_time: timing::settling_time,
     check: check::of_run,
     checked: check::checked,
-    warnings: warnings::warnings,
     part: Some(settlement::PART),
     warning_kinds: warnings::WARNING_KINDS,
     main: &["throughput", "p50", "refused"],

@@ -40,8 +40,11 @@ impl Point {
     }
 
     /// Adds up the values of each replica's cores, which come with their node ids. A replica without any value is left out.
-    #[doc(hidden)]
-    pub fn by_replica<T: Copy>(&self, of_nodes: impl IntoIterator<Item = (usize, T)>, plus: fn(T, T) -> T) -> Vec<T> {
+    pub(crate) fn by_replica<T: Copy>(
+        &self,
+        of_nodes: impl IntoIterator<Item = (usize, T)>,
+        plus: fn(T, T) -> T,
+    ) -> Vec<T> {
         let mut sums = vec![None; self.servers()];
         for (node, value) in of_nodes {
             let sum = &mut sums[self.server_of(node)];

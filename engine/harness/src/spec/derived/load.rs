@@ -82,8 +82,7 @@ impl Point {
     }
 
     /// Returns the number of replicas that have a key.
-    #[doc(hidden)]
-    pub fn holders(&self) -> usize {
+    pub(crate) fn holders(&self) -> usize {
         if self.is_sharded() { self.copies() } else { self.servers() }
     }
 }

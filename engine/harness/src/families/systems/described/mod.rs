@@ -15,6 +15,7 @@ mod scope;
 pub(crate) mod template;
 #[cfg(test)]
 mod tests;
+mod warnings;
 
 use quorumbench_protocols::Feature;
 
@@ -32,7 +33,7 @@ pub(crate) static FAMILY: Family = Family {
     subject: "your own system",
     configs: configs!("system-curve" "system-failover" "system-gate"),
     part: Some(results::PART),
-    warning_kinds: results::WARNING_KINDS,
+    warning_kinds: warnings::WARNING_KINDS,
     ..Family::EMPTY
 };
 

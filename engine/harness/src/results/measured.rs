@@ -2,79 +2,132 @@
 
 use std::time::Duration;
 
-use quorumbench_harness::cluster::{self, Event, FaultReport, LinkLine, Measured, Outcome, PacketsReport, Usage};
-use quorumbench_harness::diagnosis::warnings::{CPU_QUOTA, GENERATOR_LIMITED, OVERLOADED, Warning};
-use quorumbench_harness::host::disk::Disk;
-use quorumbench_harness::results::{
-    CommandCost, EventLine, FaultLine, Histograms, Leaders, LinkStats, POINT_SCHEMA, Packets, Percentiles, PointRecord,
-    PointWarning, Polling, StorageStats, TransactionResult, encode_histogram,
-};
-use quorumbench_harness::runner::job::PointRun;
-use quorumbench_harness::spec::keys::{CLIENT_LOSS, CONGESTION, GROUPS, OUTSTANDING, PRELOAD};
-use quorumbench_harness::spec::{Emulation, FaultKind, Mover, Point, PreloadName, Value, quic_congestion_name};
-use quorumbench_harness::text::three_digits;
 use quorumbench_node::measure::{Effect, Recording, Staleness};
 use quorumbench_node::replica::node::NodeStats;
 use serde_json::{Map, Value as Json};
 
-/// Returns a point's result line. The caller adds the reference measurements.
-pub(super) fn result(
-    name: &str,
-    point: &Point,
-    point_run: PointRun,
-    measured: &Measured,
-    warnings: &[Warning],
-) -> PointRecord {
-    let outcome = &measured.outcome;
-    let recording = &outcome.recording;
-    let tally = recording.tally;
-    // If all commands were given up, their times only tell how long the run was.
-    let times = |all| if tally.is_void() { Percentiles::default() } else { Percentiles::from(all) };
-    let event =
-        |event: &cluster::Event| EventLine { at_ns: event.at_ns, kind: event.kind.name().into(), node: event.node.0 };
-    let effects = recording.timeline.as_ref().map_or(&[][..], |timeline| &timeline.effects);
-    PointRecord {
-        schema: POINT_SCHEMA.into(),
-        name: name.into(),
-        repetition: point_run.repetition,
-        world: if point.is_virtual() { "virtual" } else { "real" }.into(),
-        seed: point_run.seed,
-        axes: point.axes(),
-        chosen: chosen(point, outcome),
-        offered_per_s: outcome.offered_per_s(point),
-        completed_per_s: tally.completed as f64 * 1e9 / outcome.window_ns as f64,
-        commands: tally.intended,
-        errors: tally.unanswered,
-        availability: availability(point, outcome),
-        shed: outcome.shed(point),
-        late: tally.late,
-        resent: tally.resent,
-        window_ns: outcome.window_ns,
-        response_ns: times(&recording.response),
-        service_ns: times(&recording.service),
-        send_lag_ns: Percentiles::from(&recording.send_lag),
-        staleness_ns: outcome.staleness.as_ref().map(|staleness| Percentiles::from(&staleness.times)),
-        merged_share: outcome.staleness.as_ref().and_then(Staleness::merged_share),
-        client_core_wait: outcome.client_core_wait(),
-        cost: known_cost(point, cost(point, measured)),
-        polling: polling(point, outcome),
-        link: (point.network.emulation != Emulation::None).then(|| link(point, outcome)),
-        memory: outcome.memory,
-        interference: outcome.interference,
-        leaders: Some(leaders(point, outcome)),
-        warnings: warnings.iter().map(|warning| with_group(warning, outcome, effects)).collect(),
-        events: outcome.events.iter().filter(|event| !is_of_further_core(point, event)).map(event).collect(),
-        faults: outcome.faults.iter().zip(effects).map(|(fault, effect)| fault_line(point, fault, effect)).collect(),
-        transactions: recording
-            .transactions
-            .as_ref()
-            .map(|recorded| TransactionResult::of(point, recorded, outcome.window_ns)),
-        histograms: Histograms {
-            response: encode_histogram(&recording.response),
-            service: encode_histogram(&recording.service),
-            send_lag: encode_histogram(&recording.send_lag),
-        },
-        ..PointRecord::default()
+use super::{
+    CommandCost, EventLine, FaultLine, Histograms, HostsLine, Leaders, LinkStats, POINT_SCHEMA, Packets, Percentiles,
+    PointRecord, Polling, StorageStats, TransactionResult, encode_histogram,
+};
+use crate::cluster::{self, Event, FaultReport, LinkLine, Measured, Outcome, PacketsReport, Usage};
+use crate::host::disk::Disk;
+use crate::remote::{HostsReport, UNLISTED};
+use crate::spec::keys::{CLIENT_LOSS, CONGESTION, GROUPS, OUTSTANDING, PRELOAD};
+use crate::spec::{Emulation, FaultKind, Mover, Point, PreloadName, Value, quic_congestion_name};
+
+impl PointRecord {
+    /// Returns the result of a repetition, without its warnings and the reference measurements.
+    #[doc(hidden)]
+    pub fn of(name: &str, point: &Point, repetition: usize, seed: u64, measured: &Measured) -> Self {
+        let outcome = &measured.outcome;
+        let recording = &outcome.recording;
+        let tally = recording.tally;
+        // If all commands were given up, their times only tell how long the run was.
+        let times = |all| if tally.is_void() { Percentiles::default() } else { Percentiles::from(all) };
+        let event =
+            |event: &Event| EventLine { at_ns: event.at_ns, kind: event.kind.name().into(), node: event.node.0 };
+        let effects = recording.timeline.as_ref().map_or(&[][..], |timeline| &timeline.effects);
+        Self {
+            schema: POINT_SCHEMA.into(),
+            name: name.into(),
+            repetition,
+            world: if point.is_virtual() { "virtual" } else { "real" }.into(),
+            seed,
+            axes: point.axes(),
+            chosen: chosen(point, outcome),
+            offered_per_s: outcome.offered_per_s(point),
+            completed_per_s: tally.completed as f64 * 1e9 / outcome.window_ns as f64,
+            commands: tally.intended,
+            errors: tally.unanswered,
+            availability: availability(point, outcome),
+            shed: outcome.shed(point),
+            late: tally.late,
+            resent: tally.resent,
+            window_ns: outcome.window_ns,
+            response_ns: times(&recording.response),
+            service_ns: times(&recording.service),
+            send_lag_ns: Percentiles::from(&recording.send_lag),
+            staleness_ns: outcome.staleness.as_ref().map(|staleness| Percentiles::from(&staleness.times)),
+            merged_share: outcome.staleness.as_ref().and_then(Staleness::merged_share),
+            client_core_wait: outcome.client_core_wait(),
+            cost: known_cost(point, cost(point, measured)),
+            polling: polling(point, outcome),
+            link: (point.network.emulation != Emulation::None).then(|| link(point, outcome)),
+            memory: outcome.memory,
+            interference: outcome.interference,
+            leaders: Some(leaders(point, outcome)),
+            events: outcome.events.iter().filter(|event| !is_of_further_core(point, event)).map(event).collect(),
+            faults: outcome
+                .faults
+                .iter()
+                .zip(effects)
+                .map(|(fault, effect)| fault_line(point, fault, effect))
+                .collect(),
+            transactions: recording
+                .transactions
+                .as_ref()
+                .map(|recorded| TransactionResult::of(point, recorded, outcome.window_ns)),
+            histograms: Histograms {
+                response: encode_histogram(&recording.response),
+                service: encode_histogram(&recording.service),
+                send_lag: encode_histogram(&recording.send_lag),
+            },
+            ..Self::default()
+        }
+    }
+
+    /// Records the congestion control of a point whose config leaves it open.
+    #[doc(hidden)]
+    pub fn add_chosen_congestion(&mut self, point: &Point) {
+        if point.coordinate(&CONGESTION).is_some() && !self.axes.contains_key(CONGESTION.coordinate) {
+            let of_quic = || quic_congestion_name(point.transport_options.quic_congestion.name()).to_owned();
+            self.chosen
+                .insert(CONGESTION.coordinate.into(), self.tcp_congestion.clone().unwrap_or_else(of_quic).into());
+        }
+    }
+
+    /// Records where the point ran. The places that the program chose then stand in a table whose rows differ in them.
+    #[doc(hidden)]
+    pub fn add_hosts(&mut self, point: &Point, hosts: &HostsReport) {
+        let (replicas, clients) = hosts.places.split_at(point.replica_nodes());
+        let client_host = match () {
+            () if clients.contains(&UNLISTED) => "here",
+            () if clients.iter().any(|host| replicas.contains(host)) => "shared",
+            () => "own",
+        };
+        self.chosen.insert("client_host".into(), client_host.into());
+        self.chosen.extend(point.first_leader(0).map(|id| ("leader_host".into(), hosts.names[id].as_str().into())));
+        let (replicas, clients) = hosts.names.split_at(point.replica_nodes());
+        self.hosts = Some(HostsLine {
+            replicas: replicas.to_vec(),
+            clients: clients.to_vec(),
+            clock_error_ns: hosts.clock_error_ns,
+            datagram_bytes: hosts.datagram_bytes,
+        });
+        self.host_cpus.clone_from(&hosts.cpus);
+    }
+}
+
+impl StorageStats {
+    #[doc(hidden)]
+    pub fn of(point: &Point, disk: &Disk, outcome: &Outcome) -> Self {
+        let counters = outcome.replicas.counters;
+        let per_second = |count: u64| count as f64 * 1e9 / outcome.window_ns as f64;
+        // Each replica that has a command's group syncs that command.
+        let syncs_of_one = counters.file_syncs as f64 / point.holders() as f64;
+        Self {
+            file_system: disk.file_system.clone(),
+            syncs_per_s: per_second(counters.file_syncs),
+            commands_per_sync: (syncs_of_one > 0.0).then(|| outcome.recording.tally.completed as f64 / syncs_of_one),
+            writes_per_s: per_second(counters.file_writes),
+            written_bytes_per_s: per_second(counters.file_bytes),
+            write_ns: Percentiles::from(&outcome.log_writes),
+            alone_ns: Percentiles::from(&disk.syncs),
+            together_ns: Percentiles::from(&disk.together),
+            write_histogram: encode_histogram(&outcome.log_writes),
+            alone_histogram: encode_histogram(&disk.syncs),
+        }
     }
 }
 
@@ -96,20 +149,6 @@ fn availability(point: &Point, outcome: &Outcome) -> Option<f64> {
     let down = down_ns.sum::<i64>() as f64 / window_ns as f64 / point.load.clients as f64;
     Some((1.0 - failed * weight).max(0.0) * (1.0 - down).clamp(0.0, 1.0))
 }
-
-/// Converts a warning. One about a lost majority names the group, if each has voters of its own.
-fn with_group(warning: &Warning, outcome: &Outcome, effects: &[Effect]) -> PointWarning {
-    let plain = PointWarning::from(warning);
-    let Warning::NoMajority { up, .. } = *warning else { return plain };
-    let worst =
-        outcome.faults.iter().zip(effects).find(|(fault, _)| fault.voters.is_some_and(|voters| voters.up == up));
-    match worst.and_then(|(_, effect)| effect.group) {
-        Some(group) => PointWarning::new(NO_MAJORITY, format!("{}, in group {group}", plain.text())),
-        None => plain,
-    }
-}
-
-const NO_MAJORITY: &str = "no_majority";
 
 /// Returns the settings that the program or the protocol chose, unless they are axes, and the number of threads that nodes shared.
 fn chosen(point: &Point, outcome: &Outcome) -> Map<String, Json> {
@@ -133,16 +172,6 @@ fn chosen(point: &Point, outcome: &Outcome) -> Map<String, Json> {
     chosen.retain(|name, _| !axes.contains_key(name));
     chosen.extend(outcome.shared_threads(point).map(|threads| ("threads".into(), threads.into())));
     chosen
-}
-
-/// Records the congestion control of a point whose config leaves it open.
-pub(super) fn add_chosen_congestion(point: &Point, result: &mut PointRecord) {
-    if point.coordinate(&CONGESTION).is_some() && !result.axes.contains_key(CONGESTION.coordinate) {
-        let of_quic = || quic_congestion_name(point.transport_options.quic_congestion.name()).to_owned();
-        result
-            .chosen
-            .insert(CONGESTION.coordinate.into(), result.tcp_congestion.clone().unwrap_or_else(of_quic).into());
-    }
 }
 
 /// Returns whether an event only repeats that of its replica's first core.
@@ -182,29 +211,6 @@ fn fault_line(point: &Point, fault: &FaultReport, effect: &Effect) -> FaultLine 
         joint: matches!(fault.kind, FaultKind::Reconfigure { joint: true, .. }),
         voters: fault.voters,
         split: fault.split,
-    }
-}
-
-/// Adds the warnings that need more than an outcome, and makes `overloaded` say whether the rate was sustained.
-pub(super) fn settle_warnings(point: &Point, measured: &Measured, result: &mut PointRecord) {
-    if let Some(quota) = measured.quota {
-        // A throttled client waits like all other nodes.
-        result.warnings.retain(|warning| warning.code() != GENERATOR_LIMITED || point.load.arrival.is_open());
-        result.warnings.push(PointWarning::new(
-            CPU_QUOTA,
-            format!("the nodes used up their quota of {} cores", three_digits(quota.cores)),
-        ));
-    }
-    // Faults, time-outs and the bursts of a chain explain missing answers in ways of their own.
-    let is_plain = result.faults.is_empty() && result.errors == 0 && !point.cluster.protocol.is_chain();
-    if !is_plain || result.offered_per_s.is_none() || result.completed_per_s == 0.0 {
-        return;
-    }
-    if !result.is_behind() {
-        result.warnings.retain(|warning| warning.code() != OVERLOADED);
-    } else if !result.is_warned(OVERLOADED) && !result.is_warned(NO_MAJORITY) {
-        let due = (result.commands - result.shed.min(result.commands)) as f64 * 1e9 / result.window_ns as f64;
-        result.warnings.push((&Warning::Overloaded { share: result.completed_per_s / due.max(1.0) }).into());
     }
 }
 
@@ -286,23 +292,4 @@ fn loss_asked(point: &Point, report: &PacketsReport) -> f64 {
     }
     let asked = |line: &LinkLine| point.way(line.from as usize, line.to as usize).loss * line.counts.packets as f64;
     report.links.iter().map(asked).sum::<f64>() / report.together().packets.max(1) as f64
-}
-
-pub(super) fn storage(point: &Point, disk: &Disk, outcome: &Outcome) -> StorageStats {
-    let counters = outcome.replicas.counters;
-    let per_second = |count: u64| count as f64 * 1e9 / outcome.window_ns as f64;
-    // Each replica that has a command's group syncs that command.
-    let syncs_of_one = counters.file_syncs as f64 / point.holders() as f64;
-    StorageStats {
-        file_system: disk.file_system.clone(),
-        syncs_per_s: per_second(counters.file_syncs),
-        commands_per_sync: (syncs_of_one > 0.0).then(|| outcome.recording.tally.completed as f64 / syncs_of_one),
-        writes_per_s: per_second(counters.file_writes),
-        written_bytes_per_s: per_second(counters.file_bytes),
-        write_ns: Percentiles::from(&outcome.log_writes),
-        alone_ns: Percentiles::from(&disk.syncs),
-        together_ns: Percentiles::from(&disk.together),
-        write_histogram: encode_histogram(&outcome.log_writes),
-        alone_histogram: encode_histogram(&disk.syncs),
-    }
 }

@@ -1,0 +1,24 @@
+//! A point on a running cluster that has ended badly, and is stored all the same.
+
+use crate::cluster::DriveError;
+use crate::diagnosis::doubts::{Repetition, WarningKind, WarningSeverity, warning};
+use crate::diagnosis::warnings;
+
+pub(crate) const PARTIAL: WarningKind = warning(
+    warnings::PARTIAL,
+    "a point on a running cluster was interrupted or failed, and has the results up to then",
+    "to end a drill with Ctrl-C, add --until-stopped",
+)
+.marks(WarningSeverity::Doubtful, "partial")
+.told("Partial result: ")
+.raised_by(partial);
+
+fn partial(Repetition { measured, record, violation, .. }: &Repetition<'_>) -> Option<String> {
+    let ending = match &measured.failure {
+        Some(DriveError::Interrupted) => "was interrupted".into(),
+        Some(error) => format!("failed: {error}"),
+        None if violation.is_some() => "failed its check".into(),
+        None => return None,
+    };
+    Some(format!("after {:.1} s, the point {ending}", record.window_ns as f64 / 1e9))
+}

@@ -1,0 +1,35 @@
+//! A store that did not get all keys before the load.
+
+use crate::diagnosis::doubts::{Repetition, WarningKind, WarningSeverity, warning};
+use crate::text::thousands;
+
+pub(crate) const PARTLY_PRELOADED: WarningKind = warning(
+    "partly_preloaded",
+    "not all keys were written before the load, so reads of the others found nothing",
+    "raise load.preload_limit, or lower load.keys",
+)
+.marks(WarningSeverity::Doubtful, "on a partly empty store")
+.unless_shared()
+.told("The store was partly empty: ")
+.raised_by(partly_preloaded);
+
+fn partly_preloaded(Repetition { point, .. }: &Repetition<'_>) -> Option<String> {
+    let [loaded, all] = [point.preloaded_keys(), point.load.keys.count()];
+    (point.preloads() && loaded < all).then(|| {
+        let [loaded, all] = [loaded, all].map(|keys| thousands(keys as f64));
+        format!("only {loaded} of {all} keys fit into load.preload_limit; raise it, or lower load.keys")
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::diagnosis::tests::is_raised;
+
+    #[test]
+    fn keys_beyond_the_limit_are_named() {
+        let config = "cluster.machine = 'kv'\nload = { rate = 200, reads = 1, payload = '960B', keys = 'uniform:100' }";
+        assert!(is_raised(&PARTLY_PRELOADED, config, &["preload_limit=75KB"]));
+        assert!(!is_raised(&PARTLY_PRELOADED, config, &["preload_limit=1MB"]));
+    }
+}

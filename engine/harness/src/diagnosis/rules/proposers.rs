@@ -1,0 +1,72 @@
+//! Proposers of basic Paxos that compete.
+
+use crate::diagnosis::doubts::{Repetition, WarningKind, warning};
+use crate::diagnosis::warnings;
+use crate::spec::duration_text;
+use crate::text::{thousands, time_text};
+
+pub(crate) const LIVELOCK: WarningKind = warning(
+    warnings::LIVELOCK,
+    "proposers of basic Paxos kept preempting each other, and decided almost nothing",
+    "raise cluster.backoff",
+)
+.told("Livelock: ")
+.raised_by(livelock);
+
+pub(crate) const MORE_PROPOSERS: WarningKind = warning(
+    "more_proposers",
+    "clients of basic Paxos switched to other proposers, which then competed",
+    "raise load.resend",
+)
+.raised_by(more_proposers);
+
+/// Warns if proposers overtook each other without end (*Paxos Made Simple*, section 2.4). Without a majority, each begins a round
+/// only once an election timeout.
+fn livelock(Repetition { point, measured, .. }: &Repetition<'_>) -> Option<String> {
+    let outcome = &measured.outcome;
+    let (rounds, slots) = (outcome.together.rounds, outcome.busiest.slots);
+    let timeouts = outcome.window_ns / point.cluster.election_timeout.as_nanos() as u64 + 1;
+    let explained = timeouts * point.servers() as u64 * u64::from(point.cluster.groups);
+    (rounds > explained + MAX_ROUNDS_PER_SLOT * slots).then(|| {
+        format!(
+            "{} rounds of phase 1, one every {}, decided {} slots, with a cluster.backoff of {}; raise it",
+            thousands(rounds as f64),
+            time_text(outcome.window_ns as f64 / rounds as f64),
+            thousands(slots as f64),
+            duration_text(point.cluster.backoff)
+        )
+    })
+}
+
+/// Warns if resent batches made replicas compete that were not meant to propose.
+fn more_proposers(repetition: &Repetition<'_>) -> Option<String> {
+    if livelock(repetition).is_some() {
+        return None;
+    }
+    let Repetition { point, measured, record, .. } = repetition;
+    let outcome = &measured.outcome;
+    let proposers = outcome.totals.iter().filter(|stats| stats.rounds > 0).count();
+    let meant = point.homes() * usize::from(point.cluster.groups);
+    (proposers > meant && record.resent > 0 && record.cost.rounds_per_slot? > 1.2).then(|| {
+        format!(
+            "{proposers} replicas proposed, because clients switched replicas after load.resend; \
+             raise it unless a fault caused that"
+        )
+    })
+}
+
+const MAX_ROUNDS_PER_SLOT: u64 = 100;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::diagnosis::tests::is_raised;
+
+    #[test]
+    fn two_proposers_without_backoff_are_in_a_livelock() {
+        let config = "cluster = { protocol = 'paxos', proposers = 2 }\nnetwork.delay = '500us'
+            load = { arrival = 'closed', outstanding = 2, clients = 2 }";
+        assert!(is_raised(&LIVELOCK, config, &["backoff=0us", "duration=100ms"]));
+        assert!(!is_raised(&LIVELOCK, config, &["backoff=5ms", "duration=100ms"]));
+    }
+}

@@ -1,0 +1,30 @@
+//! Simulates a config, for the tests of rules.
+
+use std::sync::atomic::AtomicBool;
+
+use super::doubts::{Repetition, WarningKind};
+use crate::cluster::{Extras, measure_placed};
+use crate::results::PointRecord;
+use crate::spec::Spec;
+
+/// Returns whether the first point of a config gets a warning. `set` overrides keys, as `--set` does.
+pub(crate) fn is_raised(kind: &WarningKind, config: &str, set: &[&str]) -> bool {
+    simulate(config, set).is_warned(kind.code)
+}
+
+/// Returns the result of the first point of a config, after half a second of virtual time unless `set` has another duration.
+pub(crate) fn simulate(config: &str, set: &[&str]) -> PointRecord {
+    let mut overrides: Vec<String> = set.iter().map(|&set| set.into()).collect();
+    overrides.extend(["transport=sim", "warmup=100ms"].map(String::from));
+    if !set.iter().any(|set| set.starts_with("duration=")) {
+        overrides.push("duration=500ms".into());
+    }
+    let spec = Spec::parse(&format!("name = 'x'\n{config}"), "x.toml", &overrides).unwrap_or_else(|it| panic!("{it}"));
+    let (point, run) = (&spec.points()[0], spec.run());
+    let interrupted = &AtomicBool::new(false);
+    let measured = measure_placed(point, run, run.seed, point.faults(), Extras::default(), interrupted, &mut |_| ());
+    let measured = &measured.expect("a simulated point");
+    let record = PointRecord::of("x", point, 0, run.seed, measured);
+    Repetition { spec: &spec, point, run, measured, record, disk: None, is_checked: false, violation: None }
+        .with_warnings(Vec::new())
+}
