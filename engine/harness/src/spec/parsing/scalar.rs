@@ -12,7 +12,7 @@ use quorumbench_node::settings::units::{self, BadAmount, Unit};
 use quorumbench_node::settings::{KeyPattern, Payloads, SyncTimes};
 use quorumbench_protocols::PeerSet;
 use quorumbench_protocols::names::Choice;
-use toml::de::DeValue;
+use toml::de::{DeArray, DeValue};
 
 use crate::spec::keys::key::{Key, Syntax};
 use crate::spec::keys::value::{AUTO, EXACT, FromValue, Kind, MAJORITY, MAX_PATH, OFF, UNLIMITED, Value};
@@ -44,98 +44,70 @@ pub(in crate::spec) const ALIASES: [(&str, &str); 2] = [("isolate", "partition")
 impl Value {
     /// Parses a written value of `key`. The complaint continues a sentence that begins with the key.
     pub(in crate::spec) fn read(written: &DeValue<'_>, key: &Key) -> Result<Self, Complaint> {
-        let kind = key.values();
-        let refused = || Complaint::new(format!("must be {}, not {}", key.expects(), described(written)));
-        if let Some(text) = percentiles(written).filter(|_| key.syntax == Syntax::SyncTimes) {
-            let times = SyncTimes::parse(&text).map_err(|problem| unfit(written, key, &problem))?;
-            return Ok(Self::Label(times.to_string()));
+        if let Some(parsed) = Self::of_syntax(written, key) {
+            return parsed;
         }
-        let value = match (kind, written) {
-            (_, DeValue::String(text)) if key.syntax == Syntax::Ycsb => {
-                let (name, further) = YcsbWorkload::split(text);
-                let Some(file) = YcsbWorkload::built_in(name) else {
-                    return is_word(text, OFF).then_some(Self::Off).ok_or_else(refused);
-                };
-                let workload = YcsbWorkload::parse(&file, further);
-                let unfit = |why| Complaint::new(format!("cannot be {}: {why}", described(written)));
-                return workload.map(|workload| Self::Label(workload.to_string())).map_err(unfit);
+        match written {
+            DeValue::String(text) if key.takes_auto && is_word(text, AUTO) => Ok(Self::Auto),
+            _ => Self::of_kind(written, key)?.ok_or_else(|| refused(written, key)),
+        }
+    }
+
+    /// Parses a value that is written in the key's own syntax; `None` if the key's kind decides.
+    fn of_syntax(written: &DeValue<'_>, key: &Key) -> Option<Result<Self, Complaint>> {
+        Some(match (key.syntax, key.values(), written) {
+            (Syntax::SyncTimes, ..) => SyncTimes::parse(&percentiles(written)?)
+                .map(|times| Self::Label(times.to_string()))
+                .map_err(|problem| unfit(written, key, &problem)),
+            (Syntax::Ycsb, _, DeValue::String(text)) => ycsb(text, written, key),
+            (Syntax::Payloads, Kind::Size { max, .. }, DeValue::String(text)) if text.contains('%') => {
+                Payloads::parse(text, max)
+                    .map(|mix| Self::of_payloads(&mix))
+                    .map_err(|problem| unfit(written, key, &problem))
             }
-            (Kind::Size { max, .. }, DeValue::String(text)) if key.syntax == Syntax::Payloads && text.contains('%') => {
-                let mix = Payloads::parse(text, max).map_err(|problem| unfit(written, key, &problem))?;
-                Some(Self::of_payloads(&mix))
-            }
+            (Syntax::Relays, ..) => relays(written).ok_or_else(|| refused(written, key)),
+            (Syntax::Places, ..) => places(written).ok_or_else(|| refused(written, key)),
+            _ => return None,
+        })
+    }
+
+    /// Parses a value of the key's kind. `None` stands for a refusal that only says what the key expects.
+    fn of_kind(written: &DeValue<'_>, key: &Key) -> Result<Option<Self>, Complaint> {
+        Ok(match (key.values(), written) {
             (Kind::Choice(choices), DeValue::Boolean(is_on)) => chosen(if *is_on { "on" } else { OFF }, choices),
-            _ if key.syntax == Syntax::Relays => relays(written),
-            _ if key.syntax == Syntax::Places => places(written),
-            (_, DeValue::String(text)) if key.takes_auto && is_word(text, AUTO) => Some(Self::Auto),
+            (Kind::Choice(choices), DeValue::String(text)) => Some(choice(text, choices, written, key)?),
             (Kind::Label { max }, DeValue::String(text)) => label(text, max),
-            (Kind::Choice(choices), DeValue::String(text)) => {
-                let own = ALIASES.iter().find(|(alias, _)| is_word(text, alias)).map_or(&**text, |(_, own)| own);
-                return chosen(own, choices).ok_or_else(|| {
-                    let names = choices.iter().map(|choice| choice.name);
-                    let help = nearest(text, names).map(|name| format!("did you mean `{name}`?"));
-                    let of_system = || "a system of your own needs --system with its description".to_owned();
-                    let may_be_system = key.coordinate == "protocol" && !text.is_empty();
-                    Complaint { help: help.or_else(|| may_be_system.then(of_system)), ..refused() }
-                });
-            }
             (Kind::Quorum { .. }, DeValue::String(text)) if is_word(text, MAJORITY) => Some(Self::Majority),
             (Kind::Limit { .. }, DeValue::String(text)) if is_word(text, UNLIMITED) => Some(Self::Unlimited),
             (Kind::Count { min, max } | Kind::Limit { min, max }, _) => {
                 let help = || written.as_str().and_then(written_out);
-                return whole(written, min..=max).ok_or_else(|| Complaint { help: help(), ..refused() });
+                Some(whole(written, min..=max).ok_or_else(|| Complaint { help: help(), ..refused(written, key) })?)
             }
             (Kind::Quorum { max }, _) => whole(written, 1..=max),
             (Kind::Target(_) | Kind::Leader, DeValue::Integer(_)) => whole(written, 0..=u64::from(u32::MAX)),
-            (Kind::Target(names), DeValue::String(text)) => match names.iter().find(|name| is_word(text, name)) {
-                Some(name) => Some(Self::Choice(name)),
-                None if !key.takes_several_nodes() => None,
-                None if text.split('+').all(|id| whole_text(id).is_some()) => {
-                    return Self::of_ids(&text.split('+').map(scalar).collect::<Vec<_>>());
-                }
-                None => typed_name(text).map(Self::Label),
-            },
-            (Kind::Target(_), DeValue::Array(ids)) if key.takes_several_nodes() => {
-                return Self::of_ids(ids.iter().map(toml::Spanned::get_ref));
-            }
-            (Kind::Number { min, max }, _) => {
-                // Adding zero turns -0 into 0: they are equal and should look the same.
-                number(written, max)
-                    .filter(|number| (min..=max).contains(number))
-                    .map(|number| Self::Number(number + 0.0))
-            }
+            (Kind::Target(names), _) => target(names, written, key)?,
+            // Adding zero turns -0 into 0: they are equal and should look the same.
+            (Kind::Number { min, max }, _) => number(written, max)
+                .filter(|number| (min..=max).contains(number))
+                .map(|number| Self::Number(number + 0.0)),
             (Kind::SizeOrOff { .. } | Kind::Regions, DeValue::String(text)) if is_word(text, OFF) => Some(Self::Off),
-            (Kind::Duration { .. }, _) => return amount(written, units::DURATIONS, key).map(Self::duration_of_ns),
-            (Kind::Size { .. } | Kind::SizeOrOff { .. }, _) => {
-                let units = if key.name.ends_with("bandwidth") || key.name == "card" {
-                    units::BANDWIDTHS
-                } else {
-                    units::SIZES
-                };
-                return amount(written, units, key).map(Self::Size);
-            }
+            (Kind::Duration { .. }, _) => Some(Self::duration_of_ns(amount(written, units::DURATIONS, key)?)),
+            (Kind::Size { .. } | Kind::SizeOrOff { .. }, _) => Some(Self::Size(amount(written, size_units(key), key)?)),
             (Kind::Switch, DeValue::Boolean(on)) => Some(Self::Switch(*on)),
             (Kind::Switch, DeValue::String(text)) => switch(text).map(Self::Switch),
             (Kind::Folder | Kind::Leader, DeValue::String(text)) if is_word(text, AUTO) => Some(Self::Auto),
             (Kind::Leader, DeValue::String(text)) => typed_name(text).map(Self::Label),
             (Kind::Folder, DeValue::String(text)) => folder(text),
-            (Kind::Folder, DeValue::Array(words)) if key.takes_words => {
-                let words: Option<Vec<&str>> = words.iter().map(|word| word.get_ref().as_str()).collect();
-                let text = words.map(|words| words.join(" "));
-                text.and_then(
-                    |text| if text.is_empty() || is_word(&text, AUTO) { Some(Self::Auto) } else { folder(&text) },
-                )
-            }
+            (Kind::Folder, DeValue::Array(words)) if key.takes_words => joined_words(words),
             (Kind::Address, DeValue::String(text)) => text.parse().ok().map(Self::Address),
             (Kind::Keys, DeValue::String(text)) => {
-                return KeyPattern::parse(text).map(Self::of_keys).map_err(|problem| unfit(written, key, &problem));
+                Some(Self::of_keys(KeyPattern::parse(text).map_err(|problem| unfit(written, key, &problem))?))
             }
             (Kind::Regions, DeValue::String(text)) => {
-                return Regions::parse(text).map(Self::Regions).map_err(|problem| unfit(written, key, &problem));
+                Some(Self::Regions(Regions::parse(text).map_err(|problem| unfit(written, key, &problem))?))
             }
             _ => None,
-        };
-        value.ok_or_else(refused)
+        })
     }
 
     /// Parses the ids of replicas. Several are written `0+2`.
@@ -164,6 +136,64 @@ impl Value {
 /// Parses a single value as TOML, or else takes it as a string.
 pub(in crate::spec) fn scalar(text: &str) -> DeValue<'_> {
     DeValue::parse(text).map_or(DeValue::String(Cow::Borrowed(text)), toml::Spanned::into_inner)
+}
+
+fn ycsb(text: &str, written: &DeValue<'_>, key: &Key) -> Result<Value, Complaint> {
+    let (name, further) = YcsbWorkload::split(text);
+    let Some(file) = YcsbWorkload::built_in(name) else {
+        return if is_word(text, OFF) { Ok(Value::Off) } else { Err(refused(written, key)) };
+    };
+    match YcsbWorkload::parse(&file, further) {
+        Ok(workload) => Ok(Value::Label(workload.to_string())),
+        Err(why) => Err(Complaint::new(format!("cannot be {}: {why}", described(written)))),
+    }
+}
+
+/// Parses one of the choices, by its name or an alias.
+fn choice(text: &str, choices: &'static [Choice], written: &DeValue<'_>, key: &Key) -> Result<Value, Complaint> {
+    let own = ALIASES.iter().find(|(alias, _)| is_word(text, alias)).map_or(text, |(_, own)| own);
+    chosen(own, choices).ok_or_else(|| {
+        let help = match nearest(text, choices.iter().map(|choice| choice.name)) {
+            Some(name) => Some(format!("did you mean `{name}`?")),
+            None if key.coordinate == "protocol" && !text.is_empty() => {
+                Some("a system of your own needs --system with its description".to_owned())
+            }
+            None => None,
+        };
+        Complaint { help, ..refused(written, key) }
+    })
+}
+
+/// Parses the target of a fault that is no single id: a role, a region, or several ids.
+fn target(roles: &'static [&'static str], written: &DeValue<'_>, key: &Key) -> Result<Option<Value>, Complaint> {
+    Ok(match written {
+        DeValue::String(text) => match roles.iter().find(|role| is_word(text, role)) {
+            Some(role) => Some(Value::Choice(role)),
+            None if !key.takes_several_nodes() => None,
+            None if text.split('+').all(|id| whole_text(id).is_some()) => {
+                Some(Value::of_ids(&text.split('+').map(scalar).collect::<Vec<_>>())?)
+            }
+            None => typed_name(text).map(Value::Label),
+        },
+        DeValue::Array(ids) if key.takes_several_nodes() => {
+            Some(Value::of_ids(ids.iter().map(toml::Spanned::get_ref))?)
+        }
+        _ => None,
+    })
+}
+
+/// Returns the units of a size. The name decides, so that the keys that programs and descriptions add can be bandwidths too.
+fn size_units(key: &Key) -> &'static [Unit] {
+    if key.name.ends_with("bandwidth") || key.name == "card" { units::BANDWIDTHS } else { units::SIZES }
+}
+
+fn joined_words(words: &DeArray<'_>) -> Option<Value> {
+    let text = words.iter().map(|word| word.get_ref().as_str()).collect::<Option<Vec<_>>>()?.join(" ");
+    if text.is_empty() || is_word(&text, AUTO) { Some(Value::Auto) } else { folder(&text) }
+}
+
+fn refused(written: &DeValue<'_>, key: &Key) -> Complaint {
+    Complaint::new(format!("must be {}, not {}", key.expects(), described(written)))
 }
 
 fn unfit(written: &DeValue<'_>, key: &Key, problem: &dyn fmt::Display) -> Complaint {
