@@ -504,7 +504,7 @@ fn conduct(
         plan.turn(now, cluster)?;
         if now
             > (give_up_at + PATIENCE.as_nanos() as u64)
-                .max(window.until + 1 + nodes::setup::max_drain(point).as_nanos() as u64)
+                .max(window.until + 1 + nodes::client::max_drain(point).as_nanos() as u64)
         {
             return Err(DriveError::Stuck { waited: PATIENCE });
         }

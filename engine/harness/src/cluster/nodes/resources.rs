@@ -6,57 +6,84 @@ use quorumbench_protocols::{Head, NodeId};
 
 use crate::cluster::reports::work::Prices;
 use crate::sorting::SharedSort;
+use crate::spec::derived::relays::RouteLink;
 use crate::spec::{Batch, Point, ProtocolName, ReadsMode};
 
 /// Returns the resources that the batches of the client with this node id need until they are committed.
 pub(crate) fn resources_of(point: &Point, client: usize) -> Vec<Resource> {
     let Some(leader) = point.first_leader(0).filter(|_| point.has_links()) else { return Vec::new() };
-    let batch_bytes = (Head::BYTES + Batch::HEADER_BYTES) as f64;
-    let command_bytes = point.command_bytes() as f64 - point.load.reads * point.payloads().mean() as f64;
-    let resource = |sharers: f64, frame_ns: f64, byte_ns: f64, round_ns: f64| Resource {
-        batch_ns: sharers * (frame_ns + batch_bytes * byte_ns),
-        command_ns: sharers * command_bytes * byte_ns,
-        round_ns,
-        sharers,
-        serves_reads: false,
-    };
-    let groups = f64::from(point.cluster.groups);
-    // Leaders of several groups are spread over the replicas.
-    let sessions = (groups / point.replica_nodes() as f64).max(1.0);
-    let sharers = sessions * point.load.clients as f64;
-    // The cores of a replica share its links, its disk and its NIC.
-    let cores = point.cores() as f64;
-    let mut resources = vec![resource(cores * sessions, 0.0, byte_ns(point.way(client, leader).bandwidth), 0.0)];
-    let followers = followers(point, leader);
-    let routes = point.route_links(0, leader);
-    let envelope_bytes = point.envelope_bytes() as f64;
-    let slowest_link = |&id: &usize| {
-        let route = routes.iter().filter(|link| link.serves.contains(NodeId(id as u32)));
-        route.map(|link| link.share * byte_ns(point.way(link.from, link.to).bandwidth)).fold(0.0, f64::max)
-    };
-    let mut links: Vec<f64> = followers.iter().map(slowest_link).collect();
-    links.shared_sort_by(f64::total_cmp);
-    let slowest_of_quorum = point.quorums().phase2().checked_sub(2).and_then(|last| links.get(last));
-    // A link also carries a notice of each batch's commit. Notices count for every protocol, so that all get the same clients.
-    let extra_bytes = Head::BYTES as f64 + 2.0 * envelope_bytes;
-    resources.extend(slowest_of_quorum.map(|&byte_ns| resource(cores * sharers, extra_bytes * byte_ns, byte_ns, 0.0)));
+    let traffic = BatchTraffic::of(point, leader);
+    let mut resources = vec![traffic.client_link(client)];
+    resources.extend(traffic.quorum_link());
     if point.is_virtual() {
-        let Prices { turn, frame, kib, send, slot, command } = Prices::of(point);
-        let logs = groups * point.copies() as f64 / point.replica_nodes() as f64;
+        resources.extend([traffic.disk(), traffic.cpu()]);
+        resources.extend(traffic.nic());
+    }
+    resources
+}
+
+/// The frames that one batch of the first group causes, and the others that share their way.
+struct BatchTraffic<'a> {
+    point: &'a Point,
+    leader: usize,
+    followers: Vec<usize>,
+    routes: Vec<RouteLink>,
+    /// The sessions that one client has with one node.
+    sessions: f64,
+    /// The groups that one node has.
+    logs: f64,
+}
+
+impl<'a> BatchTraffic<'a> {
+    fn of(point: &'a Point, leader: usize) -> Self {
+        let groups = f64::from(point.cluster.groups);
+        Self {
+            point,
+            leader,
+            followers: followers(point, leader),
+            routes: point.route_links(0, leader),
+            // Leaders of several groups are spread over the replicas.
+            sessions: (groups / point.replica_nodes() as f64).max(1.0),
+            logs: groups * point.copies() as f64 / point.replica_nodes() as f64,
+        }
+    }
+
+    fn client_link(&self, client: usize) -> Resource {
+        let byte_ns = byte_ns(self.point.way(client, self.leader).bandwidth);
+        self.resource(self.cores() * self.sessions, 0.0, byte_ns, 0.0)
+    }
+
+    /// Returns the slowest link that a quorum needs; `None` if the leader alone is one.
+    fn quorum_link(&self) -> Option<Resource> {
+        let point = self.point;
+        let slowest_link = |&id: &usize| {
+            let route = self.routes.iter().filter(|link| link.serves.contains(NodeId(id as u32)));
+            route.map(|link| link.share * byte_ns(point.way(link.from, link.to).bandwidth)).fold(0.0, f64::max)
+        };
+        let mut links: Vec<f64> = self.followers.iter().map(slowest_link).collect();
+        links.shared_sort_by(f64::total_cmp);
+        let byte_ns = *links.get(point.quorums().phase2().checked_sub(2)?)?;
+        // A link also carries a notice of each batch's commit. Notices count for every protocol, so that all get the same clients.
+        let extra_bytes = Head::BYTES as f64 + 2.0 * point.envelope_bytes() as f64;
+        Some(self.resource(self.cores() * self.sharers(), extra_bytes * byte_ns, byte_ns, 0.0))
+    }
+
+    /// Returns the slowest disk that a quorum needs.
+    fn disk(&self) -> Resource {
+        let point = self.point;
         let mut disks: Vec<_> = point.voters_of(0).iter().map(|id| point.disk_of(id.0 as usize)).collect();
         disks.shared_sort_by_key(|disk| (std::cmp::Reverse(disk.bandwidth.unwrap_or(usize::MAX)), disk.sync.median()));
         let disk = &disks[point.quorums().phase2().clamp(1, disks.len()) - 1];
         let sync_ns = disk.sync.median().as_nanos() as f64;
-        resources.push(resource(cores * logs * point.load.clients as f64, 0.0, byte_ns(disk.bandwidth), sync_ns));
-        let sent_by = |id: usize| routes.iter().filter(|link| link.from == id).map(|link| link.share).sum::<f64>();
-        // The busiest sender stands for the leader, which it is without relays.
-        let has_followers = !followers.is_empty();
-        let copies = if has_followers { (0..point.replica_nodes()).map(sent_by).fold(0.0, f64::max) } else { 0.0 };
-        let acknowledgements = followers.len() as f64;
-        // For each group that a replica leads, it follows in so many others.
-        let followed = if has_followers { (logs / sessions - 1.0).max(0.0) } else { 0.0 };
-        let received = 1.0 + followed;
+        self.resource(self.cores() * self.logs * point.load.clients as f64, 0.0, byte_ns(disk.bandwidth), sync_ns)
+    }
 
+    fn cpu(&self) -> Resource {
+        let point = self.point;
+        let Prices { turn, frame, kib, send, slot, command } = Prices::of(point);
+        let (copies, followed) = (self.copies(), self.followed());
+        let acknowledgements = self.followers.len() as f64;
+        let received = 1.0 + followed;
         // Acknowledgements, notices of commits and responses can serve several batches, but only once the CPU is saturated and
         // its turns are long. So each batch pays for its own.
         let batches = received + copies;
@@ -68,26 +95,73 @@ pub(crate) fn resources_of(point: &Point, client: usize) -> Vec<Resource> {
             ReadsMode::Index => 2.0 * heads + 1.0,
             ReadsMode::Lease | ReadsMode::Stale => heads + 2.0,
         };
-        let cpu = resource(
-            sharers,
+        let cpu = self.resource(
+            self.sharers(),
             (batches + heads) * frame as f64 + received * slot as f64,
             batches * kib as f64 / 1024.0,
             turn as f64 + (1.0 + copies) * send as f64,
         );
-        let command_ns = cpu.command_ns + sharers * received * command as f64;
-        resources.push(Resource { command_ns, serves_reads: true, ..cpu });
+        let command_ns = cpu.command_ns + self.sharers() * received * command as f64;
+        Resource { command_ns, serves_reads: true, ..cpu }
+    }
 
+    /// Returns the sending and the receiving side of the NIC.
+    fn nic(&self) -> [Resource; 2] {
+        let point = self.point;
+        let (copies, followed) = (self.copies(), self.followed());
+        let acknowledgements = self.followers.len() as f64;
+        let received = 1.0 + followed;
+        let envelope_bytes = point.envelope_bytes() as f64;
         let wire_ns = byte_ns(point.nic()) * (1.0 + OVERHEAD_BYTES as f64 / PACKET_BYTES as f64);
         let packet_ns = OVERHEAD_BYTES as f64 * wire_ns;
         let head_ns = Head::BYTES as f64 * wire_ns + packet_ns;
         // The NIC sends each batch and a notice of its commit to every follower, and a response to the client.
         let sent_ns = (1.0 + copies) * (head_ns + packet_ns) + copies * envelope_bytes * wire_ns + followed * head_ns;
-        resources.push(resource(cores * sharers, sent_ns, copies.max(1.0) * wire_ns, 0.0));
         // The NIC can receive more than that: the batches of other groups, and with relays the acknowledgements of all followers.
         let received_ns = received * packet_ns + (acknowledgements + followed) * head_ns;
-        resources.push(resource(cores * sharers, received_ns, received * wire_ns, 0.0));
+        let sharers = self.cores() * self.sharers();
+        [
+            self.resource(sharers, sent_ns, copies.max(1.0) * wire_ns, 0.0),
+            self.resource(sharers, received_ns, received * wire_ns, 0.0),
+        ]
     }
-    resources
+
+    fn resource(&self, sharers: f64, frame_ns: f64, byte_ns: f64, round_ns: f64) -> Resource {
+        let point = self.point;
+        let batch_bytes = (Head::BYTES + Batch::HEADER_BYTES) as f64;
+        let command_bytes = point.command_bytes() as f64 - point.load.reads * point.payloads().mean() as f64;
+        Resource {
+            batch_ns: sharers * (frame_ns + batch_bytes * byte_ns),
+            command_ns: sharers * command_bytes * byte_ns,
+            round_ns,
+            sharers,
+            serves_reads: false,
+        }
+    }
+
+    /// Returns the sessions of all clients with one node.
+    fn sharers(&self) -> f64 {
+        self.sessions * self.point.load.clients as f64
+    }
+
+    /// Returns the cores of a replica, which share its links, its disk and its NIC.
+    fn cores(&self) -> f64 {
+        self.point.cores() as f64
+    }
+
+    /// Returns the copies of a batch that the busiest sender sends. It stands for the leader, which it is without relays.
+    fn copies(&self) -> f64 {
+        if self.followers.is_empty() {
+            return 0.0;
+        }
+        let sent_by = |id: usize| self.routes.iter().filter(|link| link.from == id).map(|link| link.share).sum::<f64>();
+        (0..self.point.replica_nodes()).map(sent_by).fold(0.0, f64::max)
+    }
+
+    /// Returns the number of groups in which a node follows, for each one that it leads.
+    fn followed(&self) -> f64 {
+        if self.followers.is_empty() { 0.0 } else { (self.logs / self.sessions - 1.0).max(0.0) }
+    }
 }
 
 /// Returns the other replicas that get the first group's batches.

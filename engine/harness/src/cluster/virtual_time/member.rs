@@ -15,8 +15,9 @@ use super::outlet::Outlet;
 use crate::check::witness::ReplicaTrace;
 use crate::cluster::faults::ActiveFaults;
 use crate::cluster::nodes::build::{self, Builder, Incarnations};
+use crate::cluster::nodes::client::client;
 use crate::cluster::nodes::replica::Replica;
-use crate::cluster::nodes::setup::{self, RecordOptions};
+use crate::cluster::nodes::setup::RecordOptions;
 use crate::cluster::reports::meter::CounterSnapshot;
 use crate::cluster::reports::peer_traffic::PeerTraffic;
 use crate::cluster::reports::roles::{Role, RoleCounter};
@@ -91,7 +92,7 @@ impl Member {
             }
             Actor::Replica(replica)
         } else {
-            Actor::Client(Box::new(setup::client(point, id, seed, record)))
+            Actor::Client(Box::new(client(point, id, seed, record)))
         };
         let bandwidth = disk.as_ref().and_then(|_| point.disk_of(id.0 as usize).bandwidth);
         let snapshot_cost = bandwidth.and_then(|bandwidth| Some((Builder::at(point).snapshot_record?, bandwidth)));
