@@ -13,12 +13,12 @@ use std::time::Duration;
 use quorumbench_transports::Clock;
 use serde::{Deserialize, Serialize};
 
+use super::conductor::{Conducted, conduct};
 use super::faults::running::Cluster as _;
 use super::nodes::setup::RecordOptions;
 use super::reports::control::Control;
 use super::reports::roles::{self, RoleCounter};
 use super::virtual_time::World;
-use super::{Conducted, conduct};
 use crate::host::instructions::{self, Callgrind, HardwareCounter, Instructions};
 use crate::process::channel::{Inlet, Outlet};
 use crate::process::child::{self, ChildError};

@@ -2,11 +2,11 @@
 
 use quorumbench_transports::Clock;
 
-use super::faults::FaultTarget;
-use super::faults::outcome::ClusterReport;
-use super::reports::control::Notice;
-use super::reports::orders::{Order, ReplicaStatus};
 use super::*;
+use crate::cluster::faults::FaultTarget;
+use crate::cluster::faults::outcome::ClusterReport;
+use crate::cluster::reports::control::{Control, Notice};
+use crate::cluster::reports::orders::{Order, ReplicaStatus};
 use crate::spec::Spec;
 
 /// A cluster on a test clock, whose client stands still once it is ready.
