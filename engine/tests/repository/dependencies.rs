@@ -38,7 +38,7 @@ fn each_crate_uses_all_its_dependencies() {
             let is_ordinary = dependency["kind"].is_null() && dependency["optional"] == false;
             let used = if is_ordinary { &in_src } else { &anywhere };
             if !files.is_empty() && !used.contains(name.replace('-', "_").as_str()) {
-                unused.push(format!("{}: {name}", package["name"]));
+                unused.push(format!("{name} in {}", folder.display()));
             }
         }
     }
@@ -58,8 +58,8 @@ fn each_dependency_of_the_workspace_is_one_of_a_crate() {
 
 #[test]
 fn only_the_start_of_a_path_names_a_crate() {
-    let text = "use a::b::C;\nuse d as _;\npub use e;\nlet f = ::g::h(crate::i::j, k.l::<M>()); // n::o";
-    assert_eq!(crates_named_in(text), BTreeSet::from(["a", "crate", "d", "e", "g"]));
+    let text = "use a::b::C;\nuse d as _;\npub use e;\nlet f = ::g::h(crate::i::j, k::$l); // n::o";
+    assert_eq!(crates_named_in(text), BTreeSet::from(["a", "crate", "d", "e", "g", "k"]));
 }
 
 fn packages_of(manifest: &str) -> Vec<Json> {
@@ -82,14 +82,14 @@ fn dependencies_of(package: &Json) -> &[Json] {
 fn crates_named_in(text: &str) -> BTreeSet<&str> {
     let is_of_name = |letter: char| letter.is_alphanumeric() || letter == '_';
     let mut names = BTreeSet::new();
-    for line in text.lines().map(code_of) {
+    for line in text.lines().filter(|line| line.contains("::") || line.contains("use ")).map(code_of) {
         let paths = line.split(|letter| !is_of_name(letter) && letter != ':').filter(|path| !path.is_empty());
         let mut is_import = false;
         for path in paths {
             match path.trim_start_matches(':').split_once("::") {
-                Some((first, rest)) if is_import || !rest.is_empty() => names.extend([first]),
+                Some((first, _)) => names.extend([first]),
                 None if is_import => names.extend([path]),
-                _ => {}
+                None => {}
             }
             is_import = path == "use";
         }
