@@ -109,6 +109,7 @@ fn a_window_that_is_left_to_the_program_is_named_on_its_axis() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn overload_at_the_end_of_a_sweep_is_its_finding() {
     let ran = SimulatedRun::of_cluster("", &["rate=[100,1000]", "commands=1", "window=1", "delay=1ms", "duration=1s"]);
     // The window admits one command per round trip of 2 ms.
@@ -467,6 +468,7 @@ fn the_documented_audits_fail_without_atomicity_and_only_there() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn every_fan_out_that_misses_nodes_is_marked() {
     let ran = SimulatedRun::bundled("gossip-fanout", &["nodes=[100,5000]", "trials=10"]);
     ran.says("Problems: Share of nodes that never got the update: 98.");
@@ -502,6 +504,7 @@ fn axes_are_ranked_by_their_effect_and_equal_protocols_are_a_result() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn reads_at_the_followers_of_one_candidate_are_not_equal() {
     let set = ["protocol=raft,zab", "machine=kv", "load.reads=0.5", "mode=index", "rate=100", "duration=200ms"];
     // A stored run may be older than the key for ZAB.
@@ -515,6 +518,7 @@ fn reads_at_the_followers_of_one_candidate_are_not_equal() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn the_findings_are_stored_and_markdown_has_all_of_them() {
     let lines = "question = { metrics = ['p50', 'p99'], slo = 'p50<1s' }";
     let ran = SimulatedRun::of_cluster(lines, &["protocol=raft,paxos", "rate=[200,400]", "duration=600ms"]);

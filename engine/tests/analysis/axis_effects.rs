@@ -6,6 +6,7 @@ use super::best::{FAILOVER, findings};
 use crate::support::simulated_run::{FOLLOWERS_DIE, LEADER_DIES, SimulatedRun};
 
 #[test]
+#[ignore = "long unless optimised"]
 fn an_axis_without_an_effect_on_the_ranked_metric_names_one_on_another() {
     let config = "name = 'x'
         cluster = { transport = 'sim', machine = 'bank', groups = 3 }
@@ -23,6 +24,7 @@ fn an_axis_without_an_effect_on_the_ranked_metric_names_one_on_another() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_queue_that_grows_slowly_is_an_overload_under_an_slo_too() {
     let config = "name = 'x'
         cluster = { transport = 'sim', replicas = [3, 7] }

@@ -57,6 +57,7 @@ pub(super) fn kinds_of_problems(findings: &Json) -> Vec<&str> {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_value_that_cannot_carry_the_load_is_the_largest_effect_and_never_the_best() {
     let ran = SimulatedRun::of(BATCHES, &[]);
     ran.begins("Best: ");
@@ -67,6 +68,7 @@ fn a_value_that_cannot_carry_the_load_is_the_largest_effect_and_never_the_best()
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn the_order_of_a_list_changes_nothing() {
     let orders =
         [["protocol=raft,multipaxos,zab", "commands=[16,128]"], ["protocol=zab,multipaxos,raft", "commands=[128,16]"]];
@@ -111,6 +113,7 @@ fn lower_bounds_ask_for_no_more_repetitions() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn if_no_point_is_eligible_the_nearest_is_named() {
     let missed = findings(BATCHES, &["slo=p99<100us", "commands=16"]);
     assert_eq!(missed["best"][0]["obstacle"]["kind"], "misses_slo");
@@ -121,6 +124,7 @@ fn if_no_point_is_eligible_the_nearest_is_named() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn an_axis_without_an_effect_at_the_best_settings_says_that_it_has_one_elsewhere() {
     let ran = SimulatedRun::of(
         BATCHES,
@@ -152,6 +156,7 @@ fn a_further_metric_chooses_among_settings_that_tie() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_best_that_gives_up_a_guarantee_says_so() {
     let set = ["machine=kv", "reads=0.9", "mode=index,stale", "delay=5ms", "rate=200", "duration=600ms"];
     assert_eq!(SimulatedRun::of_cluster("", &set).best()["sacrifices"][0]["value"], "stale");
@@ -193,6 +198,7 @@ fn markdown_has_a_row_for_each_curve_and_only_a_few_charts_are_saved() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_prediction_names_the_demand_on_each_resource_without_a_limit() {
     let demands = |more: &[&str]| {
         let set = [&["rate=60000", "payload=2KiB", "warmup=5ms", "duration=50ms"], more].concat();
@@ -246,6 +252,7 @@ fn a_measured_run_names_its_check_and_has_no_figures_on_a_busy_machine() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn p99_is_not_back_before_the_writes_are() {
     let set =
         ["machine=kv", "reads=0.9", "mode=stale", "rate=1000", "clients=4", "election_timeout=150ms", "delay=1ms"];

@@ -6,6 +6,7 @@ use super::best::{FAILOVER, FLEXIBLE, findings, kinds_of_problems};
 use crate::support::simulated_run::SimulatedRun;
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_median_from_before_a_failover_comes_with_the_latency_after_it() {
     let found = findings(&format!("{FLEXIBLE}faults = [{{ at = '6s', kind = 'kill' }}]"), &[]);
     assert_eq!(found["best"][0]["at"], json!({"phase2": "2"}));
@@ -35,6 +36,7 @@ fn clients_that_cannot_send_the_load_are_named_beside_the_nearest_setting() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn an_availability_of_the_whole_run_comes_with_the_share_that_a_spike_leaves() {
     let config = "name = 'x'
         cluster.transport = 'sim'
@@ -64,6 +66,7 @@ fn a_curve_that_missed_nodes_at_a_light_load_does_not_win() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn an_alternative_avoids_the_last_sacrifice_although_it_ties_with_the_best() {
     let config = "name = 'x'
         cluster = { transport = 'sim', protocol = 'nwr', machine = 'kv', replicas = 5 }

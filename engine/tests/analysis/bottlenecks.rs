@@ -127,6 +127,7 @@ fn the_remedy_names_the_key_that_limits_batches() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn the_bottleneck_is_found_in_any_group_and_the_remedy_names_the_key_in_effect() {
     let shards = format!("{LARGE}\ncluster.replicas = 6\ncluster.groups = 2\ncluster.copies = 3");
     let disks = "disks = [{ replica = 4, disk_bandwidth = '500KB' }, { replica = 5, disk_bandwidth = '500KB' }]";

@@ -28,6 +28,7 @@ struct Reactions {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn each_effect_is_the_same_for_every_reader() {
     hold_against_rows(|code| ["shared_cores", "local_client", "link_limited", "replica_behind"].contains(&code));
 }

@@ -20,6 +20,7 @@ fn a_queue_that_is_still_filling_does_not_win_by_availability() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_timeout_that_deposes_leaders_before_the_fault_does_not_win_by_downtime() {
     let config = "name = 'x'
         cluster = { transport = 'sim', election_timeout = ['30ms', '300ms'], heartbeat = '10ms' }
@@ -31,6 +32,7 @@ fn a_timeout_that_deposes_leaders_before_the_fault_does_not_win_by_downtime() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn of_settings_with_the_same_downtime_one_that_loses_no_command_is_the_best() {
     let config = "name = 'x'
         cluster.transport = 'sim'
@@ -73,6 +75,7 @@ const POLICIES: &str = "name = 'x'
     question.metrics = ['p99']";
 
 #[test]
+#[ignore = "long unless optimised"]
 fn policies_that_all_shed_load_are_ranked_although_a_candidate_collapses_without_rejecting() {
     let best = findings(POLICIES, &[])["best"][0].take();
     assert_eq!((&best["at"], &best["obstacle"]), (&json!({"policy": "rate"}), &Json::Null));
@@ -118,6 +121,7 @@ fn detection_is_compared_in_time_if_the_period_varies() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn stalls_at_the_end_of_a_short_run_miss_the_slo_and_crown_no_protocol() {
     let config = "name = 'x'
         cluster = { transport = 'sim', protocol = ['raft', 'zab'] }
@@ -131,6 +135,7 @@ fn stalls_at_the_end_of_a_short_run_miss_the_slo_and_crown_no_protocol() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_curve_whose_low_rates_have_too_few_commands_says_so() {
     let config = "name = 'x'
         cluster = { transport = 'sim', replicas = 15 }
@@ -175,6 +180,7 @@ fn quorums_that_need_not_overlap_give_up_freshness_and_the_alternative_is_named(
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn the_alternatives_to_stale_reads_are_leases_and_then_reads_that_need_no_clock() {
     let config = "name = 'x'
         cluster = { transport = 'sim', machine = 'kv' }

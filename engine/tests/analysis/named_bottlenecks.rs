@@ -25,6 +25,7 @@ fn a_slow_sync_is_named_by_the_stages_and_the_bottleneck() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn the_disks_part_of_a_commit_is_what_instant_disks_would_save() {
     let light = "network.delay = '2ms'\nload.rate = 500";
     for disks in [
@@ -40,6 +41,7 @@ fn the_disks_part_of_a_commit_is_what_instant_disks_would_save() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_limit_in_flight_is_the_bottleneck_however_long_its_backlog_is() {
     let config = "network.delay = '110ms'\nload = { arrival = 'constant', rate = 1000, in_flight_limit = 137 }";
     let config = &format!("{SIM}run = {{ warmup = '500ms', duration = '2s', repetitions = 1 }}\n{config}");
@@ -52,6 +54,7 @@ fn a_limit_in_flight_is_the_bottleneck_however_long_its_backlog_is() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_sweep_warns_of_the_points_that_a_second_limit_makes_equal() {
     let capped = |config: &str, axis: &str| {
         let mut lines = run(config, &["duration=100ms", "warmup=10ms"]).lines();
@@ -89,6 +92,7 @@ fn tune_tries_one_of_the_candidates_that_the_configs_limit_makes_equal() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn transactions_that_wait_for_each_other_name_their_locks() {
     let config = "name = 'x'
         cluster = { transport = 'sim', machine = 'bank', groups = 4 }

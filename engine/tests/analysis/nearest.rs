@@ -19,6 +19,7 @@ fn an_overloaded_cluster_that_never_came_back_is_called_down() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_timeout_that_meets_the_slo_in_most_elections_is_nearer_than_one_that_never_does() {
     let config = format!("{FAILOVER}question.slo = 'downtime<450ms'");
     let best = findings(&config, &["election_timeout=300ms,460ms", "repetitions=5"])["best"][0].take();
@@ -27,6 +28,7 @@ fn a_timeout_that_meets_the_slo_in_most_elections_is_nearer_than_one_that_never_
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_queue_limit_that_sheds_a_little_less_than_the_nearest_is_named() {
     let config = "name = 'x'
         cluster.transport = 'sim'

@@ -76,6 +76,7 @@ fn try_configs(seeds: std::ops::Range<u64>) -> Vec<&'static str> {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn planted_lies_are_found() {
     const CONFIG: &str = "name = 'x'
         cluster = { transport = 'sim', protocol = ['raft', 'paxos'] }

@@ -8,6 +8,7 @@ use crate::support::set_arguments;
 use crate::support::simulated_run::{CLUSTER, FOLLOWERS_DIE, OPEN, SimulatedRun};
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_fault_that_leaves_too_few_voters_for_an_election_is_a_problem_although_the_leader_survives() {
     let kill = |targets: &str| {
         findings(&format!("{FLEXIBLE}faults = [{{ at = '6s', kind = 'kill', target = {targets} }}]"), &[])
@@ -17,6 +18,7 @@ fn a_fault_that_leaves_too_few_voters_for_an_election_is_a_problem_although_the_
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_client_timeout_at_the_median_latency_is_no_overload() {
     let found = findings(FAILOVER, &["load.timeout=10ms", "delay=4ms", "jitter=1ms", "duration=30s"]);
     let kinds = kinds_of_problems(&found);
@@ -48,6 +50,7 @@ fn a_named_overload_counts_every_listed_rate() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_slow_follower_keeps_p99_and_a_slow_leader_does_not() {
     let config = |target: &str| {
         format!(

@@ -12,6 +12,7 @@ fn candidates(set: &[&str]) -> SimulatedRun {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_limit_in_flight_that_is_compared_is_no_lower_bound() {
     let config = "name = 'x'
         cluster.transport = 'sim'
@@ -106,6 +107,7 @@ fn quorums_within_a_limit_on_stale_reads_are_ranked_by_latency() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_downtime_near_the_usual_latency_of_the_other_setting_does_not_lose() {
     let config = FLEXIBLE
         .replace("question.metrics = ['p50', 'downtime']", "faults = [{ at = '6s', kind = 'kill', target = 1 }]");
@@ -124,6 +126,7 @@ fn settings_that_tie_come_with_the_conditions_of_their_lowest_and_highest_value(
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_median_between_two_regions_decides_nothing() {
     let config = "name = 'x'
         cluster = { transport = 'sim', replicas = 5, leader = ['a', 'b'], election_timeout = '2s' }
@@ -214,6 +217,7 @@ fn a_tie_needs_evidence() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_disturbance_takes_a_winner_away_only_if_it_is_unequal() {
     let busy = json!(["busy_machine: other programs took 80 % of the cores"]);
     for (disturbed, is_decided) in [([4, 4], true), ([0, 2], true), ([0, 3], false)] {

@@ -77,6 +77,7 @@ fn a_downtime_that_only_the_large_side_of_a_partition_meets_says_so() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_share_of_stale_reads_just_below_its_limit_is_a_narrow_margin() {
     let config = "name = 'x'
         cluster = { transport = 'sim', protocol = 'nwr', machine = 'kv' }
@@ -95,6 +96,7 @@ fn a_share_of_stale_reads_just_below_its_limit_is_a_narrow_margin() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_saga_without_anomalies_meets_the_slo_only_by_luck() {
     let config = "name = 'x'
         cluster = { transport = 'sim', machine = 'bank', groups = 3 }

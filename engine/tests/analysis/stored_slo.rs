@@ -60,6 +60,7 @@ fn beside_an_slo_the_line_on_a_bar_reaches_to_the_worst_repetition() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_config_holds_its_slo_and_the_flag_replaces_it() {
     let desk = Desk::new(&format!("{DISKS}question.slo = ['p99<10ms', 'errors<=0']"));
     let judged = |more: &[&str]| {
@@ -85,6 +86,7 @@ fn a_wrong_slo_in_a_config_is_refused_before_the_run() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_curve_leads_with_its_rate_within_the_slo_and_doubts_no_overload_that_it_provoked() {
     let desk = Desk::new(CURVE);
     assert_eq!(desk.run(&["run", "x.toml", "--quiet", "--slo", "p50<20ms"]).code, Some(0));

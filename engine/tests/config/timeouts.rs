@@ -30,6 +30,7 @@ fn elections_behind_a_large_value_are_the_bottleneck() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn the_suggested_timeout_ends_the_elections() {
     for config in [
         LARGE.to_owned(),

@@ -43,18 +43,21 @@ fn lease_reads_do_not_wait_for_the_spacing_of_writes() {
 
 /// The leader is 28 % busy, so M/D/1 gives a wait of 0.1 ms, besides 0.55 ms of work and two round trips.
 #[test]
+#[ignore = "long unless optimised"]
 fn many_clients_do_not_space_their_batches_for_a_leader_that_has_time() {
     let ran = SimulatedRun::of_cluster("cost = { slot = '500us', command = '50us' }", &["rate=500", "clients=1,16,64"]);
     ran.has("/response_ns/mean", 0.8e6..1.05e6);
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn many_clients_fill_a_slot_at_the_leader_as_one_client_does() {
     SimulatedRun::of_protocols(ONE_SLOT, &["clients=1", "formed_by=client"]).has("/completed_per_s", 6100.0..6401.0);
     SimulatedRun::of_protocols(ONE_SLOT, &[]).has("/completed_per_s", 6100.0..6401.0);
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_short_linger_keeps_clients_together_whose_requests_arrive_apart() {
     SimulatedRun::of_protocols(ONE_SLOT, &["protocol=raft", "jitter=10us"]).says("Raise batch.window or batch.linger");
     let ran = SimulatedRun::of_protocols(ONE_SLOT, &["protocol=raft", "jitter=10us", "batch.linger=300us"]);
@@ -62,6 +65,7 @@ fn a_short_linger_keeps_clients_together_whose_requests_arrive_apart() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_slot_keeps_within_its_commands_and_bytes() {
     SimulatedRun::of_protocols(ONE_SLOT, &["protocol=raft", "commands=8"]).has("/cost/commands_per_slot", 8.0..8.01);
     let ran = SimulatedRun::of_protocols(ONE_SLOT, &["protocol=raft", "payload=1000B", "bytes=4200B"]);
@@ -70,6 +74,7 @@ fn a_slot_keeps_within_its_commands_and_bytes() {
 
 /// A command takes 1,032 bytes in a slot. So four followers and this NIC allow 12.5 MB/s / (4 × 1,032 B × 1.05) = 2,880/s.
 #[test]
+#[ignore = "long unless optimised"]
 fn the_leader_gets_each_command_alone_however_slow_it_is() {
     let config = "cluster.replicas = 5\nnetwork.nic = '100Mbit'\nbatch.formed_by = 'leader'\nload.payload = '1000B'";
     for load in [&["rate=4000"][..], &["rate=4000", "in_flight_limit=256"], &["arrival=closed", "outstanding=256"]] {
@@ -82,6 +87,7 @@ fn the_leader_gets_each_command_alone_however_slow_it_is() {
 
 /// The NIC allows 6,100 commands/s in full slots, and 1,800/s in a slot each.
 #[test]
+#[ignore = "long unless optimised"]
 fn a_leader_whose_nic_is_full_fills_its_slots_under_the_default_window() {
     let config = "cluster.replicas = 5\nnetwork.nic = '10Mbit'\nbatch.formed_by = 'leader'\nload.clients = 4
         run = { warmup = '1s', duration = '1s' }\n";
@@ -100,6 +106,7 @@ fn a_client_takes_no_slow_disk_for_an_outage() {
 
 /// Full batches of ZAB take 100 us for each command, and 26 frames for 64 of them: 7,100 commands/s, if no frame serves two.
 #[test]
+#[ignore = "long unless optimised"]
 fn a_cpu_is_not_saturated_by_the_acknowledgements_of_partial_batches() {
     let config = "cluster.replicas = 9\nnetwork.delay = '1ms'\ncost = { frame = '100us', command = '100us' }
         load.clients = 4\nrun = { warmup = '500ms', duration = '1s' }";
@@ -110,6 +117,7 @@ fn a_cpu_is_not_saturated_by_the_acknowledgements_of_partial_batches() {
 
 /// Each replica applies the commands of all three groups, which takes 70 % of its CPU.
 #[test]
+#[ignore = "long unless optimised"]
 fn a_cpu_is_not_saturated_by_the_partial_batches_of_other_groups() {
     let config = "cluster.groups = 3\ncost = { slot = '500us', command = '100us' }\nload.rate = 7000
         run = { warmup = '500ms', duration = '1s' }";

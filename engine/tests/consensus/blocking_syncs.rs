@@ -14,6 +14,7 @@ fn one_slow_sync(replicas: &str, extra: &str, set: &[&str]) -> SimulatedRun {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_leader_is_deposed_by_a_sync_that_outlasts_the_timeout() {
     for set in [&[][..], &["groups=3"], &["replicas=5", "relays=tree:2"], &["formed_by=leader"]] {
         one_slow_sync("0", "700ms", set).has("/elections/won", 1.0..2.0);
@@ -35,6 +36,7 @@ fn by_default_the_followers_commit_without_a_slow_leader() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_leader_steps_down_if_a_majority_waits_for_longer_than_the_timeout() {
     one_slow_sync("[1, 2]", "700ms", &[]).has("/elections/won", 1.0..2.0);
     one_slow_sync("1", "700ms", &[]).has("/elections/won", 0.0..1.0);

@@ -57,6 +57,7 @@ fn a_majority_without_two_thirds_of_the_weight_is_named_as_no_quorum() {
 
 /// In this seed three of six validators are left, and one of them is locked. Its next turn to propose comes eleven rounds later.
 #[test]
+#[ignore = "long unless optimised"]
 fn the_simulator_waits_for_the_turn_of_the_only_locked_validator() {
     let said = Desk::new("").run(&["sim", "--protocol", "tendermint", "--seed", "19688728822281"]);
     assert_eq!(said.code, Some(0), "{said:?}");

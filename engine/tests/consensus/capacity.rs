@@ -125,6 +125,7 @@ fn a_send_is_charged_for_each_peer_of_a_turn_and_a_command_for_each_replica() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn leader_and_followers_apply_commands_at_the_same_time() {
     let ran = run("", &[&["command=200us", "rate=4000,6000"]]);
     assert_eq!(stored(&ran).iter().filter(|line| line["limit"]["resource"] == "cpu").count(), 1, "{:?}", ran.answer);

@@ -38,6 +38,7 @@ fn in_order(ran: &SimulatedRun) -> Vec<Json> {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn throughput_grows_with_the_cores_if_the_cpu_is_the_bottleneck() {
     for (line, cores) in
         in_order(&SimulatedRun::of(SATURATED, &["cost.command=200us", "duration=4s"])).iter().zip([1, 2, 4])
@@ -52,17 +53,20 @@ fn throughput_grows_with_the_cores_if_the_cpu_is_the_bottleneck() {
 
 /// A replica receives each value once: 12.5 MB/s hold 11,300 values of 1 KiB with their headers.
 #[test]
+#[ignore = "long unless optimised"]
 fn the_cores_of_a_replica_share_its_nic() {
     assert_shared(&SimulatedRun::of(SATURATED, &["nic=100Mbit", "duration=3s"]), "card", 10_300.0..11_500.0);
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn the_cores_of_a_replica_share_the_bandwidth_of_its_disk() {
     assert_shared(&SimulatedRun::of(SATURATED, &["disk_bandwidth=10MB", "duration=4s"]), "disk", 8_900.0..10_200.0);
 }
 
 /// Each of three leaders sends a third of the values over its link to a follower.
 #[test]
+#[ignore = "long unless optimised"]
 fn the_cores_of_two_replicas_share_the_link_between_them() {
     let config = format!("{SATURATED}links = [{{ from = 'replicas', to = 'replicas', bandwidth = '4MB' }}]");
     assert_shared(&SimulatedRun::of(&config, &["duration=3s"]), "link", 10_500.0..11_700.0);
@@ -75,6 +79,7 @@ fn a_load_that_is_left_open_does_not_flood_a_narrow_nic() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn the_advice_names_the_cores_only_where_more_would_help() {
     let remedy = |set: &[&str]| {
         let ran = SimulatedRun::of(SATURATED, &[&["cost.command=200us", "cores=3", "outstanding=256"], set].concat());
@@ -89,12 +94,14 @@ fn the_advice_names_the_cores_only_where_more_would_help() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn replicas_catch_up_after_their_links_have_lost_packets() {
     let config = format!("{LIGHT}faults = [{{ at = '200ms', kind = 'loss', loss = 0.1, for = '500ms' }}]");
     SimulatedRun::of(&config, &["cores=1,2"]).has("/faults/0/catch_up_ns", 0.0..1.5e9);
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_fault_hits_every_core_of_its_replica() {
     for kind in ["kill", "pause", "power-off", "isolate"] {
         let config = format!("{LIGHT}faults = [{{ at = '500ms', kind = '{kind}', target = 1 }}]");
@@ -110,6 +117,7 @@ fn a_fault_hits_every_core_of_its_replica() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_cluster_has_a_majority_of_its_replicas_and_not_of_their_cores() {
     let voters = |target: &str| {
         let config = format!("{LIGHT}faults = [{{ at = '500ms', kind = 'kill', target = {target}, for = '1s' }}]");
@@ -139,6 +147,7 @@ const TWELVE_GROUPS: &str = "name = 'cores'
 
 /// A slot needs two appends and two acknowledgements, and heartbeats add a few messages.
 #[test]
+#[ignore = "long unless optimised"]
 fn cores_and_copies_change_no_count_per_slot() {
     let layouts: [&[&str]; 4] =
         [&["cores=1"], &["cores=4"], &["replicas=12", "copies=3"], &["replicas=5", "copies=3", "cores=2"]];
@@ -152,6 +161,7 @@ fn cores_and_copies_change_no_count_per_slot() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn the_rollbacks_and_the_log_of_a_replica_are_those_of_all_its_cores() {
     let config = format!("{TWELVE_GROUPS}faults = [{{ at = '200ms', kind = 'split', target = 0, for = '1s' }}]");
     let lines = in_order(&SimulatedRun::of(&config, &["cores=[1,4]", "duration=2s"]));

@@ -9,12 +9,14 @@ use crate::support::tries;
 const SLOW: &str = "network.delay = '12ms'\ncost.command = '400us'\nrun = { warmup = '1s', duration = '2s' }\n";
 
 #[test]
+#[ignore = "long unless optimised"]
 fn at_four_fifths_of_a_cpu_the_tail_latency_stays_near_the_round_trip() {
     SimulatedRun::of_protocols(SLOW, &["rate=2000"]).has("/response_ns/p99", 24e6..45e6);
 }
 
 /// A command takes 60 us for its frames, and 400 us to apply.
 #[test]
+#[ignore = "long unless optimised"]
 fn an_overloaded_leader_keeps_its_max_throughput() {
     let ran = SimulatedRun::of_protocols(SLOW, &["protocol=raft", "rate=8000", "commands=1", "frame=20us"]);
     ran.has("/completed_per_s", 2050.0..2175.0);

@@ -15,6 +15,7 @@ fn a_read_takes_one_round_trip_at_the_leader_and_two_at_a_follower() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_closed_connection_shortens_the_failover_of_all_protocols_or_of_none() {
     let config =
         "load.rate = 500\nrun = { warmup = '100ms', duration = '1s' }\nfaults = [{ at = '100ms', kind = 'kill' }]";

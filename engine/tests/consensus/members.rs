@@ -12,6 +12,7 @@ const STEADY: &str = "name = 'steady'
     run = { warmup = '100ms', duration = '2s' }\n";
 
 #[test]
+#[ignore = "long unless optimised"]
 fn every_change_is_committed_and_new_members_catch_up() {
     let story = Story::checked("members", &["transport=sim", "rate=500", "repetitions=1", "delay=5ms"]);
     story.says("Change: ");

@@ -31,6 +31,7 @@ fn with_fault(fault: &str, set: &[&str]) -> SimulatedRun {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn idle_latency_is_that_of_the_route_to_a_quorum() {
     let ran = SimulatedRun::of_protocols(NETWORK, &[TOPOLOGIES, "replicas=9", "arrival=constant", "rate=70"]);
     assert_near(&by_topology(&ran, "/response_ns/p50"), &[1064e3, 1295e3, 1814e3, 1293e3, 1304e3].repeat(3), 0.02);
@@ -53,6 +54,7 @@ fn overload_changes_no_route() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_chain_bypasses_a_killed_relay_at_once_and_a_silent_one_before_an_election() {
     for (fault, downtime) in [
         ("kind = 'kill', target = 1", 0.0..50e6),
@@ -115,6 +117,7 @@ fn a_relay_in_each_region_leaves_one_copy_for_each() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn the_bottleneck_may_be_a_relay_or_the_leaders_receiving_side() {
     // The leader is alone in its region, so that one relay serves all others.
     let remote = ["relays=regions", "round_trips=a-b 1ms", "network.regions=a+b+b+b+b"];

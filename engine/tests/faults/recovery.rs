@@ -46,6 +46,7 @@ const SLOW_DISK: &str = "cost = { sync = '500us', disk_bandwidth = '20MB' }\nloa
     disks = [{ replica = 2, disk_bandwidth = '3MB' }]\n";
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_follower_whose_disk_cannot_keep_up_is_behind() {
     for line in SimulatedRun::of_protocols(SLOW_DISK, &["rate=[250,750]", "duration=1s"]).lines() {
         let is_warned = line["warnings"].to_string().contains("check that replica and its disk");

@@ -93,6 +93,7 @@ fn compare_leaves_out_rounds_of_different_lengths() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_slower_rumor_is_no_cheaper() {
     let gossip = "interest = 'blind', k = 3, fanout = 2, trials = 5, updates_per_second = 10";
     let desk = desk("transport = 'population', nodes = 200", gossip, "run.repetitions = 6");
@@ -195,6 +196,7 @@ fn a_stated_rate_of_updates_beyond_the_nic_is_a_problem() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn updates_that_share_messages_save_cpu_time() {
     let rest = "load = { stream = true, rate = 500, arrival = 'constant' }
 run.duration = '2s'";

@@ -278,6 +278,7 @@ fn a_few_large_values_at_the_end_of_a_short_run_are_no_overload() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn the_writes_of_all_groups_fill_the_link_to_a_clients_entry() {
     let lines = "cluster.machine = 'kv'\nreads.mode = 'index'\nnetwork.bandwidth = '4MB'
         load = { rate = 1_600, payload = '8KiB', reads = 0.5, keys = 'uniform:50' }";
@@ -289,6 +290,7 @@ fn the_writes_of_all_groups_fill_the_link_to_a_clients_entry() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn waits_behind_large_values_after_a_fault_do_not_prolong_its_recovery() {
     let lines = "cluster.machine = 'kv'\nbatch.formed_by = 'leader'\ncost.sync = '5ms'\nrun.seed = 60028
         load = { rate = 61, payload = '95% 1KiB + 5% 32KiB', reads = 0.5, keys = 'zipf:200:0.9' }
@@ -338,6 +340,7 @@ const FULL_NICS: &str =
     "cluster.groups = 3\nbatch.commands = 1\nload = { rate = 5_000, payload = '4KiB', clients = 3 }";
 
 #[test]
+#[ignore = "long unless optimised"]
 fn an_overload_counts_although_the_cluster_speeds_up_once_the_load_ends() {
     let set = ["protocol=raft", "window=64", "nic=100Mbit", "delay=1ms", "warmup=500ms", "duration=2s"];
     let ran = SimulatedRun::of_protocols(FULL_NICS, &set);
@@ -346,6 +349,7 @@ fn an_overload_counts_although_the_cluster_speeds_up_once_the_load_ends() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_window_is_not_the_bottleneck_if_groups_share_a_full_nic() {
     let set = ["protocol=raft", "window=8", "nic=100Mbit", "delay=1ms", "warmup=500ms", "duration=2s"];
     assert_eq!(SimulatedRun::of_protocols(FULL_NICS, &set).lines()[0]["limit"]["name"], "a leader's NIC");
@@ -360,6 +364,7 @@ fn a_window_that_waits_for_two_syncs_comes_before_a_nic_with_room() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_client_at_its_limit_in_flight_does_not_pace_its_batches_as_well() {
     let lines =
         "network.nic = '100Mbit'\ncost.sync = '1ms'\nload = { rate = 8_000, payload = '1KiB', in_flight_limit = 20 }";
@@ -372,6 +377,7 @@ fn a_client_at_its_limit_in_flight_does_not_pace_its_batches_as_well() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn throughput_is_not_back_while_one_group_in_five_is_down() {
     let lines =
         "cluster.replicas = 5\ncluster.groups = 5\ncost.sync = '5ms'\nstorage.blocking = true\nbatch.commands = 8
@@ -383,6 +389,7 @@ fn throughput_is_not_back_while_one_group_in_five_is_down() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_replica_that_leads_all_groups_is_told_to_share_them() {
     let lines =
         "cluster.replicas = 5\ncluster.groups = 5\nload = { arrival = 'closed', payload = '4KiB', clients = 5 }\n";

@@ -102,6 +102,7 @@ fn reports_that_wait_behind_forwarded_batches_cause_no_reroute() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_stall_after_a_burst_of_losses_names_the_bursts_and_not_an_idle_nic() {
     let lines = "cluster.relays = 'rotating:3'\nbatch.commands = 256\nload = { rate = 499, payload = '8KiB' }
         network = { delay = '250us', client_loss = 0.001, loss_burst = 4, nic = '100Mbit' }\nrun.seed = 37396";
@@ -217,6 +218,7 @@ fn a_short_fault_does_not_explain_followers_that_stay_out_of_the_routes() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn a_broken_link_explains_direct_copies_until_its_ends_relay_again() {
     let lines = "cluster.relays = 'chain'\ncluster.election_timeout = '1s'\nload.rate = 100
         faults = [{ at = '1s', kind = 'cut', from = 1, to = 2, for = '500ms' }]";
@@ -228,6 +230,7 @@ fn a_broken_link_explains_direct_copies_until_its_ends_relay_again() {
 }
 
 #[test]
+#[ignore = "long unless optimised"]
 fn an_acceptor_that_has_caught_up_gets_accepts_again() {
     let lines = "cluster.relays = 'tree:2'\nbatch.window = 4\nload.rate = 1_000
         faults = [{ at = '500ms', kind = 'isolate', target = 'follower', for = '60ms' }]";
