@@ -84,7 +84,8 @@ fn builds_in_turn_and_processes_take_a_bundled_config() {
     }
 
     let desk = Desk::new("");
-    let processes = ["--set", "placement=processes", "--set", "transport=tokio-tcp", "--point", "1"];
+    let processes =
+        ["--set", "placement=processes", "--set", "transport=tokio-tcp", "--point", "1", "--set", "budget=1s"];
     let said = desk.run(
         &[&["run", "quickstart", "--quiet"], &SHORT[2..], &processes, &support::set_arguments(support::PATIENT)]
             .concat(),

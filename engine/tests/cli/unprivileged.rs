@@ -28,7 +28,8 @@ const GOSSIP: &str = "name = 'gossip'\ncluster = { protocol = 'gossip', nodes = 
 
 /// A load that half a core of a busy machine can answer.
 fn load() -> Vec<&'static str> {
-    let light = ["run.warmup=20ms", "load.rate=2000", "until_answered=20"];
+    // The quickstart polls, and on a busy machine it would repeat its points for its whole budget.
+    let light = ["run.warmup=20ms", "load.rate=2000", "until_answered=20", "run.budget=1s"];
     [vec!["run", "x.toml"], set_arguments(PATIENT), set_arguments(&light)].concat()
 }
 
