@@ -5,7 +5,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 tools=$PWD/target/consumers
 [ -x "$tools/bin/python3" ] || python3 -m venv "$tools"
-"$tools/bin/pip" install --quiet --disable-pip-version-check \
+"$tools/bin/pip" install --quiet --no-compile --disable-pip-version-check \
     hdrhistogram==0.10.8 prometheus_client==0.26.0 apache-otava==0.8.0 jsonschema==4.26.0 pandas==2.3.3
 if ! [ -x "$tools/bin/promtool" ]; then
     cd "$tools"
