@@ -81,6 +81,34 @@ fn assert_layered(folder: &str, layers: &[&str]) {
     }
 }
 
+/// The folders of `cluster/`, lowest layer first. Its `mod.rs` describes them.
+const CLUSTER_LAYERS: [&str; 8] =
+    ["reports", "nodes", "faults", "real", "virtual_time", "conductor", "measured", "counting"];
+
+#[test]
+fn each_folder_of_the_cluster_imports_only_from_those_below() {
+    let place = |name: &str| CLUSTER_LAYERS.iter().position(|layer| *layer == name);
+    for (path, text) in sources() {
+        let Some(inside) = path.strip_prefix("engine/harness/src/cluster/") else { continue };
+        if inside == "mod.rs" {
+            continue;
+        }
+        let folder = inside.split('/').next().unwrap_or_default().trim_end_matches(".rs");
+        let own = place(folder).unwrap_or_else(|| panic!("{path}: add `{folder}` to CLUSTER_LAYERS"));
+        let to_cluster = "super::".repeat(inside.trim_end_matches("/mod.rs").split('/').count());
+        for Import { path: import, .. } in imports(&text) {
+            let Some(rest) = import.strip_prefix("crate::cluster::").or(import.strip_prefix(&to_cluster)) else {
+                continue;
+            };
+            let other = place(rest.split("::").next().unwrap_or_default());
+            assert!(
+                other.is_some_and(|other| other <= own),
+                "{path} imports `{import}`: see CLUSTER_LAYERS for the order"
+            );
+        }
+    }
+}
+
 /// The folders that `registry/` imports: the families, and the types in their descriptions.
 const IMPORTED_BY_REGISTRY: &[&str] =
     &["bundled", "check", "cluster", "diagnosis", "families", "figures", "results", "runner", "spec", "trials"];

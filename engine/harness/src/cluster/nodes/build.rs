@@ -395,7 +395,7 @@ impl ReplicaWithLog {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::RecordOptions;
+    use crate::cluster::nodes::setup::RecordOptions;
     use crate::spec::Spec;
 
     #[test]
