@@ -11,7 +11,7 @@ use serde_json::{Value as Json, json};
 use crate::support::desk::{Desk, whole};
 use crate::support::repository::root;
 
-const RELEASES: [&str; 5] = ["18ab0b5", "6e15524", "eb3fa8a7", "66119bac", "5c166de9"];
+const RELEASES: [&str; 6] = ["18ab0b5", "6e15524", "eb3fa8a7", "66119bac", "5c166de9", "2aa23cff"];
 
 fn stored(folder: &str) -> PathBuf {
     root().join("engine/tests/data/released").join(folder)

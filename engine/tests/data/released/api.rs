@@ -5633,3 +5633,27 @@ mod implement {
         fn counters(&self) -> Counters { loop {} }
     }
 }
+const _: fn() = || { use quorumbench_protocols::io::Leadership as _; };
+const _: fn() = || { if let quorumbench_protocols::io::Leadership::None { .. } = any::<&quorumbench_protocols::io::Leadership>() {} };
+const _: fn() = || { if let quorumbench_protocols::io::Leadership::Leads { .. } = any::<&quorumbench_protocols::io::Leadership>() {} };
+const _: fn() = || { if let quorumbench_protocols::io::Leadership::Follows { .. } = any::<&quorumbench_protocols::io::Leadership>() {} };
+const _: fn() = || { let _: quorumbench_protocols::wire::PeerSet = quorumbench_protocols::io::Leadership::peers(any::<quorumbench_protocols::io::Leadership>()); };
+const _: fn() = || { use quorumbench_protocols::multipaxos::message::PreVote as _; };
+const _: fn() = || { if let quorumbench_protocols::multipaxos::message::PreVote::Request { .. } = any::<&quorumbench_protocols::multipaxos::message::PreVote>() {} };
+const _: fn() = || { if let quorumbench_protocols::multipaxos::message::PreVote::Grant { .. } = any::<&quorumbench_protocols::multipaxos::message::PreVote>() {} };
+const _: fn() = || { let _: Option<quorumbench_protocols::multipaxos::message::PreVote> = quorumbench_protocols::multipaxos::message::PreVote::of_head(any::<&quorumbench_protocols::wire::Head>()); };
+const _: fn() = || { use quorumbench_protocols::Leadership as _; };
+const _: fn() = || { use quorumbench_transports::ConnectionStats as _; };
+const _: fn() = || { let _: &quorumbench_protocols::wire::NodeId = &any::<&quorumbench_transports::ConnectionStats>().peer; };
+const _: fn() = || { let _: &u64 = &any::<&quorumbench_transports::ConnectionStats>().round_trip_ns; };
+const _: fn() = || { let _: &u64 = &any::<&quorumbench_transports::ConnectionStats>().min_round_trip_ns; };
+const _: fn() = || { let _: &u64 = &any::<&quorumbench_transports::ConnectionStats>().congestion_window; };
+const _: fn() = || { let _: &u64 = &any::<&quorumbench_transports::ConnectionStats>().packet_bytes; };
+const _: fn() = || { let _: &u64 = &any::<&quorumbench_transports::ConnectionStats>().sent_bytes; };
+const _: fn() = || { let _: &u64 = &any::<&quorumbench_transports::ConnectionStats>().sent_packets; };
+const _: fn() = || { let _: &u64 = &any::<&quorumbench_transports::ConnectionStats>().received_packets; };
+const _: fn() = || { let _: &u64 = &any::<&quorumbench_transports::ConnectionStats>().retransmits; };
+const _: fn() = || { let _: &Option<u64> = &any::<&quorumbench_transports::ConnectionStats>().timeouts; };
+const _: fn() = || { let _: &bool = &any::<&quorumbench_transports::ConnectionStats>().has_backlog; };
+const _: fn() = || { let _: &u64 = &any::<&quorumbench_transports::ConnectionStats>().receiver_limited_ns; };
+const _: fn() = || { let _: &u64 = &any::<&quorumbench_transports::ConnectionStats>().send_buffer_limited_ns; };
