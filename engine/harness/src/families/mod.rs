@@ -1,4 +1,4 @@
-//! The families of protocols, a folder each. Only the registry and the released names import them.
+//! The families of protocols, a folder each. Only the registry, the released names and the exports in `lib.rs` import them.
 
 mod byzantine;
 mod chains;

@@ -7,6 +7,10 @@
 //! | `described/` | the adapter of a system that a TOML file describes, and the parser of that file |
 //! | `cluster/` | starts or finds the members, runs the trial, and carries the clients' commands to them |
 //! | the other files | the rules, results and check that all systems share |
+//!
+//! Lower layers have only what they need to read a config and to carry a report: `spec/derived/systems.rs`,
+//! `spec/faults/systems.rs`, `spec/parsing/description_file.rs`, `cluster/reports/system.rs`, and `SystemInfo` in the registry. The
+//! option `--system` is in `engine/src/run/systems.rs`, and the tests are in `engine/tests/systems/`.
 
 pub(crate) mod adapter;
 mod check;
