@@ -9,8 +9,9 @@ use support::desk::PROGRAM;
 use support::repository::{code_of, is_rust, root, sources, tracked};
 
 const MAX_LINES: usize = 600;
-/// The files that may contain `unsafe` code, because they call the kernel directly.
-const KERNEL: [&str; 7] = [
+/// The files that may contain `unsafe` code, because they call the kernel or the allocator directly.
+const KERNEL: [&str; 8] = [
+    "engine/src/run/allocator.rs",
     "transports/src/quic/receive.rs",
     "transports/src/statistics.rs",
     "transports/src/tun.rs",
