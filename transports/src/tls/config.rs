@@ -75,19 +75,21 @@ pub(super) fn server_name(id: NodeId) -> ServerName<'static> {
     ServerName::try_from(name(id)).expect("a node's name is a DNS name")
 }
 
-/// Returns a provider with one cipher, so that there is nothing to negotiate.
+/// Returns a provider that prefers one cipher. All nodes prefer the same, so that is the one that they use.
 ///
 /// The provider is *ring*. Measured against aws-lc-rs (AES-128-GCM, the best of 40 rounds on an AMD EPYC with VAES), to seal
 /// 128 B takes 109 against 130 ns, 1452 B 282 against 291, 16 KiB 1680 against 1438; `ChaCha20` takes the same. Most
 /// packets of a protocol are short, and aws-lc-rs takes minutes to build.
 #[allow(deprecated, reason = "ring lacks post-quantum key exchange, which changes no packet after the handshake")]
 fn provider(cipher: Cipher) -> CryptoProvider {
-    let suite = match cipher {
-        Cipher::Aes128Gcm => cipher_suite::TLS13_AES_128_GCM_SHA256,
-        Cipher::ChaCha20 => cipher_suite::TLS13_CHACHA20_POLY1305_SHA256,
+    let aes = cipher_suite::TLS13_AES_128_GCM_SHA256;
+    let cipher_suites = match cipher {
+        Cipher::Aes128Gcm => vec![aes],
+        // QUIC's Initial packets always use AES (RFC 9001, section 5), and rustls takes it from this list.
+        Cipher::ChaCha20 => vec![cipher_suite::TLS13_CHACHA20_POLY1305_SHA256, aes],
     };
     // Releases of rustls differ in the group that they prefer, and so in the time of a handshake.
-    CryptoProvider { cipher_suites: vec![suite], kx_groups: vec![kx_group::X25519], ..ring::default_provider() }
+    CryptoProvider { cipher_suites, kx_groups: vec![kx_group::X25519], ..ring::default_provider() }
 }
 
 pub(crate) fn invalid(error: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> io::Error {

@@ -138,7 +138,7 @@ mod tests {
     use std::io::{Read, Write};
 
     use quorumbench_protocols::NodeId;
-    use rustls::ServerConnection;
+    use rustls::{CipherSuite, ServerConnection};
 
     use super::super::config::Configs;
     use super::super::handshake::Handshake;
@@ -157,6 +157,13 @@ mod tests {
         }
         let (secrets, schedule) = ours.finish(NodeId(0)).expect("node 0");
         (RecordLayer::new(secrets, schedule).expect("a known cipher"), theirs)
+    }
+
+    #[test]
+    fn a_session_has_the_configured_cipher() {
+        let negotiated = |cipher| session(cipher).1.negotiated_cipher_suite().map(|suite| suite.suite());
+        assert_eq!(negotiated(Cipher::Aes128Gcm), Some(CipherSuite::TLS13_AES_128_GCM_SHA256));
+        assert_eq!(negotiated(Cipher::ChaCha20), Some(CipherSuite::TLS13_CHACHA20_POLY1305_SHA256));
     }
 
     fn sent(server: &mut ServerConnection) -> Payload {
