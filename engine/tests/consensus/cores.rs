@@ -163,10 +163,16 @@ fn cores_and_copies_change_no_count_per_slot() {
 #[test]
 #[ignore = "long unless optimised"]
 fn the_rollbacks_and_the_log_of_a_replica_are_those_of_all_its_cores() {
-    let config = format!("{TWELVE_GROUPS}faults = [{{ at = '200ms', kind = 'split', target = 0, for = '1s' }}]");
-    let lines = in_order(&SimulatedRun::of(&config, &["cores=[1,4]", "duration=2s"]));
-    for place in ["/split/small/rolled_back", "/split/small/uncommitted", "/others_kept_bytes"] {
-        let [one, four] = [0, 1].map(|at| lines[at]["faults"][0].pointer(place).and_then(Json::as_f64).expect(place));
-        assert!(one > 0.0 && (0.8..1.25).contains(&(four / one)), "{place}: {one} and {four}");
+    // The log is judged in a pause, because in a partition it grows with the time that elections happen to take.
+    for (kind, places) in
+        [("split", &["/split/small/rolled_back", "/split/small/uncommitted"][..]), ("pause", &["/others_kept_bytes"])]
+    {
+        let config = format!("{TWELVE_GROUPS}faults = [{{ at = '200ms', kind = '{kind}', target = 0, for = '1s' }}]");
+        let lines = in_order(&SimulatedRun::of(&config, &["cores=[1,4]", "duration=2s"]));
+        for place in places {
+            let [one, four] =
+                [0, 1].map(|at| lines[at]["faults"][0].pointer(place).and_then(Json::as_f64).expect(place));
+            assert!(one > 0.0 && (0.8..1.25).contains(&(four / one)), "{place}: {one} and {four}");
+        }
     }
 }
