@@ -15,6 +15,7 @@
 //! | `real` | threads and processes on a real transport |
 //! | `virtual_time` | the same nodes, driven by a queue of events |
 //! | `conductor`, `measured` | leads a cluster through its phases, and sums up its reports |
+//! | [`counting`] | counts the instructions of a point in virtual time |
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;

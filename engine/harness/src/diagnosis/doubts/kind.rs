@@ -140,14 +140,17 @@ pub(crate) const fn found(code: &'static str, source: Source) -> WarningKind {
 }
 
 impl WarningKind {
+    /// Sets the rule, which each repetition of a point with commands is checked against.
     pub(crate) const fn raised_by(self, rule: Rule) -> Self {
         Self { rule: Some(rule), ..self }
     }
 
+    /// Sets the effect on a point, and the words beside its figures. Without this, a warning is a note.
     pub(crate) const fn marks(self, severity: WarningSeverity, mark: &'static str) -> Self {
         Self { severity, mark, ..self }
     }
 
+    /// Lets candidates compare if each has at least half as much of it.
     pub(crate) const fn unless_shared(self) -> Self {
         Self { compares_if_shared: true, ..self }
     }
@@ -164,6 +167,7 @@ impl WarningKind {
         Self { reaches, ..self }
     }
 
+    /// Makes it a problem that an answer names, after these words.
     pub(crate) const fn told(self, head: &'static str) -> Self {
         Self { telling: Telling::First(head), ..self }
     }
@@ -192,6 +196,7 @@ impl WarningKind {
         Self { is_noise: true, ..self }
     }
 
+    /// Names the faults that explain it.
     pub(crate) const fn after(self, follows_from: fn(&FaultLine) -> bool) -> Self {
         Self { follows_from, ..self }
     }

@@ -1,5 +1,5 @@
 //! The table of warnings. A row with a rule stands beside that rule in `rules/`, and families add their own rows. The rows that are
-//! written out here are raised by the released `Warning`, or found in stored lines.
+//! written out here have no rule: they describe a variant of the enum `Warning` in `warnings.rs`, or are found in stored lines.
 
 use quorumbench_node::measure::Effect;
 use serde_json::Value as Json;

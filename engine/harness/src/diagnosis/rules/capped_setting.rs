@@ -1,4 +1,4 @@
-//! Values of a sweep that a second limit makes the same cluster.
+//! A sweep whose values give the same cluster, because a second limit caps them all.
 
 use crate::diagnosis::doubts::{Repetition, WarningKind, warning};
 use crate::spec::Cap;

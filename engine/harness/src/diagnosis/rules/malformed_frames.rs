@@ -1,4 +1,4 @@
-//! The one disturbance of connections that no fault explains.
+//! Frames that a node could not read. Faults explain lost connections, but never these, so they have a warning of their own.
 
 use crate::diagnosis::doubts::{Repetition, WarningKind, warning};
 use crate::diagnosis::warnings::{Warning, disturbed};

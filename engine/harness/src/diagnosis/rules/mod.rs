@@ -1,5 +1,7 @@
-//! Warnings that any protocol with commands can get. A file has a warning's row, its rule and its test, and
-//! `doubts/table.rs` lists the row. A family keeps its own in the same form.
+//! Warnings about points with commands. A file has a warning's row and its rule, and `doubts/table.rs` lists the row. A family keeps
+//! its own warnings in the same form.
+//!
+//! The test of a new rule stands in its file too, if a short simulation can provoke it. The others are in `engine/tests/`.
 
 pub(crate) mod capped_setting;
 pub(crate) mod check;

@@ -4,13 +4,14 @@
 //! |---|---|
 //! | `adapter/` | the contract that a system implements ([`System`], [`SystemSession`]), and the connections to its members |
 //! | `etcd/`, `zookeeper/` | the built-in adapters |
-//! | `described/` | the adapter of a system that a TOML file describes, and the parser of that file |
-//! | `cluster/` | starts or finds the members, runs the trial, and carries the clients' commands to them |
+//! | `described/` | a system that a TOML file describes: that file's parser (`parse.rs`), the members' commands (`description.rs`), the wire protocols (`lines.rs`, `http/`), and its own `warnings.rs` |
+//! | `cluster/` | starts the members (`members.rs`, `formation.rs`) or finds them (`attach.rs`), runs a description's trial (`trial.rs`), and carries the clients' commands to them (`gateway.rs`) |
 //! | the other files | the rules, results and check that all systems share |
 //!
-//! Lower layers have only what they need to read a config and to carry a report: `spec/derived/systems.rs`,
-//! `spec/faults/systems.rs`, `spec/parsing/description_file.rs`, `cluster/reports/system.rs`, and `SystemInfo` in the registry. The
-//! option `--system` is in `engine/src/run/systems.rs`, and the tests are in `engine/tests/systems/`.
+//! Lower layers read a system's config and carry its report, in `spec/derived/systems.rs`, `spec/faults/systems.rs`,
+//! `spec/parsing/description_file.rs`, `cluster/reports/system.rs`, and `SystemInfo` in the registry. The rules for its
+//! bottlenecks are with all others, in `diagnosis/bottleneck/in_flight.rs`. The option `--system` is in
+//! `engine/src/run/systems.rs`, and the tests are in `engine/tests/systems/`.
 
 pub(crate) mod adapter;
 mod check;
