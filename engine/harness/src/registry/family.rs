@@ -59,7 +59,7 @@ pub struct Family {
     pub(crate) results: &'static [&'static ResultKind],
     /// The trade-off between time and cost in those results.
     pub(crate) trade_off: Option<TradeOff>,
-    /// Its warnings with their rules, its losses and its violations.
+    /// The rows of its warnings, with their rules, and of its losses and violations.
     pub(crate) warning_kinds: &'static [WarningKind],
     /// The figures of an answer without a question, where a point has any of its `tables`.
     pub main: &'static [&'static str],

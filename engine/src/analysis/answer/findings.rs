@@ -132,7 +132,7 @@ impl Slo {
 /// The result of one rule in `remarks/`.
 #[derive(Debug)]
 pub(super) struct Remark {
-    /// Its sentences; none if the rule does not apply.
+    /// The sentences; none if the rule does not apply.
     pub(super) texts: Vec<String>,
     /// True for a remark on the SLO that opens `Best` instead, if the answer has that line.
     pub(super) opens_best: bool,

@@ -1,4 +1,4 @@
-//! What nodes and the conductor tell each other: orders and events while a point runs, and the nodes' measurements afterwards.
+//! Messages between the nodes and the conductor: orders and events while a point runs, and the nodes' measurements afterwards.
 
 pub(crate) mod connections;
 pub(crate) mod control;

@@ -6,14 +6,14 @@ use crate::host::disk::Disk;
 use crate::results::PointRecord;
 use crate::spec::{Point, Run, Spec};
 
-/// One repetition of a point with commands, before it is stored.
+/// A repetition of a point with commands, before it is stored.
 #[doc(hidden)]
 pub struct Repetition<'a> {
     pub spec: &'a Spec,
     pub point: &'a Point,
     pub run: Run,
     pub measured: &'a Measured,
-    /// Its results. Rules see only the released warnings in it, so that none depends on the order in which they run.
+    /// The results. Rules see only the released warnings in them, so that none depends on the order in which they run.
     pub record: PointRecord,
     /// The disk of the replicas' logs, if it is a real one.
     pub disk: Option<&'a Disk>,
