@@ -126,6 +126,9 @@ fn no_key_vanishes_on_any_transport() {
         ("gossip", "sim", ""),
         ("gossip", "sim", "gossip.view = 'partial'\n"),
         ("gossip", "tokio-tcp", ""),
+        ("gossip", "sim", "gossip.style = 'eager-push'\n"),
+        ("gossip", "sim", "gossip.interest = 'blind'\ngossip.exchange = 'push'\nload.stream = true\n"),
+        ("etcd", "tcp", "etcd.endpoints = '127.0.0.1:1'\n"),
     ];
     let protocols = crate::spec::ProtocolName::all().iter().filter(|protocol| !protocol.is_guest());
     let mut bases = bases.map(|(protocol, transport, more)| (protocol, transport, more.to_owned())).to_vec();
