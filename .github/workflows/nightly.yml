@@ -15,7 +15,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [units, assertions, searches, seeds, sweeps, laws, hosts, systems, examples, netem, figures, verdicts, fuzz, stalls, release, audit]
+        part: [units, assertions, searches, seeds, sweeps, laws, hosts, systems, stores, examples, netem, figures, verdicts, fuzz, stalls, release, audit]
     steps:
       - uses: actions/checkout@v5
       - run: rustup toolchain install 1.95.0 --profile minimal --component clippy && rustup default 1.95.0

@@ -84,6 +84,11 @@ impl<'a> Curve<'a> {
             step.shortfall = step.judge(steps.iter().rfind(|lower| lower.holds()));
             steps.push(step);
         }
+        for index in (0..steps.len().saturating_sub(1)).rev() {
+            if steps[index].holds() && steps[index].is_out_of_reach(&steps[index + 1..]) {
+                steps[index].shortfall = Some(Shortfall::Cluster);
+            }
+        }
         let lightest = steps[0].point();
         let is_spoilt = !lightest.results[0].faults.is_empty() && !steps.iter().any(Step::holds);
         let end = lightest.search_end.filter(|_| is_spoilt);
@@ -178,6 +183,9 @@ impl<'a> Curve<'a> {
     }
 }
 
+/// The share by which the throughput of a sustained rate may fall short of it.
+const MAX_MISSING_SHARE: f64 = 0.05;
+
 impl<'a> Step<'a> {
     /// Returns the point with the most repetitions.
     pub(super) fn point(&self) -> &'a Point {
@@ -215,6 +223,17 @@ impl<'a> Step<'a> {
 
     pub(super) fn results(&self) -> impl Iterator<Item = &'a PointRecord> {
         self.points.iter().flat_map(|point| &point.results)
+    }
+
+    /// Returns whether this rate is beyond all that the cluster completed, here and at the `higher` rates that overloaded it. A window with
+    /// a few hundred commands cannot tell its own growing queue from chance.
+    fn is_out_of_reach(&self, higher: &[Self]) -> bool {
+        let results = self.results().chain(higher.iter().flat_map(Self::results));
+        let most_per_s = results.map(|result| result.completed_per_s).fold(0.0, f64::max);
+        !self.point().is_simulated()
+            && higher.iter().all(|step| step.shortfall == Some(Shortfall::Cluster))
+            && self.results().all(|result| result.faults.is_empty() && result.missing_share() > MAX_MISSING_SHARE)
+            && most_per_s < (1.0 - MAX_MISSING_SHARE) * self.rate
     }
 
     /// Returns the commonest shortfall, unless most repetitions have none. `held` is the nearest lower step that held.

@@ -15,6 +15,7 @@ use serde::Deserialize;
 use serde_json::Value as Json;
 
 use super::lists::distinct;
+use super::roles::is_condition;
 use super::subjects::ProgramNames;
 
 /// Axis that distinguishes several runs.
@@ -42,6 +43,8 @@ pub(super) struct Varied {
     pub(super) name: String,
     /// Values: quantities by size, and names in the order of the config.
     pub(super) values: Vec<String>,
+    /// True if users are given its values, and do not choose them.
+    pub(super) is_condition: bool,
     ranks: BTreeMap<String, usize>,
 }
 
@@ -325,7 +328,8 @@ fn varied(points: &[Point], runs: &[StoredRun]) -> Vec<Varied> {
             values.shared_sort_by_key(|value| configured.get(value).or(configured.get("tcp")).unwrap_or(&usize::MAX));
         }
         let ranks = values.iter().cloned().zip(0..).collect();
-        axes.push(Varied { name: name.to_owned(), values, ranks });
+        let is_condition = is_condition(name) && guest_settings(name, runs).next().is_none();
+        axes.push(Varied { name: name.to_owned(), values, is_condition, ranks });
     }
     axes.shared_sort_by_key(|axis| order.iter().position(|name| *name == axis.name).unwrap_or(usize::MAX));
     axes
@@ -333,14 +337,25 @@ fn varied(points: &[Point], runs: &[StoredRun]) -> Vec<Varied> {
 
 /// Returns the values of an axis as the runs' configs list them.
 fn configured(axis: &str, runs: &[StoredRun]) -> Vec<String> {
-    let Some(key) = Spec::keys().iter().find(|key| key.coordinate == axis) else {
-        let of_faults = runs.iter().flat_map(|run| fault_values(&run.manifest["spec"], axis)).map(json_text);
-        return if axis == RUN { run_names(runs) } else { of_faults.collect() };
+    let lists: Vec<&Json> = match Spec::keys().iter().find(|key| key.coordinate == axis) {
+        Some(key) => runs.iter().filter_map(|run| run.manifest["spec"][key.section].get(key.name)).collect(),
+        None if axis == RUN => return run_names(runs),
+        None if guest_settings(axis, runs).next().is_some() => guest_settings(axis, runs).collect(),
+        None => return runs.iter().flat_map(|run| fault_values(&run.manifest["spec"], axis)).map(json_text).collect(),
     };
-    let lists = runs.iter().filter_map(|run| run.manifest["spec"][key.section].get(key.name));
-    let values = lists.flat_map(|list| list.as_array().map_or(std::slice::from_ref(list), Vec::as_slice));
+    let values = lists.into_iter().flat_map(|list| list.as_array().map_or(std::slice::from_ref(list), Vec::as_slice));
     // Words and regions stand in lists of their own.
     values.map(|value| json_text(value.get(0).unwrap_or(value))).collect()
+}
+
+/// Returns the stored values of an axis that is a setting of a described system, or of another program's protocol. This program has a key
+/// for it only while it runs that system.
+fn guest_settings<'a>(axis: &'a str, runs: &'a [StoredRun]) -> impl Iterator<Item = &'a Json> {
+    runs.iter().flat_map(move |StoredRun { manifest, .. }| {
+        let guests = manifest["protocols"].as_object().into_iter().flat_map(serde_json::Map::keys);
+        guests
+            .filter_map(move |guest| manifest["spec"][guest].get(axis.strip_prefix(guest.as_str())?.strip_prefix('_')?))
+    })
 }
 
 /// Returns the names of the runs: their folders, or their paths if two folders have the same name.

@@ -37,8 +37,9 @@ pub struct Progress<'a> {
     live: Option<(Arc<Live>, Gauge)>,
     forecast: Option<Forecast>,
     status: Status,
+    began: Instant,
     shown: Instant,
-    /// Time at which a line last included the remaining time.
+    /// Time at which a line last included a time.
     timed: Instant,
     /// Warnings and failures already printed, which are not repeated: the end of the run counts them.
     said: Vec<String>,
@@ -75,8 +76,7 @@ impl<'a> Progress<'a> {
             (false, false) => View::Lines,
             (false, true) => {
                 let bar = ProgressBar::with_draw_target(None, ProgressDrawTarget::stderr());
-                let style = ProgressStyle::with_template("[{bar:10}] {pos}/{len} points  {wide_msg}");
-                bar.set_style(style.expect("a constant template is valid").progress_chars("=> "));
+                bar.set_style(style("{elapsed}  {wide_msg}"));
                 View::Bar(bar)
             }
         };
@@ -94,7 +94,18 @@ impl<'a> Progress<'a> {
         let looks = metrics.is_some() || !matches!(view, View::Lines | View::Quiet);
         let live = looks.then(Arc::<Live>::default).map(|live| (Arc::clone(&live), Gauge::new(live)));
         let (status, now) = (Status::default(), Instant::now());
-        Self { view, metrics, live, forecast: None, status, shown: now, timed: now, said: Vec::new(), precision: None }
+        Self {
+            view,
+            metrics,
+            live,
+            forecast: None,
+            status,
+            began: now,
+            shown: now,
+            timed: now,
+            said: Vec::new(),
+            precision: None,
+        }
     }
 
     /// Removes the bar, so that other output can follow.
@@ -110,13 +121,22 @@ impl<'a> Progress<'a> {
     /// Shows the search for the max throughput of the curve with this label.
     pub(crate) fn show_search(&mut self, label: &str, news: SearchProgress<'_>) {
         match news {
-            SearchProgress::Probing(_) if self.shown.elapsed() < PAUSE => {}
-            SearchProgress::Probing(rate) => {
+            SearchProgress::Probing(rate) => self.show_preparation(|| {
                 let rate = rate.map(|rate| format!(" at {}/s", thousands(rate))).unwrap_or_default();
-                self.status.label = format!("searching {label}{rate}");
-                self.show(true);
-            }
+                format!("searching {label}{rate}")
+            }),
             SearchProgress::Found(text) => self.say(&format!("  searched {label}: {text}")),
+        }
+    }
+
+    /// Shows what a run does before its first point. Without a terminal, a line tells that now and then.
+    fn show_preparation(&mut self, what: impl Fn() -> String) {
+        if matches!(self.view, View::Lines) && self.timed.elapsed() > PREPARATION_SILENCE {
+            self.timed = Instant::now();
+            self.say(&format!("  {} ({} s so far)", what(), self.began.elapsed().as_secs()));
+        } else if self.live.is_some() && self.shown.elapsed() >= PAUSE {
+            self.status.label = what();
+            self.show(true);
         }
     }
 
@@ -198,6 +218,12 @@ const MAX_LINES: usize = 24;
 const MAX_BAR_LINES: usize = 100;
 /// Longest time between two lines with the remaining time.
 const SILENCE: Duration = Duration::from_secs(30);
+/// Longest time without a line before the first point.
+const PREPARATION_SILENCE: Duration = Duration::from_secs(15);
+
+fn style(template: &str) -> ProgressStyle {
+    ProgressStyle::with_template(template).expect("a constant template is valid").progress_chars("=> ")
+}
 
 /// Returns true if number `index` of `total`, from 0, has a line of its own. Of many, only some and the last do.
 fn is_shown(index: usize, total: usize) -> bool {
@@ -244,6 +270,10 @@ impl Observer for Progress<'_> {
         found(lines).iter().for_each(|line| self.say(line));
     }
 
+    fn system_trial(&mut self, system: &str) {
+        self.show_preparation(|| format!("running the trial of {system}"));
+    }
+
     fn plan(&mut self, name: &str, plan: Vec<Planned>) {
         name.clone_into(&mut self.status.name);
         self.forecast = Some(Forecast::new(plan, Instant::now()));
@@ -261,6 +291,7 @@ impl Observer for Progress<'_> {
         }
         self.status = Status { name, index, total, label: label.to_owned(), axes, ..Status::default() };
         if let View::Bar(bar) = &self.view {
+            bar.set_style(style("[{bar:10}] {pos}/{len} points  {wide_msg}"));
             bar.set_length(total as u64);
             bar.set_position(index as u64);
         }

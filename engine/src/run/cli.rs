@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::io::{self, IsTerminal};
 use std::net::{SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
+use std::process::ExitStatus;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::{Instant, SystemTime};
@@ -17,7 +18,7 @@ use quorumbench_harness::spec::keys::RATE;
 use quorumbench_harness::spec::{CounterName, MachineName, Point, Spec};
 use quorumbench_harness::text::console::{CommandError, exit, note, print, stop_on_signals, typed};
 use quorumbench_harness::text::terminal;
-use quorumbench_harness::{bundled, cluster, results};
+use quorumbench_harness::{bundled, cluster, results, systems};
 use quorumbench_simulator::{lacks, try_out};
 
 use super::hosts::{HostsArgs, settle_tcp};
@@ -83,6 +84,10 @@ pub(crate) struct RunArgs {
     /// linearizable. Recording lowers max throughput. A violation ends the run: exit code 5
     #[arg(long)]
     check: bool,
+    /// Keeps the logs of a started system's members for each point, in `member-logs` of the run's folder. Those of a point that
+    /// fails are always kept
+    #[arg(long, conflicts_with = "dry_run")]
+    keep_logs: bool,
     /// Measures a running cluster until Ctrl-C, and for at most 24 hours; the exit code is that of a finished run
     #[arg(long, conflicts_with_all = ["resume", BASE])]
     until_stopped: bool,
@@ -97,7 +102,7 @@ pub(crate) struct RunArgs {
     interleave: Option<PathBuf>,
     /// Measures the system of --system in turn with another build of it, which this file describes, and compares as
     /// --interleave does
-    #[arg(long, value_name = "FILE", requires = "system", conflicts_with_all = ["dry_run", "json", "check"], group = BASE)]
+    #[arg(long, value_name = "FILE", requires = "system", conflicts_with_all = ["dry_run", "json"], group = BASE)]
     base_system: Option<PathBuf>,
     /// The commit that the base was built from, which `history` needs to follow the ratio. The variable
     /// `QUORUMBENCH_MEASURED_COMMIT` names that of the new build
@@ -182,6 +187,9 @@ impl RunArgs {
         }
         specs.iter().try_for_each(|spec| try_out(&spec.points())).map_err(CommandError::usage)?;
         cluster::set_program(THIS_PROGRAM);
+        if self.keep_logs {
+            systems::keep_all_logs();
+        }
         // Until all hosts are connected, Ctrl-C ends this process at once, and so the connections. Interleaved builds are programs
         // of their own, and connect themselves.
         let connects = self.base().is_none() && self.resume.is_none();
@@ -331,6 +339,7 @@ impl RunArgs {
 
     /// Names a flag that does not suit the configs.
     fn conflict(&self, specs: &[Spec]) -> Option<String> {
+        let has_members = |point: Point| point.cluster.protocol.is_system() && !point.is_attached();
         let has_no_check = |point: &Point| {
             point.cluster.protocol.merges()
                 && !point.cluster.protocol.is_coordinated()
@@ -352,6 +361,8 @@ impl RunArgs {
             Some(format!(
                 "--check tells the writes to a system apart by their values: set `load.payload` to at least {min}B"
             ))
+        } else if self.keep_logs && self.resume.is_none() && !specs.iter().flat_map(Spec::points).any(has_members) {
+            Some("--keep-logs keeps the logs of a system that the run starts, and it starts none: leave it out".into())
         } else {
             (self.json && specs.len() > 1).then(|| "--json prints one document: give it one CONFIG".into())
         }
@@ -464,10 +475,14 @@ impl RunArgs {
         let sides = sides.map_err(|InterleaveFailure { error, side }| CommandError {
             message: match (side, &error) {
                 (None, _) | (_, InterleaveError::Invalid { .. }) => error.to_string(),
+                (Some(side), InterleaveError::Failed { program, status }) if is_invalid(*status) => {
+                    format!("the {side} build of {} fails its check", program.display())
+                }
                 (Some(side), _) => build_failure(side, &error.to_string()),
             } + &format!("\nthe finished points are in {}", out.display()),
             code: match error {
                 InterleaveError::Failed { status, .. } if status.code() == Some(exit::USAGE.into()) => exit::USAGE,
+                InterleaveError::Failed { status, .. } if is_invalid(status) => exit::INVALID,
                 InterleaveError::NoRun { .. } => exit::USAGE,
                 InterleaveError::Invalid { .. } => exit::INVALID,
                 _ => exit::FAILED,
@@ -487,9 +502,14 @@ impl RunArgs {
             let _ = store_failure(&out.join(SIDES[0]), &error.message);
             CommandError { message: build_failure(SIDES[0], &error.message), ..error }
         })?;
-        // Under the commit of quorumbench, `history` would take every base of a system for the same reference.
-        let commit = self.base_commit.clone().or(self.base_system.as_ref().map(|_| String::new()));
-        Ok([Build { systems, commit }, Build { systems: self.systems.paths(), commit: measured_commit() }])
+        let flags = [("--check", self.check), ("--keep-logs", self.keep_logs)];
+        let build = |systems, commit: Option<String>| Build {
+            systems,
+            // Under the commit of quorumbench, `history` would take all builds of a system for the same.
+            commit: commit.or(self.base_system.as_ref().map(|_| String::new())),
+            flags: flags.iter().filter_map(|&(flag, is_set)| is_set.then_some(flag)).collect(),
+        };
+        Ok([build(systems, self.base_commit.clone()), build(self.systems.paths(), measured_commit())])
     }
 
     /// Searches with this build, and returns the config with the rates at which both builds are measured.
@@ -499,13 +519,20 @@ impl RunArgs {
         settle_tcp(&mut specs);
         let (logs, mut progress) = (out.join(LOGS), Progress::new(self.quiet, None));
         let points = with_logs(specs[0].points(), &logs);
+        systems::keep_logs_in(out);
+        let shared_clusters = systems::SharedClusters::begin();
         let searched = rates::searched(&specs[0], &points, Some(STEPS_FOR_BOTH), interrupted, &mut |label, news| {
             progress.show_search(label, news);
         });
+        drop(shared_clusters);
         progress.clear();
         let _ = std::fs::remove_dir(logs);
         Ok(searched?.0)
     }
+}
+
+fn is_invalid(status: ExitStatus) -> bool {
+    status.code() == Some(exit::INVALID.into())
 }
 
 fn build_failure(side: &str, why: &str) -> String {

@@ -94,7 +94,7 @@ fn begin<'a>(
     }
     check_counter(&points).map_err(|source| RunError::Drive { label: String::new(), source })?;
     hosts_of(&points).iter().for_each(|hosts| hosts.assign(&points));
-    systems::run_trials(&points, experiment.out, interrupted)?;
+    systems::run_trials(experiment, interrupted, observer)?;
     let watch = watch(&points, experiment.out);
     let manifest = manifest(experiment, &points, &watch);
     let plan = RunOrder::of(spec, &manifest).plan(0..spec.run().repetitions);
@@ -114,6 +114,7 @@ fn begin<'a>(
         watch,
         began: Instant::now(),
         to_prove: Vec::new(),
+        shared_clusters: None,
     })
 }
 

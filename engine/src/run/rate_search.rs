@@ -1,4 +1,5 @@
-//! Finds the highest sustained rate of a curve by short probes, each on a fresh cluster and without faults.
+//! Finds the highest sustained rate of a curve by short probes without faults. Each has a fresh cluster, unless it is that of a
+//! started system, which they share.
 //!
 //! A closed loop gives a guess. Probes double or halve it, and then bisect. In real time, the step above the highest sustained rate must
 //! fail twice. If it reached `load.in_flight_limit`, it is tried with a higher one. Where probes are shorter than
@@ -9,7 +10,7 @@
 //! for 20,000 commands, for up to 3 s, or 10 min of virtual time. With a million commands, 20 round trips suffice.
 
 use std::io;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use quorumbench_harness::cluster::{self, DriveError, Extras, Measured};
@@ -18,6 +19,7 @@ use quorumbench_harness::results::searched::{Probe, SearchedCurve};
 use quorumbench_harness::results::{PointRecord, Shortfall};
 use quorumbench_harness::runner::Prober;
 use quorumbench_harness::spec::{Arrival, CurveRates, Point, Run, Spec};
+use quorumbench_harness::systems::{self, SharedClusters};
 
 use super::commands::runner_of;
 use super::ladder::{self, DOUBLE, SATURATING, STEPS, Search};
@@ -39,9 +41,15 @@ pub(super) fn search_rates(
         round_trip: Duration::ZERO,
         probed: Vec::new(),
     };
+    SharedClusters::stop_unless_for(point);
     if let Some(prober) = runner_of(point).prober() {
         return rate_search.by_whole_points(prober);
     }
+    // The first probe has no warm-up, from which a trial could tell its own.
+    systems::run_trial(point, rate_search.run, &mut || {
+        (rate_search.probing)(None);
+        !interrupted.load(Ordering::Relaxed)
+    })?;
     rate_search.round_trip = rate_search.idle_round_trip()?;
     // A stall can fail a measured probe. Short ones need no second try, because others correct their highest sustained rate.
     let failures = if point.is_virtual() || usual_length(point, spec.run()) < MIN_LENGTH { 1 } else { 2 };
@@ -247,7 +255,9 @@ impl RateSearch<'_> {
         };
         let round_trips =
             time_for(MANY_COMMANDS).clamp(MIN_BUSY_ROUND_TRIPS * self.round_trip, MIN_ROUND_TRIPS * self.round_trip);
-        length.max(round_trips)
+        // A system may take seconds for a write. Its points grow with that, and a probe need not be longer than they are.
+        let is_system = self.point.cluster.protocol.is_system();
+        length.max(if is_system { round_trips.min(MAX_SYSTEM_ROUND_TRIPS_TIME) } else { round_trips })
     }
 
     /// Returns whether a whole point at a probe's rate can be simulated in reasonable time. Without costs, virtual time has no highest sustained rate.
@@ -308,6 +318,7 @@ const MIN_REAL_LENGTH: Duration = Duration::from_millis(50);
 /// Round trips of a probe, and of one with [`MANY_COMMANDS`].
 const MIN_ROUND_TRIPS: u32 = 50;
 const MIN_BUSY_ROUND_TRIPS: u32 = 20;
+const MAX_SYSTEM_ROUND_TRIPS_TIME: Duration = Duration::from_secs(10);
 /// Commands with which a probe tells an overload of a tenth from chance, and one of a fiftieth.
 const MIN_COMMANDS: f64 = 1_000.0;
 const MIN_FINAL_COMMANDS: f64 = 20_000.0;

@@ -139,6 +139,7 @@ impl StoppedRun {
             watch,
             began: Instant::now(),
             to_prove: Vec::new(),
+            shared_clusters: None,
         })
     }
 

@@ -16,6 +16,7 @@ use quorumbench_harness::runner::finished::{Finished, RunError};
 use quorumbench_harness::runner::job::{Experiment, Job, PointRun, WantedTrials};
 use quorumbench_harness::runner::references::References;
 use quorumbench_harness::spec::{MIN_ROUNDS, Placement, Point, Run, Spec, StoppingRule};
+use quorumbench_harness::systems::{self, SharedClusters};
 use quorumbench_harness::text::json_text;
 use serde_json::{Value as Json, json};
 
@@ -47,6 +48,8 @@ pub(super) struct Sweep<'a> {
     pub(super) began: Instant,
     /// The limits for which points get more trials.
     pub(super) to_prove: Vec<Limit>,
+    /// Set while the probes and points of a searched curve may share the cluster of a started system.
+    pub(super) shared_clusters: Option<SharedClusters>,
 }
 
 impl Sweep<'_> {
@@ -55,6 +58,9 @@ impl Sweep<'_> {
         if !self.spec.points().iter().all(Point::is_simulated) {
             super::allocator::keep_freed_memory();
         }
+        systems::keep_logs_in(self.dir.path());
+        let is_searched = self.spec.has_auto_rate() || self.dir.manifest().get(SEARCHED).is_some();
+        self.shared_clusters = is_searched.then(SharedClusters::begin);
         if !self.spec.has_auto_rate() {
             return;
         }
@@ -80,6 +86,7 @@ impl Sweep<'_> {
         if let Err(error) = self.measure_all(limits, interrupted, observer) {
             self.finished.failure = Some(error);
         }
+        self.shared_clusters = None;
         // The folder belongs to this run, and is empty: each point has removed its logs.
         let _ = std::fs::remove_dir(self.dir.path().join(LOGS));
         self.end()
@@ -235,6 +242,7 @@ impl Sweep<'_> {
                         continue;
                     }
                     observer.begin(begun - 1, total, label);
+                    SharedClusters::stop_unless_for(point);
                     let simulated = threads.map(|_| ahead.take(at, interrupted, &mut |phase| observer.phase(phase)));
                     self.point(point, (point_run, label), simulated, interrupted, observer)?;
                     if interrupted.load(Ordering::Relaxed) && begun < total {

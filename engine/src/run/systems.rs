@@ -1,15 +1,19 @@
 //! Option `--system`: adds the systems that files describe. Nothing else does, so no config or stored run can run a description.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use clap::Args;
 use quorumbench_harness::runner::finished::RunError;
-use quorumbench_harness::spec::{DescriptionFile, Point, ProtocolName, Spec, names_protocol};
+use quorumbench_harness::runner::job::Experiment;
+use quorumbench_harness::runner::observer::Observer;
+use quorumbench_harness::spec::{DescriptionFile, ProtocolName, Spec, names_protocol};
 use quorumbench_harness::text::console::CommandError;
 use quorumbench_harness::text::shell_word;
 use quorumbench_harness::{bundled, systems};
 
+use super::hosts::run_of;
 use super::sweep::with_logs;
 
 /// Option `--system`.
@@ -106,11 +110,25 @@ pub(crate) fn mismatch(name: &str, stored: &DescriptionFile) -> Option<String> {
     }
 }
 
-/// Runs the trial of each described system, with its files in the folder `out`, and leaves nothing there.
-pub(super) fn run_trials(points: &[Point], out: &Path, interrupted: &AtomicBool) -> Result<(), RunError> {
-    let described = points.iter().filter(|point| point.cluster.protocol.description_file().is_some());
-    let had_folder = out.exists();
-    let tried = systems::try_described(&with_logs(described.cloned().collect(), out), interrupted);
+/// Runs the first trial of each described system, so that a wrong description fails before the run has a folder. Only the logs of such
+/// a failure stay in the folder `out`.
+pub(super) fn run_trials(
+    Experiment { spec, out, .. }: &Experiment<'_>,
+    interrupted: &AtomicBool,
+    observer: &mut dyn Observer,
+) -> Result<(), RunError> {
+    let (had_folder, mut names) = (out.exists(), BTreeSet::new());
+    let mut points = with_logs(spec.points(), out);
+    points.retain(|point| {
+        point.cluster.protocol.description_file().is_some() && names.insert(point.cluster.protocol.name())
+    });
+    systems::keep_logs_in(out);
+    let tried = points.iter().try_for_each(|point| {
+        systems::run_trial(point, run_of(spec, point), &mut || {
+            observer.system_trial(point.cluster.protocol.name());
+            !interrupted.load(Ordering::Relaxed)
+        })
+    });
     if tried.is_err() && !had_folder {
         let _ = std::fs::remove_dir(out);
     }

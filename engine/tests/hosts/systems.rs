@@ -103,9 +103,9 @@ fn a_member_that_ends_is_quoted_with_its_host() {
         desk.script(&format!("{name}/store"), &format!("echo 'SLF4J: no logger'; echo 'no room on {name}'; exit 3"));
     }
     let said = run(&desk, &["etcd.program=~/store", "leader=1"]);
-    let quote = "b: member 1 ended with exit code 3; its output has \"no room on b\"";
+    let quote = "b: member 1 ended with exit code 3; its output has \"SLF4J: no logger\", \"no room on b\"";
     assert!(said.code == Some(1) && said.err.matches(quote).count() == 1, "{said:?}");
-    assert!(!said.err.contains("SLF4J") && !has_logs(&desk), "{said:?}");
+    assert!(desk.stored("member-logs/1/member-1.log").contains("no room on b") && !has_logs(&desk), "{said:?}");
 }
 
 /// The member never listens, so the run stays in its start. Its child stands for the server that a script starts.

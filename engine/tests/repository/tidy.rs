@@ -10,8 +10,9 @@ use support::repository::{code_of, is_rust, root, sources, tracked};
 
 const MAX_LINES: usize = 600;
 /// The files that may contain `unsafe` code, because they call the kernel or the allocator directly.
-const KERNEL: [&str; 8] = [
+const KERNEL: [&str; 9] = [
     "engine/src/run/allocator.rs",
+    "engine/tests/systems/described/mock_store.rs",
     "transports/src/quic/receive.rs",
     "transports/src/statistics.rs",
     "transports/src/tun.rs",

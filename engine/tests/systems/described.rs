@@ -16,6 +16,8 @@ use crate::support::servers::are_installed;
 use crate::support::story::number;
 use crate::support::{manifest, packets_work, set_arguments};
 
+mod evidence;
+mod footprint;
 #[expect(dead_code, reason = "it is a program of its own, and a module only for the lints")]
 mod mock_store;
 
@@ -30,13 +32,13 @@ start = ['./mock', '{protocol}', '{flaw}', '{client}', '{peer}', '{peers}']
 lists.peers = '{peer}'
 settings = { protocol = 'lines', flaw = 'none' }
 ";
-const HTTP: &str = r#"
+pub(super) const HTTP: &str = r#"
 [http]
 put = "PUT /put/{key} {value}"
 get = "GET /get/{key}"
 found = '"result":"{value}"'
 "#;
-const STATUS: &str = "status = 'GET /status'\nleads = 'leader'\nterm = 'er {n}'\n";
+pub(super) const STATUS: &str = "status = 'GET /status'\nleads = 'leader'\nterm = 'er {n}'\n";
 const DRIVER: &str =
     "driver = ['./mock', 'driver', 'none', '{driver}', '-', '{clients}']\nlists.clients = '{client}'\n";
 
@@ -96,13 +98,20 @@ fn processes_in(desk: &Desk) -> Vec<Pid> {
     entries.filter_map(|entry| Pid::from_raw(entry.file_name().to_str()?.parse().ok()?)).collect()
 }
 
-/// Checks that a run fails before it measures, and leaves no process and no file.
+/// Checks that a run fails before it measures, and leaves no process, and no file but the logs of members that it has started.
 #[track_caller]
 fn assert_refused(desk: &Desk, set: &[&str], code: i32, parts: &[&str]) {
     let said = run(desk, &[], set);
     fails(&said, code, parts);
     assert!(said.err.len() < 2000 && !said.err.contains('\u{1b}'), "{said:?}");
     wait_until("all processes have ended", || processes_in(desk).is_empty());
+    if code == 1 {
+        let (_, logs) =
+            said.err.trim_end().split_once("the members' logs are in ").unwrap_or_else(|| panic!("{said:?}"));
+        assert!(desk.path(logs).join("member-0.log").exists(), "{said:?}");
+        fs::remove_dir_all(desk.path("results/member-logs")).expect("the logs");
+        fs::remove_dir(desk.path("results")).expect("nothing else");
+    }
     assert!(!desk.path("results").exists(), "{said:?}");
 }
 
@@ -126,7 +135,7 @@ fn an_honest_store_survives_a_failover_without_a_warning_over_each_wire_protocol
 
 #[test]
 fn the_trial_names_each_way_in_which_a_store_cuts_corners() {
-    let desk = desk(LINES, "");
+    let desk = desk(LINES, "cluster = { election_timeout = '100ms', heartbeat = '10ms' }");
     let lines = checked(&desk, &[], &["flaw=unreplicated,local-reads,serial"]);
     assert!(desk.run(&["export", "results", "--format", "csv"]).err.contains("before replicating them"));
     for (flaw, warning) in
@@ -157,7 +166,7 @@ fn a_server_without_keep_alive_status_or_table_is_measured_after_its_setup() {
 
 #[test]
 fn members_that_join_start_only_once_the_first_one_leads() {
-    let join = r#"join = ['sh', '-c', 'test -L ../key-term && exec "$0" lines none "$@"', '{here}/mock', '{client}', '{peer}', '{peers}']"#;
+    let join = r#"join = ['sh', '-c', 'test -s ../lock && exec "$0" lines none "$@"', '{here}/mock', '{client}', '{peer}', '{peers}']"#;
     assert!(number(&checked(&desk(&format!("{LINES}{join}"), KILL), &[], &[])[0], "/faults/0/leader_ns") > 0.0);
 }
 
@@ -182,7 +191,12 @@ fn a_server_that_breaks_the_protocol_ends_the_run_with_a_quote() {
     let without_found = http(STATUS).replace("found = ", "# ");
     assert_refused(&desk(&without_found, ""), &[], 1, &["set `found`", "with the body `"]);
     let wrong_path = http(STATUS);
-    assert_refused(&desk(&wrong_path, ""), &["flaw=needs-setup"], 1, &["`HTTP/1.1 400 OK`", "there is no table"]);
+    assert_refused(
+        &desk(&wrong_path, ""),
+        &["flaw=needs-setup"],
+        1,
+        &["`HTTP/1.1 400 Bad Request`", "there is no table"],
+    );
 }
 
 #[test]

@@ -10,6 +10,7 @@ use crate::support::manifest;
 use crate::systems::described::MOCK;
 
 const CONFIG: &str = "name = 'x'
+cluster = { election_timeout = '100ms', heartbeat = '10ms' }
 load = { arrival = 'closed', outstanding = 1 }
 run = { warmup = '10ms', duration = '3m', until_answered = 3, repetitions = 1 }
 ";
@@ -61,6 +62,7 @@ fn a_setting_with_another_default_is_named_and_the_points_compare() {
         let comparison = compared(&desk, &[], 0);
         assert_eq!(comparison["rows"].as_array().map(Vec::len), Some(1), "{comparison}");
         assert_eq!(comparison["base"]["commit"], "", "only --base-commit names it");
+        assert_eq!(comparison["new"]["commit"], "", "nor is the new build's that of quorumbench");
         let settings = &comparison["differences"].as_array().expect("a list")[1..];
         assert_eq!(settings, [json!({"name": "my-kv.max_batch", "base": value, "new": "64"})]);
     }
@@ -87,7 +89,19 @@ fn a_build_that_stops_replicating_is_worse_however_fast() {
     run_alone(&desk, "base.toml", "honest", &[]);
     run_alone(&desk, "new.toml", "cheating", &[]);
     assert_eq!(compared(&desk, &["honest", "cheating"], 3)["rows"][0]["verdict"], "worse");
-    assert_eq!(compared(&desk, &["cheating", "cheating"], 0)["rows"][0]["verdict"], "same");
+    let both = compared(&desk, &["cheating", "cheating"], 0);
+    assert_eq!(both["rows"][0]["verdict"], "inconclusive");
+    assert!(both["notes"].to_string().contains("both builds have the warning unreplicated"), "{both}");
+}
+
+#[test]
+#[ignore = "long"]
+fn a_gate_with_a_check_names_the_build_that_loses_writes() {
+    let desk = desk(["none", ""], ["lossy", ""]);
+    let gate = ["run", "x.toml", "--system", "new.toml", "--base-system", "base.toml", "--check", "--quiet"];
+    let said = desk.run(&[&gate[..], &["--set", "keys=uniform:3", "--set", "until_answered=40"]].concat());
+    assert!(said.code == Some(5) && said.err.contains("my-kv has lost"), "{said:?}");
+    assert!(said.err.contains("the new build of new.toml fails its check"), "{said:?}");
 }
 
 #[test]

@@ -6,3 +6,4 @@ mod described_gate;
 mod drills;
 mod etcd_and_zookeeper;
 mod settings;
+mod verdicts;

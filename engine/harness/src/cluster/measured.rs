@@ -2,7 +2,7 @@
 
 use std::time::SystemTime;
 
-use quorumbench_node::measure::OperationRecording;
+use quorumbench_node::measure::{OperationRecording, Outage};
 
 use super::conductor::Conducted;
 use super::faults::downtime::LongestWait;
@@ -50,7 +50,7 @@ pub struct Measured {
     /// `None` for a load without keys.
     pub operations: Option<OperationRecording>,
     /// The longest outage that no fault began.
-    pub other_outage: Option<quorumbench_node::measure::Outage>,
+    pub other_outage: Option<Outage>,
     /// `None` for a point that can have no faults.
     pub longest_wait: Option<LongestWait>,
     /// The measurements of each node that only its family reads.
@@ -69,6 +69,11 @@ pub struct Measured {
 }
 
 impl Measured {
+    /// Returns the error of the last command in the window that a system has failed, if there was any.
+    pub(crate) fn server_error(&self) -> Option<&str> {
+        self.system.as_ref()?.last_error.as_deref().filter(|_| self.outcome.recording.tally.unanswered > 0)
+    }
+
     pub(super) fn of(
         point: &Point,
         faults: &[Fault],
@@ -97,7 +102,9 @@ impl Measured {
             nodes: NodeUses::of(point, &report.nodes, outcome.window_ns),
             connections: Connection::all(point, &report.nodes, clock_error_ns),
             work: replicas.map(|node| (Work::of(node), node.usage.cpu_ns)).collect(),
-            other_outage: outcome.other_outage(point, longest_wait),
+            other_outage: outcome
+                .other_outage(point, longest_wait)
+                .filter(|outage| !waits_for_lost_requests(point, report.system.as_ref(), outage)),
             longest_wait: outcome.longest_wait(point, report.longest_wait_ns),
             notes: report.nodes.iter_mut().map(|node| std::mem::take(&mut node.notes)).collect(),
             counts: report.nodes.iter().map(|node| node.counts.clone()).collect(),
@@ -143,4 +150,11 @@ impl Measured {
         outcome.cores = host::core_ids().len();
         *quota = machine.quota(outcome.process_cpu_ns, outcome.window_ns);
     }
+}
+
+/// Returns whether a closed loop was only silent because each of its users waited for a request that the system had lost.
+fn waits_for_lost_requests(point: &Point, system: Option<&SystemReport>, outage: &Outage) -> bool {
+    let Some(lost_after) = system.and_then(|system| system.trial.warm_up.lost_after) else { return false };
+    let timeout = point.load.timeout.unwrap_or(lost_after);
+    !point.load.arrival.is_open() && u128::from(outage.length_ns) <= 2 * timeout.as_nanos()
 }

@@ -191,7 +191,9 @@ pub fn measure_partly(
         progress(Phase::Starting);
         !interrupted.load(Ordering::Relaxed)
     };
-    let mut cluster: Box<dyn Cluster> = match point.cluster.protocol.info().system {
+    let system = point.cluster.protocol.info().system;
+    let run = system.map_or(Ok(run), |info| (info.fit)(point, run, goes_on))?;
+    let mut cluster: Box<dyn Cluster> = match system {
         Some(info) => (info.start)(point, run, &setups, &control, network, goes_on)?,
         None if point.is_virtual() => Box::new(World::new(point, seed, faults, record, &control, goes_on)),
         None if point.cluster.placement == Placement::Threads => {

@@ -22,6 +22,7 @@ pub const GENERATOR_LIMITED: &str = "generator_limited";
 #[doc(hidden)]
 pub const LIVELOCK: &str = "livelock";
 pub(super) const NO_MAJORITY: &str = "no_majority";
+pub(super) const UNANSWERED: &str = "unanswered";
 #[doc(hidden)]
 pub const NOT_LINEARIZABLE: &str = "not_linearizable";
 #[doc(hidden)]

@@ -98,10 +98,10 @@ const RESULTS: &[Figure] = &[
     less("p99.99", "/response_ns/p99_99", Time, "99.99th percentile latency").rank(ON_REQUEST),
     less("max", "/response_ns/max", Time, "maximum latency").rank(ON_REQUEST),
     less("mean", "/response_ns/mean", Time, "mean latency").rank(ON_REQUEST),
-    more("availability", "/availability", Share, "share of commands that neither timed out nor were rejected")
+    more("availability", "/availability", Share, "share of commands that did not fail, time out or get rejected")
         .rank(1).compared().only_with("load.timeout or shedding.policy"),
     less("shed", "/shed", Number, "commands that a leader rejected to shed load").rank(1).summed().unless_zero(),
-    less("errors", "/errors", Number, "commands that got no response in time").rank(2).summed().unless_zero(),
+    less("errors", "/errors", Number, "commands that failed or got no response in time").rank(2).summed().unless_zero(),
     less("cpu", "/cost/cpu_ns_per_command", Time, "CPU time per command").rank(4).compared(),
     less("replica-cpu", "/cost/replica_cpu_ns_per_command", Time, "CPU time of replicas per command"),
     less("client-cpu", "/cost/client_cpu_ns_per_command", Time, "CPU time of clients per command"),

@@ -2,15 +2,14 @@
 //!
 //! A member starts as `quorumbench member`, which asks the kernel to kill it with the run, and then becomes the other program. A
 //! further child, the sweeper, outlives the run to kill what these have started, and to remove their folder.
-//!
-//! A daemon leaves its process group, and may clear its environment. So members also get a random mark that all their descendants
-//! inherit: the value of `RLIMIT_LOCKS`, which Linux has not enforced since 2.4.25 (getrlimit(2)).
 
 use std::ffi::OsString;
 use std::fs::{self, File};
 use std::hash::{BuildHasher as _, RandomState};
 use std::io::{self, Read as _, Write as _};
+use std::ops::Range;
 use std::os::unix::ffi::OsStringExt as _;
+use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -18,43 +17,45 @@ use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
-use rustix::process::{
-    Pid, Resource, Rlimit, Signal, getppid, getrlimit, kill_process, kill_process_group, prlimit,
-    set_parent_process_death_signal,
-};
+use rustix::process::{Pid, Signal, getppid, set_parent_process_death_signal};
 use serde::{Deserialize, Serialize};
 
 use super::channel::{Inlet, Outlet};
 use super::child::{self, ChildError};
+use super::tree::ProcessTree;
 use crate::text::console::note;
 
 /// The run's handle on its sweeper. Dropping it removes the folder.
 #[derive(Debug)]
 pub(crate) struct Sweeper {
     folder: PathBuf,
-    mark: u64,
+    /// A mark for each program.
+    marks: Range<u64>,
     process: Child,
-    outlet: Outlet,
+    /// The sweeper begins its work when this closes.
+    _outlet: Outlet,
 }
 
-/// A message to the sweeper, which replaces the last one.
-#[derive(Debug, Default, Serialize, Deserialize)]
+/// The message to the sweeper.
+#[derive(Debug, Serialize, Deserialize)]
 struct Leftovers {
     folder: Vec<u8>,
-    groups: Vec<u32>,
-    mark: u64,
+    marks: Range<u64>,
 }
 
 impl Sweeper {
-    /// Starts a sweeper, and creates its folder.
-    pub(crate) fn start(folder: &Path) -> io::Result<Self> {
+    /// Starts a sweeper for so many programs, and creates its folder.
+    pub(crate) fn start(folder: &Path, programs: usize) -> io::Result<Self> {
         let folder = std::path::absolute(folder)?;
         // Signals to the run's process group or name must miss the sweeper.
         let (process, stream) =
             child::start_as(Command::new(child::program()?).arg0(SWEEPER).process_group(0), SWEEPER)?;
-        let mark = MIN_MARK | RandomState::new().hash_one(()) >> 2;
-        let sweeper = Self { folder, mark, process, outlet: Outlet::new(stream) };
-        sweeper.watch(Vec::new())?;
+        let first_mark = MIN_MARK | RandomState::new().hash_one(()) >> 3;
+        let marks = first_mark..first_mark + programs as u64;
+        let outlet = Outlet::new(stream);
+        let sent = outlet.send(&Leftovers { folder: folder.clone().into_os_string().into_vec(), marks: marks.clone() });
+        let sweeper = Self { folder, marks, process, _outlet: outlet };
+        sent?;
         fs::create_dir_all(&sweeper.folder)?;
         Ok(sweeper)
     }
@@ -63,31 +64,20 @@ impl Sweeper {
         &self.folder
     }
 
-    /// Names the process groups that run now.
-    pub(crate) fn watch(&self, groups: Vec<u32>) -> io::Result<()> {
-        self.outlet.send(&Leftovers {
-            folder: self.folder.clone().into_os_string().into_vec(),
-            groups,
-            mark: self.mark,
-        })
-    }
-
-    /// Marks a member and lets it run, once the sweeper knows its process group. Children that it had started earlier could
-    /// outlive the run.
-    pub(crate) fn release(&self, member: &mut Child) {
-        // Under a finite hard limit this fails, and only the group is killed.
-        let limit = Rlimit { current: Some(self.mark), ..getrlimit(Resource::Locks) };
-        let _ = prlimit(Some(Pid::from_child(member)), Resource::Locks, limit);
+    /// Marks the program with this index, and lets it run. Children that it had started earlier would lack the mark.
+    pub(crate) fn release(&self, index: usize, member: &mut Child) -> ProcessTree {
+        let tree = ProcessTree::mark(member, self.marks.start + index as u64);
         if let Some(mut input) = member.stdin.take() {
             // The next check finds a member that has ended already.
             let _ = input.write_all(&[0]);
         }
+        tree
     }
 }
 
 impl Drop for Sweeper {
     fn drop(&mut self) {
-        kill_marked(self.mark);
+        ProcessTree::with_marks(self.marks.clone()).kill();
         remove(&self.folder);
         let _ = self.process.kill();
         let _ = self.process.wait();
@@ -107,13 +97,6 @@ pub(crate) fn start(command: &Command, folder: &Path, log: &Path) -> io::Result<
         };
     }
     member.current_dir(folder).process_group(0).stdin(Stdio::piped()).stdout(log.try_clone()?).stderr(log).spawn()
-}
-
-/// Sends a signal to a process group.
-pub(crate) fn signal(group: u32, signal: Signal) {
-    if let Some(group) = Pid::from_raw(group.cast_signed()) {
-        let _ = kill_process_group(group, signal);
-    }
 }
 
 /// Becomes the program of `command`, which the kernel kills with the process `run`. Returns only on failure.
@@ -136,64 +119,10 @@ pub fn sweep() -> Result<(), ChildError> {
     while let Ok(Some(leftovers)) = inlet.receive() {
         last = Some(leftovers);
     }
-    let Leftovers { folder, groups, mark } = last.ok_or(ChildError::Failed)?;
-    groups.into_iter().for_each(|group| signal(group, Signal::KILL));
-    kill_marked(mark);
+    let Leftovers { folder, marks } = last.ok_or(ChildError::Failed)?;
+    ProcessTree::with_marks(marks).kill();
     remove(Path::new(&OsString::from_vec(folder)));
     Ok(())
-}
-
-/// Lists the processes of a group.
-pub(crate) fn processes_in_group(group: u32) -> impl Iterator<Item = u32> {
-    // Reading all processes would delay a kill by milliseconds. Those of a group have higher ids than its leader, unless the
-    // kernel's counter has wrapped around since.
-    let newest =
-        fs::read_to_string("/proc/loadavg").ok().and_then(|text| text.split_whitespace().last()?.parse::<u32>().ok());
-    let has_wrapped = newest.is_none_or(|newest| newest < group);
-    let candidates = processes().filter(move |&process| process >= group || has_wrapped);
-    let group = group.to_string();
-    candidates.filter(move |process| {
-        let stat = fs::read_to_string(format!("/proc/{process}/stat")).unwrap_or_default();
-        stat_fields(&stat).nth(2) == Some(&group)
-    })
-}
-
-/// Returns whether a thread of a group can still run. SIGSTOP takes effect only once the thread that gets it is scheduled.
-pub(crate) fn has_running_thread(group: u32) -> bool {
-    let threads = processes_in_group(group).flat_map(|process| fs::read_dir(format!("/proc/{process}/task"))).flatten();
-    let mut stats = threads.flatten().filter_map(|thread| fs::read_to_string(thread.path().join("stat")).ok());
-    stats.any(|stat| matches!(stat_fields(&stat).next(), Some("R" | "S" | "D")))
-}
-
-/// Splits a `stat` file of `/proc` from its third field on, the state. The name before it may contain spaces and parentheses.
-pub(crate) fn stat_fields(stat: &str) -> impl Iterator<Item = &str> {
-    stat.rsplit(')').next().unwrap_or_default().split_ascii_whitespace()
-}
-
-/// Kills all processes with this mark, and those that they start meanwhile.
-fn kill_marked(mark: u64) {
-    let is_marked = |process: &u32| {
-        let limits = fs::read_to_string(format!("/proc/{process}/limits")).unwrap_or_default();
-        let limit = limits.lines().find_map(|line| line.strip_prefix("Max file locks")?.split_whitespace().next());
-        limit.and_then(|limit| limit.parse().ok()) == Some(mark)
-    };
-    // A zombie keeps its mark until its parent waits for it.
-    let mut killed = Vec::new();
-    for _ in 0..MAX_TRIES {
-        let found: Vec<u32> = processes().filter(|process| !killed.contains(process)).filter(is_marked).collect();
-        if found.is_empty() {
-            return;
-        }
-        for process in found.iter().filter_map(|process| Pid::from_raw(process.cast_signed())) {
-            let _ = kill_process(process, Signal::KILL);
-        }
-        killed.extend(found);
-    }
-}
-
-fn processes() -> impl Iterator<Item = u32> {
-    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
-    entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok())
 }
 
 fn by_hand(subcommand: &'static str) -> ChildError {
@@ -209,7 +138,16 @@ pub(crate) fn remove(folder: &Path) {
         if fs::remove_dir_all(folder).is_ok() || !folder.exists() {
             return;
         }
+        make_writable(folder);
         thread::sleep(Duration::from_millis(20));
+    }
+}
+
+/// Lets the owner change a folder and all below it. Without root, nothing can be removed from a read-only one.
+fn make_writable(folder: &Path) {
+    if fs::symlink_metadata(folder).is_ok_and(|metadata| metadata.is_dir()) {
+        let _ = fs::set_permissions(folder, fs::Permissions::from_mode(0o700));
+        fs::read_dir(folder).into_iter().flatten().flatten().for_each(|entry| make_writable(&entry.path()));
     }
 }
 

@@ -5,3 +5,4 @@ pub(crate) mod child;
 pub(crate) mod error;
 pub mod foreign;
 pub(crate) mod ports;
+pub(crate) mod tree;

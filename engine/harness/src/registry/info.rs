@@ -5,14 +5,14 @@ use std::time::Duration;
 use quorumbench_protocols::deltas::Propagation;
 use quorumbench_protocols::{CommitNotice, Feature, PeerSet, Protocol};
 
-use crate::cluster::{Builder, StartCluster};
+use crate::cluster::{Builder, DriveError, StartCluster};
 use crate::families::systems::adapter::log::LogModel;
 use crate::families::systems::adapter::memory::MemoryModel;
 use crate::families::systems::adapter::{System, SystemSession, SystemSettings};
-use crate::families::systems::cluster::SystemCluster;
+use crate::families::systems::cluster::{SystemCluster, trial};
 use crate::families::systems::described::description::Description;
 use crate::spec::settings::routing::Routing;
-use crate::spec::{ExperimentKind, Point};
+use crate::spec::{ExperimentKind, Point, Run};
 
 /// The description of a protocol: its name, what it can do, and the functions that build it.
 #[derive(Clone, Copy, Debug)]
@@ -70,6 +70,8 @@ pub struct ProtocolInfo {
 #[doc(hidden)]
 pub struct SystemInfo {
     pub(crate) adapter: &'static dyn System,
+    /// Lengthens a run for the latency that the system has shown in its trial.
+    pub(crate) fit: FitRun,
     pub(crate) start: StartCluster,
     /// The port of an endpoint that names none.
     pub(crate) usual_port: Option<u16>,
@@ -80,8 +82,6 @@ pub struct SystemInfo {
     pub(crate) needs_keys: bool,
     /// True if its replies have versions, and it takes writes on the condition of one.
     pub(crate) has_versions: bool,
-    /// Writes that started members need before they run at their usual speed.
-    pub(crate) warm_up_writes: usize,
     /// The document that lets a deposed leader answer reads with old values.
     pub(crate) stale_reads: Option<&'static str>,
     /// True if removing a key may not free the room of its writes. Limits then count its database, and otherwise its memory.
@@ -111,6 +111,7 @@ pub struct SystemInfo {
     pub(crate) description: Option<&'static Description>,
 }
 
+type FitRun = fn(&Point, Run, &mut dyn FnMut() -> bool) -> Result<Run, DriveError>;
 type NewSession = fn(&SystemSettings) -> Box<dyn SystemSession>;
 type ReadVariables = fn() -> Result<Vec<(&'static str, String)>, String>;
 
@@ -118,13 +119,13 @@ impl SystemInfo {
     pub const fn new(adapter: &'static dyn System) -> Self {
         Self {
             adapter,
+            fit: trial::fitted,
             start: SystemCluster::start,
             usual_port: None,
             usual_quota: None,
             max_value_bytes: usize::MAX,
             needs_keys: false,
             has_versions: false,
-            warm_up_writes: 0,
             stale_reads: None,
             keeps_versions: true,
             memory: &MemoryModel::GUESS,

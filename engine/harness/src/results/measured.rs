@@ -40,7 +40,7 @@ impl PointRecord {
             completed_per_s: tally.completed as f64 * 1e9 / outcome.window_ns as f64,
             commands: tally.intended,
             errors: tally.unanswered,
-            availability: availability(point, outcome),
+            availability: availability(point, measured),
             shed: outcome.shed(point),
             late: tally.late,
             resent: tally.resent,
@@ -132,9 +132,13 @@ impl StorageStats {
 }
 
 /// Returns the share of commands that were answered in time. Blocked users of a closed loop send nothing, so there each command
-/// weighs as much as the time that it took, and the time of a client that is down is lost.
-fn availability(point: &Point, outcome: &Outcome) -> Option<f64> {
+/// weighs as much as the time that it took, and the time of a client that is down is lost. An error of a system blocks nobody.
+fn availability(point: &Point, measured: &Measured) -> Option<f64> {
+    let outcome = &measured.outcome;
     let Recording { tally, response, .. } = &outcome.recording;
+    if measured.server_error().is_some() {
+        return Some(1.0 - tally.unanswered as f64 / tally.intended as f64);
+    }
     let timeout = point.load.timeout.or(point.sheds().then_some(Duration::MAX)).filter(|_| tally.intended > 0)?;
     let failed = (tally.unanswered + outcome.shed(point)) as f64 / tally.intended as f64;
     if point.load.arrival.is_open() || tally.is_void() {

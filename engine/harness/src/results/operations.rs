@@ -68,4 +68,9 @@ impl ByOperation {
             groups,
         }
     }
+
+    /// Whether the load had any read that was answered.
+    pub(crate) fn has_reads(&self) -> bool {
+        self.empty_reads.is_some()
+    }
 }

@@ -12,6 +12,8 @@ use crate::results::{ConvergenceResult, DetectionResult, EpidemicResult, PointRe
 pub trait Observer {
     /// Receives findings about this machine that affect the run, a line each, before the first point.
     fn found(&mut self, _lines: &[String]) {}
+    /// Reports that the trial of a started system is running, before the first point. Called every few milliseconds.
+    fn system_trial(&mut self, _system: &str) {}
     /// Receives the experiment's name, and its points in the order in which they will run.
     fn plan(&mut self, _name: &str, _plan: Vec<Planned>) {}
     /// Returns the counters that clients update while they run; `None` if nobody shows them.

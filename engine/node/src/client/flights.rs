@@ -238,14 +238,6 @@ impl InFlightBatches {
         }
     }
 
-    /// Gives up the first batch.
-    pub(super) fn give_up_oldest(&mut self) {
-        if let Some(flight) = self.batches.front_mut() {
-            flight.answered = true;
-        }
-        self.forget_settled();
-    }
-
     /// Returns the times of a batch that ends now.
     #[inline(never)]
     pub(super) fn times(&self, sequence: u64, now: Nanos) -> ClientTimes {

@@ -15,6 +15,7 @@ use super::{ClientOptions, PROBE_PAUSE_NS, Shared, Stage};
 use crate::client::trace::{Asked, ClientTrace, Served};
 use crate::load::CommandStream;
 use crate::load::batch::{BatchHead, Writer};
+use crate::load::error_reply::ErrorReply;
 use crate::load::planner::Planner;
 use crate::load::probe::{LeaderProbe, PING};
 use crate::load::request::{Request, WindowLoad};
@@ -367,6 +368,8 @@ impl GroupSession {
             None => {
                 if let Some(probe) = LeaderProbe::read(LeaderProbe::CLAIM, &frame.head) {
                     self.on_claim(now, frame.head.from, probe, shared);
+                } else if let Some(error) = ErrorReply::read(&frame.head) {
+                    self.on_error(now, error, shared);
                 }
             }
         }

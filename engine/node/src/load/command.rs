@@ -1,6 +1,7 @@
 //! A command that is drawn and not yet written into a batch.
 
 use bytes::{BufMut, BytesMut};
+use quorumbench_protocols::Prng;
 use serde::{Deserialize, Serialize};
 
 use super::kv::{KvCommand, Swap};
@@ -58,6 +59,16 @@ impl DrawnCommand {
         chunk.put_slice(version);
         chunk.put_bytes(FILLER, self.value_bytes as usize - version.len());
     }
+}
+
+/// Replaces the filler of a value by random bytes that follow from its version, so that it does not compress.
+#[doc(hidden)]
+pub fn randomize_filler(value: &mut [u8]) {
+    let Some((version, filler)) = value.split_first_chunk_mut() else { return };
+    let mut prng = Prng::new(u64::from_le_bytes(*version));
+    let (words, rest) = filler.as_chunks_mut();
+    words.fill_with(|| prng.next_u64().to_le_bytes());
+    rest.copy_from_slice(&prng.next_u64().to_le_bytes()[..rest.len()]);
 }
 
 /// The bytes of a payload that are not random.

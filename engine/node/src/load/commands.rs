@@ -7,7 +7,7 @@ use quorumbench_protocols::Prng;
 use zerocopy::IntoBytes;
 
 use super::batch::{BatchHead, Writer};
-use super::command::{DrawnCommand, FILLER};
+use super::command::{DrawnCommand, FILLER, Verb, randomize_filler};
 use super::kv::KvCommand;
 use super::preload::Preload;
 use super::zipf::Zipf;
@@ -47,6 +47,8 @@ pub struct CommandStream {
     /// Makes each batch either all reads or all writes; `reading` is the kind of the current one.
     apart: bool,
     reading: bool,
+    /// True if values have random bytes in place of their filler.
+    is_incompressible: bool,
     /// Small opaque commands with their prefixes, to be copied into batches; otherwise empty.
     template: Bytes,
     /// A full batch of large opaque commands with their prefixes, which all batches share; otherwise empty.
@@ -77,6 +79,7 @@ impl CommandStream {
             prng: Prng::new(seed),
             apart: false,
             reading: false,
+            is_incompressible: false,
             template: template(mix),
             shared: Bytes::new(),
             script: VecDeque::new(),
@@ -88,6 +91,15 @@ impl CommandStream {
     #[must_use]
     pub fn with_deletes(self, deletes: f64) -> Self {
         Self { deletes, ..self }
+    }
+
+    /// Fills large values with random bytes, so that a file system which compresses a log saves no work. Small ones keep their
+    /// filler, which costs the client less: their log is limited by its syncs, and not by its bytes.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn incompressible(self) -> Self {
+        let (Mix::Opaque { payload } | Mix::Kv { payload, .. }) = self.mix;
+        Self { is_incompressible: payload > MAX_TEMPLATE_PAYLOAD, ..self }
     }
 
     /// Creates the stream of one of `groups` consensus groups: key `k` belongs to group `k % groups`. Each group has the
@@ -120,7 +132,7 @@ impl CommandStream {
     #[must_use]
     pub(crate) fn with_shared_batch(self, commands: usize) -> Self {
         let Mix::Opaque { payload } = self.mix else { return self };
-        let is_worth_it = self.template.is_empty() && commands * payload >= MIN_SHARED_BYTES;
+        let is_worth_it = self.template.is_empty() && !self.is_incompressible && commands * payload >= MIN_SHARED_BYTES;
         Self { shared: if is_worth_it { opaque_commands(payload, commands) } else { Bytes::new() }, ..self }
     }
 
@@ -229,7 +241,7 @@ impl CommandStream {
     /// Appends the next command to `chunk`.
     pub fn write(&mut self, chunk: &mut BytesMut) {
         if let Some(command) = self.script.pop_front() {
-            return command.write(chunk);
+            return self.write_drawn(&command, chunk);
         }
         let start = chunk.len();
         chunk.resize(start + self.max_bytes(), FILLER);
@@ -237,10 +249,24 @@ impl CommandStream {
         chunk.truncate(start + len);
     }
 
+    /// Appends a command of a planner.
+    pub(crate) fn write_drawn(&self, command: &DrawnCommand, chunk: &mut BytesMut) {
+        command.write(chunk);
+        if self.is_incompressible && command.verb != Verb::Get {
+            let start = chunk.len() - command.value_bytes as usize;
+            randomize_filler(&mut chunk[start..]);
+        }
+    }
+
     /// Writes the next command over the filler of the largest one, and returns its length.
     #[inline(always)]
     fn write_over(&mut self, command: &mut [u8]) -> usize {
-        let Mix::Kv { reads, .. } = self.mix else { return command.len() };
+        let Mix::Kv { reads, .. } = self.mix else {
+            if self.is_incompressible {
+                self.write_value(command);
+            }
+            return command.len();
+        };
         let (head, value) = command.split_at_mut(Self::KV_OVERHEAD);
         let key = self.key().to_le_bytes();
         let reading = if self.apart {
@@ -261,13 +287,21 @@ impl CommandStream {
             return head.len();
         }
         KvCommand::Put(&key, &[]).write_head(head);
+        self.write_value(value);
+        command.len()
+    }
+
+    #[inline(always)]
+    fn write_value(&mut self, value: &mut [u8]) {
         // Values differ, so that a read shows which write it saw.
         let random = self.prng.next_u64().to_le_bytes();
         match value.first_chunk_mut() {
             Some(first) => *first = random,
             None => value.copy_from_slice(&random[..value.len()]),
         }
-        command.len()
+        if self.is_incompressible {
+            randomize_filler(value);
+        }
     }
 
     #[inline(always)]
@@ -319,6 +353,20 @@ mod tests {
 
     fn kv(keys: Keys, reads: f64) -> CommandStream {
         CommandStream::new(Mix::Kv { payload: 10, reads, keys }, 3)
+    }
+
+    #[test]
+    fn incompressible_values_have_no_filler_and_differ_in_all_parts() {
+        let keys = Keys::Uniform { count: 1 };
+        for mix in [Mix::Opaque { payload: 1001 }, Mix::Kv { payload: 1001, reads: 0.0, keys }] {
+            let mut stream = CommandStream::new(mix, 1).incompressible().with_shared_batch(64);
+            assert!(stream.shared_batch(64).is_none());
+            stream.script.push_back(DrawnCommand { verb: Verb::Put, key: 0, value_bytes: 1001, version: 7 });
+            let mut chunk = BytesMut::new();
+            (0..3).for_each(|_| stream.write(&mut chunk));
+            let words: std::collections::BTreeSet<_> = chunk.chunks(8).collect();
+            assert!(words.len() > 3 * 120, "{} distinct words of {mix:?}", words.len());
+        }
     }
 
     #[test]

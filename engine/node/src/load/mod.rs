@@ -8,6 +8,7 @@ pub mod batch;
 pub mod bundle;
 pub mod command;
 mod commands;
+pub mod error_reply;
 pub mod keys;
 pub mod kv;
 pub mod outcomes;

@@ -20,7 +20,6 @@ use crate::analysis::lists::{bounds, distinct, grouped};
 use crate::analysis::max_throughput::MAX_THROUGHPUT;
 use crate::analysis::places::{axis_text, coordinate};
 use crate::analysis::points::{Group, LED_BY, LOAD, Point, Varied, contenders, setting_text};
-use crate::analysis::roles::is_condition;
 
 /// The cells of one figure.
 pub(in crate::analysis) struct Cells<'a> {
@@ -345,7 +344,7 @@ impl<'a> Layout<'a> {
         let has_networks = distinct(measured.map(|point| point.axis(TRANSPORT))).len() > 1;
         let has_one_world = candidates.iter().all(|point| point.is_simulated() == candidates[0].is_simulated());
         let is_chosen =
-            |axis: &&Varied| !is_condition(&axis.name) && (has_networks && has_one_world || axis.name != TRANSPORT);
+            |axis: &&Varied| !axis.is_condition && (has_networks && has_one_world || axis.name != TRANSPORT);
         self.axes.iter().copied().filter(|axis| is_chosen(axis) && axis.varies(&candidates)).collect()
     }
 

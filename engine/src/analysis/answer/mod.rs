@@ -15,7 +15,6 @@ use super::lines::Line;
 use super::lists::grouped;
 use super::places::stored_axes;
 use super::points::{BadLine, Group, LED_BY, Point, groups};
-use super::roles::is_condition;
 
 mod assumptions;
 mod basis;
@@ -248,7 +247,7 @@ pub(super) fn parts<'a>(groups: &'a [Group], question: &Question, limits: Option
 
 /// Makes the tables show the best point, also where the question leaves out some of its settings.
 fn show_the_best(metrics: &mut [Cells<'_>], question: &Question, limits: Option<&Limits>) {
-    if metrics[0].is_searched() || metrics[0].layout.fixed.iter().all(|axis| is_condition(&axis.name)) {
+    if metrics[0].is_searched() || metrics[0].layout.fixed.iter().all(|axis| axis.is_condition) {
         return;
     }
     let contest = Contest::of(metrics, deciding(metrics, question, limits));

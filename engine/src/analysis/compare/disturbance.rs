@@ -3,11 +3,12 @@
 //! A run in which others took the share s of the cores' time may be slower by 1 + s. If they took a smaller share t in
 //! the other run, that is multiplied by (1 - t) / (1 - s), where 1 - s and 1 - t count as at least 0.05.
 
+use quorumbench_harness::figures::Figure as Metric;
 use serde_json::Value as Json;
 
 use super::matching::Pair;
 use super::statistics::{ALPHA, signed_rank};
-use super::{ComparisonVerdict, Design, Judged, Metric};
+use super::{ComparisonVerdict, Design, Judged};
 
 /// Condition of the machine that slows down measurements, and differed between both sides or was strong on one.
 #[derive(Clone, Copy, Debug, PartialEq)]

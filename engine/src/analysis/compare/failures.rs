@@ -1,22 +1,22 @@
-//! Failures that make a build quicker: failed commands of programs that `measure` ran, and writes that a described system does
-//! not replicate. A build with more of them is worse, whatever its other figures are.
+//! Failed commands of a system, or of a program that `measure` ran. Failing is quicker than succeeding, so a build with more failures
+//! is worse, whatever its other figures are.
 
 use std::collections::BTreeSet;
 
 use quorumbench_harness::figures::{Scale, void};
-use quorumbench_harness::results::{Coordinates, StoredRun};
+use quorumbench_harness::results::{Coordinates, PointWarning, StoredRun};
 use quorumbench_harness::text::share_text;
 use serde_json::Value as Json;
 
-use super::matching::{Pair, Sample};
+use super::matching::Pair;
 use super::statistics::ratio;
-use super::{CHANGED_DEFAULT, ComparisonRow, ComparisonVerdict, Design, Metric, Terms, judge};
-use crate::analysis::subjects::is_unreplicated;
+use super::{ComparisonRow, ComparisonVerdict, Design, Metric, Terms, judge};
 
 /// Key in the manifest of a program that ended with a failure, which stored no line for that repetition.
 pub(crate) const CRASHED: &str = "crashed";
+const SERVER_ERRORS: &str = "server_errors";
 
-/// Compares the shares of commands that failed at a point of two measured programs; `None` for other runs, and if nothing
+/// Compares the shares of commands that failed at a point of two programs or systems; `None` for other runs, and if nothing
 /// failed. Counts would not do, since a faster build sends more commands.
 ///
 /// A few repetitions with failures move no median. So the new build is also worse if it fails more on average than the base
@@ -28,7 +28,10 @@ pub(super) fn row(
     design: Design,
     terms: &Terms,
 ) -> Option<ComparisonRow> {
-    new_run.manifest.get("program")?;
+    let has_server_errors = |line: &Json| PointWarning::text_in(line, SERVER_ERRORS).is_some();
+    if new_run.manifest.get("program").is_none() && !pair.base.iter().chain(pair.new).any(has_server_errors) {
+        return None;
+    }
     let [base, new] = pair.values(design, &failed_share);
     let must_be_whole = design == Design::Pairs && new_run.unfinished().is_none() && !terms.partial;
     let unprinted = if must_be_whole { pair.base.len() - new.len() } else { 0 };
@@ -78,25 +81,4 @@ fn metric() -> Metric {
     let mut errors = Metric::known("errors");
     errors.scale = Scale::Share;
     errors
-}
-
-/// Makes the rows worse at whose points only the new build acknowledges writes before it replicates them, since that is
-/// quicker. Returns a note if there are any.
-pub(super) fn fail_unreplicated(rows: &mut [ComparisonRow], samples: &[Sample<'_>]) -> Option<String> {
-    let mut failed = 0;
-    for (row, Sample { pair, .. }) in rows.iter_mut().zip(samples) {
-        if is_unreplicated(pair.new) && !is_unreplicated(pair.base) {
-            row.judged.verdict = ComparisonVerdict::Worse;
-            row.disturbances.clear();
-            row.warned.remove(CHANGED_DEFAULT);
-            failed += 1;
-        }
-    }
-    (failed > 0).then(|| {
-        format!(
-            "the new build acknowledges writes before it replicates them, and the base does not: {failed} of {} rows are \
-             worse, whatever their figures",
-            rows.len()
-        )
-    })
 }

@@ -13,12 +13,13 @@ use std::{env, thread};
 use quorumbench_harness::bundled;
 use quorumbench_harness::host::{MEASURED_COMMIT, measured_commit};
 use quorumbench_harness::remote::passed_to_children;
-use quorumbench_harness::results::{Ending, StoredRun, shared_unasked};
+use quorumbench_harness::results::{Ending, StoredRun, read_manifest, shared_unasked};
 use quorumbench_harness::runner::observer::is_same_cause;
 use quorumbench_harness::spec::{
     Point, Spec, is_of_question, is_of_repetitions, sets_auto_load, without_auto_load, without_question,
     without_repetitions,
 };
+use quorumbench_harness::systems::TRIALS_FILE;
 use quorumbench_harness::text::console::exit::{INVALID, USAGE};
 use quorumbench_harness::text::console::note;
 use rustix::fs::{StatVfsMountFlags, getxattr, statvfs};
@@ -85,6 +86,8 @@ pub(crate) struct Build {
     pub(crate) systems: Vec<PathBuf>,
     /// Empty if unknown; `None` for the commit of its program.
     pub(crate) commit: Option<String>,
+    /// Further flags of each of its runs.
+    pub(crate) flags: Vec<&'static str>,
 }
 
 /// An error that has ended an interleaving.
@@ -196,6 +199,8 @@ fn measure(
         for description in &builds[side].systems {
             command.arg("--system").arg(description);
         }
+        command.args(&builds[side].flags);
+        command.env(TRIALS_FILE, out.join("single-runs").join(format!("{}-trials.json", SIDES[side])));
         command.args(passed_to_children().into_iter().flat_map(|hosts| ["--hosts", hosts]));
         // The last value of a key takes precedence.
         let seed = plan.seed.wrapping_add(repetition as u64);
@@ -268,14 +273,17 @@ fn measure_once(
     if interrupted.load(Ordering::Relaxed) {
         return Err(InterleaveError::Interrupted);
     }
-    let is_invalid = status.code() == Some(INVALID.into());
-    if is_invalid && !may_answer_nothing {
+    let run = run_under(scratch).map_err(|source| failure(scratch, source))?;
+    // A violation has the same exit code, and is stored as the run's error.
+    let has_error = |run: &PathBuf| read_manifest(run).is_ok_and(|manifest| manifest["error"].is_string());
+    let has_answered_nothing = status.code() == Some(INVALID.into()) && !run.as_ref().is_some_and(has_error);
+    if has_answered_nothing && !may_answer_nothing {
         return Err(InterleaveError::Invalid { side: SIDES[side] });
     }
-    if !status.success() && !is_invalid {
+    if !status.success() && !has_answered_nothing {
         return Err(InterleaveError::Failed { program, status });
     }
-    run_under(scratch).map_err(|source| failure(scratch, source))?.ok_or(InterleaveError::NoRun { program })
+    run.ok_or(InterleaveError::NoRun { program })
 }
 
 /// Returns true if the nodes of a stored run shared threads without being asked to.
@@ -411,7 +419,7 @@ pub(crate) fn wait(child: &mut Child, interrupted: &AtomicBool) -> io::Result<Ex
 fn run_under(scratch: &Path) -> io::Result<Option<PathBuf>> {
     match fs::read_dir(scratch) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        runs => runs?.next().map(|run| run.map(|run| run.path())).transpose(),
+        runs => Ok(runs?.flatten().map(|run| run.path()).find(|run| run.join("manifest.json").exists())),
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorumbench_harness::diagnosis::doubts::doubts;
 use quorumbench_harness::diagnosis::warnings::BUSY_MACHINE;
-use quorumbench_harness::figures::{ResultKind, void};
+use quorumbench_harness::figures::{Figure as Metric, ResultKind, Unit, void};
 use quorumbench_harness::host::fingerprint::CARGO_PROFILE;
 use quorumbench_harness::results::{Coordinates, Leaders, StoredRun, THREADS, WORLD, counter_of, default_of};
 use quorumbench_harness::sorting::InsertAll;
@@ -15,7 +15,7 @@ use serde_json::Value as Json;
 
 use super::interleave::INTERLEAVED;
 use super::settings::disjoint;
-use super::{Design, Disturbance, DisturbanceKind, Incomparable, Judged, Metric, Unit};
+use super::{Design, Disturbance, DisturbanceKind, Incomparable, Judged};
 use crate::analysis::defaults::ChangedDefault;
 use crate::analysis::lists::{grouped, median};
 

@@ -26,7 +26,8 @@
 
 use std::collections::BTreeSet;
 
-use quorumbench_harness::results::{Coordinates, StoredRun, THREADS, WORLD};
+use quorumbench_harness::results::searched::SEARCHED;
+use quorumbench_harness::results::{Coordinates, StoredRun, WORLD};
 use quorumbench_harness::sorting::SharedSort;
 
 use crate::analysis::curves::TWO_STEPS;
@@ -39,6 +40,7 @@ pub mod cli;
 mod curves;
 mod disturbance;
 mod failures;
+mod incomparable;
 mod interleave;
 pub(crate) mod judgement;
 pub(crate) mod lower_bounds;
@@ -46,11 +48,14 @@ mod markdown;
 mod matching;
 mod settings;
 pub mod statistics;
+mod verdict;
+mod warnings;
 pub(super) mod words;
 
 use curves::{CurvePair, at_shared_rates};
 pub use disturbance::{Disturbance, DisturbanceKind};
 pub(crate) use failures::{CRASHED, failed_share};
+pub use incomparable::Incomparable;
 pub(crate) use interleave::{Build, INTERLEAVED, InterleaveFailure, UntilKnown, interleave_rates, store_failure, wait};
 pub use interleave::{InterleaveError, Interleaving, SIDES, end_with_conductor, interleave};
 pub(crate) use matching::gated_value;
@@ -63,6 +68,7 @@ use settings::{Difference, disjoint};
 pub(crate) use settings::{differences as changed_settings, set_described_defaults_aside};
 use statistics::{ALPHA, benjamini_hochberg, detectable_change, median, observations_needed};
 pub use statistics::{Design, least_observations};
+pub use verdict::{ComparisonVerdict, Judged};
 
 // Former names.
 #[doc(hidden)]
@@ -143,101 +149,6 @@ impl ComparisonRow {
 const CHANGED_DEFAULT: &str = "changed_default";
 const LOWER_BOUNDS: [&str; 2] = ["lower_bound_in_base", "lower_bound_in_new"];
 
-/// Result of comparing two samples.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Judged {
-    /// Median of the base sample.
-    pub base: f64,
-    /// Median of the new sample.
-    pub new: f64,
-    /// Ratio of new to base: of the medians, or the median ratio of pairs.
-    pub ratio: f64,
-    /// 95 % interval of the ratio.
-    pub interval: [f64; 2],
-    /// Chance that two samples from one distribution are as far apart, corrected for all tests that are judged together.
-    /// Not a number for counts of instructions that need no test, and for the max throughputs of curves.
-    pub p: f64,
-    /// Verdict from these figures.
-    pub verdict: ComparisonVerdict,
-    /// Smallest change that would be detected in four of five cases: 0.1 for a tenth, infinite if none would.
-    pub detectable: f64,
-}
-
-/// Verdict of a comparison.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ComparisonVerdict {
-    /// The new run is better by more than the threshold.
-    Better,
-    /// The new run is worse by more than the threshold.
-    Worse,
-    /// Any difference is within the threshold.
-    Same,
-    /// There are too few repetitions to decide, or a value is only a lower bound.
-    Inconclusive {
-        /// Estimated number of repetitions on each side that would decide; 0 if no number would.
-        needs: usize,
-    },
-}
-
-impl std::fmt::Display for ComparisonVerdict {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Self::Better => f.write_str("better"),
-            Self::Worse => f.write_str("worse"),
-            Self::Same => f.write_str("~"),
-            Self::Inconclusive { needs: 0 } => f.write_str("inconclusive"),
-            Self::Inconclusive { needs } => write!(f, "inconclusive: needs about {needs} repetitions"),
-        }
-    }
-}
-
-/// Reason why two runs do not compare.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Incomparable {
-    /// The hosts or builds differ in these properties, with the value in each run.
-    #[error(
-        "the runs are of different machines or builds:\n  {}\nTheir results are not comparable. {}; \
-         --across-hosts compares these runs anyway",
-        listed(.0, |(what, [base, new])| format!("{what}: {base} and {new}"), "\n  "),
-        if .0.iter().all(|(what, _)| what.ends_with("profile")) {
-            "Build both with the same profile"
-        } else {
-            "run --interleave measures both builds on one machine"
-        }
-    )]
-    Fingerprint(Vec<(String, [String; 2])>),
-    /// An axis that varies in one run is unknown to the other.
-    #[error("{0} varies in one of the runs and is unknown to the other: run both from one config")]
-    Axis(String),
-    /// The runs have no point or metric in common.
-    #[error(
-        "the runs have no point and metric in common: run both from one config, or choose other metrics with --metric"
-    )]
-    NothingInCommon,
-    /// The runs have no point in common, because these keys have different values.
-    #[error(
-        "no point is in both runs: {}; run both from one config{}",
-        listed(.0, |(key, [base, new])| format!("{key} is {base} in base and {new} in new"), ", "),
-        if .0.iter().any(|(key, _)| key == THREADS) { ", with the same cluster.threads" } else { "" }
-    )]
-    NoSharedPoint(Vec<(String, [String; 2])>),
-    /// The new run lacks these points or figures of the base.
-    #[error(
-        "the new run lacks results of the base: {}. Use --partial to compare what both have",
-        .0.join(", ")
-    )]
-    Lost(Vec<String>),
-    /// The run with this name has no points.
-    #[error("the {0} run has no points: it ended before its first point finished")]
-    Empty(&'static str),
-    /// The figures of one run were measured, those of the other simulated.
-    #[error(
-        "the base run is {} and the new one {}: simulated and measured results cannot be compared",
-        .0[0], .0[1]
-    )]
-    Worlds([String; 2]),
-}
-
 /// Metrics to compare, and the strictness of the comparison.
 #[derive(Clone, Debug)]
 pub struct Terms {
@@ -303,10 +214,10 @@ impl Comparison {
         if !is_one_program {
             notes.extend(doubt_by_defaults(&mut rows, &matched.samples, &defaults, [base, new]));
         }
-        notes.extend(failures::fail_unreplicated(&mut rows, &matched.samples));
+        notes.extend(warnings::apply(&mut rows, &matched.samples, new.manifest.get(SEARCHED).is_some()));
         notes.extend(note_on_disturbances);
         notes.extend(failures::merge(matched.failed_rows(), &mut rows));
-        notes.extend(disturbed(&rows));
+        notes.extend(disturbed(&rows, design));
         notes.extend(bounded(&rows));
         Ok(Self { rows, design, notes })
     }
@@ -417,7 +328,7 @@ impl Matched<'_> {
         row
     }
 
-    /// Returns a row for each point at which a measured program failed.
+    /// Returns a row for each point at which a measured program or a system failed commands.
     fn failed_rows(&self) -> Vec<ComparisonRow> {
         let row =
             |pair: &Pair<'_>| failures::row(pair, only(pair.point, &self.shown), self.new, self.design, self.terms);
@@ -444,15 +355,15 @@ fn doubt_by_defaults(
 }
 
 /// Returns a note for each kind of disturbance, with the number of rows that it makes doubtful.
-fn disturbed(rows: &[ComparisonRow]) -> Vec<String> {
+fn disturbed(rows: &[ComparisonRow], design: Design) -> Vec<String> {
+    let remedy = if design == Design::Pairs { "measure again" } else { "use run --interleave" };
     let say = |kind: DisturbanceKind| {
         let all = rows.iter().flat_map(|row| &row.disturbances).filter(|each| each.kind == kind);
         let all: Vec<Disturbance> = all.copied().collect();
         let together = Disturbance::together(&all)?;
         let (doubtful, of) = (all.len(), rows.len());
         Some(format!(
-            "{together}: {doubtful} of {of} rows are doubtful, and do not fail the comparison; use run --interleave \
-             to decide them"
+            "{together}: {doubtful} of {of} rows are doubtful, and do not fail the comparison; {remedy} to decide them"
         ))
     };
     DisturbanceKind::ALL.into_iter().filter_map(say).collect()

@@ -27,7 +27,12 @@ pub(crate) struct Difference {
 impl Difference {
     /// Describes the new value, as a change from the base's.
     pub(crate) fn change_text(&self) -> String {
-        format!("{} changed from {} to {}", self.name, shortened(&self.base), shortened(&self.new))
+        let (name, base, new) = (&self.name, shortened(&self.base), shortened(&self.new));
+        match (&*self.base, &*self.new) {
+            (NO_LINES, _) => format!("{name} gained {new}"),
+            (_, NO_LINES) => format!("{name} lost {base}"),
+            _ => format!("{name} changed from {base} to {new}"),
+        }
     }
 
     pub(super) fn note(&self) -> String {
@@ -37,7 +42,12 @@ impl Difference {
 
 impl fmt::Display for Difference {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} is {} in base and {} in new", self.name, shortened(&self.base), shortened(&self.new))
+        let (name, base, new) = (&self.name, shortened(&self.base), shortened(&self.new));
+        match (&*self.base, &*self.new) {
+            (NO_LINES, _) => write!(f, "{name} has {new} only in new"),
+            (_, NO_LINES) => write!(f, "{name} has {base} only in base"),
+            _ => write!(f, "{name} is {base} in base and {new} in new"),
+        }
     }
 }
 
@@ -77,12 +87,15 @@ pub(crate) fn differences(runs: [&StoredRun; 2]) -> Vec<Difference> {
     all
 }
 
+/// The value of a description that has no line of its own.
+const NO_LINES: &str = "without that";
+
 /// Quotes the lines of a description that another lacks, without comments.
 fn lines_not_in(description: &str, other: &str) -> String {
     let others: BTreeSet<&str> = other.lines().map(str::trim).collect();
     let is_own = |line: &&str| !line.is_empty() && !line.starts_with('#') && !others.contains(line);
     let own: Vec<&str> = description.lines().map(str::trim).filter(is_own).collect();
-    if own.is_empty() { "without that".into() } else { format!("`{}`", own.join("; ")) }
+    if own.is_empty() { NO_LINES.into() } else { format!("`{}`", own.join("; ")) }
 }
 
 /// A setting of a described system.

@@ -144,9 +144,12 @@ fn repetitions(groups: &[Group]) -> Option<Badge> {
         _ => format!("{least} to {most} repetitions"),
     };
     let has_commands = !groups[0].points.is_empty();
+    let shares_clusters =
+        groups[0].points.iter().any(|point| point.is_searched && point.lines[0]["system"].is_object());
     Some(match least {
         0 | 1 if !has_commands => badge(BadgeLevel::Plain, text, "its intervals come from its trials"),
         0 | 1 => badge(BadgeLevel::Doubtful, text, "a single run does not show the variation between runs"),
+        _ if shares_clusters => badge(BadgeLevel::Plain, text, "the points of a system's curve may share a cluster"),
         _ => badge(BadgeLevel::Plain, text, "each on a fresh cluster"),
     })
 }

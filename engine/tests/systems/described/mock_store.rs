@@ -1,62 +1,73 @@
 //! A replicated store for the tests of descriptions, which they compile as a program of its own.
 //!
-//! Members share a folder with a link for each key. The one that holds a lock there leads, and it responds only after a follower
-//! has echoed a byte. The arguments are `WIRE FLAW CLIENT PEER PEERS`; a driver's are `driver none ADDRESS - CLIENTS`.
+//! Members share a log in one folder. The one that holds a lock there leads, and it responds only after a majority has echoed a
+//! byte. The arguments are `WIRE SWITCHES CLIENT PEER PEERS`; a driver's are `driver none ADDRESS - CLIENTS`. Dots separate the
+//! switches, each of which makes the store broken or odd in one way.
 
+use std::collections::HashMap;
 use std::fs::{self, File};
-use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
-use std::net::{TcpListener, TcpStream};
-use std::os::unix::fs::symlink;
+use std::io::{self, BufRead as _, BufReader, Read as _, Seek as _, SeekFrom, Write as _};
+use std::net::{Shutdown, TcpListener, TcpStream};
+use std::os::fd::AsRawFd as _;
+use std::process::{Child, Command};
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
-use std::sync::{LazyLock, Mutex, mpsc};
-use std::time::Duration;
+use std::sync::{Arc, Condvar, LazyLock, Mutex, MutexGuard, OnceLock, mpsc};
+use std::time::{Duration, Instant};
 use std::{env, thread};
 
 static ARGUMENTS: LazyLock<Vec<String>> = LazyLock::new(|| env::args().skip(1).collect());
-/// The term in which this member leads; 0 for a follower.
-static TERM: AtomicU64 = AtomicU64::new(0);
+static STARTED_AT: LazyLock<Instant> = LazyLock::new(Instant::now);
+/// The time of this member's election, with its term.
+static ELECTED: OnceLock<(Instant, u64)> = OnceLock::new();
+static STATE: LazyLock<Mutex<State>> = LazyLock::new(Mutex::default);
+/// The last round that a request needs, and the last that each follower has echoed.
+static ROUNDS: Mutex<(u64, Vec<u64>)> = Mutex::new((0, Vec::new()));
+static ROUND_NEEDED: Condvar = Condvar::new();
+static ROUND_ECHOED: Condvar = Condvar::new();
 static CONNECTIONS: AtomicUsize = AtomicUsize::new(0);
-static WRITING: Mutex<()> = Mutex::new(());
+static WRITES: AtomicU64 = AtomicU64::new(0);
+static READS: AtomicU64 = AtomicU64::new(0);
+
+#[derive(Default)]
+struct State {
+    values: HashMap<String, String>,
+    /// The values that reads get in place of the current ones.
+    stale: HashMap<String, String>,
+    applied: u64,
+    log_bytes: u64,
+}
 
 fn main() -> io::Result<()> {
     let [wire, _, client, peer, _] = &ARGUMENTS[..] else { panic!("five arguments") };
+    LazyLock::force(&STARTED_AT);
+    match env::var("MOCK_ROLE").as_deref() {
+        Ok("worker") => return echo(&TcpListener::bind(peer)?),
+        Err(_) if has("supervised") => return in_own_session("server")?.wait().map(drop),
+        _ => {}
+    }
     if wire != "driver" {
-        let peers = TcpListener::bind(peer)?;
-        thread::spawn(move || peers.incoming().flatten().for_each(|mut stream| drop(stream.write_all(b"+"))));
+        if has("workers") {
+            in_own_session("worker")?;
+        } else {
+            let listener = TcpListener::bind(peer)?;
+            thread::spawn(move || echo(&listener));
+        }
         thread::spawn(campaign);
     }
-    for stream in TcpListener::bind(client)?.incoming() {
-        let stream = stream?;
-        if has("few-connections") && CONNECTIONS.load(Ordering::Relaxed) >= 8 {
-            continue;
-        }
-        CONNECTIONS.fetch_add(1, Ordering::Relaxed);
-        thread::spawn(move || {
-            let _ = stream.set_nodelay(true);
-            let _ = if wire.starts_with("http") { serve_http(&stream) } else { serve_lines(&stream) };
-            CONNECTIONS.fetch_sub(1, Ordering::Relaxed);
-        });
-    }
-    Ok(())
+    serve(&TcpListener::bind(client)?, wire.starts_with("http"))
 }
 
-fn has(flaw: &str) -> bool {
-    ARGUMENTS[1] == flaw
+fn has(switch: &str) -> bool {
+    ARGUMENTS[1].split('.').any(|each| each == switch)
 }
 
 fn peers() -> impl Iterator<Item = &'static str> {
     ARGUMENTS[4].split(',').filter(|peer| *peer != ARGUMENTS[3])
 }
 
-fn campaign() -> io::Result<()> {
-    let lock = File::create(shared("lock"))?;
-    lock.lock()?;
-    let term = number("term") + 1;
-    store("term", &term.to_string());
-    TERM.store(term, Ordering::Relaxed);
-    loop {
-        thread::park();
-    }
+/// Starts this program again, outside of its process group, as Postgres and Patroni do.
+fn in_own_session(role: &str) -> io::Result<Child> {
+    Command::new("setsid").arg(env::current_exe()?).args(&*ARGUMENTS).env("MOCK_ROLE", role).spawn()
 }
 
 /// Returns the path of a shared file. On hosts, the members' folders have no common parent.
@@ -64,122 +75,265 @@ fn shared(name: &str) -> String {
     format!("{}/{name}", env::var("SHARED").unwrap_or("..".into()))
 }
 
-fn load(key: &str) -> String {
-    fs::read_link(shared(&format!("key-{key}"))).map(|link| link.to_string_lossy()[1..].to_owned()).unwrap_or_default()
+fn append(path: &str, text: &str) {
+    let file = File::options().create(true).append(true).open(path);
+    file.and_then(|mut file| file.write_all(text.as_bytes())).expect("a folder");
 }
 
-fn number(key: &str) -> u64 {
-    load(key).parse().unwrap_or(0)
+/// Adds a line to the file that `TALLY` names, for tests that count requests.
+fn tally(line: &str) {
+    if let Ok(path) = env::var("TALLY") {
+        append(&path, &format!("{line}\n"));
+    }
 }
 
-/// Stores a value as the target of a link. Replacing a file would make ext4 write it to the disk.
-fn store(key: &str, value: &str) {
-    let _ = fs::remove_file("next");
-    symlink(format!("={value}"), "next")
-        .and_then(|()| fs::rename("next", shared(&format!("key-{key}"))))
-        .expect("a link");
+fn term() -> u64 {
+    fs::metadata(shared("lock")).map_or(0, |lock| lock.len())
 }
 
-fn wait_for_a_follower() {
-    let (echoed, echo) = mpsc::channel();
-    for peer in peers() {
-        let echoed = echoed.clone();
+fn campaign() -> io::Result<()> {
+    let mut lock = File::options().create(true).append(true).open(shared("lock"))?;
+    lock.lock()?;
+    lock.write_all(b"+")?;
+    recover();
+    ROUNDS.lock().expect("no panic").1 = vec![0; peers().count()];
+    for (index, peer) in peers().enumerate() {
         thread::spawn(move || {
-            while TcpStream::connect(peer).and_then(|mut stream| stream.read_exact(&mut [0])).is_err() {
-                if echoed.send(false).is_err() {
-                    return;
-                }
+            loop {
+                let _ = replicate(index, peer);
                 thread::sleep(Duration::from_millis(10));
             }
-            let _ = echoed.send(true);
         });
     }
-    drop(echoed);
-    let _ = echo.iter().find(|&has_echoed| has_echoed);
+    ELECTED.get_or_init(|| (Instant::now(), term()));
+    println!("elected in term {}", term());
+    loop {
+        thread::park();
+    }
 }
 
-/// Returns a reply of `lines` without its id.
-fn handle(verb: &str, key: &str, value: &str) -> String {
-    let leads = TERM.load(Ordering::Relaxed) > 0;
-    match verb {
+/// Rebuilds the state of a new leader from the log.
+fn recover() {
+    let log = fs::read_to_string(shared("log")).unwrap_or_default();
+    let entries: Vec<_> = log.lines().filter_map(|line| line.split_once(' ')).collect();
+    let mut state = State { applied: entries.len() as u64, ..State::default() };
+    for (index, &(key, value)) in entries.iter().enumerate() {
+        let is_recent = index + 20 >= entries.len();
+        if is_recent && has("stale-leader") {
+            let old = state.values.get(key).cloned().unwrap_or_default();
+            state.stale.entry(key.into()).or_insert(old);
+        }
+        if !(is_recent && has("forgets")) {
+            state.values.insert(key.into(), value.into());
+        }
+    }
+    state.log_bytes = u64::MAX;
+    *STATE.lock().expect("no panic") = state;
+}
+
+/// Returns the state, which a follower first brings up to date. The leader's `log_bytes` is `u64::MAX`.
+fn state() -> MutexGuard<'static, State> {
+    let mut state = STATE.lock().expect("no panic");
+    let mut text = String::new();
+    if state.log_bytes != u64::MAX
+        && let Ok(mut log) = File::open(shared("log"))
+    {
+        let _ = log.seek(SeekFrom::Start(state.log_bytes)).and_then(|_| log.read_to_string(&mut text));
+    }
+    for line in text.split_inclusive('\n').filter(|line| line.ends_with('\n')) {
+        let (key, value) = line.trim_end().split_once(' ').unwrap_or_default();
+        state.values.insert(key.into(), value.into());
+        state.applied += 1;
+        state.log_bytes += line.len() as u64;
+    }
+    state
+}
+
+/// Returns whether this member has taken over from another, less than so many milliseconds ago.
+fn is_new_leader(ms: u64) -> bool {
+    ELECTED.get().is_some_and(|(at, term)| *term > 1 && at.elapsed() < Duration::from_millis(ms))
+}
+
+fn echo(listener: &TcpListener) -> io::Result<()> {
+    for stream in listener.incoming() {
+        let stream = stream?;
+        stream.set_nodelay(true)?;
+        thread::spawn(move || io::copy(&mut BufReader::new(&stream), &mut &stream));
+    }
+    Ok(())
+}
+
+fn replicate(index: usize, peer: &str) -> io::Result<()> {
+    let mut stream = TcpStream::connect(peer)?;
+    stream.set_nodelay(true)?;
+    loop {
+        let rounds = ROUNDS.lock().expect("no panic");
+        let round = ROUND_NEEDED.wait_while(rounds, |(needed, echoed)| echoed[index] == *needed).expect("no panic").0;
+        stream.write_all(b"+")?;
+        stream.read_exact(&mut [0])?;
+        ROUNDS.lock().expect("no panic").1[index] = round;
+        ROUND_ECHOED.notify_all();
+    }
+}
+
+fn wait_for(followers: usize) {
+    let mut rounds = ROUNDS.lock().expect("no panic");
+    rounds.0 += 1;
+    let round = rounds.0;
+    ROUND_NEEDED.notify_all();
+    drop(ROUND_ECHOED.wait_while(rounds, |(_, echoed)| echoed.iter().filter(|&&it| it >= round).count() < followers));
+}
+
+/// Returns the followers that make a majority with the leader.
+fn quorum() -> usize {
+    peers().count().div_ceil(2)
+}
+
+/// Returns a reply of `lines` without its id; `None` for a request that gets none.
+fn handle(verb: &str, key: &str, value: &str) -> Option<String> {
+    let leads = ELECTED.get().is_some();
+    tally(&format!("{verb} {value}"));
+    Some(match verb {
         "status" if has("no-leader") => "ok none 0 0 searching".into(),
         "status" => {
             let role = if leads || has("all-lead") { "leader" } else { "follower" };
-            format!("ok {role} {} {} 1.0", number("term"), number("applied"))
+            format!("ok {role} {} {} 1.0", term(), state().applied)
         }
-        "stale" => format!("ok {}", load(key)),
+        "stale" => format!("ok {}", state().values.get(key).map_or("", String::as_str)),
         _ if !leads => "refused not the leader".into(),
-        "put" if has("full") && key.ends_with("-2") => "unknown the disk is full".into(),
-        "put" => {
-            if !has("unreplicated") {
-                wait_for_a_follower();
-            }
-            thread::sleep(Duration::from_millis(if has("slow") { 100 } else { 0 }));
-            let _writing = WRITING.lock();
-            // The trial writes key 0 and key 1.
-            let is_lost = has("lossy") && key.ends_with("-2");
-            if has("lagging") && key.ends_with("-2") {
-                store(&format!("{key}-pending"), value);
-            } else if !is_lost {
-                store(key, if has("wrong-value") { "other" } else { value });
-            }
-            store("applied", &(number("applied") + 1).to_string());
-            "ok".into()
-        }
-        _ => {
-            if !has("local-reads") {
-                wait_for_a_follower();
-            }
-            let found = load(key);
-            if has("lagging") && key.ends_with("-2") {
-                let _writing = WRITING.lock();
-                store(key, &load(&format!("{key}-pending")));
-            }
-            format!("ok {found}")
-        }
+        _ if has("long-failover") && is_new_leader(20_000) => "refused still recovering".into(),
+        "put" => put(key, value)?,
+        "get" => format!("ok {}", get(key)),
+        _ => "failed no such verb".into(),
+    })
+}
+
+fn put(key: &str, value: &str) -> Option<String> {
+    let number = WRITES.fetch_add(1, Ordering::Relaxed) + 1;
+    // The trial reads back only key 0.
+    let is_third_key = key.ends_with("-2");
+    match () {
+        () if has("mute") && number.is_multiple_of(20) => return None,
+        () if has("errors") && number.is_multiple_of(200) => return Some("unknown a bad block".into()),
+        () if has("no-bucket") => return Some("unknown there is no such bucket".into()),
+        () if has("full") && is_third_key => return Some("unknown the disk is full".into()),
+        () if has("limited") && number.is_multiple_of(10) => return Some("refused slow down".into()),
+        () => {}
     }
+    let lacks_voters = has("late-votes") && STARTED_AT.elapsed() < Duration::from_secs(6);
+    wait_for(if has("unreplicated") || lacks_voters { 0 } else { quorum() - usize::from(has("minority")) });
+    thread::sleep(Duration::from_millis(match () {
+        () if has("cold") && number <= 1500 => 200,
+        () if has("steady") => 50,
+        () if has("slow") => 100,
+        () if has("very-slow") => 2500,
+        () => 0,
+    }));
+    let mut state = state();
+    state.applied += 1;
+    if has("lossy") && is_third_key {
+        return Some("ok".into());
+    }
+    // Followers without a vote get nothing.
+    if !lacks_voters {
+        append(&shared("log"), &format!("{key} {value}\n"));
+    }
+    let old = state.values.insert(key.into(), if has("wrong-value") { "other" } else { value }.into());
+    if has("lagging") && is_third_key {
+        state.stale.entry(key.into()).or_insert(old.unwrap_or_default());
+    } else {
+        state.stale.remove(key);
+    }
+    Some("ok".into())
+}
+
+fn get(key: &str) -> String {
+    if has("misses") && (READS.fetch_add(1, Ordering::Relaxed) + 1).is_multiple_of(50) {
+        return String::new();
+    }
+    if !has("local-reads") {
+        wait_for(quorum());
+    }
+    thread::sleep(Duration::from_millis(if has("steady") { 50 } else { 0 }));
+    let mut state = state();
+    let stale = match () {
+        () if has("lagging") => state.stale.remove(key),
+        () if is_new_leader(2000) => state.stale.get(key).cloned(),
+        () => None,
+    };
+    stale.or_else(|| state.values.get(key).cloned()).unwrap_or_default()
 }
 
 /// Passes a request on to the member that it is about, or to the first one that takes it.
-fn drive(verb: &str, key: &str, value: &str) -> String {
-    let ask = |member: &str| {
-        let mut stream = TcpStream::connect(member).ok()?;
-        stream.write_all(format!("0 {verb} {key} {value}\n").as_bytes()).ok()?;
-        let reply = BufReader::new(stream).lines().next().and_then(Result::ok);
-        Some(reply.map_or("unknown".into(), |reply| reply[2..].to_owned()))
-    };
+fn drive(verb: &str, key: &str, value: &str) -> Option<String> {
+    let request = format!("0 {verb} {key} {value}\n");
     if verb == "status" {
-        return peers().nth(key.parse().expect("an id")).and_then(ask).unwrap_or("unknown it is down".into());
+        let member = peers().nth(key.parse().expect("an id"))?;
+        return ask(member, &request).or(Some("unknown it is down".into()));
     }
     // A paused follower must not hold up the leader's reply.
     let (replied, replies) = mpsc::channel();
     for member in peers() {
-        let (replied, request) = (replied.clone(), format!("0 {verb} {key} {value}\n"));
-        thread::spawn(move || {
-            let mut stream = TcpStream::connect(member).ok()?;
-            stream.write_all(request.as_bytes()).ok()?;
-            let reply = BufReader::new(stream).lines().next().and_then(Result::ok);
-            replied.send(reply.map_or("unknown".into(), |reply| reply[2..].to_owned())).ok()
-        });
+        let (replied, request) = (replied.clone(), request.clone());
+        thread::spawn(move || replied.send(ask(member, &request)?).ok());
     }
     drop(replied);
-    replies.iter().find(|reply: &String| !reply.starts_with("refused")).unwrap_or("refused".into())
+    replies.iter().find(|reply| !reply.starts_with("refused")).or(Some("refused".into()))
 }
 
-fn serve_lines(stream: &TcpStream) -> io::Result<()> {
-    for line in BufReader::new(stream).lines() {
-        let (line, mut stream) = (line?, stream.try_clone()?);
+fn ask(member: &str, request: &str) -> Option<String> {
+    let mut stream = TcpStream::connect(member).ok()?;
+    stream.write_all(request.as_bytes()).ok()?;
+    let reply = BufReader::new(stream).lines().next().and_then(Result::ok);
+    Some(reply.map_or("unknown".into(), |reply| reply[2..].to_owned()))
+}
+
+fn serve(listener: &TcpListener, is_http: bool) -> io::Result<()> {
+    if has("short-backlog") {
+        shorten_backlog(listener);
+    }
+    for stream in listener.incoming() {
+        let stream = stream?;
+        if has("few-connections") && CONNECTIONS.load(Ordering::Relaxed) >= 8 {
+            continue;
+        }
+        CONNECTIONS.fetch_add(1, Ordering::Relaxed);
+        thread::spawn(move || {
+            let _ = stream.set_nodelay(true);
+            let _ = if is_http { serve_http(&stream) } else { serve_lines(stream) };
+            CONNECTIONS.fetch_sub(1, Ordering::Relaxed);
+        });
+        thread::sleep(Duration::from_micros(if has("short-backlog") { 200 } else { 0 }));
+    }
+    Ok(())
+}
+
+#[expect(unsafe_code, reason = "the standard library cannot set a backlog")]
+fn shorten_backlog(listener: &TcpListener) {
+    unsafe extern "C" {
+        safe fn listen(socket: i32, backlog: i32) -> i32;
+    }
+    assert_eq!(listen(listener.as_raw_fd(), 5), 0);
+}
+
+fn serve_lines(stream: TcpStream) -> io::Result<()> {
+    let stream = Arc::new(stream);
+    for (number, line) in (1..).zip(BufReader::new(&*stream).lines()) {
+        let (line, stream) = (line?, Arc::clone(&stream));
         let handler = thread::spawn(move || {
             let words: Vec<&str> = line.split(' ').chain([""]).collect();
             let handle = if ARGUMENTS[0] == "driver" { drive } else { handle };
             let reply = match words[1] {
-                _ if has("silent") => String::new(),
-                "put" if has("garbage") => "\u{1b}[31mwhat?\n".into(),
-                "put" if has("other-id") => "999 ok\n".into(),
-                "get" if has("endless") => format!("{} ok {}", words[0], "a".repeat(2 << 20)),
-                verb => format!("{} {}\n", words[0], handle(verb, words[2], words[3])),
+                _ if has("silent") => None,
+                "put" if has("garbage") => Some("\u{1b}[31mwhat?\n".into()),
+                "put" if has("other-id") => Some("999 ok\n".into()),
+                "get" if has("endless") => Some(format!("{} ok {}", words[0], "a".repeat(2 << 20))),
+                verb => handle(verb, words[2], words[3]).map(|reply| format!("{} {reply}\n", words[0])),
             };
-            let _ = stream.write_all(reply.as_bytes());
+            let _ = (&*stream).write_all(reply.unwrap_or_default().as_bytes());
+            if has("closes") && number == 500 {
+                let _ = stream.shutdown(Shutdown::Both);
+            }
         });
         if has("serial") {
             let _ = handler.join();
@@ -191,33 +345,39 @@ fn serve_lines(stream: &TcpStream) -> io::Result<()> {
 /// Serves `METHOD /VERB/KEY` with the value as the body. `http` responds in chunks, and `http-1.0` closes after each response.
 fn serve_http(mut stream: &TcpStream) -> io::Result<()> {
     let mut reader = BufReader::new(stream);
-    loop {
+    for _ in 0..if has("closes") { 5 } else { u64::MAX } {
         let head: Vec<String> =
             (&mut reader).lines().map_while(Result::ok).take_while(|line| !line.is_empty()).collect();
-        let Some(path) = head.first().and_then(|line| line.split(' ').nth(1)) else { return Ok(()) };
+        let Some(path) = head.first().and_then(|line| line.split(' ').nth(1)) else { break };
         let length = head.iter().find_map(|line| line.strip_prefix("Content-Length: ")?.parse().ok());
         let mut value = String::new();
         (&mut reader).take(length.unwrap_or(0)).read_to_string(&mut value)?;
         let (verb, key) = path[1..].split_once('/').unwrap_or((&path[1..], ""));
         let reply = match verb {
             "setup" => {
-                store("table", &value);
-                "ok".into()
+                append(&shared("table"), &value);
+                Some("ok".into())
             }
-            _ if has("needs-setup") && load("table").is_empty() => "failed there is no table".into(),
+            "typo" => Some("absent no such page".into()),
+            _ if has("needs-setup") && !fs::exists(shared("table"))? => Some("failed there is no table".into()),
             verb => handle(verb, key, &value),
         };
+        let Some(reply) = reply else { return reader.read(&mut [0]).map(drop) };
         let (outcome, text) = reply.split_once(' ').unwrap_or((&reply, ""));
         let code = match outcome {
-            "ok" => 200,
-            "refused" => 307,
-            _ => 400,
+            "ok" => "200 OK",
+            "refused" if has("limited") => "429 Too Many Requests\r\nRetry-After: 1",
+            "refused" => "307 Temporary Redirect",
+            "unknown" => "500 Internal Server Error",
+            "absent" => "404 Not Found",
+            _ => "400 Bad Request",
         };
         let body = format!("{{\"result\":\"{text}\"}}");
-        if ARGUMENTS[0] == "http-1.0" {
-            return stream.write_all(format!("HTTP/1.0 {code} OK\r\n\r\n{body}").as_bytes());
+        if ARGUMENTS[0] == "http-1.0" || has("short-backlog") {
+            return stream.write_all(format!("HTTP/1.0 {code}\r\n\r\n{body}").as_bytes());
         }
-        let head = format!("HTTP/1.1 {code} OK\r\nTransfer-Encoding: chunked\r\n\r\n");
+        let head = format!("HTTP/1.1 {code}\r\nTransfer-Encoding: chunked\r\n\r\n");
         stream.write_all(format!("{head}{:x}\r\n{body}\r\n0\r\n\r\n", body.len()).as_bytes())?;
     }
+    Ok(())
 }

@@ -21,6 +21,10 @@ pub const PATIENCE: Duration = Duration::from_secs(15);
 /// Time between two checks whether a cluster is ready, has had the answers that a point waits for, or has finished.
 const POLL_NS: u64 = 1_000_000;
 
+/// The shortest outage that lengthens a window, and the shortest time for which the window outlasts it.
+const MIN_OUTAGE: Duration = Duration::from_millis(500);
+const MIN_CATCH_UP: Duration = Duration::from_secs(2);
+
 /// Observations of the conductor.
 pub(super) struct Conducted {
     pub(super) machine: MachineUse,
@@ -45,7 +49,10 @@ pub(super) fn conduct(
 
     let load_from = conductor.cluster.now() + conductor.cluster.first_lead_ns();
     let from = load_from + run.warmup.as_nanos() as u64;
-    let window = Window { from, until: from + run.duration.as_nanos() as u64 };
+    let planned_end = from + run.duration.as_nanos() as u64;
+    let may_overrun = !faults.is_empty() && point.until_answered.is_none();
+    let overtime_ns = if may_overrun { conductor.cluster.max_overtime().as_nanos() as u64 } else { 0 };
+    let window = Window { from, until: planned_end + overtime_ns };
     let mut begun = Begun { load_from, window, give_up_at: window.until + drain_limit_ns(point) };
     let pacer = Pacer::of(point, window, conductor.cluster.control());
     conductor.cluster.begin(begun);
@@ -56,6 +63,8 @@ pub(super) fn conduct(
     let mut is_cut_short = false;
     if pacer.is_some() || point.observes_faults() {
         is_cut_short = conductor.await_early_end(pacer, &mut plan, &mut begun)?;
+    } else if overtime_ns > 0 {
+        conductor.await_recovery(planned_end, &mut plan, &mut begun)?;
     }
     conductor.await_end(&mut plan, begun.window)?;
     let (window_closed, machine) = (SystemTime::now(), MachineTimes::read().since(&before));
@@ -132,6 +141,39 @@ impl Conductor<'_> {
             self.cluster.begin(*begun);
         }
         Ok(is_cut_short)
+    }
+
+    /// Shortens the window to its planned end. If an outage is in progress then, the window stays open until a while after that.
+    fn await_recovery(
+        &mut self,
+        planned_end: Nanos,
+        plan: &mut FaultPlan,
+        begun: &mut Begun,
+    ) -> Result<(), DriveError> {
+        let latest = begun.window.until;
+        let decide_at = Nanos(planned_end.0.saturating_sub(4 * self.cluster.lead_ns()));
+        let mut longest = Duration::ZERO;
+        self.wait(Phase::Measuring, &mut |cluster| {
+            let now = cluster.now();
+            plan.turn(now, cluster)?;
+            if now < decide_at {
+                return Ok(Some(decide_at.min(plan.next_at(now))));
+            }
+            let Some(outage) = cluster.outage().filter(|&outage| outage >= MIN_OUTAGE && now < latest) else {
+                return Ok(None);
+            };
+            longest = outage;
+            Ok(Some(latest.min(plan.next_at(now))))
+        })?;
+        // The commands of the outage need time to complete.
+        let catch_up = if longest.is_zero() { longest } else { MIN_CATCH_UP.max(longest / 4) };
+        let until = planned_end.max(self.cluster.now() + self.cluster.lead_ns() + catch_up.as_nanos() as u64);
+        if until < latest {
+            begun.window.until = until;
+            begun.give_up_at = until + drain_limit_ns(self.point);
+            self.cluster.begin(*begun);
+        }
+        Ok(())
     }
 
     /// Injects the faults until the window closes.

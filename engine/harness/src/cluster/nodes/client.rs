@@ -12,7 +12,7 @@ use quorumbench_protocols::{NodeId, ReadMode};
 use super::resources::resources_of;
 use super::setup::RecordOptions;
 use crate::registry;
-use crate::spec::{KeyPattern, Keys, MachineName, PARTIAL_BATCHES, Point};
+use crate::spec::{Durability, KeyPattern, Keys, MachineName, PARTIAL_BATCHES, Point};
 
 pub(crate) fn client(point: &Point, id: NodeId, seed: u64, record: RecordOptions) -> Client {
     let mut client = Client::new(options(point, id), commands(point, seed)).with_timeout(point.load.timeout);
@@ -82,6 +82,12 @@ fn commands(point: &Point, seed: u64) -> CommandStream {
     };
     let mut commands = CommandStream::new(mix, seed);
     commands.preload = point.preload();
+    let has_real_log = !point.is_virtual()
+        && point.storage.durability != Durability::None
+        && point.cluster.protocol.info().reports_log;
+    if has_real_log && matches!(point.cluster.machine, MachineName::Null | MachineName::Kv) {
+        return commands.incompressible();
+    }
     commands
 }
 

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 use std::ops::Range;
+use std::path::PathBuf;
 use std::time::Duration;
 
-use bytes::BytesMut;
 use hdrhistogram::Histogram;
-use quorumbench_node::load::preload::Preload;
 use quorumbench_node::measure::{Window, histogram};
 use quorumbench_protocols::Nanos;
+use serde::{Deserialize, Serialize};
 
 /// The results of a run of a system, besides its outcome.
 #[derive(Clone, Debug, Default)]
@@ -27,8 +27,8 @@ pub(crate) struct SystemReport {
     /// The bytes that the point was allowed to write at its start, and their limit in words.
     pub(crate) allowance: Option<(u64, String)>,
     pub(crate) counts: RequestCounts,
-    /// The last of the errors that `counts` has.
-    pub(crate) last_error: String,
+    /// The error of the last command in the window that failed for good. The client counts such commands among its errors.
+    pub(crate) last_error: Option<String>,
     pub(crate) window: Option<Window>,
     pub(crate) watchers: Vec<WatcherReport>,
     /// The command line of member 0; empty if the run did not start it.
@@ -47,26 +47,63 @@ pub(crate) struct SystemReport {
     pub(crate) keys_left: Option<String>,
     pub(crate) by_member: MemberRecords,
     pub(crate) trial: TrialFindings,
+    /// The warm-up before the load; `None` for a user's cluster.
+    pub(crate) warm_up: Option<WarmUp>,
+    /// The output of the members, if the run is checked.
+    pub(crate) logs: Vec<MemberLog>,
+    /// The folder in which that output was kept on request.
+    pub(crate) logs_folder: Option<PathBuf>,
     /// True if a started member has told an applied index.
     pub(crate) tells_applied: bool,
     /// The CPU time of a described system's driver in the window.
     pub(crate) driver_cpu_ns: Option<u64>,
 }
 
-/// The findings of a described system's trial.
-#[derive(Clone, Copy, Debug, Default)]
+/// The findings of a started system's trial.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a finding of its own")]
 pub(crate) struct TrialFindings {
     /// The time from the start of the first member until the cluster was ready.
     pub(crate) start_time: Duration,
-    /// True if the leader acknowledged a write while all followers were paused.
+    /// True if a member could not listen on ports that were reserved for it.
+    pub(crate) needs_free_ports: bool,
+    /// True if the leader kept acknowledging writes while a majority was paused.
     pub(crate) is_unreplicated: bool,
+    /// True if it did so only at first.
+    pub(crate) has_late_votes: bool,
     /// True if it served a read then.
     pub(crate) has_local_reads: bool,
     /// True if an open write held up a later request on its connection.
     pub(crate) is_serial: bool,
     /// True if it closes each connection after one response.
     pub(crate) closes_connections: bool,
+    pub(crate) warm_up: WarmUp,
+}
+
+/// The requests that brought a cluster up to its speed, and what they have shown.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct WarmUp {
+    /// The time that a trial's warm-up takes at least.
+    pub(crate) planned: Duration,
+    pub(crate) took: Duration,
+    /// The requests that succeeded.
+    pub(crate) requests: u64,
+    /// Their rate in the last quarter of the time, and the time after which it was first nearly reached.
+    pub(crate) per_s: f64,
+    pub(crate) reached_after: Duration,
+    /// True if that rate was still rising.
+    pub(crate) is_unsettled: bool,
+    /// The time of the quickest write.
+    pub(crate) latency: Duration,
+    /// The time after which a request will get no response; `None` unless the system has lost one.
+    pub(crate) lost_after: Option<Duration>,
+}
+
+/// The output of a member or a driver.
+#[derive(Clone, Debug)]
+pub(crate) struct MemberLog {
+    pub(crate) file: String,
+    pub(crate) bytes: Vec<u8>,
 }
 
 /// The service that clients got from each member of a user's cluster.
@@ -123,8 +160,8 @@ pub(crate) struct RequestCounts {
     pub(crate) throttled: u64,
     /// Requests that were refused because the login had expired.
     pub(crate) expired: u64,
-    /// Commands' requests that were refused, or that failed with an unknown outcome.
-    pub(crate) errors: u64,
+    /// Reads in the window that found nothing, although their key was preloaded.
+    pub(crate) empty_reads: u64,
     /// Writes that a member had not answered when their client ended.
     pub(crate) abandoned: u64,
 }
@@ -196,30 +233,10 @@ impl RequestCounts {
         (self.all, self.held, self.expired) =
             (self.all + other.all, self.held + other.held, self.expired + other.expired);
         self.abandoned += other.abandoned;
-        self.errors += other.errors;
+        self.empty_reads += other.empty_reads;
         self.throttled += other.throttled;
         self.max_open = self.max_open.max(other.max_open);
     }
-}
-
-/// Returns the writes of those preloaded keys that a history has.
-pub(crate) fn first_writes(preload: &Preload, history: &[RecordedOperation]) -> Vec<RecordedOperation> {
-    let keys: BTreeSet<u64> = history.iter().map(|operation| operation.key).filter(|&key| key < preload.keys).collect();
-    let mut bytes = BytesMut::new();
-    let write = |key| {
-        bytes.clear();
-        preload.command(key).write_value(&mut bytes);
-        let value = Some(hash_of(&bytes));
-        RecordedOperation {
-            key,
-            is_write: true,
-            value,
-            sent_ns: 1,
-            answered_ns: Some(1),
-            ..RecordedOperation::default()
-        }
-    };
-    keys.into_iter().map(write).collect()
 }
 
 /// Returns the hash that stands for a value in a history. Written values differ in their first eight bytes.

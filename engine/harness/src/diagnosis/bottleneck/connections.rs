@@ -2,6 +2,8 @@
 //!
 //! A connection that crosses a real or an emulated network tells its own state. That of a simulated one follows from the config.
 
+use std::time::Duration;
+
 use quorumbench_node::settings::units::size_text;
 use quorumbench_node::virtual_time::send_buffer::USABLE_SHARE;
 
@@ -171,14 +173,15 @@ impl Evidence<'_> {
         }
     }
 
-    /// Describes a connection that commands need, and that was still in slow start.
-    pub(in crate::diagnosis) fn slow_start(&self) -> Option<String> {
+    /// Describes a connection that commands need, and that was still in slow start after this `warmup`.
+    pub(in crate::diagnosis) fn slow_start(&self, warmup: Duration) -> Option<String> {
         let is_starting = |link: Traffic| self.connection(link).is_some_and(|connection| connection.was_in_slow_start);
         let link = self.with_commits(&|link| f64::from(is_starting(link))).find(|&link| is_starting(link))?;
+        let needed_s = (SLOW_START_ROUND_TRIPS * self.round_trip_s(link)).max(2.0 * warmup.as_secs_f64());
         Some(format!(
             "the connection {} was still in slow start; raise run.warmup to {}",
             self.ends(link.from, link.to),
-            seconds_text(SLOW_START_ROUND_TRIPS * self.round_trip_s(link))
+            seconds_text(needed_s)
         ))
     }
 

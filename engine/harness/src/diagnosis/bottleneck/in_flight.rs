@@ -28,11 +28,11 @@ impl Evidence<'_> {
         Some(Bottleneck::new(Resource::Outstanding, "the stream limit of a connection", evidence, remedy))
     }
 
-    /// Names the errors of a described system, if they are so many that retries explain the rest.
+    /// Names the errors of a system, if they are so many that they explain the rest.
     pub(super) fn server_errors(&self) -> Option<Bottleneck> {
-        let counts = self.point.description().and(self.measured.system.as_ref())?.counts;
-        let share = counts.errors as f64 / counts.all as f64;
-        let evidence = format!("{} of the requests got an error", percent(share));
+        self.measured.server_error()?;
+        let share = self.result.errors as f64 / self.result.commands as f64;
+        let evidence = format!("{} of the commands failed", percent(share));
         (share >= MIN_ERRORS)
             .then(|| Bottleneck::new(Resource::Unknown, "the server's errors", evidence, "Remove their cause"))
     }
@@ -288,7 +288,7 @@ impl Evidence<'_> {
 const MIN_FULL: f64 = 0.9;
 /// The share of a commit or a response from which the disks are named as its cause.
 const MIN_SYNCING: f64 = 0.4;
-const MIN_ERRORS: f64 = 0.1;
+const MIN_ERRORS: f64 = 0.01;
 /// The share of requests that wait for a connection from which the pool is the bottleneck. The first ones of a run never wait.
 const MIN_WAITING_FOR_POOL: f64 = 0.5;
 /// The share of the latency from which a linger is the bottleneck.

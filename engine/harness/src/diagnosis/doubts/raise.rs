@@ -3,7 +3,7 @@
 use super::repetition::Repetition;
 use super::table::{named, warning_kinds};
 use crate::diagnosis::rules::overload::is_sustained;
-use crate::diagnosis::warnings::{GENERATOR_LIMITED, OVERLOADED, warnings};
+use crate::diagnosis::warnings::{GENERATOR_LIMITED, OVERLOADED, UNANSWERED, is_short, warnings};
 use crate::results::{PointRecord, PointWarning};
 use crate::sorting::SharedSort;
 
@@ -32,7 +32,13 @@ impl Repetition<'_> {
         if measured.quota.is_some() && !point.load.arrival.is_open() {
             record.warnings.retain(|warning| warning.code() != GENERATOR_LIMITED);
         }
-        if is_sustained(point, record) == Some(true) {
+        // Commands that a system has failed have a warning of their own, and build no queue.
+        let has_server_error = measured.server_error().is_some();
+        if has_server_error {
+            record.warnings.retain(|warning| warning.code() != UNANSWERED);
+        }
+        let ended = (measured.outcome.recording.tally.completed + record.errors) as f64;
+        if is_sustained(point, record) == Some(true) || has_server_error && !is_short(ended, record.commands as f64) {
             record.warnings.retain(|warning| warning.code() != OVERLOADED);
         }
     }

@@ -11,7 +11,7 @@ use super::kind::{Found, WarningKind, found, loss_or_violation, warning};
 use crate::cluster::EventKind;
 use crate::diagnosis::rules;
 use crate::diagnosis::warnings::{
-    BUSY_MACHINE, GENERATOR_LIMITED, NO_MAJORITY, OVERLOADED, commands_beyond, is_mostly_lag,
+    BUSY_MACHINE, GENERATOR_LIMITED, NO_MAJORITY, OVERLOADED, UNANSWERED, commands_beyond, is_mostly_lag,
 };
 use crate::fault_kinds::{FaultEffect, FaultInfo};
 use crate::figures::{Figure, void};
@@ -40,8 +40,9 @@ pub const LOWER_BOUNDS: [&str; 2] = [ENDLESS, GIVEN_UP];
 pub const ENDLESS: &str = "endless";
 const GIVEN_UP: &str = "given_up";
 
-const ERRORS: &[&str] = &["errors", "availability"];
-const UNANSWERED: &str = "left commands without a response";
+/// The figures that count commands without a result.
+pub(crate) const ERRORS: &[&str] = &["errors", "availability"];
+const HAD_ERRORS: &str = "had errors or timeouts";
 const DISTURBED: &str = "disturbed";
 
 /// Warnings of the service, which come before those that families add.
@@ -74,12 +75,12 @@ const SERVICE: &[WarningKind] = &[
     rules::overload::OVERLOADED,
     rules::overload::EARLY_OVERLOAD,
     found("dead_client", Commands(faults::dead_client)),
-    loss_or_violation(ERRORS, Some("/commands"), UNANSWERED).of_overload(),
-    warning("unanswered", "commands got no response in time; their latency is counted until the client gave up",
+    loss_or_violation(ERRORS, Some("/commands"), HAD_ERRORS).of_overload(),
+    warning(UNANSWERED, "commands got no response in time; their latency is counted until the client gave up",
         "raise load.timeout, or lower the load")
-        .marks(Failing, UNANSWERED).unless_shared().measured_by(ERRORS).of_overload(),
+        .marks(Failing, HAD_ERRORS).unless_shared().measured_by(ERRORS).of_overload(),
     loss_or_violation(&["shed", "availability"], Some("/commands"), "rejected commands").of_overload(),
-    found(GIVEN_UP, Source::Figure).marks(Failing, "includes commands that timed out").reaches(is_given_up).untold(),
+    found(GIVEN_UP, Source::Figure).marks(Failing, "includes commands that failed or timed out").reaches(is_given_up).untold(),
     loss_or_violation(&["unsettled"], None, "left transactions unsettled").of_overload(),
     found("fell", Commands(faults::fell)),
     found("stays_slow", Commands(faults::stays_slow)),

@@ -18,11 +18,11 @@ pub(crate) const UNSETTLED: WarningKind = warning(
 .told("")
 .raised_by(unsettled);
 
-fn slow_start(Repetition { point, measured, record, .. }: &Repetition<'_>) -> Option<String> {
-    Evidence::of_connections(point, measured, record)?.slow_start()
+fn slow_start(Repetition { point, run, measured, record, .. }: &Repetition<'_>) -> Option<String> {
+    Evidence::of_connections(point, measured, record)?.slow_start(run.warmup)
 }
 
-fn unsettled(Repetition { point, measured, record, .. }: &Repetition<'_>) -> Option<String> {
+fn unsettled(Repetition { point, run, measured, record, .. }: &Repetition<'_>) -> Option<String> {
     let evidence = Evidence::of_connections(point, measured, record)?;
-    if evidence.slow_start().is_some() { None } else { evidence.unsettled_window() }
+    if evidence.slow_start(run.warmup).is_some() { None } else { evidence.unsettled_window() }
 }

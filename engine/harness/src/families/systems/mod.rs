@@ -5,7 +5,7 @@
 //! | `adapter/` | the contract that a system implements ([`System`], [`SystemSession`]), and the connections to its members |
 //! | `etcd/`, `zookeeper/` | the built-in adapters |
 //! | `described/` | a system that a TOML file describes: that file's parser (`parse.rs`), the members' commands (`description.rs`), the wire protocols (`lines.rs`, `http/`), and its own `warnings.rs` |
-//! | `cluster/` | starts the members (`members.rs`, `formation.rs`) or finds them (`attach.rs`), runs a description's trial (`trial.rs`), and carries the clients' commands to them (`gateway.rs`) |
+//! | `cluster/` | starts the members (`members.rs`, `formation.rs`) or finds them (`attach.rs`), runs their trial (`trial.rs`), warms them up (`warm_up.rs`), injects faults (`faults.rs`), and carries the clients' commands to them (`gateway.rs`) |
 //! | the other files | the rules, results and check that all systems share |
 //!
 //! Lower layers read a system's config and carry its report, in `spec/derived/systems.rs`, `spec/faults/systems.rs`,
@@ -30,7 +30,9 @@ pub use adapter::{
     MemberPlan, MemberPorts, MemberStatus, SessionBuffers, System, SystemReply, SystemRequest, SystemSession,
     SystemSettings,
 };
-pub use cluster::{keeper, start_time, try_described, try_hosts};
+pub use cluster::logs::{keep_all_logs, keep_logs_in};
+pub use cluster::trial::{TRIALS_FILE, needs_trial, run_trial, start_time};
+pub use cluster::{SharedClusters, keeper, try_hosts};
 pub use described::description::commands as described_commands;
 
 use crate::bundled::configs;
@@ -44,6 +46,8 @@ pub(super) static FAMILY: Family = Family {
     search_notes: notes::search_notes,
     subject: "etcd, ZooKeeper",
     configs: configs!("my-etcd" "kubernetes" "systems"),
+    settling_time: cluster::trial::settling_time,
+    checked: results::checked,
     part: Some(results::PART),
     tables: watches::TABLES,
     title: "Watchers",

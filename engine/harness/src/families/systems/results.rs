@@ -8,6 +8,7 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::check::{self, HistoryFindings};
+use super::cluster::logs;
 use super::drill::{self, ElectionLine, LostWrite, MemberLine};
 use super::warnings::events_missing;
 use super::watches::{self, WatchFindings};
@@ -15,9 +16,11 @@ use crate::check::linearizability::Verdict;
 use crate::check::witness::WitnessViolation;
 use crate::cluster::{EventKind, Measured, SystemReport};
 use crate::diagnosis::rules::check::{NOT_LINEARIZABLE, UNCHECKED};
-use crate::registry::{Findings, LinePart};
-use crate::results::{Percentiles, PointWarning};
+use crate::registry::{Checked, Findings, LinePart};
+use crate::results::{Percentiles, PointRecord, PointWarning};
 use crate::spec::Point;
+use crate::spec::keys::TRANSPORT;
+use crate::spec::settings::routing::Routing;
 
 pub(super) const PART: LinePart =
     LinePart { key: "system", of: findings, schema: SchemaGenerator::subschema_for::<SystemLine<'_>> };
@@ -43,11 +46,25 @@ struct SystemLine<'a> {
     /// The estimated bytes that the point was allowed to add to a member of such a cluster, and their limit in words.
     #[serde(skip_serializing_if = "Option::is_none")]
     allowance: Option<&'a (u64, String)>,
+    /// The requests that brought started members up to their speed, before `run.warmup`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    warm_up: Option<WarmUpLine>,
+    /// The folder with the members' logs, from that of the run; absent without `--keep-logs`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    logs: Option<String>,
     /// Absent without watchers.
     #[serde(skip_serializing_if = "Option::is_none")]
     watch: Option<WatchLine>,
     /// Null without `--check`.
     check: Option<SystemCheckLine>,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct WarmUpLine {
+    /// The requests that succeeded.
+    requests: u64,
+    /// The time that they took.
+    length_ns: u64,
 }
 
 /// The events of all watchers.
@@ -104,8 +121,11 @@ fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Fi
         }
     }
     if !point.observes_faults()
-        && let Some(violation) = violation
+        && let Some(mut violation) = violation
     {
+        if let WitnessViolation::OfFamily { detail, .. } = &mut violation {
+            detail.push_str(&logs::save_with_hint(&report.logs));
+        }
         return Err(violation);
     }
     if report.lacks_last_reads {
@@ -130,10 +150,25 @@ fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Fi
         members: drill::members(report),
         elections: drill::elections(report),
         allowance: report.allowance.as_ref(),
+        warm_up: report.warm_up.map(|it| WarmUpLine { requests: it.requests, length_ns: it.took.as_nanos() as u64 }),
+        logs: report.logs_folder.as_ref().map(|folder| folder.display().to_string()),
         watch,
         check,
     };
     Ok(Some(Findings { value: json!(line), warnings, checked_commands, violation, lost, ..Findings::default() }))
+}
+
+/// Says what the check has shown of systems whose load had no reads. It has then read only what it chose itself.
+pub(super) fn checked(runs: &[&PointRecord]) -> Option<Checked> {
+    let has_only_writes = |run: &&PointRecord| {
+        let is_system = !run.axes.contains_key(TRANSPORT.coordinate);
+        is_system && run.operations.as_ref().is_some_and(|operations| !operations.has_reads())
+    };
+    runs.iter().any(has_only_writes).then(|| Checked {
+        properties: "no write was lost, and the check's own reads are linearizable".into(),
+        is_linearizable: false,
+        gap: Some("a load without reads tests only those; --set reads=0.5 tests more".into()),
+    })
 }
 
 fn watch_line(point: &Point, report: &SystemReport) -> (WatchLine, Option<WitnessViolation>) {
@@ -173,22 +208,36 @@ fn judge(
             format!("{system} judged {count} of them wrongly; one of key {key} {what}"),
         );
     }
-    match &found.verdict {
-        None | Some(Verdict::Unknown) => {}
-        Some(verdict) => return violated("linearizability", verdict.detail()),
-    }
-    let Some(first) = found.stale_reads.first() else { return Ok(None) };
-    let reads =
-        if found.stale_reads.len() == 1 { "1 read".into() } else { format!("{} reads", found.stale_reads.len()) };
-    let stale =
-        format!("{reads} missed an acknowledged write, such as one of key {} at member {}", first.key, first.member);
     let leaders = measured.outcome.events.iter().filter(|event| event.kind == EventKind::Leader).count();
-    match system.info().system.and_then(|info| info.stale_reads).filter(|_| leaders > 1) {
-        Some(document) => Ok(Some(NOT_LINEARIZABLE.warn(format!(
-            "{stale}, which is documented for a deposed leader of {system} ({document}); no write was lost"
-        )))),
-        None => violated("linearizability", stale),
+    let document = system.info().system.and_then(|info| info.stale_reads).filter(|_| leaders > 1);
+    let stale = stale_reads(point, found);
+    match (&stale, document, &found.verdict) {
+        (Some(stale), None, _) => {
+            violated("linearizability", format!("{stale}; that write was lost, or not yet applied there"))
+        }
+        (.., Some(Verdict::Violation { key, .. })) => {
+            let key = String::from_utf8_lossy(key);
+            let cause = "a read was stale, or returned a value that nobody wrote";
+            violated("linearizability", format!("the operations on key {key} of {system} fit no order: {cause}"))
+        }
+        _ => Ok(stale.zip(document).map(|(stale, document)| {
+            NOT_LINEARIZABLE.warn(format!(
+                "{stale}, which is documented for a deposed leader of {system} ({document}); no write was lost"
+            ))
+        })),
     }
+}
+
+/// Describes the stale reads by the earliest of them; `None` without any.
+fn stale_reads(point: &Point, found: &HistoryFindings) -> Option<String> {
+    let first = found.stale_reads.iter().min_by_key(|read| read.sent_ns)?;
+    let reads = match found.stale_reads.len() {
+        1 => "1 stale read".into(),
+        count => format!("{count} stale reads"),
+    };
+    // A driver does not tell which member has served a read.
+    let place = if point.routing() == Routing::Driver { String::new() } else { format!(" at member {}", first.member) };
+    Some(format!("{reads} missed an acknowledged write, such as one of key {}{place}", first.key))
 }
 
 const MAX_LISTED_LOST_WRITES: usize = 10_000;

@@ -1,15 +1,27 @@
-//! Warnings that any system can get: about the way to its members, and about what happened to them.
+//! Warnings that any system can get: about its errors, about the way to its members, and about what happened to them.
 
 use quorumbench_protocols::Nanos;
 
 use crate::cluster::SystemReport;
-use crate::diagnosis::doubts::{WarningKind, warning};
+use crate::diagnosis::doubts::WarningSeverity::{Disturbing, Failing};
+use crate::diagnosis::doubts::{ERRORS, Repetition, WarningKind, warning};
 use crate::results::PointWarning;
 use crate::spec::{Point, ReadsMode};
-use crate::text::{joined, thousands};
+use crate::text::{joined, thousands, time_text};
 
 #[rustfmt::skip]
 pub(super) const WARNING_KINDS: &[WarningKind] = &[
+    warning("empty_reads", "reads of a system found nothing, although their keys had been written, and the load deletes none",
+        "run with --check, and with --keep-logs to read the members' logs")
+        .marks(Failing, "found nothing for keys that exist").told("Empty reads: ").breaks_safety()
+        .raised_by(|it| empty_reads(it.measured.system.as_ref()?)),
+    warning("server_errors", "a started system answered commands with errors that no fault explains, or lost their requests",
+        "remove the cause that the quoted error names")
+        .marks(Failing, "failed commands").measured_by(ERRORS).told("").of_overload()
+        .raised_by(server_errors),
+    warning("warming_up", "a started system was still getting faster at the end of its warm-up", "raise run.warmup")
+        .marks(Disturbing, "still warming up").told("Still warming up: ").understates("the members were still warming up")
+        .raised_by(|it| warming_up(it.measured.system.as_ref()?)),
     warning("endpoint_lost", "an endpoint of the service did not respond for some time", "check that member").told("")
         .raised_by(|it| endpoint_lost(it.measured.system.as_ref()?)),
     warning("new_leader", "a running cluster elected a leader under the load", "unless you caused it, read the members' logs").told("")
@@ -51,6 +63,23 @@ const EVENTS_MISSING: WarningKind = warning(
     "run with --check, which allows only those causes",
 )
 .told("");
+
+fn empty_reads(report: &SystemReport) -> Option<String> {
+    let reads = thousands(report.counts.empty_reads as f64);
+    (report.counts.empty_reads > 0).then(|| format!("{reads} reads found nothing, although their keys exist"))
+}
+
+fn server_errors(Repetition { measured, record, .. }: &Repetition<'_>) -> Option<String> {
+    let last_error = measured.server_error()?;
+    let [errors, commands] = [record.errors, record.commands].map(|count| thousands(count as f64));
+    Some(format!("{errors} of {commands} commands failed; the last error: {last_error}"))
+}
+
+fn warming_up(report: &SystemReport) -> Option<String> {
+    let warm_up = report.warm_up.filter(|warm_up| warm_up.is_unsettled)?;
+    let (took, requests) = (time_text(warm_up.took.as_nanos() as f64), thousands(warm_up.requests as f64));
+    Some(format!("the members were still getting faster after {took} and {requests} requests; raise run.warmup"))
+}
 
 fn endpoint_lost(report: &SystemReport) -> Option<String> {
     let absences = report.absences.iter().map(|absence| {

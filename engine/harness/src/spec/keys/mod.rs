@@ -310,7 +310,7 @@ table! {
         UNTIL_STOPPED = key("until_stopped", Kind::Switch, "false").of_family();
         /// how instructions are counted, in a simulation; auto if the question names a metric of instructions
         INSTRUCTIONS = key("instructions", Kind::Choice(CounterName::CHOICES), "off") => counter;
-        /// runs of each point, each on a fresh cluster; auto takes ten, and adds more until run.precision or run.budget is reached
+        /// runs of each point, each on a fresh cluster, except in the searched curve of a started system; auto takes ten, and adds more until run.precision or run.budget is reached
         REPETITIONS = key("repetitions", count(1, MAX_ROUNDS as u64), "1").or_auto().without_commands()
             .applied_by(|to, value| to.run.repetitions = if *value == Value::Auto { MIN_ROUNDS } else { value.count() });
         /// the relative precision that each ratio in the answer must reach, at 95 % confidence

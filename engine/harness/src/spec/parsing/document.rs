@@ -29,6 +29,11 @@ pub(in crate::spec) fn read_document<'a>(
     mistakes: &mut Mistakes,
 ) -> Result<Document<'a>, SpecError> {
     let table = DeTable::parse(source.text).map_err(|bad| syntax(source, 0, None, &bad))?.into_inner();
+    if let Some((name, _)) = table.iter().find(|(name, value)| name.get_ref() == "start" && value.get_ref().is_array())
+    {
+        let complaint = Complaint::new("this file describes a system, and is no config").help("name it with --system");
+        return Err(source.error(&name.span(), None, complaint));
+    }
     let mut read = Vec::new();
     let mut lists = LISTS.map(|_| Vec::new());
     let mut entries: Vec<_> = table.into_iter().collect();

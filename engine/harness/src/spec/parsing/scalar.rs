@@ -77,6 +77,9 @@ impl Value {
             (Kind::Choice(choices), DeValue::Boolean(is_on)) => chosen(if *is_on { "on" } else { OFF }, choices),
             (Kind::Choice(choices), DeValue::String(text)) => Some(choice(text, choices, written, key)?),
             (Kind::Label { max }, DeValue::String(text)) => label(text, max),
+            (Kind::Label { max }, DeValue::Integer(number)) => label(&number.to_string(), max),
+            (Kind::Label { max }, DeValue::Float(number)) => label(number.as_str(), max),
+            (Kind::Label { max }, DeValue::Boolean(is_true)) => label(&is_true.to_string(), max),
             (Kind::Quorum { .. }, DeValue::String(text)) if is_word(text, MAJORITY) => Some(Self::Majority),
             (Kind::Limit { .. }, DeValue::String(text)) if is_word(text, UNLIMITED) => Some(Self::Unlimited),
             (Kind::Count { min, max } | Kind::Limit { min, max }, _) => {

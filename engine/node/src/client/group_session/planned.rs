@@ -58,7 +58,7 @@ impl GroupSession {
         for progress in &mut batch {
             let command = planner.command(progress.operation);
             progress.operation.command = command;
-            writer.command(|chunk| command.write(chunk));
+            writer.command(|chunk| self.commands.write_drawn(&command, chunk));
             self.trace.iter_mut().for_each(|trace| trace.commands.script.push_back(command));
         }
         self.send(now, (writer.finish().into(), batch.len() as u32, reads), shared);

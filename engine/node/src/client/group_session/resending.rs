@@ -9,6 +9,7 @@ use super::GroupSession;
 use super::kinds::EndedBatch;
 use crate::client::flights::{Copies, InFlightBatch};
 use crate::client::{MAX_REDIRECTS, PROBE_PAUSE_NS, SEARCH_PAUSE_NS, Setback, Shared, Stage};
+use crate::load::error_reply::ErrorReply;
 use crate::load::probe::{LeaderProbe, PING};
 use crate::measure::Ending;
 
@@ -84,6 +85,19 @@ impl GroupSession {
         } else {
             self.flights.each_intended(sequence, |intended, commands| recorder.shed(now, intended, sent, commands));
         }
+    }
+
+    /// Gives up a batch that got an error, or sends it again.
+    #[cold]
+    pub(super) fn on_error(&mut self, now: Nanos, ErrorReply { sequence, is_final }: ErrorReply, shared: &mut Shared) {
+        if self.flights.get_mut(sequence).is_none_or(|flight| flight.answered) {
+            return;
+        }
+        if is_final {
+            return self.give_up_batch(now, sequence, shared);
+        }
+        self.send_again(now, sequence, false, shared);
+        shared.retry_by(self.retries.next_at());
     }
 
     fn postpone(&mut self, now: Nanos, sequence: u64, shared: &mut Shared) {
@@ -378,12 +392,16 @@ impl GroupSession {
     }
 
     fn give_up_oldest(&mut self, now: Nanos, shared: &mut Shared) {
-        let Some((flight, _)) = self.flights.oldest() else { return };
+        self.give_up_batch(now, self.flights.settled(), shared);
+        self.flights.forget_settled();
+    }
+
+    fn give_up_batch(&mut self, now: Nanos, sequence: u64, shared: &mut Shared) {
+        let flight = self.flights.get(sequence);
         debug_assert!(!flight.answered, "each turn forgets what is settled");
         shared.in_flight -= flight.commands as usize;
         self.waits[usize::from(flight.reads)].gave_up(now);
         if let Stage::Loading { recorder, window, .. } = &mut shared.stage {
-            let sequence = self.flights.settled();
             let id = self.id_of(sequence, &shared.options);
             if recorder.samples.takes(id) && flight.commands > 0 {
                 recorder.samples.add_within(*window, now, id, self.flights.times(sequence, now));
@@ -407,7 +425,7 @@ impl GroupSession {
                 }
             }
         }
-        self.flights.give_up_oldest();
+        self.flights.get_mut(sequence).expect("it is in flight").answered = true;
     }
 
     /// Removes the batches that are due to be sent again, in order. While answers arrive, batches after the last answered

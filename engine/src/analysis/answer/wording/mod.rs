@@ -97,9 +97,10 @@ fn problems(findings: &Findings) -> [Vec<Entry>; 2] {
         if it.is_grave { &mut grave } else { &mut others }.push(entry);
     }
     if let Some(share) = findings.too_busy {
+        let simulate = if findings.basis.systems.is_empty() { ", or simulate with --set transport=sim" } else { "" };
         grave.push(Entry::main(format!(
-            "The machine was too busy to measure: other programs took {:.0} % of the cores. Run again when it is idle, or simulate \
-             with --set transport=sim. {IGNORE_BUSY}=1 shows the figures anyway.",
+            "The machine was too busy to measure: other programs took {:.0} % of the cores. Run again when it is \
+             idle{simulate}. {IGNORE_BUSY}=1 shows the figures anyway.",
             100.0 * share
         )));
         // The tables, which otherwise say so, are left out.

@@ -2,7 +2,7 @@
 
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use rustix::event::{PollFd, Timespec, poll};
 use rustix::io::Errno;
@@ -37,6 +37,29 @@ impl MemberConnection {
             Channel::Stream(stream) => stream.request(id, request),
             Channel::Pool(pool) => pool.request(id, request),
         }
+    }
+
+    /// Returns whether each open request takes a connection of its own, which [`cancel`](Self::cancel) frees.
+    pub(crate) fn is_pool(&self) -> bool {
+        matches!(self.0, Channel::Pool(_))
+    }
+
+    /// Gives up a request. A single stream may still get its reply.
+    pub(crate) fn cancel(&mut self, id: u64) {
+        if let Channel::Pool(pool) = &mut self.0 {
+            pool.cancel(id);
+        }
+    }
+
+    /// Returns the time until the connection needs a turn without any event, or `limit` if that is shorter.
+    pub(crate) fn time_to_turn(&self, limit: Duration) -> Duration {
+        let Channel::Pool(pool) = &self.0 else { return limit };
+        pool.deadline().map_or(limit, |at| at.saturating_duration_since(Instant::now()).min(limit))
+    }
+
+    /// Waits until the connection needs a turn, and no longer than a moment.
+    pub(crate) fn wait_for_turn(&self) -> io::Result<()> {
+        wait(&mut [self.interest()], self.time_to_turn(LOOK))
     }
 
     /// Reads if it `is_readable`, lets the sessions work, and writes as much as the sockets take.
@@ -86,7 +109,7 @@ impl MemberConnection {
             if gives_up() {
                 return Err(io::Error::new(ErrorKind::TimedOut, "it does not respond"));
             }
-            wait(&mut [self.interest()], LOOK)?;
+            self.wait_for_turn()?;
         }
     }
 

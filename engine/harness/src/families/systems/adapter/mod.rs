@@ -24,6 +24,7 @@ pub(crate) mod memory;
 pub(crate) mod pool;
 mod stream;
 pub(crate) mod tls;
+pub(crate) mod values;
 
 /// The adapter of a system.
 pub trait System: Debug + Send + Sync + 'static {
@@ -100,6 +101,8 @@ pub struct SessionBuffers {
     pub replies: Vec<(u64, SystemReply)>,
     /// True once the member has closed the connection, so that no input follows.
     pub(crate) is_at_end: bool,
+    /// The time for which the member has asked the client to wait after the last reply.
+    pub(crate) retry_after: Option<Duration>,
 }
 
 /// A request to a member. Keys are paths such as `/quorumbench/00c0ffee00c0ffee/17`. An adapter answers a variant that it
@@ -153,6 +156,10 @@ pub enum SystemReply {
     Unknown(String),
     /// The request can never succeed. The run ends with this message.
     Failed(String),
+    /// Like `Unknown`, but no error of the system, so the request is sent again at once. The member has closed a connection that was kept
+    /// open, as it may at any time, or the time that it has asked to wait is over.
+    #[doc(hidden)]
+    Retry(String),
     /// The key that was to be created is there already.
     #[doc(hidden)]
     Exists,
@@ -180,6 +187,15 @@ pub enum SystemReply {
 }
 
 impl SystemReply {
+    /// Returns the text of an error after which the request may be sent again.
+    pub(crate) fn error(&self) -> Option<&str> {
+        match self {
+            Self::Refused(why) | Self::Unknown(why) | Self::Retry(why) => Some(why),
+            Self::LoginExpired => Some("the authentication token has expired"),
+            _ => None,
+        }
+    }
+
     /// Returns the reply as a system without versions gives it, and the version.
     pub(crate) fn split(self) -> (Self, Option<u64>) {
         match self {
@@ -283,7 +299,7 @@ pub struct MemberPlan<'a> {
     pub(crate) is_first_start: bool,
 }
 
-/// The addresses that are reserved for a member. It must listen on no other, and set `SO_REUSEADDR`.
+/// The addresses that are reserved for a member. It must listen on no other, and set `SO_REUSEADDR` to be restarted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct MemberPorts {

@@ -1,7 +1,10 @@
 //! A pool of connections to one member, each with at most one open request, as HTTP/1.1 needs it.
 //!
-//! A new connection begins with a status request. Its reply shows that the server has accepted the connection, and not only the
-//! kernel; so no command is lost on a connection that the server closes at once.
+//! A connection that adds to the pool begins with a status request. Its reply shows that the server has accepted the connection, and
+//! not only the kernel; so no command is lost on a connection that the server closes at once. One that replaces another needs none.
+//!
+//! A server with a full listen backlog drops the SYN, and the kernel repeats that only after a second. So few connections open at a
+//! time, and one whose handshake is late is dialled again.
 
 use std::collections::VecDeque;
 use std::io::{self, ErrorKind};
@@ -12,6 +15,7 @@ use std::time::{Duration, Instant};
 use rustix::buffer::spare_capacity;
 use rustix::event::epoll::{self, EventData, EventFlags};
 use rustix::event::{PollFd, PollFlags, Timespec};
+use rustix::io::Errno;
 
 use super::address::MemberAddress;
 use super::stream::Stream;
@@ -42,14 +46,21 @@ pub(super) struct Pool {
     /// The slots without a request. The last one is used next, so that a server's idle timeout closes only spare connections.
     idle: Vec<usize>,
     /// The slots whose request has not been written yet.
-    due: Vec<usize>,
-    /// The number of slots whose first status request is open, and its limit. Many at once would overflow a short backlog.
+    due: VecDeque<usize>,
+    /// The slots whose handshake is in progress, the oldest first, each with the time of its dial.
+    connecting: VecDeque<(Instant, usize)>,
+    /// The time after which a handshake is late; `None` until one has been seen.
+    redial_after: Option<Duration>,
+    /// The number of slots whose first status request is open.
     greeting: usize,
-    max_greeting: usize,
+    /// The most slots that connect or greet at a time.
+    max_opening: usize,
     waiting: VecDeque<(u64, WaitingRequest)>,
     pub(super) replies: Vec<(u64, SystemReply)>,
-    /// False if the server closes each connection after one response; `None` until the first response.
-    has_keep_alive: Option<bool>,
+    /// Errors that the server wants no reaction to before some time, in the order of those times.
+    delayed: VecDeque<(Instant, u64, SystemReply)>,
+    /// The number of connections that the server is known to take.
+    accepted: usize,
     /// True until a pool of [`PoolSize::Exactly`] has all its connections.
     is_filling: bool,
     /// The connections that the member has turned away since it last accepted one.
@@ -61,12 +72,15 @@ pub(super) struct Pool {
 struct Slot {
     stream: Stream,
     task: Task,
+    /// True once it has had a response.
+    is_reused: bool,
     /// True if epoll also reports that the socket is writable.
     is_watched_for_output: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Task {
+    Connecting,
     Greeting,
     Idle,
     Request(u64),
@@ -91,18 +105,21 @@ impl Pool {
             slots: (0..count).map(|_| None).collect(),
             free: (0..count).collect(),
             idle: Vec::new(),
-            due: Vec::new(),
+            due: VecDeque::new(),
+            connecting: VecDeque::new(),
+            redial_after: None,
             greeting: 0,
-            max_greeting: 1,
+            max_opening: 1,
             waiting: VecDeque::new(),
             replies: Vec::new(),
-            has_keep_alive: None,
+            delayed: VecDeque::new(),
+            accepted: 0,
             is_filling: matches!(size, PoolSize::Exactly(_)),
             rejections: 0,
             opened_at: Instant::now(),
             grows_at: Instant::now(),
         };
-        pool.dial(Task::Greeting, SystemRequest::Status)?;
+        pool.dial()?;
         Ok(pool)
     }
 
@@ -125,6 +142,16 @@ impl Pool {
         }
     }
 
+    /// Gives up a request, and closes its connection.
+    pub(super) fn cancel(&mut self, id: u64) {
+        let is_its = |slot: &Option<Slot>| slot.as_ref().is_some_and(|slot| slot.task == Task::Request(id));
+        if let Some(index) = self.slots.iter().position(is_its) {
+            self.close(index);
+        } else if let Some(place) = self.waiting.iter().position(|&(waiting, _)| waiting == id) {
+            self.waiting.remove(place);
+        }
+    }
+
     /// Handles the connections that have news if it `is_readable`, and sends the requests that can leave.
     ///
     /// # Errors
@@ -133,13 +160,16 @@ impl Pool {
         if is_readable {
             self.events.clear();
             match epoll::wait(&self.epoll, spare_capacity(&mut self.events), Some(&Timespec::default())) {
-                Ok(_) | Err(rustix::io::Errno::INTR) => {}
+                Ok(_) | Err(Errno::INTR) => {}
                 Err(error) => return Err(error.into()),
             }
             for event in 0..self.events.len() {
                 self.turn_slot(self.events[event].data.u64() as usize, true)?;
             }
         }
+        self.end_late_handshakes()?;
+        let due = self.delayed.partition_point(|&(at, ..)| at <= Instant::now());
+        self.replies.extend(self.delayed.drain(..due).map(|(_, id, reply)| (id, reply)));
         loop {
             while !self.waiting.is_empty()
                 && let Some(index) = self.idle.pop()
@@ -151,15 +181,20 @@ impl Pool {
             if self.due.is_empty() {
                 return Ok(());
             }
-            for next in 0..self.due.len() {
-                self.turn_slot(self.due[next], false)?;
+            while let Some(index) = self.due.pop_front() {
+                self.turn_slot(index, false)?;
             }
-            self.due.clear();
         }
     }
 
+    /// Returns the time at which the pool needs a turn without any event.
+    pub(super) fn deadline(&self) -> Option<Instant> {
+        let regrowth = (self.rejections > 0 && self.can_dial()).then_some(self.grows_at);
+        [self.redial_at(), self.delayed.front().map(|&(at, ..)| at), regrowth].into_iter().flatten().min()
+    }
+
     pub(super) fn is_ready(&self) -> bool {
-        self.has_keep_alive.is_some() && !self.is_filling
+        self.accepted > 0 && !self.is_filling
     }
 
     pub(super) fn size(&self) -> usize {
@@ -174,37 +209,54 @@ impl Pool {
         let slot = self.slots[index].as_mut().expect("an idle slot has a connection");
         slot.task = Task::Request(id);
         slot.stream.request(id, request);
-        self.due.push(index);
+        self.due.push_back(index);
     }
 
     /// Opens the connections that are needed now.
     fn grow(&mut self) -> io::Result<()> {
-        if self.has_keep_alive == Some(false) {
-            while !self.free.is_empty()
-                && let Some((id, request)) = self.waiting.pop_front()
-            {
-                self.dial(Task::Request(id), request.borrowed())?;
-            }
-            return Ok(());
-        }
-        while !self.free.is_empty() && self.greeting < self.max_greeting {
-            let is_needed = self.waiting.len() > self.greeting && Instant::now() >= self.grows_at;
-            // Only an open connection tells when the member dies.
-            if !is_needed && !self.is_filling && self.open_count() > 0 {
-                break;
-            }
-            self.dial(Task::Greeting, SystemRequest::Status)?;
+        while self.can_dial() && (self.is_filling || Instant::now() >= self.grows_at) {
+            self.dial()?;
         }
         Ok(())
     }
 
-    fn dial(&mut self, task: Task, request: SystemRequest<'_>) -> io::Result<()> {
-        let mut stream = Stream::open(&self.address, (self.new_session)()).map_err(of_open_files)?;
-        stream.request(0, request);
+    /// Returns whether a further connection is needed, and there is room for it.
+    fn can_dial(&self) -> bool {
+        let opening = self.connecting.len() + self.greeting;
+        !self.free.is_empty() && opening < self.max_opening && (self.is_filling || self.waiting.len() > opening)
+    }
+
+    fn dial(&mut self) -> io::Result<()> {
+        let stream = Stream::open(&self.address, (self.new_session)()).map_err(of_our_shortage)?;
         let index = self.free.pop().expect("the caller has seen a free slot");
         epoll::add(&self.epoll, &stream, EventData::new_u64(index as u64), EventFlags::IN | EventFlags::OUT)?;
-        self.greeting += usize::from(task == Task::Greeting);
-        self.slots[index] = Some(Slot { stream, task, is_watched_for_output: true });
+        self.slots[index] =
+            Some(Slot { stream, task: Task::Connecting, is_reused: false, is_watched_for_output: true });
+        self.connecting.push_back((Instant::now(), index));
+        self.due.push_back(index);
+        Ok(())
+    }
+
+    fn redial_at(&self) -> Option<Instant> {
+        Some(self.connecting.front()?.0 + self.redial_after?)
+    }
+
+    /// Closes the connections whose handshake is late, so that new ones take their place.
+    fn end_late_handshakes(&mut self) -> io::Result<()> {
+        let mut has_closed = false;
+        while self.redial_at().is_some_and(|at| at <= Instant::now()) {
+            let (_, index) = self.connecting[0];
+            self.turn_slot(index, false)?;
+            if self.connecting.front().is_some_and(|&(_, first)| first == index) {
+                self.connecting.pop_front();
+                self.close(index);
+                has_closed = true;
+            }
+        }
+        if has_closed {
+            // The link may have become slower.
+            self.redial_after = self.redial_after.map(|time| (2 * time).min(MAX_REDIAL_AFTER));
+        }
         Ok(())
     }
 
@@ -224,43 +276,88 @@ impl Pool {
         let reply = match (slot.stream.replies().pop(), &turned) {
             (Some((_, reply)), _) => Ok(reply),
             (None, Err(error)) => Err(io::Error::new(error.kind(), error.to_string())),
-            (None, Ok(())) => return Ok(()),
+            (None, Ok(())) => {
+                if slot.task == Task::Connecting && slot.stream.is_connected() {
+                    self.end_handshake(index);
+                }
+                return Ok(());
+            }
         };
         let stays_open = turned.is_ok() && slot.stream.is_ready();
         let task = std::mem::replace(&mut slot.task, Task::Idle);
+        let was_reused = std::mem::replace(&mut slot.is_reused, true);
+        let retry_after = slot.stream.take_retry_after();
         if stays_open {
             self.idle.push(index);
         } else {
-            self.slots[index] = None;
-            self.free.push(index);
+            self.close(index);
         }
         match (task, reply) {
-            (Task::Request(id), Ok(reply)) => self.replies.push((id, reply)),
+            (Task::Request(id), Ok(reply)) => self.deliver(id, reply, retry_after),
             (Task::Request(id), Err(error)) => {
-                self.replies.push((id, SystemReply::Unknown(error.to_string())));
-                if self.has_keep_alive == Some(false) && self.open_count() == 0 {
-                    return Err(error);
-                }
+                // A server may close a connection that it has kept open, just as a request is on its way (RFC 9112, section 9.5).
+                let reply = if was_reused { SystemReply::Retry } else { SystemReply::Unknown };
+                self.replies.push((id, reply(error.to_string())));
             }
             (Task::Idle, _) => self.idle.retain(|&idle| idle != index),
+            (Task::Connecting, reply) => {
+                self.connecting.retain(|&(_, connecting)| connecting != index);
+                self.on_rejection(reply)?;
+            }
             (Task::Greeting, reply) => self.end_greeting(reply, stays_open)?,
         }
         Ok(())
     }
 
+    fn deliver(&mut self, id: u64, reply: SystemReply, retry_after: Option<Duration>) {
+        match retry_after.filter(|_| reply.error().is_some()) {
+            Some(delay) => {
+                let at = Instant::now() + delay;
+                let reply = if let SystemReply::Refused(why) = reply { SystemReply::Retry(why) } else { reply };
+                self.delayed.insert(self.delayed.partition_point(|&(other, ..)| other <= at), (at, id, reply));
+            }
+            None => self.replies.push((id, reply)),
+        }
+    }
+
+    fn close(&mut self, index: usize) {
+        if let Some(slot) = self.slots[index].take() {
+            // Without keep-alive, a minute of TIME-WAIT for each request would use up this machine's ports.
+            slot.stream.reset();
+        }
+        self.free.push(index);
+    }
+
+    fn end_handshake(&mut self, index: usize) {
+        let place = self.connecting.iter().position(|&(_, connecting)| connecting == index);
+        let (dialled_at, _) = place.and_then(|place| self.connecting.remove(place)).expect("it was connecting");
+        self.redial_after = Some((MIN_REDIAL_AFTER + 4 * dialled_at.elapsed()).min(MAX_REDIAL_AFTER));
+        let is_further = self.is_filling || self.open_count() - self.connecting.len() > self.accepted;
+        let slot = self.slots[index].as_mut().expect("it has a connection");
+        if is_further {
+            slot.task = Task::Greeting;
+            slot.stream.request(0, SystemRequest::Status);
+            self.greeting += 1;
+            self.due.push_back(index);
+        } else {
+            slot.task = Task::Idle;
+            self.idle.push(index);
+        }
+    }
+
     fn end_greeting(&mut self, reply: io::Result<SystemReply>, stays_open: bool) -> io::Result<()> {
         self.greeting -= 1;
-        if self.has_keep_alive.is_none() {
-            reply?;
-            self.has_keep_alive = Some(stays_open);
-            // Over a far link, a few at a time would take many seconds to open all connections.
-            self.max_greeting = (self.opened_at.elapsed().as_millis() as usize / 2).clamp(MIN_GREETINGS, MAX_GREETINGS);
-            self.is_filling &= stays_open;
-        } else if !stays_open {
+        if reply.is_err() || !stays_open && self.accepted > 0 {
             return self.on_rejection(reply);
         }
+        if self.accepted == 0 {
+            // Over a far link, a few at a time would take many seconds to open all connections.
+            self.max_opening = (self.opened_at.elapsed().as_millis() as usize).clamp(MIN_OPENING, MAX_OPENING);
+        }
+        // Without keep-alive, a greeting would use up its connection.
+        self.accepted = if stays_open { self.accepted + 1 } else { self.size() };
         self.rejections = 0;
-        self.is_filling &= self.idle.len() < self.size();
+        self.is_filling &= self.accepted < self.size();
         Ok(())
     }
 
@@ -268,14 +365,14 @@ impl Pool {
     fn on_rejection(&mut self, reply: io::Result<SystemReply>) -> io::Result<()> {
         self.rejections += 1;
         self.grows_at = Instant::now() + REJECTION_PAUSE;
-        let accepted = self.open_count() - self.greeting;
-        if accepted == 0 {
+        let open = self.open_count() - self.greeting - self.connecting.len();
+        if open == 0 {
             return Err(reply.err().unwrap_or_else(|| ErrorKind::ConnectionAborted.into()));
         }
         // A member that dies closes the accepted connections too, long before so many were turned away.
-        if self.is_filling && self.rejections > MAX_REJECTIONS + self.max_greeting {
+        if self.is_filling && self.rejections > MAX_REJECTIONS + self.max_opening {
             let message = format!(
-                "a member accepted only {accepted} of a client's {} connections, and closed the others; lower the setting \
+                "a member accepted only {open} of a client's {} connections, and closed the others; lower the setting \
                  `{CONNECTIONS}`, or raise the member's limit",
                 self.size()
             );
@@ -300,17 +397,22 @@ impl WaitingRequest {
     }
 }
 
-/// Makes a lack of file descriptors end the run, since dialling again would not cure it.
-fn of_open_files(error: io::Error) -> io::Error {
-    if rustix::io::Errno::from_io_error(&error) != Some(rustix::io::Errno::MFILE) {
-        return error;
-    }
-    let remedy = format!("lower the setting `{CONNECTIONS}`, or raise the limit of open files (`ulimit -n`)");
-    io::Error::new(ErrorKind::PermissionDenied, format!("cannot open a connection: {error}; {remedy}"))
+/// Makes this machine's lack of files or ports end the run. It would otherwise look like an outage of the system.
+fn of_our_shortage(error: io::Error) -> io::Error {
+    let remedy = match Errno::from_io_error(&error) {
+        Some(Errno::MFILE) => "raise the limit of open files (`ulimit -n`)",
+        Some(Errno::ADDRNOTAVAIL) => "give this machine more ports (the sysctl net.ipv4.ip_local_port_range)",
+        _ => return error,
+    };
+    let message = format!("cannot open a connection: {error}; lower the setting `{CONNECTIONS}`, or {remedy}");
+    io::Error::new(ErrorKind::PermissionDenied, message)
 }
 
 /// Fits the backlog of Python's servers, which is 5.
-const MIN_GREETINGS: usize = 4;
-const MAX_GREETINGS: usize = 64;
+const MIN_OPENING: usize = 4;
+const MAX_OPENING: usize = 64;
+const MIN_REDIAL_AFTER: Duration = Duration::from_millis(1);
+/// Longer than any round trip.
+const MAX_REDIAL_AFTER: Duration = Duration::from_secs(5);
 const MAX_REJECTIONS: usize = 16;
 const REJECTION_PAUSE: Duration = Duration::from_millis(100);

@@ -72,6 +72,16 @@ impl Stream {
         &mut self.buffers.replies
     }
 
+    /// Takes the time for which the member has asked the client to wait after the last reply.
+    pub(super) fn take_retry_after(&mut self) -> Option<Duration> {
+        self.buffers.retry_after.take()
+    }
+
+    /// Closes the connection with a reset, so that its port is free at once and not after TIME-WAIT.
+    pub(super) fn reset(self) {
+        let _ = rustix::net::sockopt::set_socket_linger(&self.socket, Some(Duration::ZERO));
+    }
+
     /// Makes the connection fail once its peer's host has acknowledged nothing for this long.
     pub(super) fn set_user_timeout(&self, timeout: Duration) -> io::Result<()> {
         Ok(rustix::net::sockopt::set_tcp_user_timeout(&self.socket, timeout.as_millis() as u32)?)
@@ -88,6 +98,11 @@ impl Stream {
 
     pub(super) fn received_bytes(&self) -> usize {
         self.received_bytes
+    }
+
+    /// Returns whether the handshake was complete in the last turn.
+    pub(super) fn is_connected(&self) -> bool {
+        self.is_connected
     }
 
     /// Returns whether the connection takes requests.

@@ -22,6 +22,8 @@ pub(super) struct StatusBoard {
     leader_term: u64,
     /// The number of times that writes had to take another way.
     pub(super) changes: u64,
+    /// The last time that the leader changed, or was lost.
+    pub(super) changed_at: Nanos,
     /// The first leader, and each later one.
     pub(super) elections: Vec<Election>,
     absences: Vec<Absence>,
@@ -38,6 +40,11 @@ pub(super) struct WatchedMember {
     pub(super) error: Option<io::Error>,
     /// The time of the question that is open.
     pub(super) asked_at: Option<Nanos>,
+    /// The time of the last question that has ended, and that of the last one which got a status.
+    pub(super) ended_question_at: Nanos,
+    pub(super) answered_question_at: Nanos,
+    /// True while the run keeps it down. A driver may still tell its last role, which is then no news.
+    pub(super) is_killed: bool,
     /// The number of questions that have ended.
     pub(super) asked: usize,
     /// True if several members have answered at this address.
@@ -51,8 +58,18 @@ pub(super) struct WatchedMember {
 impl StatusBoard {
     pub(super) fn new(endpoints: usize, is_attached: bool) -> Self {
         let members = (0..endpoints).map(|_| WatchedMember::default()).collect();
-        let (elections, absences, versions) = Default::default();
-        Self { members, leader: None, leader_term: 0, changes: 0, elections, absences, versions, is_attached }
+        let (changed_at, elections, absences, versions) = Default::default();
+        Self {
+            members,
+            leader: None,
+            leader_term: 0,
+            changes: 0,
+            changed_at,
+            elections,
+            absences,
+            versions,
+            is_attached,
+        }
     }
 
     /// Takes the news of an endpoint. If they show an election, returns the endpoint that leads, or else this one.
@@ -62,7 +79,11 @@ impl StatusBoard {
         self.note_absence(now, endpoint);
         let version = &self.members[endpoint].status.version;
         self.versions.extend((!version.is_empty() && !self.versions.contains(version)).then(|| version.clone()));
+        let former_leader = self.leader;
         let is_new_route = self.route(endpoint, has_led);
+        if self.leader != former_leader {
+            self.changed_at = now;
+        }
         let MemberStatus { serves, term, leader_id, .. } = self.members[endpoint].status;
         let has_id = |member: &WatchedMember| leader_id != 0 && member.status.id == leader_id && !member.is_shared;
         let leader = self.members.iter().position(has_id).or(self.leader.filter(|&leader| leader == endpoint));
@@ -141,6 +162,11 @@ impl StatusBoard {
 impl WatchedMember {
     fn take(&mut self, news: io::Result<MemberStatus>) {
         self.asked += 1;
+        self.ended_question_at = self.asked_at.unwrap_or(self.ended_question_at);
+        if news.is_ok() {
+            self.answered_question_at = self.asked_at.unwrap_or(self.answered_question_at);
+        }
+        let news = if self.is_killed { Err(ErrorKind::ConnectionRefused.into()) } else { news };
         let old = &self.status;
         match news {
             Ok(new) => {
@@ -188,6 +214,15 @@ mod tests {
         assert_eq!((elected(&mut board, &news), board.leader), (vec![0, 2], Some(2)));
         board.note(Nanos::ZERO, 2, Err(ErrorKind::ConnectionRefused.into()));
         assert!(elected(&mut board, &[leads(0, 1)]).is_empty() && board.leader.is_none());
+    }
+
+    #[test]
+    fn a_killed_leader_is_not_elected_by_the_status_that_a_driver_has_cached() {
+        let mut board = StatusBoard::new(1, false);
+        let leads = [(0, status(1, 1, 1))];
+        assert_eq!(elected(&mut board, &leads), [0]);
+        board.members[0].is_killed = true;
+        assert!(elected(&mut board, &leads).is_empty() && board.leader.is_none());
     }
 
     #[test]

@@ -17,14 +17,17 @@ use crate::families::systems::described::description::Description;
 use crate::threading::spawn_named;
 
 impl SystemCluster {
-    /// Starts the members, unless they are a user's own, and waits until they serve.
+    /// Starts the members, unless they run already, and waits until they serve.
     pub(super) fn form(&mut self, goes_on: &mut dyn FnMut() -> bool) -> io::Result<()> {
         let first = self.service.settings.first_leader;
         let others: Vec<usize> = (0..self.service.addresses.len()).filter(|&id| id != first).collect();
-        self.start_member(first)?;
-        if let Some(description) = self.service.info.description {
+        if self.members.as_ref().is_some_and(|members| members.is_up(first)) {
+            self.start_pollers()?;
+        } else if let Some(description) = self.service.info.description {
+            self.start_member(first)?;
             self.form_described(description, &others, goes_on)?;
         } else {
+            self.start_member(first)?;
             self.wait_until(&|cluster| Ok(cluster.listens(first)), goes_on)?;
             others.iter().try_for_each(|&id| self.start_member(id))?;
             self.start_pollers()?;
@@ -123,13 +126,20 @@ impl SystemCluster {
         let mut index = 0;
         while let Some(session) = description.setup_session(&settings, index) {
             let open = || MemberConnection::open(&self.service.addresses[first], session);
-            let gives_up = &mut || began.elapsed() > START_PATIENCE || !goes_on();
+            // Each try has a time of its own, so that the last one ends with the server's reason and not with our deadline.
+            let tried_at = Instant::now();
+            let gives_up = &mut || tried_at.elapsed() > START_PATIENCE || !goes_on();
             let asked = self
                 .network
                 .at(NodeId(first as u32), open)?
                 .and_then(|mut it| it.ask(&[SystemRequest::Status], gives_up));
             let why = match asked.map(|mut replies| replies.remove(0)) {
-                Ok(SystemReply::Refused(why) | SystemReply::Unknown(why) | SystemReply::Failed(why)) => why,
+                Ok(
+                    SystemReply::Refused(why)
+                    | SystemReply::Unknown(why)
+                    | SystemReply::Retry(why)
+                    | SystemReply::Failed(why),
+                ) => why,
                 Ok(_) => {
                     index += 1;
                     continue;
@@ -159,7 +169,7 @@ impl SystemCluster {
     }
 
     /// Returns whether a started member accepts connections from clients. A user's own counts as doing so.
-    fn listens(&self, id: usize) -> bool {
+    pub(super) fn listens(&self, id: usize) -> bool {
         let connects = |ports: &MemberPorts| {
             let connect = || TcpStream::connect_timeout(&ports.client, ATTACH_PATIENCE).is_ok();
             self.network.at(NodeId(id as u32), connect).unwrap_or(false)

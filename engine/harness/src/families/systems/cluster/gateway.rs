@@ -6,28 +6,30 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use bytes::Bytes;
-use quorumbench_node::load::kv::Status;
 use quorumbench_node::load::preload::Preload;
-use quorumbench_node::load::probe::PING;
-use quorumbench_node::load::request::Request;
-use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Payload, Recipients, Slot, Transmit};
+use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Payload, Recipients, Transmit};
 use quorumbench_transports::storage::{FileWrite, FileWritten};
 use quorumbench_transports::{Clock, ConnectionChange, Counters, Transport};
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::service::Service;
+use super::service::{Service, is_disconnect};
 use crate::cluster::reports::system::{RecordedOperation, RequestCounts, hash_of};
 use crate::families::systems::adapter::connection::{MemberConnection, wait};
+use crate::families::systems::adapter::values::fill_with_letters;
 use crate::families::systems::adapter::{SystemReply, SystemRequest};
 use crate::families::systems::described::description::Description;
 
 mod balancer;
+mod errors;
 mod meter;
+mod replies;
 mod routes;
+mod witness;
 
 use balancer::Balancer;
+use errors::Retries;
 use meter::{MemberMeter, MemberStream};
+use witness::Witness;
 
 /// A client's connections to all members.
 pub(super) struct Gateway {
@@ -46,13 +48,21 @@ pub(super) struct Gateway {
     changes: Vec<ConnectionChange>,
     /// `None` unless the run is checked or has watchers.
     history: Option<Vec<RecordedOperation>>,
-    /// The election after which the last witness reads were sent, and the number of writes that still get some.
-    witnessed: (u64, usize),
+    /// `None` unless the run is checked, and injects faults.
+    witness: Option<Witness>,
+    retries: Retries,
+    /// The time of the quickest write and of the quickest read so far.
+    quickest_ns: [Option<u64>; 2],
+    /// The batch about which the client last asked for the leader, and the time at which it first did so.
+    probed: (u64, Nanos),
+    /// The keys that every read must find are those below this one.
+    preloaded_keys: u64,
     /// The keys that the client has inserted, if the system needs to create them.
     inserted: FxHashSet<u64>,
     next_id: u64,
-    /// Buffer for the path of a key.
+    /// Buffers for the path of a key, and for its value.
     path: String,
+    value: Vec<u8>,
     counters: Counters,
     counts: RequestCounts,
     /// For each link, the writes that were left at its silent member, which has not been back since.
@@ -67,6 +77,7 @@ struct MemberLink {
     is_up: bool,
     /// True if the connection has requests that need a turn.
     is_due: bool,
+    dialled_at: Nanos,
     /// The last time of a dial, a failure or a request.
     used_at: Nanos,
     /// The time since which the member has sent nothing, although requests are open.
@@ -88,7 +99,10 @@ struct WaitingBatch {
 
 struct OpenRequest {
     purpose: RequestPurpose,
+    key: u64,
     sent_at: Nanos,
+    /// The write that waits for this read of its key.
+    then: Option<(Head, Payload)>,
     /// `None` for a stale read, which no check covers.
     operation: Option<RecordedOperation>,
     /// Estimated growth of the database.
@@ -130,10 +144,15 @@ impl Gateway {
             frames: Vec::new(),
             changes: Vec::new(),
             history: (is_checked || service.point.watchers() > 0).then(Vec::new),
-            witnessed: (service.entry().1, 0),
+            witness: has_witnesses.then(|| Witness::new(service.entry().1)),
+            retries: Retries::default(),
+            quickest_ns: [None; 2],
+            probed: (u64::MAX, Nanos::ZERO),
+            preloaded_keys: if service.point.payloads().smallest() > 0 { service.point.preloaded_keys() } else { 0 },
             inserted: FxHashSet::default(),
             next_id: 0,
             path: String::new(),
+            value: Vec::new(),
             counts: RequestCounts::default(),
             abandoned: vec![0; link_count],
             counters: Counters::default(),
@@ -152,7 +171,11 @@ impl Gateway {
     fn request(&mut self, link: usize, purpose: RequestPurpose, key: u64, access: Access<'_>) -> io::Result<()> {
         self.service.layout.write_path(key, &mut self.path);
         let (value, expected) = match access {
-            Access::Put(value, expected) => (Some(value), expected.map(|expected| self.version(key, expected))),
+            Access::Put(value, expected) => {
+                value.clone_into(&mut self.value);
+                fill_with_letters(&mut self.value);
+                (Some(&self.value[..]), expected.map(|expected| self.version(key, expected)))
+            }
             Access::Get | Access::StaleGet => (None, None),
         };
         let bytes = value.map_or(Ok(0), |value| self.service.guard.reserve_write(key, value.len()))?;
@@ -164,11 +187,7 @@ impl Gateway {
                 SystemRequest::Insert(&self.path, value)
             }
             (Some(value), None) => SystemRequest::Put(&self.path, value),
-            (None, _)
-                if key == ABSENT_KEY && self.service.info.description.is_some_and(Description::has_text_protocol) =>
-            {
-                SystemRequest::Status
-            }
+            (None, _) if key == ABSENT_KEY && self.has_text_protocol() => SystemRequest::Status,
             (None, _) if is_stale => SystemRequest::StaleGet(&self.path),
             (None, _) => SystemRequest::Get(&self.path),
         };
@@ -198,9 +217,17 @@ impl Gateway {
         if link.open.is_empty() {
             link.silent_since = now;
         }
-        link.open.insert(self.next_id, OpenRequest { purpose, sent_at: now, operation, bytes });
+        link.open.insert(self.next_id, OpenRequest { purpose, key, sent_at: now, then: None, operation, bytes });
         (link.is_due, link.used_at) = (true, now);
         Ok(())
+    }
+
+    fn is_measured(&self, sent_at: Nanos) -> bool {
+        self.service.control.window().is_some_and(|window| window.contains(sent_at))
+    }
+
+    fn has_text_protocol(&self) -> bool {
+        self.service.info.description.is_some_and(Description::has_text_protocol)
     }
 
     fn must_create(&self, key: u64) -> bool {
@@ -224,6 +251,9 @@ impl Gateway {
             .connection
             .iter_mut()
             .for_each(|connection| std::mem::swap(connection.replies(), &mut replies));
+        if turned.as_ref().is_err_and(is_disconnect) && self.reconnect(index) {
+            return handled;
+        }
         self.set_up(index, is_up);
         if let Err(error) = turned {
             self.hang_up(index);
@@ -232,6 +262,42 @@ impl Gateway {
             }
         }
         handled
+    }
+
+    /// Replaces a connection in `lines` that its member has closed, as a pool does in HTTP. The client keeps its leader, and only
+    /// sends the open commands again. Returns false if the link is to count as down.
+    fn reconnect(&mut self, index: usize) -> bool {
+        let (link, now) = (&self.links[index], self.clock.now());
+        let has_worked = |connection: &MemberConnection| {
+            !connection.is_pool()
+                && (connection.received_bytes() > 0 || now.saturating_since(link.dialled_at) > DIAL_PAUSE_NS)
+        };
+        if !link.is_up || !self.has_text_protocol() || !link.connection.as_ref().is_some_and(has_worked) {
+            return false;
+        }
+        self.dial(index, now);
+        if self.links[index].connection.is_none() {
+            return false;
+        }
+        let mut open: Vec<u64> = self.links[index].open.keys().copied().collect();
+        open.sort_unstable();
+        for id in open {
+            let handled = self.on_reply(index, id, SystemReply::Retry(String::new()));
+            self.stop_on_error(handled);
+        }
+        true
+    }
+
+    fn dial(&mut self, index: usize, now: Nanos) {
+        let link = &mut self.links[index];
+        let is_wanted = !self.service.board.lock().members[link.member].is_passed_over();
+        link.connection = match () {
+            () if !is_wanted => None,
+            () if self.balancer.is_some() => self.service.connect_natively(link.member).ok(),
+            () if index == link.member => self.service.connect_client(link.member, self.client).ok(),
+            () => self.service.connect(link.member).ok(),
+        };
+        (link.dialled_at, link.used_at) = (now, now);
     }
 
     /// Tells whoever chooses the members of a link that has opened or closed.
@@ -248,98 +314,6 @@ impl Gateway {
         }
         self.counters.lost_connections += u64::from(!is_up);
         self.service.hurry();
-    }
-
-    fn on_reply(&mut self, index: usize, id: u64, reply: SystemReply) -> io::Result<()> {
-        let link = &mut self.links[index];
-        let Some(request) = link.open.remove(&id) else { return Ok(()) };
-        let OpenRequest { purpose, operation, .. } = request;
-        let from = if self.balancer.is_some() { BALANCER } else { NodeId(link.member as u32) };
-        let now = self.clock.now();
-        self.end_request(index, &request, Some(&reply));
-        self.counts.expired += u64::from(reply == SystemReply::LoginExpired);
-        if let (RequestPurpose::Batch(..), SystemReply::Refused(why) | SystemReply::Unknown(why)) = (purpose, &reply) {
-            self.counts.errors += 1;
-            self.service.last_error.lock().clone_from(why);
-        }
-        // Only an earlier copy of an insert can have created its key.
-        let (reply, version) = if reply == SystemReply::Exists { (SystemReply::Done, None) } else { reply.split() };
-        let applied = |first| Request::Applied { first, batches: 1, slot: Slot::ZERO };
-        let answer = match (purpose, &reply) {
-            (_, SystemReply::Failed(why)) => return Err(io::Error::other(why.clone())),
-            (RequestPurpose::Batch(first, _), SystemReply::Done | SystemReply::Conflict(..)) => Some(applied(first)),
-            (RequestPurpose::Batch(sequence, _), SystemReply::Value(_)) => {
-                Some(Request::Served { sequence, slot: Slot::ZERO })
-            }
-            (RequestPurpose::Batch(sequence, _), SystemReply::Refused(_) | SystemReply::LoginExpired) => {
-                Some(Request::Busy { sequence })
-            }
-            _ => None,
-        };
-        self.frames.extend(
-            answer.map(|answer| Frame { head: answer.head(from), body: result(&self.service, &reply, version) }),
-        );
-        if let (RequestPurpose::Ping, SystemReply::Value(_) | SystemReply::Status(_)) = (purpose, &reply) {
-            self.tell(Head { kind: PING, from, ..Head::default() });
-        }
-        let Some(operation) = operation else { return Ok(()) };
-        let answered = RecordedOperation { answered_ns: Some(now.0), version, ..operation };
-        match reply {
-            SystemReply::Done => {
-                self.inserted.extend(Some(operation.key).filter(|&key| self.must_create(key)));
-                self.record(answered);
-                return self.witness(answered);
-            }
-            SystemReply::Value(value) | SystemReply::Conflict(value, _) if self.history.is_some() => {
-                self.record(RecordedOperation { is_write: false, value: value.as_deref().map(hash_of), ..answered });
-            }
-            SystemReply::Unknown(_) if operation.is_write => self.record(operation),
-            _ => {}
-        }
-        Ok(())
-    }
-
-    /// Accounts for a request that has got its reply, or has lost its connection.
-    fn end_request(&mut self, index: usize, request: &OpenRequest, reply: Option<&SystemReply>) {
-        self.service.guard.settle(request.bytes);
-        let RequestPurpose::Batch(sequence, stream) = request.purpose else { return };
-        self.links[index].batches.remove(&sequence);
-        let is_unknown = matches!(reply, None | Some(SystemReply::Unknown(_)));
-        let is_refused =
-            matches!(reply, Some(SystemReply::Refused(_) | SystemReply::LoginExpired | SystemReply::Failed(_)));
-        let has_succeeded = !is_unknown && !is_refused;
-        let now = self.clock.now();
-        if has_succeeded {
-            self.meter.succeed(sequence, now);
-        }
-        if self.service.control.window().is_some_and(|window| window.contains(request.sent_at)) {
-            self.meter.record_request(index, now.saturating_since(request.sent_at), has_succeeded);
-        }
-        // Behind a balancer the client has no timer, and retries as an application does after an error.
-        if is_unknown && self.balancer.is_some() && !self.service.control.stopped() {
-            self.tell(Request::Busy { sequence }.head(BALANCER));
-            if !stream.is_read {
-                self.meter.record_unknown(sequence, request.sent_at);
-            }
-        }
-    }
-
-    /// Reads the first writes of a new leader at all other members, of which one may still take itself for the leader. These
-    /// reads have links of their own, so that they wait behind no write.
-    fn witness(&mut self, write: RecordedOperation) -> io::Result<()> {
-        let witnesses = self.service.addresses.len()..self.links.len();
-        if witnesses.is_empty() {
-            return Ok(());
-        }
-        let (_, elections) = self.service.entry();
-        let left = if elections == self.witnessed.0 { self.witnessed.1 } else { WITNESSED_WRITES };
-        self.witnessed = (elections, left.saturating_sub(1));
-        for index in witnesses.filter(|_| left > 0) {
-            if self.links[index].is_up && self.links[index].member != write.member as usize {
-                self.request(index, RequestPurpose::Own, write.key, Access::Get)?;
-            }
-        }
-        Ok(())
     }
 
     fn record(&mut self, operation: RecordedOperation) {
@@ -360,13 +334,16 @@ impl Gateway {
     fn hang_up(&mut self, index: usize) {
         let fresh = MemberLink { member: self.links[index].member, used_at: self.clock.now(), ..MemberLink::default() };
         for request in std::mem::replace(&mut self.links[index], fresh).open.into_values() {
-            self.end_request(index, &request, None);
-            request.operation.filter(|operation| operation.is_write).into_iter().for_each(|write| self.record(write));
+            self.abandon(index, &request);
         }
     }
 
-    /// Dials links that are closed or hang, and keeps idle sessions alive.
+    /// Handles the timers: dials links that are closed or hang, keeps idle sessions alive, and retries commands.
     fn tend(&mut self, now: Nanos) -> io::Result<()> {
+        self.watch_for_failover()?;
+        self.expire_requests(now)?;
+        self.tend_retries(now);
+        let has_sessions = !self.has_text_protocol();
         for index in 0..self.links.len() {
             let is_silent = self.poll_silence(index, now);
             if is_silent && !self.service.info.needs_keys {
@@ -378,18 +355,12 @@ impl Gateway {
             }
             let link = &mut self.links[index];
             let idle_ns = now.saturating_since(link.used_at);
-            if link.is_up && link.open.is_empty() && idle_ns > KEEP_ALIVE_NS {
+            link.is_due |= link.connection.as_ref().is_some_and(|it| it.time_to_turn(Duration::MAX).is_zero());
+            if has_sessions && link.is_up && link.open.is_empty() && idle_ns > KEEP_ALIVE_NS {
                 self.request(index, RequestPurpose::Own, ABSENT_KEY, Access::StaleGet)?;
             } else if !link.is_up && idle_ns > if link.connection.is_some() { DIAL_PATIENCE_NS } else { DIAL_PAUSE_NS }
             {
-                let is_wanted = !self.service.board.lock().members[link.member].is_passed_over();
-                link.connection = match () {
-                    () if !is_wanted => None,
-                    () if self.balancer.is_some() => self.service.connect_natively(link.member).ok(),
-                    () if index == link.member => self.service.connect_client(link.member, self.client).ok(),
-                    () => self.service.connect(link.member).ok(),
-                };
-                link.used_at = now;
+                self.dial(index, now);
             }
         }
         self.flush()
@@ -426,9 +397,10 @@ impl Gateway {
     fn serve(&mut self, limit_ns: u64) -> io::Result<()> {
         let connections =
             self.links.iter().enumerate().filter_map(|(index, link)| Some((index, link.connection.as_ref()?)));
+        let limit = connections.clone().fold(Duration::from_nanos(limit_ns), |limit, (_, it)| it.time_to_turn(limit));
         let (mut indices, mut interests): (Vec<_>, Vec<_>) =
             connections.map(|(index, connection)| (index, connection.interest())).unzip();
-        wait(&mut interests, Duration::from_nanos(limit_ns))?;
+        wait(&mut interests, limit)?;
         let mut events = interests.iter().map(|interest| !interest.revents().is_empty());
         indices.retain(|_| events.next() == Some(true));
         indices.into_iter().try_for_each(|index| self.turn(index, true))
@@ -457,7 +429,8 @@ impl Transport for Gateway {
         let tended = self.tend(now);
         self.stop_on_error(tended);
         let has_news = !self.frames.is_empty() || !self.changes.is_empty();
-        let served = self.serve(if has_news { 0 } else { deadline.saturating_since(now).min(DIAL_PAUSE_NS) });
+        let limit_ns = deadline.min(self.retries.deadline()).saturating_since(now).min(DIAL_PAUSE_NS);
+        let served = self.serve(if has_news { 0 } else { limit_ns });
         let sent = served.and_then(|()| self.send_all_waiting());
         self.stop_on_error(sent);
         self.flush()?;
@@ -511,27 +484,11 @@ impl Drop for Gateway {
     }
 }
 
-/// Returns a reply as the result of a key-value machine. If the load compares versions, the system's stands for the value.
-fn result(service: &Service, reply: &SystemReply, version: Option<u64>) -> Payload {
-    // An empty value reads like none in a system whose keys are created first.
-    let is_empty_value = service.info.needs_keys && service.point.load.payload == 0;
-    let (status, value) = match reply {
-        SystemReply::Done => (Status::Found, Bytes::new()),
-        SystemReply::Value(None) if !is_empty_value => (Status::Absent, Bytes::new()),
-        SystemReply::Value(value) => (Status::Found, value.clone().unwrap_or_default()),
-        SystemReply::Conflict(..) => (Status::Conflict, Bytes::new()),
-        _ => return Payload::EMPTY,
-    };
-    let value = if service.point.swaps() { version.unwrap_or(0).to_le_bytes().to_vec().into() } else { value };
-    [status.head(value.len()).to_vec().into(), value].into_iter().collect()
-}
-
 /// The key for reads that only show that a member lives. A key of the load might have a large value. In `lines` and HTTP, a
 /// status request takes the place of such a read.
 const ABSENT_KEY: u64 = u64::MAX;
 /// The sender of all replies behind a balancer. The client takes it for a leader that never changes.
 const BALANCER: NodeId = NodeId(0);
-const WITNESSED_WRITES: usize = 8;
 const DIAL_PAUSE_NS: u64 = 20_000_000;
 const DIAL_PATIENCE_NS: u64 = 5_000_000_000;
 const KEEP_ALIVE_NS: u64 = 1_000_000_000;

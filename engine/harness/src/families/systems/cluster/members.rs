@@ -7,10 +7,10 @@ use std::net::SocketAddr;
 use quorumbench_node::measure::Window;
 use quorumbench_protocols::NodeId;
 use quorumbench_transports::Clock;
-use rustix::process::Signal;
 
 use crate::cluster::real::endpoint::fresh_run;
 use crate::cluster::reports::node_report::NodeReport;
+use crate::cluster::reports::system::MemberLog;
 use crate::families::systems::adapter::address::MemberAddress;
 use crate::families::systems::adapter::{MemberPorts, System};
 use crate::packets::Network;
@@ -19,17 +19,17 @@ use crate::remote::{HostsReport, PointHosts};
 use crate::spec::{Placement, Point};
 
 mod driver;
-mod groups;
 mod hosted;
 mod keeper;
 mod last_words;
 mod local;
+mod supervisor;
 
 pub(super) use driver::Driver;
-use groups::MemberUsage;
 use hosted::HostedMembers;
 pub use keeper::keeper;
 use local::LocalMembers;
+use supervisor::MemberUsage;
 
 /// The members of a system, each with a folder and ports. Dropping them ends all processes, and removes all files.
 #[derive(Debug)]
@@ -38,13 +38,20 @@ pub(super) struct StartedMembers {
     pub(super) driver: Option<Driver>,
     processes: Box<dyn MemberProcesses>,
     pub(super) ports: Vec<MemberPorts>,
-    is_up: Vec<bool>,
+    states: Vec<MemberState>,
     /// The command line of member 0.
     pub(super) command: Vec<String>,
     /// The ports of members on this machine.
-    _reserved: Vec<ReservedPort>,
+    reserved: Vec<ReservedPort>,
     /// `None` on this machine. Dropped last, when no member uses the hosts' ports and folders any more.
     hosts: Option<PointHosts>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum MemberState {
+    Down,
+    Running,
+    Paused,
 }
 
 /// The processes of all members, wherever they run.
@@ -58,16 +65,15 @@ trait MemberProcesses: Debug {
     /// Fails if a member has ended unasked. It does not wait.
     fn check(&mut self) -> io::Result<()>;
 
-    fn signal(&self, id: usize, signal: Signal);
+    fn set_paused(&self, id: usize, is_paused: bool);
 
-    /// Returns whether a member has a thread that is not stopped; false for a member on another host, whose threads cannot be seen.
-    fn has_running_thread(&self, _id: usize) -> bool {
-        false
-    }
+    /// Returns whether a member has a thread that is not stopped.
+    fn has_running_thread(&self, id: usize) -> bool;
 
     fn usage(&self, id: usize) -> MemberUsage;
 
-    fn last_words(&self, id: usize) -> String;
+    /// Returns the end of a member's output.
+    fn log(&self, id: usize) -> Vec<u8>;
 }
 
 impl StartedMembers {
@@ -96,18 +102,24 @@ impl StartedMembers {
         Ok(Self {
             driver,
             processes,
-            is_up: vec![false; ports.len()],
+            states: vec![MemberState::Down; ports.len()],
             ports,
             command: Vec::new(),
-            _reserved: reserved,
+            reserved,
             hosts,
         })
+    }
+
+    /// Gives up the reservation of all ports on this machine, which a server without `SO_REUSEADDR` could not listen on.
+    pub(super) fn release_ports(&mut self) {
+        self.reserved.clear();
+        self.driver.iter_mut().for_each(|driver| driver.port = None);
     }
 
     /// Starts a member that is down.
     pub(super) fn start(&mut self, id: usize, network: &Network) -> io::Result<()> {
         let command = self.processes.start(id, network)?;
-        self.is_up[id] = true;
+        self.states[id] = MemberState::Running;
         if id == 0 {
             self.command = command;
         }
@@ -116,7 +128,7 @@ impl StartedMembers {
 
     pub(super) fn kill(&mut self, id: usize) {
         self.processes.kill(id);
-        self.is_up[id] = false;
+        self.states[id] = MemberState::Down;
     }
 
     /// # Errors
@@ -141,8 +153,12 @@ impl StartedMembers {
         self.hosts.iter().for_each(|hosts| hosts.begin(window, clock));
     }
 
-    pub(super) fn signal(&self, id: usize, signal: Signal) {
-        self.processes.signal(id, signal);
+    /// Pauses or resumes a member, unless it is down.
+    pub(super) fn set_paused(&mut self, id: usize, is_paused: bool) {
+        let wanted = if is_paused { MemberState::Paused } else { MemberState::Running };
+        if self.is_up(id) && std::mem::replace(&mut self.states[id], wanted) != wanted {
+            self.processes.set_paused(id, is_paused);
+        }
     }
 
     pub(super) fn has_running_thread(&self, id: usize) -> bool {
@@ -150,7 +166,12 @@ impl StartedMembers {
     }
 
     pub(super) fn is_up(&self, id: usize) -> bool {
-        self.is_up[id]
+        self.states[id] != MemberState::Down
+    }
+
+    /// Returns whether a member is neither down nor paused.
+    pub(super) fn is_running(&self, id: usize) -> bool {
+        self.states[id] == MemberState::Running
     }
 
     pub(super) fn addresses(&self) -> Vec<MemberAddress> {
@@ -177,7 +198,14 @@ impl StartedMembers {
 
     /// Quotes the lines of a member's output that may explain a failure; empty without any.
     pub(super) fn last_words(&self, id: usize) -> String {
-        self.processes.last_words(id)
+        last_words::of(&self.processes.log(id))
+    }
+
+    /// Returns the output of all members, and of the driver.
+    pub(super) fn logs(&self) -> Vec<MemberLog> {
+        let of_member = |id| MemberLog { file: format!("member-{id}.log"), bytes: self.processes.log(id) };
+        let of_driver = self.driver.iter().map(|driver| MemberLog { file: "driver.log".into(), bytes: driver.log() });
+        (0..self.ports.len()).map(of_member).chain(of_driver).collect()
     }
 }
 

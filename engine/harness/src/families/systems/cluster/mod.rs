@@ -2,59 +2,75 @@
 //! client.
 
 use std::io::{self, ErrorKind};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use quorumbench_protocols::quorum::majority;
 use quorumbench_protocols::{Nanos, NodeId};
 use quorumbench_transports::Transport;
-use rustix::process::Signal;
 
+use crate::cluster::faults::ActiveFaults;
 use crate::cluster::faults::outcome::ClusterReport;
 use crate::cluster::faults::running::Cluster;
-use crate::cluster::faults::{ActiveFaults, FaultTarget};
 use crate::cluster::nodes::setup::{NodeSetup, RecordOptions};
 use crate::cluster::real::endpoint::fresh_run;
 use crate::cluster::real::loops;
 use crate::cluster::reports::control::{Begun, Control};
 use crate::cluster::reports::event::EventKind;
 use crate::cluster::reports::node_report::{NodeReport, Usage};
-use crate::cluster::reports::orders::{Order, ReplicaStatus, Shared};
-use crate::cluster::reports::system::{RecordedOperation, SystemReport, TrialFindings, first_writes};
+use crate::cluster::reports::orders::Shared;
+use crate::cluster::reports::system::{RecordedOperation, SystemReport, TrialFindings, WarmUp};
+use crate::families::systems::adapter::SystemRequest;
 use crate::families::systems::adapter::growth::Growth;
+use crate::families::systems::described::encoding::sample_value;
 use crate::host::NodeCpus;
-use crate::packets::{LinkFault, LinkLoss, Network};
+use crate::packets::Network;
 use crate::process::error::DriveError;
 use crate::spec::{Point, Run};
 use crate::text::console::note;
 
 mod attach;
 mod board;
+mod faults;
 mod followers;
 mod formation;
 mod gateway;
 mod guard;
+pub(super) mod logs;
 mod members;
+mod recovery;
 mod service;
-mod trial;
+mod sharing;
+pub(crate) mod trial;
 mod upkeep;
+mod warm_up;
 mod watchers;
 
 use gateway::Gateway;
 use members::{Driver, StartedMembers};
 pub use members::{keeper, try_hosts};
 use service::Service;
-pub use trial::{start_time, try_described};
-use upkeep::Upkeep;
+pub use sharing::SharedClusters;
+use sharing::WarmCluster;
+use trial::Trial;
+use upkeep::{Upkeep, first_writes};
+use warm_up::Goal;
 use watchers::Watchers;
 
 /// A system with its clients.
+#[expect(clippy::struct_excessive_bools, reason = "independent properties")]
 pub(crate) struct SystemCluster {
     service: Arc<Service>,
     /// `None` for a user's own cluster.
     members: Option<StartedMembers>,
+    /// The id in the names of the keys and folders.
+    run: u64,
     faults: Vec<ActiveFaults>,
+    /// For each member that is paused or killed, the time at which none of its threads ran any more.
+    stopped_since: Vec<Option<Nanos>>,
+    /// True once a fault has made links lose packets.
+    has_loss: bool,
     clients: Vec<JoinHandle<io::Result<NodeReport>>>,
     /// State shared with each client.
     shared: Vec<Arc<Shared>>,
@@ -66,6 +82,12 @@ pub(crate) struct SystemCluster {
     /// Readings from the start and the end of the window, as far as these have passed.
     readings: Vec<MembersReading>,
     trial: TrialFindings,
+    /// `None` until started members are warm.
+    warm_up: Option<WarmUp>,
+    /// True if the next point of the curve may use the members.
+    is_shared: bool,
+    /// The estimated bytes that earlier points have written to them.
+    written_bytes: u64,
     is_checked: bool,
     /// True if this run has created the parent of the keys of all runs.
     has_root: bool,
@@ -93,40 +115,62 @@ impl SystemCluster {
         goes_on: &mut dyn FnMut() -> bool,
     ) -> Result<Box<dyn Cluster>, DriveError> {
         let failed = DriveError::at(point.cluster.protocol.name());
-        let trial = trial::findings(point, goes_on)?;
-        let mut cluster = Self::new(point, control, network).map_err(failed)?;
-        cluster.trial = trial;
+        let trial = trial::findings(point, timing, goes_on)?;
+        let is_shared = sharing::is_allowed(point, setups);
+        let warm = sharing::take(point).filter(|_| is_shared);
+        let mut cluster = Self::new(point, control, network, trial, warm).map_err(failed)?;
+        cluster.is_shared = is_shared;
         cluster.is_checked = setups.iter().any(|setup| setup.record.trace);
         let prepared = cluster.prepare(Growth::of(point, cluster.service.info, timing), goes_on);
-        prepared.map_err(|error| if goes_on() { failed(error) } else { DriveError::Interrupted })?;
+        prepared.map_err(|error| if goes_on() { cluster.failed(error) } else { DriveError::Interrupted })?;
         setups[point.replica_nodes()..].iter().try_for_each(|&setup| cluster.start_client(setup)).map_err(failed)?;
         Ok(Box::new(cluster))
     }
 
-    /// Finds the members, or reserves their ports and folders.
-    fn new(point: &Point, control: &Control, network: Network) -> io::Result<Self> {
+    /// Takes over the members that are `warm`, or finds a user's, or reserves the ports and folders of new ones.
+    fn new(
+        point: &Point,
+        control: &Control,
+        network: Network,
+        trial: TrialFindings,
+        warm: Option<WarmCluster>,
+    ) -> io::Result<Self> {
         let info = point.cluster.protocol.info().system.expect("the protocol is a system");
-        let run = fresh_run();
-        let members =
-            (!point.is_attached()).then(|| StartedMembers::new(point, info.adapter, run, &network)).transpose()?;
+        let (run, warm_up, written_bytes) =
+            warm.as_ref().map_or_else(|| (fresh_run(), None, 0), |warm| (warm.run, warm.warm_up, warm.written_bytes));
+        let mut members = match warm {
+            Some(warm) => Some(warm.members),
+            None if point.is_attached() => None,
+            None => Some(StartedMembers::new(point, info.adapter, run, &network)?),
+        };
         let addresses =
             members.as_ref().map_or_else(|| attach::reach(point, info), |members| Ok(members.addresses()))?;
         let mut service = Service::new(point, info, addresses, run, control);
-        if let Some(members) = &members {
+        service.lost_after = trial.warm_up.lost_after.map(OnceLock::from).unwrap_or_default();
+        if let Some(members) = &mut members {
             service.settings.cluster.clone_from(&members.ports);
             service.settings.driver = members.driver.as_ref().map(Driver::address);
+            if trial.needs_free_ports {
+                members.release_ports();
+            }
         }
         Ok(Self {
             service: Arc::new(service),
             members,
+            run,
             faults: (0..point.servers()).map(|_| ActiveFaults::default()).collect(),
+            stopped_since: vec![None; point.servers()],
+            has_loss: false,
             clients: Vec::new(),
             shared: Vec::new(),
             pollers: Vec::new(),
             watchers: Watchers::default(),
             allowance: None,
             readings: Vec::new(),
-            trial: TrialFindings::default(),
+            trial,
+            warm_up,
+            is_shared: false,
+            written_bytes,
             is_checked: false,
             has_root: false,
             served_at: None,
@@ -142,13 +186,12 @@ impl SystemCluster {
         self.allowance = service.guard.allowance();
         if self.members.is_none() {
             attach::tell_limit(&service, growth);
+            let has_root = self.upkeep(goes_on).create_root()?;
+            self.has_root = has_root;
+            self.upkeep(goes_on).prepare()?;
+        } else if self.warm_up.is_none() {
+            self.prepare_fresh_members(goes_on)?;
         }
-        let Self { members, network, has_root, .. } = self;
-        let look = &mut || look(members, goes_on);
-        let mut upkeep = Upkeep::new(&service, network, look);
-        *has_root = upkeep.create_root()?;
-        upkeep.prepare()?;
-        drop(upkeep);
         let hands_over = self.members.is_some() && service.point.cluster.protocol.hands_over();
         let has_settled = |cluster: &Self| {
             let other = service.entry().0.filter(|&leader| hands_over && leader != first);
@@ -157,6 +200,48 @@ impl SystemCluster {
         };
         self.wait_until(&has_settled, goes_on)?;
         self.start_watchers(goes_on)
+    }
+
+    fn prepare_fresh_members(&mut self, goes_on: &mut dyn FnMut() -> bool) -> io::Result<()> {
+        self.upkeep(goes_on).create_scratch_keys()?;
+        if self.trial.has_late_votes {
+            let mut trial = Trial::new(self, goes_on);
+            trial.await_replication()?;
+            self.trial.is_unreplicated = trial.findings.is_unreplicated;
+        }
+        self.warm_up = Some(self.warm_up(Goal::after(self.trial.warm_up), goes_on)?);
+        self.upkeep(goes_on).prepare()
+    }
+
+    fn upkeep<'a>(&'a mut self, goes_on: &'a mut dyn FnMut() -> bool) -> Upkeep<'a> {
+        let Self { service, members, network, .. } = self;
+        Upkeep::new(service, network, || look(members, goes_on))
+    }
+
+    /// Leaves the members to the next point, once they have worked off this one's requests. If that takes longer than a start, it
+    /// does not.
+    fn share_members(&mut self) {
+        let Self { service, members, network, trial, .. } = self;
+        let began = Instant::now();
+        let patience = trial.start_time + trial.warm_up.reached_after + MIN_BACKLOG_PATIENCE;
+        let look = &mut || look(members, &mut || began.elapsed() < patience);
+        let mut upkeep = Upkeep::new(service, network, look);
+        let key = service.scratch.path(0);
+        loop {
+            let sent_at = Instant::now();
+            if upkeep.ask(&[SystemRequest::Put(&key, &sample_value(0))]).is_err() {
+                return;
+            }
+            if sent_at.elapsed() < 4 * trial.warm_up.latency + PAUSE {
+                break;
+            }
+        }
+        drop(upkeep);
+        if let Some(members) = members.take() {
+            let written_bytes = self.written_bytes + service.guard.settled_bytes();
+            let curve = service.point.curve_id();
+            sharing::keep(WarmCluster { curve, members, run: self.run, warm_up: self.warm_up, written_bytes });
+        }
     }
 
     fn start_watchers(&mut self, goes_on: &mut dyn FnMut() -> bool) -> io::Result<()> {
@@ -176,13 +261,12 @@ impl SystemCluster {
         Ok(())
     }
 
-    fn start_member(&mut self, id: usize) -> io::Result<()> {
-        self.members.as_mut().map_or(Ok(()), |members| members.start(id, &self.network))
-    }
-
     fn start_client(&mut self, setup: NodeSetup) -> io::Result<()> {
         let (service, is_checked) = (self.service.clone(), self.is_checked);
-        let Service { point, control, .. } = &*self.service;
+        let control = &self.service.control;
+        let point = &mut self.service.point.clone();
+        // A command that takes as long as usual is not to be sent again.
+        point.load.resend = point.load.resend.max(2 * self.trial.warm_up.latency);
         // The gateway keeps the history.
         let mut setup = setup;
         setup.record = RecordOptions { trace: false, ..setup.record };
@@ -215,28 +299,18 @@ impl SystemCluster {
         }
     }
 
-    /// Tells the mover which links the faults of the members cut or slow down.
-    fn update_links(&self) {
-        let nodes = (0..self.service.point.nodes() as u32).map(NodeId);
-        let at = |node: NodeId| self.faults.get(node.0 as usize);
-        let fault = |(from, to)| LinkFault {
-            is_cut: [from, to].into_iter().filter_map(at).any(|faults| faults.loses(from, to)),
-            extra_ns: at(from).map_or(0, |faults| faults.slowdowns.link.as_nanos() as u64),
-        };
-        let pairs = nodes.clone().flat_map(|from| nodes.clone().map(move |to| (from, to)));
-        self.network.set_faults(pairs.map(fault).collect());
-    }
-
     /// Ends all faults that keep a majority from serving, and reads the written keys.
     fn read_back(&mut self, history: &mut Vec<RecordedOperation>) -> io::Result<Vec<RecordedOperation>> {
-        if let Some(members) = &mut self.members {
-            let ids = 0..self.faults.len();
-            ids.clone().filter(|&id| self.faults[id].is_off).for_each(|id| members.kill(id));
-            ids.clone().for_each(|id| members.signal(id, Signal::CONT));
-            let down: Vec<usize> = ids.filter(|&id| !members.is_up(id)).collect();
-            if self.faults.len() - down.len() < majority(self.faults.len()) {
-                down.into_iter().try_for_each(|id| members.start(id, &self.network))?;
+        let ids = 0..self.faults.len();
+        for id in ids.clone() {
+            if self.faults[id].is_off {
+                self.kill_member(id);
             }
+            self.set_paused(id, false);
+        }
+        let down: Vec<usize> = ids.filter(|&id| self.members.as_ref().is_some_and(|it| !it.is_up(id))).collect();
+        if self.faults.len() - down.len() < majority(self.faults.len()) {
+            down.into_iter().try_for_each(|id| self.start_member(id))?;
         }
         self.faults.fill_with(ActiveFaults::default);
         self.update_links();
@@ -248,7 +322,7 @@ impl SystemCluster {
 
     /// Removes the run's keys from a user's cluster.
     fn remove_keys(&mut self) -> io::Result<()> {
-        if self.members.is_some() {
+        if !self.service.point.is_attached() {
             return Ok(());
         }
         let has_root = std::mem::take(&mut self.has_root);
@@ -276,6 +350,7 @@ impl SystemCluster {
                 last_error: self.service.last_error.lock().clone(),
                 command: members.command.clone(),
                 trial: self.trial,
+                warm_up: self.warm_up,
                 tells_applied: board.members.iter().any(|member| member.status.applied > 0),
                 driver_cpu_ns: self.driver_cpu_ns(),
                 ..report
@@ -315,7 +390,13 @@ impl SystemCluster {
     }
 
     fn failed(&self, error: io::Error) -> DriveError {
-        DriveError::at(self.service.point.cluster.protocol.name())(error)
+        DriveError::at(self.service.point.cluster.protocol.name())(self.with_logs(error))
+    }
+
+    /// Keeps the members' logs, and adds their place to an error.
+    fn with_logs(&self, error: io::Error) -> io::Error {
+        let Some(members) = &self.members else { return error };
+        io::Error::new(error.kind(), format!("{error}{}", logs::save_with_hint(&members.logs())))
     }
 
     fn note(&self, kind: EventKind, id: usize) {
@@ -333,6 +414,7 @@ impl Cluster for SystemCluster {
     fn check(&mut self) -> Result<(), DriveError> {
         self.read_members();
         look(&mut self.members, &mut || true).map_err(|error| self.failed(error))?;
+        self.check_stopped_members().map_err(|error| self.failed(error))?;
         if let Some(error) = self.service.failure()
             && self.load_stopped_at().is_none()
         {
@@ -350,6 +432,14 @@ impl Cluster for SystemCluster {
             }
         }
         self.network.check()
+    }
+
+    fn max_overtime(&self) -> Duration {
+        MAX_OVERTIME
+    }
+
+    fn outage(&self) -> Option<Duration> {
+        self.downtime()
     }
 
     fn load_stopped_at(&self) -> Option<Nanos> {
@@ -382,76 +472,23 @@ impl Cluster for SystemCluster {
             ..report
         };
         let failure = self.service.failure().or(removal_error).or(read_error).map(|error| self.failed(error));
+        let has_use_for_logs = self.is_checked || logs::is_requested();
+        let logs = if has_use_for_logs { self.members.as_ref().map(StartedMembers::logs) } else { None };
+        let logs = logs.unwrap_or_default();
         let system = Some(SystemReport {
+            logs_folder: if logs::is_requested() { logs::save(&logs) } else { None },
+            logs,
             first_writes: self.service.point.preload().map(|it| first_writes(&it, &history)).unwrap_or_default(),
             history,
             last_reads,
             watchers: watchers.map_err(|error| self.failed(error))?,
             ..report
         });
+        if self.is_shared && failure.is_none() {
+            self.share_members();
+        }
         let packets = self.network.end()?;
         Ok(ClusterReport { nodes, elsewhere_cpu_ns, hosts, packets, system, failure, ..ClusterReport::default() })
-    }
-}
-
-impl FaultTarget for SystemCluster {
-    fn control(&self) -> &Control {
-        &self.service.control
-    }
-
-    fn status(&self, index: usize) -> Option<ReplicaStatus> {
-        let delivered = self.service.board.lock().members[index].status.applied;
-        Some(ReplicaStatus { delivered, ..ReplicaStatus::default() })
-    }
-
-    fn kill(&mut self, index: usize) -> Result<(), DriveError> {
-        look(&mut self.members, &mut || true).map_err(|error| self.failed(error))?;
-        self.note(EventKind::Killed, index);
-        self.members.iter_mut().for_each(|members| members.kill(index));
-        self.service.note(index, Err(ErrorKind::ConnectionRefused.into()));
-        Ok(())
-    }
-
-    fn power_off(&mut self, index: usize) {
-        self.members.iter().for_each(|members| members.signal(index, Signal::STOP));
-        self.faults[index].is_off = true;
-        self.note(EventKind::Killed, index);
-    }
-
-    fn set_loss(&mut self, links: &[LinkLoss]) {
-        self.network.set_loss(links);
-    }
-
-    fn restart(&mut self, index: usize) -> Result<(), DriveError> {
-        let Some(members) = self.members.as_mut().filter(|members| self.faults[index].is_off || !members.is_up(index))
-        else {
-            return Ok(());
-        };
-        members.kill(index);
-        self.faults[index] = ActiveFaults::default();
-        self.update_links();
-        self.note(EventKind::Restarted, index);
-        self.start_member(index).map_err(|error| self.failed(error))
-    }
-
-    fn order(&mut self, index: usize, order: Order) {
-        let Some(faults) = self.faults.get_mut(index) else {
-            return self.shared[index - self.faults.len()].orders.send(order);
-        };
-        let was_paused = faults.paused;
-        let event = faults.take(order, NodeId(index as u32), 0);
-        if faults.paused != was_paused {
-            let signal = if was_paused { Signal::CONT } else { Signal::STOP };
-            self.members.iter().for_each(|members| members.signal(index, signal));
-        }
-        match order {
-            Order::Transfer { to } => self.service.hand_over(index, to as usize),
-            // Only a status from after the fault shows that the member has caught up.
-            Order::CatchUp { .. } => self.service.board.lock().members[index].status.serves = false,
-            _ => {}
-        }
-        self.update_links();
-        event.into_iter().for_each(|kind| self.note(kind, index));
     }
 }
 
@@ -487,6 +524,9 @@ fn look(members: &mut Option<StartedMembers>, goes_on: &mut dyn FnMut() -> bool)
 
 const START_PATIENCE: Duration = Duration::from_secs(60);
 const PAUSE: Duration = Duration::from_millis(10);
+/// The longest time by which an outage lengthens the window.
+const MAX_OVERTIME: Duration = Duration::from_secs(60);
+const MIN_BACKLOG_PATIENCE: Duration = Duration::from_secs(5);
 const FAILURE_MARGIN_NS: u64 = 50_000_000;
 /// The longest wait, after the load, for a user's cluster in which no member serves.
 const LEADERLESS_PATIENCE: Duration = Duration::from_secs(15);

@@ -1,6 +1,7 @@
 //! State that the conductor shares with the clients of a system: its addresses, and what its members say of themselves.
 
 use std::io::{self, ErrorKind};
+use std::ops::Range;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -11,6 +12,7 @@ use rustc_hash::FxHashMap;
 
 use super::board::{FIRST_QUESTIONS, StatusBoard};
 use super::guard::Guard;
+use super::recovery::Recovery;
 use crate::cluster::reports::control::Control;
 use crate::cluster::reports::event::EventKind;
 use crate::cluster::reports::system::{MemberRecords, RecordedOperation, RequestCounts};
@@ -31,11 +33,16 @@ pub(super) struct Service {
     pub(super) settings: SystemSettings,
     pub(super) addresses: Vec<MemberAddress>,
     pub(super) layout: KeyLayout,
+    /// The keys of the trial and the warm-up, which the load never meets.
+    pub(super) scratch: KeyLayout,
     pub(super) control: Control,
     pub(super) board: Mutex<StatusBoard>,
     pub(super) guard: Guard,
-    /// The end of the time in which members are asked often.
-    hurry_until: Mutex<Instant>,
+    pub(super) recovery: Mutex<Recovery>,
+    /// The time after which a request will get no response, if the system is known to lose some.
+    pub(super) lost_after: OnceLock<Duration>,
+    /// The time in which members are asked often.
+    hurry: Mutex<Range<Instant>>,
     hurried: Condvar,
     is_closed: AtomicBool,
     /// Set once the system may hold a key of the run.
@@ -48,8 +55,8 @@ pub(super) struct Service {
     pub(super) history: Mutex<Vec<RecordedOperation>>,
     /// The counts of clients that have ended.
     pub(super) counts: Mutex<RequestCounts>,
-    /// The last error that a member has answered a command with.
-    pub(super) last_error: Mutex<String>,
+    /// The error of the last command in the window that failed for good.
+    pub(super) last_error: Mutex<Option<String>>,
     /// The measurements by member of clients that have ended.
     pub(super) by_member: Mutex<MemberRecords>,
     /// The first error that has stopped the load, with its time.
@@ -74,9 +81,12 @@ impl Service {
             board: Mutex::new(StatusBoard::new(addresses.len(), point.is_attached())),
             addresses,
             layout: KeyLayout::new(point, info, run),
+            scratch: KeyLayout { folders: 1, ..KeyLayout::new(point, info, !run) },
             control: control.clone(),
             guard: Guard::new(point, info),
-            hurry_until: Mutex::new(Instant::now()),
+            recovery: Mutex::default(),
+            lost_after: OnceLock::new(),
+            hurry: Mutex::new(Instant::now()..Instant::now()),
             hurried: Condvar::new(),
             is_closed: AtomicBool::new(false),
             has_keys: AtomicBool::new(false),
@@ -114,7 +124,7 @@ impl Service {
     }
 
     /// Returns the connections of all clients to one member; `None` if one connection carries all of a client's requests.
-    fn connections(&self) -> Option<usize> {
+    pub(super) fn connections(&self) -> Option<usize> {
         self.info.description?.http()?;
         self.settings.own.count(CONNECTIONS).ok().map(|count| count as usize)
     }
@@ -168,10 +178,17 @@ impl Service {
         (board.leader.or_else(forwarder), board.changes)
     }
 
+    /// Returns whether the run has injected a fault, or cannot know of the faults because the cluster is a user's own.
+    pub(super) fn may_have_fault(&self) -> bool {
+        self.point.is_attached() || self.recovery.lock().fault_at.is_some()
+    }
+
     /// Shortens the pause between two questions to each member, for a while.
     pub(super) fn hurry(&self) {
         let now = Instant::now();
-        if std::mem::replace(&mut *self.hurry_until.lock(), now + HURRY) < now {
+        let mut hurry = self.hurry.lock();
+        if std::mem::replace(&mut hurry.end, now + HURRY) < now {
+            hurry.start = now;
             self.hurried.notify_all();
         }
     }
@@ -182,6 +199,7 @@ impl Service {
         let share = self.guard.queue_share(self.control.clock().now());
         if share > HURRY_QUEUE_SHARE {
             self.hurry();
+            self.hurry.lock().start = Instant::now();
         }
         share < 1.0
     }
@@ -193,7 +211,7 @@ impl Service {
 
     /// Ends all calls of [`poll`](Self::poll).
     pub(super) fn close(&self) {
-        let _pausing = self.hurry_until.lock();
+        let _pausing = self.hurry.lock();
         self.is_closed.store(true, Ordering::Relaxed);
         self.hurried.notify_all();
     }
@@ -221,7 +239,12 @@ impl Service {
             connection.take_if(|_| self.point.is_attached() && asked < FIRST_QUESTIONS);
             self.board.lock().members[member].asked_at = Some(self.control.clock().now());
             let checkpoint = self.guard.checkpoint(self.control.clock().now());
+            let is_reused = connection.is_some();
             let mut status = self.ask(member, &mut connection);
+            // A server may close a connection at any time. That says nothing about its role.
+            if is_reused && status.as_ref().is_err_and(is_disconnect) {
+                status = self.ask(member, &mut connection);
+            }
             self.guard.note_progress(member, checkpoint, &status);
             if let Some(status) = status.as_mut().ok().filter(|status| !status.is_learner) {
                 let told = told.get_or_insert_with(|| self.ask_limits(member));
@@ -260,11 +283,12 @@ impl Service {
         // Each login costs a member a tenth of a second, and a refused one may lock the user out.
         let is_refused = self.point.is_attached() && self.board.lock().members[member].is_passed_over();
         let until = Instant::now() + if is_refused { REFUSED_PAUSE } else { Duration::ZERO };
-        let mut hurry_until = self.hurry_until.lock();
+        let mut hurry = self.hurry.lock();
         while !self.is_closed() {
             let slow_pause = if self.point.is_attached() { self.info.status_pause } else { SIZE_DELAY };
-            let pause = if Instant::now() < *hurry_until { FAST_PAUSE } else { slow_pause };
-            self.hurried.wait_for(&mut hurry_until, pause);
+            let fast_pause = (hurry.start.elapsed() / OUTAGE_PER_PAUSE).clamp(FAST_PAUSE, slow_pause);
+            let pause = if Instant::now() < hurry.end { fast_pause } else { slow_pause };
+            self.hurried.wait_for(&mut hurry, pause);
             if Instant::now() >= until {
                 break;
             }
@@ -300,6 +324,7 @@ impl Service {
         match reply {
             SystemReply::Status(status) => Ok(status),
             SystemReply::Refused(why) | SystemReply::Unknown(why) => Err(io::Error::other(why)),
+            SystemReply::Retry(why) => Err(io::Error::new(ErrorKind::ConnectionAborted, why)),
             SystemReply::LoginExpired => Err(io::Error::other("it rejects the authentication token that it issued")),
             SystemReply::Failed(why) => Err(io::Error::new(ErrorKind::PermissionDenied, why)),
             other => Err(io::Error::new(
@@ -332,9 +357,23 @@ impl Service {
     }
 }
 
+/// Returns whether an error only says that the member has closed a connection.
+pub(super) fn is_disconnect(error: &io::Error) -> bool {
+    matches!(
+        error.kind(),
+        ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset | ErrorKind::ConnectionAborted | ErrorKind::BrokenPipe
+    )
+}
+
 const SIZE_DELAY: Duration = Duration::from_millis(250);
 /// The pause between two questions to a member while a client waits. Each costs the member about as much as a read.
 const FAST_PAUSE: Duration = Duration::from_millis(10);
+/// That pause grows with the wait, so that a long failover is measured to half a percent without flooding the members.
+const OUTAGE_PER_PAUSE: u32 = 200;
+/// The number of keys of the trial and the warm-up.
+pub(super) const SCRATCH_KEYS: u64 = 200;
+/// The time after which a request that later ones have overtaken counts as lost, until the system has shown its usual latency.
+pub(super) const MAX_RESPONSE_TIME: Duration = Duration::from_secs(10);
 const REFUSED_PAUSE: Duration = Duration::from_secs(5);
 const HURRY: Duration = Duration::from_millis(100);
 const HURRY_QUEUE_SHARE: f64 = 0.5;

@@ -1,6 +1,6 @@
-//! The conductor's own requests to a system: it creates the keys, warms the members up, preloads the keys, reads
-//! the keys back and removes them.
+//! The conductor's own requests to a system: it creates the keys, preloads them, reads them back and removes them.
 
+use std::collections::BTreeSet;
 use std::io::{self, ErrorKind};
 use std::sync::atomic::Ordering;
 use std::thread;
@@ -10,24 +10,26 @@ use bytes::BytesMut;
 use quorumbench_node::load::preload::Preload;
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::service::Service;
+use super::service::{SCRATCH_KEYS, Service};
 use crate::cluster::reports::system::{RecordedOperation, hash_of};
 use crate::families::systems::adapter::connection::MemberConnection;
+use crate::families::systems::adapter::values::fill_with_letters;
 use crate::families::systems::adapter::{SystemReply, SystemRequest};
 use crate::packets::Network;
+use crate::spec::ReadsMode;
 
 /// A connection to whichever member takes writes.
 pub(super) struct Upkeep<'a> {
     service: &'a Service,
     network: &'a Network,
     /// Called every few milliseconds; its error ends the work.
-    look: &'a mut dyn FnMut() -> io::Result<()>,
+    look: Box<dyn FnMut() -> io::Result<()> + 'a>,
     connection: Option<MemberConnection>,
 }
 
 impl<'a> Upkeep<'a> {
-    pub(super) fn new(service: &'a Service, network: &'a Network, look: &'a mut dyn FnMut() -> io::Result<()>) -> Self {
-        Self { service, network, look, connection: None }
+    pub(super) fn new(service: &'a Service, network: &'a Network, look: impl FnMut() -> io::Result<()> + 'a) -> Self {
+        Self { service, network, look: Box::new(look), connection: None }
     }
 
     /// Creates the parent of the keys of all runs, if the system needs it. Returns whether this run has created it.
@@ -50,7 +52,19 @@ impl<'a> Upkeep<'a> {
         Some(self.ask(&[SystemRequest::Get(path)]).ok()? != [SystemReply::Value(None)])
     }
 
-    /// Creates the keys if the system needs that, and warms started members up, and preloads the keys.
+    /// Creates the keys of the trial and the warm-up, if the system needs that.
+    pub(super) fn create_scratch_keys(&mut self) -> io::Result<()> {
+        let Service { info, scratch, .. } = self.service;
+        if !info.needs_keys {
+            return Ok(());
+        }
+        self.create_root()?;
+        let paths: Vec<String> =
+            scratch.parents().into_iter().chain((0..SCRATCH_KEYS).map(|key| scratch.path(key))).collect();
+        self.ask(&paths.iter().map(|path| SystemRequest::Create(path)).collect::<Vec<_>>()).map(drop)
+    }
+
+    /// Creates the keys if the system needs that, and preloads them.
     pub(super) fn prepare(&mut self) -> io::Result<()> {
         let Service { point, info, layout, has_keys, .. } = self.service;
         if info.needs_keys {
@@ -58,10 +72,35 @@ impl<'a> Upkeep<'a> {
             self.ask(&layout.parents().iter().map(|path| SystemRequest::Create(path)).collect::<Vec<_>>())?;
             self.for_keys(0..point.load.keys.count(), MAX_OPEN, |key| SystemRequest::Create(key))?;
         }
-        let warm_up_writes = if point.is_attached() { 0 } else { info.warm_up_writes };
-        let warm_up_keys = (0..point.load.keys.count()).cycle().take(warm_up_writes);
-        self.for_keys(warm_up_keys, MAX_OPEN, |key| SystemRequest::Put(key, &[]))?;
-        point.preload().map_or(Ok(()), |preload| self.preload(&preload))
+        let Some(preload) = point.preload() else { return Ok(()) };
+        self.preload(&preload)?;
+        if point.reads.mode == ReadsMode::Stale && !point.is_attached() && point.payloads().smallest() > 0 {
+            self.await_followers(preload.keys)?;
+        }
+        Ok(())
+    }
+
+    /// Waits until each member has the last of so many preloaded keys, so that an empty stale read is the system's fault. If one
+    /// never gets them, the load shows that.
+    fn await_followers(&mut self, keys: u64) -> io::Result<()> {
+        let paths: Vec<String> =
+            (0..keys).rev().take(self.at_once()).map(|key| self.service.layout.path(key)).collect();
+        let reads: Vec<_> = paths.iter().map(|path| SystemRequest::StaleGet(path)).collect();
+        let began = Instant::now();
+        for member in 0..self.service.addresses.len() {
+            let mut replies = vec![None; reads.len()];
+            self.connection = None;
+            while replies.contains(&None) && began.elapsed() < MAX_FOLLOWER_LAG {
+                let _ = self.ask_member(member, &reads, &mut replies);
+                (self.look)()?;
+                for reply in &mut replies {
+                    reply.take_if(|reply| reply.clone().split().0 == SystemReply::Value(None));
+                }
+                thread::sleep(MIN_PAUSE);
+            }
+        }
+        self.connection = None;
+        Ok(())
     }
 
     fn preload(&mut self, preload: &Preload) -> io::Result<()> {
@@ -71,7 +110,7 @@ impl<'a> Upkeep<'a> {
         for first in (0..preload.keys).step_by(self.at_once()) {
             let keys: Vec<u64> = (first..preload.keys).take(self.at_once()).collect();
             let write = |&key: &u64| {
-                preload.command(key).write_value(&mut chunk);
+                write_first_value(preload, key, &mut chunk);
                 (service.layout.path(key), chunk.split())
             };
             let writes: Vec<_> = keys.iter().map(write).collect();
@@ -169,7 +208,7 @@ impl<'a> Upkeep<'a> {
             for member in members {
                 self.connection = None;
                 // A member that fails now must not keep the keys from being removed.
-                let _ = self.ask_member(member, &reads);
+                let _ = self.ask_member(member, &reads, &mut vec![None; reads.len()]);
             }
             self.connection = None;
         }
@@ -221,50 +260,103 @@ impl<'a> Upkeep<'a> {
         (MAX_OPEN_BYTES / point.payloads().mean().max(1)).clamp(1, MAX_OPEN).min(admitted)
     }
 
-    /// Sends requests that may be repeated, until all of them succeed together.
+    /// Sends requests that may be repeated, until each has succeeded.
     pub(super) fn ask(&mut self, requests: &[SystemRequest<'_>]) -> io::Result<Vec<SystemReply>> {
         let patience = PATIENCE + 4 * self.service.point.cluster.election_timeout;
-        let began = Instant::now();
+        let mut replies = vec![None; requests.len()];
+        let (mut succeeded, mut succeeded_at) = (0, Instant::now());
         loop {
-            let asked = self.ask_once(requests);
+            let asked = match self.service.entry().0 {
+                Some(entry) => self.ask_member(entry, requests, &mut replies),
+                None => Err(io::Error::other("no member is the leader")),
+            };
             (self.look)()?;
+            let count = replies.iter().flatten().count();
+            if std::mem::replace(&mut succeeded, count) < count {
+                succeeded_at = Instant::now();
+            }
             match asked {
-                Err(error) if error.kind() != ErrorKind::PermissionDenied && began.elapsed() < patience => {
-                    self.service.hurry();
-                    thread::sleep(PAUSE);
+                Ok(()) => return Ok(replies.into_iter().flatten().collect()),
+                Err(error) if error.kind() == ErrorKind::PermissionDenied || succeeded_at.elapsed() > patience => {
+                    return Err(error);
                 }
-                asked => return asked,
+                Err(_) => {
+                    self.connection = None;
+                    self.service.hurry();
+                    thread::sleep((succeeded_at.elapsed() / 4).clamp(MIN_PAUSE, MAX_PAUSE));
+                }
             }
         }
     }
 
-    fn ask_once(&mut self, requests: &[SystemRequest<'_>]) -> io::Result<Vec<SystemReply>> {
-        let entry = self.service.entry().0.ok_or_else(|| io::Error::other("no member is the leader"))?;
-        self.ask_member(entry, requests)
-    }
-
-    /// Sends requests over the open connection, or else over a new one to `member`.
-    fn ask_member(&mut self, member: usize, requests: &[SystemRequest<'_>]) -> io::Result<Vec<SystemReply>> {
+    /// Sends the requests that have no reply yet over the open connection, or else over a new one to `member`. Fills in the replies
+    /// of those that succeed, and fails unless all do.
+    fn ask_member(
+        &mut self,
+        member: usize,
+        requests: &[SystemRequest<'_>],
+        replies: &mut [Option<SystemReply>],
+    ) -> io::Result<()> {
         let Self { service, network, look, .. } = self;
         let kept = self.connection.take();
-        let began = Instant::now();
+        let max_silence = service.lost_after.get().copied().unwrap_or(PATIENCE / 2);
         // A pool also dials while it is asked.
-        let (connection, replies) = network.at(service.node_beside(member), || {
+        let (connection, error) = network.at(service.node_beside(member), || {
             let mut connection = kept.map_or_else(|| service.connect(member), Ok)?;
-            let replies = connection.ask(requests, &mut || began.elapsed() > PATIENCE / 2 || look().is_err());
-            replies.map(|replies| (connection, replies))
-        })??;
-        for reply in &replies {
-            match reply {
-                SystemReply::Failed(why) => return Err(io::Error::new(ErrorKind::PermissionDenied, why.clone())),
-                SystemReply::Refused(why) | SystemReply::Unknown(why) => return Err(io::Error::other(why.clone())),
-                SystemReply::LoginExpired => return Err(io::Error::other("the authentication token has expired")),
-                _ => {}
+            let began = Instant::now();
+            connection.wait_until(&|it| it.is_ready(), &mut || began.elapsed() > PATIENCE / 2 || look().is_err())?;
+            let mut open = 0;
+            for (id, &request) in requests.iter().enumerate().filter(|&(id, _)| replies[id].is_none()) {
+                connection.request(id as u64, request);
+                open += 1;
             }
-        }
+            let mut error = None;
+            while open > 0 {
+                let since = Instant::now();
+                let gives_up = &mut || since.elapsed() > max_silence || look().is_err();
+                connection.wait_until(&|it| !it.replies().is_empty(), gives_up)?;
+                for (id, reply) in connection.replies().drain(..) {
+                    open -= 1;
+                    match (&reply, reply.error()) {
+                        (SystemReply::Failed(why), _) => {
+                            return Err(io::Error::new(ErrorKind::PermissionDenied, why.clone()));
+                        }
+                        (_, Some(why)) => error = Some(io::Error::other(why.to_owned())),
+                        (_, None) => replies[id as usize] = Some(reply),
+                    }
+                }
+            }
+            Ok((connection, error))
+        })??;
         self.connection = Some(connection);
-        Ok(replies)
+        error.map_or(Ok(()), Err)
     }
+}
+
+/// Returns the writes of those preloaded keys that a history has.
+pub(super) fn first_writes(preload: &Preload, history: &[RecordedOperation]) -> Vec<RecordedOperation> {
+    let keys: BTreeSet<u64> = history.iter().map(|operation| operation.key).filter(|&key| key < preload.keys).collect();
+    let mut bytes = BytesMut::new();
+    let write = |key| {
+        bytes.clear();
+        write_first_value(preload, key, &mut bytes);
+        let value = Some(hash_of(&bytes));
+        RecordedOperation {
+            key,
+            is_write: true,
+            value,
+            sent_ns: 1,
+            answered_ns: Some(1),
+            ..RecordedOperation::default()
+        }
+    };
+    keys.into_iter().map(write).collect()
+}
+
+/// Writes the preloaded value of a key into an empty buffer.
+fn write_first_value(preload: &Preload, key: u64, buffer: &mut BytesMut) {
+    preload.command(key).write_value(buffer);
+    fill_with_letters(buffer);
 }
 
 /// Returns the indices of the last reads whose value was overwritten for certain.
@@ -289,4 +381,6 @@ const MAX_OPEN_BYTES: usize = 4 << 20;
 const MAX_KEPT_VALUE_BYTES: usize = 1 << 10;
 const PATIENCE: Duration = Duration::from_secs(30);
 const REREAD_PAUSE: Duration = Duration::from_secs(1);
-const PAUSE: Duration = Duration::from_millis(20);
+const MAX_FOLLOWER_LAG: Duration = Duration::from_secs(10);
+const MIN_PAUSE: Duration = Duration::from_millis(20);
+const MAX_PAUSE: Duration = Duration::from_millis(500);

@@ -84,7 +84,8 @@ impl Description {
         Some(self.http_session(api, settings, Some(index)))
     }
 
-    /// Returns the command of each process of a point as a shell would take it, with made-up ports and folders.
+    /// Returns the command of each process of a point as a shell would take it, and one member's environment and files. Ports
+    /// and folders are made up.
     pub(crate) fn sample_commands(&self, point: &Point) -> Vec<String> {
         let settings = sample_settings(point);
         let line = |name: String, words: Vec<String>| {
@@ -95,6 +96,14 @@ impl Description {
             let settings = SystemSettings { member, ..settings.clone() };
             let (_, words) = self.member_words(&settings, Path::new(SAMPLE_FOLDER), true);
             lines.push(line(format!("member {member}"), words));
+        }
+        let placeholders = self.placeholders(&settings, Some(Path::new(SAMPLE_FOLDER)));
+        for (name, value) in &self.variables {
+            lines.push(format!("environment of member 0: {name}={}", shell_word(&placeholders.render(value))));
+        }
+        for (path, content) in &self.files {
+            lines.push(format!("file {} of member 0:", path.display()));
+            lines.extend(placeholders.render(content).lines().map(|line| format!("  {line}")));
         }
         let driver = self.driver.iter().map(|driver| self.words(driver, &settings, Path::new(SAMPLE_FOLDER)));
         lines.extend(driver.map(|words| line("driver".into(), words)));

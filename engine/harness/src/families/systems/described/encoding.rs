@@ -2,6 +2,8 @@
 
 use bytes::{BufMut as _, Bytes, BytesMut};
 
+use crate::families::systems::adapter::values::{VERSION_BYTES, fill_with_letters, value_with};
+
 /// The smallest value that has all digits of its version, and so can be told from every other.
 pub(crate) const MIN_UNIQUE_VALUE_BYTES: usize = 2 * VERSION_BYTES;
 
@@ -37,19 +39,16 @@ pub(super) fn value_of(text: &[u8]) -> Option<Bytes> {
         for (byte, pair) in value.iter_mut().zip(digits.chunks(2)) {
             *byte = number(pair[0]) << 4 | number(pair[1]);
         }
-        value[VERSION_BYTES..MIN_UNIQUE_VALUE_BYTES].fill(FILLER);
+        fill_with_letters(&mut value[..MIN_UNIQUE_VALUE_BYTES]);
     }
     Some(value.into())
 }
 
 /// Returns a value of the load's form with this version.
 pub(crate) fn sample_value(version: u64) -> Vec<u8> {
-    [version.to_le_bytes(), [FILLER; VERSION_BYTES]].concat()
+    value_with(version, MIN_UNIQUE_VALUE_BYTES)
 }
 
-const VERSION_BYTES: usize = size_of::<u64>();
-/// The letter that follows the version in the load's values.
-const FILLER: u8 = b'Z';
 const HEX_DIGITS: &[u8; 16] = b"0123456789abcdef";
 
 #[cfg(test)]
@@ -70,6 +69,7 @@ mod tests {
             for key in 0..300 {
                 let (mut value, mut text) = (BytesMut::new(), BytesMut::new());
                 preload.command(key).write_value(&mut value);
+                fill_with_letters(&mut value);
                 put_value(&mut text, &value);
                 assert!(text.len() == bytes && text.iter().all(u8::is_ascii_alphanumeric), "{text:?}");
                 assert!(bytes < MIN_UNIQUE_VALUE_BYTES || value_of(&text) == Some(value.freeze()), "{text:?}");

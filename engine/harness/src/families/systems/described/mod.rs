@@ -47,8 +47,8 @@ pub(crate) fn info_of(file: &DescriptionFile) -> Result<&'static ProtocolInfo, S
 fn info(description: &'static Description, lender: Option<&ProtocolInfo>) -> ProtocolInfo {
     let mut system = SystemInfo { description: Some(description), ..SystemInfo::new(description) };
     system.connections_key = description.http().map(|_| CONNECTIONS);
-    if let Some(SystemInfo { needs_keys, warm_up_writes, stale_reads, .. }) = lender.and_then(|info| info.system) {
-        system = SystemInfo { needs_keys, warm_up_writes, stale_reads, ..system };
+    if let Some(SystemInfo { needs_keys, stale_reads, .. }) = lender.and_then(|info| info.system) {
+        system = SystemInfo { needs_keys, stale_reads, ..system };
     }
     let mut settings = SYSTEM_SETTINGS.to_vec();
     settings.extend(description.http().map(|_| CONNECTIONS_SETTING));

@@ -1,27 +1,22 @@
-//! Warnings that only a described system can get: what its trial has found, and its errors.
+//! Warnings that only a described system can get: what its trial has found.
 
 use crate::cluster::SystemReport;
 use crate::diagnosis::doubts::WarningSeverity::Failing;
 use crate::diagnosis::doubts::{Repetition, WarningKind, warning};
-use crate::text::thousands;
 
 #[rustfmt::skip]
 pub(super) const WARNING_KINDS: &[WarningKind] = &[
-    warning("unreplicated", "a described system acknowledged a write while all its followers were paused",
+    warning("unreplicated", "a described system acknowledged a write while a majority of its members was paused",
         "acknowledge a write only once a majority has it")
         .marks(Failing, "acknowledged writes before replicating them").told("Unreplicated: ").breaks_safety()
         .raised_by(unreplicated),
-    warning("local_reads", "a described system served a read while all its followers were paused, so it has a lease, or its reads may be stale",
+    warning("local_reads", "a described system served a read while a majority of its members was paused, so it has a lease, or its reads may be stale",
         "ask for consistent reads in the description, or run with --check and a paused leader")
         .raised_by(local_reads),
     warning("serial_server", "a described system handles the requests of a connection one after another, which limits its throughput",
         "handle each line concurrently, and reply in any order")
         .told("Serial server: ").understates("the server handles a connection's requests one after another")
         .raised_by(serial_server),
-    warning("server_errors", "a described system answered requests with errors that no fault explains; their commands were sent again",
-        "remove the cause that the quoted error names")
-        .told("")
-        .raised_by(server_errors),
     warning("no_keep_alive", "a described system closes each HTTP connection after one response, so latencies include a TCP handshake",
         "serve HTTP/1.1 with Content-Length or chunks")
         .raised_by(no_keep_alive),
@@ -31,7 +26,7 @@ fn unreplicated(repetition: &Repetition<'_>) -> Option<String> {
     let (system, report) = described(repetition)?;
     report.trial.is_unreplicated.then(|| {
         format!(
-            "{system} acknowledged a write while all its followers were paused, so a failover can lose \
+            "{system} acknowledged a write while a majority of its members was paused, so a failover can lose \
              acknowledged writes"
         )
     })
@@ -41,7 +36,7 @@ fn local_reads(repetition: &Repetition<'_>) -> Option<String> {
     let (system, report) = described(repetition)?;
     report.trial.has_local_reads.then(|| {
         format!(
-            "{system} served a read while all its followers were paused, so it has a lease, or its reads may be \
+            "{system} served a read while a majority of its members was paused, so it has a lease, or its reads may be \
              stale"
         )
     })
@@ -55,14 +50,6 @@ fn serial_server(repetition: &Repetition<'_>) -> Option<String> {
              bound"
         )
     })
-}
-
-/// Warns of error replies. A failover brings some about, so with faults they must be most of all replies.
-fn server_errors(repetition: &Repetition<'_>) -> Option<String> {
-    let (_, SystemReport { counts, last_error, .. }) = described(repetition)?;
-    let explained = if repetition.point.faults().is_empty() { 0 } else { counts.all / 2 };
-    let [errors, all] = [counts.errors, counts.all].map(|count| thousands(count as f64));
-    (counts.errors > explained).then(|| format!("{errors} of {all} requests got an error; the last one: {last_error}"))
 }
 
 fn no_keep_alive(repetition: &Repetition<'_>) -> Option<String> {

@@ -6,59 +6,54 @@ use std::io;
 use crate::families::systems::adapter::{
     MemberStatus, SessionBuffers, SystemReply, SystemRequest, SystemSession, SystemSettings,
 };
+use crate::families::systems::described::http::response::ResponseParser;
 
-/// A request for `/metrics` in HTTP/1.0, so that the answer comes without chunks.
 struct MetricsQuestion {
     host: String,
     /// The id of the open request.
     id: Option<u64>,
-    status: MemberStatus,
+    parser: ResponseParser,
 }
 
 pub(super) fn question(settings: &SystemSettings) -> Box<dyn SystemSession> {
     let host = settings.origin.rsplit('/').next().unwrap_or_default().into();
-    Box::new(MetricsQuestion { host, id: None, status: MemberStatus::default() })
+    Box::new(MetricsQuestion { host, id: None, parser: ResponseParser::new(MAX_PAGE_BYTES) })
 }
 
 impl SystemSession for MetricsQuestion {
     fn request(&mut self, id: u64, _: SystemRequest<'_>, buffers: &mut SessionBuffers) {
-        let _ = write!(buffers.output, "GET /metrics HTTP/1.0\r\nHost: {}\r\n\r\n", self.host);
+        let _ = write!(buffers.output, "GET /metrics HTTP/1.1\r\nHost: {}\r\n\r\n", self.host);
         self.id = Some(id);
     }
 
     fn exchange(&mut self, buffers: &mut SessionBuffers) -> io::Result<()> {
-        while let Some(end) = buffers.input.iter().position(|&byte| byte == b'\n') {
-            self.take_line(String::from_utf8_lossy(&buffers.input.split_to(end + 1)).trim_end());
-        }
-        if buffers.input.len() > MAX_LINE_BYTES || buffers.input.contains(&0) {
-            return Err(io::ErrorKind::InvalidData.into());
-        }
-        // Metrics come in the order of their names, so the version is the last.
-        if !self.status.version.is_empty() {
-            buffers.replies.extend(self.id.take().map(|id| (id, SystemReply::Status(self.status.clone()))));
+        if let Some(response) = self.parser.parse(&mut buffers.input, buffers.is_at_end)? {
+            let status = SystemReply::Status(status_in(&String::from_utf8_lossy(&response.body)));
+            buffers.replies.extend(self.id.take().map(|id| (id, status)));
         }
         Ok(())
     }
 }
 
-impl MetricsQuestion {
-    fn take_line(&mut self, line: &str) {
-        let Some((name, value)) = line.rsplit_once(' ') else { return };
+fn status_in(page: &str) -> MemberStatus {
+    let mut status = MemberStatus::default();
+    for (name, value) in page.lines().filter_map(|line| line.rsplit_once(' ')) {
         // etcd tells a negative quota if it has none.
         let bytes = value.parse::<f64>().ok().filter(|&bytes| bytes > 0.0).map(|bytes| bytes as u64);
         let version =
             name.strip_prefix("etcd_server_version{server_version=\"").and_then(|rest| rest.split('"').next());
         match (name, version) {
-            ("etcd_server_quota_backend_bytes", _) => self.status.quota_bytes = bytes,
-            ("etcd_mvcc_db_total_size_in_bytes", _) => self.status.database_bytes = bytes,
-            ("etcd_mvcc_db_total_size_in_use_in_bytes", _) => self.status.used_bytes = bytes,
-            (_, Some(version)) => self.status.version = version.into(),
+            ("etcd_server_quota_backend_bytes", _) => status.quota_bytes = bytes,
+            ("etcd_mvcc_db_total_size_in_bytes", _) => status.database_bytes = bytes,
+            ("etcd_mvcc_db_total_size_in_use_in_bytes", _) => status.used_bytes = bytes,
+            (_, Some(version)) => status.version = version.into(),
             _ => {}
         }
     }
+    status
 }
 
-const MAX_LINE_BYTES: usize = 64 << 10;
+const MAX_PAGE_BYTES: usize = 16 << 20;
 
 #[cfg(test)]
 mod tests {
@@ -70,11 +65,13 @@ mod tests {
                         etcd_server_quota_backend_bytes 8.388608e+06\netcd_server_version{server_version=\"3.5.30\"} 1\n";
 
     fn replies_to(page: &[u8], step: usize) -> Vec<(u64, SystemReply)> {
-        let mut question = MetricsQuestion { host: "a:1".into(), id: None, status: MemberStatus::default() };
+        let mut question =
+            MetricsQuestion { host: "a:1".into(), id: None, parser: ResponseParser::new(MAX_PAGE_BYTES) };
         let mut buffers = SessionBuffers::default();
         question.request(7, SystemRequest::Status, &mut buffers);
-        for part in page.chunks(step) {
+        for part in page.chunks(step).chain([&[][..]]) {
             buffers.input.extend_from_slice(part);
+            buffers.is_at_end = part.is_empty();
             let _ = question.exchange(&mut buffers);
         }
         buffers.replies

@@ -32,8 +32,6 @@ pub(super) static INFO: ProtocolInfo = ProtocolInfo {
             needs_keys: true,
             routing: Some(Routing::Sessions),
             has_versions: true,
-            // The JVM compiles the path of a write meanwhile.
-            warm_up_writes: 20_000,
             keeps_versions: false,
             memory: &memory::MODEL,
             log: Some(LOG),

@@ -9,6 +9,7 @@ use quorumbench_node::load::batch::{BatchHead, Commands};
 use quorumbench_node::load::kv::Swap;
 use quorumbench_node::load::probe::{LeaderProbe, PING};
 use quorumbench_node::load::request::Request;
+use quorumbench_node::measure::MIN_WAIT_NS;
 use quorumbench_protocols::{Head, NodeId, Payload, ReadMode, Slot};
 use quorumbench_transports::ConnectionChange;
 
@@ -42,8 +43,8 @@ impl Gateway {
     fn balance(&mut self, member: usize, head: &Head, body: &Payload) -> io::Result<()> {
         if head.kind == PING {
             self.tell(Head { kind: PING, from: NodeId(member as u32), ..Head::default() });
-        } else if LeaderProbe::read(LeaderProbe::QUESTION, head).is_some() {
-            self.service.hurry();
+        } else if let Some(probe) = LeaderProbe::read(LeaderProbe::QUESTION, head) {
+            self.on_probe(probe.sequence);
         }
         let (Some(batch), Some(balancer)) = (BatchHead::read(body), &mut self.balancer) else { return Ok(()) };
         let sequence = batch.sequence;
@@ -92,12 +93,13 @@ impl Gateway {
             }
             return Ok(());
         }
-        let is_open = |sequence| self.links[member].batches.get(&sequence) == Some(&elections);
         if head.kind == PING {
             return self.request(member, RequestPurpose::Ping, ABSENT_KEY, Access::StaleGet);
         }
-        if let Some(probe) = LeaderProbe::read(LeaderProbe::QUESTION, head) {
-            self.service.hurry();
+        let probe = LeaderProbe::read(LeaderProbe::QUESTION, head);
+        probe.iter().for_each(|probe| self.on_probe(probe.sequence));
+        let is_open = |sequence| self.links[member].batches.get(&sequence) == Some(&elections);
+        if let Some(probe) = probe {
             if entry == Some(member) && !is_open(probe.sequence) {
                 self.tell(probe.head(LeaderProbe::CLAIM, NodeId(member as u32), 0));
             }
@@ -131,6 +133,19 @@ impl Gateway {
         self.send_batch(member, stream, head, body)
     }
 
+    /// Asks the members for their status more often, if a fault may be the reason why a batch still waits. A slow system has none.
+    fn on_probe(&mut self, sequence: u64) {
+        let now = self.clock.now();
+        if self.probed.0 != sequence {
+            self.probed = (sequence, now);
+        }
+        let usual_ns = self.quickest_ns.into_iter().flatten().max().unwrap_or_default();
+        let is_overdue = now.saturating_since(self.probed.1) + MIN_WAIT_NS >= 2 * usual_ns;
+        if self.service.may_have_fault() && is_overdue || self.service.entry().0.is_none() {
+            self.service.hurry();
+        }
+    }
+
     /// Sends the command of a batch to a member, unless the load has stopped.
     fn send_batch(&mut self, member: usize, stream: MemberStream, head: &Head, body: &Payload) -> io::Result<()> {
         let (Some(batch), None) = (BatchHead::read(body), self.service.failed_at()) else { return Ok(()) };
@@ -145,7 +160,14 @@ impl Gateway {
             (None, None) => return Err(io::Error::other("a system takes only commands with keys")),
         };
         let key = key.first_chunk().copied().map_or(0, u64::from_le_bytes);
-        self.request(member, RequestPurpose::Batch(batch.sequence, stream), key, access)
+        let purpose = RequestPurpose::Batch(batch.sequence, stream);
+        self.watch_for_failover()?;
+        if stream.is_read || !self.is_unread(key) {
+            return self.request(member, purpose, key, access);
+        }
+        self.request(member, purpose, key, Access::Get)?;
+        self.links[member].open.get_mut(&self.next_id).expect("it was just sent").then = Some((*head, body.clone()));
+        Ok(())
     }
 
     /// Returns whether the guard allows another request on a link.

@@ -5,7 +5,8 @@ use std::net::{Ipv4Addr, SocketAddr};
 
 use quorumbench_protocols::NodeId;
 
-use super::groups::ProcessGroups;
+use super::last_words;
+use super::supervisor::Supervisor;
 use crate::cluster::nodes::log;
 use crate::cluster::real::endpoint::fresh_run;
 use crate::families::systems::adapter::SystemSettings;
@@ -20,8 +21,10 @@ pub(crate) struct Driver {
     description: &'static Description,
     /// The first client, whose network it shares.
     node: NodeId,
-    group: ProcessGroups,
-    port: ReservedPort,
+    supervisor: Supervisor,
+    address: SocketAddr,
+    /// `None` once it is released.
+    pub(super) port: Option<ReservedPort>,
 }
 
 impl Driver {
@@ -38,28 +41,38 @@ impl Driver {
             (network.address(point, node).ip(), log::folder(point, fresh_run()))
         };
         let port = network.at(node, || reserve(SocketAddr::new(host, 0), false))??;
-        Ok(Some(Self { description, node, group: ProcessGroups::new(vec!["the driver".into()], &folder)?, port }))
+        Ok(Some(Self {
+            description,
+            node,
+            supervisor: Supervisor::new(vec!["the driver".into()], &folder)?,
+            address: port.address,
+            port: Some(port),
+        }))
     }
 
     pub(crate) fn start(&mut self, settings: &SystemSettings, network: &Network) -> io::Result<()> {
-        let command = self.description.driver_command(settings, &self.group.folder(0));
+        let command = self.description.driver_command(settings, &self.supervisor.folder(0));
         let command = command.expect("the description has a driver").map_err(io::Error::other)?;
-        network.at(self.node, || self.group.start(0, &command))?
+        network.at(self.node, || self.supervisor.start(0, &command))?
     }
 
     pub(super) fn check(&mut self) -> io::Result<()> {
-        self.group.check()
+        self.supervisor.check()
     }
 
     pub(crate) fn address(&self) -> SocketAddr {
-        self.port.address
+        self.address
     }
 
     pub(crate) fn cpu_ns(&self) -> u64 {
-        self.group.usage(0).cpu_ns
+        self.supervisor.usage(0).cpu_ns
     }
 
     pub(crate) fn last_words(&self) -> String {
-        self.group.last_words(0)
+        last_words::of(&self.log())
+    }
+
+    pub(super) fn log(&self) -> Vec<u8> {
+        self.supervisor.log(0)
     }
 }

@@ -4,12 +4,11 @@ use std::io;
 use std::net::SocketAddr;
 
 use parking_lot::Mutex;
-use rustix::process::Signal;
 use serde::de::DeserializeOwned;
 
 use super::MemberProcesses;
-use super::groups::MemberUsage;
-use super::keeper::{Assignment, Request, SUBCOMMAND};
+use super::keeper::{Assignment, KeeperFailure, Request, SUBCOMMAND};
+use super::supervisor::MemberUsage;
 use crate::host::NodeCpus;
 use crate::packets::Network;
 use crate::process::channel::{Inlet, Outlet};
@@ -33,6 +32,8 @@ struct Keeper {
     inlet: Inlet,
     /// The reason why it answers no more, with the name of its host.
     failure: Option<String>,
+    /// The member's output, which came with that reason.
+    last_log: Vec<u8>,
 }
 
 impl HostedMembers {
@@ -77,16 +78,20 @@ impl MemberProcesses for HostedMembers {
         failed.map_or(Ok(()), Keeper::receive)
     }
 
-    fn signal(&self, id: usize, signal: Signal) {
-        let _ = self.ask::<()>(id, Request::Signal(signal.as_raw()));
+    fn set_paused(&self, id: usize, is_paused: bool) {
+        let _ = self.ask::<()>(id, Request::SetPaused(is_paused));
+    }
+
+    fn has_running_thread(&self, id: usize) -> bool {
+        self.ask(id, Request::HasRunningThread).unwrap_or_default()
     }
 
     fn usage(&self, id: usize) -> MemberUsage {
         self.ask(id, Request::Usage).unwrap_or_default()
     }
 
-    fn last_words(&self, id: usize) -> String {
-        self.ask(id, Request::LastWords).unwrap_or_default()
+    fn log(&self, id: usize) -> Vec<u8> {
+        self.ask(id, Request::Log).unwrap_or_else(|_| self.keepers[id].lock().last_log.clone())
     }
 }
 
@@ -106,7 +111,15 @@ impl Keeper {
         // The first answer tells why a keeper did not start.
         let _ = outlet.send(&assignment.point.cluster.protocol.description_file());
         let _ = outlet.send(assignment);
-        Ok(Self { id, host: hosts.name(id).to_owned(), process, outlet, inlet: Inlet::new(stream), failure: None })
+        Ok(Self {
+            id,
+            host: hosts.name(id).to_owned(),
+            process,
+            outlet,
+            inlet: Inlet::new(stream),
+            failure: None,
+            last_log: Vec::new(),
+        })
     }
 
     /// Waits for the next answer. After a failure, it returns that one again.
@@ -114,9 +127,12 @@ impl Keeper {
         if let Some(failure) = &self.failure {
             return Err(io::Error::other(failure.clone()));
         }
-        let why = match self.inlet.receive::<Result<T, String>>() {
+        let why = match self.inlet.receive::<Result<T, KeeperFailure>>() {
             Ok(Some(Ok(answer))) => return Ok(answer),
-            Ok(Some(Err(why))) => why,
+            Ok(Some(Err(KeeperFailure { message, log }))) => {
+                self.last_log = log;
+                message
+            }
             Ok(None) | Err(_) => {
                 self.outlet.end();
                 match self.process.wait() {

@@ -3,15 +3,14 @@
 //! The keeper is a child of the host's agent, as a replica is, and ends with it. The member is the keeper's child, with a sweeper,
 //! as on the conductor's machine.
 //!
-//! The keeper answers its [`Assignment`] and each [`Request`] with a `Result`. An error is its last message, and comes unasked if
-//! the member ends.
+//! The keeper answers its [`Assignment`] and each [`Request`] with a `Result`. A [`KeeperFailure`] is its last message, and comes
+//! unasked if the member ends.
 
 use std::io;
 use std::net::SocketAddr;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
-use rustix::process::Signal;
 use serde::{Deserialize, Serialize};
 
 use super::local::LocalMembers;
@@ -43,11 +42,20 @@ pub(super) enum Request {
     /// Starts it, and returns its command line: `Vec<String>`.
     Start,
     Kill,
-    Signal(i32),
+    SetPaused(bool),
+    /// Whether it has a thread that is not stopped: `bool`.
+    HasRunningThread,
     /// The member's CPU time and memory: `MemberUsage`.
     Usage,
-    /// The quotes from its output: `String`.
-    LastWords,
+    /// Its output: `Vec<u8>`.
+    Log,
+}
+
+/// The reason why a keeper ends, with the output of its member.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct KeeperFailure {
+    pub(super) message: String,
+    pub(super) log: Vec<u8>,
 }
 
 /// Keeps the member that the run at the other end of standard input assigns, until the run closes that.
@@ -63,19 +71,21 @@ pub fn keeper() -> Result<(), ChildError> {
     description.as_ref().map(DescriptionFile::register).transpose().map_err(|_| ChildError::Failed)?;
     let Ok(Some(assignment)) = inlet.receive() else { return Err(by_hand()) };
     inlet.wait_for_ever();
-    serve(&assignment, inlet, &outlet).map_err(|error| {
+    let Assignment { point, id, addresses } = assignment;
+    let fail = |error: io::Error, log| {
         // If the run cannot be told, it has ended.
-        let _ = outlet.send(&Err::<(), _>(error.to_string()));
+        let _ = outlet.send(&Err::<(), _>(KeeperFailure { message: error.to_string(), log }));
         ChildError::Failed
-    })
+    };
+    let info = point.cluster.protocol.info().system.ok_or_else(by_hand)?;
+    // Keepers that share a host have a folder each.
+    let members = LocalMembers::new(&point, info.adapter, fresh_run(), &ports_of(&addresses));
+    let mut members = members.map_err(|error| fail(error, Vec::new()))?;
+    serve(&mut members, id, inlet, &outlet).map_err(|error| fail(error, members.log(id)))
 }
 
 /// Carries out requests on this thread, with which the kernel ends the member.
-fn serve(assignment: &Assignment, mut inlet: Inlet, outlet: &Outlet) -> io::Result<()> {
-    let Assignment { ref point, id, ref addresses } = *assignment;
-    let info = point.cluster.protocol.info().system.ok_or(io::ErrorKind::InvalidInput)?;
-    // Keepers that share a host have a folder each.
-    let mut members = LocalMembers::new(point, info.adapter, fresh_run(), &ports_of(addresses))?;
+fn serve(members: &mut LocalMembers, id: usize, mut inlet: Inlet, outlet: &Outlet) -> io::Result<()> {
     answer(outlet, ())?;
     let (queue, requests) = mpsc::channel::<Request>();
     spawn_named("requests", move || {
@@ -92,12 +102,13 @@ fn serve(assignment: &Assignment, mut inlet: Inlet, outlet: &Outlet) -> io::Resu
                 members.kill(id);
                 answer(outlet, ())?;
             }
-            Ok(Request::Signal(signal)) => {
-                members.signal(id, Signal::from_named_raw(signal).ok_or(io::ErrorKind::InvalidInput)?);
+            Ok(Request::SetPaused(is_paused)) => {
+                members.set_paused(id, is_paused);
                 answer(outlet, ())?;
             }
+            Ok(Request::HasRunningThread) => answer(outlet, members.has_running_thread(id))?,
             Ok(Request::Usage) => answer(outlet, members.usage(id))?,
-            Ok(Request::LastWords) => answer(outlet, members.last_words(id))?,
+            Ok(Request::Log) => answer(outlet, members.log(id))?,
             Err(RecvTimeoutError::Timeout) => {}
             Err(RecvTimeoutError::Disconnected) => return Ok(()),
         }
@@ -105,7 +116,7 @@ fn serve(assignment: &Assignment, mut inlet: Inlet, outlet: &Outlet) -> io::Resu
 }
 
 fn answer(outlet: &Outlet, answer: impl Serialize) -> io::Result<()> {
-    outlet.send(&Ok::<_, String>(answer))
+    outlet.send(&Ok::<_, KeeperFailure>(answer))
 }
 
 /// Time between two checks whether the member still runs.

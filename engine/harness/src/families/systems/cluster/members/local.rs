@@ -5,10 +5,9 @@ use std::io;
 use std::path::PathBuf;
 
 use quorumbench_protocols::NodeId;
-use rustix::process::Signal;
 
 use super::MemberProcesses;
-use super::groups::{MemberUsage, ProcessGroups};
+use super::supervisor::{MemberUsage, Supervisor};
 use crate::cluster::nodes::log;
 use crate::families::systems::adapter::{MemberPlan, MemberPorts, System, SystemSettings};
 use crate::packets::Network;
@@ -21,7 +20,7 @@ pub(super) struct LocalMembers {
     settings: SystemSettings,
     program: PathBuf,
     ports: Vec<MemberPorts>,
-    groups: ProcessGroups,
+    supervisor: Supervisor,
 }
 
 impl LocalMembers {
@@ -39,44 +38,44 @@ impl LocalMembers {
             program: adapter.program(&settings).map_err(io::Error::other)?,
             settings,
             ports: ports.to_vec(),
-            groups: ProcessGroups::new(names, &log::folder(point, run))?,
+            supervisor: Supervisor::new(names, &log::folder(point, run))?,
         })
     }
 }
 
 impl MemberProcesses for LocalMembers {
     fn start(&mut self, id: usize, network: &Network) -> io::Result<Vec<String>> {
-        let folder = self.groups.folder(id);
+        let folder = self.supervisor.folder(id);
         let is_first_start = !folder.exists();
         fs::create_dir_all(&folder)?;
         let plan = MemberPlan { id, cluster: &self.ports, program: &self.program, folder: &folder, is_first_start };
         let command = self.adapter.command(&self.settings, &plan)?;
-        network.at(NodeId(id as u32), || self.groups.start(id, &command))??;
+        network.at(NodeId(id as u32), || self.supervisor.start(id, &command))??;
         let words = [command.get_program()].into_iter().chain(command.get_args());
         Ok(words.map(|word| word.to_string_lossy().into_owned()).collect())
     }
 
     fn kill(&mut self, id: usize) {
-        self.groups.kill(id);
+        self.supervisor.kill(id);
     }
 
     fn check(&mut self) -> io::Result<()> {
-        self.groups.check()
+        self.supervisor.check()
     }
 
-    fn signal(&self, id: usize, signal: Signal) {
-        self.groups.signal(id, signal);
+    fn set_paused(&self, id: usize, is_paused: bool) {
+        self.supervisor.set_paused(id, is_paused);
     }
 
     fn has_running_thread(&self, id: usize) -> bool {
-        self.groups.has_running_thread(id)
+        self.supervisor.has_running_thread(id)
     }
 
     fn usage(&self, id: usize) -> MemberUsage {
-        self.groups.usage(id)
+        self.supervisor.usage(id)
     }
 
-    fn last_words(&self, id: usize) -> String {
-        self.groups.last_words(id)
+    fn log(&self, id: usize) -> Vec<u8> {
+        self.supervisor.log(id)
     }
 }

@@ -92,8 +92,11 @@ impl HttpApi {
     /// Returns the header lines of each request to this `HOST:PORT`.
     pub(super) fn header_lines(&self, host: &str) -> String {
         let mut lines: Vec<String> = self.headers.iter().map(Template::to_text).collect();
-        if !lines.iter().any(|line| line.to_ascii_lowercase().starts_with("host:")) {
-            lines.insert(0, format!("Host: {host}"));
+        // Without `Accept-Encoding`, a server may compress its response (RFC 9110, section 12.5.3).
+        for (name, value) in [("Accept-Encoding:", "identity"), ("Host:", host)] {
+            if !lines.iter().any(|line| line.to_ascii_lowercase().starts_with(&name.to_ascii_lowercase())) {
+                lines.insert(0, format!("{name} {value}"));
+            }
         }
         lines.join("\r\n") + "\r\n"
     }
@@ -104,6 +107,9 @@ impl HttpApi {
         let answered = || format!("it answered `{}` with {}", purpose.key(), response.quote());
         let reply = match response.code {
             _ if matches(refused.as_ref(), &response.body) => SystemReply::Refused(answered()),
+            // RFC 9110, sections 15.4.4 and 15.5.9: the first may follow a write that succeeded, and the second ends an idle connection.
+            303 if purpose == Purpose::Put => SystemReply::Unknown(answered()),
+            408 => SystemReply::Retry(answered()),
             300..400 | 429 => SystemReply::Refused(answered()),
             404 if is_read => SystemReply::Value(None),
             400..500 => return SystemReply::Failed(answered()),
@@ -112,7 +118,11 @@ impl HttpApi {
             _ if is_read => SystemReply::Value(value_of(&found_value(found.as_ref(), &response.body))),
             _ => SystemReply::Done,
         };
-        if purpose == Purpose::Status { SystemReply::Status(self.status(response, &reply)) } else { reply }
+        if purpose == Purpose::Status && !matches!(reply, SystemReply::Retry(_)) {
+            SystemReply::Status(self.status(response, &reply))
+        } else {
+            reply
+        }
     }
 
     /// Returns the status in a response that would give a write this `reply`.
@@ -243,7 +253,8 @@ mod tests {
     }
 
     fn response(code: u16, body: &str) -> Response {
-        Response { code, head: "HTTP/1.1 200 OK\r\nX-Raft-Term: 7\r\n\r\n".into(), body: body.into(), closes: false }
+        let head = "HTTP/1.1 200 OK\r\nX-Raft-Term: 7\r\n\r\n".into();
+        Response { code, head, body: body.into(), ..Response::default() }
     }
 
     #[test]
@@ -265,7 +276,9 @@ mod tests {
             (201, "", "Done"),
             (200, "{\"error\": 1}", "Unknown"),
             (200, "{\"error\": \"not leader\"}", "Refused"),
+            (303, "", "Unknown"),
             (307, "", "Refused"),
+            (408, "", "Disconnected"),
             (429, "", "Refused"),
             (404, "", "Failed"),
             (400, "not leader", "Refused"),

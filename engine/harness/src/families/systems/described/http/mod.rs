@@ -9,7 +9,7 @@ use super::quoting::malformed;
 use crate::families::systems::adapter::{SessionBuffers, SystemReply, SystemRequest, SystemSession};
 
 pub(crate) mod api;
-mod response;
+pub(crate) mod response;
 
 use api::{HttpApi, Purpose};
 use response::ResponseParser;
@@ -68,6 +68,7 @@ impl SystemSession for HttpSession {
     fn exchange(&mut self, buffers: &mut SessionBuffers) -> io::Result<()> {
         while let Some(response) = self.parser.parse(&mut buffers.input, buffers.is_at_end)? {
             self.is_closing |= response.closes;
+            buffers.retry_after = response.retry_after;
             match self.open.take() {
                 Some((id, purpose)) => buffers.replies.push((id, self.api.reply(purpose, &response))),
                 // A server may say why it closes an idle connection, as with 408.

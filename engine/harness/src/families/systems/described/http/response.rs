@@ -1,22 +1,24 @@
 //! An incremental parser of HTTP/1.1 responses (RFC 9112).
 
 use std::io;
+use std::time::Duration;
 
 use bytes::{Buf as _, BytesMut};
 
 use super::super::quoting::{find, malformed, quote_http};
 
 #[derive(Debug, Default)]
-pub(super) struct Response {
+pub(crate) struct Response {
     pub(super) code: u16,
     /// The status line and the headers.
     pub(super) head: BytesMut,
-    pub(super) body: BytesMut,
+    pub(crate) body: BytesMut,
     /// True if the server takes no further request on this connection.
     pub(super) closes: bool,
+    pub(super) retry_after: Option<Duration>,
 }
 
-pub(super) struct ResponseParser {
+pub(crate) struct ResponseParser {
     max_body_bytes: usize,
     response: Response,
     state: State,
@@ -42,13 +44,13 @@ impl Response {
 }
 
 impl ResponseParser {
-    pub(super) fn new(max_body_bytes: usize) -> Self {
+    pub(crate) fn new(max_body_bytes: usize) -> Self {
         Self { max_body_bytes, response: Response::default(), state: State::Head }
     }
 
     /// Consumes input up to the end of the next response; `None` if that has not arrived. `is_at_end` says that the server has
     /// closed the connection.
-    pub(super) fn parse(&mut self, input: &mut BytesMut, is_at_end: bool) -> io::Result<Option<Response>> {
+    pub(crate) fn parse(&mut self, input: &mut BytesMut, is_at_end: bool) -> io::Result<Option<Response>> {
         loop {
             match self.state {
                 State::Head => match self.parse_head(input)? {
@@ -138,7 +140,8 @@ impl ResponseParser {
         let is_kept_alive =
             if head.version == Some(0) { lists("connection", "keep-alive") } else { !lists("connection", "close") };
         let closes = !is_kept_alive || state == State::BodyUntilClose;
-        self.response = Response { code, head: input.split_to(length), body: BytesMut::new(), closes };
+        let retry_after = header("retry-after").map(retry_after);
+        self.response = Response { code, head: input.split_to(length), body: BytesMut::new(), closes, retry_after };
         Ok(Some(state))
     }
 
@@ -158,6 +161,13 @@ impl ResponseParser {
     }
 }
 
+/// Parses the value of `Retry-After` (RFC 9110, section 10.2.3). A date counts as one second.
+fn retry_after(value: &[u8]) -> Duration {
+    let seconds = str::from_utf8(value).ok().and_then(|digits| digits.trim().parse().ok());
+    Duration::from_secs(seconds.unwrap_or(1).min(MAX_RETRY_AFTER_S))
+}
+
+const MAX_RETRY_AFTER_S: u64 = 10;
 const CRLF: &[u8] = b"\r\n";
 const MAX_HEADERS: usize = 100;
 const MAX_HEAD_BYTES: usize = 64 << 10;

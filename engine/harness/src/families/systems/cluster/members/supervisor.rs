@@ -1,0 +1,173 @@
+//! Programs that are children of this process, each with a folder and a log.
+
+use std::fs::{self, File};
+use std::io::{self, ErrorKind, Read as _, Seek as _, SeekFrom, Write as _};
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command};
+use std::time::SystemTime;
+
+use serde::{Deserialize, Serialize};
+
+use super::last_words::{self, EVENT_PREFIX};
+use crate::host;
+use crate::process::error::ending;
+use crate::process::foreign::{self, Sweeper};
+use crate::process::tree::{ProcessTree, stat_fields};
+
+/// A fixed number of programs that can be started again and again. Dropping them ends all processes, and removes all files.
+#[derive(Debug)]
+pub(super) struct Supervisor {
+    programs: Vec<Program>,
+    sweeper: Sweeper,
+}
+
+#[derive(Debug)]
+struct Program {
+    /// The program in messages, such as `member 0`.
+    name: String,
+    /// `None` while the program is down.
+    running: Option<(Child, ProcessTree)>,
+    /// The usage of earlier incarnations.
+    past: MemberUsage,
+}
+
+/// The CPU time and the peak memory of all incarnations of a member.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub(super) struct MemberUsage {
+    pub(super) cpu_ns: u64,
+    pub(super) peak_rss_bytes: u64,
+}
+
+impl Supervisor {
+    /// Creates the parent of the programs' folders, but starts none.
+    pub(super) fn new(names: Vec<String>, folder: &Path) -> io::Result<Self> {
+        let sweeper = Sweeper::start(folder, names.len())?;
+        let programs = names.into_iter().map(|name| Program { name, running: None, past: MemberUsage::default() });
+        Ok(Self { programs: programs.collect(), sweeper })
+    }
+
+    pub(super) fn folder(&self, id: usize) -> PathBuf {
+        self.sweeper.folder().join(self.programs[id].name.replace(' ', "-"))
+    }
+
+    /// Starts a program that is down in its folder, in the network of this thread.
+    pub(super) fn start(&mut self, id: usize, command: &Command) -> io::Result<()> {
+        fs::create_dir_all(self.folder(id))?;
+        self.log_event(id, "started");
+        let mut child = foreign::start(command, &self.folder(id), &self.log_path(id))?;
+        let tree = self.sweeper.release(id, &mut child);
+        self.programs[id].running = Some((child, tree));
+        Ok(())
+    }
+
+    /// Kills a program, and waits for its end.
+    pub(super) fn kill(&mut self, id: usize) {
+        // The fault begins at once, although reading the usage takes time.
+        self.tree(id).into_iter().for_each(ProcessTree::pause);
+        self.programs[id].past = self.usage(id);
+        if let Some((mut child, tree)) = self.programs[id].running.take() {
+            self.log_event(id, "killed");
+            tree.kill();
+            let _ = child.wait();
+        }
+    }
+
+    pub(super) fn set_paused(&self, id: usize, is_paused: bool) {
+        let Some(tree) = self.tree(id) else { return };
+        if is_paused {
+            tree.pause();
+        } else {
+            tree.resume();
+        }
+        self.log_event(id, if is_paused { "paused" } else { "resumed" });
+    }
+
+    /// Fails if a program has ended unasked, with [`ErrorKind::AddrInUse`] if it could not listen. It does not wait.
+    pub(super) fn check(&mut self) -> io::Result<()> {
+        for id in 0..self.programs.len() {
+            let Some((child, _)) = &mut self.programs[id].running else { continue };
+            let Some(status) = child.try_wait()? else { continue };
+            // The id of the process is free again. The sweeper still finds its descendants.
+            self.programs[id].running = None;
+            let words = last_words::of(&self.log(id));
+            let (kind, remedy) = if status.success() {
+                (ErrorKind::Other, "; it must stay in the foreground, and not daemonize")
+            } else if words.to_lowercase().contains("address already in use") {
+                let remedy =
+                    "; it must listen only on the ports that the run gives it, and set SO_REUSEADDR to be restarted";
+                (ErrorKind::AddrInUse, remedy)
+            } else {
+                (ErrorKind::Other, "")
+            };
+            return Err(io::Error::new(kind, format!("{} {}{words}{remedy}", self.programs[id].name, ending(status))));
+        }
+        Ok(())
+    }
+
+    pub(super) fn has_running_thread(&self, id: usize) -> bool {
+        self.tree(id).is_some_and(ProcessTree::has_running_thread)
+    }
+
+    pub(super) fn usage(&self, id: usize) -> MemberUsage {
+        let (mut ticks, mut peak_rss_bytes) = (0, 0);
+        for process in self.tree(id).into_iter().flat_map(ProcessTree::processes) {
+            ticks += fs::read_to_string(format!("/proc/{process}/stat")).map_or(0, |stat| cpu_ticks(&stat));
+            peak_rss_bytes += host::peak_rss_bytes_of(process);
+        }
+        let past = self.programs[id].past;
+        MemberUsage {
+            cpu_ns: past.cpu_ns + ticks * (1_000_000_000 / rustix::param::clock_ticks_per_second()),
+            peak_rss_bytes: past.peak_rss_bytes.max(peak_rss_bytes),
+        }
+    }
+
+    /// Returns the end of the output of all incarnations of a program.
+    pub(super) fn log(&self, id: usize) -> Vec<u8> {
+        let mut bytes = Vec::new();
+        if let Ok(mut log) = File::open(self.log_path(id)) {
+            // This fails for a shorter file, which is then read from its start.
+            let _ = log.seek(SeekFrom::End(-MAX_LOG_BYTES.cast_signed()));
+            let _ = log.take(MAX_LOG_BYTES).read_to_end(&mut bytes);
+        }
+        bytes
+    }
+
+    /// Adds a line to a program's output, so that its reader can compare the times of faults with the program's own.
+    fn log_event(&self, id: usize, event: &str) {
+        let line = format!("{EVENT_PREFIX}{event} at {}\n", humantime::format_rfc3339_millis(SystemTime::now()));
+        let log = File::options().create(true).append(true).open(self.log_path(id));
+        let _ = log.and_then(|mut log| log.write_all(line.as_bytes()));
+    }
+
+    fn log_path(&self, id: usize) -> PathBuf {
+        self.folder(id).with_extension("log")
+    }
+
+    fn tree(&self, id: usize) -> Option<&ProcessTree> {
+        self.programs[id].running.as_ref().map(|(_, tree)| tree)
+    }
+}
+
+impl Drop for Supervisor {
+    fn drop(&mut self) {
+        (0..self.programs.len()).for_each(|id| self.kill(id));
+    }
+}
+
+/// Adds up `utime`, `stime`, `cutime` and `cstime` of a process's `stat` (proc(5)). Its name may have any character.
+fn cpu_ticks(stat: &str) -> u64 {
+    stat_fields(stat).skip(11).take(4).filter_map(|ticks| ticks.parse::<u64>().ok()).sum()
+}
+
+/// It must fit into one message of a keeper.
+const MAX_LOG_BYTES: u64 = 8 << 20;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn cpu_time_is_the_user_and_system_time_of_a_process_and_of_its_ended_children() {
+        assert_eq!(cpu_ticks("7 (a) b) S 1 7 7 0 -1 4194560 100 0 0 0 30 12 5 6 20 0 9"), 53);
+    }
+}

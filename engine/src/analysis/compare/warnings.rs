@@ -1,0 +1,81 @@
+//! The warnings of two builds: those that only the new one has, and those that leave a system's figures without a meaning.
+
+use std::collections::BTreeMap;
+
+use quorumbench_harness::diagnosis::doubts::{WarningKind, WarningSeverity, warning_kinds};
+use quorumbench_harness::diagnosis::warnings::BUSY_MACHINE;
+use quorumbench_harness::results::PointWarning;
+use serde_json::Value as Json;
+
+use super::matching::Sample;
+use super::{CHANGED_DEFAULT, ComparisonRow, ComparisonVerdict};
+
+/// Changes the verdicts that the warnings of their points decide, and returns a note for each such warning and each new one. Some rates
+/// are meant to overload if they `are_searched`.
+pub(super) fn apply(rows: &mut [ComparisonRow], samples: &[Sample<'_>], are_searched: bool) -> Vec<String> {
+    let mut notes = Vec::new();
+    // Disturbances of the machine have their own notes.
+    let is_of_build = |kind: &&WarningKind| !kind.is_noise && kind.code != BUSY_MACHINE;
+    for kind in warning_kinds().filter(is_of_build) {
+        // The first text and the number of rows, for each effect.
+        let mut found: BTreeMap<Effect, (&str, usize)> = BTreeMap::new();
+        for (row, Sample { pair, .. }) in rows.iter_mut().zip(samples) {
+            let Some(text) = text_in(pair.new, kind) else { continue };
+            let is_expected = are_searched && kind.is_of_overload;
+            let fails_system = kind.severity == WarningSeverity::Failing && pair.new[0]["system"].is_object();
+            let effect = match text_in(pair.base, kind) {
+                None if kind.breaks_safety => Effect::Worse,
+                None => Effect::New,
+                Some(_) if fails_system && !is_expected => Effect::Undecided,
+                Some(_) => continue,
+            };
+            effect.apply(row);
+            found.entry(effect).or_insert((text, 0)).1 += 1;
+        }
+        notes.extend(found.into_iter().map(|(effect, (text, count))| effect.note(kind.code, text, count, rows.len())));
+    }
+    notes
+}
+
+fn text_in<'a>(lines: &'a [Json], kind: &WarningKind) -> Option<&'a str> {
+    lines.iter().find_map(|line| PointWarning::text_in(line, kind.code))
+}
+
+/// The effect of a new build's warning on the rows of its point.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Effect {
+    /// The build has given up a safety property, which is quicker than keeping it.
+    Worse,
+    /// Both builds of a system fail, so one may have got worse in a way that no figure shows.
+    Undecided,
+    /// The row keeps its verdict.
+    New,
+}
+
+impl Effect {
+    fn apply(self, row: &mut ComparisonRow) {
+        match self {
+            Self::Worse => {
+                row.judged.verdict = ComparisonVerdict::Worse;
+                row.disturbances.clear();
+                row.warned.remove(CHANGED_DEFAULT);
+            }
+            Self::Undecided if matches!(row.judged.verdict, ComparisonVerdict::Same | ComparisonVerdict::Better) => {
+                row.judged.verdict = ComparisonVerdict::Inconclusive { needs: 0 };
+            }
+            Self::Undecided | Self::New => {}
+        }
+    }
+
+    fn note(self, code: &str, text: &str, rows: usize, of: usize) -> String {
+        match self {
+            Self::Worse => format!(
+                "only the new build has the warning {code}, so {rows} of {of} rows are worse, whatever their figures: {text}"
+            ),
+            Self::Undecided => {
+                format!("both builds have the warning {code}, so {rows} of {of} rows cannot pass: {text}")
+            }
+            Self::New => format!("only the new build has the warning {code}: {text}"),
+        }
+    }
+}

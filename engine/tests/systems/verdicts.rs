@@ -1,0 +1,198 @@
+//! The manual's table of broken and honest stores. Each row runs a documented command, with its default load, on the mock.
+
+use std::fs;
+use std::os::unix::fs::symlink;
+use std::thread;
+
+use serde_json::Value as Json;
+
+use crate::support::desk::{Desk, Said, whole};
+use crate::support::set_arguments;
+use crate::support::story::number;
+use crate::systems::described::{HTTP, MOCK, STATUS};
+
+/// A row of the table.
+struct Row {
+    /// The mock's switches.
+    switches: &'static str,
+    /// The wire protocol and the size with which each change is tested.
+    usual: (&'static str, usize),
+    test: fn(&Store),
+}
+
+#[rustfmt::skip]
+const BROKEN: &[Row] = &[
+    Row { switches: "steady.unreplicated", usual: ("http", 3), test: |store| drop(store.fails_gate("unreplicated", &[])) },
+    Row { switches: "steady.minority", usual: ("lines", 5), test: |store| drop(store.fails_gate("unreplicated", &[])) },
+    Row { switches: "steady.forgets", usual: ("lines", 3), test: |store| store.fails_check("has lost", &[]) },
+    Row { switches: "steady.forgets", usual: ("http", 3), test: |store| store.fails_check("lost", &["keys=uniform:50"]) },
+    Row { switches: "steady.stale-leader", usual: ("http", 5), test: |store| store.fails_check("stale read", &[]) },
+    Row { switches: "steady.misses", usual: ("http", 3), test: |store| drop(store.fails_gate("empty_reads", &["reads=0.5"])) },
+    Row { switches: "steady.errors", usual: ("lines", 3), test: errors_are_counted_and_quoted },
+    Row { switches: "steady.mute", usual: ("http", 3), test: lost_writes_are_errors_and_no_outage },
+];
+
+#[rustfmt::skip]
+const HONEST: &[Row] = &[
+    Row { switches: "steady.workers", usual: ("lines", 5), test: |store| drop(store.fails_over()) },
+    Row { switches: "steady.supervised", usual: ("http", 3), test: |store| drop(store.fails_over()) },
+    Row { switches: "steady.late-votes", usual: ("http", 3), test: |store| drop(store.fails_over()) },
+    Row { switches: "steady.cold", usual: ("lines", 3), test: the_slow_start_is_not_measured },
+    Row { switches: "very-slow", usual: ("http", 3), test: slow_writes_are_no_overload },
+    Row { switches: "steady.short-backlog", usual: ("http", 3), test: no_command_waits_for_a_timeout },
+    Row { switches: "steady.closes", usual: ("http", 5), test: no_command_waits_for_a_timeout },
+    Row { switches: "steady.long-failover", usual: ("lines", 3), test: a_long_failover_is_measured_to_its_end },
+];
+
+/// Warnings that accuse a store.
+const ALARMS: [&str; 9] = [
+    "unreplicated",
+    "local_reads",
+    "server_errors",
+    "empty_reads",
+    "unanswered",
+    "overloaded",
+    "no_leader",
+    "warming_up",
+    "disturbed",
+];
+
+#[test]
+#[ignore = "long"]
+fn broken_stores_fail_with_their_cause_and_honest_ones_raise_no_alarm() {
+    walk(&|row| row.usual);
+}
+
+#[test]
+#[ignore = "long"]
+fn each_row_holds_over_each_wire_protocol_and_size() {
+    for combination in [("lines", 3), ("lines", 5), ("http", 3), ("http", 5)] {
+        walk(&|_| combination);
+    }
+}
+
+/// Tests all rows at once, since they mostly wait.
+fn walk(combination: &dyn Fn(&Row) -> (&'static str, usize)) {
+    thread::scope(|scope| {
+        for row in BROKEN.iter().chain(HONEST) {
+            let (wire, members) = combination(row);
+            let thread = thread::Builder::new().name(format!("{} over {wire}, {members} members", row.switches));
+            thread.spawn_scoped(scope, move || (row.test)(&Store::new(row.switches, wire, members))).expect("a thread");
+        }
+    });
+}
+
+fn errors_are_counted_and_quoted(store: &Store) {
+    let (said, line) = store.fails_gate("server_errors", &[]);
+    assert!(said.out.contains("a bad block"), "{said:?}");
+    assert!((0.004..0.006).contains(&(number(&line, "/errors") / number(&line, "/commands"))), "{line}");
+}
+
+fn lost_writes_are_errors_and_no_outage(store: &Store) {
+    let (_, line) = store.fails_gate("server_errors", &[]);
+    assert!((0.93..0.97).contains(&number(&line, "/availability")), "{line}");
+    assert!(line["other_outage"]["lasted"] != true && !codes(&line).contains(&"overloaded"), "{line}");
+}
+
+fn the_slow_start_is_not_measured(store: &Store) {
+    let line = store.passes(&["system-gate"]);
+    assert!(number(&line, "/system/warm_up/requests") > 1500.0, "{line}");
+}
+
+fn slow_writes_are_no_overload(store: &Store) {
+    let line = store.passes(&["system-gate"]);
+    // Little's law, with 128 commands in flight.
+    let in_flight = number(&line, "/completed_per_s") * number(&line, "/response_ns/p50") / 1e9;
+    assert!((96.0..160.0).contains(&in_flight) && number(&line, "/response_ns/p50") >= 2.5e9, "{line}");
+}
+
+/// A dropped SYN and `load.resend` each cost a second.
+fn no_command_waits_for_a_timeout(store: &Store) {
+    let line = store.passes(&["system-gate"]);
+    assert!(number(&line, "/response_ns/p90") < 1e9, "{line}");
+}
+
+fn a_long_failover_is_measured_to_its_end(store: &Store) {
+    let line = store.fails_over();
+    assert!((20e9..30e9).contains(&number(&line, "/faults/0/gap_ns")), "{line}");
+    let puts = fs::read_to_string(store.desk.path("tally")).expect("a tally").matches("put ").count() as f64;
+    // Each command of the outage is sent twice, and the trial warms up for 15 s at 640 writes per second.
+    assert!(puts < 3.0 * number(&line, "/commands") + 25_000.0, "{puts} requests for {line}");
+}
+
+/// A folder with the description of a store in `new.toml`, and that of an honest one in `base.toml`.
+struct Store {
+    desk: Desk,
+    members: usize,
+}
+
+impl Store {
+    fn new(switches: &str, wire: &str, members: usize) -> Self {
+        let desk = Desk::new("");
+        symlink(&*MOCK, desk.path("mock")).expect("a link");
+        let http = if wire == "http" { format!("{HTTP}{STATUS}") } else { String::new() };
+        for (file, switches) in [("base.toml", "steady"), ("new.toml", switches)] {
+            let start = format!("['./mock', '{wire}', '{switches}', '{{client}}', '{{peer}}', '{{peers}}']");
+            let rest = "lists.peers = '{peer}'\nenv.TALLY = '{here}/tally'";
+            let text = format!("name = 'kv'\ndurability = 'page-cache'\nstart = {start}\n{rest}\n{http}");
+            fs::write(desk.path(file), text).expect("written");
+        }
+        Self { desk, members }
+    }
+
+    /// Runs one repetition.
+    fn run(&self, arguments: &[&str], set: &[&str]) -> Said {
+        let replicas = format!("replicas={}", self.members);
+        let set = [&[&replicas, "repetitions=1"], set].concat();
+        self.desk.run(&[&["run", "--system", "new.toml", "--quiet"], arguments, &set_arguments(&set)].concat())
+    }
+
+    /// Checks that the gate fails and names a warning. Returns its output, and the result of the new build.
+    #[track_caller]
+    fn fails_gate(&self, warning: &str, set: &[&str]) -> (Said, Json) {
+        let said = self.run(&["--base-system", "base.toml"], set);
+        assert!(said.code == Some(3) && said.out.contains(warning), "{said:?}");
+        let [base, new] = ["base", "new"].map(|side| whole(&self.desk.stored(&format!("{side}/points.jsonl"))));
+        assert_no_alarm(&base);
+        assert!(codes(&new).contains(&warning), "{new}");
+        (said, new)
+    }
+
+    #[track_caller]
+    fn fails_check(&self, cause: &str, set: &[&str]) {
+        let said = self.run(&["system-failover", "--check"], set);
+        assert!(said.code == Some(5) && said.err.contains(cause), "{said:?}");
+    }
+
+    /// Checks that a run succeeds without an alarm, and returns its result.
+    #[track_caller]
+    fn passes(&self, arguments: &[&str]) -> Json {
+        let said = self.run(arguments, &[]);
+        assert_eq!(said.code, Some(0), "{said:?}");
+        let line = whole(&self.desk.stored("points.jsonl"));
+        assert_no_alarm(&line);
+        line
+    }
+
+    /// Checks that another member takes over from the killed leader, and returns the result.
+    #[track_caller]
+    fn fails_over(&self) -> Json {
+        let line = self.passes(&["system-failover", "--check"]);
+        let events = line["events"].as_array().expect("a list");
+        let successor = events.iter().find(|event| event["kind"] == "leader" && number(event, "/at_ns") > 0.0);
+        assert!(successor.is_some_and(|event| event["node"] != line["faults"][0]["target"]), "{line}");
+        line
+    }
+}
+
+fn codes(line: &Json) -> Vec<&str> {
+    line["warnings"].as_array().expect("a list").iter().filter_map(|text| text.as_str()?.split(':').next()).collect()
+}
+
+#[track_caller]
+fn assert_no_alarm(line: &Json) {
+    // A kill closes connections.
+    let is_expected = |code: &str| code == "disturbed" && line["faults"][0].is_object();
+    let alarms: Vec<_> = codes(line).into_iter().filter(|code| ALARMS.contains(code) && !is_expected(code)).collect();
+    assert!(alarms.is_empty() && line["errors"] == 0, "{alarms:?} in {line}");
+}
