@@ -20,6 +20,8 @@ use quorumbench_harness::results::{PointRecord, Shortfall};
 use quorumbench_harness::runner::Prober;
 use quorumbench_harness::spec::{Arrival, CurveRates, Point, Run, Spec};
 use quorumbench_harness::systems::{self, SharedClusters};
+use quorumbench_harness::text::console::note;
+use quorumbench_harness::text::thousands;
 
 use super::commands::runner_of;
 use super::ladder::{self, DOUBLE, SATURATING, STEPS, Search};
@@ -145,6 +147,9 @@ impl RateSearch<'_> {
         let result = match self.open_loop(&self.point_at(rate)?, length) {
             // A cluster that has served lighter loads may break under this one.
             Err(error) if !matches!(error, DriveError::Interrupted) && self.has_held_below(step) => {
+                if self.point.cluster.protocol.is_system() {
+                    note(&format!("note: the probe at {}/s failed: {error}", thousands(rate)));
+                }
                 let probe = Probe { rate, window_ns: 0, shortfall: Some(Shortfall::Cluster) };
                 self.probed.push(Probed { step, probe, was_full: false });
                 return Ok(false);

@@ -136,11 +136,14 @@ fn an_honest_store_survives_a_failover_without_a_warning_over_each_wire_protocol
 #[test]
 fn the_trial_names_each_way_in_which_a_store_cuts_corners() {
     let desk = desk(LINES, "cluster = { election_timeout = '100ms', heartbeat = '10ms' }");
-    let lines = checked(&desk, &[], &["flaw=unreplicated,local-reads,serial"]);
+    let lines = checked(&desk, &[], &["flaw=unreplicated,sometimes-alone,local-reads,serial"]);
     assert!(desk.run(&["export", "results", "--format", "csv"]).err.contains("before replicating them"));
-    for (flaw, warning) in
-        [("unreplicated", "unreplicated"), ("local-reads", "local_reads"), ("serial", "serial_server")]
-    {
+    for (flaw, warning) in [
+        ("unreplicated", "unreplicated"),
+        ("sometimes-alone", "unreplicated"),
+        ("local-reads", "local_reads"),
+        ("serial", "serial_server"),
+    ] {
         let line = lines.iter().find(|line| line["axes"]["mock_flaw"] == flaw).expect(flaw);
         assert_eq!(trial_warnings(line), [warning]);
     }
@@ -379,7 +382,8 @@ fn the_gate_fails_a_slower_build_and_names_what_differs() {
 fn tune_searches_the_settings_of_a_description_and_its_report_needs_no_description() {
     let desk = desk(LINES, "");
     let set = set_arguments(&["tune=mock.flaw", "flaw=slow,none", "reads=0", "rate=20", "until_answered=9"]);
-    let said = desk.run(&[&["tune"], &RUN[1..], &["--goal", "min-p50", "--json"], &set].concat());
+    // On a busy machine, the generator's own delay exceeds the latency of the mock.
+    let said = desk.run(&[&["tune"], &RUN[1..], &["--goal", "min-p50", "--json", "--accept-send-lag"], &set].concat());
     assert_eq!(said.code, Some(0), "{said:?}");
     let search = desk.only_run("results");
     assert_eq!(whole(&said.out)["axes"]["mock.flaw"], serde_json::json!(["none", "slow"]));

@@ -47,6 +47,21 @@ fn a_trial_that_only_gets_errors_quotes_them() {
 }
 
 #[test]
+#[ignore = "long"]
+fn a_store_that_hangs_for_good_fails_its_point_and_keeps_its_logs() {
+    let desk = desk(LINES, "");
+    let said = run(&desk, &[], &["flaw=hangs", "payload=200B", "reads=0", "duration=1s"]);
+    assert!(said.code == Some(1) && said.err.contains("stopped completing commands without any fault"), "{said:?}");
+    assert!(desk.stored("member-logs/1/member-0.log").contains("started"));
+}
+
+#[test]
+fn values_of_a_wrong_length_fail_an_slo_without_a_check() {
+    let said = run(&desk(LINES, ""), &["--slo", "p50<1m"], &["flaw=truncates", "payload=200B"]);
+    assert!(said.code == Some(4) && said.out.contains("Wrong reads"), "{said:?}");
+}
+
+#[test]
 fn a_wrong_path_for_stale_reads_fails_the_trial() {
     let desk = desk(&http(&format!("{STATUS}stale_get = 'GET /typo/{{key}}'")), "");
     assert_refused(&desk, &["mode=stale"], 1, &["`stale_get`", "404"]);

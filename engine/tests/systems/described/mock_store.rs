@@ -10,7 +10,7 @@ use std::io::{self, BufRead as _, BufReader, Read as _, Seek as _, SeekFrom, Wri
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::os::fd::AsRawFd as _;
 use std::process::{Child, Command};
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Condvar, LazyLock, Mutex, MutexGuard, OnceLock, mpsc};
 use std::time::{Duration, Instant};
 use std::{env, thread};
@@ -27,6 +27,7 @@ static ROUND_ECHOED: Condvar = Condvar::new();
 static CONNECTIONS: AtomicUsize = AtomicUsize::new(0);
 static WRITES: AtomicU64 = AtomicU64::new(0);
 static READS: AtomicU64 = AtomicU64::new(0);
+static HAS_HUNG: AtomicBool = AtomicBool::new(false);
 
 #[derive(Default)]
 struct State {
@@ -212,7 +213,10 @@ fn put(key: &str, value: &str) -> Option<String> {
     let number = WRITES.fetch_add(1, Ordering::Relaxed) + 1;
     // The trial reads back only key 0.
     let is_third_key = key.ends_with("-2");
+    // Only the load has long values.
+    HAS_HUNG.fetch_or(has("hangs") && value.len() > 128, Ordering::Relaxed);
     match () {
+        () if HAS_HUNG.load(Ordering::Relaxed) => return None,
         () if has("mute") && number.is_multiple_of(20) => return None,
         () if has("errors") && number.is_multiple_of(200) => return Some("unknown a bad block".into()),
         () if has("no-bucket") => return Some("unknown there is no such bucket".into()),
@@ -221,7 +225,8 @@ fn put(key: &str, value: &str) -> Option<String> {
         () => {}
     }
     let lacks_voters = has("late-votes") && STARTED_AT.elapsed() < Duration::from_secs(6);
-    wait_for(if has("unreplicated") || lacks_voters { 0 } else { quorum() - usize::from(has("minority")) });
+    let is_alone = has("unreplicated") || has("sometimes-alone") && number.is_multiple_of(20);
+    wait_for(if is_alone || lacks_voters { 0 } else { quorum() - usize::from(has("minority")) });
     thread::sleep(Duration::from_millis(match () {
         () if has("cold") && number <= 1500 => 200,
         () if has("steady") => 50,
@@ -261,7 +266,9 @@ fn get(key: &str) -> String {
         () if is_new_leader(2000) => state.stale.get(key).cloned(),
         () => None,
     };
-    stale.or_else(|| state.values.get(key).cloned()).unwrap_or_default()
+    let mut value = stale.or_else(|| state.values.get(key).cloned()).unwrap_or_default();
+    value.truncate(if has("truncates") { 128 } else { usize::MAX });
+    value
 }
 
 /// Passes a request on to the member that it is about, or to the first one that takes it.

@@ -162,6 +162,8 @@ pub(crate) struct RequestCounts {
     pub(crate) expired: u64,
     /// Reads in the window that found nothing, although their key was preloaded.
     pub(crate) empty_reads: u64,
+    /// Reads in the window that found a value of a length that no write had.
+    pub(crate) wrong_reads: u64,
     /// Writes that a member had not answered when their client ended.
     pub(crate) abandoned: u64,
 }
@@ -234,6 +236,7 @@ impl RequestCounts {
             (self.all + other.all, self.held + other.held, self.expired + other.expired);
         self.abandoned += other.abandoned;
         self.empty_reads += other.empty_reads;
+        self.wrong_reads += other.wrong_reads;
         self.throttled += other.throttled;
         self.max_open = self.max_open.max(other.max_open);
     }

@@ -124,7 +124,8 @@ fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Fi
         && let Some(mut violation) = violation
     {
         if let WitnessViolation::OfFamily { detail, .. } = &mut violation {
-            detail.push_str(&logs::save_with_hint(&report.logs));
+            let folder = report.logs_folder.clone().or_else(|| logs::save(&report.logs));
+            detail.push_str(&logs::hint(folder.as_deref()));
         }
         return Err(violation);
     }

@@ -15,6 +15,10 @@ pub(super) const WARNING_KINDS: &[WarningKind] = &[
         "run with --check, and with --keep-logs to read the members' logs")
         .marks(Failing, "found nothing for keys that exist").told("Empty reads: ").breaks_safety()
         .raised_by(|it| empty_reads(it.measured.system.as_ref()?)),
+    warning("wrong_reads", "reads of a system returned values of a length that no write had",
+        "run with --check, which compares whole values")
+        .marks(Failing, "returned values that nobody wrote").told("Wrong reads: ").breaks_safety()
+        .raised_by(|it| wrong_reads(it.measured.system.as_ref()?)),
     warning("server_errors", "a started system answered commands with errors that no fault explains, or lost their requests",
         "remove the cause that the quoted error names")
         .marks(Failing, "failed commands").measured_by(ERRORS).told("").of_overload()
@@ -67,6 +71,11 @@ const EVENTS_MISSING: WarningKind = warning(
 fn empty_reads(report: &SystemReport) -> Option<String> {
     let reads = thousands(report.counts.empty_reads as f64);
     (report.counts.empty_reads > 0).then(|| format!("{reads} reads found nothing, although their keys exist"))
+}
+
+fn wrong_reads(report: &SystemReport) -> Option<String> {
+    let reads = thousands(report.counts.wrong_reads as f64);
+    (report.counts.wrong_reads > 0).then(|| format!("{reads} reads returned a value of a length that no write had"))
 }
 
 fn server_errors(Repetition { measured, record, .. }: &Repetition<'_>) -> Option<String> {

@@ -45,6 +45,8 @@ pub(super) struct WatchedMember {
     pub(super) answered_question_at: Nanos,
     /// True while the run keeps it down. A driver may still tell its last role, which is then no news.
     pub(super) is_killed: bool,
+    /// True if it has been killed since it last became the leader.
+    was_killed: bool,
     /// The number of questions that have ended.
     pub(super) asked: usize,
     /// True if several members have answered at this address.
@@ -87,7 +89,10 @@ impl StatusBoard {
         let MemberStatus { serves, term, leader_id, .. } = self.members[endpoint].status;
         let has_id = |member: &WatchedMember| leader_id != 0 && member.status.id == leader_id && !member.is_shared;
         let leader = self.members.iter().position(has_id).or(self.leader.filter(|&leader| leader == endpoint));
+        let was_killed = is_new_route && std::mem::take(&mut self.members[endpoint].was_killed);
         let is_elected = match self.elections.last_mut() {
+            // A leader that comes back from a pause in its old term was not elected.
+            Some(last) if !self.is_attached && (last.leader, last.term) == (leader, term) => is_new_route && was_killed,
             // Some systems have no terms.
             _ if !self.is_attached || term == 0 => is_new_route,
             Some(last) if last.term >= term => {
@@ -166,6 +171,7 @@ impl WatchedMember {
         if news.is_ok() {
             self.answered_question_at = self.asked_at.unwrap_or(self.answered_question_at);
         }
+        self.was_killed |= self.is_killed;
         let news = if self.is_killed { Err(ErrorKind::ConnectionRefused.into()) } else { news };
         let old = &self.status;
         match news {

@@ -233,10 +233,12 @@ impl SystemCluster {
 
     /// Returns a line for each member, with its last response to a status request.
     fn last_responses(&self) -> String {
-        let board = self.service.board.lock();
+        let (board, now) = (self.service.board.lock(), self.service.control.clock().now());
         let line = |(member, address): (&WatchedMember, &MemberAddress)| {
             let status = &member.status;
+            let silence = Duration::from_nanos(member.asked_at.map_or(0, |at| now.saturating_since(at)));
             let news = match (&member.error, status.leads, status.serves) {
+                (None, _, true) if silence > MAX_SILENCE => format!("has not answered for {} s", silence.as_secs()),
                 (Some(error), ..) if error.kind() == ErrorKind::TimedOut => SILENT.into(),
                 (Some(error), ..) => format!("has no status: {error}"),
                 (None, ..) if status.response.is_empty() && !status.serves => SILENT.into(),
@@ -254,4 +256,6 @@ const SILENT: &str = "sends no complete response to `status`; it must end and fl
 const ATTACH_PATIENCE: Duration = Duration::from_secs(10);
 /// The time for which members may each lead a cluster of their own before they join.
 const MAX_ALL_LEAD: Duration = Duration::from_secs(10);
+/// The age of an open request beyond which the status before it is no news.
+const MAX_SILENCE: Duration = Duration::from_secs(2);
 const SETUP_PAUSE: Duration = Duration::from_millis(100);

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io::{self, ErrorKind};
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -57,6 +58,8 @@ pub(super) struct Gateway {
     probed: (u64, Nanos),
     /// The keys that every read must find are those below this one.
     preloaded_keys: u64,
+    /// The lengths of the load's values.
+    value_bytes: RangeInclusive<usize>,
     /// The keys that the client has inserted, if the system needs to create them.
     inserted: FxHashSet<u64>,
     next_id: u64,
@@ -149,6 +152,7 @@ impl Gateway {
             quickest_ns: [None; 2],
             probed: (u64::MAX, Nanos::ZERO),
             preloaded_keys: if service.point.payloads().smallest() > 0 { service.point.preloaded_keys() } else { 0 },
+            value_bytes: service.point.payloads().smallest()..=service.point.payloads().largest(),
             inserted: FxHashSet::default(),
             next_id: 0,
             path: String::new(),

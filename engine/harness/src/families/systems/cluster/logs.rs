@@ -30,7 +30,7 @@ pub(super) fn is_requested() -> bool {
 }
 
 /// Writes the logs of one cluster into a new folder, and returns its path from the folder of the run.
-pub(super) fn save(logs: &[MemberLog]) -> Option<PathBuf> {
+pub(crate) fn save(logs: &[MemberLog]) -> Option<PathBuf> {
     let run = RUN_FOLDER.with_borrow(Clone::clone).filter(|_| !logs.is_empty())?;
     fs::create_dir_all(run.join(FOLDER)).ok()?;
     let is_free = |folder: &PathBuf| {
@@ -41,9 +41,9 @@ pub(super) fn save(logs: &[MemberLog]) -> Option<PathBuf> {
     Some(folder)
 }
 
-/// Writes the logs of a cluster that has failed, and returns the end of a message with their place; empty if they are not kept.
-pub(crate) fn save_with_hint(logs: &[MemberLog]) -> String {
-    let place = save(logs).and_then(|folder| RUN_FOLDER.with_borrow(|run| Some(run.as_ref()?.join(folder))));
+/// Returns the end of a message with the place of logs that are kept in a `folder` of the run.
+pub(crate) fn hint(folder: Option<&Path>) -> String {
+    let place = folder.and_then(|folder| RUN_FOLDER.with_borrow(|run| Some(run.as_ref()?.join(folder))));
     place.map(|place| format!("; the members' logs are in {}", place.display())).unwrap_or_default()
 }
 

@@ -21,15 +21,14 @@ use crate::cluster::reports::event::EventKind;
 use crate::cluster::reports::node_report::{NodeReport, Usage};
 use crate::cluster::reports::orders::Shared;
 use crate::cluster::reports::system::{RecordedOperation, SystemReport, TrialFindings, WarmUp};
-use crate::families::systems::adapter::SystemRequest;
 use crate::families::systems::adapter::growth::Growth;
-use crate::families::systems::described::encoding::sample_value;
 use crate::host::NodeCpus;
 use crate::packets::Network;
 use crate::process::error::DriveError;
 use crate::spec::{Point, Run};
 use crate::text::console::note;
 
+mod after_load;
 mod attach;
 mod board;
 mod faults;
@@ -218,32 +217,6 @@ impl SystemCluster {
         Upkeep::new(service, network, || look(members, goes_on))
     }
 
-    /// Leaves the members to the next point, once they have worked off this one's requests. If that takes longer than a start, it
-    /// does not.
-    fn share_members(&mut self) {
-        let Self { service, members, network, trial, .. } = self;
-        let began = Instant::now();
-        let patience = trial.start_time + trial.warm_up.reached_after + MIN_BACKLOG_PATIENCE;
-        let look = &mut || look(members, &mut || began.elapsed() < patience);
-        let mut upkeep = Upkeep::new(service, network, look);
-        let key = service.scratch.path(0);
-        loop {
-            let sent_at = Instant::now();
-            if upkeep.ask(&[SystemRequest::Put(&key, &sample_value(0))]).is_err() {
-                return;
-            }
-            if sent_at.elapsed() < 4 * trial.warm_up.latency + PAUSE {
-                break;
-            }
-        }
-        drop(upkeep);
-        if let Some(members) = members.take() {
-            let written_bytes = self.written_bytes + service.guard.settled_bytes();
-            let curve = service.point.curve_id();
-            sharing::keep(WarmCluster { curve, members, run: self.run, warm_up: self.warm_up, written_bytes });
-        }
-    }
-
     fn start_watchers(&mut self, goes_on: &mut dyn FnMut() -> bool) -> io::Result<()> {
         self.watchers.start(&self.service, &self.network)?;
         let began = Instant::now();
@@ -396,7 +369,7 @@ impl SystemCluster {
     /// Keeps the members' logs, and adds their place to an error.
     fn with_logs(&self, error: io::Error) -> io::Error {
         let Some(members) = &self.members else { return error };
-        io::Error::new(error.kind(), format!("{error}{}", logs::save_with_hint(&members.logs())))
+        io::Error::new(error.kind(), format!("{error}{}", logs::hint(logs::save(&members.logs()).as_deref())))
     }
 
     fn note(&self, kind: EventKind, id: usize) {
@@ -459,7 +432,10 @@ impl Cluster for SystemCluster {
         let hosts = hosts.map_err(|error| self.failed(error))?;
         let mut history = std::mem::take(&mut *self.service.history.lock());
         let report = self.report();
-        let last_reads = if self.is_checked { self.read_back(&mut history) } else { Ok(Vec::new()) };
+        let last_reads = match self.service.failure().map_or_else(|| self.check_still_serving(), |_| Ok(())) {
+            Ok(()) if self.is_checked => self.read_back(&mut history),
+            served => served.map(|()| Vec::new()),
+        };
         let watchers = self.watchers.end(&self.service, &history);
         let (last_reads, read_error) = match last_reads {
             Ok(reads) => (reads, None),
@@ -467,7 +443,7 @@ impl Cluster for SystemCluster {
         };
         let removal_error = self.remove_keys().err();
         let report = SystemReport {
-            lacks_last_reads: read_error.is_some(),
+            lacks_last_reads: self.is_checked && read_error.is_some(),
             keys_left: removal_error.as_ref().map(ToString::to_string),
             ..report
         };
@@ -476,7 +452,7 @@ impl Cluster for SystemCluster {
         let logs = if has_use_for_logs { self.members.as_ref().map(StartedMembers::logs) } else { None };
         let logs = logs.unwrap_or_default();
         let system = Some(SystemReport {
-            logs_folder: if logs::is_requested() { logs::save(&logs) } else { None },
+            logs_folder: if logs::is_requested() && failure.is_none() { logs::save(&logs) } else { None },
             logs,
             first_writes: self.service.point.preload().map(|it| first_writes(&it, &history)).unwrap_or_default(),
             history,
@@ -526,7 +502,6 @@ const START_PATIENCE: Duration = Duration::from_secs(60);
 const PAUSE: Duration = Duration::from_millis(10);
 /// The longest time by which an outage lengthens the window.
 const MAX_OVERTIME: Duration = Duration::from_secs(60);
-const MIN_BACKLOG_PATIENCE: Duration = Duration::from_secs(5);
 const FAILURE_MARGIN_NS: u64 = 50_000_000;
 /// The longest wait, after the load, for a user's cluster in which no member serves.
 const LEADERLESS_PATIENCE: Duration = Duration::from_secs(15);

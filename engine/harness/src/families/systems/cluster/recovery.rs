@@ -12,6 +12,8 @@ pub(super) struct Recovery {
     /// The first fault after which no command has succeeded yet.
     pub(super) down_since: Option<Nanos>,
     recovered_at: Nanos,
+    /// The time of the last success.
+    pub(super) succeeded_at: Nanos,
 }
 
 impl Recovery {
@@ -22,6 +24,7 @@ impl Recovery {
     }
 
     pub(super) fn note_success(&mut self, sent_at: Nanos, now: Nanos) {
+        self.succeeded_at = now;
         if self.fault_at.is_some_and(|at| sent_at >= at + FAULT_DELAY_NS) && self.down_since.take().is_some() {
             self.recovered_at = now;
         }

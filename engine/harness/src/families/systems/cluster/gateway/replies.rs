@@ -110,6 +110,12 @@ impl Gateway {
             self.service.recovery.lock().note_success(request.sent_at, now);
         }
         self.release_retries(is_read, request.sent_at);
+        if let SystemReply::Value(Some(value)) = reply
+            && !value.is_empty()
+            && !self.value_bytes.contains(&value.len())
+        {
+            self.counts.wrong_reads += u64::from(self.is_measured(request.sent_at));
+        }
         if *reply == SystemReply::Value(None) && request.key < self.preloaded_keys && self.is_measured(request.sent_at)
         {
             // A stale read may reach a member that is still catching up.

@@ -53,15 +53,15 @@ impl Trial<'_> {
             let leader = self.leader();
             let followers = (0..members).filter(|&id| id != leader);
             let paused: Vec<usize> = followers.cycle().skip(turn + running).take(members - 1 - running).collect();
-            if self.acknowledges_without(&paused, leader, WINDOW + 2 * latency)? {
+            if self.acknowledges_without(&paused, leader, latency)? {
                 return Ok(false);
             }
         }
         Ok(true)
     }
 
-    fn acknowledges_without(&mut self, paused: &[usize], leader: usize, window: Duration) -> io::Result<bool> {
-        let mut connections = [self.ready(leader)?, self.ready(leader)?, self.ready(leader)?];
+    fn acknowledges_without(&mut self, paused: &[usize], leader: usize, latency: Duration) -> io::Result<bool> {
+        let mut connections = [self.ready(leader)?, self.ready(leader)?, self.ready_for_many(leader)?];
         paused.iter().for_each(|&id| self.cluster.set_paused(id, true));
         let began = Instant::now();
         let is_running =
@@ -71,7 +71,7 @@ impl Trial<'_> {
         }
         // The followers' last messages must not count as a quorum for the read.
         thread::sleep(SETTLING_TIME);
-        let is_acknowledged = self.ask_leader(&mut connections, window)?;
+        let is_acknowledged = self.ask_leader(&mut connections, leader, latency)?;
         if is_acknowledged && !self.findings.has_late_votes {
             // The leader is not to blame if the followers still run.
             for _ in 0..WINDOW.div_duration_f64(STEP) as usize {
@@ -86,40 +86,58 @@ impl Trial<'_> {
     }
 
     /// Notes what a leader without a majority still answers. Returns whether it acknowledges a write.
-    fn ask_leader(&mut self, connections: &mut [MemberConnection; 3], window: Duration) -> io::Result<bool> {
-        let service = &self.cluster.service;
-        let [stored_key, other_key] = [0, 1].map(|key| service.scratch.path(key));
+    fn ask_leader(
+        &mut self,
+        connections: &mut [MemberConnection; 3],
+        leader: usize,
+        latency: Duration,
+    ) -> io::Result<bool> {
+        let SystemCluster { service, network, .. } = &*self.cluster;
         let value = sample_value(VERSION);
         let mut replies = Vec::new();
-        connections[0].request(READ, SystemRequest::Get(&stored_key));
+        connections[0].request(READ, SystemRequest::Get(&service.scratch.path(0)));
         // A server with one thread would hold the read behind the write.
         listen(connections, &mut replies, &|replies| !replies.is_empty(), SETTLING_TIME)?;
-        connections[1].request(WRITES[0], SystemRequest::Put(&other_key, &value));
+        connections[1].request(FIRST_WRITE, SystemRequest::Put(&service.scratch.path(1), &value));
         if service.info.description.is_some_and(|description| matches!(description.wire, Wire::Lines)) {
             connections[1].request(STATUS_BEHIND_WRITE, SystemRequest::Status);
             connections[2].request(STATUS_ALONE, SystemRequest::Status);
             // On a busy machine, the window begins only once the leader has had the time to respond.
             listen(connections, &mut replies, &|replies| reply_to(replies, STATUS_ALONE).is_some(), APPLY_PATIENCE)?;
         }
-        // A system may lose one request, or fail it.
-        connections[2].request(WRITES[1], SystemRequest::Put(&other_key, &value));
-        let is_acknowledged =
-            |replies: &Replies| WRITES.iter().any(|&id| reply_to(replies, id) == Some(&SystemReply::Done));
-        listen(connections, &mut replies, &is_acknowledged, window)?;
+        // A system may skip the replication of only some writes. Each has its own key, so that it waits for no lock.
+        let writes = (MAX_BACKLOG.div_duration_f64(latency) as u64).clamp(1, MAX_WRITES);
+        let is_acknowledged = |replies: &Replies| replies.iter().any(|(_, reply)| *reply == SystemReply::Done);
+        network.at(service.node_beside(leader), || {
+            for write in 1..=writes {
+                connections[2]
+                    .request(FIRST_WRITE + write, SystemRequest::Put(&service.scratch.path(1 + write), &value));
+            }
+            listen(connections, &mut replies, &is_acknowledged, WINDOW + 2 * latency)
+        })??;
         self.findings.has_local_reads = matches!(reply_to(&replies, READ), Some(SystemReply::Value(_)));
         // A status that needs a quorum is late on any connection.
         self.findings.is_serial = reply_to(&replies, STATUS_ALONE).is_some()
             && !is_acknowledged(&replies)
-            && [WRITES[0], STATUS_BEHIND_WRITE].iter().all(|&id| reply_to(&replies, id).is_none());
+            && [FIRST_WRITE, STATUS_BEHIND_WRITE].iter().all(|&id| reply_to(&replies, id).is_none());
         Ok(is_acknowledged(&replies))
     }
 
     fn ready(&self, member: usize) -> io::Result<MemberConnection> {
-        let mut connection = self.connect(member, &Rc::default())?;
-        let began = Instant::now();
-        connection.wait_until(&|connection| connection.is_ready(), &mut || began.elapsed() > PATIENCE)?;
-        Ok(connection)
+        once_ready(self.connect(member, &Rc::default())?)
     }
+
+    /// Returns a connection that takes many requests at once.
+    fn ready_for_many(&self, member: usize) -> io::Result<MemberConnection> {
+        let SystemCluster { service, network, .. } = &*self.cluster;
+        network.at(service.node_beside(member), || once_ready(service.connect(member)?))?
+    }
+}
+
+fn once_ready(mut connection: MemberConnection) -> io::Result<MemberConnection> {
+    let began = Instant::now();
+    connection.wait_until(&|connection| connection.is_ready(), &mut || began.elapsed() > PATIENCE)?;
+    Ok(connection)
 }
 
 /// Collects replies until it `is_done`, and at most for `limit`. It counts its waits instead of reading a clock, so that a stall
@@ -155,9 +173,12 @@ fn reply_to(replies: &Replies, id: u64) -> Option<&SystemReply> {
 
 /// The ids of the requests while the followers are paused.
 const READ: u64 = 0;
-const WRITES: [u64; 2] = [1, 2];
-const STATUS_BEHIND_WRITE: u64 = 3;
-const STATUS_ALONE: u64 = 4;
+const STATUS_BEHIND_WRITE: u64 = 1;
+const STATUS_ALONE: u64 = 2;
+const FIRST_WRITE: u64 = 3;
+/// The most further writes, and the longest time that a server may need for them if it handles one after another.
+const MAX_WRITES: u64 = 64;
+const MAX_BACKLOG: Duration = Duration::from_secs(4);
 /// The wait for an acknowledgement, besides twice the latency of a write.
 const WINDOW: Duration = Duration::from_millis(300);
 const SETTLING_TIME: Duration = Duration::from_millis(50);
