@@ -49,8 +49,8 @@ fn a_dead_shard_is_named_and_is_no_overload() {
 fn a_percentile_of_commands_that_were_given_up_says_so() {
     let ran = SimulatedRun::of_cluster(FOLLOWERS_DIE, &["machine=bank", "groups=2", "rate=200"]);
     ran.begins("Problems: No majority");
-    ran.says("Commands that got no response in time: ");
-    ran.says("includes commands that timed out");
+    ran.says("Commands that failed or got no response in time: ");
+    ran.says("includes commands that failed or timed out");
 }
 
 #[test]

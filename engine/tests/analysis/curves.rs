@@ -193,7 +193,7 @@ fn a_fault_that_costs_answers_at_every_rate_is_told_and_leaves_the_max_throughpu
     let (curve, answer) = (&document["curves"][0], document["answer"].to_string());
     assert!(curve["highest_rate"] == 56_000.0 && curve["limit"] == "cluster", "{curve}");
     assert!(
-        answer.contains("Commands that got no response in time")
+        answer.contains("Commands that failed or got no response in time")
             && answer.contains("max throughput was measured without faults"),
         "{answer}"
     );

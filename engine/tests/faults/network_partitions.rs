@@ -114,7 +114,7 @@ fn the_check_finds_an_acknowledged_write_that_a_split_lost() {
 #[ignore = "long"]
 fn a_client_waits_no_longer_than_its_limit() {
     let story = Story::checked("client-timeout", &VIRTUAL);
-    story.says("share of commands that neither timed out nor were rejected");
+    story.says("share of commands that did not fail, time out or get rejected");
     story.opens_with("Best: client_timeout=3s ");
     // Two fifths of the commands in 2 of 5 s wait for the end of the split, and others for an election.
     for (limit, limit_ns, shares) in [("100ms", 1e8, 0.72..0.86), ("1s", 1e9, 0.88..0.95), ("3s", 3e9, 1.0..1.1)] {

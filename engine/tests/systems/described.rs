@@ -344,8 +344,8 @@ fn emulated_links_delay_the_messages_between_members() {
     }
     for description in [LINES.to_owned(), http(STATUS), format!("{LINES}{DRIVER}")] {
         let line = &checked(&desk(&description, ""), &[], &["emulation=packets", "delay=10ms"])[0];
-        // The mock connects to a follower for each command, which takes two round trips with the echo.
-        assert!(number(line, "/response_ns/p50") >= 40e6, "{line}");
+        // Each command waits for a follower's echo.
+        assert!(number(line, "/response_ns/p50") >= 20e6, "{line}");
     }
 }
 

@@ -165,15 +165,36 @@ impl Conductor<'_> {
             longest = outage;
             Ok(Some(latest.min(plan.next_at(now))))
         })?;
-        // The commands of the outage need time to complete.
-        let catch_up = if longest.is_zero() { longest } else { MIN_CATCH_UP.max(longest / 4) };
-        let until = planned_end.max(self.cluster.now() + self.cluster.lead_ns() + catch_up.as_nanos() as u64);
+        if !longest.is_zero() {
+            self.await_backlog(MIN_CATCH_UP.max(longest / 4), latest, plan)?;
+        }
+        let until = planned_end.max(self.cluster.now() + self.cluster.lead_ns());
         if until < latest {
             begun.window.until = until;
             begun.give_up_at = until + drain_limit_ns(self.point);
             self.cluster.begin(*begun);
         }
         Ok(())
+    }
+
+    /// Waits at least for a time, and then while clearly more commands complete than are offered: they are those of an outage.
+    fn await_backlog(&mut self, at_least: Duration, latest: Nanos, plan: &mut FaultPlan) -> Result<(), DriveError> {
+        const SECOND_NS: u64 = 1_000_000_000;
+        let max_usual = self.point.load.arrival.rate().map_or(f64::INFINITY, |rate| rate + 3.0 * rate.sqrt());
+        let earliest = self.cluster.now() + at_least.as_nanos() as u64;
+        let (mut count_at, mut count) = (self.cluster.now() + SECOND_NS, self.cluster.successes());
+        self.wait(Phase::Measuring, &mut |cluster| {
+            let now = cluster.now();
+            plan.turn(now, cluster)?;
+            if now >= count_at {
+                let before = std::mem::replace(&mut count, cluster.successes());
+                count_at = now + SECOND_NS;
+                if now >= earliest && (count - before) as f64 <= max_usual {
+                    return Ok(None);
+                }
+            }
+            Ok((now < latest).then_some(count_at.min(latest).min(plan.next_at(now))))
+        })
     }
 
     /// Injects the faults until the window closes.

@@ -62,6 +62,11 @@ pub(crate) trait Cluster: FaultTarget {
         None
     }
 
+    /// Returns the number of commands that have succeeded, if the cluster may have [overtime](Self::max_overtime).
+    fn successes(&self) -> u64 {
+        0
+    }
+
     /// Returns the time at which an error has stopped the load, if the window up to then is still worth reporting.
     fn load_stopped_at(&self) -> Option<Nanos> {
         None

@@ -2,6 +2,7 @@
 //! client.
 
 use std::io::{self, ErrorKind};
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
@@ -413,6 +414,10 @@ impl Cluster for SystemCluster {
 
     fn outage(&self) -> Option<Duration> {
         self.downtime()
+    }
+
+    fn successes(&self) -> u64 {
+        self.service.successes.load(Ordering::Relaxed)
     }
 
     fn load_stopped_at(&self) -> Option<Nanos> {

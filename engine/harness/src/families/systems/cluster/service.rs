@@ -41,6 +41,8 @@ pub(super) struct Service {
     pub(super) recovery: Mutex<Recovery>,
     /// The time after which a request will get no response, if the system is known to lose some.
     pub(super) lost_after: OnceLock<Duration>,
+    /// The commands of all clients that have succeeded.
+    pub(super) successes: AtomicU64,
     /// The time in which members are asked often.
     hurry: Mutex<Range<Instant>>,
     hurried: Condvar,
@@ -86,6 +88,7 @@ impl Service {
             guard: Guard::new(point, info),
             recovery: Mutex::default(),
             lost_after: OnceLock::new(),
+            successes: AtomicU64::new(0),
             hurry: Mutex::new(Instant::now()..Instant::now()),
             hurried: Condvar::new(),
             is_closed: AtomicBool::new(false),

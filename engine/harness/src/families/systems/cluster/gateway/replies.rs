@@ -1,6 +1,7 @@
 //! Turns the replies of members into frames for the client, and into operations of the history.
 
 use std::io;
+use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use quorumbench_node::load::kv::Status;
@@ -101,6 +102,7 @@ impl Gateway {
 
     fn on_success(&mut self, request: &OpenRequest, reply: &SystemReply) {
         let now = self.clock.now();
+        self.service.successes.fetch_add(1, Ordering::Relaxed);
         let is_read = matches!(reply, SystemReply::Value(_));
         let took_ns = now.saturating_since(request.sent_at);
         let quickest_ns = &mut self.quickest_ns[usize::from(is_read)];

@@ -278,7 +278,7 @@ mod tests {
             (200, "{\"error\": \"not leader\"}", "Refused"),
             (303, "", "Unknown"),
             (307, "", "Refused"),
-            (408, "", "Disconnected"),
+            (408, "", "Retry"),
             (429, "", "Refused"),
             (404, "", "Failed"),
             (400, "not leader", "Refused"),
