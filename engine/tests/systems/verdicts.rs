@@ -106,10 +106,10 @@ fn slow_writes_are_no_overload(store: &Store) {
     assert!((96.0..160.0).contains(&in_flight) && number(&line, "/response_ns/p50") >= 2.5e9, "{line}");
 }
 
-/// A dropped SYN and `load.resend` each cost a second.
+/// A command that waited for `load.resend` would take a minute, or stay unanswered.
 fn no_command_waits_for_a_timeout(store: &Store) {
-    let line = store.passes(&["system-gate"]);
-    assert!(number(&line, "/response_ns/p90") < 1e9, "{line}");
+    let line = store.passes(&["system-gate", "--set", "resend=1m"]);
+    assert!(number(&line, "/response_ns/max") < 60e9, "{line}");
 }
 
 fn a_long_failover_is_measured_to_its_end(store: &Store) {
