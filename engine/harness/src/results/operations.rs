@@ -69,7 +69,7 @@ impl ByOperation {
         }
     }
 
-    /// Whether the load had any read that was answered.
+    /// Returns whether any read of the load was answered.
     pub(crate) fn has_reads(&self) -> bool {
         self.empty_reads.is_some()
     }

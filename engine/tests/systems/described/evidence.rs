@@ -1,4 +1,4 @@
-//! What a run tells and keeps about a described system, so that its verdict can be checked.
+//! The messages and logs with which a user can check the verdict on a described system.
 
 use std::fs;
 use std::os::unix::process::CommandExt as _;
@@ -27,7 +27,7 @@ fn a_server_that_faults_do_not_reach_gets_no_verdict() {
     let script = r#"start = ['sh', '-c', 'echo "$PWD $*" >"$0"; exec sleep 600', '{here}/requests',"#;
     let desk = desk(&LINES.replace("start = ['./mock',", script), "");
     assert!(Command::new("mkfifo").arg(desk.path("system/requests")).status().expect("it runs").success());
-    // It stands for a daemon that starts containers.
+    // This script stands for a daemon that starts containers.
     let daemon = r#"while read -r folder words; do (cd "$folder" && exec "$0" $words) & done <>"$1""#;
     let mut command = Command::new("sh");
     command.args(["-c", daemon]).arg(&*MOCK).arg(desk.path("system/requests")).process_group(0);

@@ -1,4 +1,4 @@
-//! What a run itself asks of a described system: its starts, its status requests, its retries and its values.
+//! The load that a run itself puts on a described system: starts, status requests, retries and values.
 
 use std::collections::BTreeSet;
 use std::fs;

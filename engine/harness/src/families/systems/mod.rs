@@ -31,7 +31,7 @@ pub use adapter::{
     SystemSettings,
 };
 pub use cluster::logs::{keep_all_logs, keep_logs_in};
-pub use cluster::trial::{TRIALS_FILE, needs_trial, run_trial, start_time};
+pub use cluster::trial::{TRIALS_FILE, run_trial, start_time};
 pub use cluster::{SharedClusters, keeper, try_hosts};
 pub use described::description::commands as described_commands;
 

@@ -371,7 +371,8 @@ pub(super) fn is_disconnect(error: &io::Error) -> bool {
 const SIZE_DELAY: Duration = Duration::from_millis(250);
 /// The pause between two questions to a member while a client waits. Each costs the member about as much as a read.
 const FAST_PAUSE: Duration = Duration::from_millis(10);
-/// That pause grows with the wait, so that a long failover is measured to half a percent without flooding the members.
+/// The ratio of an outage's length to the pause between two questions. A long failover is then measured to half a percent, without
+/// flooding the members.
 const OUTAGE_PER_PAUSE: u32 = 200;
 /// The number of keys of the trial and the warm-up.
 pub(super) const SCRATCH_KEYS: u64 = 200;

@@ -39,7 +39,7 @@ pub fn run_trial(point: &Point, run: Run, goes_on: &mut dyn FnMut() -> bool) -> 
 }
 
 /// Returns whether a point has a trial that has not run yet.
-pub fn needs_trial(point: &Point) -> bool {
+fn needs_trial(point: &Point) -> bool {
     point.cluster.protocol.is_system() && !point.is_attached() && cache::get(point).is_none()
 }
 

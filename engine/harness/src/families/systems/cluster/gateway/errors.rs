@@ -21,7 +21,7 @@ use crate::text::time_text;
 /// The commands of a client whose last request got an error.
 #[derive(Default)]
 pub(super) struct Retries {
-    /// Those that wait for the next status of the leader, which may show an election.
+    /// The commands that wait for the next status of the leader, which may show an election.
     undecided: VecDeque<FailedCommand>,
     /// The writes and the reads that wait to be sent again.
     held: [VecDeque<FailedCommand>; 2],

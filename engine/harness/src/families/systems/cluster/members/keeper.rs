@@ -43,11 +43,11 @@ pub(super) enum Request {
     Start,
     Kill,
     SetPaused(bool),
-    /// Whether it has a thread that is not stopped: `bool`.
+    /// Returns whether the member has a thread that is not stopped: `bool`.
     HasRunningThread,
     /// The member's CPU time and memory: `MemberUsage`.
     Usage,
-    /// Its output: `Vec<u8>`.
+    /// Returns the member's output: `Vec<u8>`.
     Log,
 }
 

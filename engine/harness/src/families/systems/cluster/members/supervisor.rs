@@ -159,7 +159,7 @@ fn cpu_ticks(stat: &str) -> u64 {
     stat_fields(stat).skip(11).take(4).filter_map(|ticks| ticks.parse::<u64>().ok()).sum()
 }
 
-/// It must fit into one message of a keeper.
+/// The most that is kept of a member's output. A log must fit into one message of a keeper.
 const MAX_LOG_BYTES: u64 = 8 << 20;
 
 #[cfg(test)]
