@@ -7,7 +7,8 @@ use std::path::Path;
 use crate::registry;
 use crate::sorting::SharedSort;
 use crate::spec::{
-    ArrivalName, Emulation, MachineName, ProtocolName, Spec, SpecError, TRANSPORTS, nearest, question, read_text,
+    ArrivalName, BundledSystem, Emulation, MachineName, ProtocolName, Spec, SpecError, TRANSPORTS, nearest, question,
+    read_text,
 };
 use crate::text::files::is_absent;
 
@@ -78,7 +79,7 @@ pub fn text(name: &Path) -> Result<&'static str, String> {
 }
 
 /// Returns the bundled config to use instead of a file that does not exist.
-fn substitute(path: &Path) -> Option<&'static BundledConfig> {
+pub fn substitute(path: &Path) -> Option<&'static BundledConfig> {
     // Pipes count as files: a shell's `<(...)` is one.
     let is_file = path.exists() && !path.is_dir();
     // A folder that may not be looked into may have the file. A mere name works from anywhere.
@@ -148,8 +149,10 @@ const MOST_USED: [&str; 10] = [
 pub fn overview() -> String {
     let configs = MOST_USED.iter().filter_map(|name| BundledConfig::named(Path::new(name)));
     let section = config_section("Bundled configs to start with, and their times on two cores", configs);
+    let systems = BundledSystem::names("and");
     format!(
         "{section}`quorumbench run NAME` runs a config, and `quorumbench list NAME` prints it.\n\
+         The bundled systems are {systems}: `run system-failover --system NAME` measures one, and `list NAME --copy FOLDER` copies it.\n\
          `quorumbench list all` has all {} by subject, with gossip, CRDTs and transactions, and the protocols and transports.\n\
          There are also `list keys`, `list metrics` and `list warnings`. `list WORD` searches them all.",
         CONFIGS.len()
@@ -163,6 +166,8 @@ pub fn list() -> String {
         text += &config_section(&format!("{subject}:"), configs.iter());
     }
     let mut section = |title: &str, entries: &[(&str, &str)]| text += &two_columns(title, entries);
+    let systems: Vec<_> = BundledSystem::ALL.iter().map(|system| (system.name, system.summary())).collect();
+    section("Bundled systems (--system), whose servers you install", &systems);
     let is_floor = |protocol: &&ProtocolName| protocol.is_floor();
     let of =
         |protocols: Vec<&ProtocolName>| protocols.iter().map(|each| (each.name(), each.purpose())).collect::<Vec<_>>();

@@ -236,7 +236,7 @@ impl FaultName {
             Self::Pause => fault(Pause, Verb("was paused"), |_| FaultKind::Pause).hits_clients().on_systems(Directly),
             Self::Partition => fault(Isolation, Verb("was cut off"), |_| FaultKind::Partition).on_systems(ByPackets),
             Self::SlowDisk => fault(Slowdown, OfPart("disk", "was slowed"), |set| FaultKind::SlowDisk { extra: set.extra })
-                .needs(&[Extra]).needs_disk(),
+                .needs(&[Extra]).needs_disk().on_systems(Directly),
             Self::SlowLink => fault(Slowdown, OfPart("link", "was slowed"), |set| FaultKind::SlowLink { extra: set.extra })
                 .needs(&[Extra]).on_systems(ByPackets),
             Self::Slow => fault(Slowdown, Verb("was slowed"), |set| FaultKind::Slow { factor: set.factor as u32 })
@@ -333,7 +333,7 @@ pub(crate) struct FaultValues {
 /// The means by which a fault reaches the members of a system, such as etcd.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum OnSystems {
-    /// By a signal or a request.
+    /// By a signal, a request, or a filter on its system calls.
     Directly,
     /// Only if the run forwards the members' packets.
     ByPackets,

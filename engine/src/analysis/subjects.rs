@@ -64,9 +64,10 @@ impl<'a> Subject<'a> {
             _ => String::new(),
         };
         format!(
-            "{} {members} of {system}, started {place}{arguments}.{}{}",
+            "{} {members} of {system}, started {place}{arguments}.{}{}{}",
             joined(&sizes, "or"),
             self.own_settings_sentence(),
+            self.untested_sentence(),
             self.driver_sentence()
         )
     }
@@ -80,11 +81,18 @@ impl<'a> Subject<'a> {
         if parts.is_empty() { String::new() } else { format!(" It has {}.", joined(&parts, "and")) }
     }
 
-    /// Returns the CPU time of the driver at the point where it was busiest; empty without a driver.
+    fn untested_sentence(&self) -> String {
+        let why = self.lines.iter().find_map(|line| line["described"]["untested_sync"].as_str());
+        why.map(|why| format!(" Its syncs were not tested, because {why}.")).unwrap_or_default()
+    }
+
+    /// Returns the CPU time of the drivers at the point where they were busiest; empty without a driver.
     fn driver_sentence(&self) -> String {
         let cores = |line: &&Json| Some(line["described"]["driver_cpu_ns"].as_f64()? / line["window_ns"].as_f64()?);
         let most = self.lines.iter().filter_map(cores).reduce(f64::max);
-        most.map(|cores| format!(" Its driver used up to {} of a core.", percent_text(cores))).unwrap_or_default()
+        let has_several = self.lines.iter().any(|line| line["axes"]["clients"].as_u64() > Some(1));
+        let drivers = if has_several { "drivers together" } else { "driver" };
+        most.map(|cores| format!(" Its {drivers} used up to {} of a core.", percent_text(cores))).unwrap_or_default()
     }
 
     /// Returns the text of its description; `None` unless `--system` has added it.
@@ -97,9 +105,11 @@ impl<'a> Subject<'a> {
     }
 }
 
-/// Returns true if a described system acknowledged a write without its followers, in the trial of any of these lines.
-pub(super) fn is_unreplicated<'a>(lines: impl IntoIterator<Item = &'a Json>) -> bool {
-    lines.into_iter().any(|line| PointWarning::text_in(line, "unreplicated").is_some())
+/// Returns true if a described system acknowledged a write without its followers, or without a sync, in the trial of any of these lines.
+pub(super) fn acknowledges_early<'a>(lines: impl IntoIterator<Item = &'a Json>) -> bool {
+    let has_warning =
+        |line| ["unreplicated", "unsynced"].iter().any(|code| PointWarning::text_in(line, code).is_some());
+    lines.into_iter().any(has_warning)
 }
 
 /// Returns a sentence for each system that a run has measured.

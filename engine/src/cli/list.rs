@@ -1,30 +1,33 @@
 //! Command `quorumbench list`: what there is to measure, and the references of keys and figures.
 
 use std::fmt::Write as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
 use quorumbench_harness::bundled::{self, BundledConfig};
 use quorumbench_harness::diagnosis::doubts::{reference as warnings, warning_kinds};
 use quorumbench_harness::figures::{self, Figure};
-use quorumbench_harness::spec::{keys::reference, question};
+use quorumbench_harness::spec::{BundledSystem, keys::reference, question};
 use quorumbench_harness::text::console::{CommandError, print};
-use quorumbench_harness::text::program;
 use quorumbench_harness::text::terminal::{width, wrap};
+use quorumbench_harness::text::{program, shell_word};
 
 use crate::run::systems::SystemArgs;
 
-/// Lists the bundled configs, protocols, keys, metrics and warnings.
+/// Lists the bundled configs and systems, protocols, keys, metrics and warnings.
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub(super) struct ListArgs {
-    /// Prints this bundled config instead; `all`, `keys`, `metrics` and `warnings` list those, and TABLE.KEY or a warning's code
+    /// Prints this bundled config or system instead; `all`, `keys`, `metrics` and `warnings` list those, and TABLE.KEY or a warning's code
     /// explains one. Any other word is looked for in all descriptions
     #[arg(value_name = "CONFIG")]
     config: Option<PathBuf>,
     /// Prints `keys`, `metrics` or `warnings` as a page, with all details
     #[arg(long, requires = "config")]
     markdown: bool,
+    /// Writes the bundled system that CONFIG names into this folder, with its driver, so that you can change it
+    #[arg(long, value_name = "FOLDER", requires = "config", conflicts_with = "markdown")]
+    copy: Option<PathBuf>,
     #[command(flatten)]
     systems: SystemArgs,
 }
@@ -38,6 +41,7 @@ Examples:
   quorumbench list keys                     what a config can set
   quorumbench list load.rate                one key, with its default and unit
   quorumbench list zones                    search for a word
+  quorumbench list postgres --copy pg       a bundled system, to be changed
   quorumbench list quickstart > mine.toml   a config to begin with
 
 Change it, and `quorumbench run mine.toml`.";
@@ -46,8 +50,14 @@ impl ListArgs {
     pub(super) fn execute(mut self) -> Result<u8, CommandError> {
         self.systems.register()?;
         let Some(path) = &self.config else { return Ok(print_list(&bundled::overview())) };
+        if let Some(folder) = &self.copy {
+            return copy(path, folder);
+        }
         let is_file =
             path.extension().is_some_and(|extension| extension == "toml") || BundledConfig::named(path).is_some();
+        if let Some(system) = BundledSystem::named(path).filter(|_| !self.markdown) {
+            return Ok(print(system.text));
+        }
         match (&*path.to_string_lossy(), self.markdown) {
             ("warnings", true) => Ok(print(&warnings::page())),
             ("figures" | "metrics", true) => Ok(print(&figures::page())),
@@ -71,6 +81,14 @@ impl ListArgs {
     }
 }
 
+/// Copies a bundled system, and prints the command that runs the copy.
+fn copy(name: &Path, folder: &Path) -> Result<u8, CommandError> {
+    let system = BundledSystem::named(name)
+        .ok_or_else(|| CommandError::usage(format!("--copy takes a bundled system: {}", BundledSystem::names("or"))))?;
+    let path = shell_word(&system.copy_to(folder).map_err(CommandError::failed)?.display().to_string());
+    Ok(print(&program::renamed(&format!("Change {path}, and then: quorumbench run system-failover --system {path}\n"))))
+}
+
 /// Lists the configs, keys, metrics and warnings whose names or descriptions have a word; `None` if none has.
 fn search(word: &str) -> Option<String> {
     let wanted = stems(word);
@@ -89,9 +107,11 @@ fn search(word: &str) -> Option<String> {
     let metrics = Figure::all().map(|figure| (figure.label().to_owned(), figure.definition));
     let warnings = warning_kinds().filter(|kind| warnings::explanation(kind.code).is_some());
     let warnings = warnings.map(|kind| (kind.code.to_owned(), kind.meaning));
+    let systems = BundledSystem::ALL.iter().map(|system| (system.name.to_owned(), system.summary()));
     let is_described = |(name, text): &(String, &str)| is_found(name) || is_found(text);
     let sections = [
         ("Bundled configs", configs),
+        ("Bundled systems", systems.filter(is_described).collect()),
         ("Keys", keys.collect()),
         ("Metrics", metrics.filter(is_described).collect()),
         ("Warnings", warnings.filter(is_described).collect()),

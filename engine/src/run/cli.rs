@@ -185,6 +185,7 @@ impl RunArgs {
         if let Some(conflict) = self.conflict(&specs) {
             return Err(CommandError::usage(conflict));
         }
+        specs.iter().try_for_each(|spec| systems::check_needs(&spec.points())).map_err(CommandError::usage)?;
         specs.iter().try_for_each(|spec| try_out(&spec.points())).map_err(CommandError::usage)?;
         cluster::set_program(THIS_PROGRAM);
         if self.keep_logs {

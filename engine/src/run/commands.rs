@@ -118,7 +118,7 @@ pub(super) fn store(mut job: Job<'_>, mut examined: Examined) -> Result<(), RunE
         return Err(RunError::Interrupted);
     }
     let mut result = evaluate(&mut job, &mut examined)?;
-    let Examined { measured, parts, found: Findings { violation, .. }, .. } = examined;
+    let Examined { measured, parts, found: Findings { violation, is_known_unsafe, .. }, .. } = examined;
     let limit = Bottleneck::find(job.point, &measured, &result, job.references.disk_under(job.point)?.as_ref());
     let limit = limit.filter(|_| !result.is_warned(LIVELOCK));
     let connections = Connections::of(&measured.connections);
@@ -142,8 +142,12 @@ pub(super) fn store(mut job: Job<'_>, mut examined: Examined) -> Result<(), RunE
     let line = PointLine { record: &result, parts };
     job.dir.append_point(job.finished.count(), &line, job.label, &outcome.recording, outcome.window_closed)?;
     job.add_finished(&result);
-    match (violation, failure) {
-        (Some(breach), _) => Err(RunError::Unsafe { label: job.label.into(), breach: Box::new(breach) }),
+    match (violation.map(|breach| RunError::Unsafe { label: job.label.into(), breach: Box::new(breach) }), failure) {
+        (Some(error), _) if is_known_unsafe => {
+            job.finished.failure = Some(error);
+            Ok(())
+        }
+        (Some(error), _) => Err(error),
         (None, Some(error)) => Err(RunError::of_point(job.label, error)),
         (None, None) => Ok(()),
     }
@@ -250,6 +254,7 @@ fn examine(
         sum.warnings.extend(findings.warnings);
         sum.checked_commands = sum.checked_commands.or(findings.checked_commands);
         sum.excuses |= findings.excuses;
+        sum.is_known_unsafe |= findings.is_known_unsafe;
         sum.violation = sum.violation.or(findings.violation);
         sum.lost.extend(findings.lost);
     }

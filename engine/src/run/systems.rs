@@ -9,7 +9,7 @@ use quorumbench_harness::runner::finished::RunError;
 use quorumbench_harness::runner::job::Experiment;
 use quorumbench_harness::runner::observer::Observer;
 use quorumbench_harness::spec::{DescriptionFile, ProtocolName, Spec, names_protocol};
-use quorumbench_harness::text::console::CommandError;
+use quorumbench_harness::text::console::{CommandError, note};
 use quorumbench_harness::text::shell_word;
 use quorumbench_harness::{bundled, systems};
 
@@ -19,8 +19,8 @@ use super::sweep::with_logs;
 /// Option `--system`.
 #[derive(Debug, Args)]
 pub(crate) struct SystemArgs {
-    /// Adds the system that this TOML file describes, whose commands a run executes. It replaces the protocols of a config
-    /// that does not name it. May be given several times
+    /// Adds the system that this TOML file describes, whose commands a run executes; or a bundled one: postgres, mongodb, valkey
+    /// or consul. It replaces the protocols of a config that does not name it. May be given several times
     #[arg(long, value_name = "FILE")]
     system: Vec<PathBuf>,
     /// The systems by their names, once they are registered.
@@ -33,6 +33,14 @@ impl SystemArgs {
     pub(crate) fn register(&mut self) -> Result<(), CommandError> {
         for path in &self.system {
             let file = DescriptionFile::read(path).map_err(CommandError::usage)?;
+            let copy = path.join(&file.path).with_extension("toml");
+            if file.bundled().is_some() && copy.is_file() {
+                note(&format!(
+                    "note: this is the bundled {}; for your copy, use --system {}",
+                    path.display(),
+                    copy.display()
+                ));
+            }
             self.files.push((file.register().map_err(CommandError::usage)?.into(), file));
         }
         Ok(())
@@ -61,9 +69,13 @@ impl SystemArgs {
         Ok(paths)
     }
 
-    /// Makes the systems the protocols of a config that names none of them. The overrides come later, and so take precedence.
+    /// Makes the systems the protocols of a config that names none of them, and adds their own overrides. The user's come later, and so take precedence.
     pub(crate) fn and(&self, config: &Path, mut overrides: Vec<String>) -> Vec<String> {
         let names: Vec<&str> = self.files.iter().map(|(name, _)| name.as_str()).collect();
+        if let Some(bundled) = bundled::substitute(config) {
+            let own = names.iter().flat_map(|name| systems::described_overrides(name, bundled.name()));
+            overrides.splice(..0, own.cloned());
+        }
         if !names.is_empty() && !bundled::read(config).is_ok_and(|text| names_protocol(&text, &names)) {
             overrides.insert(0, format!("cluster.protocol={names:?}"));
         }

@@ -13,6 +13,7 @@ use quorumbench_harness::results::{self, StoreError};
 use quorumbench_harness::sorting::InsertAll;
 use quorumbench_harness::spec::keys::{NODES, TRANSPORT};
 use quorumbench_harness::spec::{Point, Spec, Value, protocols_with_trials};
+use quorumbench_harness::systems::check_needs;
 use quorumbench_harness::text::console::{CommandError, exit, note, print, say, stop_on_signals, typed};
 use quorumbench_harness::text::files::MAX_RECORD;
 use quorumbench_harness::text::{program, shortened};
@@ -150,6 +151,7 @@ impl TuneArgs {
         if let (_, Some(left_out)) = self.hosts.fitting(spec.clone()).map_err(CommandError::usage)? {
             return Err(CommandError::usage(left_out));
         }
+        check_needs(&spec.points()).map_err(CommandError::usage)?;
         try_out(&spec.points()).map_err(CommandError::usage)?;
         // Child processes run this very program, even if its file has been replaced since.
         cluster::set_program("/proc/self/exe");

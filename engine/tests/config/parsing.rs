@@ -437,6 +437,7 @@ fn bundled_configs_are_valid_and_ask_a_question() {
         ("split-brain", 3, 63_600),
         ("system-curve", 1, 3_000),
         ("system-failover", 1, 93_000),
+        ("system-faults", 3, 103_500),
         ("system-gate", 1, 25_000),
         ("systems", 12, 309_600),
         ("tcp-or-quic", 24, 136_800),

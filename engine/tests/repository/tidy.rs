@@ -10,7 +10,9 @@ use support::repository::{code_of, is_rust, root, sources, tracked};
 
 const MAX_LINES: usize = 600;
 /// The files that may contain `unsafe` code, because they call the kernel or the allocator directly.
-const KERNEL: [&str; 9] = [
+const KERNEL: [&str; 11] = [
+    "engine/harness/src/process/seccomp.rs",
+    "engine/harness/src/process/segments.rs",
     "engine/src/run/allocator.rs",
     "engine/tests/systems/described/mock_store.rs",
     "transports/src/quic/receive.rs",

@@ -16,8 +16,11 @@ use crate::support::servers::are_installed;
 use crate::support::story::number;
 use crate::support::{manifest, packets_work, set_arguments};
 
+mod containers;
+mod disks;
 mod evidence;
 mod footprint;
+mod formation;
 #[expect(dead_code, reason = "it is a program of its own, and a module only for the lints")]
 mod mock_store;
 
@@ -87,7 +90,9 @@ fn checked(desk: &Desk, options: &[&str], set: &[&str]) -> Vec<Json> {
 
 fn trial_warnings(line: &Json) -> Vec<&str> {
     let codes = line["warnings"].as_array().expect("a list").iter().filter_map(|text| text.as_str()?.split(':').next());
-    codes.filter(|code| ["unreplicated", "local_reads", "serial_server", "no_keep_alive"].contains(code)).collect()
+    codes
+        .filter(|code| ["unreplicated", "unsynced", "local_reads", "serial_server", "no_keep_alive"].contains(code))
+        .collect()
 }
 
 /// Returns the processes that run in the folder of a test, or below it.
@@ -137,7 +142,7 @@ fn an_honest_store_survives_a_failover_without_a_warning_over_each_wire_protocol
 fn the_trial_names_each_way_in_which_a_store_cuts_corners() {
     let desk = desk(LINES, "cluster = { election_timeout = '100ms', heartbeat = '10ms' }");
     let lines = checked(&desk, &[], &["flaw=unreplicated,sometimes-alone,local-reads,serial"]);
-    assert!(desk.run(&["export", "results", "--format", "csv"]).err.contains("before replicating them"));
+    assert!(desk.run(&["export", "results", "--format", "csv"]).err.contains("before replicating or syncing them"));
     for (flaw, warning) in [
         ("unreplicated", "unreplicated"),
         ("sometimes-alone", "unreplicated"),

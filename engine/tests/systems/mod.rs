@@ -1,5 +1,6 @@
 //! Whole services: etcd, `ZooKeeper` and described systems.
 
+mod bundled;
 mod deployed;
 pub(crate) mod described;
 mod described_gate;

@@ -24,6 +24,7 @@ struct Row {
 const BROKEN: &[Row] = &[
     Row { switches: "steady.unreplicated", usual: ("http", 3), test: |store| drop(store.fails_gate("unreplicated", &[])) },
     Row { switches: "steady.minority", usual: ("lines", 5), test: |store| drop(store.fails_gate("unreplicated", &[])) },
+    Row { switches: "steady.never-syncs", usual: ("lines", 3), test: |store| drop(store.fails_gate("unsynced", &[])) },
     Row { switches: "steady.forgets", usual: ("lines", 3), test: |store| store.fails_check("has lost", &[]) },
     Row { switches: "steady.forgets", usual: ("http", 3), test: |store| store.fails_check("lost", &["keys=uniform:50"]) },
     Row { switches: "steady.stale-leader", usual: ("http", 5), test: |store| store.fails_check("stale read", &[]) },
@@ -37,6 +38,7 @@ const HONEST: &[Row] = &[
     Row { switches: "steady.workers", usual: ("lines", 5), test: |store| drop(store.fails_over()) },
     Row { switches: "steady.supervised", usual: ("http", 3), test: |store| drop(store.fails_over()) },
     Row { switches: "steady.late-votes", usual: ("http", 3), test: |store| drop(store.fails_over()) },
+    Row { switches: "steady.dsync", usual: ("http", 3), test: syncs_that_the_run_cannot_see_are_not_tested },
     Row { switches: "steady.cold", usual: ("lines", 3), test: the_slow_start_is_not_measured },
     Row { switches: "very-slow", usual: ("http", 3), test: slow_writes_are_no_overload },
     Row { switches: "steady.short-backlog", usual: ("http", 3), test: no_command_waits_for_a_timeout },
@@ -45,8 +47,9 @@ const HONEST: &[Row] = &[
 ];
 
 /// Warnings that accuse a store.
-const ALARMS: [&str; 9] = [
+const ALARMS: [&str; 10] = [
     "unreplicated",
+    "unsynced",
     "local_reads",
     "server_errors",
     "empty_reads",
@@ -94,6 +97,11 @@ fn lost_writes_are_errors_and_no_outage(store: &Store) {
     assert!(line["other_outage"]["lasted"] != true && !codes(&line).contains(&"overloaded"), "{line}");
 }
 
+fn syncs_that_the_run_cannot_see_are_not_tested(store: &Store) {
+    let line = store.passes(&["system-gate"]);
+    assert!(line["described"]["untested_sync"].as_str().is_some_and(|why| why.contains("O_DSYNC")), "{line}");
+}
+
 fn the_slow_start_is_not_measured(store: &Store) {
     let line = store.passes(&["system-gate"]);
     assert!(number(&line, "/system/warm_up/requests") > 1500.0, "{line}");
@@ -131,10 +139,12 @@ impl Store {
         let desk = Desk::new("");
         symlink(&*MOCK, desk.path("mock")).expect("a link");
         let http = if wire == "http" { format!("{HTTP}{STATUS}") } else { String::new() };
-        for (file, switches) in [("base.toml", "steady"), ("new.toml", switches)] {
+        let (durability, honest) =
+            if switches.contains("sync") { ("fsync", "steady.syncs") } else { ("page-cache", "steady") };
+        for (file, switches) in [("base.toml", honest), ("new.toml", switches)] {
             let start = format!("['./mock', '{wire}', '{switches}', '{{client}}', '{{peer}}', '{{peers}}']");
             let rest = "lists.peers = '{peer}'\nenv.TALLY = '{here}/tally'";
-            let text = format!("name = 'kv'\ndurability = 'page-cache'\nstart = {start}\n{rest}\n{http}");
+            let text = format!("name = 'kv'\ndurability = '{durability}'\nstart = {start}\n{rest}\n{http}");
             fs::write(desk.path(file), text).expect("written");
         }
         Self { desk, members }

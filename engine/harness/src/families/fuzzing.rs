@@ -8,7 +8,7 @@ use super::editing;
 use super::systems::described;
 use crate::cluster::feed_replica;
 use crate::families::systems::adapter::{System as _, SystemSession, SystemSettings};
-use crate::families::systems::described::description::sample_settings;
+use crate::families::systems::described::commands::sample_settings;
 use crate::registry;
 use crate::spec::{DescriptionFile, Point, Spec};
 

@@ -21,7 +21,6 @@ use crate::process::error::DriveError;
 use crate::spec::keys::SEND_BUFFER;
 use crate::spec::{Emulation, Mover, Point};
 
-mod descriptors;
 mod mesh;
 mod mover;
 mod moving;

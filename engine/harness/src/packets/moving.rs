@@ -13,9 +13,10 @@ use quorumbench_transports::tun::{Namespace, Tun};
 
 use super::mover::{LinkFault, LinkLoss};
 use super::process::{self, Assignment, MoverReport, ToMover};
-use super::{Effort, LinkCounts, LinkLine, PacketsReport, descriptors, failed, mover};
+use super::{Effort, LinkCounts, LinkLine, PacketsReport, failed, mover};
 use crate::process::channel::{Inlet, Outlet};
 use crate::process::child;
+use crate::process::descriptors;
 use crate::process::error::DriveError;
 use crate::spec::{Mover, Point};
 use crate::threading::spawn_named;

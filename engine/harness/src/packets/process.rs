@@ -14,10 +14,13 @@ use rustix::thread::set_current_timer_slack;
 use serde::{Deserialize, Serialize};
 
 use super::mover::{LinkFault, LinkLoss, Mover};
-use super::{LinkCounts, descriptors};
+use quorumbench_transports::tun::Tun;
+
+use super::LinkCounts;
 use crate::host::thread_cpu_ns;
 use crate::process::channel::{Inlet, Outlet};
 use crate::process::child::{self, ChildError};
+use crate::process::descriptors;
 use crate::spec::{DescriptionFile, Emulation, Point, Wait};
 use crate::text::console::{exit, note};
 use crate::threading::spawn_named;
@@ -69,7 +72,7 @@ pub fn mover() -> Result<(), ChildError> {
     let setting = ["network.emulation", Emulation::Packets.name()];
     let by_hand = || ChildError::ByHand { subcommand: SUBCOMMAND, setting };
     let stream = child::parent()?.ok_or_else(by_hand)?;
-    let devices = descriptors::receive(&stream)?;
+    let devices: Vec<Tun> = descriptors::receive(&stream)?.into_iter().map(Tun::from).collect();
     let outlet = Outlet::new(stream.try_clone()?);
     let mut inlet = Inlet::new(stream);
     let Ok(Some(description)) = inlet.receive::<Option<DescriptionFile>>() else { return Err(by_hand()) };

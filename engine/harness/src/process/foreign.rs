@@ -1,113 +1,252 @@
 //! Processes of other programs, which end with the run and leave no files, even if the run is killed.
 //!
 //! A member starts as `quorumbench member`, which asks the kernel to kill it with the run, and then becomes the other program. A
-//! further child, the sweeper, outlives the run to kill what these have started, and to remove their folder.
+//! further child, the sweeper, outlives the run to kill what these have started, and to remove their folder and their containers.
 
 use std::ffi::OsString;
 use std::fs::{self, File};
 use std::hash::{BuildHasher as _, RandomState};
-use std::io::{self, Read as _, Write as _};
+use std::io;
 use std::ops::Range;
-use std::os::unix::ffi::OsStringExt as _;
+use std::os::fd::OwnedFd;
 use std::os::unix::fs::PermissionsExt as _;
+use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, getppid, set_parent_process_death_signal};
 use serde::{Deserialize, Serialize};
 
 use super::channel::{Inlet, Outlet};
 use super::child::{self, ChildError};
+use super::container::{Container, Engine, Image};
+use super::error::ending;
+use super::syncs::SyncDelay;
 use super::tree::ProcessTree;
+use super::user::User;
 use crate::text::console::note;
+
+/// The commands of a program, each with its arguments, and their surroundings.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Launch {
+    pub(crate) command: Vec<OsString>,
+    /// Commands that must first succeed, one after another.
+    pub(crate) before: Vec<Vec<OsString>>,
+    /// A command that runs beside the main one.
+    pub(crate) sidecar: Option<Vec<OsString>>,
+    /// Changes to the environment; `None` removes a variable.
+    pub(crate) variables: Vec<(OsString, Option<OsString>)>,
+    /// `None` for the user of the run.
+    pub(crate) user: Option<User>,
+    pub(crate) image: Option<Image>,
+    /// A folder that a container can read, besides its own.
+    pub(crate) read_only_folder: Option<PathBuf>,
+    pub(crate) has_sync_delay: bool,
+}
+
+/// A program that was started.
+#[derive(Debug)]
+pub(crate) struct Started {
+    /// The program itself, or the engine's client that waits for its container.
+    pub(crate) child: Child,
+    pub(crate) tree: ProcessTree,
+    pub(crate) sync_delay: Option<SyncDelay>,
+    pub(crate) is_container: bool,
+}
 
 /// The run's handle on its sweeper. Dropping it removes the folder.
 #[derive(Debug)]
 pub(crate) struct Sweeper {
-    folder: PathBuf,
-    /// A mark for each program.
-    marks: Range<u64>,
+    leftovers: Leftovers,
+    /// The number of containers so far.
+    containers: u64,
     process: Child,
     /// The sweeper begins its work when this closes.
-    _outlet: Outlet,
+    outlet: Outlet,
 }
 
 /// The message to the sweeper.
 #[derive(Debug, Serialize, Deserialize)]
 struct Leftovers {
-    folder: Vec<u8>,
+    folder: OsString,
+    /// A mark for each program. The one after these is that of the engine's processes.
     marks: Range<u64>,
+    engine: Option<Engine>,
+}
+
+/// The message to `quorumbench member`, with its work before it becomes the program.
+#[derive(Debug, Serialize, Deserialize)]
+struct Preparation {
+    before: Vec<Vec<OsString>>,
+    sidecar: Option<Vec<OsString>>,
+    user: Option<User>,
+    has_sync_delay: bool,
+    /// True for the client of an engine, which leaves a half-made container behind if it is killed.
+    outlives_run: bool,
+}
+
+impl Launch {
+    pub(crate) fn of(command: &Command) -> Self {
+        let variables = command.get_envs().map(|(name, value)| (name.into(), value.map(OsString::from)));
+        Self {
+            command: [command.get_program()].into_iter().chain(command.get_args()).map(OsString::from).collect(),
+            variables: variables.collect(),
+            ..Self::default()
+        }
+    }
 }
 
 impl Sweeper {
     /// Starts a sweeper for so many programs, and creates its folder.
     pub(crate) fn start(folder: &Path, programs: usize) -> io::Result<Self> {
-        let folder = std::path::absolute(folder)?;
+        let folder = std::path::absolute(folder)?.into();
         // Signals to the run's process group or name must miss the sweeper.
         let (process, stream) =
             child::start_as(Command::new(child::program()?).arg0(SWEEPER).process_group(0), SWEEPER)?;
         let first_mark = MIN_MARK | RandomState::new().hash_one(()) >> 3;
-        let marks = first_mark..first_mark + programs as u64;
-        let outlet = Outlet::new(stream);
-        let sent = outlet.send(&Leftovers { folder: folder.clone().into_os_string().into_vec(), marks: marks.clone() });
-        let sweeper = Self { folder, marks, process, _outlet: outlet };
-        sent?;
-        fs::create_dir_all(&sweeper.folder)?;
+        let leftovers = Leftovers { folder, marks: first_mark..first_mark + programs as u64, engine: None };
+        let sweeper = Self { leftovers, containers: 0, process, outlet: Outlet::new(stream) };
+        sweeper.outlet.send(&sweeper.leftovers)?;
+        fs::create_dir_all(sweeper.folder())?;
         Ok(sweeper)
     }
 
-    pub(crate) fn folder(&self) -> &Path {
-        &self.folder
+    /// Starts the program with this index in a folder and in a process group of its own, with its output in `log`. The calling thread
+    /// must outlive it.
+    pub(crate) fn launch(&mut self, index: usize, launch: &Launch, folder: &Path, log: &Path) -> io::Result<Started> {
+        let mark = self.leftovers.marks.start + index as u64;
+        let is_container = launch.image.is_some();
+        let Launch { command, before, sidecar, variables, user, has_sync_delay, .. } = match &launch.image {
+            Some(image) => self.in_containers(launch, image, folder, mark)?,
+            None => launch.clone(),
+        };
+        let log = File::options().create(true).append(true).open(log)?;
+        let (ours, theirs) = UnixStream::pair()?;
+        let mut member = Command::new(std::path::absolute(child::program()?)?);
+        member.args([MEMBER, &std::process::id().to_string(), "--"]).args(command);
+        for (name, value) in variables {
+            match value {
+                Some(value) => member.env(name, value),
+                None => member.env_remove(name),
+            };
+        }
+        member.current_dir(folder).process_group(0).stdin(OwnedFd::from(theirs)).stdout(log.try_clone()?).stderr(log);
+        let child = member.spawn()?;
+        // The command has the child's end of the socket, which must close with the child.
+        drop(member);
+        // The child waits for the message. Processes that it started earlier would lack the mark.
+        let tree = if is_container {
+            ProcessTree::mark(&child, self.leftovers.marks.end);
+            ProcessTree::after(&child, mark)
+        } else {
+            ProcessTree::mark(&child, mark)
+        };
+        let preparation = Preparation { before, sidecar, user, has_sync_delay, outlives_run: is_container };
+        // The next check finds a child that has ended already.
+        let _ = Outlet::new(ours.try_clone()?).send_in_pieces(&preparation);
+        let sync_delay = has_sync_delay.then(|| SyncDelay::start(ours)).transpose()?;
+        Ok(Started { child, tree, sync_delay, is_container })
     }
 
-    /// Marks the program with this index, and lets it run. Children that it had started earlier would lack the mark.
-    pub(crate) fn release(&self, index: usize, member: &mut Child) -> ProcessTree {
-        let tree = ProcessTree::mark(member, self.marks.start + index as u64);
-        if let Some(mut input) = member.stdin.take() {
-            // The next check finds a member that has ended already.
-            let _ = input.write_all(&[0]);
-        }
-        tree
+    pub(crate) fn folder(&self) -> &Path {
+        Path::new(&self.leftovers.folder)
+    }
+
+    /// Replaces each command by one that runs it in a container.
+    fn in_containers(&mut self, launch: &Launch, image: &Image, folder: &Path, mark: u64) -> io::Result<Launch> {
+        self.leftovers.engine = Some(image.engine.clone());
+        self.outlet.send(&self.leftovers)?;
+        let container = Container {
+            image,
+            user: launch.user.unwrap_or_else(User::current),
+            folder,
+            read_only_folder: launch.read_only_folder.as_deref(),
+            variables: &launch.variables,
+            mark,
+            owner: self.leftovers.marks.start,
+        };
+        let mut wrap = |command: &Vec<OsString>| {
+            self.containers += 1;
+            container.wrap(command, self.containers)
+        };
+        Ok(Launch {
+            before: launch.before.iter().map(&mut wrap).collect(),
+            sidecar: launch.sidecar.as_ref().map(&mut wrap),
+            command: wrap(&launch.command),
+            has_sync_delay: launch.has_sync_delay,
+            ..Launch::default()
+        })
     }
 }
 
 impl Drop for Sweeper {
     fn drop(&mut self) {
-        ProcessTree::with_marks(self.marks.clone()).kill();
-        remove(&self.folder);
+        self.leftovers.clear();
         let _ = self.process.kill();
         let _ = self.process.wait();
     }
 }
 
-/// Starts a command in a folder and in a process group of its own, with its output in `log`. The calling thread must outlive it.
-/// It waits for [`Sweeper::release`].
-pub(crate) fn start(command: &Command, folder: &Path, log: &Path) -> io::Result<Child> {
-    let log = File::options().create(true).append(true).open(log)?;
-    let mut member = Command::new(std::path::absolute(child::program()?)?);
-    member.args([MEMBER, &std::process::id().to_string(), "--"]).arg(command.get_program()).args(command.get_args());
-    for (name, value) in command.get_envs() {
-        match value {
-            Some(value) => member.env(name, value),
-            None => member.env_remove(name),
-        };
+impl Leftovers {
+    fn clear(&self) {
+        let programs = ProcessTree::with_marks(self.marks.clone());
+        programs.kill();
+        if let Some(engine) = &self.engine {
+            // The engine removes each container whose processes have ended, and may still be starting others.
+            let (of_engine, began) = (ProcessTree::with_marks(self.marks.end..self.marks.end + 1), Instant::now());
+            while of_engine.has_running_thread() && began.elapsed() < ENGINE_PATIENCE {
+                thread::sleep(Duration::from_millis(20));
+                programs.kill();
+            }
+            of_engine.kill();
+            engine.remove_all(self.marks.start);
+        }
+        remove(Path::new(&self.folder));
     }
-    member.current_dir(folder).process_group(0).stdin(Stdio::piped()).stdout(log.try_clone()?).stderr(log).spawn()
 }
 
 /// Becomes the program of `command`, which the kernel kills with the process `run`. Returns only on failure.
 pub fn member(run: i32, command: &[OsString]) -> Result<(), ChildError> {
-    set_parent_process_death_signal(Some(Signal::KILL)).map_err(io::Error::from)?;
-    let (program, arguments) =
-        command.split_first().filter(|_| getppid() == Pid::from_raw(run.max(0))).ok_or(by_hand(MEMBER))?;
-    io::stdin().read_exact(&mut [0])?;
-    let error = Command::new(program).args(arguments).stdin(Stdio::null()).exec();
-    note(&format!("cannot run {}: {error}", program.display()));
-    Err(ChildError::Failed)
+    let is_child_of_run = || getppid() == Pid::from_raw(run.max(0));
+    let parent = child::standard_input().filter(|_| is_child_of_run() && !command.is_empty()).ok_or(by_hand(MEMBER))?;
+    let preparation: Preparation = Inlet::new(parent.try_clone()?).receive_in_pieces()?.ok_or(ChildError::Failed)?;
+    let fail = |what: &str, error: io::Error| {
+        note(&format!("fatal: cannot {what}: {error}"));
+        ChildError::Failed
+    };
+    if preparation.has_sync_delay {
+        SyncDelay::submit_to(&parent).map_err(|error| fail("install the seccomp filter", error))?;
+    }
+    preparation.user.map_or(Ok(()), User::assume).map_err(|error| fail("switch to `user`", error))?;
+    // A change of the user clears this setting.
+    if !preparation.outlives_run {
+        set_parent_process_death_signal(Some(Signal::KILL)).map_err(io::Error::from)?;
+    }
+    if !is_child_of_run() {
+        return Err(ChildError::Failed);
+    }
+    let fail_to_run = |words: &[OsString], error| fail(&format!("run {}", words[0].display()), error);
+    for words in &preparation.before {
+        let status = command_of(words).status().map_err(|error| fail_to_run(words, error))?;
+        if !status.success() {
+            note(&format!("fatal: {} {}", words[0].display(), ending(status)));
+            return Err(ChildError::Failed);
+        }
+    }
+    if let Some(words) = &preparation.sidecar {
+        command_of(words).spawn().map_err(|error| fail_to_run(words, error))?;
+    }
+    Err(fail_to_run(command, command_of(command).exec()))
+}
+
+fn command_of(words: &[OsString]) -> Command {
+    let mut command = Command::new(&words[0]);
+    command.args(&words[1..]).stdin(Stdio::null());
+    command
 }
 
 /// Waits for the end of the run at standard input, and clears up after it.
@@ -115,13 +254,11 @@ pub fn sweep() -> Result<(), ChildError> {
     // If the run ends while this process is stopped, the kernel sends SIGHUP to its orphaned group, and then SIGCONT.
     signal_hook::flag::register(signal_hook::consts::SIGHUP, Arc::default())?;
     let mut inlet = Inlet::new(child::standard_input().ok_or(by_hand(SWEEPER))?);
-    let mut last = None;
+    let mut last: Option<Leftovers> = None;
     while let Ok(Some(leftovers)) = inlet.receive() {
         last = Some(leftovers);
     }
-    let Leftovers { folder, marks } = last.ok_or(ChildError::Failed)?;
-    ProcessTree::with_marks(marks).kill();
-    remove(Path::new(&OsString::from_vec(folder)));
+    last.ok_or(ChildError::Failed)?.clear();
     Ok(())
 }
 
@@ -156,3 +293,5 @@ const SWEEPER: &str = "sweeper";
 /// Far above any limit that somebody would set.
 const MIN_MARK: u64 = 1 << 62;
 const MAX_TRIES: usize = 100;
+/// The longest wait for an engine to remove the containers that have ended.
+pub(crate) const ENGINE_PATIENCE: Duration = Duration::from_secs(20);

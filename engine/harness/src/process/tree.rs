@@ -12,12 +12,16 @@ use std::time::Duration;
 
 use rustix::process::{Pid, Resource, Rlimit, Signal, getrlimit, kill_process, prlimit};
 
+use super::segments;
+
 /// The processes with certain marks, and their children.
 #[derive(Clone, Debug)]
 pub(crate) struct ProcessTree {
     marks: Range<u64>,
     /// The process that was started, while its id is in use.
     root: Option<u32>,
+    /// The id of a process that is older than all others; 0 if none is known.
+    oldest: u32,
 }
 
 impl ProcessTree {
@@ -26,11 +30,16 @@ impl ProcessTree {
         // Under a finite hard limit this fails, and the tree lacks the processes whose parents have ended.
         let limit = Rlimit { current: Some(mark), ..getrlimit(Resource::Locks) };
         let _ = prlimit(Some(Pid::from_child(root)), Resource::Locks, limit);
-        Self { marks: mark..mark + 1, root: Some(root.id()) }
+        Self { marks: mark..mark + 1, root: Some(root.id()), oldest: root.id() }
+    }
+
+    /// Returns the processes that get a mark from another program, at the request of this child.
+    pub(crate) fn after(child: &Child, mark: u64) -> Self {
+        Self { marks: mark..mark + 1, root: None, oldest: child.id() }
     }
 
     pub(crate) fn with_marks(marks: Range<u64>) -> Self {
-        Self { marks, root: None }
+        Self { marks, root: None, oldest: 0 }
     }
 
     /// Lists the processes, each after its parent.
@@ -72,7 +81,9 @@ impl ProcessTree {
         // A child without a mark cannot be found once its parent has ended.
         self.pause();
         let processes: Vec<u32> = self.processes().collect();
+        let segments = segments::created_by(&processes);
         processes.iter().for_each(|&process| signal(process, Signal::KILL));
+        segments.into_iter().for_each(segments::remove);
         for _ in 0..MAX_KILL_WAITS {
             if !processes.iter().any(|&process| has_thread_in(process, &["R", "S", "D", "T", "t"])) {
                 return;
@@ -90,12 +101,11 @@ impl ProcessTree {
     fn candidates(&self) -> impl Iterator<Item = u32> + use<> {
         let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
         let all = entries.filter_map(|entry| entry.file_name().to_str()?.parse::<u32>().ok());
-        let root = self.root.unwrap_or(0);
-        let (later, mut wrapped): (Vec<u32>, Vec<u32>) = all.partition(|&process| process >= root);
+        let (later, mut wrapped): (Vec<u32>, Vec<u32>) = all.partition(|&process| process >= self.oldest);
         // Reading all processes would delay a fault by milliseconds. Descendants have higher ids, unless the kernel's counter has
         // wrapped around since.
         let loads = fs::read_to_string("/proc/loadavg").unwrap_or_default();
-        if loads.split_whitespace().last().and_then(|newest| newest.parse().ok()) >= Some(root) {
+        if loads.split_whitespace().last().and_then(|newest| newest.parse().ok()) >= Some(self.oldest) {
             wrapped.clear();
         }
         later.into_iter().chain(wrapped)

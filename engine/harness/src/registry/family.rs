@@ -133,6 +133,8 @@ pub struct Findings {
     pub excuses: bool,
     /// A violation in a run whose results are stored all the same.
     pub violation: Option<WitnessViolation>,
+    /// True if the point was known to be unsafe before it ran. Its violation then makes the run invalid, but does not end it.
+    pub is_known_unsafe: bool,
     /// The lost writes of each fault, if the family counts them; `None` for a count that it could not take.
     pub lost: Vec<Option<u64>>,
 }

@@ -86,6 +86,7 @@ pub use keys::key::{Key, MAX_ROUNDS, MIN_ROUNDS};
 pub use keys::own_keys::kind_of;
 pub use keys::schema::config_schema;
 pub use keys::value::{Kind, Value};
+pub use parsing::bundled_systems::BundledSystem;
 pub use parsing::description_file::{DescriptionFile, names_protocol};
 pub use parsing::error::SpecError;
 pub(crate) use parsing::error::{Complaint, Source, nearest};

@@ -27,7 +27,7 @@ use quorumbench_harness::figures::Figure;
 use quorumbench_harness::results::StoredRun;
 use serde_json::{Value as Json, json};
 
-use crate::analysis::subjects::is_unreplicated;
+use crate::analysis::subjects::acknowledges_early;
 
 mod benchstat;
 pub mod cli;
@@ -111,9 +111,9 @@ fn export_of(runs: &[StoredRun], format: Format, figures: &[Figure]) -> Vec<Expo
 /// Returns notes on runs that the files leave out.
 fn notes(runs: &[StoredRun], format: Format, figures: &[Figure]) -> Vec<String> {
     let mut notes = if format == Format::Otava { otava::History::of(runs, figures).notes() } else { Vec::new() };
-    for run in runs.iter().filter(|run| is_unreplicated(run.points.values().flatten())) {
+    for run in runs.iter().filter(|run| acknowledges_early(run.points.values().flatten())) {
         notes.push(format!(
-            "{} has points whose system acknowledged writes before replicating them; its report names them",
+            "{} has points whose system acknowledged writes before replicating or syncing them; its report names them",
             run.path.display()
         ));
     }

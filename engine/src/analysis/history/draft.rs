@@ -143,8 +143,8 @@ impl<'a> Draft<'a> {
         for standard in reference.into_iter().chain(lost_gain) {
             verdict = standard.judge(&tracked, verdict, threshold);
         }
-        if self.last.is_unreplicated && self.last.value.is_nan() {
-            notes.insert(notes::unreplicated(run));
+        if self.last.acknowledges_early && self.last.value.is_nan() {
+            notes.insert(notes::early_acknowledgements(run));
         }
         let is_left_out = self.readings.last().is_some_and(|kept| kept.number != number);
         tracked.verdict = Some(match self.last.value.is_finite() {

@@ -40,9 +40,9 @@ pub(super) fn came_to_nothing(run: &StoredRun) -> Option<String> {
     Some(format!("run of {}: {why} at {} of {of} points", run.started(), voids.len()))
 }
 
-pub(super) fn unreplicated(run: &StoredRun) -> String {
+pub(super) fn early_acknowledgements(run: &StoredRun) -> String {
     format!(
-        "run of {}: the system acknowledges writes before it replicates them, and earlier did not, so its results do not count",
+        "run of {}: the system acknowledges writes before it replicates or syncs them, and earlier did not, so its results do not count",
         run.started()
     )
 }

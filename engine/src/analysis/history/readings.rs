@@ -18,7 +18,7 @@ use crate::analysis::estimate::Estimate;
 use crate::analysis::lists::grouped;
 use crate::analysis::max_throughput_of_runs::{HIGHEST_RATE, MaxThroughputs};
 use crate::analysis::points::RATE;
-use crate::analysis::subjects::is_unreplicated;
+use crate::analysis::subjects::acknowledges_early;
 
 /// Returns the values of a metric in a run, each with its point. The throughput of a searched curve is its highest rate.
 pub(super) fn readings<'a>(
@@ -48,16 +48,16 @@ pub(super) fn readings<'a>(
     readings
 }
 
-/// Takes the value from each unreplicated reading of a series that once replicated, unless that change was accepted. Such a run
+/// Takes the value from each reading with early acknowledgements, in a series that once had none, unless that change was accepted. Such a run
 /// fails, and its speed sets no standard.
-pub(super) fn void_unreplicated(readings: &mut [Reading<'_>], accepted: Option<usize>) {
-    let mut must_replicate = false;
+pub(super) fn void_early_acknowledgements(readings: &mut [Reading<'_>], accepted: Option<usize>) {
+    let mut must_wait = false;
     for reading in readings {
-        if !reading.is_unreplicated {
-            must_replicate = true;
+        if !reading.acknowledges_early {
+            must_wait = true;
         } else if Some(reading.number) <= accepted {
-            must_replicate = false;
-        } else if must_replicate {
+            must_wait = false;
+        } else if must_wait {
             reading.value = f64::NAN;
             reading.pair = reading.pair.map(|pair| Pair { ratio: f64::NAN, ..pair });
         }
@@ -85,7 +85,7 @@ pub(super) struct Reading<'a> {
     /// False for the downtime of a run that noticed no fault.
     pub(super) is_listed: bool,
     /// True if the system acknowledged writes before it replicated them.
-    pub(super) is_unreplicated: bool,
+    pub(super) acknowledges_early: bool,
     /// Share of the commands that failed.
     pub(super) failed: f64,
     pub(super) pair: Option<Pair<'a>>,
@@ -160,7 +160,7 @@ impl<'a> Reading<'a> {
             is_exact: false,
             is_lower_bound: false,
             is_listed: true,
-            is_unreplicated: is_unreplicated(lines.iter().copied()),
+            acknowledges_early: acknowledges_early(lines.iter().copied()),
             failed: failed(run, lines),
             pair: None,
         }

@@ -10,7 +10,7 @@ use super::changes::{clusters, steps};
 use super::draft::{Criteria, Draft};
 use super::levels::{Levels, Samples, levels};
 use super::places::{Places, of_counts, of_ratios, other_profiles};
-use super::readings::{Pair, Reading, readings, void_unreplicated};
+use super::readings::{Pair, Reading, readings, void_early_acknowledgements};
 use super::succession::Succession;
 use super::verdict::{Tracked, Verdict};
 use super::{notes, reference};
@@ -154,7 +154,7 @@ fn drafts<'a>(
     }
     // A downtime that no run lists needs no series.
     all.retain(|_, readings| readings.iter().any(|reading| reading.is_listed));
-    all.values_mut().for_each(|readings| void_unreplicated(readings, criteria.accepted));
+    all.values_mut().for_each(|readings| void_early_acknowledgements(readings, criteria.accepted));
     all.into_iter().filter_map(|((_, point, ..), readings)| Draft::new(point, readings)).collect()
 }
 

@@ -2,6 +2,7 @@
 
 use quorumbench_harness::figures::Figure;
 use quorumbench_harness::sorting::InsertAll;
+use quorumbench_harness::text::thousands;
 
 use super::document::{Bar, BarGroup, Bars, LegendEntry, ReportUnit, Section};
 use super::doubts::Overloads;
@@ -74,7 +75,9 @@ fn drawn(cells: &Cells<'_>, overloads: &Overloads<'_>, id: String, slo: &SloLine
                 doubts: cell.marks(),
             })
         });
-        BarGroup { name: row.name.clone(), bars: bars.collect() }
+        let losses = row.cells.iter().filter_map(|cell| lost_writes(figure, &cell.name, cell.point));
+        let name: Vec<String> = [row.name.clone()].into_iter().filter(|name| !name.is_empty()).chain(losses).collect();
+        BarGroup { name: name.join("; "), bars: bars.collect() }
     });
     let groups: Vec<BarGroup> = groups.filter(|group| !group.bars.is_empty()).collect();
     let bars = || groups.iter().flat_map(|group| &group.bars);
@@ -96,6 +99,14 @@ fn drawn(cells: &Cells<'_>, overloads: &Overloads<'_>, id: String, slo: &SloLine
         legend,
         groups,
     }
+}
+
+/// Names the lost writes of a point beside its downtime, which is short for a system that acknowledges writes and then loses them.
+fn lost_writes(figure: Figure, name: &str, point: &Point) -> Option<String> {
+    let lost = point.value(Figure::known("lost")).filter(|&lost| lost > 0.0 && figure.name == "no-service")?;
+    let of = if name.is_empty() { String::new() } else { format!(" of {name}") };
+    let runs = if point.results.len() > 1 { format!(" in {} runs", point.results.len()) } else { String::new() };
+    Some(format!("lost writes{of}: {}{runs}", thousands(lost)))
 }
 
 /// Returns the part of a time without service that passed until a new leader, if a single fault caused it.

@@ -9,6 +9,7 @@ use std::fs::{self, File};
 use std::io::{self, BufRead as _, BufReader, Read as _, Seek as _, SeekFrom, Write as _};
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::os::fd::AsRawFd as _;
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::process::{Child, Command};
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Condvar, LazyLock, Mutex, MutexGuard, OnceLock, mpsc};
@@ -54,6 +55,13 @@ fn main() -> io::Result<()> {
             thread::spawn(move || echo(&listener));
         }
         thread::spawn(campaign);
+    }
+    if has("spins") {
+        thread::spawn(|| {
+            loop {
+                std::hint::spin_loop();
+            }
+        });
     }
     serve(&TcpListener::bind(client)?, wire.starts_with("http"))
 }
@@ -234,6 +242,7 @@ fn put(key: &str, value: &str) -> Option<String> {
         () if has("very-slow") => 2500,
         () => 0,
     }));
+    make_durable();
     let mut state = state();
     state.applied += 1;
     if has("lossy") && is_third_key {
@@ -250,6 +259,21 @@ fn put(key: &str, value: &str) -> Option<String> {
         state.stale.remove(key);
     }
     Some("ok".into())
+}
+
+/// Writes to a file in the member's own folder, and waits for the disk as the switches say.
+fn make_durable() {
+    const O_DSYNC: i32 = 0o10000;
+    static FILE: LazyLock<File> = LazyLock::new(|| {
+        let flags = if has("dsync") { O_DSYNC } else { 0 };
+        File::options().create(true).append(true).custom_flags(flags).open("wal").expect("a folder")
+    });
+    if has("syncs") {
+        // An empty file keeps the disk's speed out of the tests.
+        FILE.sync_data().expect("a disk");
+    } else if has("dsync") {
+        (&*FILE).write_all(b"+").expect("a disk");
+    }
 }
 
 fn get(key: &str) -> String {
@@ -274,6 +298,7 @@ fn get(key: &str) -> String {
 /// Passes a request on to the member that it is about, or to the first one that takes it.
 fn drive(verb: &str, key: &str, value: &str) -> Option<String> {
     let request = format!("0 {verb} {key} {value}\n");
+    tally(&format!("driven {verb} at {}", ARGUMENTS[2]));
     if verb == "status" {
         let member = peers().nth(key.parse().expect("an id"))?;
         return ask(member, &request).or(Some("unknown it is down".into()));

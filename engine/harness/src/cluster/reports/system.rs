@@ -10,6 +10,8 @@ use quorumbench_node::measure::{Window, histogram};
 use quorumbench_protocols::Nanos;
 use serde::{Deserialize, Serialize};
 
+use crate::process::syncs::BlindSpot;
+
 /// The results of a run of a system, besides its outcome.
 #[derive(Clone, Debug, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a finding of its own")]
@@ -55,8 +57,12 @@ pub(crate) struct SystemReport {
     pub(crate) logs_folder: Option<PathBuf>,
     /// True if a started member has told an applied index.
     pub(crate) tells_applied: bool,
-    /// The CPU time of a described system's driver in the window.
+    /// The CPU time of a described system's drivers in the window.
     pub(crate) driver_cpu_ns: Option<u64>,
+    /// The longest time in the window for which one of their threads ran, or waited for a core.
+    pub(crate) busiest_driver_ns: Option<u64>,
+    /// A member that made no sync while its disk was to be slow, and the reason why the run may have missed some.
+    pub(crate) never_delayed: Option<(usize, Option<BlindSpot>)>,
 }
 
 /// The findings of a started system's trial.
@@ -73,6 +79,10 @@ pub(crate) struct TrialFindings {
     pub(crate) has_late_votes: bool,
     /// True if it served a read then.
     pub(crate) has_local_reads: bool,
+    /// True if it claims `fsync`, and acknowledged a write while the syncs of all members were held.
+    pub(crate) is_unsynced: bool,
+    /// The reason why such an acknowledgement proves nothing, if there was one.
+    pub(crate) untested_sync: Option<BlindSpot>,
     /// True if an open write held up a later request on its connection.
     pub(crate) is_serial: bool,
     /// True if it closes each connection after one response.

@@ -138,6 +138,7 @@ impl<'a> Evidence<'a> {
             .or_else(|| above(&replica, MIN_BUSY).filter(|_| !is_client_busier))
             .or_else(|| self.late_generator(above(&client, MIN_BUSY)))
             .or_else(|| above(&replica, MIN_BUSY))
+            .or_else(|| self.drivers())
             .or_else(|| self.cores())
             .or_else(|| self.pool())
             .or_else(|| self.backlogged_connection(true))

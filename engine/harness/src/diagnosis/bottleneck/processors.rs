@@ -41,6 +41,14 @@ impl Evidence<'_> {
         Some(Used { share, limit: self.generator(format!("a client was {} busy", percent(share))) })
     }
 
+    /// Names the drivers of a described system, if one has a thread that hardly ever sleeps.
+    pub(super) fn drivers(&self) -> Option<Bottleneck> {
+        let share = self.measured.system.as_ref()?.busiest_driver_ns? as f64 / self.measured.outcome.window_ns as f64;
+        let evidence = format!("a driver was running or waiting for a core {} of the time", percent(share));
+        let remedy = "Raise load.clients, since each client has its own driver, and add cores for them";
+        (share >= MIN_BUSY).then(|| Bottleneck::new(Resource::Generator, "the driver", evidence, remedy))
+    }
+
     /// Returns the busiest replica that clients or a quorum need. A system's member has many threads, and no known limit.
     pub(super) fn replica(&self) -> Option<Used> {
         let busy = |node: &NodeUse| node.busy.unwrap_or_default();

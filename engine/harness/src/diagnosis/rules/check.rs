@@ -7,7 +7,7 @@ use crate::diagnosis::warnings;
 
 pub(crate) const VIOLATED: WarningKind = warning(
     warnings::VIOLATED,
-    "--check found a violation in a running cluster, so the run is invalid",
+    "--check found a violation in a running cluster, or in a system that is unreplicated or unsynced, so the run is invalid",
     "read the members' logs",
 )
 .marks(WarningSeverity::Failing, "invalid")

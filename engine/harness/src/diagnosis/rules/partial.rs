@@ -13,11 +13,11 @@ pub(crate) const PARTIAL: WarningKind = warning(
 .told("Partial result: ")
 .raised_by(partial);
 
-fn partial(Repetition { measured, record, violation, .. }: &Repetition<'_>) -> Option<String> {
+fn partial(Repetition { point, measured, record, violation, .. }: &Repetition<'_>) -> Option<String> {
     let ending = match &measured.failure {
         Some(DriveError::Interrupted) => "was interrupted".into(),
         Some(error) => format!("failed: {error}"),
-        None if violation.is_some() => "failed its check".into(),
+        None if violation.is_some() && point.observes_faults() => "failed its check".into(),
         None => return None,
     };
     Some(format!("after {:.1} s, the point {ending}", record.window_ns as f64 / 1e9))

@@ -2,6 +2,7 @@
 
 use quorumbench_protocols::SettingError;
 
+use super::cluster::check_slow_disk;
 use super::etcd;
 use crate::families::systems::adapter::SystemSettings;
 use crate::families::systems::adapter::address::WrittenEndpoint;
@@ -51,7 +52,7 @@ pub(super) fn preflight(point: &Point) -> Result<(), String> {
         Some(_) if point.is_attached() => tls_of(point).and_then(|_| etcd::login(&point.settings).map(drop)),
         // Each host seeks the program itself.
         Some(_) if point.cluster.placement == Placement::Hosts => Ok(()),
-        Some(info) => info.adapter.program(&SystemSettings::of(point)).map(drop),
+        Some(info) => info.adapter.program(&SystemSettings::of(point)).and_then(|_| check_slow_disk(point)),
     }
 }
 

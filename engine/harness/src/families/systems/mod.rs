@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `adapter/` | the contract that a system implements ([`System`], [`SystemSession`]), and the connections to its members |
 //! | `etcd/`, `zookeeper/` | the built-in adapters |
-//! | `described/` | a system that a TOML file describes: that file's parser (`parse.rs`), the members' commands (`description.rs`), the wire protocols (`lines.rs`, `http/`), and its own `warnings.rs` |
+//! | `described/` | a system that a TOML file describes: that file's parser (`parse.rs`), its commands (`commands.rs`, `programs.rs`), the wire protocols (`lines.rs`, `http/`), and its own `warnings.rs` |
 //! | `cluster/` | starts the members (`members.rs`, `formation.rs`) or finds them (`attach.rs`), runs their trial (`trial.rs`), warms them up (`warm_up.rs`), injects faults (`faults.rs`), and carries the clients' commands to them (`gateway.rs`) |
 //! | the other files | the rules, results and check that all systems share |
 //!
@@ -33,7 +33,8 @@ pub use adapter::{
 pub use cluster::logs::{keep_all_logs, keep_logs_in};
 pub use cluster::trial::{TRIALS_FILE, run_trial, start_time};
 pub use cluster::{SharedClusters, keeper, try_hosts};
-pub use described::description::commands as described_commands;
+pub use described::commands::commands as described_commands;
+pub use described::{check_needs, overrides as described_overrides};
 
 use crate::bundled::configs;
 use crate::registry::Family;

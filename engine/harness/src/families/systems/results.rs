@@ -120,7 +120,10 @@ fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Fi
             Err(graver) => violation = Some(graver),
         }
     }
+    // The figures of an unsafe setting tell what safety costs.
+    let is_known_unsafe = report.trial.is_unreplicated || report.trial.is_unsynced;
     if !point.observes_faults()
+        && !is_known_unsafe
         && let Some(mut violation) = violation
     {
         if let WitnessViolation::OfFamily { detail, .. } = &mut violation {
@@ -156,7 +159,15 @@ fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Fi
         watch,
         check,
     };
-    Ok(Some(Findings { value: json!(line), warnings, checked_commands, violation, lost, ..Findings::default() }))
+    Ok(Some(Findings {
+        value: json!(line),
+        warnings,
+        checked_commands,
+        violation,
+        is_known_unsafe,
+        lost,
+        ..Findings::default()
+    }))
 }
 
 /// Says what the check has shown of systems whose load had no reads. It has then read only what it chose itself.

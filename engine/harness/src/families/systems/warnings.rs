@@ -26,6 +26,9 @@ pub(super) const WARNING_KINDS: &[WarningKind] = &[
     warning("warming_up", "a started system was still getting faster at the end of its warm-up", "raise run.warmup")
         .marks(Disturbing, "still warming up").told("Still warming up: ").understates("the members were still warming up")
         .raised_by(|it| warming_up(it.measured.system.as_ref()?)),
+    warning("no_sync_delayed", "the fault slow-disk had no effect on a member of a system, which made no sync that the run can delay",
+        "lengthen the fault, or make the system sync").told("No effect: ")
+        .raised_by(|it| no_sync_delayed(it.measured.system.as_ref()?)),
     warning("endpoint_lost", "an endpoint of the service did not respond for some time", "check that member").told("")
         .raised_by(|it| endpoint_lost(it.measured.system.as_ref()?)),
     warning("new_leader", "a running cluster elected a leader under the load", "unless you caused it, read the members' logs").told("")
@@ -82,6 +85,13 @@ fn server_errors(Repetition { measured, record, .. }: &Repetition<'_>) -> Option
     let last_error = measured.server_error()?;
     let [errors, commands] = [record.errors, record.commands].map(|count| thousands(count as f64));
     Some(format!("{errors} of {commands} commands failed; the last error: {last_error}"))
+}
+
+fn no_sync_delayed(report: &SystemReport) -> Option<String> {
+    Some(match report.never_delayed? {
+        (id, Some(blind_spot)) => format!("slow-disk delayed no sync of member {id}, perhaps because {blind_spot}"),
+        (id, None) => format!("slow-disk delayed nothing, because member {id} made no sync in that time"),
+    })
 }
 
 fn warming_up(report: &SystemReport) -> Option<String> {

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::fault_kinds::FaultName;
 use crate::spec::checks::conflict::Conflict;
 use crate::spec::derived::workloads;
 use crate::spec::keys::key::{DAY, Draft, Key, MAX_SLOTS};
@@ -108,6 +109,10 @@ impl Point {
     #[doc(hidden)]
     pub fn observes_faults(&self) -> bool {
         self.is_attached()
+    }
+
+    pub(crate) fn has_slow_disk(&self) -> bool {
+        self.faults().iter().any(|fault| fault.kind.name() == FaultName::SlowDisk)
     }
 
     /// Returns whether Ctrl-C is the regular end of the point.

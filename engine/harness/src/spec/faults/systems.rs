@@ -28,7 +28,7 @@ pub(super) fn at_point(setting: &Setting<'_>) -> Option<Wrong> {
         ),
         OnSystems::Unsupported => (
             format!("{PROTOCOL} \"{system}\", which is another program"),
-            "its members can be killed, paused and restarted, and their links cut or slowed down".to_owned(),
+            "its members can be killed, paused and restarted, their disks slowed down, and their links cut or slowed down".to_owned(),
         ),
         _ => return None,
     };

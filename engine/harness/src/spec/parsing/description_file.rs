@@ -6,21 +6,41 @@ use quorumbench_node::settings::quoting::brief;
 use serde::{Deserialize, Serialize};
 use toml::de::{DeTable, DeValue};
 
-use crate::text::files::MAX_DESCRIPTION;
+use super::bundled_systems::BundledSystem;
+use crate::text::files::{MAX_DESCRIPTION, is_absent};
 use crate::text::folded;
 
 /// The description of a system, not yet parsed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DescriptionFile {
-    /// The absolute path, beside which relative programs are.
+    /// The absolute path, beside which relative programs are; or the name of a bundled system.
     pub path: PathBuf,
     /// The content, in UTF-8 with line feeds.
     pub text: String,
 }
 
 impl DescriptionFile {
-    /// Reads a description in any usual encoding.
+    /// Reads a description in any usual encoding, or takes the bundled one with this name.
     pub fn read(path: &Path) -> Result<Self, String> {
+        let file = Self::read_file(path);
+        match BundledSystem::named(path) {
+            // A file with that name may also be the server itself.
+            Some(system) if !file.as_ref().is_ok_and(|file| file.name().is_ok()) => {
+                Ok(Self { path: system.name.into(), text: system.text.into() })
+            }
+            None if is_absent(path) => {
+                file.map_err(|why| format!("{why}; the bundled systems are {}", BundledSystem::names("and")))
+            }
+            _ => file,
+        }
+    }
+
+    /// Returns `None` for a description from a file.
+    pub fn bundled(&self) -> Option<&'static BundledSystem> {
+        BundledSystem::named(&self.path)
+    }
+
+    fn read_file(path: &Path) -> Result<Self, String> {
         let unreadable = |why| format!("{}: cannot read the description: {why}", path.display());
         let text = MAX_DESCRIPTION.read_any_encoding(path).map_err(unreadable)?;
         let absolute = std::path::absolute(path).map_err(unreadable)?;

@@ -1,6 +1,7 @@
 //! From the text of a config, and the files that it names, to its points.
 
 pub(super) mod any_path;
+pub(super) mod bundled_systems;
 pub(super) mod description_file;
 pub(super) mod document;
 pub(super) mod environment;

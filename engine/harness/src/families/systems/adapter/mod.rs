@@ -4,6 +4,7 @@
 //! engine owns the processes, sockets, retries and histories, so all systems are measured alike.
 //! `Program::system` adds one, and so does a [description](super::described) in TOML.
 
+use std::ffi::OsStr;
 use std::fmt::Debug;
 use std::io;
 use std::net::SocketAddr;
@@ -13,6 +14,7 @@ use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use quorumbench_protocols::{SettingError, Settings};
+use serde::{Deserialize, Serialize};
 
 use crate::spec::{Durability, Point};
 
@@ -269,7 +271,12 @@ pub struct SystemSettings {
     pub(crate) member: usize,
     /// The addresses of the members that the run has started.
     pub(crate) cluster: Vec<MemberPorts>,
-    pub(crate) driver: Option<SocketAddr>,
+    /// For each of those members, the addresses of a description's `{peer3}` and later ones.
+    pub(crate) further_ports: Vec<Vec<SocketAddr>>,
+    /// The value of a description's `{secret}`.
+    pub(crate) secret: String,
+    /// The address of each client's driver.
+    pub(crate) drivers: Vec<SocketAddr>,
     pub(crate) durability: Durability,
     pub(crate) max_value_bytes: usize,
 }
@@ -309,7 +316,25 @@ pub struct MemberPorts {
     pub peers: [SocketAddr; 2],
 }
 
+/// The values that all members of a started cluster must agree on.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct ClusterPlan {
+    /// For each member, its address for clients, and two or more for its peers.
+    pub(crate) addresses: Vec<Vec<SocketAddr>>,
+    pub(crate) secret: String,
+}
+
 impl SystemSettings {
+    pub(crate) fn with_plan(self, plan: &ClusterPlan) -> Self {
+        let ports = |own: &Vec<SocketAddr>| MemberPorts { client: own[0], peers: [own[1], own[2]] };
+        Self {
+            cluster: plan.addresses.iter().map(ports).collect(),
+            further_ports: plan.addresses.iter().map(|own| own[3..].to_vec()).collect(),
+            secret: plan.secret.clone(),
+            ..self
+        }
+    }
+
     pub(crate) fn of(point: &Point) -> Self {
         Self {
             heartbeat: point.cluster.heartbeat,
@@ -323,7 +348,9 @@ impl SystemSettings {
             is_native: false,
             member: 0,
             cluster: Vec::new(),
-            driver: None,
+            further_ports: Vec::new(),
+            secret: String::new(),
+            drivers: Vec::new(),
             durability: point.storage.durability,
             max_value_bytes: point.payloads().largest(),
         }
@@ -341,11 +368,16 @@ impl SystemSettings {
 
 /// Returns the absolute path of a program. A mere name is sought in `PATH`.
 pub(crate) fn find_program(program: &Path) -> Option<PathBuf> {
+    find_program_in(&std::env::var_os("PATH").unwrap_or_default(), program)
+}
+
+/// Returns the absolute path of a program. A mere name is sought in some folders, which are listed as in `PATH`.
+pub(crate) fn find_program_in(folders: &OsStr, program: &Path) -> Option<PathBuf> {
     let is_runnable = |path: &PathBuf| path.is_file() && rustix::fs::access(path, rustix::fs::Access::EXEC_OK).is_ok();
     let found = if program.components().count() > 1 {
         Some(crate::host::at_home(program)).filter(is_runnable)
     } else {
-        std::env::split_paths(&std::env::var_os("PATH")?).map(|folder| folder.join(program)).find(is_runnable)
+        std::env::split_paths(folders).map(|folder| folder.join(program)).find(is_runnable)
     };
     std::path::absolute(found?).ok()
 }

@@ -1,6 +1,7 @@
-//! Started members after their load: whether they still serve, and whether the next point can have them.
+//! Started members after their load: whether they still serve, whether they agree on a leader, and whether the next point can have them.
 
 use std::io;
+use std::thread;
 use std::time::{Duration, Instant};
 
 use super::sharing::{self, WarmCluster};
@@ -26,6 +27,29 @@ impl SystemCluster {
                 "it stopped completing commands without any fault, and a write still fails {waited} after the load has ended: {error}"
             ))
         })
+    }
+
+    /// Waits for a while until all deposed leaders have stepped down. A driver may stay connected to one, and would read the writes
+    /// that it is about to discard.
+    pub(super) fn await_single_leader(&mut self) -> io::Result<()> {
+        if self.service.settings.drivers.is_empty() {
+            return Ok(());
+        }
+        let (began, since) = (Instant::now(), self.service.control.clock().now());
+        while began.elapsed() < STEP_DOWN_PATIENCE {
+            let board = self.service.board.lock();
+            let is_up = |id: &usize| self.members.as_ref().is_some_and(|members| members.is_up(*id));
+            let members = || (0..board.members.len()).filter(is_up).map(|id| &board.members[id]);
+            if members().all(|member| member.ended_question_at >= since)
+                && members().filter(|member| member.status.leads).count() <= 1
+            {
+                break;
+            }
+            drop(board);
+            look(&mut self.members, &mut || true)?;
+            thread::sleep(PAUSE);
+        }
+        Ok(())
     }
 
     /// Leaves the members to the next point, once they have worked off this one's requests. If that takes longer than a start, it
@@ -57,4 +81,5 @@ impl SystemCluster {
 
 /// The time without a success after which the members are tested.
 const MIN_SILENCE_NS: u64 = 500_000_000;
+const STEP_DOWN_PATIENCE: Duration = Duration::from_secs(60);
 const MIN_BACKLOG_PATIENCE: Duration = Duration::from_secs(5);

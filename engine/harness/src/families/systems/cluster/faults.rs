@@ -22,10 +22,27 @@ impl SystemCluster {
         self.stopped_since[id] = None;
     }
 
+    /// Ends the slowdown of a member's disk, if it has one.
+    pub(super) fn end_sync_delay(&mut self, id: usize) {
+        let former = std::mem::take(&mut self.faults[id].slowdowns.disk);
+        self.update_sync_delay(id, former);
+    }
+
+    /// Passes a change of a member's slowdown on to its processes, and notes if the one that has ended had no effect.
+    fn update_sync_delay(&mut self, id: usize, former: Duration) {
+        let extra = self.faults[id].slowdowns.disk;
+        if let Some(members) = self.members.as_mut().filter(|_| extra != former)
+            && members.set_sync_delay(id, extra) == 0
+            && !former.is_zero()
+        {
+            self.never_delayed.get_or_insert(id);
+        }
+    }
+
     /// Fails if a member answers a status request that was sent after all its processes had stopped.
     pub(super) fn check_stopped_members(&mut self) -> io::Result<()> {
         // A driver may tell a role from its own cache.
-        let Some(members) = self.members.as_ref().filter(|members| members.driver.is_none()) else { return Ok(()) };
+        let Some(members) = self.members.as_ref().filter(|members| members.drivers.is_none()) else { return Ok(()) };
         for id in (0..self.faults.len()).filter(|&id| !members.is_running(id)) {
             match self.stopped_since[id] {
                 None if members.has_running_thread(id) => {}
@@ -55,11 +72,16 @@ impl SystemCluster {
     /// Returns the length of an outage that a majority of the members could end; `None` without one.
     pub(super) fn downtime(&self) -> Option<Duration> {
         let members = self.members.as_ref()?;
-        let running = (0..self.faults.len()).filter(|&id| members.is_running(id)).count();
-        let recovery = *self.service.recovery.lock();
-        if running < majority(self.faults.len()) || recovery.has_link_fault {
+        let running = || (0..self.faults.len()).filter(|&id| members.is_running(id));
+        let first_client = self.faults.len();
+        let could_lead = |id| {
+            let followers = running().filter(|&other| other != id && self.are_connected(id, other));
+            self.are_connected(id, first_client) && 1 + followers.count() >= majority(self.faults.len())
+        };
+        if self.has_loss || !running().any(could_lead) {
             return None;
         }
+        let recovery = *self.service.recovery.lock();
         let board = self.service.board.lock();
         let since = recovery.down_since.or(board.leader.is_none().then_some(board.changed_at))?;
         Some(Duration::from_nanos(self.now().saturating_since(since)))
@@ -80,6 +102,12 @@ impl SystemCluster {
     /// Tells the mover which links the faults of the members cut or slow down.
     pub(super) fn update_links(&self) {
         self.network.set_faults(self.link_faults());
+    }
+
+    fn are_connected(&self, one: usize, other: usize) -> bool {
+        let ends = [one, other].map(|node| NodeId(node as u32));
+        let mut faults = [one, other].into_iter().filter_map(|node| self.faults.get(node));
+        !faults.any(|faults| faults.loses(ends[0], ends[1]) || faults.loses(ends[1], ends[0]))
     }
 
     fn link_faults(&self) -> Vec<LinkFault> {
@@ -147,6 +175,7 @@ impl FaultTarget for SystemCluster {
             return Ok(());
         }
         self.kill_member(index);
+        self.end_sync_delay(index);
         self.faults[index] = ActiveFaults::default();
         self.update_links();
         self.note(EventKind::Restarted, index);
@@ -158,11 +187,12 @@ impl FaultTarget for SystemCluster {
         let Some(faults) = self.faults.get_mut(index) else {
             return self.shared[index - self.faults.len()].orders.send(order);
         };
-        let was_paused = faults.paused;
+        let (was_paused, former_delay) = (faults.paused, faults.slowdowns.disk);
         let event = faults.take(order, NodeId(index as u32), 0);
         if faults.paused != was_paused {
             self.set_paused(index, !was_paused);
         }
+        self.update_sync_delay(index, former_delay);
         match order {
             Order::Transfer { to } => self.service.hand_over(index, to as usize),
             // Only a status from after the fault shows that the member has caught up.

@@ -2,18 +2,20 @@
 
 use std::io::{self, ErrorKind};
 use std::net::TcpStream;
+use std::process::ExitStatus;
 use std::thread;
 use std::time::{Duration, Instant};
 
 use quorumbench_protocols::NodeId;
 
 use super::board::WatchedMember;
-use super::members::Driver;
+use super::members::{Drivers, Setup, StartedMembers};
 use super::{PAUSE, START_PATIENCE, SystemCluster, attach, look};
 use crate::families::systems::adapter::address::MemberAddress;
 use crate::families::systems::adapter::connection::MemberConnection;
 use crate::families::systems::adapter::{MemberPorts, SystemReply, SystemRequest};
 use crate::families::systems::described::description::Description;
+use crate::process::error::ending;
 use crate::threading::spawn_named;
 
 impl SystemCluster {
@@ -32,7 +34,12 @@ impl SystemCluster {
             others.iter().try_for_each(|&id| self.start_member(id))?;
             self.start_pollers()?;
         }
-        self.wait_until(&Self::serves, goes_on)
+        self.wait_until(&Self::serves, goes_on)?;
+        self.wait_until(&|cluster| Ok(cluster.drivers().is_none_or(|it| it.others_listen(&cluster.network))), goes_on)
+    }
+
+    fn drivers(&self) -> Option<&Drivers> {
+        self.members.as_ref()?.drivers.as_ref()
     }
 
     /// Waits until a condition holds. It fails if a member ends, or if that takes too long.
@@ -80,16 +87,21 @@ impl SystemCluster {
         others: &[usize],
         goes_on: &mut dyn FnMut() -> bool,
     ) -> io::Result<()> {
-        if description.join.is_none() {
+        let has_join = !description.join.is_empty();
+        if !has_join {
             others.iter().try_for_each(|&id| self.start_member(id))?;
+            self.run_setup(description, goes_on)?;
         }
-        self.start_driver(goes_on)?;
+        self.start_drivers(goes_on)?;
         // Without the setup, a status may fail for good.
         self.set_up(description, goes_on)?;
         self.start_pollers()?;
+        if !has_join {
+            return Ok(());
+        }
         // Many systems refuse a change of membership while another is in progress.
         let mut last = self.service.settings.first_leader;
-        for &id in others.iter().filter(|_| description.join.is_some()) {
+        for &id in others {
             let has_joined = |cluster: &Self| {
                 cluster.check_refusals()?;
                 let board = cluster.service.board.lock();
@@ -99,12 +111,53 @@ impl SystemCluster {
             self.start_member(id)?;
             last = id;
         }
+        self.run_setup(description, goes_on)
+    }
+
+    /// Runs each command of `setup` until it succeeds.
+    fn run_setup(&mut self, description: &Description, goes_on: &mut dyn FnMut() -> bool) -> io::Result<()> {
+        let patience = START_PATIENCE + 4 * self.service.point.cluster.election_timeout;
+        for index in 0..description.setup.len() {
+            let began = Instant::now();
+            loop {
+                let problem = match self.try_setup(index, patience, goes_on)? {
+                    Some(status) if status.success() => break,
+                    Some(_) if began.elapsed() < patience => {
+                        thread::sleep(SETUP_COMMAND_PAUSE);
+                        continue;
+                    }
+                    Some(status) => format!("still fails after {} s: it {}", patience.as_secs(), ending(status)),
+                    None => format!("has not ended after {} s", patience.as_secs()),
+                };
+                let words = setup_of(&mut self.members).last_words();
+                return Err(io::Error::other(format!("command {} of `setup` {problem}{words}", index + 1)));
+            }
+        }
         Ok(())
     }
 
-    /// Starts the driver once the members listen, since many client libraries do not retry their first connection.
-    fn start_driver(&mut self, goes_on: &mut dyn FnMut() -> bool) -> io::Result<()> {
-        if self.service.settings.driver.is_none() {
+    /// Runs a command of `setup` once. Returns `None` if it has not ended in time.
+    fn try_setup(
+        &mut self,
+        index: usize,
+        patience: Duration,
+        goes_on: &mut dyn FnMut() -> bool,
+    ) -> io::Result<Option<ExitStatus>> {
+        let began = Instant::now();
+        setup_of(&mut self.members).start(index, &self.service.settings, &self.network)?;
+        loop {
+            look(&mut self.members, goes_on)?;
+            let status = setup_of(&mut self.members).take_exit_status()?;
+            if status.is_some() || began.elapsed() > patience {
+                return Ok(status);
+            }
+            thread::sleep(PAUSE);
+        }
+    }
+
+    /// Starts the drivers once the members listen, since many client libraries do not retry their first connection.
+    fn start_drivers(&mut self, goes_on: &mut dyn FnMut() -> bool) -> io::Result<()> {
+        if self.service.settings.drivers.is_empty() {
             return Ok(());
         }
         let began = Instant::now();
@@ -114,8 +167,8 @@ impl SystemCluster {
             Ok(started.all(|id| cluster.listens(id)) || began.elapsed() > ATTACH_PATIENCE)
         };
         self.wait_until(&is_ready, goes_on)?;
-        let driver = self.members.as_mut().and_then(|members| members.driver.as_mut());
-        driver.map_or(Ok(()), |driver| driver.start(&self.service.settings, &self.network))
+        let drivers = self.members.as_mut().and_then(|members| members.drivers.as_mut());
+        drivers.map_or(Ok(()), |drivers| drivers.start(&self.service.settings, &self.network))
     }
 
     /// Sends each request of `setup` to the first member, until it succeeds.
@@ -215,10 +268,9 @@ impl SystemCluster {
                 .map_or("it knows no leader".into(), ToString::to_string);
             return format!("{} is not ready after {seconds} s: {why}{words}", self.service.addresses[id].name);
         }
-        let driver = self.members.as_ref().and_then(|members| members.driver.as_ref());
         let outputs = [
             (format!("member {id}"), words),
-            ("the driver".into(), driver.map(Driver::last_words).unwrap_or_default()),
+            ("the driver".into(), self.drivers().map(Drivers::last_words).unwrap_or_default()),
         ];
         let outputs = outputs
             .iter()
@@ -252,6 +304,10 @@ impl SystemCluster {
     }
 }
 
+fn setup_of(members: &mut Option<StartedMembers>) -> &mut Setup {
+    members.as_mut().and_then(|members| members.setup.as_mut()).expect("the description has commands in `setup`")
+}
+
 const SILENT: &str = "sends no complete response to `status`; it must end and flush each response";
 const ATTACH_PATIENCE: Duration = Duration::from_secs(10);
 /// The time for which members may each lead a cluster of their own before they join.
@@ -259,3 +315,5 @@ const MAX_ALL_LEAD: Duration = Duration::from_secs(10);
 /// The age of an open request beyond which the status before it is no news.
 const MAX_SILENCE: Duration = Duration::from_secs(2);
 const SETUP_PAUSE: Duration = Duration::from_millis(100);
+/// A command takes more CPU time than a request, which the starting members need.
+const SETUP_COMMAND_PAUSE: Duration = Duration::from_millis(250);

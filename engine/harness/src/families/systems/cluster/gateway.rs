@@ -297,7 +297,7 @@ impl Gateway {
         let is_wanted = !self.service.board.lock().members[link.member].is_passed_over();
         link.connection = match () {
             () if !is_wanted => None,
-            () if self.balancer.is_some() => self.service.connect_natively(link.member).ok(),
+            () if self.balancer.is_some() => self.service.connect_natively(link.member, self.client).ok(),
             () if index == link.member => self.service.connect_client(link.member, self.client).ok(),
             () => self.service.connect(link.member).ok(),
         };
@@ -386,7 +386,7 @@ impl Gateway {
     fn is_useless(&self, index: usize) -> bool {
         let link = &self.links[index];
         let Some(connection) = &link.connection else { return false };
-        self.service.addresses[link.member].has_left(connection.peer())
+        self.service.point.is_attached() && self.service.addresses[link.member].has_left(connection.peer())
             || link.open.is_empty() && self.service.board.lock().members[link.member].status.is_learner
     }
 

@@ -2,42 +2,48 @@
 
 use std::fmt::Debug;
 use std::io;
-use std::net::SocketAddr;
+use std::time::Duration;
 
 use quorumbench_node::measure::Window;
 use quorumbench_protocols::NodeId;
 use quorumbench_transports::Clock;
+use ring::rand::{SecureRandom as _, SystemRandom};
 
 use crate::cluster::real::endpoint::fresh_run;
 use crate::cluster::reports::node_report::NodeReport;
 use crate::cluster::reports::system::MemberLog;
 use crate::families::systems::adapter::address::MemberAddress;
-use crate::families::systems::adapter::{MemberPorts, System};
+use crate::families::systems::adapter::{ClusterPlan, System};
 use crate::packets::Network;
 use crate::process::ports::{ReservedPort, reserve};
+use crate::process::syncs::BlindSpot;
 use crate::remote::{HostsReport, PointHosts};
 use crate::spec::{Placement, Point};
 
-mod driver;
+mod drivers;
 mod hosted;
 mod keeper;
 mod last_words;
 mod local;
+mod setup;
 mod supervisor;
 
-pub(super) use driver::Driver;
+pub(super) use drivers::{Drivers, DriversReading};
 use hosted::HostedMembers;
 pub use keeper::keeper;
 use local::LocalMembers;
+pub(crate) use local::check_slow_disk;
+pub(super) use setup::Setup;
 use supervisor::MemberUsage;
 
 /// The members of a system, each with a folder and ports. Dropping them ends all processes, and removes all files.
 #[derive(Debug)]
 pub(super) struct StartedMembers {
-    /// Dropped first, so that it does not see its members fail.
-    pub(super) driver: Option<Driver>,
+    /// Dropped first, so that they do not see their members fail.
+    pub(super) drivers: Option<Drivers>,
+    pub(super) setup: Option<Setup>,
     processes: Box<dyn MemberProcesses>,
-    pub(super) ports: Vec<MemberPorts>,
+    pub(super) plan: ClusterPlan,
     states: Vec<MemberState>,
     /// The command line of member 0.
     pub(super) command: Vec<String>,
@@ -67,6 +73,12 @@ trait MemberProcesses: Debug {
 
     fn set_paused(&self, id: usize, is_paused: bool);
 
+    /// Sets the delay of a member's syncs, and returns the number that were delayed since the last call.
+    fn set_sync_delay(&mut self, id: usize, extra: Duration) -> u64;
+
+    /// Returns a reason why a member may sync without that delay.
+    fn blind_spot(&self, id: usize) -> Option<BlindSpot>;
+
     /// Returns whether a member has a thread that is not stopped.
     fn has_running_thread(&self, id: usize) -> bool;
 
@@ -77,33 +89,41 @@ trait MemberProcesses: Debug {
 }
 
 impl StartedMembers {
-    /// Reserves ports, finds the program and creates the folders, but starts no member.
-    pub(super) fn new(point: &Point, adapter: &'static dyn System, run: u64, network: &Network) -> io::Result<Self> {
+    /// Reserves ports, finds the program and creates the folders, but starts no member. Only one that `filters_syncs` can have them delayed.
+    pub(super) fn new(
+        point: &Point,
+        adapter: &'static dyn System,
+        run: u64,
+        network: &Network,
+        filters_syncs: bool,
+    ) -> io::Result<Self> {
         let hosts = (point.cluster.placement == Placement::Hosts).then(|| PointHosts::of(point)).transpose()?;
         let (mut reserved, mut addresses) = (Vec::new(), Vec::new());
         for id in 0..point.servers() {
             if let Some(hosts) = &hosts {
-                addresses.extend(hosts.reserve_exactly(point, id)?);
+                addresses.push(hosts.reserve_exactly(point, id)?);
                 continue;
             }
             let id = NodeId(id as u32);
-            for _ in 0..PORTS {
+            let mut own = Vec::new();
+            for _ in 0..point.cluster.protocol.info().ports {
                 let port = network.at(id, || reserve(network.address(point, id), true))??;
-                addresses.push(port.address);
+                own.push(port.address);
                 reserved.push(port);
             }
+            addresses.push(own);
         }
-        let ports = ports_of(&addresses);
+        let plan = ClusterPlan { addresses, secret: random_secret()? };
         let processes: Box<dyn MemberProcesses> = match &hosts {
-            Some(hosts) => Box::new(HostedMembers::new(point, hosts, &addresses)?),
-            None => Box::new(LocalMembers::new(point, adapter, run, &ports)?),
+            Some(hosts) => Box::new(HostedMembers::new(point, hosts, &plan, filters_syncs)?),
+            None => Box::new(LocalMembers::new(point, adapter, run, &plan, filters_syncs)?),
         };
-        let driver = Driver::of(point, network)?;
         Ok(Self {
-            driver,
+            drivers: Drivers::of(point, network)?,
+            setup: Setup::of(point)?,
             processes,
-            states: vec![MemberState::Down; ports.len()],
-            ports,
+            states: vec![MemberState::Down; point.servers()],
+            plan,
             command: Vec::new(),
             reserved,
             hosts,
@@ -113,7 +133,7 @@ impl StartedMembers {
     /// Gives up the reservation of all ports on this machine, which a server without `SO_REUSEADDR` could not listen on.
     pub(super) fn release_ports(&mut self) {
         self.reserved.clear();
-        self.driver.iter_mut().for_each(|driver| driver.port = None);
+        self.drivers.iter_mut().for_each(|drivers| drivers.ports.clear());
     }
 
     /// Starts a member that is down.
@@ -136,7 +156,7 @@ impl StartedMembers {
     pub(super) fn check(&mut self) -> io::Result<()> {
         self.hosts.as_ref().map_or(Ok(()), PointHosts::check)?;
         self.processes.check()?;
-        self.driver.as_mut().map_or(Ok(()), Driver::check)
+        self.drivers.as_mut().map_or(Ok(()), Drivers::check)
     }
 
     /// Returns the observations of the hosts, given the reports of all nodes; `None` on this machine.
@@ -161,6 +181,16 @@ impl StartedMembers {
         }
     }
 
+    /// Sets the delay of a member's syncs, and returns the number that were delayed since the last call.
+    pub(super) fn set_sync_delay(&mut self, id: usize, extra: Duration) -> u64 {
+        self.processes.set_sync_delay(id, extra)
+    }
+
+    /// Returns a reason why some member may sync without that delay.
+    pub(super) fn blind_spot(&self) -> Option<BlindSpot> {
+        (0..self.states.len()).find_map(|id| self.processes.blind_spot(id))
+    }
+
     pub(super) fn has_running_thread(&self, id: usize) -> bool {
         self.processes.has_running_thread(id)
     }
@@ -175,16 +205,16 @@ impl StartedMembers {
     }
 
     pub(super) fn addresses(&self) -> Vec<MemberAddress> {
-        let address = |(id, ports): (usize, &MemberPorts)| {
+        let address = |id: usize| {
             let place = self.hosts.as_ref().map(|hosts| format!(" on {}", hosts.name(id))).unwrap_or_default();
-            match &self.driver {
-                Some(driver) => {
-                    MemberAddress::fixed(format!("member {id}{place} (through the driver)"), driver.address())
+            match &self.drivers {
+                Some(drivers) => {
+                    MemberAddress::fixed(format!("member {id}{place} (through the driver)"), drivers.addresses[0])
                 }
-                None => MemberAddress::fixed(format!("member {id}{place}"), ports.client),
+                None => MemberAddress::fixed(format!("member {id}{place}"), self.plan.addresses[id][0]),
             }
         };
-        self.ports.iter().enumerate().map(address).collect()
+        (0..self.states.len()).map(address).collect()
     }
 
     /// Returns the CPU time of all incarnations of a member, in the kernel's ticks of about 10 ms.
@@ -201,11 +231,11 @@ impl StartedMembers {
         last_words::of(&self.processes.log(id))
     }
 
-    /// Returns the output of all members, and of the driver.
+    /// Returns the output of all members, of the drivers and of the setup.
     pub(super) fn logs(&self) -> Vec<MemberLog> {
         let of_member = |id| MemberLog { file: format!("member-{id}.log"), bytes: self.processes.log(id) };
-        let of_driver = self.driver.iter().map(|driver| MemberLog { file: "driver.log".into(), bytes: driver.log() });
-        (0..self.ports.len()).map(of_member).chain(of_driver).collect()
+        let of_others = self.drivers.iter().flat_map(Drivers::logs).chain(self.setup.iter().map(Setup::log));
+        (0..self.states.len()).map(of_member).chain(of_others).collect()
     }
 }
 
@@ -217,19 +247,18 @@ pub fn try_hosts(points: &[Point]) -> io::Result<()> {
     let mut tried = Vec::new();
     for point in points.iter().filter(|point| point.cluster.placement == Placement::Hosts) {
         let Some(info) = point.cluster.protocol.info().system else { continue };
-        let needs = (point.cluster.protocol, point.servers(), &point.settings);
+        let needs = (point.cluster.protocol, point.servers(), &point.settings, point.has_slow_disk());
         if !tried.contains(&needs) {
             tried.push(needs);
-            StartedMembers::new(point, info.adapter, fresh_run(), &Network::default())?;
+            StartedMembers::new(point, info.adapter, fresh_run(), &Network::default(), false)?;
         }
     }
     Ok(())
 }
 
-/// Groups the addresses of all members, which are in the order of their ids.
-fn ports_of(addresses: &[SocketAddr]) -> Vec<MemberPorts> {
-    addresses.chunks(PORTS).map(|own| MemberPorts { client: own[0], peers: [own[1], own[2]] }).collect()
+/// Returns a password that no other program can guess.
+fn random_secret() -> io::Result<String> {
+    let mut bytes = [0; 16];
+    SystemRandom::new().fill(&mut bytes).map_err(|_| io::Error::other("the kernel has no random numbers"))?;
+    Ok(format!("s{:032x}", u128::from_le_bytes(bytes)))
 }
-
-/// The number of addresses in [`MemberPorts`].
-const PORTS: usize = 3;

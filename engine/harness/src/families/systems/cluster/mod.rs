@@ -48,7 +48,8 @@ mod warm_up;
 mod watchers;
 
 use gateway::Gateway;
-use members::{Driver, StartedMembers};
+pub(super) use members::check_slow_disk;
+use members::{Drivers, DriversReading, StartedMembers};
 pub use members::{keeper, try_hosts};
 use service::Service;
 pub use sharing::SharedClusters;
@@ -71,6 +72,8 @@ pub(crate) struct SystemCluster {
     stopped_since: Vec<Option<Nanos>>,
     /// True once a fault has made links lose packets.
     has_loss: bool,
+    /// The first member whose syncs were to be delayed, but which made none in that time.
+    never_delayed: Option<usize>,
     clients: Vec<JoinHandle<io::Result<NodeReport>>>,
     /// State shared with each client.
     shared: Vec<Arc<Shared>>,
@@ -98,7 +101,7 @@ pub(crate) struct SystemCluster {
 
 struct MembersReading {
     cpu_ns: Vec<u64>,
-    driver_cpu_ns: Option<u64>,
+    drivers: Option<DriversReading>,
     /// The endpoint that leads, and the one that stands for the leader if none does.
     leader: Option<usize>,
     elected: Option<usize>,
@@ -118,7 +121,7 @@ impl SystemCluster {
         let trial = trial::findings(point, timing, goes_on)?;
         let is_shared = sharing::is_allowed(point, setups);
         let warm = sharing::take(point).filter(|_| is_shared);
-        let mut cluster = Self::new(point, control, network, trial, warm).map_err(failed)?;
+        let mut cluster = Self::new(point, control, network, trial, warm, point.has_slow_disk()).map_err(failed)?;
         cluster.is_shared = is_shared;
         cluster.is_checked = setups.iter().any(|setup| setup.record.trace);
         let prepared = cluster.prepare(Growth::of(point, cluster.service.info, timing), goes_on);
@@ -134,6 +137,7 @@ impl SystemCluster {
         network: Network,
         trial: TrialFindings,
         warm: Option<WarmCluster>,
+        filters_syncs: bool,
     ) -> io::Result<Self> {
         let info = point.cluster.protocol.info().system.expect("the protocol is a system");
         let (run, warm_up, written_bytes) =
@@ -141,15 +145,15 @@ impl SystemCluster {
         let mut members = match warm {
             Some(warm) => Some(warm.members),
             None if point.is_attached() => None,
-            None => Some(StartedMembers::new(point, info.adapter, run, &network)?),
+            None => Some(StartedMembers::new(point, info.adapter, run, &network, filters_syncs)?),
         };
         let addresses =
             members.as_ref().map_or_else(|| attach::reach(point, info), |members| Ok(members.addresses()))?;
         let mut service = Service::new(point, info, addresses, run, control);
         service.lost_after = trial.warm_up.lost_after.map(OnceLock::from).unwrap_or_default();
         if let Some(members) = &mut members {
-            service.settings.cluster.clone_from(&members.ports);
-            service.settings.driver = members.driver.as_ref().map(Driver::address);
+            service.settings = service.settings.with_plan(&members.plan);
+            service.settings.drivers = members.drivers.as_ref().map(|it| it.addresses.clone()).unwrap_or_default();
             if trial.needs_free_ports {
                 members.release_ports();
             }
@@ -161,6 +165,7 @@ impl SystemCluster {
             faults: (0..point.servers()).map(|_| ActiveFaults::default()).collect(),
             stopped_since: vec![None; point.servers()],
             has_loss: false,
+            never_delayed: None,
             clients: Vec::new(),
             shared: Vec::new(),
             pollers: Vec::new(),
@@ -262,14 +267,9 @@ impl SystemCluster {
         while [window.from, window.until].get(self.readings.len()).is_some_and(|&edge| self.now() >= edge) {
             let cpu_ns = |id| self.members.as_ref().map_or(0, |members| members.cpu_ns(id));
             let cpu_ns = (0..self.faults.len()).map(cpu_ns).collect();
-            let driver_cpu_ns = self.members.as_ref().and_then(|members| Some(members.driver.as_ref()?.cpu_ns()));
+            let drivers = self.members.as_ref().and_then(|members| members.drivers.as_ref().map(Drivers::read));
             let board = self.service.board.lock();
-            self.readings.push(MembersReading {
-                cpu_ns,
-                driver_cpu_ns,
-                leader: board.leader,
-                elected: board.elected(),
-            });
+            self.readings.push(MembersReading { cpu_ns, drivers, leader: board.leader, elected: board.elected() });
         }
     }
 
@@ -288,6 +288,7 @@ impl SystemCluster {
         }
         self.faults.fill_with(ActiveFaults::default);
         self.update_links();
+        self.await_single_leader()?;
         let Self { service, members, network, served_at, .. } = self;
         let look = &mut || members.as_mut().map_or_else(|| check_serving(service, served_at), StartedMembers::check);
         let read = Upkeep::new(service, network, look).read_back(history);
@@ -327,6 +328,8 @@ impl SystemCluster {
                 warm_up: self.warm_up,
                 tells_applied: board.members.iter().any(|member| member.status.applied > 0),
                 driver_cpu_ns: self.driver_cpu_ns(),
+                busiest_driver_ns: self.driver_readings().map(|[before, after]| after.busiest_ns_since(before)),
+                never_delayed: self.never_delayed.map(|id| (id, members.blind_spot())),
                 ..report
             };
         }
@@ -348,8 +351,12 @@ impl SystemCluster {
     }
 
     fn driver_cpu_ns(&self) -> Option<u64> {
+        self.driver_readings().map(|[before, after]| after.cpu_ns.saturating_sub(before.cpu_ns))
+    }
+
+    fn driver_readings(&self) -> Option<[&DriversReading; 2]> {
         let [before, after] = &self.readings[..] else { return None };
-        Some(after.driver_cpu_ns?.saturating_sub(before.driver_cpu_ns?))
+        Some([before.drivers.as_ref()?, after.drivers.as_ref()?])
     }
 
     fn member_report(&self, id: usize) -> NodeReport {
@@ -435,6 +442,7 @@ impl Cluster for SystemCluster {
         nodes.extend(clients.into_iter().collect::<Result<Vec<_>, _>>()?);
         let hosts = self.members.as_mut().map_or(Ok(None), |members| members.hosts_report(&self.service.point, &nodes));
         let hosts = hosts.map_err(|error| self.failed(error))?;
+        (0..self.faults.len()).for_each(|id| self.end_sync_delay(id));
         let mut history = std::mem::take(&mut *self.service.history.lock());
         let report = self.report();
         let last_reads = match self.service.failure().map_or_else(|| self.check_still_serving(), |_| Ok(())) {

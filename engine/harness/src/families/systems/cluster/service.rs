@@ -134,13 +134,17 @@ impl Service {
 
     /// Returns the node from whose network a member is reached without an emulated link.
     pub(super) fn node_beside(&self, member: usize) -> NodeId {
-        NodeId(if self.settings.driver.is_some() { self.point.replica_nodes() } else { member } as u32)
+        NodeId(if self.settings.drivers.is_empty() { member } else { self.point.replica_nodes() } as u32)
     }
 
-    /// Connects as the system's own client does: requests wait for a leader, and its timeouts apply.
-    pub(super) fn connect_natively(&self, member: usize) -> io::Result<MemberConnection> {
+    /// Connects as the system's own client does: requests wait for a leader, and its timeouts apply. A client with a
+    /// driver reaches all members through its own.
+    pub(super) fn connect_natively(&self, member: usize, client: NodeId) -> io::Result<MemberConnection> {
         let settings = SystemSettings { is_native: true, ..self.settings_for(member) };
-        let connection = MemberConnection::open(&self.addresses[member], self.info.adapter.session(&settings))?;
+        let driver = self.settings.drivers.get(client.0 as usize - self.point.replica_nodes());
+        let driver = driver.map(|&address| MemberAddress::fixed(self.addresses[member].name.clone(), address));
+        let address = driver.as_ref().unwrap_or(&self.addresses[member]);
+        let connection = MemberConnection::open(address, self.info.adapter.session(&settings))?;
         // gRPC gives the timeout of its pings to TCP too.
         if let Some(keepalive) = settings.keepalive() {
             connection.set_user_timeout(keepalive.timeout)?;

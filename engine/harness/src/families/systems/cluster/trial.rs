@@ -1,5 +1,5 @@
 //! The trial of a started system: before it is measured, a cluster of its own shows how long it needs to warm up, and whether faults
-//! reach it. That of a described system also shows whether it stores, replicates and reads as a replicated store must.
+//! reach it. That of a described system also shows whether it stores, replicates, syncs and reads as a replicated store must.
 
 use std::cell::RefCell;
 use std::io::{self, ErrorKind};
@@ -19,11 +19,12 @@ use crate::families::systems::described::description::Description;
 use crate::families::systems::described::encoding::sample_value;
 use crate::packets::Network;
 use crate::process::error::DriveError;
-use crate::spec::{Point, ReadsMode, Run};
+use crate::spec::{Durability, Point, ReadsMode, Run};
 use crate::text::console::note;
 use crate::text::{json_text, time_text};
 
 mod cache;
+mod durability;
 mod replication;
 mod transcript;
 
@@ -79,7 +80,7 @@ pub(super) fn findings(
     goes_on: &mut dyn FnMut() -> bool,
 ) -> Result<TrialFindings, DriveError> {
     if needs_trial(point) {
-        let outcome = try_cluster(point, run, false, goes_on).map_err(|error| error.to_string());
+        let outcome = try_cluster(point, run, false, claims_sync(point), goes_on).map_err(|error| error.to_string());
         if !goes_on() {
             return Err(DriveError::Interrupted);
         }
@@ -97,6 +98,12 @@ fn tell(point: &Point, run: Run, findings: &TrialFindings) {
     if findings.is_unreplicated {
         note(&format!("note: {system} acknowledges writes before it replicates them, so it is not ranked"));
     }
+    if findings.is_unsynced {
+        note(&format!("note: {system} acknowledges writes before it syncs them, so it is not ranked"));
+    }
+    if let Some(blind_spot) = findings.untested_sync {
+        note(&format!("note: the durability fsync of {system} was not tested, because {blind_spot}"));
+    }
     if findings.has_late_votes {
         note(&format!("note: {system} replicates only some time after its start, so each point waits for that"));
     }
@@ -110,11 +117,17 @@ fn tell(point: &Point, run: Run, findings: &TrialFindings) {
     }
 }
 
-/// Names a system with the values of its description's settings.
+fn claims_sync(point: &Point) -> bool {
+    point.description().is_some() && point.storage.durability == Durability::Fsync
+}
+
+/// Names a system with those of its description's settings that differ from their defaults.
 fn with_settings(point: &Point, description: &Description) -> String {
     let axes = point.axes();
-    let setting = |(name, _): &(String, String)| {
-        Some(format!(" {name}={}", json_text(axes.get(&format!("{}_{name}", description.name))?)))
+    let setting = |(name, default): &(String, String)| {
+        let value = json_text(axes.get(&format!("{}_{name}", description.name))?);
+        let is_default = value == *default || value.parse::<f64>().is_ok_and(|value| default.parse() == Ok(value));
+        (!is_default).then(|| format!(" {name}={value}"))
     };
     let settings: String = description.settings.iter().filter_map(setting).collect();
     if settings.is_empty() { description.name.clone() } else { format!("{} with{settings}", description.name) }
@@ -124,17 +137,23 @@ fn try_cluster(
     point: &Point,
     run: Run,
     needs_free_ports: bool,
+    filters_syncs: bool,
     goes_on: &mut dyn FnMut() -> bool,
 ) -> io::Result<TrialFindings> {
     let control = Control::new(head_start::clock(point));
     let findings = TrialFindings { needs_free_ports, ..TrialFindings::default() };
     // Emulated links would delay a reply as much as a missing quorum does.
-    let mut cluster = SystemCluster::new(point, &control, Network::default(), findings, None)?;
+    let mut cluster = SystemCluster::new(point, &control, Network::default(), findings, None, filters_syncs)?;
     match Trial::new(&mut cluster, goes_on).run(run) {
         // Reserved ports are safe from other programs, but only a server that sets SO_REUSEADDR can listen on them.
         Err(error) if error.kind() == ErrorKind::AddrInUse && !needs_free_ports => {
             drop(cluster);
-            try_cluster(point, run, true, goes_on)
+            try_cluster(point, run, true, filters_syncs, goes_on)
+        }
+        // The filter keeps a program such as `sudo` from gaining privileges.
+        Err(error) if error.kind() == ErrorKind::Unsupported && filters_syncs => {
+            drop(cluster);
+            try_cluster(point, run, needs_free_ports, false, goes_on)
         }
         Err(error) if goes_on() => Err(cluster.with_logs(error)),
         outcome => outcome,
@@ -172,6 +191,9 @@ impl<'a> Trial<'a> {
             if members > 1 {
                 self.await_replication()?;
             }
+        }
+        if claims_sync(&self.cluster.service.point) {
+            self.test_sync()?;
         }
         self.findings.warm_up = self.cluster.warm_up(Goal::of_trial(run), self.goes_on)?;
         self.cluster.check_kill((self.leader() + 1) % members)?;

@@ -1,6 +1,7 @@
 //! Systems that a user describes in a TOML file: the parser of that file, the commands that start a member, the wire protocols
 //! `lines` and HTTP, and the results that only these systems have. The rules and the check of all systems apply to them too.
 
+pub(crate) mod commands;
 pub(crate) mod description;
 pub(crate) mod encoding;
 pub(crate) mod http;
@@ -8,6 +9,7 @@ mod lines;
 pub(crate) mod parse;
 mod parse_http;
 pub(crate) mod placeholders;
+mod programs;
 pub(crate) mod quoting;
 mod reader;
 mod results;
@@ -20,18 +22,20 @@ mod warnings;
 use quorumbench_protocols::Feature;
 
 use crate::bundled::configs;
+use crate::families::systems::described::commands::sample_settings;
 use crate::families::systems::described::description::{CONNECTIONS, Description};
 use crate::families::systems::described::encoding::MIN_UNIQUE_VALUE_BYTES;
-use crate::registry::{Family, OwnSetting, ProtocolInfo, SYSTEM_SETTINGS, SettingForm, SystemInfo};
+use crate::families::systems::described::programs::Programs;
+use crate::registry::{self, Family, OwnSetting, ProtocolInfo, SYSTEM_SETTINGS, SettingForm, SystemInfo};
 use crate::spec::checks::conflict::Conflict;
 use crate::spec::keys::{CLIENTS, ENTRY, MODE, PAYLOAD, PROTOCOL};
-use crate::spec::{DescriptionFile, EntryName, Key, Point, ReadsMode, Spec, SpecError};
+use crate::spec::{DescriptionFile, EntryName, Key, Placement, Point, ReadsMode, Spec, SpecError};
 
 pub(crate) static FAMILY: Family = Family {
     conflict,
-    preflight: |point| point.description().map_or(Ok(()), |description| description.find_driver(point)),
+    preflight: |point| point.description().map_or(Ok(()), |description| description.find_client_programs(point)),
     subject: "your own system",
-    configs: configs!("system-curve" "system-failover" "system-gate"),
+    configs: configs!("system-curve" "system-failover" "system-faults" "system-gate"),
     part: Some(results::PART),
     warning_kinds: warnings::WARNING_KINDS,
     ..Family::EMPTY
@@ -41,6 +45,31 @@ pub(crate) static FAMILY: Family = Family {
 pub(crate) fn info_of(file: &DescriptionFile) -> Result<&'static ProtocolInfo, SpecError> {
     let (description, lender) = parse::parse(file)?;
     Ok(Box::leak(Box::new(info(Box::leak(Box::new(description)), lender))))
+}
+
+/// Returns the changes that a described system makes to the bundled config with this name, in the form of `--set`.
+pub fn overrides(system: &str, config: &str) -> &'static [String] {
+    let description =
+        registry::known().into_iter().find(|info| info.name == system).and_then(|info| info.system?.description);
+    let found = description.and_then(|description| description.overrides.iter().find(|(name, _)| *name == config));
+    found.map_or(&[], |(_, overrides)| overrides)
+}
+
+/// Runs the checks of `needs`, for each described system whose members start on this machine.
+///
+/// # Errors
+/// A message that names each missing program or library, with the command that installs it.
+pub fn check_needs(points: &[Point]) -> Result<(), String> {
+    let mut checked = Vec::new();
+    let mut problems = Vec::new();
+    for point in points.iter().filter(|point| point.cluster.placement != Placement::Hosts) {
+        let Some(description) = point.description().filter(|it| !checked.contains(&&it.name)) else { continue };
+        checked.push(&description.name);
+        let settings = sample_settings(point);
+        let placeholders = description.placeholders(&settings, None);
+        problems.extend(Programs::on_machine(description, placeholders.here).check_needs(&placeholders).err());
+    }
+    if problems.is_empty() { Ok(()) } else { Err(problems.join("\n")) }
 }
 
 /// Describes a system. `lender` is the built-in one whose wire protocol it has.
@@ -64,6 +93,7 @@ fn info(description: &'static Description, lender: Option<&ProtocolInfo>) -> Pro
     };
     ProtocolInfo {
         features,
+        ports: 1 + description.peer_ports,
         settings: settings.leak(),
         min_checked_value_bytes: MIN_UNIQUE_VALUE_BYTES,
         ..ProtocolInfo::of_system(&description.name, "system: described by a file that --system names", system)

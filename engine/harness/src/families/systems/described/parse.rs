@@ -5,15 +5,19 @@ use std::path::{Component, Path, PathBuf};
 use super::parse_http;
 use super::reader::{Entry, Table, parse_toml};
 use super::scope::{Place, Scope};
-use crate::families::systems::described::description::{CONNECTIONS, Description, Wire};
+use crate::bundled::BundledConfig;
+use crate::families::systems::described::description::{CONNECTIONS, Description, Need, Wire};
 use crate::families::systems::described::placeholders::{DURABILITY, ELECTION_MS, HEARTBEAT_MS, MemberList, OF_DRIVER};
 use crate::families::systems::described::template::Template;
 use crate::registry::{self, ProtocolInfo, SYSTEM_SETTINGS};
 use crate::spec::{DescriptionFile, Durability, Source, SpecError, kind_of};
 use crate::text::folded;
 
-const KEYS: [&str; 11] =
-    ["name", "start", "join", "driver", "durability", "wire", "settings", "lists", "files", "env", "http"];
+#[rustfmt::skip]
+const KEYS: [&str; 19] = [
+    "name", "start", "first", "join", "sidecar", "setup", "driver", "user", "image", "path", "needs", "durability", "wire",
+    "settings", "lists", "files", "env", "overrides", "http",
+];
 
 /// Returns a description, and the built-in system whose wire protocol it has.
 pub(crate) fn parse(file: &DescriptionFile) -> Result<(Description, Option<&'static ProtocolInfo>), SpecError> {
@@ -27,7 +31,12 @@ pub(crate) fn parse(file: &DescriptionFile) -> Result<(Description, Option<&'sta
     let lists = list_entries.iter().map(|entry| list(entry, &mut scope)).collect::<Result<_, _>>()?;
     let start_entry = table.required("start", "[\"./server\", \"--listen={client}\"]")?;
     let start = command(start_entry, &mut scope, Place::Member)?;
-    let join = table.get("join").map(|entry| command(entry, &mut scope, Place::Member)).transpose()?;
+    let first = commands(table.get("first"), &mut scope)?;
+    let join = commands(table.get("join"), &mut scope)?;
+    let setup = commands(table.get("setup"), &mut scope)?;
+    let sidecar = table.get("sidecar").map(|entry| command(entry, &mut scope, Place::Member)).transpose()?;
+    let image = table.get("image").map(|entry| scope.template(entry, entry.text()?, Place::Cluster)).transpose()?;
+    let needs = table.entries_of("needs")?.iter().map(|entry| need(entry, &mut scope)).collect::<Result<_, _>>()?;
     let driver = table.get("driver").map(|entry| command(entry, &mut scope, Place::Driver)).transpose()?;
     let variables =
         table.entries_of("env")?.iter().map(|entry| variable(entry, &mut scope)).collect::<Result<_, _>>()?;
@@ -57,8 +66,18 @@ pub(crate) fn parse(file: &DescriptionFile) -> Result<(Description, Option<&'sta
         file: file.clone(),
         name,
         start,
+        first,
         join,
+        sidecar,
+        setup,
         driver,
+        user: table.get("user").map(user).transpose()?,
+        image,
+        path: table.get("path").map_or(Ok(Vec::new()), texts)?,
+        needs,
+        overrides: table.entries_of("overrides")?.iter().map(overrides).collect::<Result<_, _>>()?,
+        peer_ports: scope.peer_ports(),
+        has_secret: scope.has_secret(),
         variables,
         files: files.concat(),
         lists,
@@ -88,6 +107,8 @@ fn advice(key: &str) -> Option<String> {
             "this is a key of a config; --system takes the description of a system"
         }
         CONNECTIONS => "set it in the config, or with --set connections=N",
+        "container" | "docker" | "podman" => "name the image of the members with `image`",
+        "ports" => "a member gets each address that a template uses, such as {peer3}",
         _ if parse_http::KEYS.contains(&key) => "write it below `[http]`",
         _ if KEYS.contains(&key) => "write it above `[http]`",
         _ => return None,
@@ -161,6 +182,42 @@ fn command(entry: &Entry<'_>, scope: &mut Scope, place: Place) -> Result<Vec<Tem
         )
     })?;
     words.iter().map(|word| scope.template(word, word.text()?, place)).collect()
+}
+
+/// Parses one command, or a list of them.
+fn commands(entry: Option<&Entry<'_>>, scope: &mut Scope) -> Result<Vec<Vec<Template>>, SpecError> {
+    let Some(entry) = entry else { return Ok(Vec::new()) };
+    let listed = entry.items().filter(|items| items.first().is_some_and(|item| item.items().is_some()));
+    listed.unwrap_or_else(|| vec![entry.clone()]).iter().map(|each| command(each, scope, Place::Member)).collect()
+}
+
+/// Parses one text, or a list of them.
+fn texts(entry: &Entry<'_>) -> Result<Vec<String>, SpecError> {
+    let items = entry.items().filter(|items| !items.is_empty()).unwrap_or_else(|| vec![entry.clone()]);
+    items.iter().map(|item| item.text().map(str::to_owned)).collect()
+}
+
+fn overrides(entry: &Entry<'_>) -> Result<(&'static str, Vec<String>), SpecError> {
+    let config = BundledConfig::named(Path::new(entry.name));
+    let config =
+        config.ok_or_else(|| entry.name_error("names no bundled config", "write it as in `system-failover`"))?;
+    Ok((config.name(), texts(entry)?))
+}
+
+fn user(entry: &Entry<'_>) -> Result<String, SpecError> {
+    let user = entry.scalar().filter(|user| !user.is_empty() && !user.contains(char::is_control));
+    user.ok_or_else(|| entry.error("must be the name or the id of a user", "write it as in \"nobody\", or \"999:999\""))
+}
+
+/// Parses the commands that install a program, or a table with those and a check.
+fn need(entry: &Entry<'_>, scope: &mut Scope) -> Result<Need, SpecError> {
+    let name = entry.name.to_owned();
+    if !entry.is_table() {
+        return Ok(Need { name, check: None, install: texts(entry)? });
+    }
+    let table = entry.table()?.only(&["check", "install"], &|_| None)?;
+    let check = table.get("check").map(|check| command(check, scope, Place::Cluster)).transpose()?;
+    Ok(Need { name, check, install: texts(table.required("install", "\"pip install NAME\"")?)? })
 }
 
 fn variable(entry: &Entry<'_>, scope: &mut Scope) -> Result<(String, Template), SpecError> {

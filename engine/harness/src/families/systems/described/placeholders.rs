@@ -1,5 +1,6 @@
 //! The values of the placeholders that describe a member and its cluster.
 
+use std::net::SocketAddr;
 use std::path::Path;
 
 use quorumbench_protocols::Settings;
@@ -21,6 +22,17 @@ pub(crate) const HERE: &str = "here";
 /// The folder in which the process runs.
 pub(crate) const FOLDER: &str = "folder";
 pub(crate) const OF_DRIVER: [&str; 2] = ["driver", "driver_port"];
+/// A random password, which all members of a cluster share.
+pub(crate) const SECRET: &str = "secret";
+/// The most addresses that a member has for its peers.
+pub(crate) const MAX_PEER_PORTS: usize = 16;
+
+/// Returns the number of a placeholder such as `peer3` or `first.peer3_port`; `None` for any other, also for `peer2`.
+pub(crate) fn further_peer(name: &str) -> Option<usize> {
+    let name = name.strip_prefix(FIRST).unwrap_or(name);
+    let digits = name.strip_suffix("_port").unwrap_or(name).strip_prefix("peer")?;
+    (3..=MAX_PEER_PORTS).find(|number| number.to_string() == digits)
+}
 
 /// A placeholder that stands for one item for each member.
 #[derive(Clone, Debug)]
@@ -40,6 +52,10 @@ pub(super) struct Placeholders<'a> {
     pub(super) here: &'a Path,
     /// `None` in requests.
     pub(super) folder: Option<&'a Path>,
+    /// `None` outside of a driver's command.
+    pub(super) driver: Option<SocketAddr>,
+    /// The name and the default of each setting of the description.
+    pub(super) own: &'a [(String, String)],
 }
 
 impl Placeholders<'_> {
@@ -65,9 +81,10 @@ impl Placeholders<'_> {
 
     fn value(&self, name: &str, member: usize) -> Option<String> {
         let settings = self.settings;
-        if let Some(name) = name.strip_prefix(FIRST) {
-            return self.value(name, settings.first_leader);
+        if self.own.iter().any(|(own, _)| own == name) {
+            return setting_text(&settings.own, name);
         }
+        let (name, member) = name.strip_prefix(FIRST).map_or((name, member), |name| (name, settings.first_leader));
         let ports = settings.cluster.get(member)?;
         Some(match name {
             "id" => member.to_string(),
@@ -80,14 +97,18 @@ impl Placeholders<'_> {
             "peer2" => ports.peers[1].to_string(),
             "peer2_port" => ports.peers[1].port().to_string(),
             "members" => settings.cluster.len().to_string(),
-            "driver" => settings.driver?.to_string(),
-            "driver_port" => settings.driver?.port().to_string(),
+            "driver" => self.driver?.to_string(),
+            "driver_port" => self.driver?.port().to_string(),
             ELECTION_MS => settings.election_timeout.as_millis().to_string(),
             HEARTBEAT_MS => settings.heartbeat.as_millis().to_string(),
             DURABILITY => settings.durability.name().into(),
             HERE => self.here.display().to_string(),
             FOLDER => self.folder?.display().to_string(),
-            _ => return setting_text(&settings.own, name),
+            SECRET => settings.secret.clone(),
+            _ => {
+                let address = settings.further_ports.get(member)?.get(further_peer(name)? - 3)?;
+                if name.ends_with("_port") { address.port().to_string() } else { address.to_string() }
+            }
         })
     }
 }

@@ -22,9 +22,12 @@ struct DescribedLine {
     own_settings: BTreeMap<&'static str, &'static str>,
     /// True if its members tell the index of their last applied write, without which `caught-up` is absent.
     tells_applied: bool,
-    /// The CPU time of the driver in the window, which no metric of the members includes; absent without a driver.
+    /// The CPU time of the drivers in the window, which no metric of the members includes; absent without a driver.
     #[serde(skip_serializing_if = "Option::is_none")]
     driver_cpu_ns: Option<u64>,
+    /// The reason why the trial could not test the durability `fsync`; absent if it did, or if the system claims less.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    untested_sync: Option<String>,
 }
 
 #[expect(clippy::unnecessary_wraps, reason = "the parts of other families can fail")]
@@ -40,6 +43,11 @@ fn findings(point: &Point, measured: &Measured, _: bool) -> Result<Option<Findin
     if report.trial.has_local_reads && point.read_share() > 0.0 && point.reads.mode == ReadsMode::Index {
         own_settings.insert(MODE.coordinate, "local");
     }
-    let line = DescribedLine { own_settings, tells_applied: report.tells_applied, driver_cpu_ns: report.driver_cpu_ns };
+    let line = DescribedLine {
+        own_settings,
+        tells_applied: report.tells_applied,
+        driver_cpu_ns: report.driver_cpu_ns,
+        untested_sync: report.trial.untested_sync.map(|why| why.to_string()),
+    };
     Ok(Some(Findings { value: json!(line), ..Findings::default() }))
 }

@@ -6,7 +6,9 @@ use quorumbench_node::settings::quoting::brief;
 
 use super::reader::Entry;
 use crate::families::systems::described::http::api::{NUMBER, OF_KEY, OF_VALUE};
-use crate::families::systems::described::placeholders::{FIRST, FOLDER, HERE, OF_CLUSTER, OF_DRIVER, OF_MEMBER};
+use crate::families::systems::described::placeholders::{
+    FIRST, FOLDER, HERE, MAX_PEER_PORTS, OF_CLUSTER, OF_DRIVER, OF_MEMBER, SECRET, further_peer,
+};
 use crate::families::systems::described::template::Template;
 use crate::spec::{SpecError, nearest};
 
@@ -17,6 +19,8 @@ pub(super) enum Place {
     Member,
     ListItem,
     Driver,
+    /// The name of an image, or the check of a need.
+    Cluster,
     /// A request or a text of a response, with these further placeholders.
     Http(&'static [&'static str]),
 }
@@ -41,7 +45,7 @@ impl Scope {
                     entry.error(&format!("passes the limit of {MAX_PLACEHOLDERS} placeholders in all"), "use fewer")
                 );
             }
-            if !allowed.iter().any(|each| each == name) {
+            if !allowed.iter().any(|each| each == name) && !Self::is_fallback(name, place) {
                 return Err(self.refusal(entry, name, &allowed));
             }
             self.used.insert(name.into());
@@ -51,6 +55,26 @@ impl Scope {
 
     pub(super) fn is_used(&self, name: &str) -> bool {
         self.used.contains(name)
+    }
+
+    /// Returns whether a template uses `{secret}`, which no setting or list has replaced.
+    pub(super) fn has_secret(&self) -> bool {
+        self.is_used(SECRET) && !self.is_own(SECRET)
+    }
+
+    /// Returns the number of addresses that a member needs for its peers.
+    pub(super) fn peer_ports(&self) -> usize {
+        self.used.iter().filter(|name| !self.is_own(name)).filter_map(|name| further_peer(name)).max().unwrap_or(2)
+    }
+
+    fn is_own(&self, name: &str) -> bool {
+        self.settings.iter().chain(&self.lists).any(|own| own == name)
+    }
+
+    /// Returns whether a place has a placeholder whose name a setting or a list may also take, and then replaces it.
+    fn is_fallback(name: &str, place: Place) -> bool {
+        let has_member = matches!(place, Place::Member | Place::ListItem | Place::Http(_)) || name.starts_with(FIRST);
+        name == SECRET || further_peer(name).is_some() && has_member
     }
 
     /// Returns whether a placeholder of this name exists in some place.
@@ -64,6 +88,7 @@ impl Scope {
         let own: &[&[&str]] = match place {
             Place::Member => &[&OF_MEMBER, &[HERE, FOLDER]],
             Place::ListItem => &[&OF_MEMBER],
+            Place::Cluster => &[&[HERE]],
             Place::Driver => &[&OF_DRIVER, &[HERE, FOLDER]],
             Place::Http(further) => &[further, &OF_MEMBER],
         };
@@ -79,8 +104,8 @@ impl Scope {
     fn refusal(&self, entry: &Entry<'_>, name: &str, allowed: &[String]) -> SpecError {
         let shown = brief(name);
         let written = format!("{{{name}}}");
-        if self.is_taken(name) {
-            let help = if OF_MEMBER.contains(&name) {
+        if self.is_taken(name) || further_peer(name).is_some() {
+            let help = if OF_MEMBER.contains(&name) || further_peer(name).is_some() {
                 format!("a driver serves all members, so use a list, as in `lists.all = \"{written}\"`")
             } else {
                 "leave it out".into()
@@ -88,6 +113,9 @@ impl Scope {
             return entry.error_in(&written, &format!("cannot have the placeholder {written}"), &help);
         }
         let help = match nearest(name, allowed.iter().map(String::as_str)) {
+            _ if name.strip_prefix("peer").is_some_and(|number| number.parse::<u64>().is_ok()) => {
+                format!("a member has {{peer}}, and {{peer2}} to {{peer{MAX_PEER_PORTS}}}")
+            }
             Some(other) => format!("did you mean {{{other}}}?"),
             None => {
                 format!("declare `settings.{shown}` or `lists.{shown}`, or write {{{{{shown}}}}} for the text itself")

@@ -3,8 +3,9 @@
 use std::path::Path;
 
 use super::parse::parse;
-use crate::families::systems::adapter::{MemberPlan, System as _, SystemSettings};
-use crate::families::systems::described::description::{Description, sample_settings};
+use crate::families::systems::adapter::{MemberPlan, SystemSettings};
+use crate::families::systems::described::commands::sample_settings;
+use crate::families::systems::described::description::Description;
 use crate::spec::{DescriptionFile, Spec, SpecError};
 
 const LINES: &str = "name = 'kv'\ndurability = 'fsync'\nstart = ['/bin/sh', '{client}']\n";
@@ -27,6 +28,14 @@ fn each_mistake_is_named_with_its_line_and_a_remedy() {
         (with("wire = 'RESP'"), 4, "`wire` must be", "needs a `driver`"),
         (with("join = ['a', '{peer_prot}']"), 4, "unknown placeholder {peer_prot}", "did you mean {peer_port}?"),
         (with("join = ['a', '{key}']"), 4, "cannot have the placeholder {key}", "leave it out"),
+        (with("join = ['a', '{peer17}']"), 4, "unknown placeholder {peer17}", "{peer2} to {peer16}"),
+        (with("setup = ['a', ['b']]"), 4, "`setup` must be a text", "quotes"),
+        (with("first = [['a'], []]"), 4, "`first` must be a list", "no shell"),
+        (with("user = ''"), 4, "the name or the id of a user", "nobody"),
+        (with("image = '{id}'"), 4, "cannot have the placeholder {id}", "list"),
+        (with("needs.a = { check = ['a'] }"), 4, "lacks `install`", "pip install"),
+        (with("overrides.failovers = 'a=1'"), 4, "names no bundled config", "system-failover"),
+        (with("driver = ['a', '{driver}', '{peer3}']"), 4, "cannot have the placeholder {peer3}", "use a list"),
         (with("join = 'a b'"), 4, "must be a list", "no shell"),
         (with("driver = ['a', '{driver}', '{client}']"), 4, "cannot have the placeholder {client}", "use a list"),
         (with("driver = ['a']"), 4, "where to listen", "{driver}"),
@@ -91,13 +100,19 @@ fn members_join_the_first_one_and_restart_with_start() {
             folder: folder.path(),
             is_first_start,
         };
-        description.command(&settings, &plan).expect("a command")
+        description.member_launch(&settings, &plan).expect("a command")
     };
-    let arguments =
-        |id, is_first_start| command(id, is_first_start).get_args().map(ToOwned::to_owned).collect::<Vec<_>>();
+    let arguments = |id, is_first_start| command(id, is_first_start).command.split_off(1);
     assert_eq!(arguments(0, true), ["1/3", "127.0.0.1:7000", "1000", "fsync", "/descriptions"]);
     assert_eq!(arguments(1, true), ["7002", "0=127.0.0.1:7001 2=127.0.0.1:7021"]);
     assert_eq!(arguments(2, false), ["3/3", "127.0.0.1:7020", "1000", "fsync", "/descriptions"]);
     assert_eq!(std::fs::read_to_string(folder.path().join("conf.d")).expect("it was written"), "id=1");
-    assert_eq!(command(0, false).get_envs().collect::<Vec<_>>(), [("PEERS".as_ref(), Some("7001,7011,7021".as_ref()))]);
+    assert_eq!(command(0, false).variables, [("PEERS".into(), Some("7001,7011,7021".into()))]);
+}
+
+#[test]
+fn a_setting_or_a_list_may_have_the_name_of_a_further_port_or_of_the_secret() {
+    let own = parsed(&format!("{LINES}settings.peer9 = 1\nlists.secret = '{{peer4}}'\nenv.A = '{{peer9}}{{secret}}'"));
+    let own = own.expect("a description");
+    assert_eq!((own.peer_ports, own.has_secret), (4, false));
 }

@@ -1,7 +1,7 @@
 //! Members on the hosts of a run, each reached through its [keeper](mod@super::keeper).
 
 use std::io;
-use std::net::SocketAddr;
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
@@ -9,10 +9,12 @@ use serde::de::DeserializeOwned;
 use super::MemberProcesses;
 use super::keeper::{Assignment, KeeperFailure, Request, SUBCOMMAND};
 use super::supervisor::MemberUsage;
+use crate::families::systems::adapter::ClusterPlan;
 use crate::host::NodeCpus;
 use crate::packets::Network;
 use crate::process::channel::{Inlet, Outlet};
 use crate::process::error::ending;
+use crate::process::syncs::BlindSpot;
 use crate::remote::{PointHosts, RemoteChild};
 use crate::spec::Point;
 
@@ -38,10 +40,10 @@ struct Keeper {
 
 impl HostedMembers {
     /// Starts a keeper for each member, and waits until all have found the program.
-    pub(super) fn new(point: &Point, hosts: &PointHosts, addresses: &[SocketAddr]) -> io::Result<Self> {
+    pub(super) fn new(point: &Point, hosts: &PointHosts, plan: &ClusterPlan, filters_syncs: bool) -> io::Result<Self> {
         let mut members = Self { keepers: Vec::new() };
         for id in 0..point.servers() {
-            let mut assignment = Assignment { point: point.clone(), id, addresses: addresses.to_vec() };
+            let mut assignment = Assignment { point: point.clone(), id, plan: plan.clone(), filters_syncs };
             hosts.adapt(id, &mut NodeCpus::default(), &mut assignment.point);
             let keeper = Keeper::start(hosts, &assignment);
             let keeper = keeper.map_err(|error| io::Error::other(format!("{}: {error}", hosts.name(id))))?;
@@ -80,6 +82,14 @@ impl MemberProcesses for HostedMembers {
 
     fn set_paused(&self, id: usize, is_paused: bool) {
         let _ = self.ask::<()>(id, Request::SetPaused(is_paused));
+    }
+
+    fn set_sync_delay(&mut self, id: usize, extra: Duration) -> u64 {
+        self.ask(id, Request::SetSyncDelay(extra)).unwrap_or_default()
+    }
+
+    fn blind_spot(&self, id: usize) -> Option<BlindSpot> {
+        self.ask(id, Request::BlindSpot).unwrap_or_default()
     }
 
     fn has_running_thread(&self, id: usize) -> bool {

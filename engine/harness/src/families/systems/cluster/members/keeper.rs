@@ -7,15 +7,15 @@
 //! unasked if the member ends.
 
 use std::io;
-use std::net::SocketAddr;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::MemberProcesses as _;
 use super::local::LocalMembers;
-use super::{MemberProcesses as _, ports_of};
 use crate::cluster::real::endpoint::fresh_run;
+use crate::families::systems::adapter::ClusterPlan;
 use crate::packets::Network;
 use crate::process::channel::{Inlet, Outlet};
 use crate::process::child::{self, ChildError};
@@ -32,8 +32,8 @@ pub(super) struct Assignment {
     /// The point, with the host's folder for logs.
     pub(super) point: Point,
     pub(super) id: usize,
-    /// The addresses of all members.
-    pub(super) addresses: Vec<SocketAddr>,
+    pub(super) plan: ClusterPlan,
+    pub(super) filters_syncs: bool,
 }
 
 /// A request about the member. Each names the type of its answer, unless that is `()`.
@@ -43,6 +43,10 @@ pub(super) enum Request {
     Start,
     Kill,
     SetPaused(bool),
+    /// Returns the number of syncs that were delayed since the last such request: `u64`.
+    SetSyncDelay(Duration),
+    /// Returns a reason why some syncs may not be delayed: `Option<BlindSpot>`.
+    BlindSpot,
     /// Returns whether the member has a thread that is not stopped: `bool`.
     HasRunningThread,
     /// The member's CPU time and memory: `MemberUsage`.
@@ -71,7 +75,7 @@ pub fn keeper() -> Result<(), ChildError> {
     description.as_ref().map(DescriptionFile::register).transpose().map_err(|_| ChildError::Failed)?;
     let Ok(Some(assignment)) = inlet.receive() else { return Err(by_hand()) };
     inlet.wait_for_ever();
-    let Assignment { point, id, addresses } = assignment;
+    let Assignment { point, id, plan, filters_syncs } = assignment;
     let fail = |error: io::Error, log| {
         // If the run cannot be told, it has ended.
         let _ = outlet.send(&Err::<(), _>(KeeperFailure { message: error.to_string(), log }));
@@ -79,7 +83,7 @@ pub fn keeper() -> Result<(), ChildError> {
     };
     let info = point.cluster.protocol.info().system.ok_or_else(by_hand)?;
     // Keepers that share a host have a folder each.
-    let members = LocalMembers::new(&point, info.adapter, fresh_run(), &ports_of(&addresses));
+    let members = LocalMembers::new(&point, info.adapter, fresh_run(), &plan, filters_syncs);
     let mut members = members.map_err(|error| fail(error, Vec::new()))?;
     serve(&mut members, id, inlet, &outlet).map_err(|error| fail(error, members.log(id)))
 }
@@ -106,6 +110,8 @@ fn serve(members: &mut LocalMembers, id: usize, mut inlet: Inlet, outlet: &Outle
                 members.set_paused(id, is_paused);
                 answer(outlet, ())?;
             }
+            Ok(Request::SetSyncDelay(extra)) => answer(outlet, members.set_sync_delay(id, extra))?,
+            Ok(Request::BlindSpot) => answer(outlet, members.blind_spot(id))?,
             Ok(Request::HasRunningThread) => answer(outlet, members.has_running_thread(id))?,
             Ok(Request::Usage) => answer(outlet, members.usage(id))?,
             Ok(Request::Log) => answer(outlet, members.log(id))?,

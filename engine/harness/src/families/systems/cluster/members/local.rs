@@ -3,14 +3,18 @@
 use std::fs;
 use std::io;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use quorumbench_protocols::NodeId;
 
 use super::MemberProcesses;
 use super::supervisor::{MemberUsage, Supervisor};
 use crate::cluster::nodes::log;
-use crate::families::systems::adapter::{MemberPlan, MemberPorts, System, SystemSettings};
+use crate::families::systems::adapter::{ClusterPlan, MemberPlan, System, SystemSettings};
+use crate::families::systems::described::description::Description;
 use crate::packets::Network;
+use crate::process::foreign::Launch;
+use crate::process::syncs::{BlindSpot, SyncDelay};
 use crate::spec::Point;
 
 /// Members on this machine, each with a folder. Dropping them ends all processes, and removes all files.
@@ -19,7 +23,9 @@ pub(super) struct LocalMembers {
     adapter: &'static dyn System,
     settings: SystemSettings,
     program: PathBuf,
-    ports: Vec<MemberPorts>,
+    description: Option<&'static Description>,
+    /// The reason why the members have no filter on their syncs; `None` if they have one.
+    unfiltered: Option<BlindSpot>,
     supervisor: Supervisor,
 }
 
@@ -29,15 +35,19 @@ impl LocalMembers {
         point: &Point,
         adapter: &'static dyn System,
         run: u64,
-        ports: &[MemberPorts],
+        plan: &ClusterPlan,
+        filters_syncs: bool,
     ) -> io::Result<Self> {
-        let settings = SystemSettings::of(point);
-        let names = (0..ports.len()).map(|id| format!("member {id}")).collect();
+        let settings = SystemSettings::of(point).with_plan(plan);
+        let program = adapter.program(&settings).map_err(io::Error::other)?;
+        check_slow_disk(point).map_err(io::Error::other)?;
+        let names = (0..plan.addresses.len()).map(|id| format!("member {id}")).collect();
         Ok(Self {
             adapter,
-            program: adapter.program(&settings).map_err(io::Error::other)?,
+            program,
             settings,
-            ports: ports.to_vec(),
+            description: point.description(),
+            unfiltered: if filters_syncs { obstacle_to_filter(point) } else { Some(BlindSpot::NoFilter) },
             supervisor: Supervisor::new(names, &log::folder(point, run))?,
         })
     }
@@ -48,11 +58,15 @@ impl MemberProcesses for LocalMembers {
         let folder = self.supervisor.folder(id);
         let is_first_start = !folder.exists();
         fs::create_dir_all(&folder)?;
-        let plan = MemberPlan { id, cluster: &self.ports, program: &self.program, folder: &folder, is_first_start };
-        let command = self.adapter.command(&self.settings, &plan)?;
-        network.at(NodeId(id as u32), || self.supervisor.start(id, &command))??;
-        let words = [command.get_program()].into_iter().chain(command.get_args());
-        Ok(words.map(|word| word.to_string_lossy().into_owned()).collect())
+        let cluster = &self.settings.cluster;
+        let plan = MemberPlan { id, cluster, program: &self.program, folder: &folder, is_first_start };
+        let launch = match self.description {
+            Some(description) => description.member_launch(&self.settings, &plan)?,
+            None => Launch::of(&self.adapter.command(&self.settings, &plan)?),
+        };
+        let launch = Launch { has_sync_delay: self.unfiltered.is_none(), ..launch };
+        network.at(NodeId(id as u32), || self.supervisor.start(id, &launch))??;
+        Ok(launch.command.iter().map(|word| word.to_string_lossy().into_owned()).collect())
     }
 
     fn kill(&mut self, id: usize) {
@@ -67,6 +81,14 @@ impl MemberProcesses for LocalMembers {
         self.supervisor.set_paused(id, is_paused);
     }
 
+    fn set_sync_delay(&mut self, id: usize, extra: Duration) -> u64 {
+        self.supervisor.set_sync_delay(id, extra)
+    }
+
+    fn blind_spot(&self, id: usize) -> Option<BlindSpot> {
+        self.unfiltered.or_else(|| self.supervisor.blind_spot(id))
+    }
+
     fn has_running_thread(&self, id: usize) -> bool {
         self.supervisor.has_running_thread(id)
     }
@@ -78,4 +100,21 @@ impl MemberProcesses for LocalMembers {
     fn log(&self, id: usize) -> Vec<u8> {
         self.supervisor.log(id)
     }
+}
+
+/// Fails if a point has the fault `slow-disk`, which members on this machine cannot take.
+pub(crate) fn check_slow_disk(point: &Point) -> Result<(), String> {
+    if !point.has_slow_disk() {
+        return Ok(());
+    }
+    obstacle_to_filter(point).map_or(Ok(()), |obstacle| {
+        Err(format!("the fault slow-disk cannot reach {}: {obstacle}; leave the fault out", point.cluster.protocol))
+    })
+}
+
+fn obstacle_to_filter(point: &Point) -> Option<BlindSpot> {
+    if point.description().is_some_and(|description| description.has_daemon(point)) {
+        return Some(BlindSpot::Daemon);
+    }
+    (!SyncDelay::is_available()).then_some(BlindSpot::NoFilter)
 }

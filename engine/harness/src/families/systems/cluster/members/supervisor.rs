@@ -3,15 +3,17 @@
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read as _, Seek as _, SeekFrom, Write as _};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command};
-use std::time::SystemTime;
+use std::process::ExitStatus;
+use std::thread;
+use std::time::{Duration, Instant, SystemTime};
 
 use serde::{Deserialize, Serialize};
 
 use super::last_words::{self, EVENT_PREFIX};
 use crate::host;
 use crate::process::error::ending;
-use crate::process::foreign::{self, Sweeper};
+use crate::process::foreign::{ENGINE_PATIENCE, Launch, Started, Sweeper};
+use crate::process::syncs::{BlindSpot, SyncDelay};
 use crate::process::tree::{ProcessTree, stat_fields};
 
 /// A fixed number of programs that can be started again and again. Dropping them ends all processes, and removes all files.
@@ -21,12 +23,16 @@ pub(super) struct Supervisor {
     sweeper: Sweeper,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Program {
     /// The program in messages, such as `member 0`.
     name: String,
     /// `None` while the program is down.
-    running: Option<(Child, ProcessTree)>,
+    running: Option<Started>,
+    /// A killed container, which its engine may still be removing.
+    ending: Option<Started>,
+    /// The delayed syncs of earlier incarnations that were not reported yet.
+    delayed_syncs: u64,
     /// The usage of earlier incarnations.
     past: MemberUsage,
 }
@@ -42,7 +48,7 @@ impl Supervisor {
     /// Creates the parent of the programs' folders, but starts none.
     pub(super) fn new(names: Vec<String>, folder: &Path) -> io::Result<Self> {
         let sweeper = Sweeper::start(folder, names.len())?;
-        let programs = names.into_iter().map(|name| Program { name, running: None, past: MemberUsage::default() });
+        let programs = names.into_iter().map(|name| Program { name, ..Program::default() });
         Ok(Self { programs: programs.collect(), sweeper })
     }
 
@@ -51,12 +57,12 @@ impl Supervisor {
     }
 
     /// Starts a program that is down in its folder, in the network of this thread.
-    pub(super) fn start(&mut self, id: usize, command: &Command) -> io::Result<()> {
-        fs::create_dir_all(self.folder(id))?;
+    pub(super) fn start(&mut self, id: usize, launch: &Launch) -> io::Result<()> {
+        self.await_engine(id);
+        let (folder, log) = (self.folder(id), self.log_path(id));
+        fs::create_dir_all(&folder)?;
         self.log_event(id, "started");
-        let mut child = foreign::start(command, &self.folder(id), &self.log_path(id))?;
-        let tree = self.sweeper.release(id, &mut child);
-        self.programs[id].running = Some((child, tree));
+        self.programs[id].running = Some(self.sweeper.launch(id, launch, &folder, &log)?);
         Ok(())
     }
 
@@ -65,11 +71,58 @@ impl Supervisor {
         // The fault begins at once, although reading the usage takes time.
         self.tree(id).into_iter().for_each(ProcessTree::pause);
         self.programs[id].past = self.usage(id);
-        if let Some((mut child, tree)) = self.programs[id].running.take() {
-            self.log_event(id, "killed");
-            tree.kill();
-            let _ = child.wait();
+        let Some(mut started) = self.programs[id].running.take() else { return };
+        self.log_event(id, "killed");
+        let has_begun = started.tree.processes().next().is_some();
+        started.tree.kill();
+        self.programs[id].delayed_syncs += started.sync_delay.as_ref().map_or(0, SyncDelay::take_count);
+        if !started.is_container {
+            let _ = started.child.wait();
+            return;
         }
+        // Waiting for the engine would delay other faults. Its own syncs are filtered too.
+        started.sync_delay.iter().for_each(|delay| delay.set(Duration::ZERO));
+        self.programs[id].ending = Some(started);
+        if !has_begun {
+            self.await_engine(id);
+        }
+    }
+
+    /// Returns the status of a program that has ended since the last call. It does not wait.
+    pub(super) fn take_exit_status(&mut self, id: usize) -> io::Result<Option<ExitStatus>> {
+        let Some(started) = &mut self.programs[id].running else { return Ok(None) };
+        let status = started.child.try_wait()?;
+        // The id of the process is free again. The sweeper still finds its descendants.
+        self.programs[id].running.take_if(|_| status.is_some());
+        Ok(status)
+    }
+
+    /// Sets the delay of a program's syncs, and returns the number that were delayed since the last call.
+    pub(super) fn set_sync_delay(&mut self, id: usize, extra: Duration) -> u64 {
+        let mut delayed = std::mem::take(&mut self.programs[id].delayed_syncs);
+        if let Some(delay) = self.programs[id].running.as_ref().and_then(|started| started.sync_delay.as_ref()) {
+            delayed += delay.take_count();
+            delay.set(extra);
+            let event = if extra.is_zero() { "syncs released".into() } else { format!("syncs delayed by {extra:?}") };
+            self.log_event(id, &event);
+        }
+        delayed
+    }
+
+    pub(super) fn blind_spot(&self, id: usize) -> Option<BlindSpot> {
+        self.tree(id)?.processes().find_map(BlindSpot::of)
+    }
+
+    /// Returns the time for which each thread of a program has run or has waited for a core, by the thread's id.
+    pub(super) fn runnable_ns(&self, id: usize) -> Vec<(u32, u64)> {
+        let processes = self.tree(id).into_iter().flat_map(ProcessTree::processes);
+        let threads = processes.flat_map(|process| fs::read_dir(format!("/proc/{process}/task")).into_iter().flatten());
+        let read = |thread: fs::DirEntry| {
+            let schedstat = fs::read_to_string(thread.path().join("schedstat")).ok()?;
+            let times = schedstat.split_ascii_whitespace().take(2).filter_map(|ns| ns.parse::<u64>().ok());
+            Some((thread.file_name().to_str()?.parse().ok()?, times.sum()))
+        };
+        threads.flatten().filter_map(read).collect()
     }
 
     pub(super) fn set_paused(&self, id: usize, is_paused: bool) {
@@ -82,13 +135,11 @@ impl Supervisor {
         self.log_event(id, if is_paused { "paused" } else { "resumed" });
     }
 
-    /// Fails if a program has ended unasked, with [`ErrorKind::AddrInUse`] if it could not listen. It does not wait.
+    /// Fails if a program has ended unasked: with [`ErrorKind::AddrInUse`] if it could not listen, and with
+    /// [`ErrorKind::Unsupported`] if it could not gain privileges. It does not wait.
     pub(super) fn check(&mut self) -> io::Result<()> {
         for id in 0..self.programs.len() {
-            let Some((child, _)) = &mut self.programs[id].running else { continue };
-            let Some(status) = child.try_wait()? else { continue };
-            // The id of the process is free again. The sweeper still finds its descendants.
-            self.programs[id].running = None;
+            let Some(status) = self.take_exit_status(id)? else { continue };
             let words = last_words::of(&self.log(id));
             let (kind, remedy) = if status.success() {
                 (ErrorKind::Other, "; it must stay in the foreground, and not daemonize")
@@ -96,6 +147,8 @@ impl Supervisor {
                 let remedy =
                     "; it must listen only on the ports that the run gives it, and set SO_REUSEADDR to be restarted";
                 (ErrorKind::AddrInUse, remedy)
+            } else if ["no new privileges", "newuidmap"].iter().any(|sign| words.contains(sign)) {
+                (ErrorKind::Unsupported, "; without root, a member whose syncs are delayed cannot gain privileges")
             } else {
                 (ErrorKind::Other, "")
             };
@@ -132,6 +185,18 @@ impl Supervisor {
         bytes
     }
 
+    /// Waits until the engine is done with a killed container, which it may not even have started at the time of the kill.
+    fn await_engine(&mut self, id: usize) {
+        let Some(mut started) = self.programs[id].ending.take() else { return };
+        let began = Instant::now();
+        while matches!(started.child.try_wait(), Ok(None)) && began.elapsed() < ENGINE_PATIENCE {
+            started.tree.kill();
+            thread::sleep(Duration::from_millis(10));
+        }
+        let _ = started.child.kill();
+        let _ = started.child.wait();
+    }
+
     /// Adds a line to a program's output, so that its reader can compare the times of faults with the program's own.
     fn log_event(&self, id: usize, event: &str) {
         let line = format!("{EVENT_PREFIX}{event} at {}\n", humantime::format_rfc3339_millis(SystemTime::now()));
@@ -144,13 +209,14 @@ impl Supervisor {
     }
 
     fn tree(&self, id: usize) -> Option<&ProcessTree> {
-        self.programs[id].running.as_ref().map(|(_, tree)| tree)
+        self.programs[id].running.as_ref().map(|started| &started.tree)
     }
 }
 
 impl Drop for Supervisor {
     fn drop(&mut self) {
         (0..self.programs.len()).for_each(|id| self.kill(id));
+        (0..self.programs.len()).for_each(|id| self.await_engine(id));
     }
 }
 

@@ -92,7 +92,7 @@ impl Trial<'_> {
         leader: usize,
         latency: Duration,
     ) -> io::Result<bool> {
-        let SystemCluster { service, network, .. } = &*self.cluster;
+        let service = &self.cluster.service;
         let value = sample_value(VERSION);
         let mut replies = Vec::new();
         connections[0].request(READ, SystemRequest::Get(&service.scratch.path(0)));
@@ -105,16 +105,7 @@ impl Trial<'_> {
             // On a busy machine, the window begins only once the leader has had the time to respond.
             listen(connections, &mut replies, &|replies| reply_to(replies, STATUS_ALONE).is_some(), APPLY_PATIENCE)?;
         }
-        // A system may skip the replication of only some writes. Each has its own key, so that it waits for no lock.
-        let writes = (MAX_BACKLOG.div_duration_f64(latency) as u64).clamp(1, MAX_WRITES);
-        let is_acknowledged = |replies: &Replies| replies.iter().any(|(_, reply)| *reply == SystemReply::Done);
-        network.at(service.node_beside(leader), || {
-            for write in 1..=writes {
-                connections[2]
-                    .request(FIRST_WRITE + write, SystemRequest::Put(&service.scratch.path(1 + write), &value));
-            }
-            listen(connections, &mut replies, &is_acknowledged, WINDOW + 2 * latency)
-        })??;
+        self.write_many(connections, &mut replies, leader, latency)?;
         self.findings.has_local_reads = matches!(reply_to(&replies, READ), Some(SystemReply::Value(_)));
         // A status that needs a quorum is late on any connection.
         self.findings.is_serial = reply_to(&replies, STATUS_ALONE).is_some()
@@ -123,12 +114,33 @@ impl Trial<'_> {
         Ok(is_acknowledged(&replies))
     }
 
+    /// Sends many writes over the last connection, and collects replies until one is acknowledged, or for a while.
+    pub(super) fn write_many(
+        &self,
+        connections: &mut [MemberConnection],
+        replies: &mut Vec<(u64, SystemReply)>,
+        leader: usize,
+        latency: Duration,
+    ) -> io::Result<()> {
+        let SystemCluster { service, network, .. } = &*self.cluster;
+        let value = sample_value(VERSION);
+        // A system may cut corners for only some writes. Each has its own key, so that it waits for no lock.
+        let writes = (MAX_BACKLOG.div_duration_f64(latency) as u64).clamp(1, MAX_WRITES);
+        network.at(service.node_beside(leader), || {
+            let connection = connections.last_mut().expect("there is a connection");
+            for write in 1..=writes {
+                connection.request(FIRST_WRITE + write, SystemRequest::Put(&service.scratch.path(1 + write), &value));
+            }
+            listen(connections, replies, &is_acknowledged, WINDOW + 2 * latency)
+        })?
+    }
+
     fn ready(&self, member: usize) -> io::Result<MemberConnection> {
         once_ready(self.connect(member, &Rc::default())?)
     }
 
     /// Returns a connection that takes many requests at once.
-    fn ready_for_many(&self, member: usize) -> io::Result<MemberConnection> {
+    pub(super) fn ready_for_many(&self, member: usize) -> io::Result<MemberConnection> {
         let SystemCluster { service, network, .. } = &*self.cluster;
         network.at(service.node_beside(member), || once_ready(service.connect(member)?))?
     }
@@ -165,6 +177,10 @@ fn listen(
         wait(&mut [], STEP)?;
     }
     Ok(())
+}
+
+pub(super) fn is_acknowledged(replies: &Replies) -> bool {
+    replies.iter().any(|(_, reply)| *reply == SystemReply::Done)
 }
 
 fn reply_to(replies: &Replies, id: u64) -> Option<&SystemReply> {

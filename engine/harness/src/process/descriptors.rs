@@ -1,11 +1,10 @@
-//! Passes devices from one process to another over a Unix socket.
+//! Passes file descriptors from one process to another over a Unix socket.
 
 use std::io::{self, IoSlice, IoSliceMut};
 use std::mem::MaybeUninit;
-use std::os::fd::AsFd;
+use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::net::UnixStream;
 
-use quorumbench_transports::tun::Tun;
 use rustix::cmsg_space;
 use rustix::net::{
     RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, SendAncillaryBuffer, SendAncillaryMessage, SendFlags,
@@ -15,9 +14,9 @@ use rustix::net::{
 /// The kernel's limit for one message (`SCM_MAX_FD`). A run has at most as many nodes.
 const MAX_DESCRIPTORS: usize = 253;
 
-/// Sends devices, with one byte, without which the kernel would send nothing.
-pub(super) fn send(stream: &UnixStream, devices: &[Tun]) -> io::Result<()> {
-    let descriptors: Vec<_> = devices.iter().map(AsFd::as_fd).collect();
+/// Sends descriptors, with one byte, without which the kernel would send nothing.
+pub(crate) fn send(stream: &UnixStream, files: &[impl AsFd]) -> io::Result<()> {
+    let descriptors: Vec<_> = files.iter().map(AsFd::as_fd).collect();
     let mut space = [MaybeUninit::uninit(); cmsg_space!(ScmRights(MAX_DESCRIPTORS))];
     let mut control = SendAncillaryBuffer::new(&mut space);
     assert!(
@@ -28,14 +27,14 @@ pub(super) fn send(stream: &UnixStream, devices: &[Tun]) -> io::Result<()> {
     Ok(())
 }
 
-/// Receives the devices of the first message; empty if it had none.
-pub(super) fn receive(stream: &UnixStream) -> io::Result<Vec<Tun>> {
+/// Receives the descriptors of the first message; empty if it had none.
+pub(crate) fn receive(stream: &UnixStream) -> io::Result<Vec<OwnedFd>> {
     let mut space = [MaybeUninit::uninit(); cmsg_space!(ScmRights(MAX_DESCRIPTORS))];
     let (mut control, mut byte) = (RecvAncillaryBuffer::new(&mut space), [0]);
     recvmsg(stream, &mut [IoSliceMut::new(&mut byte)], &mut control, RecvFlags::CMSG_CLOEXEC)?;
-    let devices = control.drain().filter_map(|message| match message {
+    let descriptors = control.drain().filter_map(|message| match message {
         RecvAncillaryMessage::ScmRights(descriptors) => Some(descriptors),
         _ => None,
     });
-    Ok(devices.flatten().map(Tun::from).collect())
+    Ok(descriptors.flatten().collect())
 }

@@ -1,0 +1,126 @@
+//! The drivers of a described system: a process beside each client, which serves `lines` and calls the system's client library.
+
+use std::io;
+use std::net::{Ipv4Addr, SocketAddr, TcpStream};
+use std::path::PathBuf;
+use std::time::Duration;
+
+use quorumbench_protocols::NodeId;
+
+use super::last_words;
+use super::supervisor::Supervisor;
+use crate::cluster::nodes::log;
+use crate::cluster::real::endpoint::fresh_run;
+use crate::cluster::reports::system::MemberLog;
+use crate::families::systems::adapter::SystemSettings;
+use crate::families::systems::described::description::Description;
+use crate::packets::Network;
+use crate::process::ports::{ReservedPort, reserve};
+use crate::spec::{Placement, Point};
+
+/// The drivers of all clients, which take no faults. Dropping them ends their processes, and removes their files.
+#[derive(Debug)]
+pub(crate) struct Drivers {
+    description: &'static Description,
+    /// The id of the first client. Each driver shares the network of its own.
+    first_node: usize,
+    supervisor: Supervisor,
+    pub(crate) addresses: Vec<SocketAddr>,
+    /// Empty once they are released.
+    pub(super) ports: Vec<ReservedPort>,
+}
+
+/// The CPU time of all drivers so far.
+#[derive(Debug)]
+pub(crate) struct DriversReading {
+    pub(crate) cpu_ns: u64,
+    /// The time for which each thread has run or has waited for a core, by its id.
+    runnable_ns: Vec<(u32, u64)>,
+}
+
+impl Drivers {
+    /// Reserves the ports of a point's drivers, but starts none; `None` if the point has none.
+    pub(super) fn of(point: &Point, network: &Network) -> io::Result<Option<Self>> {
+        let Some(description) = point.description().filter(|description| description.driver.is_some()) else {
+            return Ok(None);
+        };
+        let (first_node, clients) = (point.replica_nodes(), point.load.clients);
+        let mut ports = Vec::new();
+        for node in (first_node..first_node + clients).map(|node| NodeId(node as u32)) {
+            let is_on_hosts = point.cluster.placement == Placement::Hosts;
+            let host = if is_on_hosts { Ipv4Addr::LOCALHOST.into() } else { network.address(point, node).ip() };
+            ports.push(network.at(node, || reserve(SocketAddr::new(host, 0), false))??);
+        }
+        let name = |client| if clients == 1 { "the driver".into() } else { format!("driver {client}") };
+        Ok(Some(Self {
+            description,
+            first_node,
+            supervisor: Supervisor::new((0..clients).map(name).collect(), &folder_beside_clients(point))?,
+            addresses: ports.iter().map(|port| port.address).collect(),
+            ports,
+        }))
+    }
+
+    pub(crate) fn start(&mut self, settings: &SystemSettings, network: &Network) -> io::Result<()> {
+        for client in 0..self.addresses.len() {
+            let launch = self.description.driver_launch(settings, client, &self.supervisor.folder(client))?;
+            network.at(self.node(client), || self.supervisor.start(client, &launch))??;
+        }
+        Ok(())
+    }
+
+    pub(super) fn check(&mut self) -> io::Result<()> {
+        self.supervisor.check()
+    }
+
+    /// Returns whether all drivers but the first accept connections. The first shows that by the members' status.
+    pub(crate) fn others_listen(&self, network: &Network) -> bool {
+        self.addresses.iter().enumerate().skip(1).all(|(client, address)| {
+            let connect = || TcpStream::connect_timeout(address, Duration::from_secs(1)).is_ok();
+            network.at(self.node(client), connect).unwrap_or(false)
+        })
+    }
+
+    pub(crate) fn read(&self) -> DriversReading {
+        let clients = 0..self.addresses.len();
+        DriversReading {
+            cpu_ns: clients.clone().map(|client| self.supervisor.usage(client).cpu_ns).sum(),
+            runnable_ns: clients.flat_map(|client| self.supervisor.runnable_ns(client)).collect(),
+        }
+    }
+
+    /// Quotes the first driver, which gets the requests for the members' status.
+    pub(crate) fn last_words(&self) -> String {
+        last_words::of(&self.supervisor.log(0))
+    }
+
+    pub(super) fn logs(&self) -> impl Iterator<Item = MemberLog> {
+        (0..self.addresses.len()).map(|client| MemberLog {
+            file: if client == 0 { "driver.log".into() } else { format!("driver-{client}.log") },
+            bytes: self.supervisor.log(client),
+        })
+    }
+
+    fn node(&self, client: usize) -> NodeId {
+        NodeId((self.first_node + client) as u32)
+    }
+}
+
+impl DriversReading {
+    /// Returns the longest time for which one thread has run or has waited for a core, since an earlier reading.
+    pub(crate) fn busiest_ns_since(&self, earlier: &Self) -> u64 {
+        let growth = |&(thread, ns): &(u32, u64)| {
+            ns.saturating_sub(earlier.runnable_ns.iter().find(|(other, _)| *other == thread).map_or(0, |(_, ns)| *ns))
+        };
+        self.runnable_ns.iter().map(growth).max().unwrap_or_default()
+    }
+}
+
+/// Returns a new path for the folders of programs that run on the machine of the clients.
+pub(super) fn folder_beside_clients(point: &Point) -> PathBuf {
+    if point.cluster.placement == Placement::Hosts {
+        // `storage.path` is a folder of the hosts.
+        return std::env::temp_dir().join(format!("quorumbench-{:016x}", fresh_run()));
+    }
+    log::folder(point, fresh_run())
+}

@@ -1,0 +1,148 @@
+//! Finds the programs, the libraries and the image that a described system needs. Nothing is installed.
+
+use std::cmp::Reverse;
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::{env, fs};
+
+use parking_lot::Mutex;
+
+use super::description::{Description, Need};
+use super::placeholders::Placeholders;
+use crate::families::systems::adapter::{find_program, find_program_in};
+use crate::host::at_home;
+use crate::process::container::{ENGINES, Image};
+use crate::sorting::SharedSort;
+use crate::text::terminal::visible;
+
+/// The place in which a description's programs are sought.
+pub(super) struct Programs<'a> {
+    description: &'a Description,
+    /// The folder of the description.
+    here: &'a Path,
+    /// `None` for this machine.
+    pub(super) image: Option<Image>,
+}
+
+impl<'a> Programs<'a> {
+    pub(super) fn on_machine(description: &'a Description, here: &'a Path) -> Self {
+        Self { description, here, image: None }
+    }
+
+    /// Fails if the description has an image, which this machine lacks.
+    pub(super) fn of_members(description: &'a Description, placeholders: &Placeholders<'a>) -> Result<Self, String> {
+        let find = |name: String| {
+            let file = description.file.path.display();
+            image(&name).map_err(|why| format!("{file}: the image {} cannot run: {why}", visible(&name)))
+        };
+        let image = description.image.as_ref().map(|name| find(placeholders.render(name))).transpose()?;
+        Ok(Self { description, here: placeholders.here, image })
+    }
+
+    pub(super) fn is_beside_description(program: &str) -> bool {
+        program.contains('/') && !program.starts_with(['/', '~'])
+    }
+
+    /// Returns a command with the path of its program: beside the description if that is relative, and in `PATH` if it is a name.
+    pub(super) fn locate(&self, key: &str, words: &[String]) -> Result<Vec<OsString>, String> {
+        let (file, program) = (self.description.file.path.display(), &words[0]);
+        let found = if self.image.is_some() && !Self::is_beside_description(program) {
+            program.into()
+        } else if program.contains('/') {
+            let path: PathBuf = self.here.join(at_home(Path::new(program))).components().collect();
+            find_program(&path).ok_or_else(|| {
+                let path = path.display();
+                format!("{file}: the program {path} of `{key}` is not an executable; build it, or correct its path")
+            })?
+        } else {
+            find_program_in(&self.search_path(), Path::new(program)).ok_or_else(|| {
+                format!("{file}: the program {program} of `{key}` is not in PATH; install it, or write ./{program} if it is beside that file")
+            })?
+        };
+        Ok([found.into()].into_iter().chain(words[1..].iter().map(OsString::from)).collect())
+    }
+
+    /// Returns the variable through which a program finds others in the folders of `path`; none without that key.
+    pub(super) fn variables(&self) -> Vec<(OsString, Option<OsString>)> {
+        if self.description.path.is_empty() || self.image.is_some() {
+            return Vec::new();
+        }
+        vec![("PATH".into(), Some(self.search_path()))]
+    }
+
+    /// Fails if something of `needs` is missing, and names all of it. This runs the description's checks.
+    pub(super) fn check_needs(&self, placeholders: &Placeholders<'_>) -> Result<(), String> {
+        let line = |need: &Need| {
+            let commands: Vec<String> = need.install.iter().map(|command| format!("`{}`", visible(command))).collect();
+            format!("\n  {}: install it with {}", visible(&need.name), commands.join(", or with "))
+        };
+        let needs = self.description.needs.iter();
+        let missing: String = needs.filter(|need| !self.has(need, placeholders)).map(line).collect();
+        if missing.is_empty() {
+            return Ok(());
+        }
+        Err(format!("{} needs software that is not installed, or not in PATH:{missing}", self.description.name))
+    }
+
+    fn has(&self, need: &Need, placeholders: &Placeholders<'_>) -> bool {
+        let Some(check) = &need.check else { return self.locate("needs", std::slice::from_ref(&need.name)).is_ok() };
+        let words: Vec<String> = check.iter().map(|word| placeholders.render(word)).collect();
+        let Ok(words) = self.locate("check", &words) else { return false };
+        let mut command = Command::new(&words[0]);
+        command.args(&words[1..]).env("PATH", self.search_path()).stdin(Stdio::null());
+        command.output().is_ok_and(|output| output.status.success())
+    }
+
+    fn search_path(&self) -> OsString {
+        let mut folders = env::var_os("PATH").unwrap_or_default();
+        for folder in
+            self.description.path.iter().flat_map(|pattern| matching(&self.here.join(at_home(Path::new(pattern)))))
+        {
+            folders.extend([":".as_ref(), folder.as_os_str()]);
+        }
+        folders
+    }
+}
+
+/// Finds an image once, since an engine takes a tenth of a second to answer.
+fn image(name: &str) -> Result<Image, String> {
+    static FOUND: Mutex<Vec<Image>> = Mutex::new(Vec::new());
+    let mut found = FOUND.lock();
+    if let Some(image) = found.iter().find(|image| image.name == name) {
+        return Ok(image.clone());
+    }
+    let image = Image::find(name, ENGINES.iter().filter_map(|engine| find_program(Path::new(engine))).collect())?;
+    found.push(image.clone());
+    Ok(image)
+}
+
+/// Lists the folders that match a path in which `*` stands for a version, the newest first.
+fn matching(pattern: &Path) -> Vec<PathBuf> {
+    let text = pattern.to_string_lossy();
+    let Some((before, after)) = text.split_once('*') else { return vec![pattern.into()] };
+    let (parent, prefix) = before.rsplit_once('/').unwrap_or((".", before));
+    let names = fs::read_dir(format!("{parent}/")).into_iter().flatten().flatten().map(|entry| entry.file_name());
+    let suffix = after.split('/').next().unwrap_or_default();
+    let version = |name: OsString| Some(name.to_str()?.strip_prefix(prefix)?.strip_suffix(suffix)?.to_owned());
+    let mut versions: Vec<String> = names.filter_map(version).collect();
+    versions.shared_sort_by_key(|version| {
+        Reverse((version.split('.').map(|part| part.parse::<u64>().ok()).collect::<Vec<_>>(), version.clone()))
+    });
+    versions.iter().map(|version| format!("{before}{version}{after}").into()).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_star_stands_for_each_version_and_the_newest_comes_first() {
+        let folder = tempfile::tempdir().expect("a folder");
+        for name in ["pgsql-9.6", "pgsql-15", "pgsql-10", "other"] {
+            fs::create_dir(folder.path().join(name)).expect("a folder");
+        }
+        let expected = ["15", "10", "9.6"].map(|version| folder.path().join(format!("pgsql-{version}/bin")));
+        assert_eq!(matching(&folder.path().join("pgsql-*/bin")), expected);
+    }
+}

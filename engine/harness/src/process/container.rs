@@ -1,0 +1,145 @@
+//! Commands that run in containers of Podman or Docker.
+//!
+//! The engine only starts and removes a container. It gives the container's processes the mark of a
+//! [`ProcessTree`](super::tree::ProcessTree), so faults and CPU time work as for any other program. A fault through the engine would
+//! come tenths of a second late.
+
+use std::ffi::OsString;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use rustix::process::{Resource, getrlimit};
+use serde::{Deserialize, Serialize};
+
+use super::user::User;
+use crate::text::shell_word;
+
+/// The program `podman` or `docker`.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Engine(PathBuf);
+
+/// An image, with the engine that has it.
+#[derive(Clone, Debug)]
+pub(crate) struct Image {
+    pub(crate) engine: Engine,
+    pub(crate) name: String,
+}
+
+/// The surroundings of the commands of one program.
+pub(super) struct Container<'a> {
+    pub(super) image: &'a Image,
+    pub(super) user: User,
+    pub(super) folder: &'a Path,
+    pub(super) read_only_folder: Option<&'a Path>,
+    pub(super) variables: &'a [(OsString, Option<OsString>)],
+    pub(super) mark: u64,
+    /// The value of the label, which all containers of one sweeper share.
+    pub(super) owner: u64,
+}
+
+impl Image {
+    /// Finds the first of some installed engines that has an image. It pulls none.
+    pub(crate) fn find(name: &str, installed: Vec<PathBuf>) -> Result<Self, String> {
+        let engines: Vec<Engine> = installed.into_iter().map(Engine).collect();
+        if let Some(engine) = engines.iter().find(|engine| engine.ask(&["image", "inspect", name]).is_ok()) {
+            return Ok(Self { engine: engine.clone(), name: name.into() });
+        }
+        let mut problem = "neither podman nor docker is in PATH; install one, as with `sudo apt install podman`".into();
+        for engine in engines.iter().rev() {
+            problem = match engine.ask(&["ps", "--quiet"]) {
+                Ok(_) => {
+                    return Err(format!("it is not on this machine; get it with `{engine} pull {}`", shell_word(name)));
+                }
+                Err(why) => format!("{engine} does not work: {why}"),
+            };
+        }
+        Err(problem)
+    }
+}
+
+impl Engine {
+    /// Returns whether containers are children of a daemon, and so inherit nothing from the run.
+    pub(crate) fn has_daemon(&self) -> bool {
+        !self.0.ends_with(PODMAN)
+    }
+
+    /// Removes the containers of a sweeper, with their volumes.
+    pub(super) fn remove_all(&self, owner: u64) {
+        let listed = self.ask(&["ps", "--all", "--quiet", "--filter", &format!("label={}", label(owner))]);
+        for id in listed.unwrap_or_default().split_whitespace() {
+            let _ = self.ask(&["rm", "--force", "--volumes", id]);
+        }
+    }
+
+    /// Returns the output of a subcommand, or the last line of its error.
+    fn ask(&self, arguments: &[&str]) -> Result<String, String> {
+        let output = Command::new(&self.0).args(arguments).stdin(Stdio::null()).output();
+        let output = output.map_err(|error| error.to_string())?;
+        if output.status.success() {
+            return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
+        }
+        Err(String::from_utf8_lossy(&output.stderr).trim().lines().last().unwrap_or_default().escape_debug().collect())
+    }
+}
+
+impl std::fmt::Display for Engine {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        self.0.file_name().unwrap_or_default().display().fmt(formatter)
+    }
+}
+
+impl Container<'_> {
+    /// Returns the command that runs another in a new container, whose name ends with a unique number.
+    pub(super) fn wrap(&self, command: &[OsString], number: u64) -> Vec<OsString> {
+        let Self { image, user, folder, mark, owner, .. } = self;
+        let mut options = vec![
+            "--rm".into(),
+            "--pull=never".into(),
+            "--network=host".into(),
+            // SELinux would deny the volumes.
+            "--security-opt=label=disable".into(),
+            format!("--name=quorumbench-{owner:016x}-{number}"),
+            format!("--label={}", label(*owner)),
+            format!("--ulimit=locks={mark}:{mark}"),
+            // The run can then signal the processes, and remove their files.
+            format!("--user={}:{}", user.uid, user.gid),
+            format!("--workdir={}", folder.display()),
+            format!("--volume={0}:{0}", folder.display()),
+        ];
+        // One such option drops all limits of the engine's config, and its built-in ones may be more than this machine allows.
+        options.extend(own_limits().map(|(name, limit)| format!("--ulimit={name}={limit}:{limit}")));
+        options.extend(self.read_only_folder.map(|folder| format!("--volume={0}:{0}:ro", folder.display())));
+        if !image.engine.has_daemon() && !User::current().is_root() {
+            options.push("--userns=keep-id".into());
+        }
+        for (name, value) in self.variables {
+            options.extend(value.iter().map(|value| format!("--env={}={}", name.display(), value.display())));
+        }
+        options.extend([format!("--entrypoint={}", command[0].display()), image.name.clone()]);
+        let engine = [image.engine.0.clone().into(), "run".into()];
+        engine.into_iter().chain(options.into_iter().map(OsString::from)).chain(command[1..].iter().cloned()).collect()
+    }
+}
+
+/// Returns the hard limits of this process on files and processes. Podman lowers its own to the kernel's, and cannot raise them again.
+fn own_limits() -> [(&'static str, u64); 2] {
+    let limit = |resource, of_kernel: &str| {
+        let of_kernel = fs::read_to_string(of_kernel).ok().and_then(|text| text.trim().parse().ok());
+        getrlimit(resource).maximum.into_iter().chain(of_kernel).fold(MAX_LIMIT, u64::min)
+    };
+    [
+        ("nofile", limit(Resource::Nofile, "/proc/sys/fs/nr_open")),
+        ("nproc", limit(Resource::Nproc, "/proc/sys/kernel/pid_max")),
+    ]
+}
+
+fn label(owner: u64) -> String {
+    format!("quorumbench={owner:016x}")
+}
+
+/// The engines, in the order in which they are tried. Podman may also be installed under the name `docker`.
+pub(crate) const ENGINES: [&str; 2] = [PODMAN, "docker"];
+const PODMAN: &str = "podman";
+/// The usual limit of both engines.
+const MAX_LIMIT: u64 = 1 << 20;
