@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Takes bundled systems through their trial and a checked failover, in an empty folder.
+# Takes bundled systems through their trial and a checked failover, in an empty folder. They must listen only on loopback.
 #
 #   scripts/bundled-systems.sh postgres valkey    these systems, whose servers and libraries must be installed
 #   scripts/bundled-systems.sh --unsafe mongodb   also expects the warnings of an unsafe setting
@@ -31,6 +31,15 @@ fail() {
     exit 1
 }
 
+# Prints the addresses on which the processes in this folder listen.
+listeners() {
+    local process
+    for process in $(find /proc/[0-9]*/cwd -maxdepth 0 -lname "$out/*" 2>/dev/null | cut --delimiter=/ --fields=3); do
+        echo "pid=$process,"
+    done >processes
+    ss --listening --tcp --udp --numeric --processes | grep --fixed-strings --file=processes | awk '{ print $5 }'
+}
+
 for name; do
     case $name in
         postgres) quicker=(--set ttl=20 --set loop_wait=2 --set retry_timeout=8) unsafe=(synchronous_commit=off:{unreplicated,unsynced}) ;;
@@ -38,7 +47,14 @@ for name; do
         valkey) quicker=() unsafe=(wait=0:unreplicated) ;;
         *) quicker=() unsafe=() ;;
     esac
-    "$program" run failover.toml --system "$name" --check --quiet --out "$name" "${quicker[@]}"
+    "$program" run failover.toml --system "$name" --check --quiet --out "$name" "${quicker[@]}" &
+    run=$!
+    while [ -d "/proc/$run" ]; do
+        exposed=$(listeners | grep -v '^127\.0\.0\.1:' || true)
+        [ -z "$exposed" ] || { kill "$run"; fail "$name listens on $exposed"; }
+        sleep 2
+    done
+    wait "$run"
     if grep -qE '"(unreplicated|unsynced|serial_server|server_errors):|untested_sync' "$name"/*/points.jsonl ||
         ! grep -qE '"leader_ns":[0-9]' "$name"/*/points.jsonl; then
         fail "$name failed its trial, or elected no new leader"

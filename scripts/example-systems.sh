@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Builds examples of `example/systems`, and takes each through its trial and a checked failover.
 #
-#   scripts/example-systems.sh hashicorp consul    these examples; their descriptions say what they need
+#   scripts/example-systems.sh hashicorp nats    these examples; their descriptions say what they need
 #
 # QUORUMBENCH names the program.
 set -euo pipefail
@@ -17,7 +17,7 @@ for name; do
     # The point ends on responses, so a slow machine only delays it.
     "$program" run system-failover --system "$description" --check --quiet --out "$out/$name" --set repetitions=1 \
         --set rate=50 --set reads=0.3 --set keys=uniform:200 --set duration=5m --set until_answered=100 --set faults.for=100ms
-    if grep -qE '"(unreplicated|serial_server|limit_reached):' "$out/$name"/*/points.jsonl ||
+    if grep -qE '"(unreplicated|unsynced|serial_server|limit_reached):' "$out/$name"/*/points.jsonl ||
         ! grep -qE '"leader_ns":[0-9]' "$out/$name"/*/points.jsonl; then
         echo "error: $name failed its trial, or elected no new leader" >&2
         exit 1

@@ -68,7 +68,7 @@ def valkey_benchmark(members: list[str]) -> Figures:
     return Figures(fields(1, 20_000)[3], fields(64, 300_000)[0])
 
 
-PRODUCTS = {"postgres": Product([], pgbench), "valkey": Product(["wait=0"], valkey_benchmark)}
+PRODUCTS = {"postgres": Product([], pgbench), "valkey": Product(["valkey.wait=0"], valkey_benchmark)}
 
 
 def command(program: str, name: str, overrides: list[str]) -> list[str]:
@@ -78,7 +78,7 @@ def command(program: str, name: str, overrides: list[str]) -> list[str]:
 
 def through_driver(program: str, name: str) -> Figures:
     with tempfile.TemporaryDirectory(dir=".") as out:
-        output(*command(program, name, ["outstanding=1,128", f"duration={SECONDS}s"]), "--out", out)
+        output(*command(program, name, ["outstanding=[1,128]", f"duration={SECONDS}s"]), "--out", out)
         (points,) = Path(out).glob("*/points.jsonl")
         lines = {line["axes"]["outstanding"]: line for line in map(json.loads, points.read_text().splitlines())}
     return Figures(lines[1]["response_ns"]["p50"] / 1e6, lines[128]["completed_per_s"])

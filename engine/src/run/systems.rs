@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use clap::Args;
@@ -26,6 +27,9 @@ pub(crate) struct SystemArgs {
     /// The systems by their names, once they are registered.
     #[arg(skip)]
     files: Vec<(String, DescriptionFile)>,
+    /// The systems and configs whose overrides a note has named.
+    #[arg(skip)]
+    told: Mutex<BTreeSet<(String, &'static str)>>,
 }
 
 impl SystemArgs {
@@ -73,8 +77,13 @@ impl SystemArgs {
     pub(crate) fn and(&self, config: &Path, mut overrides: Vec<String>) -> Vec<String> {
         let names: Vec<&str> = self.files.iter().map(|(name, _)| name.as_str()).collect();
         if let Some(bundled) = bundled::substitute(config) {
-            let own = names.iter().flat_map(|name| systems::described_overrides(name, bundled.name()));
-            overrides.splice(..0, own.cloned());
+            for (name, file) in self.files.iter().rev() {
+                let own = systems::described_overrides(name, bundled.name());
+                if !own.is_empty() && self.told.lock().expect("no panic").insert((name.clone(), bundled.name())) {
+                    note(&format!("note: `overrides` in {} adds --set {}", file.path.display(), own.join(" --set ")));
+                }
+                overrides.splice(..0, own.iter().cloned());
+            }
         }
         if !names.is_empty() && !bundled::read(config).is_ok_and(|text| names_protocol(&text, &names)) {
             overrides.insert(0, format!("cluster.protocol={names:?}"));

@@ -34,7 +34,7 @@ pub(super) struct Container<'a> {
     pub(super) read_only_folder: Option<&'a Path>,
     pub(super) variables: &'a [(OsString, Option<OsString>)],
     pub(super) mark: u64,
-    /// The value of the label, which all containers of one sweeper share.
+    /// The id in the names and labels of all containers of one sweeper.
     pub(super) owner: u64,
 }
 
@@ -66,9 +66,12 @@ impl Engine {
 
     /// Removes the containers of a sweeper, with their volumes.
     pub(super) fn remove_all(&self, owner: u64) {
-        let listed = self.ask(&["ps", "--all", "--quiet", "--filter", &format!("label={}", label(owner))]);
-        for id in listed.unwrap_or_default().split_whitespace() {
-            let _ = self.ask(&["rm", "--force", "--volumes", id]);
+        let mut list = vec!["ps", "--all", "--format={{.Names}}"];
+        // If the run is killed while Podman creates a container, that may exist only in the storage, and without its label.
+        list.extend((!self.has_daemon()).then_some("--external"));
+        let (listed, prefix) = (self.ask(&list).unwrap_or_default(), name_prefix(owner));
+        for name in listed.lines().filter(|name| name.starts_with(&prefix)) {
+            let _ = self.ask(&["rm", "--force", "--volumes", name]);
         }
     }
 
@@ -99,8 +102,8 @@ impl Container<'_> {
             "--network=host".into(),
             // SELinux would deny the volumes.
             "--security-opt=label=disable".into(),
-            format!("--name=quorumbench-{owner:016x}-{number}"),
-            format!("--label={}", label(*owner)),
+            format!("--name={}{number}", name_prefix(*owner)),
+            format!("--label=quorumbench={owner:016x}"),
             format!("--ulimit=locks={mark}:{mark}"),
             // The run can then signal the processes, and remove their files.
             format!("--user={}:{}", user.uid, user.gid),
@@ -134,8 +137,8 @@ fn own_limits() -> [(&'static str, u64); 2] {
     ]
 }
 
-fn label(owner: u64) -> String {
-    format!("quorumbench={owner:016x}")
+fn name_prefix(owner: u64) -> String {
+    format!("quorumbench-{owner:016x}-")
 }
 
 /// The engines, in the order in which they are tried. Podman may also be installed under the name `docker`.

@@ -9,16 +9,16 @@ use std::hash::{BuildHasher as _, RandomState};
 use std::io;
 use std::ops::Range;
 use std::os::fd::OwnedFd;
-use std::os::unix::fs::PermissionsExt as _;
+use std::os::unix::fs::{PermissionsExt as _, fchown};
 use std::os::unix::net::UnixStream;
-use std::os::unix::process::CommandExt as _;
+use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::Arc;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use rustix::process::{Pid, Signal, getppid, set_parent_process_death_signal};
+use rustix::process::{Pid, Signal, WaitOptions, getppid, set_parent_process_death_signal, wait};
 use serde::{Deserialize, Serialize};
 
 use super::channel::{Inlet, Outlet};
@@ -125,6 +125,10 @@ impl Sweeper {
             None => launch.clone(),
         };
         let log = File::options().create(true).append(true).open(log)?;
+        if let Some(user) = user {
+            // A server may open its output again, as `/dev/stderr`.
+            fchown(&log, Some(user.uid), Some(user.gid))?;
+        }
         let (ours, theirs) = UnixStream::pair()?;
         let mut member = Command::new(std::path::absolute(child::program()?)?);
         member.args([MEMBER, &std::process::id().to_string(), "--"]).args(command);
@@ -209,7 +213,7 @@ impl Leftovers {
     }
 }
 
-/// Becomes the program of `command`, which the kernel kills with the process `run`. Returns only on failure.
+/// Becomes the program of `command`, or its parent if it has a sidecar, which the kernel kills with the process `run`. Returns only on failure.
 pub fn member(run: i32, command: &[OsString]) -> Result<(), ChildError> {
     let is_child_of_run = || getppid() == Pid::from_raw(run.max(0));
     let parent = child::standard_input().filter(|_| is_child_of_run() && !command.is_empty()).ok_or(by_hand(MEMBER))?;
@@ -237,10 +241,15 @@ pub fn member(run: i32, command: &[OsString]) -> Result<(), ChildError> {
             return Err(ChildError::Failed);
         }
     }
-    if let Some(words) = &preparation.sidecar {
-        command_of(words).spawn().map_err(|error| fail_to_run(words, error))?;
+    let Some(sidecar) = &preparation.sidecar else { return Err(fail_to_run(command, command_of(command).exec())) };
+    // This process stays, so that the run sees the end of either.
+    let sidecar = command_of(sidecar).spawn().map_err(|error| fail_to_run(sidecar, error))?;
+    command_of(command).spawn().map_err(|error| fail_to_run(command, error))?;
+    if let Some((process, status)) = wait(WaitOptions::empty()).map_err(io::Error::from)? {
+        let name = if process == Pid::from_child(&sidecar) { "sidecar" } else { "server" };
+        note(&format!("fatal: the {name} {}", ending(ExitStatus::from_raw(status.as_raw()))));
     }
-    Err(fail_to_run(command, command_of(command).exec()))
+    Err(ChildError::Failed)
 }
 
 fn command_of(words: &[OsString]) -> Command {

@@ -2,6 +2,8 @@
 
 use std::fs;
 use std::process::Command;
+use std::thread;
+use std::time::Duration;
 
 use quorumbench_testing::{skip, wait_until};
 use rustix::process::Signal;
@@ -100,11 +102,12 @@ fn members_take_faults_and_leave_no_container() {
 #[ignore = "long"]
 fn a_killed_run_leaves_no_container() {
     let Some(image) = Image::import("killed") else { return };
-    // The first kill comes while the engine is still starting containers.
-    for wanted in [1, 3] {
+    // The early kills come while the engine is still creating containers.
+    for (wanted, delay_ms) in (0..16).map(|step| (0, 50 * step)).chain([(3, 0)]) {
         let mut command = image.desk.command(&[&RUN[..], &ENDLESS].concat());
         let child = image.configured(&mut command).spawn().expect("it starts");
         wait_until("the members have containers", || image.containers() >= wanted);
+        thread::sleep(Duration::from_millis(delay_ms));
         signal(&child, Signal::KILL);
         end(child);
         wait_until("the sweepers have ended", || super::processes_in(&image.desk).is_empty());

@@ -51,6 +51,15 @@ fn a_slow_disk_delays_each_sync_without_root() {
 }
 
 #[test]
+fn a_slow_disk_reaches_members_on_hosts() {
+    let further = "env = { SHARED = '{here}', FURTHER = '{peer4} {secret}' }\nsetup = ['test', '-n', '{peer3_port}']";
+    let line =
+        &checked(&desk(&format!("{}{further}", claiming_sync()), SLOW_DISK), &["--hosts", "here"], &["flaw=syncs"])[0];
+    assert!(line["hosts"].is_object() && trial_warnings(line).is_empty(), "{line}");
+    assert!(number(line, "/response_ns/max") >= 150e6 && !has_warning(line, "no_sync_delayed"), "{line}");
+}
+
+#[test]
 fn the_end_of_a_slow_disk_releases_the_syncs_that_wait() {
     let desk = desk(&claiming_sync(), SLOW_DISK);
     let set = ["flaw=syncs", "faults.extra=1m", "faults.for=200ms", "until_answered=0", "duration=500ms", "resend=20s"];

@@ -74,8 +74,7 @@ fn members_of_root_run_as_their_user_even_below_a_closed_folder() {
     if !rustix::process::geteuid().is_root() {
         return skip("root", "only root can switch users");
     }
-    let first =
-        "['sh', '-ec', 'test $(id -u):$(id -G) = 65534:65534; test -w {folder}/conf/a; test -r {here}/mock.toml']";
+    let first = "['sh', '-ec', 'test $(id -u):$(id -G) = 65534:65534; test -w {folder}/conf/a; test -r {here}/mock.toml; : >>/dev/stderr']";
     let desk =
         desk(&format!("{LINES}user = 65534\nfiles.'conf/a' = ''\nenv.SHARED = '.'\nfirst = [{first}, {SERVER}]"), "");
     fs::set_permissions(&desk.folder, Permissions::from_mode(0o700)).expect("its own folder");
@@ -103,6 +102,19 @@ fn all_that_is_missing_is_named_with_its_command_before_anything_starts() {
     let said = run(&desk, &[], &[]);
     fails(&said, 2, &["`apt install it`, or with `brew install it`", "library: install it with `pip install library`"]);
     assert!(!said.err.contains("never shown") && !desk.path("results").exists(), "{said:?}");
+}
+
+#[test]
+fn a_driver_that_reads_at_followers_has_local_reads() {
+    let desk = desk(&format!("{LINES}{DRIVER}"), "");
+    assert_eq!(run(&desk, &[], &["flaw=follower-reads"]).code, Some(0));
+    assert_eq!(super::trial_warnings(&whole(&desk.stored("points.jsonl"))), ["local_reads"]);
+}
+
+#[test]
+fn a_sidecar_that_ends_is_a_failure_of_its_member() {
+    let description = format!("{LINES}sidecar = ['sh', '-c', 'echo fatal: no config; exit 3']");
+    assert_refused(&desk(&description, ""), &[], 1, &["no config", "the sidecar ended with exit code 3"]);
 }
 
 #[test]

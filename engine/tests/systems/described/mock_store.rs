@@ -208,6 +208,9 @@ fn handle(verb: &str, key: &str, value: &str) -> Option<String> {
             let role = if leads || has("all-lead") { "leader" } else { "follower" };
             format!("ok {role} {} {} 1.0", term(), state().applied)
         }
+        "get" if has("follower-reads") && !leads => {
+            format!("ok {}", state().values.get(key).map_or("", String::as_str))
+        }
         "stale" => format!("ok {}", state().values.get(key).map_or("", String::as_str)),
         _ if !leads => "refused not the leader".into(),
         _ if has("long-failover") && is_new_leader(20_000) => "refused still recovering".into(),

@@ -16,6 +16,7 @@ use crate::families::systems::adapter::connection::MemberConnection;
 use crate::families::systems::adapter::{MemberPorts, SystemReply, SystemRequest};
 use crate::families::systems::described::description::Description;
 use crate::process::error::ending;
+use crate::text::console::note;
 use crate::threading::spawn_named;
 
 impl SystemCluster {
@@ -118,11 +119,16 @@ impl SystemCluster {
     fn run_setup(&mut self, description: &Description, goes_on: &mut dyn FnMut() -> bool) -> io::Result<()> {
         let patience = START_PATIENCE + 4 * self.service.point.cluster.election_timeout;
         for index in 0..description.setup.len() {
-            let began = Instant::now();
+            let (began, mut is_told) = (Instant::now(), false);
             loop {
                 let problem = match self.try_setup(index, patience, goes_on)? {
                     Some(status) if status.success() => break,
                     Some(_) if began.elapsed() < patience => {
+                        if !is_told && began.elapsed() > USUAL_SETUP_TIME {
+                            is_told = true;
+                            let words = setup_of(&mut self.members).last_words();
+                            note(&format!("note: command {} of `setup` has not succeeded yet{words}", index + 1));
+                        }
                         thread::sleep(SETUP_COMMAND_PAUSE);
                         continue;
                     }
@@ -315,5 +321,6 @@ const MAX_ALL_LEAD: Duration = Duration::from_secs(10);
 /// The age of an open request beyond which the status before it is no news.
 const MAX_SILENCE: Duration = Duration::from_secs(2);
 const SETUP_PAUSE: Duration = Duration::from_millis(100);
+const USUAL_SETUP_TIME: Duration = Duration::from_secs(15);
 /// A command takes more CPU time than a request, which the starting members need.
 const SETUP_COMMAND_PAUSE: Duration = Duration::from_millis(250);

@@ -35,7 +35,7 @@ pub(crate) fn parse(file: &DescriptionFile) -> Result<(Description, Option<&'sta
     let join = commands(table.get("join"), &mut scope)?;
     let setup = commands(table.get("setup"), &mut scope)?;
     let sidecar = table.get("sidecar").map(|entry| command(entry, &mut scope, Place::Member)).transpose()?;
-    let image = table.get("image").map(|entry| scope.template(entry, entry.text()?, Place::Cluster)).transpose()?;
+    let image = table.get("image").map(|entry| image(entry, &mut scope)).transpose()?;
     let needs = table.entries_of("needs")?.iter().map(|entry| need(entry, &mut scope)).collect::<Result<_, _>>()?;
     let driver = table.get("driver").map(|entry| command(entry, &mut scope, Place::Driver)).transpose()?;
     let variables =
@@ -175,7 +175,8 @@ fn list(entry: &Entry<'_>, scope: &mut Scope) -> Result<MemberList, SpecError> {
 }
 
 fn command(entry: &Entry<'_>, scope: &mut Scope, place: Place) -> Result<Vec<Template>, SpecError> {
-    let words = entry.items().filter(|words| !words.is_empty()).ok_or_else(|| {
+    let words = entry.items().filter(|words| !words.is_empty() && words.iter().all(|word| word.items().is_none()));
+    let words = words.ok_or_else(|| {
         entry.error(
             "must be a list of a program and its arguments",
             "no shell splits it, so write it as in [\"./server\", \"--id={id}\"]",
@@ -201,7 +202,18 @@ fn overrides(entry: &Entry<'_>) -> Result<(&'static str, Vec<String>), SpecError
     let config = BundledConfig::named(Path::new(entry.name));
     let config =
         config.ok_or_else(|| entry.name_error("names no bundled config", "write it as in `system-failover`"))?;
+    if entry.is_table() {
+        return Err(entry.error("must be a list of texts for --set", "write it as in [\"faults.for=35s\"]"));
+    }
     Ok((config.name(), texts(entry)?))
+}
+
+fn image(entry: &Entry<'_>, scope: &mut Scope) -> Result<Template, SpecError> {
+    let name = entry.text()?;
+    if name.is_empty() || name.starts_with('-') || name.contains(char::is_whitespace) {
+        return Err(entry.error("must be the name of an image", "write it as in \"postgres:18\""));
+    }
+    scope.template(entry, name, Place::Cluster)
 }
 
 fn user(entry: &Entry<'_>) -> Result<String, SpecError> {

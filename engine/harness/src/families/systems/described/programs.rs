@@ -57,7 +57,12 @@ impl<'a> Programs<'a> {
             })?
         } else {
             find_program_in(&self.search_path(), Path::new(program)).ok_or_else(|| {
-                format!("{file}: the program {program} of `{key}` is not in PATH; install it, or write ./{program} if it is beside that file")
+                let remedy = if program.contains(' ') {
+                    "no shell splits it, so make each word an item of the list".into()
+                } else {
+                    format!("install it, or write ./{program} if it is beside that file")
+                };
+                format!("{file}: the program {program} of `{key}` is not in PATH; {remedy}")
             })?
         };
         Ok([found.into()].into_iter().chain(words[1..].iter().map(OsString::from)).collect())

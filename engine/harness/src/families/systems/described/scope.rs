@@ -112,7 +112,8 @@ impl Scope {
             };
             return entry.error_in(&written, &format!("cannot have the placeholder {written}"), &help);
         }
-        let help = match nearest(name, allowed.iter().map(String::as_str)) {
+        let meant = name.split_once('.').map_or(name.into(), |(_, last)| format!("{FIRST}{last}"));
+        let help = match nearest(&meant, allowed.iter().map(String::as_str)) {
             _ if name.strip_prefix("peer").is_some_and(|number| number.parse::<u64>().is_ok()) => {
                 format!("a member has {{peer}}, and {{peer2}} to {{peer{MAX_PEER_PORTS}}}")
             }

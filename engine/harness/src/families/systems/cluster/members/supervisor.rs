@@ -142,7 +142,10 @@ impl Supervisor {
             let Some(status) = self.take_exit_status(id)? else { continue };
             let words = last_words::of(&self.log(id));
             let (kind, remedy) = if status.success() {
-                (ErrorKind::Other, "; it must stay in the foreground, and not daemonize")
+                (
+                    ErrorKind::Other,
+                    "; it must stay in the foreground, and not daemonize; `first` and `join` must end with the server",
+                )
             } else if words.to_lowercase().contains("address already in use") {
                 let remedy =
                     "; it must listen only on the ports that the run gives it, and set SO_REUSEADDR to be restarted";

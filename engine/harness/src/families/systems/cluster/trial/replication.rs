@@ -41,6 +41,23 @@ impl Trial<'_> {
         Ok(())
     }
 
+    /// Notes whether a follower serves reads alone. Only a driver would send them to one.
+    pub(super) fn test_reads_at_follower(&mut self) -> io::Result<()> {
+        self.cluster.wait_until(&SystemCluster::serves, self.goes_on)?;
+        let (leader, members) = (self.leader(), self.cluster.faults.len());
+        let mut connections = [self.ready(leader)?];
+        let paused: Vec<usize> = (0..members).filter(|&id| id != (leader + 1) % members).collect();
+        self.pause_all(&paused);
+        let key = self.cluster.service.scratch.path(0);
+        (0..FOLLOWER_READS).for_each(|id| connections[0].request(id, SystemRequest::Get(&key)));
+        let is_served = |replies: &Replies| replies.iter().any(|(_, reply)| matches!(reply, SystemReply::Value(_)));
+        let mut replies = Vec::new();
+        let listened = listen(&mut connections, &mut replies, &is_served, WINDOW);
+        paused.iter().for_each(|&id| self.cluster.set_paused(id, false));
+        self.findings.has_local_reads = is_served(&replies);
+        listened
+    }
+
     /// Leaves the leader one member short of a majority, with each of its followers in turn.
     fn is_replicated(&mut self) -> io::Result<bool> {
         let members = self.cluster.faults.len();
@@ -62,15 +79,7 @@ impl Trial<'_> {
 
     fn acknowledges_without(&mut self, paused: &[usize], leader: usize, latency: Duration) -> io::Result<bool> {
         let mut connections = [self.ready(leader)?, self.ready(leader)?, self.ready_for_many(leader)?];
-        paused.iter().for_each(|&id| self.cluster.set_paused(id, true));
-        let began = Instant::now();
-        let is_running =
-            |&id: &usize| self.cluster.members.as_ref().is_some_and(|members| members.has_running_thread(id));
-        while paused.iter().any(is_running) && began.elapsed() < APPLY_PATIENCE {
-            thread::sleep(STEP);
-        }
-        // The followers' last messages must not count as a quorum for the read.
-        thread::sleep(SETTLING_TIME);
+        self.pause_all(paused);
         let is_acknowledged = self.ask_leader(&mut connections, leader, latency)?;
         if is_acknowledged && !self.findings.has_late_votes {
             // The leader is not to blame if the followers still run.
@@ -83,6 +92,18 @@ impl Trial<'_> {
         paused.iter().for_each(|&id| self.cluster.set_paused(id, false));
         look(&mut self.cluster.members, self.goes_on)?;
         Ok(is_acknowledged)
+    }
+
+    fn pause_all(&mut self, paused: &[usize]) {
+        paused.iter().for_each(|&id| self.cluster.set_paused(id, true));
+        let began = Instant::now();
+        let is_running =
+            |&id: &usize| self.cluster.members.as_ref().is_some_and(|members| members.has_running_thread(id));
+        while paused.iter().any(is_running) && began.elapsed() < APPLY_PATIENCE {
+            thread::sleep(STEP);
+        }
+        // Their last messages must not count as a quorum for a read.
+        thread::sleep(SETTLING_TIME);
     }
 
     /// Notes what a leader without a majority still answers. Returns whether it acknowledges a write.
@@ -195,6 +216,8 @@ const FIRST_WRITE: u64 = 3;
 /// The most further writes, and the longest time that a server may need for them if it handles one after another.
 const MAX_WRITES: u64 = 64;
 const MAX_BACKLOG: Duration = Duration::from_secs(4);
+/// Enough that a library which picks followers at random sends one to the follower that runs.
+const FOLLOWER_READS: u64 = 24;
 /// The wait for an acknowledgement, besides twice the latency of a write.
 const WINDOW: Duration = Duration::from_millis(300);
 const SETTLING_TIME: Duration = Duration::from_millis(50);
