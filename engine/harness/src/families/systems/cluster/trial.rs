@@ -191,8 +191,8 @@ impl<'a> Trial<'a> {
             if members > 1 {
                 self.await_replication()?;
             }
-            if members > 2 && !self.findings.has_local_reads && !self.cluster.service.settings.drivers.is_empty() {
-                self.test_reads_at_follower()?;
+            if members > 2 && !self.cluster.service.settings.drivers.is_empty() {
+                self.test_reads_at_followers()?;
             }
         }
         if claims_sync(&self.cluster.service.point) {

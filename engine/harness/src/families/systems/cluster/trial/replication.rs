@@ -41,12 +41,20 @@ impl Trial<'_> {
         Ok(())
     }
 
-    /// Notes whether a follower serves reads alone. Only a driver would send them to one.
-    pub(super) fn test_reads_at_follower(&mut self) -> io::Result<()> {
+    /// Notes whether a follower serves reads alone. Only a driver would send them to one, and its library may prefer any of them.
+    pub(super) fn test_reads_at_followers(&mut self) -> io::Result<()> {
+        for offset in 1..self.cluster.faults.len() {
+            self.findings.has_local_reads = self.findings.has_local_reads || self.serves_reads_alone(offset)?;
+        }
+        Ok(())
+    }
+
+    /// Pauses all members but the one that comes so many places after the leader.
+    fn serves_reads_alone(&mut self, offset: usize) -> io::Result<bool> {
         self.cluster.wait_until(&SystemCluster::serves, self.goes_on)?;
         let (leader, members) = (self.leader(), self.cluster.faults.len());
         let mut connections = [self.ready(leader)?];
-        let paused: Vec<usize> = (0..members).filter(|&id| id != (leader + 1) % members).collect();
+        let paused: Vec<usize> = (0..members).filter(|&id| id != (leader + offset) % members).collect();
         self.pause_all(&paused);
         let key = self.cluster.service.scratch.path(0);
         (0..FOLLOWER_READS).for_each(|id| connections[0].request(id, SystemRequest::Get(&key)));
@@ -54,8 +62,7 @@ impl Trial<'_> {
         let mut replies = Vec::new();
         let listened = listen(&mut connections, &mut replies, &is_served, WINDOW);
         paused.iter().for_each(|&id| self.cluster.set_paused(id, false));
-        self.findings.has_local_reads = is_served(&replies);
-        listened
+        listened.map(|()| is_served(&replies))
     }
 
     /// Leaves the leader one member short of a majority, with each of its followers in turn.
