@@ -55,7 +55,9 @@ impl ListArgs {
         }
         let is_file =
             path.extension().is_some_and(|extension| extension == "toml") || BundledConfig::named(path).is_some();
-        if let Some(system) = BundledSystem::named(path).filter(|_| !self.markdown) {
+        if !self.markdown
+            && let Some(system) = BundledSystem::named(path)
+        {
             return Ok(print(system.text));
         }
         match (&*path.to_string_lossy(), self.markdown) {

@@ -110,7 +110,7 @@ impl Container<'_> {
             format!("--workdir={}", folder.display()),
             format!("--volume={0}:{0}", folder.display()),
         ];
-        // One such option drops all limits of the engine's config, and its built-in ones may be more than this machine allows.
+        // Podman ignores the limits of its config once `--ulimit` is given, and its built-in ones may exceed this machine's.
         options.extend(own_limits().map(|(name, limit)| format!("--ulimit={name}={limit}:{limit}")));
         options.extend(self.read_only_folder.map(|folder| format!("--volume={0}:{0}:ro", folder.display())));
         if !image.engine.has_daemon() && !User::current().is_root() {

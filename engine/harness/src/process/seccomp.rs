@@ -1,6 +1,6 @@
 //! A seccomp filter that reports a process's syncs to a listener, and stops each until that lets it continue (`seccomp_unotify(2)`).
 //!
-//! It needs no privileges, and also sees programs that bypass the C library, as those in Go do.
+//! The filter needs no privileges, and also sees programs that bypass the C library, as those in Go do.
 #![expect(unsafe_code, reason = "rustix has no seccomp")]
 
 use std::io;

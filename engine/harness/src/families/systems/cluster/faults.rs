@@ -31,7 +31,8 @@ impl SystemCluster {
     /// Passes a change of a member's slowdown on to its processes, and notes if the one that has ended had no effect.
     fn update_sync_delay(&mut self, id: usize, former: Duration) {
         let extra = self.faults[id].slowdowns.disk;
-        if let Some(members) = self.members.as_mut().filter(|_| extra != former)
+        if extra != former
+            && let Some(members) = &mut self.members
             && members.set_sync_delay(id, extra) == 0
             && !former.is_zero()
         {
@@ -105,16 +106,19 @@ impl SystemCluster {
     }
 
     fn are_connected(&self, one: usize, other: usize) -> bool {
-        let ends = [one, other].map(|node| NodeId(node as u32));
-        let mut faults = [one, other].into_iter().filter_map(|node| self.faults.get(node));
-        !faults.any(|faults| faults.loses(ends[0], ends[1]) || faults.loses(ends[1], ends[0]))
+        let [one, other] = [one, other].map(|node| NodeId(node as u32));
+        !self.is_cut(one, other) && !self.is_cut(other, one)
+    }
+
+    fn is_cut(&self, from: NodeId, to: NodeId) -> bool {
+        [from, to].into_iter().filter_map(|node| self.faults.get(node.0 as usize)).any(|faults| faults.loses(from, to))
     }
 
     fn link_faults(&self) -> Vec<LinkFault> {
         let nodes = (0..self.service.point.nodes() as u32).map(NodeId);
         let at = |node: NodeId| self.faults.get(node.0 as usize);
         let fault = |(from, to)| LinkFault {
-            is_cut: [from, to].into_iter().filter_map(at).any(|faults| faults.loses(from, to)),
+            is_cut: self.is_cut(from, to),
             extra_ns: at(from).map_or(0, |faults| faults.slowdowns.link.as_nanos() as u64),
         };
         let pairs = nodes.clone().flat_map(|from| nodes.clone().map(move |to| (from, to)));

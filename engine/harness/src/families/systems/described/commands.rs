@@ -18,7 +18,7 @@ use crate::text::shell_word;
 
 /// A command with its placeholders replaced.
 struct Words {
-    /// Its key in the description.
+    /// The description's key that has the command, such as `start`.
     key: &'static str,
     words: Vec<String>,
 }

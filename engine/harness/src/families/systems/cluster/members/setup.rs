@@ -14,7 +14,7 @@ use crate::families::systems::described::description::Description;
 use crate::packets::Network;
 use crate::spec::Point;
 
-/// One command after another, all in one folder. Dropping it ends what they have started, and removes their files.
+/// Runs the commands one after another, all in one folder. Dropping it ends what they have started, and removes their files.
 #[derive(Debug)]
 pub(crate) struct Setup {
     description: &'static Description,
