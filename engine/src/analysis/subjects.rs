@@ -49,7 +49,11 @@ impl<'a> Subject<'a> {
         };
         let endpoints = listed_in(&self.lines, "endpoints");
         if !endpoints.is_empty() {
-            return format!("The running cluster of {system} at {}.", shortened(&endpoints.join(", ")));
+            return format!(
+                "The running cluster of {system} at {}.{}",
+                shortened(&endpoints.join(", ")),
+                self.driver_sentence()
+            );
         }
         let sizes: BTreeSet<u64> = self.lines.iter().filter_map(|line| line["axes"]["replicas"].as_u64()).collect();
         let sizes: Vec<String> = sizes.iter().map(u64::to_string).collect();

@@ -16,6 +16,7 @@ use quorumbench_harness::host::measured_commit;
 use quorumbench_harness::remote::pass_to_children;
 use quorumbench_harness::spec::keys::RATE;
 use quorumbench_harness::spec::{CounterName, MachineName, Point, Spec};
+use quorumbench_harness::systems::WrittenKeys;
 use quorumbench_harness::text::console::{CommandError, exit, note, print, stop_on_signals, typed};
 use quorumbench_harness::text::terminal;
 use quorumbench_harness::{bundled, cluster, results, systems};
@@ -91,6 +92,11 @@ pub(crate) struct RunArgs {
     /// Measures a running cluster until Ctrl-C, and for at most 24 hours; the exit code is that of a finished run
     #[arg(long, conflicts_with_all = ["resume", BASE])]
     until_stopped: bool,
+    /// Measures nothing, and removes the keys that a killed or failed run has left in the running cluster of --system. That run has
+    /// printed the whole command
+    #[arg(long, value_name = "RUN:COUNT", requires = "system",
+        conflicts_with_all = ["resume", "dry_run", "json", "check", "keep_logs", "until_stopped", "slo", "metrics", "out", BASE])]
+    remove_keys: Option<WrittenKeys>,
     /// An SLO, such as 'p99<5ms,downtime<2s': exit code 4 if any repetition of any point misses it.
     /// With the rate `auto`, finds the highest rate at which each curve meets it, and fails only if a curve has none
     /// [default: the config's `question.slo`]
@@ -147,6 +153,7 @@ Examples:
   quorumbench run --resume results/20261120T101500Z-peak
   quorumbench run peak --hosts n1,n2,n3,n4
   quorumbench run system-failover --system kv.toml --check
+  quorumbench run system-drill --system postgres --set postgres.endpoints=db1:5432,db2:5432 --until-stopped --check
   quorumbench run --system kv.toml --base-system ../base/kv.toml
 
 Ctrl-C stops a run and keeps what was finished. A point that cannot be measured is named at the end, with exit code 1; the
@@ -188,6 +195,10 @@ impl RunArgs {
         specs.iter().try_for_each(|spec| systems::check_needs(&spec.points())).map_err(CommandError::usage)?;
         specs.iter().try_for_each(|spec| try_out(&spec.points())).map_err(CommandError::usage)?;
         cluster::set_program(THIS_PROGRAM);
+        if let Some(keys) = self.remove_keys {
+            systems::remove_keys(&specs[0].points()[0], keys).map_err(CommandError::failed)?;
+            return Ok(print("The keys are removed.\n"));
+        }
         if self.keep_logs {
             systems::keep_all_logs();
         }
@@ -282,7 +293,9 @@ impl RunArgs {
         if self.resume.is_none() {
             self.systems.check_used(&specs)?;
         }
-        lines.iter().for_each(|line| note(&format!("note: {line}")));
+        if self.remove_keys.is_none() {
+            lines.iter().for_each(|line| note(&format!("note: {line}")));
+        }
         Ok(specs)
     }
 

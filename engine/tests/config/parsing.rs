@@ -436,6 +436,7 @@ fn bundled_configs_are_valid_and_ask_a_question() {
         ("smoke", 24, 9_600),
         ("split-brain", 3, 63_600),
         ("system-curve", 1, 3_000),
+        ("system-drill", 1, 61_000),
         ("system-failover", 1, 93_000),
         ("system-faults", 3, 103_500),
         ("system-gate", 1, 25_000),

@@ -21,8 +21,10 @@ mod disks;
 mod evidence;
 mod footprint;
 mod formation;
+mod mock_cluster;
 #[expect(dead_code, reason = "it is a program of its own, and a module only for the lints")]
 mod mock_store;
+mod running;
 
 const CONFIG: &str = "name = 'x'
 load = { rate = 200, reads = 0.5, keys = 'uniform:5', in_flight_limit = 8 }
@@ -259,7 +261,7 @@ fn commands_that_wait_for_a_connection_make_the_pool_the_bottleneck() {
 fn what_a_description_cannot_do_is_refused_before_anything_starts() {
     for (description, config, set, message) in [
         (LINES.to_owned(), "", "election_timeout=1s,2s", "pass {election_ms} to the members"),
-        (LINES.into(), "", "mock.endpoints=127.0.0.1:1", "running cluster"),
+        (LINES.into(), "", "mock.ca=ca.pem", "without `endpoints`"),
         (LINES.into(), "", "transport=sim", "speaks TCP in real time"),
         (LINES.into(), "", "protocol=etcd", "not in `cluster.protocol`"),
         (LINES.into(), "faults = [{ at = '1s', kind = 'transfer' }]", "rate=1", "transfer"),

@@ -159,6 +159,43 @@ fn write_certificates(desk: &Desk, prefix: &str) {
 
 #[test]
 #[ignore = "long"]
+fn a_description_reaches_a_running_cluster_over_https_with_a_client_certificate() {
+    if !are_installed() {
+        return;
+    }
+    let desk = Desk::new(&CONFIG.replace("cluster = { protocol = 'etcd' }", ""));
+    write_certificates(&desk, "");
+    write_certificates(&desk, "other-");
+    let tls = ["--cert-file=own.pem", "--key-file=own.key", "--trusted-ca-file=ca.pem", "--client-cert-auth"];
+    let server = Etcd::start(desk, ("etcd", 1), "https", &tls);
+    let description = concat!(env!("CARGO_MANIFEST_DIR"), "/../example/systems/etcd-http.toml");
+    let endpoints = format!("etcd-http.endpoints=https://{}", server.address(0));
+    let attempt = |set: &[&str]| {
+        let usual = [&endpoints, "etcd-http.ca=ca.pem", "etcd-http.cert=own.pem", "etcd-http.key=own.key"];
+        let arguments = [
+            vec!["run", "x.toml", "--quiet", "--check", "--system", description],
+            set_arguments(&usual),
+            set_arguments(set),
+        ];
+        server.desk.run(&arguments.concat())
+    };
+    let stored = || {
+        let keys = server.etcdctl("get --from-key --keys-only ! --write-out json").expect("keys");
+        let keys: Json = serde_json::from_str(&keys).expect("JSON");
+        (keys["count"].clone(), number(&keys, "/header/revision"))
+    };
+    let (count, revision) = stored();
+    assert_ends_with(&attempt(&["etcd-http.ca=other-ca.pem"]), "must be signed by `ca`");
+    let stranger = ["etcd-http.cert=other-own.pem", "etcd-http.key=other-own.key"];
+    assert_ends_with(&attempt(&stranger), "requires a client certificate");
+    assert_eq!(stored(), (count.clone(), revision));
+    let said = attempt(&[]);
+    assert_eq!(said.code, Some(0), "{said:?}");
+    assert!(matches!(stored(), (left, later) if left == count && later > revision + 20.0));
+}
+
+#[test]
+#[ignore = "long"]
 fn a_users_etcd_with_tls_and_a_login_keeps_no_key_and_results_keep_no_secret() {
     if !are_installed() {
         return;

@@ -225,6 +225,27 @@ pub(crate) const SYSTEM_SETTINGS: [OwnSetting; 5] = [
     ),
 ];
 
+/// The value of the key `user` without authentication.
+pub(crate) const NO_USER: &str = "none";
+
+/// The keys for a running cluster with TLS or authentication.
+pub(crate) const ACCESS_SETTINGS: [OwnSetting; 4] = [
+    OwnSetting::new(
+        "ca",
+        SettingForm::Path,
+        "auto",
+        "the CA certificate that verifies the endpoints; auto for this machine's authorities with https, and for no TLS without",
+    ),
+    OwnSetting::new("cert", SettingForm::Path, "auto", "the client's certificate; auto for none"),
+    OwnSetting::new("key", SettingForm::Path, "auto", "the private key of the client's certificate; auto for none"),
+    OwnSetting::new(
+        "user",
+        SettingForm::Words,
+        NO_USER,
+        "the user to authenticate as, with the password in the variable QUORUMBENCH_PASSWORD",
+    ),
+];
+
 /// The keys of a system whose own client is known. A program's system may use their names for its own keys.
 pub(crate) const CLIENT_SETTINGS: [OwnSetting; 2] = [
     OwnSetting::new(

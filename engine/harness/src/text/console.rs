@@ -164,6 +164,12 @@ pub fn note(line: &str) {
     let _ = writeln!(io::stderr(), "{text}");
 }
 
+/// Writes a note, and below it a command that is not wrapped, so that it can be pasted.
+pub(crate) fn note_with_command(line: &str, command: &str) {
+    note(line);
+    let _ = writeln!(io::stderr(), "  {}", harmless(command));
+}
+
 /// Returns a line of a note as it is shown: harmless, and of bounded length.
 pub fn shown(line: &str) -> String {
     harmless(&without_middle(line, MAX_NOTE))

@@ -8,6 +8,7 @@ use serde::{Serialize, Serializer};
 use serde_json::{Value as Json, json};
 
 use super::caveats::{Basis, Inequality};
+use super::drill::Drill;
 use crate::analysis::evidence::{Difference, Evidence};
 use crate::analysis::limits::Cause;
 use crate::analysis::lists::{distinct, grouped};
@@ -27,6 +28,9 @@ pub(crate) struct Findings {
     pub(super) best: Vec<Best>,
     /// The worst case of each kind of problem, the gravest kind first.
     pub(super) problems: Vec<Problem>,
+    /// Set for a drill of a running cluster.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) drill: Option<Drill>,
     /// True if there were faults, and no client noticed any.
     pub(super) faults_were_harmless: bool,
     /// True if, besides, p99 stayed as it was before the first fault.

@@ -26,6 +26,7 @@ mod comparisons;
 mod compliance;
 mod contest;
 mod curves;
+mod drill;
 mod effects;
 mod findings;
 mod metrics;
@@ -43,6 +44,7 @@ use cells::{Cell, Layout};
 use comparisons::{Compared, Study, deciding};
 use contest::Contest;
 pub(super) use curves::Curves;
+use drill::Drill;
 use findings::{Best, Findings, Metric, ObstacleKind};
 pub(crate) use wording::capitalized;
 pub(super) use wording::spread;
@@ -112,6 +114,7 @@ impl Answer {
             is_verified: groups.iter().flat_map(Group::results).all(|result| result.checked && result.is_verified())
                 && groups.iter().any(|group| group.results().next().is_some()),
             problems: with_curves().flat_map(|(group, curves)| problems::of(group, &curves.all)).collect(),
+            drill: groups.first().and_then(|group| Drill::of(run, group)),
             faults_were_harmless: groups.iter().any(problems::has_harmless_faults),
             faults_kept_p99: groups.iter().any(|it| problems::has_harmless_faults(it) && problems::keeps_p99(it)),
             not_measured,

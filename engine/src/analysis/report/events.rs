@@ -2,8 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use quorumbench_harness::cluster::OBSERVED;
 use quorumbench_harness::fault_kinds::{FaultEffect, FaultName};
 use quorumbench_harness::results::{EventLine, FaultLine, PointRecord};
+use quorumbench_harness::sorting::SharedSort;
+use quorumbench_harness::text::{short_time_text, thousands};
 
 use super::document::Mark;
 use crate::analysis::lists::listed;
@@ -20,7 +23,10 @@ pub(super) fn marks(key: usize, repetition: usize, result: &PointRecord) -> Vec<
     let together = events.chunk_by(|(earlier, one), (later, other)| {
         one == other && later.kind != "leader" && earlier.at_ns.abs_diff(later.at_ns) <= MAX_GAP_NS
     });
-    let mut marks = Vec::new();
+    let observed = result.faults.iter().filter(|fault| fault.kind == OBSERVED);
+    let mut marks: Vec<Mark> = observed
+        .map(|fault| Mark { x: fault.at_ns.unwrap_or(0) as f64 / 1e9, key, text: cost_text(fault), repetition })
+        .collect();
     for events in together {
         let ids: BTreeSet<u32> = events.iter().map(|(event, _)| event.node).collect();
         let subject = if ids.len() > MAX_NAMED {
@@ -35,7 +41,19 @@ pub(super) fn marks(key: usize, repetition: usize, result: &PointRecord) -> Vec<
             repetition,
         }));
     }
+    if result.faults.iter().any(|fault| fault.kind == OBSERVED) {
+        marks.shared_sort_by_key(|mark| (mark.x * 1e9) as u64);
+    }
     marks
+}
+
+/// Returns the label of a fault in a running cluster, which no event marks.
+fn cost_text(fault: &FaultLine) -> String {
+    let downtime = short_time_text(fault.gap_ns.unwrap_or(0) as f64);
+    match fault.lost {
+        Some(lost @ 1..) => format!("{downtime} down, {} lost", thousands(lost as f64)),
+        _ => format!("{downtime} down"),
+    }
 }
 
 fn verb(event: &EventLine, faults: &[FaultLine]) -> String {

@@ -6,7 +6,7 @@ use quorumbench_node::measure::{Effect, MIN_WAIT_NS, Outage, Timeline, Window};
 use quorumbench_protocols::{Nanos, NodeId, PeerSet};
 
 use super::report::{FaultReport, gap_ns};
-use crate::cluster::faults::downtime::longest_usual_wait_ns;
+use crate::cluster::faults::downtime::{MIN_OTHER_OUTAGE_NS, longest_usual_wait_ns};
 use crate::cluster::reports::system::SystemReport;
 use crate::sorting::SharedSort;
 use crate::spec::FaultKind;
@@ -37,7 +37,7 @@ struct Incident {
     sightings: Vec<Sighting>,
 }
 
-/// Returns a fault for each election, each lost member and each stalled one in the window, or one for several in the same outage.
+/// Returns a fault for each election, each lost member and each stall in the window, or one for several in the same outage.
 /// Their outages leave the timeline's other ones.
 pub(crate) fn of(system: &SystemReport, window: Window, timeline: &mut Timeline) -> Vec<FaultReport> {
     system.by_member.unknown.iter().for_each(|&at| timeline.unknown(at, 1));
@@ -58,11 +58,13 @@ pub(crate) fn of(system: &SystemReport, window: Window, timeline: &mut Timeline)
         }
     }
     incidents.shared_sort_by_key(|incident| incident.at_ns);
-    let min_stall_ns = min_stall_ns(system);
+    absorb_demotions(&mut incidents, system, window);
+    let usual_wait_ns = usual_wait_ns(system);
     let (mut faults, others): (Vec<_>, Vec<_>) =
-        incidents.into_iter().partition(|incident| incident.is_fault(min_stall_ns));
+        incidents.into_iter().partition(|incident| incident.is_fault(usual_wait_ns));
     faults.dedup_by(|later, earlier| {
-        let is_one = earlier.is_handover_with(later) || !system.proxies.is_empty() && earlier.is_failover_with(later);
+        let may_be_proxied = !system.proxies.is_empty() || earlier.sightings.is_empty() && later.sightings.is_empty();
+        let is_one = earlier.is_handover_with(later) || may_be_proxied && earlier.is_failover_with(later);
         if is_one {
             earlier.absorb(later);
         }
@@ -86,11 +88,26 @@ pub(crate) fn of(system: &SystemReport, window: Window, timeline: &mut Timeline)
     reports
 }
 
-/// Returns the shortest wait for one member that is a stall. In an overloaded cluster, all members make their commands wait.
-fn min_stall_ns(system: &SystemReport) -> u64 {
+/// Joins an election with the wait at the later demotion of the old leader, to which clients may have stayed connected.
+fn absorb_demotions(incidents: &mut Vec<Incident>, system: &SystemReport, window: Window) {
+    for election in system.elections.iter().filter(|it| it.contested_until > it.at && window.contains(it.at)) {
+        let [at_ns, until_ns] = [election.at, election.contested_until].map(|at| at.saturating_since(window.from));
+        let has_it = |incident: &Incident| incident.sightings.iter().any(|it| it.lost.is_none() && it.at_ns == at_ns);
+        let Some(index) = incidents.iter().position(has_it) else { continue };
+        let is_demotion = |incident: &mut Incident| {
+            incident.election().is_none() && incident.at_ns.abs_diff(until_ns) <= MAX_DEMOTION_NS
+        };
+        for mut demotion in incidents.extract_if(index + 1.., is_demotion).collect::<Vec<_>>() {
+            incidents[index].absorb(&mut demotion);
+        }
+    }
+}
+
+/// Returns the longest wait that is no stall. In an overloaded cluster, all members make their commands wait.
+fn usual_wait_ns(system: &SystemReport) -> u64 {
     let used = system.by_member.requests.iter().filter(|requests| !requests.latencies.is_empty());
     let best_median_ns = used.map(|requests| requests.latencies.value_at_quantile(0.5)).min();
-    MIN_STALL_NS.max(longest_usual_wait_ns(best_median_ns.unwrap_or(0)))
+    longest_usual_wait_ns(best_median_ns.unwrap_or(0))
 }
 
 fn sightings(system: &SystemReport, window: Window) -> Vec<Sighting> {
@@ -211,8 +228,10 @@ impl Incident {
         self.length_ns() >= other.length_ns() && (is_inside || is_near)
     }
 
-    fn is_fault(&self, min_stall_ns: u64) -> bool {
-        !self.sightings.is_empty() || self.length_ns() >= min_stall_ns.max(2 * self.total_ns)
+    fn is_fault(&self, usual_wait_ns: u64) -> bool {
+        !self.sightings.is_empty()
+            || self.length_ns() >= usual_wait_ns.max(MIN_STALL_NS)
+            || self.total_ns > usual_wait_ns.max(MIN_OTHER_OUTAGE_NS)
     }
 
     /// Returns its report, with the commands that were repeated before `until`: a member may hold a lost write for seconds.
@@ -246,6 +265,7 @@ impl Incident {
             _ if gone > 1 => format!("{gone} of {} endpoints stopped responding", system.endpoints.len()),
             (Some(endpoint), _) => format!("{} stopped responding", system.endpoints[endpoint]),
             (None, Some(_)) => "the leader changed".into(),
+            (None, None) if self.length_ns() < 2 * self.total_ns => "commands stalled".into(),
             (None, None) => "a member stalled".into(),
         }
     }
@@ -276,6 +296,8 @@ const LATE_NS: u64 = 300_000_000;
 const MAX_SILENCE_BEFORE_WAIT_NS: u64 = 500_000_000;
 /// The shortest wait for one member that is a fault although the member reports its status.
 const MIN_STALL_NS: u64 = 500_000_000;
+/// The longest time between the last claim of a deposed leader and the wait that its demotion causes.
+const MAX_DEMOTION_NS: u64 = 1_000_000_000;
 /// The longest time between two pieces of one failover behind a proxy.
 const MAX_PROXY_DELAY_NS: u64 = 2_000_000_000;
 /// The longest time from a leader's handover to its exit.
@@ -302,6 +324,7 @@ mod tests {
             at: Nanos(at * MS),
             term: 1,
             leader: None,
+            contested_until: Nanos(at * MS),
         }));
         system
     }
@@ -320,6 +343,14 @@ mod tests {
         }
         let faults = of(system, window, &mut timeline);
         faults.iter().map(|fault| (fault.gap_ns.unwrap_or(0) / MS, fault.leader_ns.map(|ns| ns / MS))).collect()
+    }
+
+    #[test]
+    fn the_demotion_of_a_deposed_leader_belongs_to_its_election_and_another_stall_is_a_fault_of_its_own() {
+        let mut system = cluster(&[], &[2000]);
+        system.absences.clear();
+        system.elections[1].contested_until = Nanos(12_000 * MS);
+        assert_eq!(faults(&system, &[(12_200, 12_500), (16_000, 16_700)]), [(300, Some(0)), (700, None)]);
     }
 
     #[test]

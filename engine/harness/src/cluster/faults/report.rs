@@ -170,7 +170,7 @@ struct Scope {
 }
 
 impl FaultReport {
-    pub(super) fn none(kind: FaultKind, node: Option<NodeId>) -> Self {
+    pub(crate) fn none(kind: FaultKind, node: Option<NodeId>) -> Self {
         Self {
             kind,
             node,

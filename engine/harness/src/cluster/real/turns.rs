@@ -268,6 +268,10 @@ impl RunningClient {
     /// Gives up the commands in flight, and hands over the measurements.
     fn finish(&mut self, now: Nanos) {
         let Some(mut client) = self.client.take() else { return };
+        // Otherwise a drill that fails at its start would record a day of empty intervals before it removes its keys.
+        if let Some(window) = self.window.filter(|window| now < window.until) {
+            client.shorten(Window { until: now.max(window.from + 1), ..window }, now);
+        }
         self.results.asked = client.take_traces();
         if let Some(mut recorder) = client.end(now) {
             self.results.samples = std::mem::take(&mut recorder.samples);

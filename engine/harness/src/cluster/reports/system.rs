@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::path::PathBuf;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use hdrhistogram::Histogram;
 use quorumbench_node::measure::{Window, histogram};
@@ -24,7 +24,7 @@ pub(crate) struct SystemReport {
     pub(crate) absences: Vec<Absence>,
     /// The endpoints at which several members answered.
     pub(crate) proxies: Vec<usize>,
-    /// True if a member did not tell this user its role.
+    /// True if a member did not tell this user its role, or if a description cannot ask for it.
     pub(crate) is_denied: bool,
     /// The bytes that the point was allowed to write at its start, and their limit in words.
     pub(crate) allowance: Option<(u64, String)>,
@@ -32,6 +32,8 @@ pub(crate) struct SystemReport {
     /// The error of the last command in the window that failed for good. The client counts such commands among its errors.
     pub(crate) last_error: Option<String>,
     pub(crate) window: Option<Window>,
+    /// The start of that window on this machine's calendar, for a running cluster.
+    pub(crate) began_at: Option<SystemTime>,
     pub(crate) watchers: Vec<WatcherReport>,
     /// The command line of member 0; empty if the run did not start it.
     pub(crate) command: Vec<String>,
@@ -47,6 +49,8 @@ pub(crate) struct SystemReport {
     pub(crate) lacks_last_reads: bool,
     /// The message about keys that could not be removed.
     pub(crate) keys_left: Option<String>,
+    /// The command that removes the point's keys from a running cluster, if one is known.
+    pub(crate) removal: Option<String>,
     pub(crate) by_member: MemberRecords,
     pub(crate) trial: TrialFindings,
     /// The warm-up before the load; `None` for a user's cluster.
@@ -147,6 +151,8 @@ pub(crate) struct Election {
     pub(crate) term: u64,
     /// The endpoint at which it answers, if it has one of its own.
     pub(crate) leader: Option<usize>,
+    /// The last time at which its predecessor still claimed to lead, and so may have acknowledged writes.
+    pub(crate) contested_until: Nanos,
 }
 
 /// A time in which an endpoint did not answer.

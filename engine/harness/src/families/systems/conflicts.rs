@@ -6,6 +6,7 @@ use super::cluster::check_slow_disk;
 use super::etcd;
 use crate::families::systems::adapter::SystemSettings;
 use crate::families::systems::adapter::address::WrittenEndpoint;
+use crate::families::systems::adapter::secret::user;
 use crate::families::systems::adapter::tls::{has_tls, tls_of};
 use crate::registry::SystemInfo;
 use crate::spec::checks::conflict::Conflict;
@@ -20,17 +21,16 @@ use crate::text::thousands;
 
 pub(super) fn conflict(point: &Point) -> Option<Conflict> {
     if point.lasts_until_stopped() && !point.is_attached() {
+        let system = if point.cluster.protocol.is_system() { point.cluster.protocol.name() } else { etcd::INFO.name };
         return Some(Conflict {
             keys: [&UNTIL_STOPPED, &PROTOCOL],
             message: format!("{UNTIL_STOPPED} needs a running cluster"),
-            help: "name its members, as in `etcd.endpoints`, or set `run.duration` instead".into(),
+            help: format!(
+                "name its members with --set {system}.endpoints=HOST:PORT,..., or set `run.duration` instead"
+            ),
         });
     }
     let info = point.cluster.protocol.info().system?;
-    // The family of described systems refuses a running cluster by name.
-    if info.description.is_some() && point.is_attached() {
-        return None;
-    }
     unlike(point, info).or_else(|| {
         let refusal = if point.is_attached() { of_endpoints(point, info) } else { of_members(point, info) };
         let SettingError { name, reason, .. } = refusal
@@ -49,7 +49,13 @@ pub(super) fn conflict(point: &Point) -> Option<Conflict> {
 pub(super) fn preflight(point: &Point) -> Result<(), String> {
     match point.cluster.protocol.info().system {
         None => Ok(()),
-        Some(_) if point.is_attached() => tls_of(point).and_then(|_| etcd::login(&point.settings).map(drop)),
+        Some(info) if point.is_attached() => {
+            tls_of(point)?;
+            match info.description.filter(|description| description.has_text_protocol()) {
+                Some(description) => description.check_password(point),
+                None => etcd::login(&point.settings).map(drop),
+            }
+        }
         // Each host seeks the program itself.
         Some(_) if point.cluster.placement == Placement::Hosts => Ok(()),
         Some(info) => info.adapter.program(&SystemSettings::of(point)).and_then(|_| check_slow_disk(point)),
@@ -140,7 +146,7 @@ fn is_plain(name: &str) -> bool {
 }
 
 fn of_members(point: &Point, info: SystemInfo) -> Result<(), SettingError> {
-    let has_login = |name: &&str| *name == "user" && etcd::user(&point.settings).is_some();
+    let has_login = |name: &&str| *name == "user" && user(&point.settings).is_some();
     match ["ca", "cert", "key"]
         .into_iter()
         .find(|name| point.system_text(name).is_some())
@@ -181,7 +187,7 @@ fn of_endpoints(point: &Point, info: SystemInfo) -> Result<(), SettingError> {
         () if !point.endpoints_path().split('/').skip(1).all(is_plain) => {
             refuse("endpoints", "has a path with an empty or relative part; write HOST:PORT/NAME")
         }
-        () if etcd::user(&point.settings).is_some_and(|user| user.contains([':', ' '])) => {
+        () if user(&point.settings).is_some_and(|user| user.contains([':', ' '])) => {
             refuse("user", "has a colon or a space; write only the name, since results store it")
         }
         () if seen.len() != point.servers() => {
@@ -194,7 +200,7 @@ fn of_endpoints(point: &Point, info: SystemInfo) -> Result<(), SettingError> {
             "cert",
             "needs TLS; write https in `endpoints`, or set `ca` to the file of the authority's certificate",
         ),
-        () => Ok(()),
+        () => info.description.map_or(Ok(()), |description| description.accepts_endpoints(point)),
     }
 }
 

@@ -84,14 +84,23 @@ pub(super) fn lost_writes(report: &SystemReport, writes: &[RecordedOperation]) -
     lost.collect()
 }
 
-/// Counts each lost write for the first fault whose downtime ended after it, or else for the last fault.
-pub(super) fn lost_by_fault(lost: &[LostWrite], faults: &[FaultReport]) -> Vec<Option<u64>> {
+/// Counts each lost write for the first fault whose downtime ended after it, or else for the last fault. One that a deposed leader
+/// may have acknowledged counts for the fault that deposed it.
+pub(super) fn lost_by_fault(report: &SystemReport, lost: &[LostWrite], faults: &[FaultReport]) -> Vec<Option<u64>> {
+    let contests = report.elections.iter().filter(|election| election.contested_until > election.at);
+    let contests: Vec<_> = contests
+        .map(|it| since_start(report, it.at.0)..since_start(report, it.contested_until.0 + MAX_POLL_PAUSE_NS))
+        .collect();
+    let start_ns = |fault: &FaultReport| fault.at_ns.unwrap_or(0);
     let mut counts = vec![0; faults.len()];
     for write in lost {
-        let next = faults
-            .iter()
-            .position(|fault| fault.at_ns.unwrap_or(0) + fault.gap_ns.unwrap_or(0).cast_signed() > write.at_ns);
-        if let Some(index) = next.or(faults.len().checked_sub(1)) {
+        let index = match contests.iter().find(|contest| contest.contains(&write.at_ns)) {
+            Some(contest) => faults.iter().rposition(|fault| start_ns(fault) <= contest.start),
+            None => {
+                faults.iter().position(|fault| start_ns(fault) + fault.gap_ns.unwrap_or(0).cast_signed() > write.at_ns)
+            }
+        };
+        if let Some(index) = index.or(faults.len().checked_sub(1)) {
             counts[index] += 1;
         }
     }
@@ -102,5 +111,39 @@ fn since_start(report: &SystemReport, at_ns: u64) -> i64 {
     at_ns.cast_signed() - report.window.map_or(0, |window| window.from.0.cast_signed())
 }
 
+/// The longest time between two reports of a member's status.
+const MAX_POLL_PAUSE_NS: u64 = 500_000_000;
 /// The shortest wait that a member's row shows. Busy machines cause shorter ones.
 const MIN_DOWNTIME_NS: u64 = 100_000_000;
+
+#[cfg(test)]
+mod tests {
+    use quorumbench_node::measure::Window;
+
+    use super::*;
+    use crate::cluster::reports::system::Election;
+    use crate::spec::FaultKind;
+
+    const SECOND: u64 = 1_000_000_000;
+
+    #[test]
+    fn a_write_to_a_deposed_leader_counts_for_its_election_and_any_other_for_the_next_fault() {
+        let election = |at, until| Election {
+            at: Nanos(at * SECOND),
+            term: at,
+            leader: None,
+            contested_until: Nanos(until * SECOND),
+        };
+        let report = SystemReport {
+            window: Some(Window { from: Nanos::ZERO, until: Nanos(60 * SECOND) }),
+            elections: vec![election(0, 0), election(5, 15), election(30, 30)],
+            ..SystemReport::default()
+        };
+        let faults = [5, 30].map(|at| FaultReport {
+            at_ns: Some((at * SECOND).cast_signed()),
+            ..FaultReport::none(FaultKind::Kill, None)
+        });
+        let lost = [4, 6, 14, 29].map(|at| LostWrite { key: at, at_ns: (at * SECOND).cast_signed(), version: None });
+        assert_eq!(lost_by_fault(&report, &lost, &faults), [Some(3), Some(1)]);
+    }
+}

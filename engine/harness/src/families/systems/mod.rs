@@ -4,8 +4,8 @@
 //! |---|---|
 //! | `adapter/` | the contract that a system implements ([`System`], [`SystemSession`]), and the connections to its members |
 //! | `etcd/`, `zookeeper/` | the built-in adapters |
-//! | `described/` | a system that a TOML file describes: that file's parser (`parse.rs`), its commands (`commands.rs`, `programs.rs`), the wire protocols (`lines.rs`, `http/`), and its own `warnings.rs` |
-//! | `cluster/` | starts the members (`members.rs`, `formation.rs`) or finds them (`attach.rs`), runs their trial (`trial.rs`), warms them up (`warm_up.rs`), injects faults (`faults.rs`), and carries the clients' commands to them (`gateway.rs`) |
+//! | `described/` | a system that a TOML file describes: that file's parser (`parse.rs`), its commands (`commands.rs`, `programs.rs`), its rules for a running cluster (`running.rs`), the wire protocols (`lines.rs`, `http/`), and its own `warnings.rs` |
+//! | `cluster/` | starts the members (`members.rs`, `formation.rs`) or finds them (`attach.rs`, `removal.rs`), runs their trial (`trial.rs`), warms them up (`warm_up.rs`), injects faults (`faults.rs`), and carries the clients' commands to them (`gateway.rs`) |
 //! | the other files | the rules, results and check that all systems share |
 //!
 //! Lower layers read a system's config and carry its report, in `spec/derived/systems.rs`, `spec/faults/systems.rs`,
@@ -31,6 +31,7 @@ pub use adapter::{
     SystemSettings,
 };
 pub use cluster::logs::{keep_all_logs, keep_logs_in};
+pub use cluster::removal::{WrittenKeys, remove_keys};
 pub use cluster::trial::{TRIALS_FILE, run_trial, start_time};
 pub use cluster::{SharedClusters, keeper, try_hosts};
 pub use described::commands::commands as described_commands;

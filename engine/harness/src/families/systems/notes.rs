@@ -2,13 +2,14 @@
 
 use std::env;
 
+use super::cluster::removal::keys_text;
 use super::etcd;
 use crate::families::systems::adapter::growth::{GUESSED_BYTES, Growth, TotalGrowth, USUAL_OPEN_BYTES};
 use crate::registry::SystemInfo;
 use crate::sorting::SharedSort;
 use crate::spec::keys::{FOLLOWERS, RESEND};
 use crate::spec::settings::routing::Routing;
-use crate::spec::{OperationKind, Point, Run, Spec, size_text};
+use crate::spec::{Point, Run, Spec, size_text};
 use crate::text::{bytes_text, joined, thousands};
 
 /// Describes the writes of some points, given their growths, as the end of a sentence.
@@ -41,10 +42,13 @@ fn growth(points: &[&Point], run: Run, writes: DescribeWrites) -> Option<String>
     let (system, info) = (first.cluster.protocol, first.cluster.protocol.info().system?);
     let growths: Vec<Growth> = points.iter().map(|point| Growth::of(point, info, run)).collect();
     let keys = thousands(growths.iter().map(|growth| growth.keys).max()? as f64);
-    let has_inserts =
-        |(point, growth): (&&Point, &Growth)| growth.total.is_none() && point.shares().of(OperationKind::Insert) > 0.0;
-    let inserted = if points.iter().zip(&growths).any(has_inserts) { " and all that it inserts" } else { "" };
-    let connections = growths.iter().map(|growth| growth.connections).max()?;
+    let is_bounded = growths.iter().all(|growth| growth.total.is_some() || !growth.has_inserts);
+    let keys = if is_bounded { format!("up to {keys} keys") } else { "ever more keys".into() };
+    let connections = if first.has_driver() {
+        "the connections of its driver".into()
+    } else {
+        format!("{} connections to each member", growths.iter().map(|growth| growth.connections).max()?)
+    };
     let writes = if first.lasts_until_stopped() {
         format!("writes{} until you stop the run", revisions(info))
     } else {
@@ -69,9 +73,10 @@ fn growth(points: &[&Point], run: Run, writes: DescribeWrites) -> Option<String>
     let root = first.root();
     let removal = info.removal_below(&root).map(|command| format!(" After a crash, `{command}` removes the keys."));
     Some(format!(
-        "{system} at {} gets up to {keys} keys{inserted} below {root}, {connections} connections to each member, and {writes}. {whose} stops \
+        "{system} at {} gets {keys} {}, {connections}, and {writes}. {whose} stops \
          at {limit} (`{system}.max_bytes`). {open}{residue}{}",
         first.endpoints().collect::<Vec<_>>().join(", "),
+        keys_text(first, &root),
         removal.unwrap_or_default()
     ))
 }

@@ -34,6 +34,9 @@ struct SystemLine<'a> {
     command: &'a [String],
     /// The members of such a cluster.
     endpoints: Vec<&'a str>,
+    /// The start of the window in such a cluster, as in RFC 3339. Its operator's logs have times of that kind.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    began_at: Option<String>,
     /// The rule that chose the member for each command; absent in older lines, which have "leader".
     #[serde(default)]
     routing: &'a str,
@@ -107,7 +110,7 @@ fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Fi
     let mut lost = Vec::new();
     if let Some(found) = &found {
         lost_writes = drill::lost_writes(report, &found.lost_writes);
-        lost = drill::lost_by_fault(&lost_writes, &measured.outcome.faults);
+        lost = drill::lost_by_fault(report, &lost_writes, &measured.outcome.faults);
         if found.verdict == Some(Verdict::Unknown) {
             warnings.push(
                 UNCHECKED
@@ -150,8 +153,9 @@ fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Fi
         versions: &report.versions,
         command: &report.command,
         endpoints: point.endpoints().collect(),
+        began_at: report.began_at.map(|at| humantime::format_rfc3339_millis(at).to_string()),
         routing: point.routing().name(),
-        members: drill::members(report),
+        members: if point.has_driver() { BTreeMap::new() } else { drill::members(report) },
         elections: drill::elections(report),
         allowance: report.allowance.as_ref(),
         warm_up: report.warm_up.map(|it| WarmUpLine { requests: it.requests, length_ns: it.took.as_nanos() as u64 }),

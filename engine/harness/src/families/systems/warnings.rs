@@ -2,6 +2,7 @@
 
 use quorumbench_protocols::Nanos;
 
+use super::cluster::removal::keys_text;
 use crate::cluster::SystemReport;
 use crate::diagnosis::doubts::WarningSeverity::{Disturbing, Failing};
 use crate::diagnosis::doubts::{ERRORS, Repetition, WarningKind, warning};
@@ -43,9 +44,9 @@ pub(super) const WARNING_KINDS: &[WarningKind] = &[
     warning("cached_reads", "stale reads went through a proxy, which may serve them from its cache",
         "name the members, or set reads.mode to \"index\"").told("")
         .raised_by(|it| cached_reads(it.point, it.measured.system.as_ref()?)),
-    warning("role_unknown", "this user may not ask the members for the leader, so writes may take one more round trip",
-        "name only the leader, or authenticate with the role root").told("")
-        .raised_by(|it| role_unknown(it.measured.system.as_ref()?)),
+    warning("role_unknown", "this user may not ask the members for the leader, or a description cannot, so writes may take one more round trip",
+        "name only the leader, authenticate with etcd's role root, or write `leads` without a placeholder").told("")
+        .raised_by(|it| role_unknown(it.point, it.measured.system.as_ref()?)),
     warning("login_expired", "requests were rejected and sent again because their authentication token had expired",
         "give tokens a longer lifetime")
         .told("")
@@ -101,7 +102,8 @@ fn warming_up(report: &SystemReport) -> Option<String> {
 }
 
 fn endpoint_lost(report: &SystemReport) -> Option<String> {
-    let absences = report.absences.iter().map(|absence| {
+    let absences = report.absences.iter().filter(|absence| absence.until.is_none_or(|until| until > start(report)));
+    let absences = absences.map(|absence| {
         let from = if absence.from < start(report) { "the start".into() } else { time(report, absence.from) };
         let until = absence.until.map_or("the end".into(), |until| time(report, until));
         format!("{} between {from} and {until} ({})", report.endpoints[absence.endpoint], absence.cause)
@@ -122,9 +124,13 @@ fn proxied(report: &SystemReport) -> Option<String> {
     Some(format!("several members respond at {proxies}, so the latencies include a proxy"))
 }
 
-fn role_unknown(report: &SystemReport) -> Option<String> {
-    let text = "this user may not ask for the members' status, so the leader is unknown, and writes may have taken one more \
-                round trip";
+fn role_unknown(point: &Point, report: &SystemReport) -> Option<String> {
+    let text = if point.has_text_protocol() {
+        "the description cannot tell the leader of a running cluster, so elections are unseen, and writes may have taken one \
+         more round trip"
+    } else {
+        "this user may not ask for the members' status, so the leader is unknown, and writes may have taken one more round trip"
+    };
     report.is_denied.then(|| text.into())
 }
 
@@ -162,10 +168,9 @@ fn keys_left(point: &Point, report: &SystemReport) -> Option<String> {
         return Some(message.clone());
     }
     let writes = Some(report.counts.abandoned).filter(|&writes| writes > 0 && point.is_attached())?;
-    let root = point.root();
-    let removal = point.cluster.protocol.info().system?.removal_below(&root);
-    let remedy = removal.map(|command| format!("; `{command}` removes them")).unwrap_or_default();
-    Some(format!("an unresponsive member has {writes} writes, whose keys may still appear below {root}{remedy}"))
+    let keys = keys_text(point, &point.root());
+    let remedy = report.removal.as_ref().map(|command| format!("; `{command}` removes them")).unwrap_or_default();
+    Some(format!("an unresponsive member has {writes} writes, so keys {keys} may still appear{remedy}"))
 }
 
 fn throttled(point: &Point, report: &SystemReport) -> Option<String> {
@@ -232,7 +237,7 @@ mod tests {
 
     #[test]
     fn writes_that_a_users_member_may_still_commit_are_named_with_their_removal() {
-        let mut report = SystemReport::default();
+        let mut report = SystemReport { removal: Some("etcdctl del".into()), ..SystemReport::default() };
         let warning = |endpoints: &str, report: &SystemReport| {
             let config = format!("name = 'x'\ncluster.protocol = 'etcd'\netcd.endpoints = '{endpoints}'");
             keys_left(&Spec::parse(&config, "x.toml", &[]).expect("a config").points()[0], report)
@@ -240,7 +245,7 @@ mod tests {
         assert_eq!(warning("127.0.0.1:1", &report), None);
         report.counts.abandoned = 3;
         let left = warning("127.0.0.1:1", &report).expect("a warning");
-        assert!(left.contains("3 writes, whose keys may still appear below /quorumbench; `etcdctl del"), "{left}");
+        assert!(left.contains("3 writes, so keys below /quorumbench may still appear; `etcdctl del"), "{left}");
         assert_eq!(warning("auto", &report), None, "started members are removed with their keys");
     }
 }

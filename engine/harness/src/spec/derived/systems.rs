@@ -28,6 +28,16 @@ impl Point {
         self.settings.text(name).ok().filter(|&text| text != AUTO && self.cluster.protocol.is_system())
     }
 
+    /// Lists the axes and the texts of the system's table that differ from their defaults, each with its value.
+    pub(crate) fn changed_settings(&self) -> Vec<(&'static str, String)> {
+        let changed = |key: &&Key| {
+            let text = || self.settings.text(key.name).ok().map(str::to_owned);
+            let value = self.coordinate(key).map(Value::to_string).or_else(text)?;
+            (value != key.default_value()?.to_string()).then_some((key.name, value))
+        };
+        point_keys().iter().filter(|key| key.section == self.cluster.protocol.name()).filter_map(changed).collect()
+    }
+
     /// Lists the members of a user's own cluster.
     pub(crate) fn endpoints(&self) -> impl Iterator<Item = &str> {
         endpoints(split_chroot(self.system_text(ENDPOINTS).unwrap_or_default()).0)
@@ -45,7 +55,7 @@ impl Point {
     }
 
     pub(crate) fn routing(&self) -> Routing {
-        if self.description().is_some_and(|description| description.driver.is_some()) {
+        if self.has_driver() {
             return Routing::Driver;
         }
         if !self.is_attached() || self.cluster.entry != EntryName::Leader {

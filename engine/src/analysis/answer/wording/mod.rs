@@ -7,6 +7,7 @@ use quorumbench_harness::sorting::SharedSort;
 use quorumbench_harness::text::{bytes_text, joined, percent_text, rate_text, short_time_text, thousands, time_text};
 
 use super::caveats::{Basis, Caveat, Inequality, UnlimitedResource};
+use super::drill::Drill;
 use super::findings::{Findings, IGNORE_BUSY, Knee, Miss, Problem, Saturation, Slo, SloRate, Unfinished, Value};
 use crate::analysis::limits::Cause;
 use crate::analysis::lines::{Entry, Line, Role};
@@ -27,7 +28,7 @@ const MAX_SETTINGS: usize = 14;
 /// Returns the lines. The decision comes first: the best settings, or without any the verdict of the SLO and the main values.
 pub(super) fn lines(findings: &Findings) -> Vec<Line> {
     let mut values: Vec<Line> = findings.metrics.iter().map(|values| values::line(values, findings)).collect();
-    if findings.faults_were_harmless {
+    if findings.faults_were_harmless && findings.drill.is_none() {
         let p99 = if findings.faults_kept_p99 { ", and p99 stayed within 10 % of its earlier value" } else { "" };
         let text = format!("none: after each fault, the gaps between responses were usual for this load{p99}");
         values.insert(0, Line::new("Downtime", [Entry::main(text)]));
@@ -39,11 +40,12 @@ pub(super) fn lines(findings: &Findings) -> Vec<Line> {
         grave.append(&mut others);
     }
     let label_of_others = if grave.is_empty() { "Problems" } else { "Other problems" };
-    let mut lines = vec![
+    let mut lines: Vec<Line> = findings.drill.iter().map(Drill::disturbances_line).collect();
+    lines.extend([
         Line::new("Problems", grave),
         Line::new("Best", effects::best(findings)),
         Line::new("SLO", findings.slo.iter().flat_map(|it| slo(it, findings))),
-    ];
+    ]);
     // A curve is overloaded on purpose.
     let has_failure = findings.knee.is_none() && spans().next().is_some_and(|span| !span.failing.is_empty());
     let leads = findings.faults_were_harmless || !has_decision && !has_failure;
@@ -55,6 +57,7 @@ pub(super) fn lines(findings: &Findings) -> Vec<Line> {
     lines.extend(values);
     lines.push(Line::new("Bottleneck", findings.bottlenecks.iter().map(|it| Entry::new(Role::Item, saturation(it)))));
     lines.push(Line::new("Not equal", findings.not_equal.iter().map(inequality)));
+    lines.extend(findings.drill.iter().map(Drill::untested_line));
     let lacks_intervals = spans().next().is_some_and(|span| span.is_of_one_repetition);
     lines.push(Line::new("Basis", basis(findings, lacks_intervals)));
     lines.retain(|line| !line.entries.is_empty());
@@ -91,7 +94,8 @@ fn problems(findings: &Findings) -> [Vec<Entry>; 2] {
     // A table has the downtime of each setting, and the worst is seldom one that anybody would choose.
     let has_downtimes = findings.metrics.iter().any(|values| values.metric.0.name == "no-service");
     for it in &findings.problems {
-        let is_expected = it.kind == OUTAGE && has_downtimes && !findings.best.is_empty();
+        let is_listed = findings.drill.as_ref().is_some_and(Drill::has_disturbances);
+        let is_expected = it.kind == OUTAGE && (is_listed || has_downtimes && !findings.best.is_empty());
         let is_detail = is_expected || it.is_of_baselines && !it.is_grave;
         let entry = Entry::new(if is_detail { Role::Detail } else { Role::Main }, problem(it));
         if it.is_grave { &mut grave } else { &mut others }.push(entry);

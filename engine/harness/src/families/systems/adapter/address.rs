@@ -10,6 +10,8 @@ use parking_lot::Mutex;
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
 
+use crate::spec::Point;
+
 /// A member that can be dialled.
 #[derive(Clone, Debug)]
 pub(crate) struct MemberAddress {
@@ -27,8 +29,8 @@ pub(crate) struct MemberAddress {
 pub(crate) struct WrittenEndpoint {
     /// True after `https://`, and false after `http://`.
     pub(crate) is_secure: Option<bool>,
-    host: ServerName<'static>,
-    port: u16,
+    pub(crate) host: ServerName<'static>,
+    pub(crate) port: u16,
 }
 
 impl MemberAddress {
@@ -95,6 +97,12 @@ impl MemberAddress {
 }
 
 impl WrittenEndpoint {
+    /// Lists the valid endpoints of a point.
+    pub(crate) fn all_of(point: &Point) -> impl Iterator<Item = Self> {
+        let usual_port = point.cluster.protocol.info().system.and_then(|info| info.usual_port);
+        point.endpoints().flat_map(move |text| Self::parse(text, usual_port))
+    }
+
     /// Parses `HOST:PORT`, with or without a scheme. The error completes a sentence about the text.
     pub(crate) fn parse(text: &str, usual_port: Option<u16>) -> Result<Self, &'static str> {
         let (is_secure, rest) = match text.split_once("://") {
@@ -113,7 +121,7 @@ impl WrittenEndpoint {
         let has_port = |_: &(&str, &str)| rest.parse::<IpAddr>().is_err() && !rest.ends_with(']');
         let (host, port) = match rest.rsplit_once(':').filter(has_port) {
             Some((host, port)) => (host, port.parse().ok().filter(|&port| port > 0)),
-            None => (rest, usual_port),
+            None => (rest, usual_port.or(is_secure.map(|is_secure| if is_secure { 443 } else { 80 }))),
         };
         let host = host.strip_prefix('[').and_then(|inside| inside.strip_suffix(']')).unwrap_or(host);
         let host = ServerName::try_from(host.to_ascii_lowercase()).map_err(|_| "has no valid host")?;

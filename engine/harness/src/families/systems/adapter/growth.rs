@@ -2,6 +2,8 @@
 
 use std::fmt::Write as _;
 
+use rustc_hash::FxHashMap;
+
 use super::log::LoggedWrites;
 use crate::registry::SystemInfo;
 use crate::spec::{OperationKind, Point, Run};
@@ -9,10 +11,21 @@ use crate::spec::{OperationKind, Point, Run};
 /// The paths of a point's keys.
 #[derive(Clone, Debug)]
 pub(crate) struct KeyLayout {
+    /// The id that tells the point's keys from those of all others.
+    pub(crate) run: u64,
     /// The start of all keys of the point, with a slash at its end.
     pub(crate) prefix: String,
     /// The number of prefixes that the keys are spread over. With one, it is `prefix` itself.
     pub(crate) folders: u64,
+}
+
+/// The numbers in the names of a point's keys, given out in the order of their first writes. All written keys are then below one
+/// number, however large the load's key space is, so they can be removed one by one.
+#[derive(Debug)]
+pub(crate) struct KeyNumbers {
+    /// The keys below this one keep their numbers.
+    preloaded: u64,
+    others: FxHashMap<u64, u64>,
 }
 
 /// The most that a point adds to each member of a system.
@@ -20,6 +33,7 @@ pub(crate) struct KeyLayout {
 pub(crate) struct Growth {
     /// Keys at the end of the point.
     pub(crate) keys: u64,
+    pub(crate) has_inserts: bool,
     /// `None` if only the cluster's speed decides the number of the load's writes.
     pub(crate) total: Option<TotalGrowth>,
     pub(crate) connections: usize,
@@ -39,7 +53,7 @@ impl KeyLayout {
     pub(crate) fn new(point: &Point, info: SystemInfo, run: u64) -> Self {
         let has_many = point.load.keys.count() > MAX_CHILDREN || point.shares().of(OperationKind::Insert) > 0.0;
         let folders = if info.needs_keys && has_many { FOLDERS } else { point.prefixes() };
-        Self { prefix: format!("{}/{run:016x}/", point.root()), folders }
+        Self { run, prefix: format!("{}/{run:016x}/", point.root()), folders }
     }
 
     /// Replaces `path` by that of a key.
@@ -54,6 +68,11 @@ impl KeyLayout {
         path
     }
 
+    /// Returns the key with which the run tries a running cluster.
+    pub(crate) fn trial_path(&self) -> String {
+        format!("{}trial", self.prefix)
+    }
+
     /// Returns the start of the keys in a folder, with a slash at its end.
     pub(crate) fn folder(&self, folder: u64) -> String {
         if self.folders > 1 { format!("{}{folder}/", self.prefix) } else { self.prefix.clone() }
@@ -63,6 +82,29 @@ impl KeyLayout {
     pub(crate) fn parents(&self) -> Vec<String> {
         let folders = (0..self.folders).filter(|_| self.folders > 1).map(|folder| format!("{}{folder}", self.prefix));
         [self.prefix.trim_end_matches('/').to_owned()].into_iter().chain(folders).collect()
+    }
+}
+
+impl KeyNumbers {
+    pub(crate) fn new(preloaded: u64) -> Self {
+        Self { preloaded, others: FxHashMap::default() }
+    }
+
+    /// Returns the number of a key of the load.
+    pub(crate) fn number(&mut self, key: u64, is_write: bool) -> u64 {
+        let next = self.end();
+        if key < self.preloaded {
+            key
+        } else if is_write {
+            *self.others.entry(key).or_insert(next)
+        } else {
+            self.others.get(&key).copied().unwrap_or(UNWRITTEN_KEY)
+        }
+    }
+
+    /// Returns the number above all keys that may have been written.
+    pub(crate) fn end(&self) -> u64 {
+        self.preloaded + self.others.len() as u64
     }
 }
 
@@ -87,7 +129,14 @@ impl Growth {
                 .saturating_add(created * write_bytes(point, 0)),
             memory_bytes: info.memory.estimate(keys, writes, value_bytes),
         });
-        Self { keys, total, connections: point.load.clients + point.watchers() + OWN_CONNECTIONS }
+        let pooled = info.connections_key.and_then(|key| point.settings.count(key).ok());
+        let of_clients = pooled.map_or(point.load.clients, |count| count as usize);
+        Self {
+            keys,
+            has_inserts: point.shares().of(OperationKind::Insert) > 0.0,
+            total,
+            connections: of_clients + point.watchers() + OWN_CONNECTIONS,
+        }
     }
 }
 
@@ -112,6 +161,8 @@ pub(crate) const NODE_BYTES: u64 = 512;
 pub(crate) const USUAL_OPEN_BYTES: u64 = 128 << 20;
 /// The most that a run adds to a member of a user's cluster that tells no limit.
 pub(crate) const GUESSED_BYTES: u64 = 32 << 20;
+/// The key that a read gets in place of one that nobody has written.
+pub(crate) const UNWRITTEN_KEY: u64 = u64::MAX - 1;
 /// Bytes that a database takes for a write, besides key and value.
 const RECORD_BYTES: u64 = 64;
 const KEY_BYTES: usize = 37;

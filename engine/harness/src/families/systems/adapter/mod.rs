@@ -16,6 +16,7 @@ use bytes::{Bytes, BytesMut};
 use quorumbench_protocols::{SettingError, Settings};
 use serde::{Deserialize, Serialize};
 
+use crate::families::systems::adapter::address::WrittenEndpoint;
 use crate::spec::{Durability, Point};
 
 pub(crate) mod address;
@@ -24,6 +25,7 @@ pub(crate) mod growth;
 pub(crate) mod log;
 pub(crate) mod memory;
 pub(crate) mod pool;
+pub(crate) mod secret;
 mod stream;
 pub(crate) mod tls;
 pub(crate) mod values;
@@ -275,6 +277,10 @@ pub struct SystemSettings {
     pub(crate) further_ports: Vec<Vec<SocketAddr>>,
     /// The value of a description's `{secret}`.
     pub(crate) secret: String,
+    /// The endpoints of a running cluster; empty for members that the run starts.
+    pub(crate) endpoints: Vec<WrittenEndpoint>,
+    /// A key of the run that is never written.
+    pub(crate) absent_key: String,
     /// The address of each client's driver.
     pub(crate) drivers: Vec<SocketAddr>,
     pub(crate) durability: Durability,
@@ -350,10 +356,16 @@ impl SystemSettings {
             cluster: Vec::new(),
             further_ports: Vec::new(),
             secret: String::new(),
+            endpoints: WrittenEndpoint::all_of(point).collect(),
+            absent_key: String::new(),
             drivers: Vec::new(),
             durability: point.storage.durability,
             max_value_bytes: point.payloads().largest(),
         }
+    }
+
+    pub(crate) fn is_attached(&self) -> bool {
+        !self.endpoints.is_empty()
     }
 
     /// Returns the keepalive of a system that has the keys for one, as gRPC applies them; `None` if it is switched off.

@@ -90,6 +90,7 @@ enum WaitingRequest {
     Put(String, Vec<u8>),
     Get(String),
     StaleGet(String),
+    Delete(String),
     Status,
 }
 
@@ -136,6 +137,7 @@ impl Pool {
             }
             SystemRequest::Get(key) => self.waiting.push_back((id, WaitingRequest::Get(key.into()))),
             SystemRequest::StaleGet(key) => self.waiting.push_back((id, WaitingRequest::StaleGet(key.into()))),
+            SystemRequest::Delete(key) => self.waiting.push_back((id, WaitingRequest::Delete(key.into()))),
             // Behind a backlog, a ping would make a busy member seem dead.
             SystemRequest::Status => self.waiting.push_front((id, WaitingRequest::Status)),
             _ => self.replies.push((id, SystemReply::Failed(format!("a pool takes no request {request:?}")))),
@@ -392,6 +394,7 @@ impl WaitingRequest {
             Self::Put(key, value) => SystemRequest::Put(key, value),
             Self::Get(key) => SystemRequest::Get(key),
             Self::StaleGet(key) => SystemRequest::StaleGet(key),
+            Self::Delete(key) => SystemRequest::Delete(key),
             Self::Status => SystemRequest::Status,
         }
     }

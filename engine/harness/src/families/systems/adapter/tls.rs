@@ -19,9 +19,7 @@ use crate::text::files::MAX_CONFIG;
 
 /// Returns whether a point's endpoints are reached over TLS.
 pub(crate) fn has_tls(point: &Point) -> bool {
-    let usual_port = point.cluster.protocol.info().system.and_then(|nic| nic.usual_port);
-    let mut endpoints = point.endpoints().flat_map(|text| WrittenEndpoint::parse(text, usual_port));
-    point.system_text("ca").is_some() || endpoints.any(|endpoint| endpoint.is_secure == Some(true))
+    point.system_text("ca").is_some() || WrittenEndpoint::all_of(point).any(|endpoint| endpoint.is_secure == Some(true))
 }
 
 /// Reads the files that the keys `ca`, `cert` and `key` name; `None` for a point without TLS.
@@ -58,7 +56,9 @@ pub(crate) fn tls_of(point: &Point) -> Result<Option<Arc<ClientConfig>>, String>
             builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(identity)))
         }
     };
-    config.alpn_protocols = vec![b"h2".to_vec()];
+    if !point.has_text_protocol() {
+        config.alpn_protocols = vec![b"h2".to_vec()];
+    }
     Ok(Some(Arc::new(config)))
 }
 
@@ -72,14 +72,19 @@ fn read_pem<T: PemObject>(point: &Point, key: &str, item: &str) -> Result<Option
     if items.is_empty() { Err(format!("{place} has no {item} in the format PEM")) } else { Ok(Some(items)) }
 }
 
+/// Returns the file with all authorities that this machine trusts.
+pub(crate) fn machine_bundle() -> PathBuf {
+    let named = env::var_os("SSL_CERT_FILE").filter(|path| !path.is_empty()).map(PathBuf::from);
+    let found = named.or_else(|| BUNDLES.iter().map(PathBuf::from).find(|path| path.is_file()));
+    found.unwrap_or_else(|| BUNDLES[0].into())
+}
+
 /// Returns the authorities that this machine trusts. The variables replace the usual places, as for OpenSSL and Go.
 fn machine_authorities() -> Vec<CertificateDer<'static>> {
-    let bundle = env::var_os("SSL_CERT_FILE").filter(|path| !path.is_empty()).map(PathBuf::from);
-    let bundle = bundle.or_else(|| BUNDLES.iter().map(PathBuf::from).find(|path| path.is_file()));
     let folders = env::var_os("SSL_CERT_DIR").filter(|paths| !paths.is_empty()).unwrap_or_else(|| FOLDERS.into());
     let entries = env::split_paths(&folders).flat_map(fs::read_dir).flatten().flatten();
     let mut authorities = Vec::new();
-    for path in entries.map(|entry| entry.path()).chain(bundle).filter(|path| path.is_file()) {
+    for path in entries.map(|entry| entry.path()).chain([machine_bundle()]).filter(|path| path.is_file()) {
         authorities.extend(CertificateDer::pem_slice_iter(&fs::read(path).unwrap_or_default()).map_while(Result::ok));
     }
     authorities

@@ -1,9 +1,10 @@
-//! Started members after their load: whether they still serve, whether they agree on a leader, and whether the next point can have them.
+//! A cluster after its load: whether its members still serve, whether they agree on a leader, and whether the next point can have them.
 
 use std::io;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use super::service::Service;
 use super::sharing::{self, WarmCluster};
 use super::upkeep::Upkeep;
 use super::{PAUSE, SystemCluster, look};
@@ -29,36 +30,62 @@ impl SystemCluster {
         })
     }
 
+    /// Waits until the cluster can be asked for what it has kept of the load.
+    pub(super) fn upkeep_after_load(&mut self) -> io::Result<Upkeep<'_>> {
+        if self.members.is_none() {
+            // A driver that has ended must still remove the keys.
+            self.start_drivers(&mut || true)?;
+        }
+        self.await_single_leader()?;
+        let Self { service, drivers, members, network, served_at, .. } = self;
+        Ok(Upkeep::new(service, network, || {
+            look(members, drivers, &mut || true)?;
+            if members.is_none() { check_serving(service, served_at) } else { Ok(()) }
+        }))
+    }
+
     /// Waits for a while until all deposed leaders have stepped down. A driver may stay connected to one, and would read the writes
     /// that it is about to discard.
-    pub(super) fn await_single_leader(&mut self) -> io::Result<()> {
+    fn await_single_leader(&mut self) -> io::Result<()> {
         if self.service.settings.drivers.is_empty() {
             return Ok(());
         }
-        let (began, since) = (Instant::now(), self.service.control.clock().now());
+        let began = *self.awaits_step_down_since.get_or_insert_with(Instant::now);
+        let since = self.service.control.clock().now();
         while began.elapsed() < STEP_DOWN_PATIENCE {
             let board = self.service.board.lock();
-            let is_up = |id: &usize| self.members.as_ref().is_some_and(|members| members.is_up(*id));
+            let is_up = |id: &usize| self.members.as_ref().is_none_or(|members| members.is_up(*id));
             let members = || (0..board.members.len()).filter(is_up).map(|id| &board.members[id]);
-            if members().all(|member| member.ended_question_at >= since)
-                && members().filter(|member| member.status.leads).count() <= 1
+            // Several endpoints of a running cluster may reach the same leader.
+            let has_deposed_leader = match self.members {
+                Some(_) => members().filter(|member| member.status.leads).count() > 1,
+                None => board.deposed_leader().is_some(),
+            };
+            if !has_deposed_leader
+                && members().all(|member| member.ended_question_at >= since || member.is_passed_over())
             {
                 break;
             }
             drop(board);
-            look(&mut self.members, &mut || true)?;
+            self.look(&mut || true)?;
             thread::sleep(PAUSE);
         }
-        Ok(())
+        match self.service.board.lock().deposed_leader() {
+            Some(endpoint) if self.members.is_none() => Err(io::Error::other(format!(
+                "{} still leads beside its successor",
+                self.service.addresses[endpoint].name
+            ))),
+            _ => Ok(()),
+        }
     }
 
     /// Leaves the members to the next point, once they have worked off this one's requests. If that takes longer than a start, it
     /// does not.
     pub(super) fn share_members(&mut self) {
-        let Self { service, members, network, trial, .. } = self;
+        let Self { service, drivers, members, network, trial, .. } = self;
         let began = Instant::now();
         let patience = trial.start_time + trial.warm_up.reached_after + MIN_BACKLOG_PATIENCE;
-        let look = &mut || look(members, &mut || began.elapsed() < patience);
+        let look = &mut || look(members, drivers, &mut || began.elapsed() < patience);
         let mut upkeep = Upkeep::new(service, network, look);
         let key = service.scratch.path(0);
         loop {
@@ -74,12 +101,32 @@ impl SystemCluster {
         if let Some(members) = members.take() {
             let written_bytes = self.written_bytes + service.guard.settled_bytes();
             let curve = service.point.curve_id();
-            sharing::keep(WarmCluster { curve, members, run: self.run, warm_up: self.warm_up, written_bytes });
+            sharing::keep(WarmCluster {
+                curve,
+                drivers: drivers.take(),
+                members,
+                run: self.run,
+                warm_up: self.warm_up,
+                written_bytes,
+            });
         }
     }
 }
 
+/// Fails once no member has served for a long time. Reading back and cleaning up share that wait.
+fn check_serving(service: &Service, served_at: &mut Option<Instant>) -> io::Result<()> {
+    if service.board.lock().serving().next().is_some() {
+        *served_at = None;
+    }
+    if served_at.get_or_insert_with(Instant::now).elapsed() > LEADERLESS_PATIENCE {
+        return Err(io::Error::other("no member is the leader"));
+    }
+    Ok(())
+}
+
 /// The time without a success after which the members are tested.
 const MIN_SILENCE_NS: u64 = 500_000_000;
+/// The longest wait, after the load, for a user's cluster in which no member serves.
+const LEADERLESS_PATIENCE: Duration = Duration::from_secs(15);
 const STEP_DOWN_PATIENCE: Duration = Duration::from_secs(60);
 const MIN_BACKLOG_PATIENCE: Duration = Duration::from_secs(5);

@@ -9,7 +9,7 @@ use super::board::{FIRST_QUESTIONS, WatchedMember};
 use super::service::Service;
 use crate::families::systems::adapter::address::{MemberAddress, WrittenEndpoint};
 use crate::families::systems::adapter::growth::{Growth, write_bytes};
-use crate::families::systems::adapter::tls::tls_of;
+use crate::families::systems::adapter::tls::{has_tls, tls_of};
 use crate::registry::SystemInfo;
 use crate::spec::{OperationKind, Point};
 use crate::text::console::note;
@@ -41,27 +41,31 @@ pub(super) fn reach(point: &Point, info: SystemInfo) -> io::Result<Vec<MemberAdd
 pub(super) fn serves(service: &Service) -> io::Result<bool> {
     let board = service.board.lock();
     let has_failed = |member: &WatchedMember| {
-        member.is_passed_over() || member.error.as_ref().is_some_and(|error| error.kind() != ErrorKind::Other)
+        let is_unreachable = member.error.as_ref().is_some_and(|error| error.kind() != ErrorKind::Other);
+        // A driver's first connections may take longer than its status.
+        member.is_passed_over() || is_unreachable && (member.asked >= FIRST_QUESTIONS || !service.point.has_driver())
     };
-    if board.members.iter().all(has_failed) {
-        // A refusal says more than the silence of a member that is down.
-        let is_refusal = |id: &usize| board.members[*id].error.is_some() && board.members[*id].is_passed_over();
-        let id = (0..board.members.len()).find(is_refusal).unwrap_or_default();
+    let are_asked = board.members.iter().all(|member| member.asked >= FIRST_QUESTIONS || has_failed(member));
+    // A refusal says more than the silence of a member that is down, or than a follower, through which no driver writes.
+    let refusal = board.members.iter().position(|member| member.error.is_some() && member.is_passed_over());
+    let lacks_leader = are_asked && service.point.has_driver() && board.leader.is_none();
+    if board.members.iter().all(has_failed) || refusal.is_some() && lacks_leader {
+        let id = refusal.unwrap_or_default();
         return Err(failure(service, &service.addresses[id], board.members[id].error.as_ref()));
     }
     let clusters: BTreeSet<u64> = board.serving().map(|id| board.members[id].status.cluster_id).collect();
     if clusters.len() > 1 {
         return Err(io::Error::other("the endpoints belong to different clusters"));
     }
-    Ok(!clusters.is_empty() && board.members.iter().all(|member| member.asked >= FIRST_QUESTIONS || has_failed(member)))
+    Ok(!clusters.is_empty() && are_asked)
 }
 
 fn failure(service: &Service, address: &MemberAddress, error: Option<&io::Error>) -> io::Error {
     let (name, table) = (&address.name, service.point.cluster.protocol);
-    let tls = match address.tls {
+    let tls = match has_tls(&service.point) {
         _ if service.point.settings.text("ca").is_err() => String::new(),
-        None => format!(", and set `{table}.ca` if it has TLS"),
-        Some(_) => format!(", and leave `{table}.ca` out if it has no TLS"),
+        false => format!(", and set `{table}.ca` if it has TLS"),
+        true => format!(", leave `{table}.ca` out if it has no TLS, and set `{table}.cert` if it requires one"),
     };
     io::Error::other(match error {
         None => format!("{name} is a learner, which takes no writes; add a voting member to `{table}.endpoints`"),
@@ -87,7 +91,10 @@ pub(super) fn tell_limit(service: &Service, growth: Growth) {
     if growth.total.is_some() {
         return;
     }
-    if let Some((writes, key)) = guard.max_writes() {
+    let value_bytes = point.payloads().mean();
+    let writes = bytes / write_bytes(point, value_bytes);
+    let max_writes = guard.max_writes();
+    if let Some((writes, key)) = max_writes.or(info.keeps_versions.then_some((writes, "max_bytes"))) {
         let write_share = 1.0 - point.shares().of(OperationKind::Read);
         let time = match point.load.arrival.rate().map(|rate| writes as f64 / (rate * write_share)) {
             Some(seconds @ 120.0..) => format!(", which take {} minutes at this rate", thousands(seconds / 60.0)),
@@ -95,10 +102,10 @@ pub(super) fn tell_limit(service: &Service, growth: Growth) {
             None => String::new(),
         };
         note(&format!("note: `{system}.{key}` stops the run after at most {} writes{time}", thousands(writes as f64)));
-    } else if info.keeps_versions {
-        let value_bytes = point.payloads().mean();
-        let writes = bytes / write_bytes(point, value_bytes);
-        let memory = mib_text(info.memory.estimate(growth.keys.min(writes), writes, value_bytes));
+    }
+    if max_writes.is_none() && info.keeps_versions {
+        let keys = if growth.has_inserts { writes } else { growth.keys.min(writes) };
+        let memory = mib_text(info.memory.estimate(keys, writes, value_bytes));
         note(&format!(
             "note: that many writes take up to {memory} of a member's memory; if it has less to spare, set `{system}.max_bytes`"
         ));

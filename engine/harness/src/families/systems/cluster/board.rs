@@ -18,6 +18,8 @@ pub(super) struct StatusBoard {
     pub(super) members: Vec<WatchedMember>,
     /// The endpoint at which the leader answers.
     pub(super) leader: Option<usize>,
+    /// The endpoint that gets the writes to a running cluster while none is known to lead.
+    forwarder: usize,
     /// The highest term in which an endpoint has led.
     leader_term: u64,
     /// The number of times that writes had to take another way.
@@ -64,6 +66,7 @@ impl StatusBoard {
         Self {
             members,
             leader: None,
+            forwarder: 0,
             leader_term: 0,
             changes: 0,
             changed_at,
@@ -93,7 +96,8 @@ impl StatusBoard {
         let is_elected = match self.elections.last_mut() {
             // A leader that comes back from a pause in its old term was not elected.
             Some(last) if !self.is_attached && (last.leader, last.term) == (leader, term) => is_new_route && was_killed,
-            // Some systems have no terms.
+            // Some systems have no terms. Behind a load balancer, one endpoint of those then leads on and off.
+            Some(last) if self.is_attached && term == 0 => is_new_route && last.leader != leader,
             _ if !self.is_attached || term == 0 => is_new_route,
             Some(last) if last.term >= term => {
                 last.leader = last.leader.or(leader.filter(|_| last.term == term));
@@ -102,7 +106,12 @@ impl StatusBoard {
             _ => serves,
         };
         self.changes += u64::from(is_new_route || is_elected);
-        self.elections.extend(is_elected.then_some(Election { at: now, term, leader }));
+        self.elections.extend(is_elected.then_some(Election { at: now, term, leader, contested_until: now }));
+        if self.deposed_leader().is_some()
+            && let Some(last) = self.elections.last_mut()
+        {
+            last.contested_until = now;
+        }
         is_elected.then(|| leader.unwrap_or(endpoint))
     }
 
@@ -150,6 +159,31 @@ impl StatusBoard {
         let mut absences: Vec<Absence> = self.absences.iter().cloned().chain(silent).collect();
         absences.shared_sort_by_key(|absence| absence.from);
         absences
+    }
+
+    /// Returns an endpoint that still claims to lead, although another one does so in a later term.
+    pub(super) fn deposed_leader(&self) -> Option<usize> {
+        let leaders = || self.members.iter().filter(|member| member.status.leads);
+        let newest_term = leaders().map(|member| member.status.term).max()?;
+        self.members.iter().position(|member| member.status.leads && member.status.term < newest_term)
+    }
+
+    /// Returns the endpoint that gets the writes while none leads. It stays the same for as long as it serves and responds.
+    pub(super) fn forwarder(&mut self, now: Nanos) -> Option<usize> {
+        let count = self.members.len();
+        let serving =
+            (self.forwarder..self.forwarder + count).map(|id| id % count).filter(|&id| self.members[id].status.serves);
+        let is_silent =
+            |&id: &usize| self.members[id].asked_at.is_some_and(|at| now.saturating_since(at) > MAX_ANSWER_NS);
+        self.forwarder = serving.min_by_key(is_silent)?;
+        Some(self.forwarder)
+    }
+
+    /// Turns to the next forwarder, if this endpoint is the present one. Some systems take writes only at their leader.
+    pub(super) fn note_write_error(&mut self, endpoint: usize) {
+        if self.forwarder == endpoint {
+            self.forwarder = (endpoint + 1) % self.members.len();
+        }
     }
 
     /// Lists the endpoints that take requests.

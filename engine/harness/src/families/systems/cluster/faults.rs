@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use quorumbench_protocols::NodeId;
 use quorumbench_protocols::quorum::majority;
 
-use super::{PAUSE, SystemCluster, look};
+use super::{PAUSE, SystemCluster};
 use crate::cluster::faults::running::Cluster as _;
 use crate::cluster::faults::{ActiveFaults, FaultTarget};
 use crate::cluster::reports::control::Control;
@@ -43,7 +43,7 @@ impl SystemCluster {
     /// Fails if a member answers a status request that was sent after all its processes had stopped.
     pub(super) fn check_stopped_members(&mut self) -> io::Result<()> {
         // A driver may tell a role from its own cache.
-        let Some(members) = self.members.as_ref().filter(|members| members.drivers.is_none()) else { return Ok(()) };
+        let (Some(members), None) = (&self.members, &self.drivers) else { return Ok(()) };
         for id in (0..self.faults.len()).filter(|&id| !members.is_running(id)) {
             match self.stopped_since[id] {
                 None if members.has_running_thread(id) => {}
@@ -152,7 +152,7 @@ impl FaultTarget for SystemCluster {
     }
 
     fn kill(&mut self, index: usize) -> Result<(), DriveError> {
-        look(&mut self.members, &mut || true).map_err(|error| self.failed(error))?;
+        self.look(&mut || true).map_err(|error| self.failed(error))?;
         self.note(EventKind::Killed, index);
         self.note_fault();
         self.kill_member(index);

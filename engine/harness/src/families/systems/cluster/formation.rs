@@ -10,7 +10,7 @@ use quorumbench_protocols::NodeId;
 
 use super::board::WatchedMember;
 use super::members::{Drivers, Setup, StartedMembers};
-use super::{PAUSE, START_PATIENCE, SystemCluster, attach, look};
+use super::{PAUSE, START_PATIENCE, SystemCluster, attach};
 use crate::families::systems::adapter::address::MemberAddress;
 use crate::families::systems::adapter::connection::MemberConnection;
 use crate::families::systems::adapter::{MemberPorts, SystemReply, SystemRequest};
@@ -24,7 +24,8 @@ impl SystemCluster {
     pub(super) fn form(&mut self, goes_on: &mut dyn FnMut() -> bool) -> io::Result<()> {
         let first = self.service.settings.first_leader;
         let others: Vec<usize> = (0..self.service.addresses.len()).filter(|&id| id != first).collect();
-        if self.members.as_ref().is_some_and(|members| members.is_up(first)) {
+        if self.members.as_ref().is_none_or(|members| members.is_up(first)) {
+            self.start_drivers(goes_on)?;
             self.start_pollers()?;
         } else if let Some(description) = self.service.info.description {
             self.start_member(first)?;
@@ -35,12 +36,7 @@ impl SystemCluster {
             others.iter().try_for_each(|&id| self.start_member(id))?;
             self.start_pollers()?;
         }
-        self.wait_until(&Self::serves, goes_on)?;
-        self.wait_until(&|cluster| Ok(cluster.drivers().is_none_or(|it| it.others_listen(&cluster.network))), goes_on)
-    }
-
-    fn drivers(&self) -> Option<&Drivers> {
-        self.members.as_ref()?.drivers.as_ref()
+        self.wait_until(&Self::serves, goes_on)
     }
 
     /// Waits until a condition holds. It fails if a member ends, or if that takes too long.
@@ -54,7 +50,7 @@ impl SystemCluster {
         let began = Instant::now();
         let mut all_lead_since = None;
         while !is_so(self)? {
-            look(&mut self.members, goes_on)?;
+            self.look(goes_on)?;
             if began.elapsed() > patience {
                 return Err(io::Error::other(self.why_not_ready(patience)));
             }
@@ -152,7 +148,7 @@ impl SystemCluster {
         let began = Instant::now();
         setup_of(&mut self.members).start(index, &self.service.settings, &self.network)?;
         loop {
-            look(&mut self.members, goes_on)?;
+            self.look(goes_on)?;
             let status = setup_of(&mut self.members).take_exit_status()?;
             if status.is_some() || began.elapsed() > patience {
                 return Ok(status);
@@ -162,7 +158,7 @@ impl SystemCluster {
     }
 
     /// Starts the drivers once the members listen, since many client libraries do not retry their first connection.
-    fn start_drivers(&mut self, goes_on: &mut dyn FnMut() -> bool) -> io::Result<()> {
+    pub(super) fn start_drivers(&mut self, goes_on: &mut dyn FnMut() -> bool) -> io::Result<()> {
         if self.service.settings.drivers.is_empty() {
             return Ok(());
         }
@@ -173,8 +169,19 @@ impl SystemCluster {
             Ok(started.all(|id| cluster.listens(id)) || began.elapsed() > ATTACH_PATIENCE)
         };
         self.wait_until(&is_ready, goes_on)?;
-        let drivers = self.members.as_mut().and_then(|members| members.drivers.as_mut());
-        drivers.map_or(Ok(()), |drivers| drivers.start(&self.service.settings, &self.network))
+        self.drivers.as_mut().map_or(Ok(()), |drivers| drivers.start(&self.service.settings, &self.network))?;
+        let began = Instant::now();
+        while let Some(drivers) = self.drivers.as_ref().filter(|drivers| !drivers.listen(&self.network)) {
+            if began.elapsed() > START_PATIENCE {
+                let (seconds, words) = (START_PATIENCE.as_secs(), drivers.last_words());
+                return Err(io::Error::other(format!(
+                    "the driver does not listen at {{driver}} after {seconds} s{words}"
+                )));
+            }
+            self.look(goes_on)?;
+            thread::sleep(PAUSE);
+        }
+        Ok(())
     }
 
     /// Sends each request of `setup` to the first member, until it succeeds.
@@ -206,7 +213,7 @@ impl SystemCluster {
                 Err(error) if error.kind() == ErrorKind::PermissionDenied => return Err(error),
                 Err(error) => error.to_string(),
             };
-            look(&mut self.members, goes_on)?;
+            self.look(goes_on)?;
             if began.elapsed() > START_PATIENCE {
                 let (number, seconds) = (index + 1, START_PATIENCE.as_secs());
                 return Err(io::Error::other(format!(
@@ -247,9 +254,9 @@ impl SystemCluster {
         Ok(())
     }
 
-    /// Returns whether this is a described system whose members tell their roles.
+    /// Returns whether these are started members of a described system that tell their roles. Several endpoints may reach one leader.
     fn tells_roles(&self) -> bool {
-        self.service.info.description.is_some_and(Description::has_status)
+        self.members.is_some() && self.service.info.description.is_some_and(Description::has_status)
     }
 
     fn all_claim_to_lead(&self) -> bool {
@@ -276,14 +283,18 @@ impl SystemCluster {
         }
         let outputs = [
             (format!("member {id}"), words),
-            ("the driver".into(), self.drivers().map(Drivers::last_words).unwrap_or_default()),
+            ("the driver".into(), self.drivers.as_ref().map(Drivers::last_words).unwrap_or_default()),
         ];
         let outputs = outputs
             .iter()
             .filter(|(_, words)| !words.is_empty())
             .map(|(name, words)| format!("\n  {name} still runs{words}"));
+        let condition = match self.members {
+            Some(_) => "one member must lead, and all others must know a leader",
+            None => "an endpoint must lead, or know a leader",
+        };
         format!(
-            "the cluster is not ready after {seconds} s; one member must lead, and all others must know a leader{}{}",
+            "the cluster is not ready after {seconds} s; {condition}{}{}",
             self.last_responses(),
             outputs.collect::<String>()
         )

@@ -18,7 +18,6 @@ use crate::cluster::reports::system::{RecordedOperation, RequestCounts, hash_of}
 use crate::families::systems::adapter::connection::{MemberConnection, wait};
 use crate::families::systems::adapter::values::fill_with_letters;
 use crate::families::systems::adapter::{SystemReply, SystemRequest};
-use crate::families::systems::described::description::Description;
 
 mod balancer;
 mod errors;
@@ -85,6 +84,8 @@ struct MemberLink {
     used_at: Nanos,
     /// The time since which the member has sent nothing, although requests are open.
     silent_since: Nanos,
+    /// The time of the first error since the dial, or since the last write that succeeded.
+    failing_since: Option<Nanos>,
     open: FxHashMap<u64, OpenRequest>,
     /// Batches that wait because the guard allows no further request, oldest first.
     waiting: VecDeque<WaitingBatch>,
@@ -191,7 +192,7 @@ impl Gateway {
                 SystemRequest::Insert(&self.path, value)
             }
             (Some(value), None) => SystemRequest::Put(&self.path, value),
-            (None, _) if key == ABSENT_KEY && self.has_text_protocol() => SystemRequest::Status,
+            (None, _) if key == ABSENT_KEY && self.service.point.has_text_protocol() => SystemRequest::Status,
             (None, _) if is_stale => SystemRequest::StaleGet(&self.path),
             (None, _) => SystemRequest::Get(&self.path),
         };
@@ -228,10 +229,6 @@ impl Gateway {
 
     fn is_measured(&self, sent_at: Nanos) -> bool {
         self.service.control.window().is_some_and(|window| window.contains(sent_at))
-    }
-
-    fn has_text_protocol(&self) -> bool {
-        self.service.info.description.is_some_and(Description::has_text_protocol)
     }
 
     fn must_create(&self, key: u64) -> bool {
@@ -276,7 +273,7 @@ impl Gateway {
             !connection.is_pool()
                 && (connection.received_bytes() > 0 || now.saturating_since(link.dialled_at) > DIAL_PAUSE_NS)
         };
-        if !link.is_up || !self.has_text_protocol() || !link.connection.as_ref().is_some_and(has_worked) {
+        if !link.is_up || !self.service.point.has_text_protocol() || !link.connection.as_ref().is_some_and(has_worked) {
             return false;
         }
         self.dial(index, now);
@@ -289,6 +286,7 @@ impl Gateway {
             let handled = self.on_reply(index, id, SystemReply::Retry(String::new()));
             self.stop_on_error(handled);
         }
+        self.links[index].failing_since = None;
         true
     }
 
@@ -301,7 +299,7 @@ impl Gateway {
             () if index == link.member => self.service.connect_client(link.member, self.client).ok(),
             () => self.service.connect(link.member).ok(),
         };
-        (link.dialled_at, link.used_at) = (now, now);
+        (link.dialled_at, link.used_at, link.failing_since) = (now, now, None);
     }
 
     /// Tells whoever chooses the members of a link that has opened or closed.
@@ -347,7 +345,7 @@ impl Gateway {
         self.watch_for_failover()?;
         self.expire_requests(now)?;
         self.tend_retries(now);
-        let has_sessions = !self.has_text_protocol();
+        let has_sessions = !self.service.point.has_text_protocol();
         for index in 0..self.links.len() {
             let is_silent = self.poll_silence(index, now);
             if is_silent && !self.service.info.needs_keys {
@@ -356,6 +354,11 @@ impl Gateway {
             if is_silent || self.is_useless(index) {
                 self.set_up(index, false);
                 self.hang_up(index);
+            }
+            // A load balancer may give a new connection to a member that takes the commands.
+            let is_failing = self.links[index].failing_since.is_some_and(|since| now > since + MAX_FAILING_NS);
+            if is_failing && self.service.point.is_attached() && self.balancer.is_none() {
+                self.reconnect(index);
             }
             let link = &mut self.links[index];
             let idle_ns = now.saturating_since(link.used_at);
@@ -494,6 +497,7 @@ const ABSENT_KEY: u64 = u64::MAX;
 /// The sender of all replies behind a balancer. The client takes it for a leader that never changes.
 const BALANCER: NodeId = NodeId(0);
 const DIAL_PAUSE_NS: u64 = 20_000_000;
+const MAX_FAILING_NS: u64 = 100_000_000;
 const DIAL_PATIENCE_NS: u64 = 5_000_000_000;
 const KEEP_ALIVE_NS: u64 = 1_000_000_000;
 /// The silence from which a link gets turns without any input, so that a ping can leave.

@@ -39,8 +39,6 @@ use supervisor::MemberUsage;
 /// The members of a system, each with a folder and ports. Dropping them ends all processes, and removes all files.
 #[derive(Debug)]
 pub(super) struct StartedMembers {
-    /// Dropped first, so that they do not see their members fail.
-    pub(super) drivers: Option<Drivers>,
     pub(super) setup: Option<Setup>,
     processes: Box<dyn MemberProcesses>,
     pub(super) plan: ClusterPlan,
@@ -119,7 +117,6 @@ impl StartedMembers {
             None => Box::new(LocalMembers::new(point, adapter, run, &plan, filters_syncs)?),
         };
         Ok(Self {
-            drivers: Drivers::of(point, network)?,
             setup: Setup::of(point)?,
             processes,
             states: vec![MemberState::Down; point.servers()],
@@ -133,7 +130,6 @@ impl StartedMembers {
     /// Gives up the reservation of all ports on this machine, which a server without `SO_REUSEADDR` could not listen on.
     pub(super) fn release_ports(&mut self) {
         self.reserved.clear();
-        self.drivers.iter_mut().for_each(|drivers| drivers.ports.clear());
     }
 
     /// Starts a member that is down.
@@ -155,8 +151,7 @@ impl StartedMembers {
     /// A member has ended unasked, or a host is lost.
     pub(super) fn check(&mut self) -> io::Result<()> {
         self.hosts.as_ref().map_or(Ok(()), PointHosts::check)?;
-        self.processes.check()?;
-        self.drivers.as_mut().map_or(Ok(()), Drivers::check)
+        self.processes.check()
     }
 
     /// Returns the observations of the hosts, given the reports of all nodes; `None` on this machine.
@@ -207,12 +202,7 @@ impl StartedMembers {
     pub(super) fn addresses(&self) -> Vec<MemberAddress> {
         let address = |id: usize| {
             let place = self.hosts.as_ref().map(|hosts| format!(" on {}", hosts.name(id))).unwrap_or_default();
-            match &self.drivers {
-                Some(drivers) => {
-                    MemberAddress::fixed(format!("member {id}{place} (through the driver)"), drivers.addresses[0])
-                }
-                None => MemberAddress::fixed(format!("member {id}{place}"), self.plan.addresses[id][0]),
-            }
+            MemberAddress::fixed(format!("member {id}{place}"), self.plan.addresses[id][0])
         };
         (0..self.states.len()).map(address).collect()
     }
@@ -231,11 +221,10 @@ impl StartedMembers {
         last_words::of(&self.processes.log(id))
     }
 
-    /// Returns the output of all members, of the drivers and of the setup.
+    /// Returns the output of all members, and of the setup.
     pub(super) fn logs(&self) -> Vec<MemberLog> {
         let of_member = |id| MemberLog { file: format!("member-{id}.log"), bytes: self.processes.log(id) };
-        let of_others = self.drivers.iter().flat_map(Drivers::logs).chain(self.setup.iter().map(Setup::log));
-        (0..self.states.len()).map(of_member).chain(of_others).collect()
+        (0..self.states.len()).map(of_member).chain(self.setup.iter().map(Setup::log)).collect()
     }
 }
 

@@ -5,7 +5,7 @@ use std::io::{self, ErrorKind};
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock};
 use std::thread::{self, JoinHandle};
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 
 use quorumbench_protocols::quorum::majority;
 use quorumbench_protocols::{Nanos, NodeId};
@@ -21,7 +21,8 @@ use crate::cluster::reports::control::{Begun, Control};
 use crate::cluster::reports::event::EventKind;
 use crate::cluster::reports::node_report::{NodeReport, Usage};
 use crate::cluster::reports::orders::Shared;
-use crate::cluster::reports::system::{RecordedOperation, SystemReport, TrialFindings, WarmUp};
+use crate::cluster::reports::system::{MemberLog, RecordedOperation, SystemReport, TrialFindings, WarmUp};
+use crate::families::systems::adapter::address::MemberAddress;
 use crate::families::systems::adapter::growth::Growth;
 use crate::host::NodeCpus;
 use crate::packets::Network;
@@ -40,6 +41,7 @@ mod guard;
 pub(super) mod logs;
 mod members;
 mod recovery;
+pub(super) mod removal;
 mod service;
 mod sharing;
 pub(crate) mod trial;
@@ -63,6 +65,8 @@ use watchers::Watchers;
 #[expect(clippy::struct_excessive_bools, reason = "independent properties")]
 pub(crate) struct SystemCluster {
     service: Arc<Service>,
+    /// Dropped first, so that they do not see their members fail.
+    drivers: Option<Drivers>,
     /// `None` for a user's own cluster.
     members: Option<StartedMembers>,
     /// The id in the names of the keys and folders.
@@ -96,7 +100,15 @@ pub(crate) struct SystemCluster {
     has_root: bool,
     /// The last time after the load that a member served, or else the end of the load.
     served_at: Option<Instant>,
+    /// The start of the wait for deposed leaders, which reading back and cleaning up share.
+    awaits_step_down_since: Option<Instant>,
     network: Network,
+}
+
+/// The members of an earlier point, or the id for new keys and folders.
+enum Origin {
+    Warm(Box<WarmCluster>),
+    Fresh(u64),
 }
 
 struct MembersReading {
@@ -121,7 +133,8 @@ impl SystemCluster {
         let trial = trial::findings(point, timing, goes_on)?;
         let is_shared = sharing::is_allowed(point, setups);
         let warm = sharing::take(point).filter(|_| is_shared);
-        let mut cluster = Self::new(point, control, network, trial, warm, point.has_slow_disk()).map_err(failed)?;
+        let origin = warm.map_or_else(|| Origin::Fresh(fresh_run()), |warm| Origin::Warm(Box::new(warm)));
+        let mut cluster = Self::new(point, control, network, trial, origin, point.has_slow_disk()).map_err(failed)?;
         cluster.is_shared = is_shared;
         cluster.is_checked = setups.iter().any(|setup| setup.record.trace);
         let prepared = cluster.prepare(Growth::of(point, cluster.service.info, timing), goes_on);
@@ -130,36 +143,52 @@ impl SystemCluster {
         Ok(Box::new(cluster))
     }
 
-    /// Takes over the members that are `warm`, or finds a user's, or reserves the ports and folders of new ones.
+    /// Takes over warm members, or finds a user's, or reserves the ports and folders of new ones.
     fn new(
         point: &Point,
         control: &Control,
         network: Network,
         trial: TrialFindings,
-        warm: Option<WarmCluster>,
+        origin: Origin,
         filters_syncs: bool,
     ) -> io::Result<Self> {
         let info = point.cluster.protocol.info().system.expect("the protocol is a system");
-        let (run, warm_up, written_bytes) =
-            warm.as_ref().map_or_else(|| (fresh_run(), None, 0), |warm| (warm.run, warm.warm_up, warm.written_bytes));
-        let mut members = match warm {
-            Some(warm) => Some(warm.members),
-            None if point.is_attached() => None,
-            None => Some(StartedMembers::new(point, info.adapter, run, &network, filters_syncs)?),
+        let (run, warm_up, written_bytes) = match &origin {
+            Origin::Warm(warm) => (warm.run, warm.warm_up, warm.written_bytes),
+            Origin::Fresh(run) => (*run, None, 0),
         };
-        let addresses =
+        let (mut members, mut drivers) = match origin {
+            Origin::Warm(warm) => (Some(warm.members), warm.drivers),
+            Origin::Fresh(_) if point.is_attached() => (None, Drivers::of(point, &network)?),
+            Origin::Fresh(_) => (
+                Some(StartedMembers::new(point, info.adapter, run, &network, filters_syncs)?),
+                Drivers::of(point, &network)?,
+            ),
+        };
+        let mut addresses =
             members.as_ref().map_or_else(|| attach::reach(point, info), |members| Ok(members.addresses()))?;
+        if let Some(drivers) = &drivers {
+            let route = if members.is_some() { " (through the driver)" } else { "" };
+            for address in &mut addresses {
+                *address = MemberAddress::fixed(format!("{}{route}", address.name), drivers.addresses[0]);
+            }
+        }
         let mut service = Service::new(point, info, addresses, run, control);
-        service.lost_after = trial.warm_up.lost_after.map(OnceLock::from).unwrap_or_default();
+        service.settings.drivers = drivers.as_ref().map(|it| it.addresses.clone()).unwrap_or_default();
         if let Some(members) = &mut members {
+            service.lost_after = trial.warm_up.lost_after.map(OnceLock::from).unwrap_or_default();
             service.settings = service.settings.with_plan(&members.plan);
-            service.settings.drivers = members.drivers.as_ref().map(|it| it.addresses.clone()).unwrap_or_default();
             if trial.needs_free_ports {
                 members.release_ports();
             }
         }
+        // No trial has shown whether the driver of a running cluster can listen on a reserved port.
+        if trial.needs_free_ports || members.is_none() {
+            drivers.iter_mut().for_each(Drivers::release_ports);
+        }
         Ok(Self {
             service: Arc::new(service),
+            drivers,
             members,
             run,
             faults: (0..point.servers()).map(|_| ActiveFaults::default()).collect(),
@@ -179,6 +208,7 @@ impl SystemCluster {
             is_checked: false,
             has_root: false,
             served_at: None,
+            awaits_step_down_since: None,
             network,
         })
     }
@@ -191,6 +221,10 @@ impl SystemCluster {
         self.allowance = service.guard.allowance();
         if self.members.is_none() {
             attach::tell_limit(&service, growth);
+            if service.key_numbers.is_some() {
+                removal::announce(&service, growth);
+                Trial::new(self, goes_on).try_endpoints()?;
+            }
             let has_root = self.upkeep(goes_on).create_root()?;
             self.has_root = has_root;
             self.upkeep(goes_on).prepare()?;
@@ -219,15 +253,19 @@ impl SystemCluster {
     }
 
     fn upkeep<'a>(&'a mut self, goes_on: &'a mut dyn FnMut() -> bool) -> Upkeep<'a> {
-        let Self { service, members, network, .. } = self;
-        Upkeep::new(service, network, || look(members, goes_on))
+        let Self { service, drivers, members, network, .. } = self;
+        Upkeep::new(service, network, || look(members, drivers, goes_on))
+    }
+
+    fn look(&mut self, goes_on: &mut dyn FnMut() -> bool) -> io::Result<()> {
+        look(&mut self.members, &mut self.drivers, goes_on)
     }
 
     fn start_watchers(&mut self, goes_on: &mut dyn FnMut() -> bool) -> io::Result<()> {
         self.watchers.start(&self.service, &self.network)?;
         let began = Instant::now();
         while !self.watchers.are_ready(&self.service) {
-            look(&mut self.members, goes_on)?;
+            self.look(goes_on)?;
             self.service.failure().map_or(Ok(()), Err)?;
             if began.elapsed() > START_PATIENCE {
                 let prefixes = self.service.layout.folders;
@@ -267,7 +305,7 @@ impl SystemCluster {
         while [window.from, window.until].get(self.readings.len()).is_some_and(|&edge| self.now() >= edge) {
             let cpu_ns = |id| self.members.as_ref().map_or(0, |members| members.cpu_ns(id));
             let cpu_ns = (0..self.faults.len()).map(cpu_ns).collect();
-            let drivers = self.members.as_ref().and_then(|members| members.drivers.as_ref().map(Drivers::read));
+            let drivers = self.drivers.as_ref().map(Drivers::read);
             let board = self.service.board.lock();
             self.readings.push(MembersReading { cpu_ns, drivers, leader: board.leader, elected: board.elected() });
         }
@@ -288,29 +326,8 @@ impl SystemCluster {
         }
         self.faults.fill_with(ActiveFaults::default);
         self.update_links();
-        self.await_single_leader()?;
-        let Self { service, members, network, served_at, .. } = self;
-        let look = &mut || members.as_mut().map_or_else(|| check_serving(service, served_at), StartedMembers::check);
-        let read = Upkeep::new(service, network, look).read_back(history);
+        let read = self.upkeep_after_load().and_then(|mut upkeep| upkeep.read_back(history));
         read.map_err(|error| io::Error::other(format!("the check cannot read the keys back: {error}")))
-    }
-
-    /// Removes the run's keys from a user's cluster.
-    fn remove_keys(&mut self) -> io::Result<()> {
-        if !self.service.point.is_attached() {
-            return Ok(());
-        }
-        let has_root = std::mem::take(&mut self.has_root);
-        let look = &mut || check_serving(&self.service, &mut self.served_at);
-        let removed = Upkeep::new(&self.service, &self.network, look).remove(has_root);
-        let prefix = self.service.layout.prefix.trim_end_matches('/');
-        let remedy = self.service.info.removal_below(prefix).map(|command| format!("; `{command}` removes them"));
-        removed.map_err(|error| {
-            io::Error::other(format!(
-                "the keys below {prefix} could not be removed: {error}{}",
-                remedy.unwrap_or_default()
-            ))
-        })
     }
 
     /// Returns the findings that need no history.
@@ -318,8 +335,14 @@ impl SystemCluster {
         let Service { board, addresses, counts, control, .. } = &*self.service;
         let board = board.lock();
         let versions = board.versions.clone();
-        let report =
-            SystemReport { versions, counts: *counts.lock(), window: control.window(), ..SystemReport::default() };
+        let report = SystemReport {
+            versions,
+            counts: *counts.lock(),
+            window: control.window(),
+            driver_cpu_ns: self.driver_cpu_ns(),
+            busiest_driver_ns: self.driver_readings().map(|[before, after]| after.busiest_ns_since(before)),
+            ..SystemReport::default()
+        };
         if let Some(members) = &self.members {
             return SystemReport {
                 last_error: self.service.last_error.lock().clone(),
@@ -327,25 +350,34 @@ impl SystemCluster {
                 trial: self.trial,
                 warm_up: self.warm_up,
                 tells_applied: board.members.iter().any(|member| member.status.applied > 0),
-                driver_cpu_ns: self.driver_cpu_ns(),
-                busiest_driver_ns: self.driver_readings().map(|[before, after]| after.busiest_ns_since(before)),
                 never_delayed: self.never_delayed.map(|id| (id, members.blind_spot())),
                 ..report
             };
         }
         let proxies: Vec<usize> = (0..addresses.len()).filter(|&id| board.members[id].is_shared).collect();
-        let is_denied = board.members.iter().any(|member| member.status.is_denied);
+        let is_denied = board.members.iter().any(|member| member.status.is_denied)
+            || self.service.info.description.is_some_and(|description| !description.tells_running_leader());
+        let mut by_member = std::mem::take(&mut *self.service.by_member.lock());
+        if self.drivers.is_some() {
+            // A driver does not tell which member has got a command.
+            by_member.waits.clear();
+        }
         SystemReport {
             endpoints: addresses.iter().map(|address| address.name.clone()).collect(),
+            began_at: control
+                .window()
+                .map(|it| SystemTime::now() - Duration::from_nanos(self.now().saturating_since(it.from))),
             elections: board.elections.clone(),
             absences: board.absences(control.clock().now()),
             is_forwarded: proxies.is_empty()
                 && !is_denied
+                && self.drivers.is_none()
                 && self.readings.iter().all(|reading| reading.leader.is_none()),
             proxies,
             is_denied,
             allowance: self.allowance.clone(),
-            by_member: std::mem::take(&mut self.service.by_member.lock()),
+            by_member,
+            removal: removal::command(&self.service, self.service.written_keys()),
             ..report
         }
     }
@@ -374,10 +406,16 @@ impl SystemCluster {
         DriveError::at(self.service.point.cluster.protocol.name())(self.with_logs(error))
     }
 
-    /// Keeps the members' logs, and adds their place to an error.
+    /// Keeps the logs of started members, and adds their place to an error.
     fn with_logs(&self, error: io::Error) -> io::Error {
-        let Some(members) = &self.members else { return error };
-        io::Error::new(error.kind(), format!("{error}{}", logs::hint(logs::save(&members.logs()).as_deref())))
+        if self.members.is_none() {
+            return error;
+        }
+        io::Error::new(error.kind(), format!("{error}{}", logs::hint(logs::save(&self.logs()).as_deref())))
+    }
+
+    fn logs(&self) -> Vec<MemberLog> {
+        self.members.iter().flat_map(StartedMembers::logs).chain(self.drivers.iter().flat_map(Drivers::logs)).collect()
     }
 
     fn note(&self, kind: EventKind, id: usize) {
@@ -394,7 +432,11 @@ impl Cluster for SystemCluster {
 
     fn check(&mut self) -> Result<(), DriveError> {
         self.read_members();
-        look(&mut self.members, &mut || true).map_err(|error| self.failed(error))?;
+        match self.look(&mut || true) {
+            // The drill of a running cluster keeps its result.
+            Err(error) if self.members.is_none() => self.service.fail(&error),
+            looked => looked.map_err(|error| self.failed(error))?,
+        }
         self.check_stopped_members().map_err(|error| self.failed(error))?;
         if let Some(error) = self.service.failure()
             && self.load_stopped_at().is_none()
@@ -462,8 +504,7 @@ impl Cluster for SystemCluster {
         };
         let failure = self.service.failure().or(removal_error).or(read_error).map(|error| self.failed(error));
         let has_use_for_logs = self.is_checked || logs::is_requested();
-        let logs = if has_use_for_logs { self.members.as_ref().map(StartedMembers::logs) } else { None };
-        let logs = logs.unwrap_or_default();
+        let logs = if has_use_for_logs { self.logs() } else { Vec::new() };
         let system = Some(SystemReport {
             logs_folder: if logs::is_requested() && failure.is_none() { logs::save(&logs) } else { None },
             logs,
@@ -495,20 +536,17 @@ impl Drop for SystemCluster {
     }
 }
 
-/// Fails once no member has served for a long time. Reading back and cleaning up share that wait.
-fn check_serving(service: &Service, served_at: &mut Option<Instant>) -> io::Result<()> {
-    if service.board.lock().serving().next().is_some() {
-        *served_at = None;
+/// Fails if a member or a driver has ended unasked, or the run does not go on.
+fn look(
+    members: &mut Option<StartedMembers>,
+    drivers: &mut Option<Drivers>,
+    goes_on: &mut dyn FnMut() -> bool,
+) -> io::Result<()> {
+    if !goes_on() {
+        return Err(ErrorKind::Interrupted.into());
     }
-    if served_at.get_or_insert_with(Instant::now).elapsed() > LEADERLESS_PATIENCE {
-        return Err(io::Error::other("no member is the leader"));
-    }
-    Ok(())
-}
-
-/// Fails if a member has ended unasked, or the run does not go on.
-fn look(members: &mut Option<StartedMembers>, goes_on: &mut dyn FnMut() -> bool) -> io::Result<()> {
-    if goes_on() { members.as_mut().map_or(Ok(()), StartedMembers::check) } else { Err(ErrorKind::Interrupted.into()) }
+    members.as_mut().map_or(Ok(()), StartedMembers::check)?;
+    drivers.as_mut().map_or(Ok(()), Drivers::check)
 }
 
 const START_PATIENCE: Duration = Duration::from_secs(60);
@@ -516,5 +554,3 @@ const PAUSE: Duration = Duration::from_millis(10);
 /// The longest time by which an outage lengthens the window.
 const MAX_OVERTIME: Duration = Duration::from_secs(60);
 const FAILURE_MARGIN_NS: u64 = 50_000_000;
-/// The longest wait, after the load, for a user's cluster in which no member serves.
-const LEADERLESS_PATIENCE: Duration = Duration::from_secs(15);

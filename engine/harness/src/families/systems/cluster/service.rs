@@ -18,7 +18,7 @@ use crate::cluster::reports::event::EventKind;
 use crate::cluster::reports::system::{MemberRecords, RecordedOperation, RequestCounts};
 use crate::families::systems::adapter::address::MemberAddress;
 use crate::families::systems::adapter::connection::MemberConnection;
-use crate::families::systems::adapter::growth::KeyLayout;
+use crate::families::systems::adapter::growth::{KeyLayout, KeyNumbers, UNWRITTEN_KEY};
 use crate::families::systems::adapter::pool::PoolSize;
 use crate::families::systems::adapter::{MemberStatus, SystemReply, SystemRequest, SystemSession, SystemSettings};
 use crate::families::systems::described::description::CONNECTIONS;
@@ -33,6 +33,8 @@ pub(super) struct Service {
     pub(super) settings: SystemSettings,
     pub(super) addresses: Vec<MemberAddress>,
     pub(super) layout: KeyLayout,
+    /// `None` unless the run must remove its keys one by one.
+    pub(super) key_numbers: Option<Mutex<KeyNumbers>>,
     /// The keys of the trial and the warm-up, which the load never meets.
     pub(super) scratch: KeyLayout,
     pub(super) control: Control,
@@ -76,18 +78,23 @@ impl Service {
         run: u64,
         control: &Control,
     ) -> Self {
+        let layout = KeyLayout::new(point, info, run);
+        let removes_each_key = point.is_attached() && point.has_text_protocol();
+        // A load balancer may keep a connection to a member that is gone. A driver has timeouts of its own.
+        let has_timeout = removes_each_key && !point.has_driver();
         Self {
             point: point.clone(),
             info,
-            settings: SystemSettings::of(point),
+            settings: SystemSettings { absent_key: layout.path(UNWRITTEN_KEY), ..SystemSettings::of(point) },
             board: Mutex::new(StatusBoard::new(addresses.len(), point.is_attached())),
             addresses,
-            layout: KeyLayout::new(point, info, run),
+            layout,
+            key_numbers: removes_each_key.then(|| Mutex::new(KeyNumbers::new(point.preloaded_keys()))),
             scratch: KeyLayout { folders: 1, ..KeyLayout::new(point, info, !run) },
             control: control.clone(),
             guard: Guard::new(point, info),
             recovery: Mutex::default(),
-            lost_after: OnceLock::new(),
+            lost_after: if has_timeout { OnceLock::from(MAX_RESPONSE_TIME) } else { OnceLock::new() },
             successes: AtomicU64::new(0),
             hurry: Mutex::new(Instant::now()..Instant::now()),
             hurried: Condvar::new(),
@@ -173,6 +180,11 @@ impl Service {
         }
     }
 
+    /// Returns the number of keys that the run must remove one by one.
+    pub(super) fn written_keys(&self) -> u64 {
+        self.key_numbers.as_ref().map_or(0, |numbers| numbers.lock().end())
+    }
+
     pub(super) fn settings_for(&self, member: usize) -> SystemSettings {
         SystemSettings { member, origin: self.addresses[member].origin(), ..self.settings.clone() }
     }
@@ -180,9 +192,12 @@ impl Service {
     /// Returns the member that takes writes, and the number of its changes so far. Without the leader among the endpoints, it
     /// is one that forwards them.
     pub(super) fn entry(&self) -> (Option<usize>, u64) {
-        let board = self.board.lock();
-        let forwarder = || board.serving().next().filter(|_| self.point.is_attached());
-        (board.leader.or_else(forwarder), board.changes)
+        let mut board = self.board.lock();
+        let entry = match board.leader {
+            None if self.point.is_attached() => board.forwarder(self.control.clock().now()),
+            leader => leader,
+        };
+        (entry, board.changes)
     }
 
     /// Returns whether the run has injected a fault, or cannot know of the faults because the cluster is a user's own.
@@ -243,7 +258,8 @@ impl Service {
                 readings = [readings[1], (Instant::now(), self.guard.settled_bytes())];
             }
             // A balancer shows its members only to new connections.
-            connection.take_if(|_| self.point.is_attached() && asked < FIRST_QUESTIONS);
+            let may_be_cut_off = self.key_numbers.is_some() && !self.board.lock().members[member].status.serves;
+            connection.take_if(|_| self.point.is_attached() && asked < FIRST_QUESTIONS || may_be_cut_off);
             self.board.lock().members[member].asked_at = Some(self.control.clock().now());
             let checkpoint = self.guard.checkpoint(self.control.clock().now());
             let is_reused = connection.is_some();
@@ -330,6 +346,11 @@ impl Service {
         *kept = Some(connection).filter(MemberConnection::is_ready);
         match reply {
             SystemReply::Status(status) => Ok(status),
+            SystemReply::Refused(why) | SystemReply::Unknown(why)
+                if self.point.has_driver() && self.point.is_attached() =>
+            {
+                Err(io::Error::new(ErrorKind::HostUnreachable, why))
+            }
             SystemReply::Refused(why) | SystemReply::Unknown(why) => Err(io::Error::other(why)),
             SystemReply::Retry(why) => Err(io::Error::new(ErrorKind::ConnectionAborted, why)),
             SystemReply::LoginExpired => Err(io::Error::other("it rejects the authentication token that it issued")),

@@ -7,7 +7,7 @@
 use std::cell::{Cell, RefCell};
 use std::marker::PhantomData;
 
-use super::members::StartedMembers;
+use super::members::{Drivers, StartedMembers};
 use crate::cluster::nodes::setup::NodeSetup;
 use crate::cluster::reports::system::WarmUp;
 use crate::spec::{Emulation, OperationKind, Placement, Point};
@@ -20,6 +20,8 @@ thread_local! {
 /// Members that are warm, and have their keys.
 pub(super) struct WarmCluster {
     pub(super) curve: String,
+    /// Dropped first, so that they do not see their members fail.
+    pub(super) drivers: Option<Drivers>,
     pub(super) members: StartedMembers,
     /// The id in the names of the keys.
     pub(super) run: u64,

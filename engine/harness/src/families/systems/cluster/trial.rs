@@ -2,6 +2,7 @@
 //! reach it. That of a described system also shows whether it stores, replicates, syncs and reads as a replicated store must.
 
 use std::cell::RefCell;
+use std::fmt::Display;
 use std::io::{self, ErrorKind};
 use std::rc::Rc;
 use std::thread;
@@ -9,7 +10,8 @@ use std::time::{Duration, Instant};
 
 use super::service::SCRATCH_KEYS;
 use super::warm_up::Goal;
-use super::{SystemCluster, look};
+use super::{Origin, SystemCluster};
+use crate::cluster::real::endpoint::fresh_run;
 use crate::cluster::real::head_start;
 use crate::cluster::reports::control::Control;
 use crate::cluster::reports::system::TrialFindings;
@@ -25,6 +27,7 @@ use crate::text::{json_text, time_text};
 
 mod cache;
 mod durability;
+mod endpoints;
 mod replication;
 mod transcript;
 
@@ -73,7 +76,7 @@ fn known(point: &Point) -> TrialFindings {
     outcome.and_then(Result::ok).unwrap_or_default()
 }
 
-/// Returns what the trial of a point has found, and runs it if none has. A user's cluster has none.
+/// Returns what the trial of a point has found, and runs it if none has. A running cluster is tried by each point.
 pub(super) fn findings(
     point: &Point,
     run: Run,
@@ -143,7 +146,8 @@ fn try_cluster(
     let control = Control::new(head_start::clock(point));
     let findings = TrialFindings { needs_free_ports, ..TrialFindings::default() };
     // Emulated links would delay a reply as much as a missing quorum does.
-    let mut cluster = SystemCluster::new(point, &control, Network::default(), findings, None, filters_syncs)?;
+    let mut cluster =
+        SystemCluster::new(point, &control, Network::default(), findings, Origin::Fresh(fresh_run()), filters_syncs)?;
     match Trial::new(&mut cluster, goes_on).run(run) {
         // Reserved ports are safe from other programs, but only a server that sets SO_REUSEADDR can listen on them.
         Err(error) if error.kind() == ErrorKind::AddrInUse && !needs_free_ports => {
@@ -160,7 +164,7 @@ fn try_cluster(
     }
 }
 
-/// The tests of a trial, on any started cluster.
+/// The tests of a trial.
 pub(super) struct Trial<'a> {
     cluster: &'a mut SystemCluster,
     goes_on: &'a mut dyn FnMut() -> bool,
@@ -187,7 +191,8 @@ impl<'a> Trial<'a> {
         self.cluster.upkeep(self.goes_on).create_scratch_keys()?;
         let members = self.cluster.faults.len();
         if self.cluster.service.info.description.is_some() {
-            self.write_and_read()?;
+            let [key, absent_key] = [0, SCRATCH_KEYS].map(|key| self.cluster.service.scratch.path(key));
+            self.write_and_read(&key, &absent_key)?;
             if members > 1 {
                 self.await_replication()?;
             }
@@ -203,14 +208,13 @@ impl<'a> Trial<'a> {
         Ok(self.findings)
     }
 
-    fn write_and_read(&mut self) -> io::Result<()> {
+    fn write_and_read(&mut self, key: &str, absent_key: &str) -> io::Result<()> {
         let service = self.cluster.service.clone();
-        let [key, absent_key] = [0, SCRATCH_KEYS].map(|key| service.scratch.path(key));
         let value = sample_value(VERSION);
-        let written = self.ask(SystemRequest::Put(&key, &value))?.quote;
+        let written = self.ask(SystemRequest::Put(key, &value))?.quote;
         let has_stale_reads = service.point.read_share() > 0.0 && service.point.reads.mode == ReadsMode::Stale;
-        let stale = has_stale_reads.then_some(("stale_get", SystemRequest::StaleGet(&key)));
-        for (name, read) in [("get", SystemRequest::Get(&key))].into_iter().chain(stale) {
+        let stale = has_stale_reads.then_some(("stale_get", SystemRequest::StaleGet(key)));
+        for (name, read) in [("get", SystemRequest::Get(key))].into_iter().chain(stale) {
             let began = Instant::now();
             loop {
                 let Exchange { reply, quote, .. } = self.ask(read)?;
@@ -224,7 +228,7 @@ impl<'a> Trial<'a> {
                 }
             }
         }
-        match self.ask(SystemRequest::Get(&absent_key))? {
+        match self.ask(SystemRequest::Get(absent_key))? {
             Exchange { reply: SystemReply::Value(None), .. } => Ok(()),
             Exchange { quote, .. } => Err(self.misread("read a value of a key that it never wrote", "get", &[quote])),
         }
@@ -246,16 +250,22 @@ impl<'a> Trial<'a> {
             // Each try has a time of its own, so that the last one ends with the server's reason and not with our deadline.
             let (tried_at, timeout) = (Instant::now(), began.elapsed().max(FIRST_TIMEOUT));
             let transcript = Rc::new(RefCell::new(Transcript::default()));
-            let asked = self.connect(self.leader(), &transcript).and_then(|mut connection| {
+            let member = self.leader();
+            let asked = self.connect(member, &transcript).and_then(|mut connection| {
                 let gives_up = &mut || tried_at.elapsed() > timeout || !(self.goes_on)();
                 Ok((connection.ask(&[request], gives_up)?.remove(0).split().0, connection.is_ready()))
             });
             let latency = tried_at.elapsed();
-            look(&mut self.cluster.members, self.goes_on)?;
+            self.cluster.look(self.goes_on)?;
             let quote = transcript.borrow().quote();
+            // The operator of a running cluster needs the server's reason, and the author of a description also its request.
+            let is_attached = self.cluster.members.is_none();
+            let failure = |kind, problem: &str, why: &dyn Display| {
+                io::Error::new(kind, if is_attached { why.to_string() } else { format!("{problem}: {why}\n  {quote}") })
+            };
             let why = match asked {
                 Ok((SystemReply::Failed(why), _)) => {
-                    return Err(io::Error::other(format!("the trial failed: {why}\n  {quote}")));
+                    return Err(failure(ErrorKind::PermissionDenied, "the trial failed", &why));
                 }
                 Ok((reply, stays_open)) => {
                     let Some(why) = reply.error() else {
@@ -266,19 +276,19 @@ impl<'a> Trial<'a> {
                     why.to_owned()
                 }
                 Err(error) if error.kind() == ErrorKind::PermissionDenied => {
-                    return Err(io::Error::other(format!("the trial failed: {error}\n  {quote}")));
+                    return Err(failure(error.kind(), "the trial failed", &error));
                 }
-                Err(error) if error.kind() == ErrorKind::TimedOut => {
+                Err(error) if error.kind() == ErrorKind::TimedOut && !is_attached => {
                     format!("{error}; a member must serve several connections at once, and flush each response")
                 }
                 Err(error) => error.to_string(),
             };
-            if began.elapsed() > PATIENCE {
-                let seconds = PATIENCE.as_secs();
-                return Err(io::Error::other(format!(
-                    "the trial's request still fails after {seconds} s: {why}\n  {quote}"
-                )));
+            let patience = if is_attached { ATTACH_PATIENCE } else { PATIENCE };
+            if began.elapsed() > patience {
+                let problem = format!("the trial's request still fails after {} s", patience.as_secs());
+                return Err(failure(ErrorKind::Other, &problem, &why));
             }
+            self.cluster.service.board.lock().note_write_error(member);
             self.cluster.service.hurry();
             thread::sleep(RETRY_PAUSE);
         }
@@ -300,6 +310,7 @@ impl<'a> Trial<'a> {
 /// The version of the trial's value, whose text is `0123456789abcdef`.
 const VERSION: u64 = 0xefcd_ab89_6745_2301;
 const PATIENCE: Duration = Duration::from_secs(20);
+const ATTACH_PATIENCE: Duration = Duration::from_secs(5);
 const FIRST_TIMEOUT: Duration = Duration::from_secs(5);
 const APPLY_PATIENCE: Duration = Duration::from_secs(2);
 const RETRY_PAUSE: Duration = Duration::from_millis(50);

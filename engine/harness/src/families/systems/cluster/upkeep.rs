@@ -17,6 +17,8 @@ use crate::families::systems::adapter::values::fill_with_letters;
 use crate::families::systems::adapter::{SystemReply, SystemRequest};
 use crate::packets::Network;
 use crate::spec::ReadsMode;
+use crate::text::console::note;
+use crate::text::thousands;
 
 /// A connection to whichever member takes writes.
 pub(super) struct Upkeep<'a> {
@@ -172,10 +174,10 @@ impl<'a> Upkeep<'a> {
         Ok(keys.into_iter().zip(replies).map(read).collect())
     }
 
-    /// Removes the keys of the run, and their parent if the run `has_root`.
-    pub(super) fn remove(&mut self, has_root: bool) -> io::Result<()> {
-        let Service { point, info, layout, has_keys, .. } = self.service;
-        match has_keys.swap(false, Ordering::Relaxed) {
+    /// Removes the keys of the run if it `has_keys`, and their parent if it `has_root`.
+    pub(super) fn remove(&mut self, has_keys: bool, has_root: bool) -> io::Result<()> {
+        let Service { point, info, layout, .. } = self.service;
+        match has_keys {
             true if info.needs_keys => {
                 let end = point.load.keys.count().max(self.service.inserted_until.load(Ordering::Relaxed));
                 self.for_keys(0..end, MAX_OPEN, |key| SystemRequest::Delete(key))?;
@@ -185,6 +187,7 @@ impl<'a> Upkeep<'a> {
                 }
                 self.ask(&layout.parents().iter().rev().map(|path| SystemRequest::Delete(path)).collect::<Vec<_>>())?;
             }
+            true if self.service.key_numbers.is_some() => self.remove_each_key()?,
             true => drop(self.ask(&[SystemRequest::DeleteAll(&layout.prefix)])?),
             false => {}
         }
@@ -193,6 +196,24 @@ impl<'a> Upkeep<'a> {
             let _ = self.ask(&[SystemRequest::Delete(&point.root())]);
         }
         Ok(())
+    }
+
+    /// Removes the keys of a described system. A driver may do that at once, as by dropping a table.
+    fn remove_each_key(&mut self) -> io::Result<()> {
+        let Service { point, layout, .. } = self.service;
+        if point.has_driver() {
+            match self.ask(&[SystemRequest::DeleteAll(&layout.prefix)]) {
+                // The reply `failed`, which a driver gives to a request that it lacks.
+                Err(error) if error.kind() == ErrorKind::PermissionDenied => {}
+                dropped => return dropped.map(drop),
+            }
+        }
+        let end = self.service.written_keys();
+        if end > MAX_QUICK_REMOVAL {
+            note(&format!("note: removing {} keys, one by one", thousands(end as f64)));
+        }
+        self.ask(&[SystemRequest::Delete(&layout.trial_path())])?;
+        self.for_keys(0..end, MAX_OPEN, |key| SystemRequest::Delete(key)).map(drop)
     }
 
     /// Frees the responses that members have cached for the removed keys below `end`, by reading empty keys in their place.
@@ -266,7 +287,8 @@ impl<'a> Upkeep<'a> {
         let mut replies = vec![None; requests.len()];
         let (mut succeeded, mut succeeded_at) = (0, Instant::now());
         loop {
-            let asked = match self.service.entry().0 {
+            let entry = self.service.entry().0;
+            let asked = match entry {
                 Some(entry) => self.ask_member(entry, requests, &mut replies),
                 None => Err(io::Error::other("no member is the leader")),
             };
@@ -282,6 +304,7 @@ impl<'a> Upkeep<'a> {
                 }
                 Err(_) => {
                     self.connection = None;
+                    entry.into_iter().for_each(|entry| self.service.board.lock().note_write_error(entry));
                     self.service.hurry();
                     thread::sleep((succeeded_at.elapsed() / 4).clamp(MIN_PAUSE, MAX_PAUSE));
                 }
@@ -379,6 +402,8 @@ const MAX_OPEN: usize = 250;
 const MAX_OPEN_BYTES: usize = 4 << 20;
 /// Values up to this size take no more room than the writes of others.
 const MAX_KEPT_VALUE_BYTES: usize = 1 << 10;
+/// The most keys whose removal needs no note.
+const MAX_QUICK_REMOVAL: u64 = 10_000;
 const PATIENCE: Duration = Duration::from_secs(30);
 const REREAD_PAUSE: Duration = Duration::from_secs(1);
 const MAX_FOLLOWER_LAG: Duration = Duration::from_secs(10);

@@ -11,7 +11,7 @@ use quorumbench_protocols::Prng;
 use rustc_hash::FxHashMap;
 
 use super::service::{MAX_RESPONSE_TIME, SCRATCH_KEYS, Service};
-use super::{PAUSE, SystemCluster, look};
+use super::{PAUSE, SystemCluster};
 use crate::cluster::reports::system::WarmUp;
 use crate::families::systems::adapter::connection::MemberConnection;
 use crate::families::systems::adapter::growth::write_bytes;
@@ -53,7 +53,7 @@ impl SystemCluster {
         let max_requests = service.guard.allowance().map_or(MAX_REQUESTS, |(bytes, _)| bytes / 8 / bytes_per_write);
         let mut is_over = goal.planned.is_zero();
         while !is_over || !load.open.is_empty() {
-            look(&mut self.members, goes_on)?;
+            self.look(goes_on)?;
             let was_lossy = service.lost_after.get().is_some();
             let Some(leader) = service.entry().0 else {
                 load.disconnect();

@@ -85,8 +85,10 @@ impl Description {
     pub(crate) fn find_client_programs(&self, point: &Point) -> Result<(), String> {
         let settings = sample_settings(point);
         let placeholders = self.placeholders(&settings, Some(Path::new(SAMPLE_FOLDER)));
-        for command in &self.setup {
-            self.launch(&placeholders, &[Words::of("setup", command, &placeholders)], None)?;
+        if !point.is_attached() {
+            for command in &self.setup {
+                self.launch(&placeholders, &[Words::of("setup", command, &placeholders)], None)?;
+            }
         }
         let Some(Words { key, words }) = self.driver_command(placeholders, 0) else { return Ok(()) };
         Programs::on_machine(self, placeholders.here).locate(key, &words).map(drop)
@@ -104,6 +106,18 @@ impl Description {
     pub(crate) fn sample_commands(&self, point: &Point) -> Vec<String> {
         let settings = sample_settings(point);
         let folder = Some(Path::new(SAMPLE_FOLDER));
+        let mut lines = if point.is_attached() { Vec::new() } else { self.sample_member_commands(&settings) };
+        let placeholders = self.placeholders(&settings, folder);
+        let needs = self.needs.iter().filter(|need| need.is_for_driver || !point.is_attached());
+        for check in needs.filter_map(|need| need.check.as_ref()) {
+            lines.push(Words::of("check", check, &placeholders).line("check"));
+        }
+        lines.extend(self.driver_command(placeholders, 0).map(|command| command.line("driver")));
+        lines
+    }
+
+    fn sample_member_commands(&self, settings: &SystemSettings) -> Vec<String> {
+        let folder = Some(Path::new(SAMPLE_FOLDER));
         let mut lines = Vec::new();
         for member in 0..settings.cluster.len() {
             let settings = SystemSettings { member, ..settings.clone() };
@@ -112,7 +126,7 @@ impl Description {
             lines.extend(commands.iter().map(|command| command.line(&format!("member {member}"))));
             lines.extend(self.sidecar_command(&placeholders).map(|it| it.line(&format!("sidecar of member {member}"))));
         }
-        let placeholders = self.placeholders(&settings, folder);
+        let placeholders = self.placeholders(settings, folder);
         lines.extend(self.image.iter().map(|image| format!("image: {}", shell_word(&placeholders.render(image)))));
         lines.extend(self.user.iter().map(|user| format!("user, if the run is root's: {}", shell_word(user))));
         for (name, value) in &self.variables {
@@ -122,14 +136,10 @@ impl Description {
             lines.push(format!("file {} of member 0:", path.display()));
             lines.extend(placeholders.render(content).lines().map(|line| format!("  {line}")));
         }
-        for check in self.needs.iter().filter_map(|need| need.check.as_ref()) {
-            lines.push(Words::of("check", check, &placeholders).line("check"));
-        }
         let of_first = SystemSettings { member: settings.first_leader, ..settings.clone() };
         for command in &self.setup {
             lines.push(Words::of("setup", command, &self.placeholders(&of_first, folder)).line("setup"));
         }
-        lines.extend(self.driver_command(placeholders, 0).map(|command| command.line("driver")));
         lines
     }
 
@@ -242,6 +252,7 @@ pub fn commands(points: &[Point]) -> Vec<(&'static str, Vec<String>)> {
             all.push((name, description.sample_commands(point)));
         }
     }
+    all.retain(|(_, commands)| !commands.is_empty());
     all
 }
 

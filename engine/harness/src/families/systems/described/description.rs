@@ -19,6 +19,7 @@ use crate::spec::{DescriptionFile, Durability, Point};
 pub(crate) struct Description {
     pub(crate) file: DescriptionFile,
     pub(crate) name: String,
+    /// Empty if the description is only for running clusters.
     pub(crate) start: Vec<Template>,
     /// The commands for the first start of the first member, and for that of all others. Each ends before the next begins.
     pub(crate) first: Vec<Vec<Template>>,
@@ -63,6 +64,8 @@ pub(crate) struct Need {
     pub(crate) check: Option<Vec<Template>>,
     /// Commands of which each would install it.
     pub(crate) install: Vec<String>,
+    /// True if the driver needs it, and so a running cluster does too.
+    pub(crate) is_for_driver: bool,
 }
 
 /// The protocol between clients and members.
@@ -99,9 +102,8 @@ impl Description {
     }
 
     fn http_session(&self, api: &HttpApi, settings: &SystemSettings, setup: Option<usize>) -> Box<dyn SystemSession> {
-        let host = settings.origin.rsplit('/').next().unwrap_or_default();
         let api = api.of_member(&self.placeholders(settings, None));
-        Box::new(HttpSession::new(api, host, max_reply_bytes(settings), setup))
+        Box::new(HttpSession::new(api, settings, max_reply_bytes(settings), setup))
     }
 
     pub(super) fn placeholders<'a>(
@@ -154,6 +156,15 @@ impl Point {
     /// Returns the description of the point's system; `None` unless `--system` has added that.
     pub(crate) fn description(&self) -> Option<&'static Description> {
         self.cluster.protocol.info().system?.description
+    }
+
+    /// Returns whether the point's clients speak `lines` or HTTP.
+    pub(crate) fn has_text_protocol(&self) -> bool {
+        self.description().is_some_and(Description::has_text_protocol)
+    }
+
+    pub(crate) fn has_driver(&self) -> bool {
+        self.description().is_some_and(|description| description.driver.is_some())
     }
 }
 

@@ -14,6 +14,11 @@ pub(super) fn put_key(output: &mut BytesMut, path: &str) {
     output[start..].iter_mut().filter(|byte| **byte == b'/').for_each(|byte| *byte = b'-');
 }
 
+/// Returns the key of a path, as [`put_key`] writes it.
+pub(crate) fn key_text(path: &str) -> String {
+    path.trim_start_matches('/').replace('/', "-")
+}
+
 /// Appends a value of the same length. The load's values have a binary version, and then only letters; the version's
 /// hexadecimal digits take the place of itself and as many letters.
 pub(super) fn put_value(output: &mut BytesMut, value: &[u8]) {

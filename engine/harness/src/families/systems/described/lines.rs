@@ -9,6 +9,7 @@ use rustc_hash::FxHashMap;
 
 use super::encoding::{put_key, put_value, value_of};
 use super::quoting::{malformed, quote};
+use crate::families::systems::adapter::secret::redacted;
 use crate::families::systems::adapter::{MemberStatus, SessionBuffers, SystemReply, SystemRequest, SystemSession};
 
 pub(super) struct LinesSession {
@@ -26,6 +27,8 @@ enum Verb {
     Get,
     Stale,
     Status,
+    Delete,
+    Drop,
 }
 
 impl LinesSession {
@@ -41,7 +44,7 @@ impl LinesSession {
         let is = |word: &str| outcome.eq_ignore_ascii_case(word.as_bytes());
         let answered = || format!("it answered `{}` with {}", verb.name(), quote(line));
         let reply = match verb {
-            Verb::Put if is("ok") => SystemReply::Done,
+            Verb::Put | Verb::Delete | Verb::Drop if is("ok") => SystemReply::Done,
             Verb::Get | Verb::Stale if is("ok") => SystemReply::Value(value_of(text)),
             Verb::Status if is("ok") => {
                 let status = status_of(text).ok_or_else(|| malformed(NO_STATUS, line))?;
@@ -63,6 +66,8 @@ impl SystemSession for LinesSession {
             SystemRequest::Get(key) => (Verb::Get, key),
             SystemRequest::StaleGet(key) => (Verb::Stale, key),
             SystemRequest::Status => (Verb::Status, ""),
+            SystemRequest::Delete(key) => (Verb::Delete, key),
+            SystemRequest::DeleteAll(prefix) => (Verb::Drop, prefix),
             _ => return buffers.replies.push((id, SystemReply::Failed(format!("`lines` has no request {request:?}")))),
         };
         self.open.insert(id, verb);
@@ -106,6 +111,8 @@ impl Verb {
             Self::Get => "get",
             Self::Stale => "stale",
             Self::Status => "status",
+            Self::Delete => "delete",
+            Self::Drop => "drop",
         }
     }
 }
@@ -121,7 +128,7 @@ fn status_of(text: &[u8]) -> Option<MemberStatus> {
         leads: role == "leader",
         term: number(term)?,
         applied: number(applied)?,
-        version: brief(&String::from_utf8_lossy(version)),
+        version: brief(&String::from_utf8_lossy(&redacted(version, usize::MAX))),
         ..MemberStatus::default()
     })
 }

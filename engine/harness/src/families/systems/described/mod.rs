@@ -13,6 +13,7 @@ mod programs;
 pub(crate) mod quoting;
 mod reader;
 mod results;
+mod running;
 mod scope;
 pub(crate) mod template;
 #[cfg(test)]
@@ -22,11 +23,14 @@ mod warnings;
 use quorumbench_protocols::Feature;
 
 use crate::bundled::configs;
+use crate::families::systems::adapter::memory::MemoryModel;
 use crate::families::systems::described::commands::sample_settings;
 use crate::families::systems::described::description::{CONNECTIONS, Description};
 use crate::families::systems::described::encoding::MIN_UNIQUE_VALUE_BYTES;
 use crate::families::systems::described::programs::Programs;
-use crate::registry::{self, Family, OwnSetting, ProtocolInfo, SYSTEM_SETTINGS, SettingForm, SystemInfo};
+use crate::registry::{
+    self, ACCESS_SETTINGS, Family, OwnSetting, ProtocolInfo, SYSTEM_SETTINGS, SettingForm, SystemInfo,
+};
 use crate::spec::checks::conflict::Conflict;
 use crate::spec::keys::{CLIENTS, ENTRY, MODE, PAYLOAD, PROTOCOL};
 use crate::spec::{DescriptionFile, EntryName, Key, Placement, Point, ReadsMode, Spec, SpecError};
@@ -35,7 +39,7 @@ pub(crate) static FAMILY: Family = Family {
     conflict,
     preflight: |point| point.description().map_or(Ok(()), |description| description.find_client_programs(point)),
     subject: "your own system",
-    configs: configs!("system-curve" "system-failover" "system-faults" "system-gate"),
+    configs: configs!("system-curve" "system-failover" "system-faults" "system-gate" "system-drill"),
     part: Some(results::PART),
     warning_kinds: warnings::WARNING_KINDS,
     ..Family::EMPTY
@@ -74,12 +78,15 @@ pub fn check_needs(points: &[Point]) -> Result<(), String> {
 
 /// Describes a system. `lender` is the built-in one whose wire protocol it has.
 fn info(description: &'static Description, lender: Option<&ProtocolInfo>) -> ProtocolInfo {
-    let mut system = SystemInfo { description: Some(description), ..SystemInfo::new(description) };
+    let mut system = SystemInfo { description: Some(description), memory: &MEMORY, ..SystemInfo::new(description) };
     system.connections_key = description.http().map(|_| CONNECTIONS);
-    if let Some(SystemInfo { needs_keys, stale_reads, .. }) = lender.and_then(|info| info.system) {
-        system = SystemInfo { needs_keys, stale_reads, ..system };
+    if let Some(SystemInfo { usual_port, needs_keys, stale_reads, removal, .. }) = lender.and_then(|info| info.system) {
+        system = SystemInfo { usual_port, needs_keys, stale_reads, removal, ..system };
     }
     let mut settings = SYSTEM_SETTINGS.to_vec();
+    if lender.is_none_or(|info| info.settings.iter().any(|setting| setting.name == "ca")) {
+        settings.extend(ACCESS_SETTINGS);
+    }
     settings.extend(description.http().map(|_| CONNECTIONS_SETTING));
     for (name, default) in &description.settings {
         settings.push(OwnSetting::new(name, SettingForm::Axis, default, "a setting of the system's description"));
@@ -107,11 +114,11 @@ fn conflict(point: &Point) -> Option<Conflict> {
     let refused = |key: &'static Key, why: &str, help: &str| {
         Some(Conflict { keys: [key, &PROTOCOL], message: format!("{key} {why}"), help: help.into() })
     };
-    if point.is_attached() {
+    if description.start.is_empty() && !point.is_attached() {
         return refused(
             own_key("endpoints")?,
-            "names a running cluster, which a description cannot measure",
-            "leave it out",
+            "is not set, and the description has no `start`",
+            &format!("name a running cluster with --set {system}.endpoints=HOST:PORT,..., or add `start`"),
         );
     }
     if description.has_text_protocol() && point.payloads().smallest() == 0 {
@@ -139,6 +146,8 @@ fn conflict(point: &Point) -> Option<Conflict> {
     None
 }
 
+/// A key in Consul takes more memory than the usual guess, and more than in any other bundled system.
+const MEMORY: MemoryModel = MemoryModel { key_bytes: 1536, ..MemoryModel::GUESS };
 const CONNECTIONS_SETTING: OwnSetting = OwnSetting::new(
     CONNECTIONS,
     SettingForm::Axis,

@@ -29,8 +29,7 @@ pub(crate) fn parse(file: &DescriptionFile) -> Result<(Description, Option<&'sta
     let (setting_entries, list_entries) = (table.entries_of("settings")?, table.entries_of("lists")?);
     let settings = setting_entries.iter().map(|entry| setting(entry, &mut scope)).collect::<Result<_, _>>()?;
     let lists = list_entries.iter().map(|entry| list(entry, &mut scope)).collect::<Result<_, _>>()?;
-    let start_entry = table.required("start", "[\"./server\", \"--listen={client}\"]")?;
-    let start = command(start_entry, &mut scope, Place::Member)?;
+    let start = start(&table, &mut scope)?;
     let first = commands(table.get("first"), &mut scope)?;
     let join = commands(table.get("join"), &mut scope)?;
     let setup = commands(table.get("setup"), &mut scope)?;
@@ -45,12 +44,12 @@ pub(crate) fn parse(file: &DescriptionFile) -> Result<(Description, Option<&'sta
         .iter()
         .map(|entry| files(entry, Path::new(""), &mut scope))
         .collect::<Result<Vec<_>, _>>()?;
-    match table.get("driver") {
-        Some(entry) if !OF_DRIVER.iter().any(|name| scope.is_used(name)) => {
+    match (table.get("driver"), table.get("start")) {
+        (Some(entry), _) if !OF_DRIVER.iter().any(|name| scope.is_used(name)) => {
             return Err(entry.error("does not say where to listen", "pass it {driver}, or {driver_port}"));
         }
-        None if !scope.is_used("client") && !scope.is_used("client_port") => {
-            return Err(start_entry
+        (None, Some(entry)) if !scope.is_used("client") && !scope.is_used("client_port") => {
+            return Err(entry
                 .error("does not say where to listen for clients", "pass it {client}, or {host} and {client_port}"));
         }
         _ => {}
@@ -99,8 +98,11 @@ fn shown_path(path: &Path) -> String {
 /// Returns the help for a key that a description lacks on purpose, or has elsewhere.
 fn advice(key: &str) -> Option<String> {
     let help = match key {
-        "endpoints" => "a description starts its members, and cannot measure a running cluster",
-        "tls" | "ca" | "cert" => "descriptions do not support TLS; start the members without it, or use a driver",
+        "endpoints" | "max_bytes" | "max_open_bytes" | "ca" | "cert" | "key" => {
+            return Some(format!("set it in the config, or with --set NAME.{key}=VALUE"));
+        }
+        "tls" => "only a running cluster can have TLS; write https in its `endpoints`, or set its `ca`",
+        "password" | "token" => "put it into the variable QUORUMBENCH_PASSWORD, which is {secret} in a header",
         "cas" | "swap" | "compare_and_swap" => "descriptions do not support compare-and-swap; leave it out",
         "transfer" => "descriptions do not support leadership transfer; leave it out",
         "cluster" | "load" | "run" | "faults" => {
@@ -174,6 +176,21 @@ fn list(entry: &Entry<'_>, scope: &mut Scope) -> Result<MemberList, SpecError> {
     Ok(MemberList { name: entry.name.into(), item, separator: separator.into(), has_only_others })
 }
 
+/// Parses `start`. Without it, a description is only for running clusters, and can have no other key of started members.
+fn start(table: &Table<'_>, scope: &mut Scope) -> Result<Vec<Template>, SpecError> {
+    if let Some(entry) = table.get("start") {
+        return command(entry, scope, Place::Member);
+    }
+    if let Some(user) = table.get("user") {
+        let help = "add `start`; the user to authenticate as is set with --set NAME.user=USER";
+        return Err(user.name_error("is the user of members that the run starts", help));
+    }
+    if ["first", "join", "sidecar", "setup", "image", "files", "env"].iter().any(|key| table.get(key).is_some()) {
+        table.required("start", "[\"./server\", \"--listen={client}\"]")?;
+    }
+    Ok(Vec::new())
+}
+
 fn command(entry: &Entry<'_>, scope: &mut Scope, place: Place) -> Result<Vec<Template>, SpecError> {
     let words = entry.items().filter(|words| !words.is_empty() && words.iter().all(|word| word.items().is_none()));
     let words = words.ok_or_else(|| {
@@ -225,11 +242,12 @@ fn user(entry: &Entry<'_>) -> Result<String, SpecError> {
 fn need(entry: &Entry<'_>, scope: &mut Scope) -> Result<Need, SpecError> {
     let name = entry.name.to_owned();
     if !entry.is_table() {
-        return Ok(Need { name, check: None, install: texts(entry)? });
+        return Ok(Need { name, check: None, install: texts(entry)?, is_for_driver: false });
     }
-    let table = entry.table()?.only(&["check", "install"], &|_| None)?;
+    let table = entry.table()?.only(&["check", "install", "driver"], &|_| None)?;
     let check = table.get("check").map(|check| command(check, scope, Place::Cluster)).transpose()?;
-    Ok(Need { name, check, install: texts(table.required("install", "\"pip install NAME\"")?)? })
+    let install = texts(table.required("install", "\"pip install NAME\"")?)?;
+    Ok(Need { name, check, install, is_for_driver: table.get("driver").map_or(Ok(false), Entry::switch)? })
 }
 
 fn variable(entry: &Entry<'_>, scope: &mut Scope) -> Result<(String, Template), SpecError> {
@@ -288,6 +306,7 @@ fn durability(table: &Table<'_>, scope: &Scope) -> Result<Option<Durability>, Sp
     const VALUES: &str = "\"fsync\", \"page-cache\" or \"none\"";
     match (table.get(DURABILITY), scope.is_used(DURABILITY)) {
         (None, true) => Ok(None),
+        (None, false) if table.get("start").is_none() => Ok(None),
         (None, false) => {
             let help = format!(
                 "say where a write is before it is acknowledged, as {VALUES}; or pass {{{DURABILITY}}} to the members"

@@ -6,10 +6,11 @@ use crate::families::systems::described::http::api::{HttpApi, HttpRequest, NUMBE
 use crate::families::systems::described::template::Template;
 use crate::spec::SpecError;
 
-pub(super) const KEYS: [&str; 13] = [
+pub(super) const KEYS: [&str; 14] = [
     "put",
     "get",
     "stale_get",
+    "delete",
     "status",
     "leads",
     "no_leader",
@@ -27,6 +28,7 @@ pub(super) fn parse(table: &Table<'_>, scope: &mut Scope) -> Result<HttpApi, Spe
     let put = keyed_request(table.required("put", "\"PUT /kv/{key} {value}\"")?, scope, &OF_PUT)?;
     let get = keyed_request(table.required("get", "\"GET /kv/{key}\"")?, scope, &OF_KEY)?;
     let stale_get = table.get("stale_get").map(|entry| keyed_request(entry, scope, &OF_KEY)).transpose()?;
+    let delete = table.get("delete").map(|entry| keyed_request(entry, scope, &OF_KEY)).transpose()?;
     let status = table.get("status").map(|entry| request(entry, scope, &[])).transpose()?;
     if status.is_some() && table.get("leads").is_none() {
         return Err(table.missing("leads", "add the text that only the leader's response to `status` has"));
@@ -50,7 +52,7 @@ pub(super) fn parse(table: &Table<'_>, scope: &mut Scope) -> Result<HttpApi, Spe
         refused: pattern("refused", &[])?,
         error: pattern("error", &[])?,
     };
-    Ok(HttpApi { put, get, stale_get, status, setup, headers, patterns })
+    Ok(HttpApi { put, get, stale_get, delete, status, setup, headers, patterns })
 }
 
 /// Parses a request that must have its key, and its value if that is among the `placeholders`.
@@ -75,8 +77,8 @@ fn request(entry: &Entry<'_>, scope: &mut Scope, placeholders: &'static [&str]) 
     let method = method.to_ascii_uppercase();
     if path.starts_with("https://") {
         return Err(entry.error(
-            "asks for TLS, which descriptions do not support",
-            "start the members without TLS, or use a driver",
+            "asks for TLS, which only a running cluster can have",
+            "write only the path here, and https://HOST:PORT in the key `endpoints`",
         ));
     }
     if !method.bytes().all(|byte| byte.is_ascii_uppercase()) || !path.starts_with('/') {

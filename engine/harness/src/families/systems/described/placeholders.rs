@@ -7,7 +7,11 @@ use quorumbench_protocols::Settings;
 
 use super::template::Template;
 use crate::families::systems::adapter::SystemSettings;
+use crate::families::systems::adapter::secret::{password, user};
+use crate::families::systems::adapter::tls::machine_bundle;
+use crate::host::at_home;
 use crate::spec::duration_text;
+use crate::spec::keys::value::AUTO;
 
 /// Placeholders that differ between members. Those of the first member also exist with the prefix `first.`.
 pub(crate) const OF_MEMBER: [&str; 9] =
@@ -22,7 +26,12 @@ pub(crate) const HERE: &str = "here";
 /// The folder in which the process runs.
 pub(crate) const FOLDER: &str = "folder";
 pub(crate) const OF_DRIVER: [&str; 2] = ["driver", "driver_port"];
-/// A random password, which all members of a cluster share.
+/// Placeholders that tell a driver how to reach its cluster. The last four are the keys of the same names.
+pub(crate) const OF_ACCESS: [&str; 6] = [ENDPOINTS, "running", "user", "ca", "cert", "key"];
+pub(crate) const ENDPOINTS: &str = "endpoints";
+/// The placeholders of a member that its endpoint gives a value.
+pub(crate) const OF_ENDPOINT: [&str; 3] = ["client", "host", "client_port"];
+/// A random password, which all started members of a cluster share; or the password of a running cluster.
 pub(crate) const SECRET: &str = "secret";
 /// The most addresses that a member has for its peers.
 pub(crate) const MAX_PEER_PORTS: usize = 16;
@@ -71,12 +80,15 @@ impl Placeholders<'_> {
         self.fill(template).to_text()
     }
 
+    /// Returns the items of a list. A running cluster has none if they need more than its endpoints.
     fn join(&self, list: &MemberList) -> String {
-        let members = 0..self.settings.cluster.len();
-        let listed = members.filter(|&member| !list.has_only_others || member != self.settings.member);
-        let items: Vec<String> =
-            listed.map(|member| list.item.fill(&|name| self.value(name, member)).to_text()).collect();
-        items.join(&list.separator)
+        let listed = (0..self.members()).filter(|&member| !list.has_only_others || member != self.settings.member);
+        let items = listed.map(|member| list.item.fill(&|name| self.value(name, member))).filter(Template::is_filled);
+        items.map(|item| item.to_text()).collect::<Vec<_>>().join(&list.separator)
+    }
+
+    fn members(&self) -> usize {
+        if self.settings.is_attached() { self.settings.endpoints.len() } else { self.settings.cluster.len() }
     }
 
     fn value(&self, name: &str, member: usize) -> Option<String> {
@@ -84,6 +96,51 @@ impl Placeholders<'_> {
         if self.own.iter().any(|(own, _)| own == name) {
             return setting_text(&settings.own, name);
         }
+        match name {
+            "driver" => Some(self.driver?.to_string()),
+            "driver_port" => Some(self.driver?.port().to_string()),
+            HERE => Some(self.here.display().to_string()),
+            FOLDER => Some(self.folder?.display().to_string()),
+            _ if self.driver.is_some() && OF_ACCESS.contains(&name) => self.of_access(name),
+            _ if settings.is_attached() => self.of_endpoint(name, member),
+            _ => self.of_started_member(name, member),
+        }
+    }
+
+    /// Returns the value of a placeholder of [`OF_ACCESS`], which is empty for a key that is not set.
+    fn of_access(&self, name: &str) -> Option<String> {
+        let settings = self.settings;
+        Some(match name {
+            ENDPOINTS => {
+                let addresses = (0..self.members()).filter_map(|member| self.value("client", member));
+                addresses.collect::<Vec<_>>().join(",")
+            }
+            "running" => settings.is_attached().to_string(),
+            "user" => user(&settings.own).unwrap_or_default().into(),
+            _ => match settings.own.text(name).ok()? {
+                AUTO if name == "ca" && settings.endpoints.iter().any(|it| it.is_secure == Some(true)) => {
+                    machine_bundle().display().to_string()
+                }
+                AUTO => String::new(),
+                // The driver runs in a folder of its own.
+                path => std::path::absolute(at_home(Path::new(path))).ok()?.display().to_string(),
+            },
+        })
+    }
+
+    fn of_endpoint(&self, name: &str, member: usize) -> Option<String> {
+        let endpoint = self.settings.endpoints.get(member)?;
+        match name {
+            "client" => Some(endpoint.to_string()),
+            "host" => Some(endpoint.host.to_str().into()),
+            "client_port" => Some(endpoint.port.to_string()),
+            SECRET => password(),
+            _ => None,
+        }
+    }
+
+    fn of_started_member(&self, name: &str, member: usize) -> Option<String> {
+        let settings = self.settings;
         let (name, member) = name.strip_prefix(FIRST).map_or((name, member), |name| (name, settings.first_leader));
         let ports = settings.cluster.get(member)?;
         Some(match name {
@@ -97,13 +154,9 @@ impl Placeholders<'_> {
             "peer2" => ports.peers[1].to_string(),
             "peer2_port" => ports.peers[1].port().to_string(),
             "members" => settings.cluster.len().to_string(),
-            "driver" => self.driver?.to_string(),
-            "driver_port" => self.driver?.port().to_string(),
             ELECTION_MS => settings.election_timeout.as_millis().to_string(),
             HEARTBEAT_MS => settings.heartbeat.as_millis().to_string(),
             DURABILITY => settings.durability.name().into(),
-            HERE => self.here.display().to_string(),
-            FOLDER => self.folder?.display().to_string(),
             SECRET => settings.secret.clone(),
             _ => {
                 let address = settings.further_ports.get(member)?.get(further_peer(name)? - 3)?;

@@ -82,7 +82,8 @@ impl<'a> Programs<'a> {
             let commands: Vec<String> = need.install.iter().map(|command| format!("`{}`", visible(command))).collect();
             format!("\n  {}: install it with {}", visible(&need.name), commands.join(", or with "))
         };
-        let needs = self.description.needs.iter();
+        let needs =
+            self.description.needs.iter().filter(|need| need.is_for_driver || !placeholders.settings.is_attached());
         let missing: String = needs.filter(|need| !self.has(need, placeholders)).map(line).collect();
         if missing.is_empty() {
             return Ok(());

@@ -2,9 +2,11 @@
 
 use std::io;
 
-/// Quotes the beginning of some bytes, with everything but printable ASCII escaped.
+use crate::families::systems::adapter::secret::redacted;
+
+/// Quotes the beginning of some bytes, without the password, and with everything but printable ASCII escaped.
 pub(crate) fn quote(bytes: &[u8]) -> String {
-    let bytes = bytes.trim_ascii_end();
+    let bytes = redacted(bytes.trim_ascii_end(), MAX_QUOTED_BYTES + 1);
     let more = if bytes.len() > MAX_QUOTED_BYTES { "..." } else { "" };
     let mut quoted = String::new();
     for &byte in bytes.iter().take(MAX_QUOTED_BYTES) {

@@ -34,10 +34,12 @@ struct DescribedLine {
 fn findings(point: &Point, measured: &Measured, _: bool) -> Result<Option<Findings>, WitnessViolation> {
     let (Some(description), Some(report)) = (point.description(), &measured.system) else { return Ok(None) };
     let mut own_settings = BTreeMap::new();
-    if let Some(durability) = description.durability {
+    if let Some(durability) = description.durability
+        && !point.is_attached()
+    {
         own_settings.insert(DURABILITY.coordinate, durability.name());
     }
-    if !description.takes_election_timeout {
+    if !description.takes_election_timeout && !point.is_attached() {
         own_settings.insert(ELECTION_TIMEOUT.coordinate, "own");
     }
     if report.trial.has_local_reads && point.read_share() > 0.0 && point.reads.mode == ReadsMode::Index {

@@ -7,7 +7,7 @@ use quorumbench_node::settings::quoting::brief;
 use super::reader::Entry;
 use crate::families::systems::described::http::api::{NUMBER, OF_KEY, OF_VALUE};
 use crate::families::systems::described::placeholders::{
-    FIRST, FOLDER, HERE, MAX_PEER_PORTS, OF_CLUSTER, OF_DRIVER, OF_MEMBER, SECRET, further_peer,
+    FIRST, FOLDER, HERE, MAX_PEER_PORTS, OF_ACCESS, OF_CLUSTER, OF_DRIVER, OF_MEMBER, SECRET, further_peer,
 };
 use crate::families::systems::described::template::Template;
 use crate::spec::{SpecError, nearest};
@@ -74,7 +74,9 @@ impl Scope {
     /// Returns whether a place has a placeholder whose name a setting or a list may also take, and then replaces it.
     fn is_fallback(name: &str, place: Place) -> bool {
         let has_member = matches!(place, Place::Member | Place::ListItem | Place::Http(_)) || name.starts_with(FIRST);
-        name == SECRET || further_peer(name).is_some() && has_member
+        name == SECRET
+            || further_peer(name).is_some() && has_member
+            || place == Place::Driver && OF_ACCESS.contains(&name)
     }
 
     /// Returns whether a placeholder of this name exists in some place.
@@ -104,7 +106,7 @@ impl Scope {
     fn refusal(&self, entry: &Entry<'_>, name: &str, allowed: &[String]) -> SpecError {
         let shown = brief(name);
         let written = format!("{{{name}}}");
-        if self.is_taken(name) || further_peer(name).is_some() {
+        if self.is_taken(name) || further_peer(name).is_some() || OF_ACCESS.contains(&name) {
             let help = if OF_MEMBER.contains(&name) || further_peer(name).is_some() {
                 format!("a driver serves all members, so use a list, as in `lists.all = \"{written}\"`")
             } else {

@@ -43,6 +43,11 @@ impl Template {
         })
     }
 
+    /// Returns whether it has only text.
+    pub(super) fn is_filled(&self) -> bool {
+        self.placeholders().next().is_none()
+    }
+
     /// Replaces the placeholders that have a value. A value becomes text, so braces in it are never replaced in turn.
     pub(super) fn fill(&self, value_of: &dyn Fn(&str) -> Option<String>) -> Self {
         let mut filled = Self::default();

@@ -19,6 +19,7 @@ use prost::Message;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use crate::families::systems::adapter::SessionBuffers;
+use crate::families::systems::adapter::secret::redacted_text;
 
 /// The message that a call returned, or the server's error.
 pub(super) type GrpcAnswer = Result<Bytes, GrpcStatus>;
@@ -211,7 +212,7 @@ async fn answer(
     let text = |name| trailers.get(name).and_then(|value| value.to_str().ok());
     Ok(match text("grpc-status").and_then(|code| code.parse().ok()) {
         Some(0) if message.len() >= PREFIX_BYTES => Ok(message.split_off(PREFIX_BYTES).freeze()),
-        Some(code @ 1..) => Err(GrpcStatus { code, message: text("grpc-message").unwrap_or_default().into() }),
+        Some(code @ 1..) => Err(GrpcStatus { code, message: redacted_text(text("grpc-message").unwrap_or_default()) }),
         Some(_) if stream.is_some() => Err(GrpcStatus { code: UNAVAILABLE, message: "the stream has ended".into() }),
         _ => {
             // A proxy answers so while its server is away ("HTTP to gRPC Status Code Mapping").

@@ -5,11 +5,7 @@ use std::env;
 use quorumbench_protocols::Settings;
 
 use super::messages::AuthenticateRequest;
-
-/// Returns the user that the settings of a point name.
-pub(in crate::families::systems) fn user(settings: &Settings) -> Option<&str> {
-    settings.text("user").ok().filter(|user| ![NOBODY, "auto"].contains(user))
-}
+use crate::families::systems::adapter::secret::{PASSWORD, user};
 
 /// Returns the user with the password from the environment; `None` without a user. The password of `etcdctl` goes only to the
 /// endpoints of `etcdctl`.
@@ -53,5 +49,3 @@ fn variable(name: &str) -> Option<String> {
 }
 
 pub(in crate::families::systems) const ENDPOINTS: &str = "ETCDCTL_ENDPOINTS";
-pub(super) const NOBODY: &str = "none";
-pub(super) const PASSWORD: &str = "QUORUMBENCH_PASSWORD";

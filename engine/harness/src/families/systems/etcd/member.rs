@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use quorumbench_protocols::SettingError;
 
-use super::login::PASSWORD;
+use crate::families::systems::adapter::secret::PASSWORD;
 use crate::families::systems::adapter::{MemberPlan, SystemSettings, find_program};
 use crate::host::linked_folder::{self, LINK};
 use crate::spec::duration_text;

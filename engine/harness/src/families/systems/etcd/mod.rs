@@ -16,15 +16,16 @@ use quorumbench_protocols::{Feature, SettingError};
 use crate::families::systems::adapter::log::LogModel;
 use crate::families::systems::adapter::memory::{MemoryCost, MemoryModel};
 use crate::families::systems::adapter::{MemberPlan, System, SystemSession, SystemSettings};
-use crate::registry::{CLIENT_SETTINGS, OwnSetting, ProtocolInfo, SYSTEM_SETTINGS, SettingForm, SystemInfo, flattened};
+use crate::registry::{
+    ACCESS_SETTINGS, CLIENT_SETTINGS, OwnSetting, ProtocolInfo, SYSTEM_SETTINGS, SettingForm, SystemInfo, flattened,
+};
 use crate::spec::settings::routing::Routing;
-use login::NOBODY;
-pub(super) use login::{ENDPOINTS, login, user};
+pub(super) use login::{ENDPOINTS, login};
 use session::EtcdSession;
 
 pub(super) static INFO: ProtocolInfo = ProtocolInfo {
     features: &[Feature::IndexReads, Feature::FollowerReads, Feature::StaleReads, Feature::Transfer],
-    settings: flattened!(OwnSetting, [&SYSTEM_SETTINGS, &CLIENT_SETTINGS, &SETTINGS]),
+    settings: flattened!(OwnSetting, [&SYSTEM_SETTINGS, &CLIENT_SETTINGS, &ACCESS_SETTINGS, &SETTINGS]),
     differences: Some("a whole service, which also speaks gRPC and keeps revisions in a database"),
     ..ProtocolInfo::of_system(
         "etcd",
@@ -63,21 +64,7 @@ const MEMORY: MemoryModel = MemoryModel {
 /// A transaction names its key three times, and each commit may add a record of its own. A member's snapshots have no keys.
 const LOG: LogModel = LogModel { record_bytes: 192, key_copies: 3, snapshots: None };
 
-const SETTINGS: [OwnSetting; 11] = [
-    OwnSetting::new(
-        "ca",
-        SettingForm::Path,
-        "auto",
-        "the CA certificate that verifies the endpoints; auto for this machine's authorities with https, and for no TLS without",
-    ),
-    OwnSetting::new("cert", SettingForm::Path, "auto", "the client's certificate; auto for none"),
-    OwnSetting::new("key", SettingForm::Path, "auto", "the private key of the client's certificate; auto for none"),
-    OwnSetting::new(
-        "user",
-        SettingForm::Words,
-        NOBODY,
-        "the user to authenticate as, with the password in the variable QUORUMBENCH_PASSWORD",
-    ),
+const SETTINGS: [OwnSetting; 7] = [
     OwnSetting::new(
         "quota",
         SettingForm::Single,

@@ -68,6 +68,8 @@ impl Gateway {
             error: reply.error().unwrap_or_default().into(),
         };
         if self.balancer.is_none() {
+            self.links[link].failing_since.get_or_insert(command.failed_at);
+            self.service.board.lock().note_write_error(link);
             // While the batch counts as open, the client's own copies of it are dropped.
             self.links[link].batches.extend(elections.map(|elections| (sequence, elections)));
         } else if !command.is_refused && !command.is_read && !self.service.control.stopped() {

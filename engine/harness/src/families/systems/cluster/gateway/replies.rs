@@ -28,6 +28,10 @@ impl Gateway {
             (RequestPurpose::Batch(sequence, _), _) if request.then.is_none() => {
                 self.answer(index, sequence, &reply, version);
                 self.on_success(&request, &reply);
+                // A follower may serve reads, and refuse writes.
+                if reply == SystemReply::Done || self.service.point.read_share() >= 1.0 {
+                    self.links[index].failing_since = None;
+                }
             }
             (RequestPurpose::Ping, SystemReply::Value(_) | SystemReply::Status(_)) => {
                 self.tell(Head { kind: PING, from: self.sender(index), ..Head::default() });

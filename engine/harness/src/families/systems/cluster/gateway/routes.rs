@@ -160,6 +160,7 @@ impl Gateway {
             (None, None) => return Err(io::Error::other("a system takes only commands with keys")),
         };
         let key = key.first_chunk().copied().map_or(0, u64::from_le_bytes);
+        let key = self.service.key_numbers.as_ref().map_or(key, |numbers| numbers.lock().number(key, !stream.is_read));
         let purpose = RequestPurpose::Batch(batch.sequence, stream);
         self.watch_for_failover()?;
         if stream.is_read || !self.is_unread(key) {

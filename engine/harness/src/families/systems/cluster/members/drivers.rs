@@ -27,7 +27,7 @@ pub(crate) struct Drivers {
     supervisor: Supervisor,
     pub(crate) addresses: Vec<SocketAddr>,
     /// Empty once they are released.
-    pub(super) ports: Vec<ReservedPort>,
+    ports: Vec<ReservedPort>,
 }
 
 /// The CPU time of all drivers so far.
@@ -40,7 +40,7 @@ pub(crate) struct DriversReading {
 
 impl Drivers {
     /// Reserves the ports of a point's drivers, but starts none; `None` if the point has none.
-    pub(super) fn of(point: &Point, network: &Network) -> io::Result<Option<Self>> {
+    pub(crate) fn of(point: &Point, network: &Network) -> io::Result<Option<Self>> {
         let Some(description) = point.description().filter(|description| description.driver.is_some()) else {
             return Ok(None);
         };
@@ -61,21 +61,30 @@ impl Drivers {
         }))
     }
 
+    /// Gives up the reservation of their ports, which a driver without `SO_REUSEADDR` could not listen on.
+    pub(crate) fn release_ports(&mut self) {
+        self.ports.clear();
+    }
+
+    /// Starts those that do not run.
     pub(crate) fn start(&mut self, settings: &SystemSettings, network: &Network) -> io::Result<()> {
         for client in 0..self.addresses.len() {
+            if self.supervisor.is_running(client)? {
+                continue;
+            }
             let launch = self.description.driver_launch(settings, client, &self.supervisor.folder(client))?;
             network.at(self.node(client), || self.supervisor.start(client, &launch))??;
         }
         Ok(())
     }
 
-    pub(super) fn check(&mut self) -> io::Result<()> {
+    pub(crate) fn check(&mut self) -> io::Result<()> {
         self.supervisor.check()
     }
 
-    /// Returns whether all drivers but the first accept connections. The first shows that by the members' status.
-    pub(crate) fn others_listen(&self, network: &Network) -> bool {
-        self.addresses.iter().enumerate().skip(1).all(|(client, address)| {
+    /// Returns whether all drivers accept connections.
+    pub(crate) fn listen(&self, network: &Network) -> bool {
+        self.addresses.iter().enumerate().all(|(client, address)| {
             let connect = || TcpStream::connect_timeout(address, Duration::from_secs(1)).is_ok();
             network.at(self.node(client), connect).unwrap_or(false)
         })
@@ -94,7 +103,7 @@ impl Drivers {
         last_words::of(&self.supervisor.log(0))
     }
 
-    pub(super) fn logs(&self) -> impl Iterator<Item = MemberLog> {
+    pub(crate) fn logs(&self) -> impl Iterator<Item = MemberLog> {
         (0..self.addresses.len()).map(|client| MemberLog {
             file: if client == 0 { "driver.log".into() } else { format!("driver-{client}.log") },
             bytes: self.supervisor.log(client),

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant, SystemTime};
 use serde::{Deserialize, Serialize};
 
 use super::last_words::{self, EVENT_PREFIX};
+use crate::families::systems::adapter::secret::redacted;
 use crate::host;
 use crate::process::error::ending;
 use crate::process::foreign::{ENGINE_PATIENCE, Launch, Started, Sweeper};
@@ -97,6 +98,11 @@ impl Supervisor {
         Ok(status)
     }
 
+    pub(super) fn is_running(&mut self, id: usize) -> io::Result<bool> {
+        self.take_exit_status(id)?;
+        Ok(self.programs[id].running.is_some())
+    }
+
     /// Sets the delay of a program's syncs, and returns the number that were delayed since the last call.
     pub(super) fn set_sync_delay(&mut self, id: usize, extra: Duration) -> u64 {
         let mut delayed = std::mem::take(&mut self.programs[id].delayed_syncs);
@@ -177,7 +183,7 @@ impl Supervisor {
         }
     }
 
-    /// Returns the end of the output of all incarnations of a program.
+    /// Returns the end of the output of all incarnations of a program, without the password of a running cluster.
     pub(super) fn log(&self, id: usize) -> Vec<u8> {
         let mut bytes = Vec::new();
         if let Ok(mut log) = File::open(self.log_path(id)) {
@@ -185,7 +191,7 @@ impl Supervisor {
             let _ = log.seek(SeekFrom::End(-MAX_LOG_BYTES.cast_signed()));
             let _ = log.take(MAX_LOG_BYTES).read_to_end(&mut bytes);
         }
-        bytes
+        redacted(&bytes, MAX_LOG_BYTES as usize)
     }
 
     /// Waits until the engine is done with a killed container, which it may not even have started at the time of the kill.

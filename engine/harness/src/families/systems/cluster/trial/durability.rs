@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::replication::is_acknowledged;
 use super::{Trial, VERSION};
 use crate::families::systems::adapter::SystemRequest;
-use crate::families::systems::cluster::{StartedMembers, SystemCluster, look};
+use crate::families::systems::cluster::{StartedMembers, SystemCluster};
 use crate::families::systems::described::encoding::sample_value;
 
 impl Trial<'_> {
@@ -26,7 +26,7 @@ impl Trial<'_> {
             self.findings.untested_sync = self.cluster.members.as_ref().and_then(StartedMembers::blind_spot);
             self.findings.is_unsynced = self.findings.untested_sync.is_none();
         }
-        look(&mut self.cluster.members, self.goes_on)
+        self.cluster.look(self.goes_on)
     }
 
     fn set_sync_delays(&mut self, extra: Duration) {

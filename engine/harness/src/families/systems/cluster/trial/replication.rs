@@ -10,7 +10,7 @@ use quorumbench_protocols::quorum::majority;
 use super::{APPLY_PATIENCE, PATIENCE, Trial, VERSION};
 use crate::families::systems::adapter::connection::{MemberConnection, wait};
 use crate::families::systems::adapter::{SystemReply, SystemRequest};
-use crate::families::systems::cluster::{SystemCluster, look};
+use crate::families::systems::cluster::SystemCluster;
 use crate::families::systems::described::description::Wire;
 use crate::families::systems::described::encoding::sample_value;
 
@@ -97,7 +97,7 @@ impl Trial<'_> {
             }
         }
         paused.iter().for_each(|&id| self.cluster.set_paused(id, false));
-        look(&mut self.cluster.members, self.goes_on)?;
+        self.cluster.look(self.goes_on)?;
         Ok(is_acknowledged)
     }
 

@@ -11,6 +11,7 @@ use super::super::placeholders::Placeholders;
 use super::super::quoting::find;
 use super::super::template::{Part, Template};
 use super::response::Response;
+use crate::families::systems::adapter::secret::PASSWORD;
 use crate::families::systems::adapter::{MemberStatus, SystemReply};
 
 /// Placeholders of a request's key and value: as text, and in Base64.
@@ -24,6 +25,7 @@ pub(crate) struct HttpApi {
     pub(crate) put: HttpRequest,
     pub(crate) get: HttpRequest,
     pub(crate) stale_get: Option<HttpRequest>,
+    pub(crate) delete: Option<HttpRequest>,
     pub(crate) status: Option<HttpRequest>,
     pub(crate) setup: Vec<HttpRequest>,
     /// Lines of the form `Name: value`.
@@ -56,7 +58,10 @@ pub(super) enum Purpose {
     Put,
     Get,
     StaleGet,
+    Delete,
     Status,
+    /// A read in place of the status of a running cluster, which gets no needless write.
+    Ping,
     Setup,
 }
 
@@ -74,9 +79,11 @@ impl HttpApi {
             put: request(&self.put),
             get: request(&self.get),
             stale_get: self.stale_get.as_ref().map(request),
-            status: self.status.as_ref().map(request),
+            delete: self.delete.as_ref().map(request),
+            status: self.status.as_ref().map(request).filter(HttpRequest::is_filled),
             setup: self.setup.iter().map(request).collect(),
-            headers: self.headers.iter().map(|header| placeholders.fill(header)).collect(),
+            // A header with `{secret}` is left out if there is no password.
+            headers: self.headers.iter().map(|header| placeholders.fill(header)).filter(Template::is_filled).collect(),
             patterns: Patterns {
                 leads: pattern(leads),
                 no_leader: pattern(no_leader),
@@ -103,7 +110,7 @@ impl HttpApi {
 
     pub(super) fn reply(&self, purpose: Purpose, response: &Response) -> SystemReply {
         let Patterns { found, refused, error, .. } = &self.patterns;
-        let is_read = matches!(purpose, Purpose::Get | Purpose::StaleGet);
+        let is_read = matches!(purpose, Purpose::Get | Purpose::StaleGet | Purpose::Ping);
         let answered = || format!("it answered `{}` with {}", purpose.key(), response.quote());
         let reply = match response.code {
             _ if matches(refused.as_ref(), &response.body) => SystemReply::Refused(answered()),
@@ -112,16 +119,23 @@ impl HttpApi {
             408 => SystemReply::Retry(answered()),
             300..400 | 429 => SystemReply::Refused(answered()),
             404 if is_read => SystemReply::Value(None),
+            404 if purpose == Purpose::Delete => SystemReply::Done,
+            401 | 403 => {
+                return SystemReply::Failed(format!("{}; check its credentials, such as {PASSWORD}", answered()));
+            }
             400..500 => return SystemReply::Failed(answered()),
             500.. => SystemReply::Unknown(answered()),
             _ if matches(error.as_ref(), &response.body) => SystemReply::Unknown(answered()),
             _ if is_read => SystemReply::Value(value_of(&found_value(found.as_ref(), &response.body))),
             _ => SystemReply::Done,
         };
-        if purpose == Purpose::Status && !matches!(reply, SystemReply::Retry(_)) {
-            SystemReply::Status(self.status(response, &reply))
-        } else {
-            reply
+        match (purpose, &reply) {
+            (_, SystemReply::Retry(_)) | (Purpose::Ping, SystemReply::Unknown(_)) => reply,
+            (Purpose::Status, _) => SystemReply::Status(self.status(response, &reply)),
+            (Purpose::Ping, _) => {
+                SystemReply::Status(MemberStatus { serves: true, is_denied: true, ..MemberStatus::default() })
+            }
+            _ => reply,
         }
     }
 
@@ -150,6 +164,14 @@ impl HttpApi {
 }
 
 impl HttpRequest {
+    pub(in super::super) fn templates(&self) -> [&Template; 2] {
+        [&self.path, &self.body]
+    }
+
+    fn is_filled(&self) -> bool {
+        self.templates().into_iter().all(Template::is_filled)
+    }
+
     /// Appends the request for a key and a value. `body` is a buffer.
     pub(super) fn write(&self, headers: &str, key: &str, value: &[u8], body: &mut BytesMut, output: &mut BytesMut) {
         body.clear();
@@ -172,8 +194,9 @@ impl Purpose {
     const fn key(self) -> &'static str {
         match self {
             Self::Put => "put",
-            Self::Get => "get",
+            Self::Get | Self::Ping => "get",
             Self::StaleGet => "stale_get",
+            Self::Delete => "delete",
             Self::Status => "status",
             Self::Setup => "setup",
         }

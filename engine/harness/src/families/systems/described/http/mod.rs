@@ -2,11 +2,14 @@
 
 use std::io;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD as BASE64;
 use bytes::BytesMut;
 
 use super::encoding::sample_value;
 use super::quoting::malformed;
-use crate::families::systems::adapter::{SessionBuffers, SystemReply, SystemRequest, SystemSession};
+use crate::families::systems::adapter::secret::{password, user};
+use crate::families::systems::adapter::{SessionBuffers, SystemReply, SystemRequest, SystemSession, SystemSettings};
 
 pub(crate) mod api;
 pub(crate) mod response;
@@ -21,17 +24,25 @@ pub(super) struct HttpSession {
     setup: Option<usize>,
     parser: ResponseParser,
     open: Option<(u64, Purpose)>,
-    /// True once the server has said that it closes the connection.
+    /// The key that is read in place of a status that is missing; `None` for members that the run starts.
+    absent_key: Option<String>,
+    /// True once the connection is to carry no further request.
     is_closing: bool,
     /// Buffer for the body of a request.
     body: BytesMut,
 }
 
 impl HttpSession {
-    /// Creates a session with the member at this `HOST:PORT`.
-    pub(super) fn new(api: HttpApi, host: &str, max_body_bytes: usize, setup: Option<usize>) -> Self {
+    /// Creates a session with the member that the settings name.
+    pub(super) fn new(api: HttpApi, settings: &SystemSettings, max_body_bytes: usize, setup: Option<usize>) -> Self {
+        let mut header_lines = api.header_lines(settings.origin.rsplit('/').next().unwrap_or_default());
+        if let Some(user) = user(&settings.own) {
+            let credentials = BASE64.encode(format!("{user}:{}", password().unwrap_or_default()));
+            header_lines.extend(["Authorization: Basic ", &credentials, "\r\n"]);
+        }
         Self {
-            header_lines: api.header_lines(host),
+            header_lines,
+            absent_key: settings.is_attached().then(|| settings.absent_key.clone()),
             api,
             setup,
             parser: ResponseParser::new(max_body_bytes),
@@ -51,11 +62,15 @@ impl SystemSession for HttpSession {
             (SystemRequest::Put(key, value), _) => (Purpose::Put, Some(&api.put), key, value),
             (SystemRequest::Get(key), _) => (Purpose::Get, Some(&api.get), key, &[][..]),
             (SystemRequest::StaleGet(key), _) => (Purpose::StaleGet, api.stale_get.as_ref(), key, &[][..]),
+            (SystemRequest::Delete(key), _) => (Purpose::Delete, api.delete.as_ref(), key, &[][..]),
             (SystemRequest::Status, Some(index)) => (Purpose::Setup, api.setup.get(index), "", &[][..]),
-            (SystemRequest::Status, None) => {
-                spare_value = sample_value(0);
-                (Purpose::Status, api.status.as_ref().or(Some(&api.put)), SPARE_KEY, &spare_value[..])
-            }
+            (SystemRequest::Status, None) => match (&api.status, &self.absent_key) {
+                (None, Some(key)) => (Purpose::Ping, Some(&api.get), key.as_str(), &[][..]),
+                (status, _) => {
+                    spare_value = sample_value(0);
+                    (Purpose::Status, status.as_ref().or(Some(&api.put)), SPARE_KEY, &spare_value[..])
+                }
+            },
             _ => (Purpose::Put, None, "", &[][..]),
         };
         let Some(template) = template else {
@@ -70,7 +85,15 @@ impl SystemSession for HttpSession {
             self.is_closing |= response.closes;
             buffers.retry_after = response.retry_after;
             match self.open.take() {
-                Some((id, purpose)) => buffers.replies.push((id, self.api.reply(purpose, &response))),
+                Some((id, purpose)) => {
+                    let reply = self.api.reply(purpose, &response);
+                    // A load balancer may give a new connection to a member that takes the request.
+                    self.is_closing |= self.absent_key.is_some()
+                        && purpose != Purpose::Ping
+                        && reply.error().is_some()
+                        && response.retry_after.is_none();
+                    buffers.replies.push((id, reply));
+                }
                 // A server may say why it closes an idle connection, as with 408.
                 None if response.code >= 400 => return Err(io::ErrorKind::ConnectionAborted.into()),
                 None => return Err(malformed("a response to no request", &response.head)),
