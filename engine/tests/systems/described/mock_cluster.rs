@@ -79,7 +79,7 @@ impl MockCluster {
 
     #[track_caller]
     pub(super) fn assert_unchanged(&self) {
-        assert_eq!(Vec::from_iter(self.state().values.keys()), ["own"]);
+        assert_eq!(self.state().values.keys().collect::<Vec<_>>(), ["own"]);
     }
 }
 
