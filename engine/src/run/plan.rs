@@ -48,7 +48,9 @@ pub(super) fn summary(spec: &Spec, on_hosts: &[String], width: usize) -> String 
 pub(crate) fn commands_text(spec: &Spec) -> String {
     let mut text = String::new();
     for (system, lines) in described_commands(&spec.points()) {
-        let _ = writeln!(text, "Starting {system} and warming it up add to the time.");
+        if spec.points().iter().any(|point| point.cluster.protocol.name() == system && !point.is_attached()) {
+            let _ = writeln!(text, "Starting {system} and warming it up add to the time.");
+        }
         let _ = writeln!(text, "Commands of {system} at its first point, with other ports in the run:");
         lines.iter().for_each(|line| _ = writeln!(text, "  {}", visible(line)));
     }

@@ -12,13 +12,27 @@ use crate::analysis::lines::{Entry, Line, Role};
 use crate::analysis::places::Place;
 use crate::analysis::points::Group;
 
-#[derive(Debug, Serialize)]
+#[derive(Debug, Default, Serialize)]
 pub(super) struct Drill {
     disturbances: Vec<Disturbance>,
     /// The longest wait of any client.
     longest_wait_ns: u64,
-    /// True if the keys of every point were read back.
-    is_checked: bool,
+    /// The last error after which a command was sent again.
+    last_error: Option<String>,
+    /// The worst of all points.
+    check: LossCheck,
+    has_one_endpoint: bool,
+}
+
+/// The outcome of the search for lost writes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "snake_case")]
+enum LossCheck {
+    #[default]
+    Done,
+    /// The keys could not be read back.
+    Failed,
+    NotAsked,
 }
 
 /// A fault that the run has observed.
@@ -42,7 +56,7 @@ impl Drill {
     /// since most runs there ask only for latencies.
     pub(super) fn of(run: &StoredRun, group: &Group) -> Option<Self> {
         let axes = group.axes_but(&[WORLD]);
-        let mut drill = Self { disturbances: Vec::new(), longest_wait_ns: 0, is_checked: true };
+        let mut drill = Self::default();
         let mut is_drill = false;
         for point in &group.points {
             for (line, result) in point.lines.iter().zip(&point.results) {
@@ -55,7 +69,14 @@ impl Drill {
                 drill.disturbances.extend(disturbances(line, result, &Place::of(&point.at, &axes)));
                 drill.longest_wait_ns =
                     drill.longest_wait_ns.max(line["longest_wait"]["length_ns"].as_u64().unwrap_or(0));
-                drill.is_checked &= line["system"]["check"]["lost_writes"].is_number();
+                let system = &line["system"];
+                drill.last_error = system["last_error"].as_str().map(str::to_owned).or(drill.last_error);
+                drill.has_one_endpoint |= system["endpoints"][1].is_null();
+                drill.check = drill.check.max(match &system["check"] {
+                    Json::Null => LossCheck::NotAsked,
+                    check if check["lost_writes"].is_null() => LossCheck::Failed,
+                    _ => LossCheck::Done,
+                });
             }
         }
         is_drill.then_some(drill)
@@ -78,18 +99,26 @@ impl Drill {
         } else if entries.len() > MAX_LISTED {
             entries.push(Entry::main(format!("The report has all {}.", entries.len())));
         }
+        entries.extend(
+            self.last_error.iter().map(|error| Entry::main(format!("The last error before a retry: {error}."))),
+        );
         Line::new("Disturbances", entries)
     }
 
     pub(super) fn untested_line(&self) -> Line {
-        let losses = if self.is_checked {
-            "A lost write is unseen if a later one has overwritten it."
-        } else {
-            "Lost writes, because the keys were not read back. That needs --check."
+        let losses = match self.check {
+            LossCheck::Done => "A lost write is unseen if a later one has overwritten it.",
+            LossCheck::Failed => "Lost writes, because the keys could not be read back.",
+            LossCheck::NotAsked => "Lost writes, which need --check.",
         };
+        let deposed = "A deposed leader behind the one endpoint. If the run ended within 20 s of a failover, it may have missed lost \
+                       writes, and left keys.";
         let others = "Replication, syncs to disk, and any fault that did not happen in this run. Clients with other timeouts \
                       and retries may wait longer.";
-        Line::new("Not tested", [Entry::main(others), Entry::main(losses)])
+        Line::new(
+            "Not tested",
+            [others, losses].into_iter().chain(self.has_one_endpoint.then_some(deposed)).map(Entry::main),
+        )
     }
 }
 

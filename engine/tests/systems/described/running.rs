@@ -151,6 +151,7 @@ fn a_key_that_would_not_reach_the_cluster_is_refused() {
         (driver.replace("'-'", "'{first.peer}'"), "rate=1", "{first.peer} has no value"),
         (driver.replace("{endpoints}", "-"), "rate=1", "pass it {endpoints}"),
         (http("").replace("/get/{key}", "/get/{key}?token={secret}"), "rate=1", "only in `http.headers`"),
+        (http("").replace("X-Token:", "Authorization:"), "mock.user=app", "has too"),
         (NAME.into(), "mock.user=app", "`lines` lacks"),
         (NAME.into(), "mock.endpoints=127.0.0.1:1/db", "ends with a path"),
         (NAME.into(), "mock.endpoints=auto", "has no `start`"),

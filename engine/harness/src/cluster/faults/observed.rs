@@ -246,7 +246,8 @@ impl Incident {
             leader_ns: self
                 .election()
                 .zip(outage)
-                .map(|(at_ns, outage)| at_ns.saturating_sub(self.at_ns).min(outage.length_ns)),
+                .map(|(at_ns, outage)| at_ns.saturating_sub(self.at_ns).min(outage.length_ns))
+                .filter(|&ns| ns > 0),
             unknown: timeline.unknown_in(self.counts_from(window), until),
             resent: timeline.resent_in(self.counts_from(window), until),
             // Results name no kind, since nobody knows what was done to the member.
@@ -350,7 +351,7 @@ mod tests {
         let mut system = cluster(&[], &[2000]);
         system.absences.clear();
         system.elections[1].contested_until = Nanos(12_000 * MS);
-        assert_eq!(faults(&system, &[(12_200, 12_500), (16_000, 16_700)]), [(300, Some(0)), (700, None)]);
+        assert_eq!(faults(&system, &[(12_200, 12_500), (16_000, 16_700)]), [(300, None), (700, None)]);
     }
 
     #[test]

@@ -31,6 +31,8 @@ pub(crate) struct SystemReport {
     pub(crate) counts: RequestCounts,
     /// The error of the last command in the window that failed for good. The client counts such commands among its errors.
     pub(crate) last_error: Option<String>,
+    /// The last error in the window after which a command to a running cluster was sent again.
+    pub(crate) retried_error: Option<String>,
     pub(crate) window: Option<Window>,
     /// The start of that window on this machine's calendar, for a running cluster.
     pub(crate) began_at: Option<SystemTime>,

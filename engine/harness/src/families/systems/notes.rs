@@ -57,13 +57,17 @@ fn growth(points: &[&Point], run: Run, writes: DescribeWrites) -> Option<String>
     let whose = if info.keeps_versions { "The run" } else { "A point" };
     let setting = |name| first.settings.count(name).ok().filter(|&bytes| bytes > 0);
     let limit = match setting("max_bytes") {
+        Some(bytes) if info.description.is_some() => size_text(bytes),
         Some(bytes) => format!("{}, or sooner at a limit that the cluster reports", size_text(bytes)),
         None if info.usual_quota.is_some() => {
             format!("half of the quota, or at {} if quota or size are unknown", size_text(GUESSED_BYTES))
         }
+        None if info.description.is_some() => size_text(GUESSED_BYTES),
         None => format!("{}, or sooner at a limit that the cluster reports", size_text(GUESSED_BYTES)),
     };
-    let open = if info.keeps_versions {
+    let open = if info.description.is_some() {
+        "A member's log and memory may grow by several times that.".into()
+    } else if info.keeps_versions {
         let bytes = size_text(setting("max_open_bytes").unwrap_or(USUAL_OPEN_BYTES));
         format!("Open requests take up to {bytes} of a member's memory (`{system}.max_open_bytes`).")
     } else {
@@ -99,15 +103,18 @@ fn writes_of_run(info: SystemInfo, run: Run, growths: &[Growth]) -> String {
     let sum = |part: fn(&TotalGrowth) -> u64| {
         run.repetitions as f64 * totals.iter().map(|total| part(total) as f64).sum::<f64>()
     };
+    let (writes, bytes) = (thousands(sum(|total| total.writes)), bytes_text(sum(|total| total.disk_bytes)));
+    // The memory of a described system is unknown.
+    if info.description.is_some() {
+        return format!("about {writes} writes of {bytes} in all");
+    }
     let memory_bytes = if info.keeps_versions {
         sum(|total| total.memory_bytes)
     } else {
         totals.iter().map(|total| total.memory_bytes).max().unwrap_or(0) as f64
     };
     format!(
-        "about {} writes{revisions} of {} in all, which take up to {} of a member's memory",
-        thousands(sum(|total| total.writes)),
-        bytes_text(sum(|total| total.disk_bytes)),
+        "about {writes} writes{revisions} of {bytes} in all, which take up to {} of a member's memory",
         bytes_text(memory_bytes)
     )
 }

@@ -37,6 +37,9 @@ struct SystemLine<'a> {
     /// The start of the window in such a cluster, as in RFC 3339. Its operator's logs have times of that kind.
     #[serde(skip_serializing_if = "Option::is_none")]
     began_at: Option<String>,
+    /// The last error after which a command to such a cluster was sent again.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    last_error: Option<&'a str>,
     /// The rule that chose the member for each command; absent in older lines, which have "leader".
     #[serde(default)]
     routing: &'a str,
@@ -154,6 +157,7 @@ fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Fi
         command: &report.command,
         endpoints: point.endpoints().collect(),
         began_at: report.began_at.map(|at| humantime::format_rfc3339_millis(at).to_string()),
+        last_error: report.retried_error.as_deref(),
         routing: point.routing().name(),
         members: if point.has_driver() { BTreeMap::new() } else { drill::members(report) },
         elections: drill::elections(report),

@@ -113,7 +113,9 @@ fn endpoint_lost(report: &SystemReport) -> Option<String> {
 
 fn new_leader(report: &SystemReport) -> Option<String> {
     let elections = report.elections.iter().skip(1).filter(|election| election.at >= start(report)).map(|election| {
-        let leader = election.leader.map_or("a member", |leader| &report.endpoints[leader]);
+        // A single endpoint may be a load balancer.
+        let leader = if report.endpoints.len() > 1 { election.leader } else { None };
+        let leader = leader.map_or("a member", |leader| &report.endpoints[leader]);
         format!("{leader} at {} in term {}", time(report, election.at), election.term)
     });
     Some(format!("the cluster elected {}", listed(elections)?))
@@ -164,12 +166,12 @@ fn cached_reads(point: &Point, report: &SystemReport) -> Option<String> {
 }
 
 fn keys_left(point: &Point, report: &SystemReport) -> Option<String> {
+    let remedy = report.removal.as_ref().map(|command| format!("; `{command}` removes them")).unwrap_or_default();
     if let Some(message) = &report.keys_left {
-        return Some(message.clone());
+        return Some(format!("{message}{remedy}"));
     }
     let writes = Some(report.counts.abandoned).filter(|&writes| writes > 0 && point.is_attached())?;
     let keys = keys_text(point, &point.root());
-    let remedy = report.removal.as_ref().map(|command| format!("; `{command}` removes them")).unwrap_or_default();
     Some(format!("an unresponsive member has {writes} writes, so keys {keys} may still appear{remedy}"))
 }
 

@@ -55,7 +55,10 @@ pub(super) fn lines(findings: &Findings) -> Vec<Line> {
     lines.push(Line::new("What matters", effects::axes(findings)));
     lines.push(Line::new(label_of_others, others));
     lines.extend(values);
-    lines.push(Line::new("Bottleneck", findings.bottlenecks.iter().map(|it| Entry::new(Role::Item, saturation(it)))));
+    lines.push(Line::new(
+        "Bottleneck",
+        findings.bottlenecks.iter().map(|it| Entry::new(Role::Item, saturation(it, findings))),
+    ));
     lines.push(Line::new("Not equal", findings.not_equal.iter().map(inequality)));
     lines.extend(findings.drill.iter().map(Drill::untested_line));
     let lacks_intervals = spans().next().is_some_and(|span| span.is_of_one_repetition);
@@ -310,7 +313,7 @@ fn knee(knee: &Knee) -> String {
     format!("up to {}/s, with a p99 of {p99}{}", thousands(knee.rate), doubles.unwrap_or_default())
 }
 
-fn saturation(saturation: &Saturation) -> String {
+fn saturation(saturation: &Saturation, findings: &Findings) -> String {
     match saturation {
         Saturation::Found { bottleneck, evidence_at, scope } => {
             let mut bottleneck = bottleneck.clone();
@@ -322,10 +325,11 @@ fn saturation(saturation: &Saturation) -> String {
         Saturation::LowerBound { why, scope } => {
             format!("max throughput is only a lower bound{}: {why}", scope.suffix())
         }
-        Saturation::NotReached { highest_rate } => format!(
-            "not reached: every rate up to {}/s was sustained. --set rate=auto finds it.",
-            rate_text(*highest_rate)
-        ),
+        Saturation::NotReached { highest_rate } => {
+            // A running cluster refuses the rate `auto`.
+            let remedy = if findings.drill.is_some() { "Higher rates may find it" } else { "--set rate=auto finds it" };
+            format!("not reached: every rate up to {}/s was sustained. {remedy}.", rate_text(*highest_rate))
+        }
     }
 }
 

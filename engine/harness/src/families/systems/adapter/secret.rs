@@ -25,7 +25,7 @@ pub(crate) fn password() -> Option<String> {
 
 /// Returns the first `max_bytes` of a text in which the password is replaced.
 pub(crate) fn redacted(text: &[u8], max_bytes: usize) -> Vec<u8> {
-    static FORMS: LazyLock<Vec<Vec<u8>>> = LazyLock::new(|| password().as_deref().map(forms_of).unwrap_or_default());
+    static FORMS: LazyLock<Vec<Form>> = LazyLock::new(|| password().as_deref().map(forms_of).unwrap_or_default());
     redact(&FORMS, text, max_bytes)
 }
 
@@ -33,18 +33,17 @@ pub(crate) fn redacted_text(text: &str) -> String {
     String::from_utf8_lossy(&redacted(text.as_bytes(), usize::MAX)).into()
 }
 
+/// A text that reveals the password: the spellings of each of its characters, the longest first.
+type Form = Vec<Vec<String>>;
+
 /// Replaces each of the forms, and each long beginning of one, since a server may truncate what it echoes.
-fn redact(forms: &[Vec<u8>], mut text: &[u8], max_bytes: usize) -> Vec<u8> {
+fn redact(forms: &[Form], mut text: &[u8], max_bytes: usize) -> Vec<u8> {
     if forms.is_empty() {
         return text[..text.len().min(max_bytes)].to_vec();
     }
     let mut output = Vec::new();
     while !text.is_empty() && output.len() < max_bytes {
-        let matched = |form: &Vec<u8>| {
-            let length = form.iter().zip(text).take_while(|(a, b)| a.eq_ignore_ascii_case(b)).count();
-            (length >= form.len().min(MIN_PREFIX_BYTES)).then_some(length)
-        };
-        let length = forms.iter().filter_map(matched).max();
+        let length = forms.iter().filter_map(|form| matched_bytes(form, text)).max();
         output.extend_from_slice(if length.is_some() { b"[secret]" } else { &text[..1] });
         text = &text[length.unwrap_or(1)..];
     }
@@ -52,45 +51,54 @@ fn redact(forms: &[Vec<u8>], mut text: &[u8], max_bytes: usize) -> Vec<u8> {
     output
 }
 
-/// Lists a password as it is, and as it appears in JSON, HTML, a URL and Base64.
-fn forms_of(password: &str) -> Vec<Vec<u8>> {
-    let json = serde_json::Value::from(password).to_string();
-    let json = &json[1..json.len() - 1];
-    let url: String = password.bytes().map(percent_encoded).collect();
-    let html = password.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
-    let mut forms = vec![
-        password.to_owned(),
-        json.to_owned(),
-        json.replace('/', "\\/"),
-        json.replace('&', "\\u0026").replace('<', "\\u003c").replace('>', "\\u003e"),
-        html.replace('"', "&quot;"),
-        html.replace('"', "&#34;"),
-        url.replace("%20", "+"),
-        url,
-    ];
+/// Returns the length of a form at the start of a text; `None` if too little of it is there.
+fn matched_bytes(form: &Form, text: &[u8]) -> Option<usize> {
+    let (mut characters, mut bytes) = (0, 0);
+    for spellings in form {
+        let is_next = |spelling: &&String| {
+            text.get(bytes..bytes + spelling.len()).is_some_and(|next| next.eq_ignore_ascii_case(spelling.as_bytes()))
+        };
+        let Some(spelling) = spellings.iter().find(is_next) else { break };
+        characters += 1;
+        bytes += spelling.len();
+    }
+    (characters >= form.len().min(MIN_PREFIX_CHARS)).then_some(bytes)
+}
+
+/// Lists a password and its Base64. Servers differ in the characters that they escape, so each one may be escaped or not.
+fn forms_of(password: &str) -> Vec<Form> {
+    // The password itself may have a text such as `%25`, which would pass for one escaped character.
+    let mut forms = vec![password.chars().map(|c| vec![c.into()]).collect(), password.chars().map(spellings).collect()];
     // Basic authentication encodes `USER:PASSWORD`, so the password may begin at any place within a group of three bytes.
     for shift in 0..3 {
         let encoded = BASE64.encode(" ".repeat(shift) + password);
         let own_digits = (shift * 4).div_ceil(3)..(shift + password.len()) * 4 / 3;
         if own_digits.len() >= MIN_BASE64_DIGITS {
-            forms.push(encoded[own_digits].to_owned());
+            forms.push(encoded[own_digits].chars().map(spellings).collect());
         }
     }
-    forms.sort_unstable();
-    forms.dedup();
-    forms.into_iter().map(String::into_bytes).collect()
+    forms
 }
 
-fn percent_encoded(byte: u8) -> String {
-    if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
-        char::from(byte).into()
-    } else {
-        format!("%{byte:02X}")
+/// Lists a character as it may appear in JSON, HTML, a URL, or a string of a programming language.
+fn spellings(character: char) -> Vec<String> {
+    let plain = character.to_string();
+    if character.is_ascii_alphanumeric() {
+        return vec![plain];
     }
+    let each_byte = |prefix: &str| plain.bytes().map(|byte| format!("{prefix}{byte:02x}")).collect::<Vec<_>>().concat();
+    let in_json =
+        character.encode_utf16(&mut [0; 2]).iter().map(|unit| format!("\\u{unit:04x}")).collect::<Vec<_>>().concat();
+    let code = u32::from(character);
+    let mut all = vec![in_json, format!("&#x{code:x};"), format!("&#{code};"), each_byte("\\x"), each_byte("%")];
+    let named = [('&', "&amp;"), ('<', "&lt;"), ('>', "&gt;"), ('"', "&quot;"), ('\'', "&apos;"), (' ', "+")];
+    all.extend(named.into_iter().filter(|&(other, _)| other == character).map(|(_, name)| name.into()));
+    all.extend([format!("\\{character}"), plain]);
+    all
 }
 
 /// A shorter beginning of the password may be an ordinary word.
-const MIN_PREFIX_BYTES: usize = 10;
+const MIN_PREFIX_CHARS: usize = 10;
 const MIN_BASE64_DIGITS: usize = 4;
 
 #[cfg(test)]
@@ -108,6 +116,9 @@ mod tests {
         for echo in ["a\"b/c& d1234", "a\\\"b\\/c& d1234", "a%22b%2fc%26+d1234", "a&quot;b/c&amp; d1234", "a\"b/c& d12"]
         {
             assert_eq!(shown("a\"b/c& d1234", &format!("bad token {echo}!")), "bad token [secret]!");
+        }
+        for echo in ["x%2Fy/z%2B%2525\\u00e9", "x/y/z+%25\u{e9}"] {
+            assert_eq!(shown("x/y/z+%25\u{e9}", echo), "[secret]");
         }
         assert_eq!(shown("password-of-mine", "a wrong password"), "a wrong password");
     }

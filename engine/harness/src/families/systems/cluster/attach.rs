@@ -85,9 +85,12 @@ pub(super) fn tell_limit(service: &Service, growth: Growth) {
     let system = point.cluster.protocol;
     let (who, what) = if info.keeps_versions { ("the run", "database") } else { ("a point", "memory") };
     let added = mib_text(bytes);
-    note(&format!(
-        "note: {who} may add {added} to the {what} of each member of {system}, which keeps it within {limit}"
-    ));
+    // A described system tells no limit, so the note before the run has said all that is known.
+    if info.description.is_none() {
+        note(&format!(
+            "note: {who} may add {added} to the {what} of each member of {system}, which keeps it within {limit}"
+        ));
+    }
     if growth.total.is_some() {
         return;
     }
@@ -103,7 +106,7 @@ pub(super) fn tell_limit(service: &Service, growth: Growth) {
         };
         note(&format!("note: `{system}.{key}` stops the run after at most {} writes{time}", thousands(writes as f64)));
     }
-    if max_writes.is_none() && info.keeps_versions {
+    if max_writes.is_none() && info.keeps_versions && info.description.is_none() {
         let keys = if growth.has_inserts { writes } else { growth.keys.min(writes) };
         let memory = mib_text(info.memory.estimate(keys, writes, value_bytes));
         note(&format!(

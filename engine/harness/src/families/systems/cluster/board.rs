@@ -150,7 +150,7 @@ impl StatusBoard {
         let member = &self.members[endpoint];
         let is_overdue = |at: &Nanos| now.saturating_since(*at) > MAX_ANSWER_NS && member.asked >= FIRST_QUESTIONS;
         let from = member.asked_at.filter(is_overdue).filter(|_| member.error.is_none() && !member.status.is_denied)?;
-        Some(Absence { endpoint, from, until: None, cause: "silent".into() })
+        Some(Absence { endpoint, from, until: None, cause: SILENT.into() })
     }
 
     /// Returns all absences up to `now`, in the order of their starts.
@@ -228,6 +228,8 @@ impl WatchedMember {
     }
 }
 
+/// The cause of an absence in which a question for the status stays open.
+pub(super) const SILENT: &str = "silent";
 /// Questions that each endpoint of a user's cluster gets before the load.
 pub(super) const FIRST_QUESTIONS: usize = 3;
 /// The longest wait for a status from a member that counts as there.

@@ -291,7 +291,7 @@ impl SystemCluster {
             .map(|(name, words)| format!("\n  {name} still runs{words}"));
         let condition = match self.members {
             Some(_) => "one member must lead, and all others must know a leader",
-            None => "an endpoint must lead, or know a leader",
+            None => "no endpoint leads, so they may be read-only replicas whose leader is down",
         };
         format!(
             "the cluster is not ready after {seconds} s; {condition}{}{}",

@@ -49,6 +49,7 @@ mod upkeep;
 mod warm_up;
 mod watchers;
 
+use board::SILENT;
 use gateway::Gateway;
 pub(super) use members::check_slow_disk;
 use members::{Drivers, DriversReading, StartedMembers};
@@ -358,7 +359,12 @@ impl SystemCluster {
         let is_denied = board.members.iter().any(|member| member.status.is_denied)
             || self.service.info.description.is_some_and(|description| !description.tells_running_leader());
         let mut by_member = std::mem::take(&mut *self.service.by_member.lock());
+        let mut absences = board.absences(control.clock().now());
         if self.drivers.is_some() {
+            absences
+                .iter_mut()
+                .filter(|it| it.cause == SILENT)
+                .for_each(|it| it.cause = "the driver is silent or overloaded".into());
             // A driver does not tell which member has got a command.
             by_member.waits.clear();
         }
@@ -368,7 +374,7 @@ impl SystemCluster {
                 .window()
                 .map(|it| SystemTime::now() - Duration::from_nanos(self.now().saturating_since(it.from))),
             elections: board.elections.clone(),
-            absences: board.absences(control.clock().now()),
+            absences,
             is_forwarded: proxies.is_empty()
                 && !is_denied
                 && self.drivers.is_none()
@@ -377,6 +383,7 @@ impl SystemCluster {
             is_denied,
             allowance: self.allowance.clone(),
             by_member,
+            retried_error: self.service.last_error.lock().clone(),
             removal: removal::command(&self.service, self.service.written_keys()),
             ..report
         }

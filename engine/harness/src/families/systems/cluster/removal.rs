@@ -9,6 +9,7 @@ use std::sync::atomic::Ordering;
 use parking_lot::Mutex;
 
 use super::service::Service;
+use super::upkeep::KeyPresence;
 use super::{Origin, SystemCluster};
 use crate::cluster::real::head_start;
 use crate::cluster::reports::control::Control;
@@ -63,8 +64,7 @@ pub fn remove_keys(point: &Point, keys: WrittenKeys) -> Result<(), DriveError> {
     let service = Arc::get_mut(&mut cluster.service).expect("no thread has started");
     service.key_numbers = Some(Mutex::new(KeyNumbers::new(keys.count)));
     cluster.form(&mut || true).map_err(failed)?;
-    cluster.service.has_keys.store(true, Ordering::Relaxed);
-    cluster.remove_keys().map_err(failed)
+    cluster.upkeep_after_load().and_then(|mut upkeep| upkeep.remove_each_key(KeyPresence::Unknown)).map_err(failed)
 }
 
 impl SystemCluster {
@@ -80,8 +80,7 @@ impl SystemCluster {
             let keys = keys_text(&service.point, service.layout.prefix.trim_end_matches('/'));
             let command = command(&service, service.written_keys());
             command.iter().for_each(|command| note_with_command("note: this removes the keys that are left:", command));
-            let remedy = command.map(|command| format!("; `{command}` removes them"));
-            io::Error::other(format!("the keys {keys} could not be removed: {error}{}", remedy.unwrap_or_default()))
+            io::Error::other(format!("the keys {keys} could not be removed: {error}"))
         })
     }
 }

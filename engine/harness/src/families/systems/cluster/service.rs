@@ -59,7 +59,7 @@ pub(super) struct Service {
     pub(super) history: Mutex<Vec<RecordedOperation>>,
     /// The counts of clients that have ended.
     pub(super) counts: Mutex<RequestCounts>,
-    /// The error of the last command in the window that failed for good.
+    /// The error of the last command in the window that failed for good; in a running cluster, of the last that was sent again.
     pub(super) last_error: Mutex<Option<String>>,
     /// The measurements by member of clients that have ended.
     pub(super) by_member: Mutex<MemberRecords>,

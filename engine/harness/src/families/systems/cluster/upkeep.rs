@@ -29,6 +29,14 @@ pub(super) struct Upkeep<'a> {
     connection: Option<MemberConnection>,
 }
 
+/// The chance that a key which is to be removed exists.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum KeyPresence {
+    Likely,
+    /// Each key is first read, since even the deletion of an absent one may add to a member's log.
+    Unknown,
+}
+
 impl<'a> Upkeep<'a> {
     pub(super) fn new(service: &'a Service, network: &'a Network, look: impl FnMut() -> io::Result<()> + 'a) -> Self {
         Self { service, network, look: Box::new(look), connection: None }
@@ -187,7 +195,7 @@ impl<'a> Upkeep<'a> {
                 }
                 self.ask(&layout.parents().iter().rev().map(|path| SystemRequest::Delete(path)).collect::<Vec<_>>())?;
             }
-            true if self.service.key_numbers.is_some() => self.remove_each_key()?,
+            true if self.service.key_numbers.is_some() => self.remove_each_key(KeyPresence::Likely)?,
             true => drop(self.ask(&[SystemRequest::DeleteAll(&layout.prefix)])?),
             false => {}
         }
@@ -199,7 +207,7 @@ impl<'a> Upkeep<'a> {
     }
 
     /// Removes the keys of a described system. A driver may do that at once, as by dropping a table.
-    fn remove_each_key(&mut self) -> io::Result<()> {
+    pub(super) fn remove_each_key(&mut self, presence: KeyPresence) -> io::Result<()> {
         let Service { point, layout, .. } = self.service;
         if point.has_driver() {
             match self.ask(&[SystemRequest::DeleteAll(&layout.prefix)]) {
@@ -210,10 +218,15 @@ impl<'a> Upkeep<'a> {
         }
         let end = self.service.written_keys();
         if end > MAX_QUICK_REMOVAL {
-            note(&format!("note: removing {} keys, one by one", thousands(end as f64)));
+            note(&format!("note: removing up to {} keys, one by one", thousands(end as f64)));
         }
         self.ask(&[SystemRequest::Delete(&layout.trial_path())])?;
-        self.for_keys(0..end, MAX_OPEN, |key| SystemRequest::Delete(key)).map(drop)
+        if presence == KeyPresence::Likely {
+            return self.for_keys(0..end, MAX_OPEN, |key| SystemRequest::Delete(key)).map(drop);
+        }
+        let values = self.for_keys(0..end, self.at_once(), |key| SystemRequest::Get(key))?;
+        let found = (0..end).zip(values).filter_map(|(key, value)| value.and(Some(key)));
+        self.for_keys(found, MAX_OPEN, |key| SystemRequest::Delete(key)).map(drop)
     }
 
     /// Frees the responses that members have cached for the removed keys below `end`, by reading empty keys in their place.

@@ -23,7 +23,6 @@ mod warnings;
 use quorumbench_protocols::Feature;
 
 use crate::bundled::configs;
-use crate::families::systems::adapter::memory::MemoryModel;
 use crate::families::systems::described::commands::sample_settings;
 use crate::families::systems::described::description::{CONNECTIONS, Description};
 use crate::families::systems::described::encoding::MIN_UNIQUE_VALUE_BYTES;
@@ -78,7 +77,7 @@ pub fn check_needs(points: &[Point]) -> Result<(), String> {
 
 /// Describes a system. `lender` is the built-in one whose wire protocol it has.
 fn info(description: &'static Description, lender: Option<&ProtocolInfo>) -> ProtocolInfo {
-    let mut system = SystemInfo { description: Some(description), memory: &MEMORY, ..SystemInfo::new(description) };
+    let mut system = SystemInfo { description: Some(description), ..SystemInfo::new(description) };
     system.connections_key = description.http().map(|_| CONNECTIONS);
     if let Some(SystemInfo { usual_port, needs_keys, stale_reads, removal, .. }) = lender.and_then(|info| info.system) {
         system = SystemInfo { usual_port, needs_keys, stale_reads, removal, ..system };
@@ -146,8 +145,6 @@ fn conflict(point: &Point) -> Option<Conflict> {
     None
 }
 
-/// A key in Consul takes more memory than the usual guess, and more than in any other bundled system.
-const MEMORY: MemoryModel = MemoryModel { key_bytes: 1536, ..MemoryModel::GUESS };
 const CONNECTIONS_SETTING: OwnSetting = OwnSetting::new(
     CONNECTIONS,
     SettingForm::Axis,

@@ -69,6 +69,13 @@ impl Description {
     /// Refuses endpoints, certificates and a user that would not reach the cluster.
     fn check_access(&self, point: &Point) -> Result<(), SettingError> {
         let has_user = user(&point.settings).is_some();
+        let mut headers = self.http().into_iter().flat_map(|api| &api.headers);
+        if has_user && headers.any(|header| header.to_text().to_ascii_lowercase().starts_with("authorization:")) {
+            return Err(SettingError::new(
+                "user",
+                "adds the header Authorization, which the description has too; leave one out",
+            ));
+        }
         if self.driver.is_none() {
             if has_user && self.has_text_protocol() && self.http().is_none() {
                 return Err(SettingError::new(

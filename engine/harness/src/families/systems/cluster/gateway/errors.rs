@@ -75,6 +75,9 @@ impl Gateway {
         } else if !command.is_refused && !command.is_read && !self.service.control.stopped() {
             self.meter.record_unknown(sequence, request.sent_at);
         }
+        if self.service.point.is_attached() && !command.error.is_empty() && self.is_measured(command.sent_at) {
+            *self.service.last_error.lock() = Some(command.error.clone());
+        }
         if matches!(reply, SystemReply::Retry(_) | SystemReply::LoginExpired) {
             self.retry(&command);
         } else if !command.is_refused && !self.service.may_have_fault() {

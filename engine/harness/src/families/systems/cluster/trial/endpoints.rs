@@ -19,7 +19,7 @@ impl Trial<'_> {
                 format!("the run could not delete its keys, so it has written none: {error}")
             } else {
                 format!(
-                    "no endpoint takes writes: {error}; if they are read-only replicas, add the leader to `{system}.endpoints`"
+                    "no endpoint takes writes: {error}; check that `{system}.endpoints` has the leader, and not only read-only replicas"
                 )
             })
         })?;
