@@ -49,6 +49,7 @@ crate::names! {
 // Names of the settings that several protocols share. A protocol's own keys have no dot.
 const COMMIT_NOTICE: &str = "cluster.commit_notice";
 const ON_DISCONNECT: &str = "cluster.on_disconnect";
+const TRAILING_SLOTS: &str = "cluster.trailing_slots";
 const FOLLOWER_READS: &str = "reads.followers";
 
 impl Settings {
@@ -81,6 +82,17 @@ impl Settings {
     /// [`Feature::OnDisconnect`](crate::Feature::OnDisconnect); `None` leaves it to the protocol.
     pub fn elects_on_disconnect(&self) -> Option<bool> {
         self.switch(ON_DISCONNECT).ok()
+    }
+
+    /// Sets the slots that the log keeps behind a snapshot. Without this it keeps a [window](crate::Config::window) of them.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_trailing_slots(self, slots: u64) -> Self {
+        self.with(TRAILING_SLOTS, Setting::Count(slots))
+    }
+
+    pub(crate) fn trailing_slots(&self) -> Option<u64> {
+        self.count(TRAILING_SLOTS).ok()
     }
 
     /// Sets whether followers of ZAB serve linearizable reads. Without this they do, whatever their [`Config`](crate::Config) says.

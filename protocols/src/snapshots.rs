@@ -4,6 +4,7 @@ use crate::io::{Config, Deliver, DeliveryKind, Outbox, Snapshot};
 use crate::journal::Journal;
 use crate::log::SlotLog;
 use crate::mutant::Mutant;
+use crate::settings::Settings;
 use crate::transfer::{Part, Transfer};
 use crate::window::MAX_WINDOWS_SENT;
 use crate::wire::{Head, Lsn, NodeId, Payload, Slot};
@@ -24,6 +25,7 @@ pub(crate) struct Snapshots {
     /// The slot of a snapshot that the driver is taking. The log after it is recorded again with the snapshot.
     pub(crate) taking: Option<Slot>,
     /// Slots of a snapshot that the log keeps, because a slow node may ask for them.
+    trailing_slots: u64,
     window: usize,
     /// Bytes of a snapshot sent in one frame.
     chunk: usize,
@@ -55,7 +57,12 @@ impl Snapshots {
     /// Creates the state of a node without a snapshot, whose protocol puts `prefix` bytes before the state machine's.
     pub(crate) fn new(config: &Config, prefix: usize) -> Self {
         assert!(config.window > 0, "the window must be at least 1");
-        Self { window: config.window, chunk: config.chunk.max(prefix).max(1), prefix, ..Self::default() }
+        let chunk = config.chunk.max(prefix).max(1);
+        Self { trailing_slots: config.window as u64, window: config.window, chunk, prefix, ..Self::default() }
+    }
+
+    pub(crate) fn configure(&mut self, settings: &Settings) {
+        self.trailing_slots = settings.trailing_slots().unwrap_or(self.trailing_slots);
     }
 
     pub(crate) fn last(&self) -> Option<&Snapshot> {
@@ -183,7 +190,7 @@ impl Snapshots {
             *release = Some(cut.from);
             self.covered = self.last.as_ref().map_or(Slot::ZERO, |last| last.slot);
         }
-        let covered = Slot(self.covered.saturating_since(Slot(self.window as u64)));
+        let covered = Slot(self.covered.saturating_since(Slot(self.trailing_slots)));
         let covered = if self.receivers.is_empty() { covered } else { covered.min(self.wanted(delivered)) };
         self.agreed.min(delivered).min(journal.slot()).max(covered)
     }
@@ -193,13 +200,14 @@ impl Snapshots {
     #[cold]
     fn wanted(&mut self, delivered: Slot) -> Slot {
         let window = self.window as u64;
+        let caught_up_lag = self.trailing_slots.max(1);
         self.receivers.retain_mut(|receiver| {
             let lag = delivered.saturating_since(receiver.has);
             if std::mem::take(&mut receiver.is_installing) {
                 receiver.max_lag = 2 * lag + MAX_WINDOWS_SENT as u64 * window;
                 return true;
             }
-            (window..=receiver.max_lag).contains(&lag)
+            (caught_up_lag..=receiver.max_lag).contains(&lag)
         });
         self.receivers.iter().map(|receiver| receiver.has).min().unwrap_or(delivered)
     }

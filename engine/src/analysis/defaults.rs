@@ -126,9 +126,21 @@ fn keys_with_effect(lines: [&Json; 2]) -> impl Iterator<Item = &'static Key> {
     let mut limits = lines.into_iter().flat_map(|line| [&line["limit"], &line["saturated"]]);
     let fills_connection =
         limits.any(|limit| Resource::deserialize(&limit["resource"]).ok() == Some(Resource::Connection));
-    let all = [(&keys::FOLLOWERS, true), (&keys::ON_DISCONNECT, has_faults), (&keys::SEND_BUFFER, fills_connection)];
+    let all = [
+        (&keys::FOLLOWERS, true),
+        (&keys::ON_DISCONNECT, has_faults),
+        (&keys::SEND_BUFFER, fills_connection),
+        (&keys::TRAILING_SLOTS, has_faults && may_take_snapshot(lines[0])),
+    ];
     let send_order = Spec::keys().iter().find(|key| key.coordinate == SEND_ORDER && has_large_messages(lines[0]));
     all.into_iter().filter_map(|(key, has_effect)| has_effect.then_some(key)).chain(send_order.copied())
+}
+
+/// Returns whether the commands of a line may have reached a threshold for snapshots.
+fn may_take_snapshot(line: &Json) -> bool {
+    let commands = line["commands"].as_f64().unwrap_or(0.0);
+    let size = |name: &str| line["axes"][name].as_str().and_then(amount).unwrap_or(0.0);
+    Some(commands) >= line["axes"]["snapshot_slots"].as_f64() || commands * size("payload") >= size("snapshot_bytes")
 }
 
 /// Returns whether the messages of gossip take more than one turn of a NIC.
@@ -148,6 +160,7 @@ pub(super) fn implied_choice(line: &Json, name: &str) -> Option<&'static str> {
         ON_DISCONNECT if protocol.has_leader() => Some("wait"),
         FORMED_BY if protocol.is_leaderless() => Some("client"),
         RELAYS => Some("off"),
+        TRAILING_SLOTS if protocol.has_leader() => Some("batch.window"),
         SEND_BUFFER if line["axes"]["transport"] == "sim" => Some("off"),
         SEND_ORDER if protocol.is_gossip() && line["axes"]["card"].as_str()? != "off" => Some("sequential"),
         TLS if line["axes"]["transport"] == "quic" => Some("true"),
@@ -171,6 +184,7 @@ pub(super) const FORMED_BY: &str = "formed_by";
 pub(super) const ON_DISCONNECT: &str = "on_disconnect";
 pub(super) const RELAYS: &str = "relays";
 const SEND_BUFFER: &str = "send_buffer";
+const TRAILING_SLOTS: &str = "trailing_slots";
 const SEND_ORDER: &str = "send_order";
 /// The largest payload of gossip that fits into ten packets with its headers.
 const MAX_BURST_PAYLOAD: f64 = 14_400.0;

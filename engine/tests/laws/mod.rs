@@ -11,6 +11,7 @@ mod known;
 mod recovery;
 mod relays;
 mod run;
+mod saturation;
 mod snapshots;
 mod throughput;
 

@@ -51,22 +51,7 @@ impl Trial<'_> {
             // A snapshot during the catch-up replaces the rest of the log. All repetitions take theirs at nearly the same times.
             run = self.run_at(&SPREAD_FAULTS_S, self.observed_s(&run), 2)?;
         }
-        self.require_equal_times(&run).or_else(|stop| self.require_equal_times_by_placement(&run, stop)).map(|()| None)
-    }
-
-    /// Compares the repetitions whose busiest replica ends with as many groups, because a random timeout also picks a random successor.
-    /// Returns `stop` if the protocols have no such repetitions in common.
-    fn require_equal_times_by_placement(&self, run: &Run, stop: Stop) -> Result<(), Stop> {
-        let groups = 1..=run.point().cluster.groups;
-        let placements = groups.map(|led| run.only(|line| most_groups_led(line, "end") as u16 == led));
-        let has_all_protocols = |run: &Run| {
-            PROTOCOLS.iter().all(|&protocol| run.lines().iter().any(|line| line["axes"]["protocol"] == protocol))
-        };
-        let common: Vec<Run> = placements.filter(has_all_protocols).collect();
-        if common.is_empty() {
-            return Err(stop);
-        }
-        common.iter().try_for_each(|run| self.require_equal_times(run))
+        self.require_equal_times(&run).map(|()| None)
     }
 
     fn run(&self, after_s: f64, repetitions: u32) -> Result<Run, Stop> {

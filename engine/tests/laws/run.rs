@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quorumbench::spec::{Point, Spec};
 use quorumbench_harness::diagnosis::doubts::{WarningSeverity, warning_kinds};
-use serde_json::{Value as Json, json};
+use serde_json::Value as Json;
 
 use super::broken::{Broken, require, run_safely};
 
@@ -55,12 +55,6 @@ impl Run {
 
     pub(super) fn lines(&self) -> &[Json] {
         self.document["points"].as_array().expect("points")
-    }
-
-    /// Returns the run with only some of its points.
-    pub(super) fn only(&self, keep: impl Fn(&Json) -> bool) -> Self {
-        let points: Vec<&Json> = self.lines().iter().filter(|line| keep(line)).collect();
-        Self { config: self.config.clone(), document: json!({ "points": points }) }
     }
 
     /// Returns the settings of the first point.

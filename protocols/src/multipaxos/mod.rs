@@ -426,6 +426,7 @@ impl Protocol for MultiPaxos {
     }
 
     fn configure(&mut self, settings: &Settings) -> Result<(), SettingError> {
+        self.replica.snapshots.configure(settings);
         self.replica.commit_notice = settings.commit_notice().unwrap_or(self.replica.commit_notice);
         self.replica.timer.elects_on_disconnect = settings.elects_on_disconnect().unwrap_or(false);
         Ok(())

@@ -352,6 +352,7 @@ impl Protocol for Raft {
     }
 
     fn configure(&mut self, settings: &Settings) -> Result<(), SettingError> {
+        self.replica.snapshots.configure(settings);
         self.replica.commit_notice = settings.commit_notice().unwrap_or(self.replica.commit_notice);
         self.replica.timer.elects_on_disconnect = settings.elects_on_disconnect().unwrap_or(false);
         Ok(())

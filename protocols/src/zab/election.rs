@@ -16,6 +16,7 @@ use super::replica::Replica;
 use super::{State, Zab};
 use crate::io::Outbox;
 use crate::mutant::Mutant;
+use crate::prng::Prng;
 use crate::quorum;
 use crate::timer::{FIRST_TIMEOUTS, election_delay};
 use crate::wire::{Nanos, NodeId, PeerSet};
@@ -275,25 +276,17 @@ impl Replica {
         if self.mutant.is(Mutant::Z7) {
             return (vote.epoch, vote.zxid) > (own.epoch, own.zxid);
         }
-        self.turned(vote) > self.turned(own)
+        self.rank(vote) > self.rank(own)
     }
 
-    /// Replaces a vote's id by its rank, which is highest for the first leader. Any order of ids will do if all nodes share it:
-    /// `ZooKeeper`'s ids are the operator's choice. Groups with the same first leader have different successors, or one replica
-    /// would inherit them all.
-    fn turned(&self, vote: Vote) -> Vote {
-        let Some(first) = self.first_leader else { return vote };
-        let most = PeerSet::CAPACITY as u32;
-        if vote.id == first {
-            return Vote { id: NodeId(most - 1), ..vote };
-        }
-        let successors = self.voters.without(first);
-        let place = successors.iter().filter(|&id| id > vote.id).count();
-        let count = successors.len().max(1);
-        // Groups are first led by the replicas in the order of their ids, so the highest ids lead the fewest.
-        let turns = usize::from(self.group) + count - first.0 as usize % count;
-        let place = (place + turns) % count;
-        Vote { id: NodeId(most - 2 - place as u32), ..vote }
+    /// Returns the rank of a vote. Between equal histories, the first leader wins, and otherwise the highest id, as in `ZooKeeper`.
+    ///
+    /// Any order of the ids will do if all nodes share it. Further groups each draw their own, as if their operator had numbered the
+    /// replicas at random. The history is the seed, since only votes that agree in it are tied.
+    fn rank(&self, vote: Vote) -> impl Ord {
+        let Vote { epoch, zxid, id } = vote;
+        let draw = |group: u16| Prng::new(group.into()).fork(epoch).fork(zxid.0).fork(id.0.into()).next_u64();
+        (epoch, zxid, self.first_leader == Some(id), if self.group == 0 { 0 } else { draw(self.group) }, id)
     }
 
     /// A vote for this node itself.

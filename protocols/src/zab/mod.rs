@@ -285,6 +285,7 @@ impl Protocol for Zab {
     }
 
     fn configure(&mut self, settings: &Settings) -> Result<(), SettingError> {
+        self.replica.snapshots.configure(settings);
         self.replica.commit_notice = settings.commit_notice().unwrap_or(self.replica.commit_notice);
         self.replica.elects_on_disconnect = settings.elects_on_disconnect().unwrap_or(true);
         self.replica.follower_reads = settings.follower_reads().unwrap_or(true);

@@ -19,7 +19,7 @@ use super::setup::NodeSetup;
 use crate::cluster::reports::control::Control;
 use crate::cluster::reports::orders::AppliedSlots;
 use crate::cluster::reports::work::Prices;
-use crate::spec::keys::{BLOCKING, MAX_BURST, MAX_QUEUE, MAX_RATE, POLICY};
+use crate::spec::keys::{BLOCKING, MAX_BURST, MAX_QUEUE, MAX_RATE, POLICY, TRAILING_SLOTS};
 use crate::spec::settings::byzantine::ByzantineName;
 use crate::spec::settings::shedding::Policy;
 use crate::spec::{Batch, EntryName, MachineName, Point};
@@ -212,7 +212,9 @@ fn node<P: Protocol>(
     storage: StorageMode,
     mut protocol: P,
 ) -> Node<P, AnyMachine> {
-    let settings = point.settings.clone().with_follower_reads(point.reads.followers);
+    let trailing_slots = share_of_group(point, id, point.get(&TRAILING_SLOTS));
+    let settings =
+        point.settings.clone().with_follower_reads(point.reads.followers).with_trailing_slots(trailing_slots);
     protocol.configure(&settings).expect("the protocol took these settings when the config was read");
     let mut node = Node::with_storage(id, protocol, storage)
         .in_group(group)
@@ -284,15 +286,19 @@ fn shedding(point: &Point) -> Option<Shedding> {
     }
 }
 
-/// Returns when one group's node takes snapshots. The configured sizes are for a replica, and each group has an equal share.
+/// Returns when one group's node takes snapshots.
 fn snapshots(point: &Point, id: NodeId) -> SnapshotPolicy {
     let cluster = &point.cluster;
     if !cluster.protocol.has_log() {
         return SnapshotPolicy::NEVER;
     }
-    let share = |size: u64| size.div_ceil((point.groups_of(id).len() * point.cores()) as u64);
-    let (slots, bytes) = (share(cluster.snapshot_slots), share(cluster.snapshot_bytes));
+    let [slots, bytes] = [cluster.snapshot_slots, cluster.snapshot_bytes].map(|size| share_of_group(point, id, size));
     SnapshotPolicy { slots, bytes, of: point.snapshot_basis() }
+}
+
+/// Divides a size that is configured for a replica equally among its groups.
+fn share_of_group(point: &Point, id: NodeId, size: u64) -> u64 {
+    size.div_ceil((point.groups_of(id).len() * point.cores()) as u64)
 }
 
 fn config(point: &Point, id: NodeId, group: u16) -> Config {

@@ -64,6 +64,19 @@ impl World {
         passes
     }
 
+    /// Returns whether a fault of either end drops a frame that arrives now, in whichever queue it has waited.
+    pub(super) fn is_lost(&self, from: NodeId, to: NodeId) -> bool {
+        let [sender, receiver] = [from, to].map(|id| &self.members[id.0 as usize]);
+        if sender.down {
+            let way = self.point.way(from.0 as usize, to.0 as usize);
+            // Only what was on the wire at its death still arrives.
+            if self.now > sender.died_at + (way.delay + way.jitter).as_nanos() as u64 {
+                return true;
+            }
+        }
+        sender.faults.loses(from, to) || receiver.faults.loses(from, to)
+    }
+
     /// Writes something into a connection's send buffer, behind all that was written before.
     fn write(&mut self, departs: Nanos, from: usize, to: usize, bytes: usize, what: What) {
         let planned = self.planned(to, what);
@@ -90,12 +103,8 @@ impl World {
     /// Sends what waits for a send buffer, as far as that has room.
     pub(super) fn drain(&mut self, from: usize, to: usize) {
         let link = from * self.members.len() + to;
-        let is_cut = self.members[from].faults.loses(NodeId(from as u32), NodeId(to as u32));
         while let Some(BufferedWrite { departs, bytes, item }) = self.buffers[link].next_write(self.now) {
-            let planned = match item {
-                Some(planned) if !is_cut || !matches!(planned.what, What::Frame(_)) => planned,
-                _ => self.planned(to, What::Bytes),
-            };
+            let planned = item.unwrap_or_else(|| self.planned(to, What::Bytes));
             self.carry(departs, from, bytes, planned);
         }
         self.await_room(from, to);

@@ -61,6 +61,8 @@ pub(super) struct Member {
     pub(super) deaths: u32,
     /// True if the replica has lost its power, so that its connections are still open.
     pub(super) is_off: bool,
+    /// The time of its last death.
+    pub(super) died_at: Nanos,
     incarnations: Incarnations,
     /// Counters and traces of earlier incarnations.
     pub(super) past_stats: NodeStats,
@@ -118,6 +120,7 @@ impl Member {
             seed,
             deaths: 0,
             is_off: false,
+            died_at: Nanos::ZERO,
             incarnations: Incarnations::default(),
             past_stats: NodeStats::default(),
             past_traces: Vec::new(),

@@ -205,10 +205,11 @@ impl World {
         if let Some(Carried { from, bytes }) = carried {
             self.acknowledge(from, index, bytes);
         }
+        let is_lost = matches!(&what, What::Frame(frame) if self.is_lost(frame.head.from, NodeId(index as u32)));
         let member = &mut self.members[index];
         let is_void = member.down || Some(member.deaths) != deaths;
         match what {
-            What::Frame(frame) if is_void || member.faults.loses(frame.head.from, NodeId(index as u32)) => {
+            What::Frame(frame) if is_void || is_lost => {
                 self.members[frame.head.from.0 as usize].reading.counters.dropped_frames += 1;
             }
             What::Room { to } => self.drain(index, to),
@@ -382,6 +383,7 @@ impl World {
         }
         let member = &mut self.members[index];
         (member.down, member.deaths) = (true, member.deaths + 1);
+        member.died_at = self.now;
         // Other faults end with the replica's incarnation.
         member.faults = ActiveFaults::default();
         member.writes_until = Nanos::ZERO;

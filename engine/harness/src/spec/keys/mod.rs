@@ -197,6 +197,8 @@ table! {
         SNAPSHOT_BYTES = axis("snapshot_bytes", size(1, 1 << 40), "256MiB") => cluster.snapshot_bytes;
         /// the slots and bytes that count towards the next snapshot
         SNAPSHOT_BASIS = axis("snapshot_basis", Kind::Choice(SnapshotBasis::CHOICES), "auto") => cluster.snapshot_basis;
+        /// slots that the log keeps behind a snapshot; a follower that lags by more may need the snapshot
+        TRAILING_SLOTS = axis("trailing_slots", count(0, 1 << 40), "5_000").only(WITH_OWN_LEADER).of_family();
         /// replicas that propose; clients are spread over them; auto for all voters that can have a client, which is the default with a protocol of your own
         PROPOSERS = axis("proposers", count(1, 63), "1").given().or_auto().only(WITH_PROPOSERS) => cluster.proposers;
         /// the mean pause of a proposer that was preempted; with 0us proposers may compete for ever

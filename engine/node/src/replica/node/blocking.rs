@@ -26,8 +26,17 @@ pub struct BlockingSyncs {
 
 #[derive(Clone, Copy, Debug)]
 struct PendingSync {
-    last: Lsn,
+    /// The node's last record in it; `None` if only other groups have any.
+    last: Option<Lsn>,
+    /// True until the records of the other groups on this core are durable too.
+    awaits_others: bool,
     clock_stops_at: Nanos,
+}
+
+impl PendingSync {
+    fn is_over(self, durable: Option<Lsn>) -> bool {
+        durable >= self.last && !self.awaits_others
+    }
 }
 
 impl BlockingSyncs {
@@ -38,7 +47,18 @@ impl BlockingSyncs {
 
     /// Begins to wait for the records up to `last`.
     pub(super) fn block(&mut self, now: Nanos, last: Lsn) {
-        self.sync = Some(PendingSync { last, clock_stops_at: now + self.tick_ns });
+        self.sync = Some(PendingSync { last: Some(last), awaits_others: false, clock_stops_at: now + self.tick_ns });
+    }
+
+    /// Begins to wait for a sync of all consensus groups on this core, which share one loop.
+    pub fn await_others(&mut self, now: Nanos) {
+        let without_records = PendingSync { last: None, awaits_others: true, clock_stops_at: now + self.tick_ns };
+        self.sync.get_or_insert(without_records).awaits_others = true;
+    }
+
+    /// Notes the end of that sync.
+    pub fn on_others_durable(&mut self) {
+        self.sync.iter_mut().for_each(|sync| sync.awaits_others = false);
     }
 
     /// Takes the output of a turn during a sync.
@@ -51,7 +71,7 @@ impl BlockingSyncs {
     /// Ends the wait if its records are `durable`, and returns the held output to `out`. Returns whether the replica may go on.
     pub(super) fn try_resume(&mut self, now: Nanos, durable: Option<Lsn>, out: &mut Outbox) -> bool {
         let Some(sync) = self.sync else { return true };
-        if durable < Some(sync.last) {
+        if !sync.is_over(durable) {
             return false;
         }
         self.lost_ns = self.clock_lag_ns(now);
@@ -74,6 +94,6 @@ impl BlockingSyncs {
 
     /// Returns the time of the next turn; `None` unless the replica waits.
     pub(super) fn deadline(&self, durable: Option<Lsn>) -> Option<Nanos> {
-        self.sync.map(|sync| if durable < Some(sync.last) { Nanos::NEVER } else { Nanos::ZERO })
+        self.sync.map(|sync| if sync.is_over(durable) { Nanos::ZERO } else { Nanos::NEVER })
     }
 }

@@ -38,6 +38,8 @@ pub struct Groups<P, M> {
     /// Time of each group's next turn; [`DUE`] if it has work.
     deadlines: Vec<Nanos>,
     journal: Journal,
+    /// The last record of the sync for which all groups wait, if syncs block.
+    blocked_until: Option<Lsn>,
     /// The group of each node.
     numbers: Vec<u16>,
     heartbeats: Option<Heartbeats>,
@@ -111,6 +113,7 @@ impl<P: Protocol, M: Machine> Groups<P, M> {
             nodes,
             deadlines,
             journal,
+            blocked_until: None,
             malformed: 0,
             sampled: Vec::new(),
         }
@@ -153,6 +156,16 @@ impl<P: Protocol, M: Machine> Groups<P, M> {
         }
     }
 
+    /// Makes all groups wait for the records of this turn. Otherwise each would wait out the others' sync before its own.
+    fn block_for_sync(&mut self, now: Nanos) {
+        let (None, Some(last)) = (self.blocked_until, self.journal.records().last()) else { return };
+        self.blocked_until = Some(last.lsn);
+        for (node, deadline) in self.nodes.iter_mut().zip(&mut self.deadlines) {
+            node.blocking.iter_mut().for_each(|blocking| blocking.await_others(now));
+            *deadline = node.deadline();
+        }
+    }
+
     fn sum<T>(&self, of: impl Fn(&Node<P, M>) -> T, zero: T, plus: impl Fn(T, T) -> T) -> T {
         self.nodes.iter().map(of).fold(zero, plus)
     }
@@ -183,6 +196,9 @@ impl<P: Protocol + Send, M: Machine> Replica for Groups<P, M> {
             let laggard = node.take_release().and_then(|before| self.journal.release(group, before));
             behind = behind.or(laggard);
         }
+        if self.nodes[0].blocking.is_some() {
+            self.block_for_sync(now);
+        }
         if let Some(heartbeats) = &mut self.heartbeats {
             // A group that waits for a sync takes no turn.
             if now >= heartbeats.deadline() {
@@ -212,7 +228,11 @@ impl<P: Protocol + Send, M: Machine> Replica for Groups<P, M> {
     }
 
     fn durable(&mut self, lsn: Lsn) {
-        let Self { nodes, deadlines, journal, .. } = self;
+        let Self { nodes, deadlines, journal, blocked_until, .. } = self;
+        if blocked_until.take_if(|last| *last <= lsn).is_some() {
+            nodes.iter_mut().flat_map(|node| &mut node.blocking).for_each(|blocking| blocking.on_others_durable());
+            deadlines.fill(DUE);
+        }
         journal.durable(lsn, |group, lsn| {
             nodes[group].durable(lsn);
             deadlines[group] = DUE;
