@@ -93,9 +93,9 @@ pub trait Protocol: Sized {
 
     /// The peers with which this node exchanges heartbeats now.
     ///
-    /// Consensus groups that share a connection also share its queue, in which one group's heartbeats wait behind the batches of
-    /// the others. So the driver exchanges the leaderships of all groups with each peer, and calls
-    /// [`on_heartbeat`](Self::on_heartbeat) while the two ends agree and any frames arrive.
+    /// The protocol's own heartbeats may wait behind large values, or behind the batches of other consensus groups. So the driver
+    /// sends heartbeats over a second connection to a follower that is silent, and calls [`on_heartbeat`](Self::on_heartbeat)
+    /// at both ends while they agree on who leads.
     fn leadership(&self) -> Leadership {
         Leadership::None
     }

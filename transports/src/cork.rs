@@ -50,6 +50,14 @@ impl Transport for Cork {
         self.inner.send(transmits)
     }
 
+    fn open_control_connections(&mut self) {
+        self.inner.open_control_connections();
+    }
+
+    fn send_control(&mut self, transmits: &mut Vec<Transmit>) -> io::Result<()> {
+        self.inner.send_control(transmits)
+    }
+
     fn recv(&mut self, deadline: Nanos, inbox: &mut Vec<Frame>) -> io::Result<()> {
         self.release()?;
         self.inner.recv(deadline, inbox)

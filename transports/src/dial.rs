@@ -4,14 +4,14 @@ use std::net::SocketAddr;
 
 use quorumbench_protocols::{Nanos, NodeId};
 
-use crate::Mesh;
+use crate::{Mesh, control};
 
 /// Dials the peers of a node: all at once, and each again a little later after every failure.
 #[derive(Debug)]
 pub struct Dials(Vec<Dial>);
 
 /// A peer that is to be reached.
-#[derive(Debug)]
+#[derive(Clone, Copy, Debug)]
 struct Dial {
     /// The peer that should answer.
     peer: NodeId,
@@ -32,6 +32,12 @@ impl Dials {
     pub fn new(mesh: &Mesh) -> Self {
         let dial = |&(peer, address)| Dial { peer, address, due: Nanos::ZERO, back_off_ns: SHORTEST_BACK_OFF_NS };
         Self(mesh.dial.iter().map(dial).collect())
+    }
+
+    /// Plans to dial a control connection to each peer too.
+    pub(crate) fn add_control_connections(&mut self) {
+        let second = |dial: &Dial| Dial { peer: control::of(dial.peer), due: Nanos::ZERO, ..*dial };
+        self.0.extend(Vec::from_iter(self.0.iter().map(second)));
     }
 
     /// Returns the time of the next attempt.

@@ -55,6 +55,7 @@ pub use statistics::ConnectionStats;
 use storage::{FileWrite, FileWritten};
 
 mod broadcast;
+mod control;
 pub mod cork;
 mod countdown;
 pub mod dial;
@@ -93,6 +94,16 @@ pub trait Transport {
     /// # Errors
     /// A system error, which ends the run.
     fn send(&mut self, transmits: &mut Vec<Transmit>) -> io::Result<()>;
+
+    /// Dials a second connection to each peer that this node dials, for [`send_control`](Self::send_control). Call it once.
+    #[doc(hidden)]
+    fn open_control_connections(&mut self) {}
+
+    /// Sends small frames that overtake those which [`send`](Self::send) has queued. They keep their order among each other.
+    #[doc(hidden)]
+    fn send_control(&mut self, transmits: &mut Vec<Transmit>) -> io::Result<()> {
+        self.send(transmits)
+    }
 
     /// Waits for a frame, a completed file write or `deadline`, then appends all frames that have arrived. With a
     /// deadline in the past it only polls. It may also return early with nothing.
@@ -188,6 +199,14 @@ pub const MOST_LOOKS: u32 = MAX_LOOKS;
 impl<T: Transport + ?Sized> Transport for &mut T {
     fn send(&mut self, transmits: &mut Vec<Transmit>) -> io::Result<()> {
         (**self).send(transmits)
+    }
+
+    fn open_control_connections(&mut self) {
+        (**self).open_control_connections();
+    }
+
+    fn send_control(&mut self, transmits: &mut Vec<Transmit>) -> io::Result<()> {
+        (**self).send_control(transmits)
     }
 
     fn recv(&mut self, deadline: Nanos, inbox: &mut Vec<Frame>) -> io::Result<()> {

@@ -4,7 +4,7 @@ use quorumbench_protocols::{Frame, Head, Nanos, NodeId};
 
 use crate::framing::TooLong;
 use crate::hello::{self, Hello};
-use crate::{ConnectionChange, Counters, Mesh};
+use crate::{ConnectionChange, Counters, Mesh, control};
 
 /// The nodes that have said hello, and the number that the transport gave the connection of each.
 #[derive(Debug)]
@@ -13,7 +13,7 @@ pub struct Peers {
     /// The first head that this node sends on each connection.
     hello: Head,
     dialled: Vec<NodeId>,
-    /// By id.
+    /// By [`control::index`].
     reached: Vec<Option<u32>>,
     /// Changes that the transport's caller has not taken.
     pub(crate) changes: Vec<ConnectionChange>,
@@ -73,38 +73,56 @@ impl Peers {
         &self.hello
     }
 
+    /// Returns the hello for a connection. The end that dials a control connection says so in its id.
+    pub(crate) fn hello_on(&self, origin: Origin) -> Head {
+        match origin {
+            Origin::Dialled(peer) if control::is_control(peer) => {
+                Head { from: control::of(self.hello.from), ..self.hello }
+            }
+            _ => self.hello,
+        }
+    }
+
     /// Identifies a peer by `first`, the first head on a connection. Returns `None` for a stranger: no hello, one of
     /// another run, or one in a name that this connection's end cannot have.
     pub fn identify(&self, first: &Head, origin: Origin) -> Option<Hello> {
         let hello = Hello::read(first, self.run)?;
-        let plausible = match origin {
-            Origin::Dialled(peer) => hello.id == peer,
+        let node = control::node(hello.id);
+        let (id, plausible) = match origin {
+            Origin::Dialled(peer) => (peer, hello.id == control::node(peer)),
             // Two nodes share one connection, so a peer that this node dials does not dial it.
-            Origin::Accepted => hello.id != self.hello.from && !self.dialled.contains(&hello.id),
+            Origin::Accepted => (hello.id, node != self.hello.from && !self.dialled.contains(&node)),
         };
-        (plausible && hello.id.0 < MAX_NODES).then_some(hello)
+        (plausible && node.0 < MAX_NODES).then_some(Hello { id, ..hello })
     }
 
     /// `peer` is reached over `connection` from now on. Returns which older connection that replaces: the peer knows
     /// better than this node that the older one is dead.
     pub fn connect(&mut self, peer: NodeId, connection: usize) -> Option<usize> {
-        let index = peer.0 as usize;
+        let index = control::index(peer);
         if self.reached.len() <= index {
             self.reached.resize(index + 1, None);
         }
         let older = self.reached[index].replace(connection as u32);
         if older.is_some() {
-            ConnectionChange::new(peer, false).add_to(&mut self.changes);
+            self.note(peer, false);
         }
-        ConnectionChange::new(peer, true).add_to(&mut self.changes);
+        self.note(peer, true);
         older.map(|older| older as usize)
     }
 
     /// `connection` is gone; if it was replaced before, that changes nothing.
     pub fn disconnect(&mut self, peer: NodeId, connection: usize) {
         if self.reach(peer) == Some(connection) {
-            self.reached[peer.0 as usize] = None;
-            ConnectionChange::new(peer, false).add_to(&mut self.changes);
+            self.reached[control::index(peer)] = None;
+            self.note(peer, false);
+        }
+    }
+
+    /// Notes a change for the caller. Only TLS, which has a session for each, hears of control connections.
+    fn note(&mut self, peer: NodeId, up: bool) {
+        if self.wakes_on_connect || !control::is_control(peer) {
+            ConnectionChange::new(peer, up).add_to(&mut self.changes);
         }
     }
 
@@ -116,7 +134,7 @@ impl Peers {
     /// The connection that `peer` is reached over.
     #[inline]
     pub fn reach(&self, peer: NodeId) -> Option<usize> {
-        self.reached.get(peer.0 as usize).copied().flatten().map(|connection| connection as usize)
+        self.reached.get(control::index(peer)).copied().flatten().map(|connection| connection as usize)
     }
 }
 
@@ -126,6 +144,7 @@ impl Peers {
 /// # Errors
 /// [`End::Malformed`] if there was such a frame.
 pub fn admit(peer: NodeId, inbox: &mut Vec<Frame>, first: usize, counters: &mut Counters) -> Result<(), End> {
+    let peer = control::node(peer);
     let good = |frame: &Frame| frame.head.from == peer && frame.head.kind != hello::KIND;
     let bad = inbox[first..].iter().position(|frame| !good(frame));
     inbox.truncate(bad.map_or(usize::MAX, |at| first + at));

@@ -5,7 +5,7 @@ use std::time::Duration;
 use quorumbench_harness::cluster::{self, Groups};
 use quorumbench_node::relays::{RelayOptions, Relaying, Routes};
 use quorumbench_node::replica::machine::Null;
-use quorumbench_node::replica::node::{LeaderBatching, Node, SnapshotPolicy, StorageMode, TurnBudget};
+use quorumbench_node::replica::node::{Control, LeaderBatching, Node, SnapshotPolicy, StorageMode, TurnBudget};
 use quorumbench_node::virtual_time::disk::{Disk, Rotten};
 use quorumbench_protocols::{
     CommitNotice, Config, Feature, Lsn, Malformed, Nanos, NodeId, Prng, Protocol, Record, Settings, Slot,
@@ -152,7 +152,7 @@ impl<P: CheckedProtocol> Replica<P> {
         replica.nodes = Some(if variant.groups == 1 {
             Nodes::One(Box::new(nodes.remove(0)))
         } else {
-            Nodes::Several(Box::new(Groups::new(nodes).with_heartbeats(&replica.config).with_mutant(scenario.mutant)))
+            Nodes::Several(Box::new(Groups::new(nodes).among(&replica.config).with_mutant(scenario.mutant)))
         });
         replica
     }
@@ -252,7 +252,7 @@ impl<P: CheckedProtocol> Replica<P> {
         let mut split = cluster::split(records.to_vec(), &groups, P::SNAPSHOT_RECORD)?;
         let nodes = split.recover(&groups, node)?;
         Ok(Nodes::Several(Box::new(
-            Groups::recovered(nodes, &split).with_heartbeats(&self.config).with_mutant(self.config.mutant),
+            Groups::recovered(nodes, &split).among(&self.config).with_mutant(self.config.mutant),
         )))
     }
 
@@ -281,6 +281,8 @@ impl<P: CheckedProtocol> Replica<P> {
         node.machine_mut().kv.mutant = config.mutant;
         node.machine_mut().counter = self.variant.only_counts.then(Null::default);
         node.batching = self.batching.clone().map(Box::new);
+        let takes_acknowledgements = self.variant.groups > 1 && self.guest.is_none();
+        node.control = Some(Box::new(Control::new(Duration::from_nanos(config.heartbeat.0), takes_acknowledgements)));
         if let Some(routes) = self.routes.clone() {
             let Config { id, group, election_timeout, mutant, .. } = *config;
             let options = RelayOptions {
@@ -288,7 +290,6 @@ impl<P: CheckedProtocol> Replica<P> {
                 group,
                 election_timeout_ns: election_timeout.0,
                 bypasses: true,
-                shares_links: self.variant.groups > 1,
                 readers: 0,
                 has_blocking_syncs: false,
                 mutant,

@@ -2,9 +2,10 @@
 
 use std::fmt::Write as _;
 
-use quorumbench_harness::cluster::is_heartbeat;
+use quorumbench_harness::cluster::is_reachability;
 use quorumbench_node::load::request::Request;
 use quorumbench_node::relays::Report;
+use quorumbench_node::replica::node::is_heartbeat;
 use quorumbench_node::virtual_time::fault::SimFault;
 use quorumbench_protocols::{Head, Lsn, Nanos, NodeId};
 
@@ -150,7 +151,8 @@ fn describe<P: CheckedProtocol>(head: &Head) -> String {
         Some(Request::Submit) => format!("Submit {}", head.words[0]),
         Some(Request::Read { mode, .. }) => format!("Read {mode:?} {}", head.words[1]),
         Some(request) => format!("{request:?}"),
-        None if is_heartbeat(head) => "Heartbeats".into(),
+        None if is_heartbeat(head) => "Heartbeat".into(),
+        None if is_reachability(head) => "Reachability".into(),
         None => Report::read(head).map_or_else(|| P::describe(head), |report| format!("RelayReport {}", report.number)),
     }
 }

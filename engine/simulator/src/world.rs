@@ -441,7 +441,8 @@ impl<P: CheckedProtocol> World<P> {
         running.turn(now);
         self.stats.injected[SimFault::Snapshots] += running.stats().snapshots - snapshots;
         let mut outgoing = std::mem::take(&mut self.outgoing);
-        std::mem::swap(running.transmits(), &mut outgoing);
+        running.take_control_frames(&mut outgoing);
+        outgoing.append(running.transmits());
         if let Some(violation) = replica.nodes_mut().iter_mut().find_map(|node| node.protocol_mut().breach()) {
             self.note(id, what);
             return Err(violation);

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::LazyLock;
 
-use quorumbench_harness::results::{Coordinates, Resource, StoredRun, THREADS, setting_of};
+use quorumbench_harness::results::{Coordinates, Resource, StoredRun, THREADS, WINDOW_BYTES, setting_of};
 use quorumbench_harness::sorting::InsertAll;
 use quorumbench_harness::spec::keys::value::AUTO;
 use quorumbench_harness::spec::keys::{self, PRELOAD};
@@ -87,6 +87,7 @@ impl Defaults {
         for name in distinct(lines.into_iter().flat_map(choices).filter(|name| !is_axis(name))) {
             let values = [recorded(0, &name), recorded(1, &name)];
             let key = Spec::keys().iter().find(|key| key.coordinate == name);
+            let name = if name == WINDOW_BYTES { format!("{} in bytes", keys::WINDOW) } else { name };
             changed.push(ChangedDefault { name: key.map_or(name, |key| key.full()), values });
         }
         for key in keys_with_effect(lines) {
@@ -192,8 +193,12 @@ const MAX_BURST_PAYLOAD: f64 = 14_400.0;
 /// Returns the way in which a line's protocol worked before that became a setting.
 fn unrecorded_choice(line: &Json, name: &str) -> Option<&'static Json> {
     static EMPTY_STORE: LazyLock<Json> = LazyLock::new(|| PreloadName::Off.name().into());
+    static UNLIMITED: LazyLock<Json> = LazyLock::new(|| "unlimited".into());
     if name == PRELOAD.coordinate {
         return Some(&EMPTY_STORE);
+    }
+    if name == WINDOW_BYTES {
+        return Some(&UNLIMITED);
     }
     UNRECORDED["chosen"][name].get(line["axes"]["protocol"].as_str()?)
 }

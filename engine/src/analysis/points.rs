@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorumbench_harness::figures::{COMMANDS, Figure, RESULT_KINDS, ResultKind};
 use quorumbench_harness::results::searched::{Probe, SearchedCurve};
-use quorumbench_harness::results::{Coordinates, PointRecord, PointWarning, StoredRun, WORLD};
+use quorumbench_harness::results::{Coordinates, PointRecord, PointWarning, StoredRun, WINDOW_BYTES, WORLD};
 use quorumbench_harness::sorting::{InsertAll, SharedSort};
 use quorumbench_harness::spec::keys::value::AUTO;
 use quorumbench_harness::spec::{
@@ -149,7 +149,8 @@ impl Group {
             self.results().flat_map(|result| result.chosen.keys()).map(String::as_str).collect();
         let differs = |name: &&str| {
             let values: BTreeSet<String> = self.points.iter().filter_map(|point| point.chosen(name)).collect();
-            self.axis(name).is_none() && values.len() > 1
+            // A window in bytes follows from the links, so that it limits no point.
+            self.axis(name).is_none() && values.len() > 1 && *name != WINDOW_BYTES
         };
         names.into_iter().filter(differs).collect()
     }

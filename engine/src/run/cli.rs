@@ -153,7 +153,7 @@ Examples:
   quorumbench run --resume results/20261120T101500Z-peak
   quorumbench run peak --hosts n1,n2,n3,n4
   quorumbench run system-failover --system kv.toml --check
-  quorumbench run system-drill --system postgres --set postgres.endpoints=db1:5432,db2:5432 --until-stopped --check
+  quorumbench run system-drill --system kv.toml --set kv.endpoints=n1:7000
   quorumbench run --system kv.toml --base-system ../base/kv.toml
 
 Ctrl-C stops a run and keeps what was finished. A point that cannot be measured is named at the end, with exit code 1; the

@@ -161,13 +161,13 @@ fn a_curve_that_ties_under_load_and_loses_at_a_light_one_comes_with_the_winner_t
 #[ignore = "long"]
 fn a_tie_break_quotes_the_value_of_its_winner() {
     let config = "name = 'x'
-        cluster = { transport = 'sim', replicas = 5, groups = 5, protocol = ['raft', 'multipaxos', 'zab'] }
-        network = { nic = '100Mbit', delay = '1ms' }
-        load = { rate = 650, payload = '8KiB', clients = 3 }
-        run = { warmup = '300ms', duration = '7s', repetitions = 3 }
+        cluster.transport = 'sim'
+        batch.linger = ['6ms', '0ms', '3ms']
+        load.rate = 100
+        run = { warmup = '300ms', duration = '100s', repetitions = 3 }
         faults = [{ at = '1s', kind = ['pause', 'isolate'], target = 'leader', for = '1s' }]";
     let tie_break = findings(config, &[])["best"][0]["tie_break"].take();
-    assert_eq!((&tie_break["best"], &tie_break["values"][0]["name"]), (&json!([{"protocol": "raft"}]), &json!("raft")));
+    assert_eq!((&tie_break["best"], &tie_break["values"][0]["name"]), (&json!([{"linger": "0s"}]), &json!("0s")));
 }
 
 #[test]

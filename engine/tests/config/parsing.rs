@@ -227,6 +227,7 @@ fn coordinates_are_full_and_in_their_shortest_form() {
         "placement": "threads", "observers": 0, "entry": "leader", "liar": "none", "client_timeout": "0s", "policy": "none",
         "election_timeout": "300ms", "heartbeat": "50ms", "on_disconnect": "wait", "formed_by": "client", "relays": "off",
         "snapshot_slots": 1_048_576, "snapshot_bytes": "256MiB", "snapshot_basis": "auto", "durability": "none",
+        "trailing_slots": 5000,
         "commands": 64, "bytes": "64KiB", "linger": "1500us",
         "arrival": "poisson", "rate": 50000, "clients": 16, "payload": "64B", "resend": "1s", "in_flight_limit": 65536,
         "tls": false, "zero_copy_threshold": "off", "gather_threshold": "1KiB", "cores": 1, "emulation": "none",

@@ -20,16 +20,16 @@ fn suggested(line: &Json) -> Option<String> {
 }
 
 #[test]
-fn elections_behind_a_large_value_are_the_bottleneck() {
-    for protocol in ["protocol=raft", "protocol=multipaxos", "protocol=zab"] {
-        let line = run(LARGE, &[protocol]);
-        let limit = &line["limit"];
-        assert!(limit["resource"] == "elections" && limit["name"] == "cluster.election_timeout", "{limit}");
-        assert_eq!(suggested(&line).as_deref(), Some("1120ms"), "twice the four copies and a heartbeat");
-    }
+#[cfg(feature = "raft-rs")]
+fn the_elections_of_a_library_behind_a_large_value_are_the_bottleneck() {
+    let line = run(LARGE, &["protocol=raft-rs"]);
+    let limit = &line["limit"];
+    assert!(limit["resource"] == "elections" && limit["name"] == "cluster.election_timeout", "{limit}");
+    assert_eq!(suggested(&line).as_deref(), Some("1120ms"), "twice the four copies and a heartbeat");
 }
 
 #[test]
+#[cfg(feature = "raft-rs")]
 #[ignore = "long unless optimised"]
 fn the_suggested_timeout_ends_the_elections() {
     for config in [
@@ -37,10 +37,9 @@ fn the_suggested_timeout_ends_the_elections() {
         format!("{BATCHES}\nload.arrival = 'closed'\nload.outstanding = 64"),
         "links = [{ from = 'replicas', to = 'replicas', bandwidth = '100KB' }]\nload = { rate = 1, payload = '50KB' }"
             .into(),
-        "cluster.replicas = 9\ncluster.relays = 'chain'\nnetwork.nic = '10Mbit'\nload = { rate = 1, payload = '70KB' }"
-            .into(),
         "cost.command = '400ms'\nload.rate = 1".into(),
     ] {
+        let config = format!("cluster.protocol = 'raft-rs'\n{config}");
         let timeout = suggested(&run(&config, &[])).unwrap_or_else(|| panic!("no warning: {config}"));
         let mended = run(&config, &[&format!("election_timeout={timeout}")]);
         let events = mended["events"].as_array().expect("events");
@@ -56,8 +55,8 @@ fn slow_syncs_matter_only_to_an_election() {
 }
 
 #[test]
-fn slots_that_fit_into_the_timeout_have_no_warning() {
-    for line in [run(LARGE, &["payload=60kB"]), run(BATCHES, &["rate=20"]), run(LARGE, &["protocol=star"])] {
+fn slots_that_heartbeats_overtake_have_no_warning() {
+    for line in [run(LARGE, &[]), run(BATCHES, &["arrival=closed"]), run(LARGE, &["protocol=star"])] {
         assert_eq!(suggested(&line), None);
     }
 }

@@ -106,11 +106,16 @@ fn the_bundled_config_names_the_timeouts_that_each_disk_bears() {
 #[test]
 #[ignore = "long"]
 fn one_overloaded_repetition_does_not_single_out_a_timeout_if_all_are_too_short() {
-    let set = ["sync=p50 4ms, p99 20ms, max 8s", "election_timeout=250ms,1s,2s", "jitter=50us", "duration=5m"];
-    let ran = SimulatedRun::bundled("disk-timeout", &set);
-    ran.says("in only 1 of 3 repetitions");
+    let set = ["sync=p50 4ms, p99 20ms, max 8s", "election_timeout=250ms,1s,2s", "jitter=50us", "duration=1m"];
+    // About one repetition in thirty ends during a stall.
+    let ran = SimulatedRun::bundled("disk-timeout", &[&set[..], &["repetitions=40"]].concat());
+    ran.says("of 40 repetitions, so this may be a stall");
     ran.never_says("fails with");
-    // The answer and the warning state the same share.
-    ran.says("Overloaded: only 98.8 %");
-    assert!(ran.lines().iter().any(|line| line["warnings"].to_string().contains("overloaded: only 98.8 %")));
+    // The answer and the worst warning state the same share.
+    let numbers = |text: &str| Vec::from_iter(text.split(' ').filter_map(|word| word.parse::<f64>().ok()));
+    let stated = numbers(ran.answer.iter().find(|sentence| sentence.contains("Overloaded: only")).expect("a problem"));
+    let warnings = ran.lines().into_iter().flat_map(|line| line["warnings"].as_array().cloned().unwrap_or_default());
+    let percents = warnings.filter_map(|warning| Some(numbers(warning.as_str()?.strip_prefix("overloaded: ")?)[0]));
+    let worst = percents.fold(100.0, f64::min);
+    assert!((stated[0] - stated[1] * worst / 100.0).abs() <= 1.0, "{stated:?} against {worst} %");
 }

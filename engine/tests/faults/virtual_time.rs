@@ -230,7 +230,7 @@ fn a_follower_that_cannot_keep_up_is_said_to_fall_behind() {
 fn the_log_is_kept_for_a_dead_follower_until_a_snapshot_replaces_it() {
     for protocol in ["raft", "multipaxos", "zab"] {
         let kept = |slots: &str| {
-            let set = [&*format!("protocol={protocol}"), slots];
+            let set = [&*format!("protocol={protocol}"), slots, "trailing_slots=32"];
             let outcome = measure(&set, &[Fault::new(AT, FaultKind::Kill).on(Target::Follower)]);
             let snapshots = outcome.totals.iter().map(|stats| stats.snapshots).max();
             (outcome.faults[0].others_kept_bytes.expect("it is known"), snapshots)

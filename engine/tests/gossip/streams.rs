@@ -193,6 +193,10 @@ fn a_stated_rate_of_updates_beyond_the_nic_is_a_problem() {
         let is_warned = line["warnings"].to_string().contains("nic_too_slow");
         assert_eq!(is_warned, line["axes"]["updates_per_second"] == 10, "{line}");
     }
+    let desk = desk("transport = 'sim', nodes = 20", gossip, "network.nic = '100Mbit'");
+    for (rate, code) in [("updates_per_second=2", 0), ("updates_per_second=10", 4)] {
+        assert_eq!(desk.run(&["run", "x.toml", "--quiet", "--slo", "time<10s", "--set", rate]).code, Some(code));
+    }
 }
 
 #[test]

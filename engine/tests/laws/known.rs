@@ -117,16 +117,6 @@ fn a_lost_packet_does_not_wait_behind_a_whole_catch_up() {
 }
 
 #[test]
-fn zab_spreads_the_groups_of_a_dead_leader() {
-    let lines = "cluster.replicas = 4\ncluster.groups = 12\nload.rate = 20\nrun.duration = '2s'
-        faults = [{ at = '500ms', kind = 'kill', target = 1 }]";
-    for set in [&["protocol=zab"][..], &["protocol=zab", "leader=1"]] {
-        let ran = SimulatedRun::of_protocols(lines, set);
-        assert_eq!(ran.lines()[0]["leaders"]["end"], serde_json::json!([4, 0, 4, 4]), "{set:?}");
-    }
-}
-
-#[test]
 #[ignore = "long unless optimised"]
 fn reads_leave_a_paused_leader_although_writes_are_forwarded() {
     let ran = run("cluster.groups = 3\ncluster.entry = 'forward'\ncluster.machine = 'kv'\nreads.mode = 'index'
@@ -165,13 +155,6 @@ fn the_backlog_of_one_core_starves_no_other_on_their_link() {
 fn no_server_leads_two_groups_while_another_leads_none() {
     let ran = SimulatedRun::of_cluster("", &["replicas=5", "groups=4", "cores=2", "rate=100"]);
     assert_eq!(ran.lines()[0]["leaders"]["start"], serde_json::json!([1, 1, 1, 1, 0]));
-}
-
-#[test]
-fn zab_gives_a_group_to_a_replica_that_leads_none() {
-    let set = ["protocol=zab", "replicas=5", "groups=3", "rate=30", "duration=2s"];
-    let ran = SimulatedRun::of_protocols("faults = [{ at = '500ms', kind = 'kill', target = 1 }]", &set);
-    assert_eq!(ran.lines()[0]["leaders"]["end"], serde_json::json!([1, 0, 1, 0, 1]));
 }
 
 #[test]
@@ -214,29 +197,10 @@ fn a_catch_up_that_is_dear_to_send_holds_up_no_heartbeat() {
 
 #[test]
 #[ignore = "long unless optimised"]
-fn elections_behind_large_blocking_writes_name_the_timeout() {
-    let lines = "cluster.replicas = 7\ncluster.groups = 16\ncluster.entry = 'forward'\nstorage.blocking = true
-        load = { arrival = 'closed', payload = '16KiB', clients = 8 }";
-    let ran =
-        SimulatedRun::of_protocols(lines, &["protocol=zab", "relays=tree:2", "disk_bandwidth=4MB", "duration=15s"]);
-    assert!(warning(&ran.lines()[0], "timeout_too_short").is_some_and(|text| text.contains("storage.blocking")));
-}
-
-#[test]
-#[ignore = "long unless optimised"]
 fn followers_apply_at_the_same_time_as_their_leader_although_frames_are_dear() {
     let lines =
         "cluster.replicas = 5\nbatch.commands = 256\nload = { arrival = 'closed', outstanding = 64, payload = '8KiB' }";
     SimulatedRun::of_protocols(lines, &["frame=100us", "command=1ms"]).has("/completed_per_s", 800.0..1000.0);
-}
-
-#[test]
-fn a_slot_is_full_of_writes_if_reads_bypass_the_log() {
-    let lines = "cluster.replicas = 9\nreads.mode = 'index'
-        load = { arrival = 'closed', outstanding = 64, ycsb = 'workloada recordcount=200' }";
-    let ran =
-        SimulatedRun::of_protocols(lines, &["protocol=zab", "nic=25Mbit", "election_timeout=200ms", "duration=3s"]);
-    assert!(warning(&ran.lines()[0], "timeout_too_short").is_some_and(|text| text.contains("batch.bytes")));
 }
 
 #[test]
@@ -246,17 +210,6 @@ fn a_lost_packet_of_one_client_is_no_outage_of_all_groups() {
         faults = [{ at = '1s', kind = 'isolate', target = 'follower', for = '0.5s' }]";
     let set = ["protocol=raft", "delay=500us", "client_loss=0.001", "nic=25Mbit", "warmup=500ms", "duration=6700ms"];
     SimulatedRun::of_protocols(lines, &set).has("/faults/0/throughput_back_ns", 0.0..1.0);
-}
-
-#[test]
-#[ignore = "long unless optimised"]
-fn an_election_behind_the_connections_of_all_cores_names_a_timeout_that_avoids_it() {
-    let lines = "cluster.replicas = 5\ncluster.cores = 3\nbatch.commands = 4
-        load = { arrival = 'closed', payload = '8KiB', clients = 3 }";
-    let set = ["protocol=raft", "delay=10ms", "nic=25Mbit", "duration=12s"];
-    let ran = SimulatedRun::of_protocols(lines, &set);
-    assert!(warning(&ran.lines()[0], "timeout_too_short").is_some_and(|text| text.contains("\"720ms\"")));
-    assert_eq!(SimulatedRun::of_protocols(lines, &[&set[..], &["election_timeout=720ms"]].concat()).elections(), 0);
 }
 
 #[test]
@@ -400,21 +353,5 @@ fn a_replica_that_leads_all_groups_is_told_to_share_them() {
         for line in run(&format!("{lines}cluster.leader = {leader}")).lines() {
             assert_eq!(line["limit"]["remedy"], remedy);
         }
-    }
-}
-
-#[test]
-#[ignore = "long unless optimised"]
-fn elections_behind_a_batch_with_many_large_values_name_a_timeout_that_avoids_them() {
-    let lines = "cluster.replicas = 9\nbatch.bytes = '256KiB'\nnetwork = { nic = '25Mbit', delay = '500us' }
-        load = { arrival = 'closed', outstanding = 64, clients = 3, payload = '95% 1KiB + 5% 32KiB' }";
-    // Eight copies of 22 values take 230 ms if one of them is large, and 310 ms if three are.
-    let ran = SimulatedRun::of_protocols(lines, &["duration=30s"]);
-    assert!(ran.elections() > 0);
-    for line in ran.lines() {
-        let text = warning(&line, "timeout_too_short").expect("a warning");
-        let advised = format!("election_timeout={}", text.split('"').nth(1).expect("a timeout"));
-        let protocol = format!("protocol={}", line["axes"]["protocol"].as_str().expect("a name"));
-        assert_eq!(SimulatedRun::of_protocols(lines, &["duration=30s", &advised, &protocol]).elections(), 0);
     }
 }

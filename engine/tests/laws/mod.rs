@@ -8,6 +8,7 @@ mod bundled;
 mod case;
 mod gossip;
 mod known;
+mod overload;
 mod recovery;
 mod relays;
 mod run;
@@ -99,7 +100,9 @@ fn try_laws(case: &Case) -> Result<(), Stop> {
 
 fn try_open_loops(case: &Case, peak: Peak) -> Result<(), Stop> {
     recovery::after_fault(case, peak)?;
-    throughput::open_loop(case, peak)
+    throughput::open_loop(case, peak)?;
+    overload::twice_the_load(case, peak)?;
+    overload::after_fault(case, peak)
 }
 
 /// Removes each setting without which the same law is still broken.

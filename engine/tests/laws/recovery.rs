@@ -1,5 +1,6 @@
 //! The laws after a fault: the cluster recovers, and all protocols take about as long.
 
+use quorumbench::spec::Point;
 use serde_json::Value as Json;
 
 use super::case::{Case, FAULT_AT_S, PROTOCOLS};
@@ -128,12 +129,8 @@ impl Trial<'_> {
     /// Requires times within a factor of 1.5, apart from the differences that `docs/protocols/consensus.md` lists.
     fn require_equal_times(&self, run: &Run) -> Result<(), Stop> {
         let point = run.point();
-        let timeout_s = point.cluster.election_timeout.as_secs_f64();
-        // A heartbeat may just have been missed, and ZAB needs up to six round trips to find its leader and synchronize.
-        let steps_s = 2.0 * point.cluster.heartbeat.as_secs_f64() + 6.0 * round_trip_s(&point);
-        // Raft and Multi-Paxos draw their timeouts from one to two, where ZAB waits for one.
-        let has_election = self.case.target == "leader" || point.cluster.groups > 1;
-        let slack_s = if has_election { steps_s + timeout_s } else { steps_s };
+        let has_election = has_election(self.case, &point);
+        let slack_s = election_slack_s(self.case, &point);
         let require = |name: &str, times_s: &[f64], slack_s: f64| {
             let shortest_s = times_s.iter().copied().fold(f64::INFINITY, f64::min);
             let is_equal = times_s.iter().all(|&time_s| time_s <= 1.5 * shortest_s + slack_s);
@@ -191,13 +188,25 @@ impl Trial<'_> {
     }
 }
 
+/// Returns the time by which the protocols may differ after a fault, besides a factor.
+pub(super) fn election_slack_s(case: &Case, point: &Point) -> f64 {
+    // A heartbeat may just have been missed, and ZAB needs up to six round trips to find its leader and synchronize.
+    let steps_s = 2.0 * point.cluster.heartbeat.as_secs_f64() + 6.0 * round_trip_s(point);
+    // Raft and Multi-Paxos draw their timeouts from one to two, where ZAB waits for one.
+    if has_election(case, point) { steps_s + point.cluster.election_timeout.as_secs_f64() } else { steps_s }
+}
+
+fn has_election(case: &Case, point: &Point) -> bool {
+    case.target == "leader" || point.cluster.groups > 1
+}
+
 /// Returns the groups that the busiest replica leads at the `start` or the `end` of the window.
-fn most_groups_led(line: &Json, when: &str) -> f64 {
+pub(super) fn most_groups_led(line: &Json, when: &str) -> f64 {
     let groups_led = line["leaders"][when].as_array().into_iter().flatten().filter_map(Json::as_f64);
     groups_led.fold(1.0, f64::max)
 }
 
-fn has_lost_majority(line: &Json) -> bool {
+pub(super) fn has_lost_majority(line: &Json) -> bool {
     let [up, of] = ["up", "of"].map(|name| line["faults"][0]["voters"][name].as_u64());
     up.zip(of).is_some_and(|(up, of)| 2 * up <= of) || warning(line, "no_majority").is_some()
 }

@@ -111,17 +111,6 @@ fn a_stall_after_a_burst_of_losses_names_the_bursts_and_not_an_idle_nic() {
 }
 
 #[test]
-#[ignore = "long unless optimised"]
-fn elections_behind_large_slots_for_rotating_relays_name_the_timeout() {
-    let lines =
-        "cluster.replicas = 7\ncluster.relays = 'rotating:2'\ncluster.on_disconnect = 'elect'\nbatch.bytes = '256KiB'
-        load = { arrival = 'closed', payload = '4KiB', clients = 3 }\nrun.seed = 38559";
-    let set = ["protocol=zab", "election_timeout=500ms", "delay=2ms", "nic=25Mbit", "kib=50us", "duration=40s"];
-    let ran = SimulatedRun::of_protocols(lines, &set);
-    assert!(warning(&ran.lines()[0], "timeout_too_short").is_some_and(|text| text.contains("batch.bytes")));
-}
-
-#[test]
 fn writes_fill_the_link_to_the_leader_although_stale_reads_may_go_anywhere() {
     let lines = "cluster.machine = 'kv'\ncluster.relays = 'rotating:2'\nreads.mode = 'stale'
         network.bandwidth = '4MB'\nload = { rate = 486, payload = '16KiB' }";

@@ -21,8 +21,8 @@ fn a_fault_stops_the_frames_that_a_leader_has_queued() {
 #[ignore = "long unless optimised"]
 fn a_blocking_sync_covers_all_groups_of_a_core() {
     let lines = "cluster.groups = [1, 3]\ncost.sync = '6ms'\nstorage.blocking = true\nload.rate = 1000";
-    // A commit takes 2.5 syncs, and up to one more if the replicas' syncs are in step. Groups that block alone would take five.
-    SimulatedRun::of_protocols(lines, &[]).has("/response_ns/p50", 14e6..22e6);
+    // A commit takes 2.5 syncs. Groups that block alone would take five.
+    SimulatedRun::of_protocols(lines, &[]).has("/response_ns/p50", 14e6..17e6);
 }
 
 #[test]
@@ -57,4 +57,61 @@ fn a_follower_returns_by_the_log_only_if_enough_of_it_trails_the_snapshot() {
     for few in ["trailing_slots=1000", "trailing_slots=0"] {
         SimulatedRun::of_protocols(lines, &[few]).has("/faults/0/catch_up_ns", 0.1e9..1.5e9);
     }
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn heartbeats_overtake_slots_that_take_longer_than_the_timeout() {
+    for lines in [
+        "network.nic = '16Mbit'\nload = { arrival = 'constant', rate = 0.25, payload = '1MB' }",
+        "network.bandwidth = '8Mbit'\nload = { arrival = 'constant', rate = 0.25, payload = '1MB' }",
+        "cluster.groups = 3\nnetwork.nic = '16Mbit'\nload = { arrival = 'constant', rate = 0.25, payload = '1MB' }",
+        "cluster.replicas = 9\ncluster.election_timeout = '200ms'\nreads.mode = 'index'\nnetwork.nic = '25Mbit'
+        load = { arrival = 'closed', outstanding = 64, ycsb = 'workloada recordcount=200' }",
+        "cluster.replicas = 5\ncluster.cores = 3\nbatch.commands = 4\nnetwork = { nic = '25Mbit', delay = '10ms' }
+        load = { arrival = 'closed', payload = '8KiB', clients = 3 }",
+        "cluster.replicas = 9\nbatch.bytes = '256KiB'\nnetwork = { nic = '25Mbit', delay = '500us' }
+        load = { arrival = 'closed', outstanding = 64, clients = 3, payload = '95% 1KiB + 5% 32KiB' }",
+        "cluster.replicas = 7\ncluster.relays = 'rotating:2'\nbatch.bytes = '256KiB'\ncost.kib = '50us'
+        network = { nic = '25Mbit', delay = '2ms' }\nload = { arrival = 'closed', payload = '4KiB', clients = 3 }",
+    ] {
+        let ran = SimulatedRun::of_protocols(lines, &["duration=30s"]);
+        assert_eq!(ran.elections(), 0, "{lines}");
+        ran.has("/errors", 0.0..1.0);
+    }
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn a_blocking_sync_has_no_backlog_to_write_that_outlasts_the_timeout() {
+    let lines = "cluster.replicas = 7\ncluster.groups = 3\ncluster.entry = 'forward'\nstorage.blocking = true
+        load = { arrival = 'closed', payload = '16KiB', clients = 8 }";
+    assert_eq!(SimulatedRun::of_protocols(lines, &["disk_bandwidth=4MB", "duration=15s"]).elections(), 0);
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn groups_keep_their_max_throughput_under_overload_with_any_window() {
+    let lines = "cluster.replicas = 5\ncluster.groups = 5\nbatch.window = [0, 4, 4096]\nrun.duration = '4s'
+        network = { nic = '50Mbit', delay = '500us' }\nload = { rate = 2800, payload = '8KiB', clients = 5 }";
+    // Each NIC receives every value, and carries 712 of them in a second.
+    SimulatedRun::of_protocols(lines, &["warmup=2s"]).has("/completed_per_s", 660.0..720.0);
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn a_full_nic_slows_no_protocols_failover() {
+    let lines = "cluster.replicas = 5\nload = { arrival = 'closed', payload = '4KiB' }
+        faults = [{ at = '1s', kind = 'kill' }]";
+    run(lines).has("/faults/0/gap_ns", 250e6..750e6);
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn the_window_in_bytes_limits_nothing_over_a_far_link_or_after_a_fault_that_slows_it() {
+    let far = "network = { nic = '100Mbit', delay = '60ms' }\nload = { rate = 1300, payload = '4KiB' }";
+    SimulatedRun::of_protocols(far, &[]).has("/response_ns/p50", 120e6..260e6);
+    let slowed = "load = { rate = 1300, payload = '4KiB' }
+        faults = [{ at = '0s', kind = 'slow-link', target = 'leader', extra = '100ms' }]";
+    run(slowed).has("/response_ns/p50", 200e6..230e6);
 }

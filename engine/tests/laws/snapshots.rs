@@ -28,6 +28,7 @@ fn snapshots_that_make_each_other_due_after_a_fault_name_the_setting() {
     assert!(advised.lines().iter().all(|line| warning(line, "snapshot_storm").is_none()));
 }
 
+/// Only a backlog that nothing limits starts this storm, and clients with a timeout hold back nothing.
 #[test]
 #[ignore = "long unless optimised"]
 fn a_snapshot_storm_counts_what_the_load_writes_until_the_disk_has_caught_up() {
@@ -35,7 +36,10 @@ fn a_snapshot_storm_counts_what_the_load_writes_until_the_disk_has_caught_up() {
         load = { rate = 1_200, payload = '4KiB', keys = 'uniform:1000', preload = 'on' }
         faults = [{ at = '2s', kind = 'pause', for = '1s' }]";
     let storm_with = |setting| {
-        let ran = SimulatedRun::of_protocols(lines, &["protocol=raft", "warmup=0s", "duration=20s", setting]);
+        let ran = SimulatedRun::of_protocols(
+            lines,
+            &["protocol=raft", "warmup=0s", "duration=20s", "window=65536", "load.timeout=60s", setting],
+        );
         warning(&ran.lines()[0], "snapshot_storm").map(str::to_owned)
     };
     // The load writes 2 MB during a snapshot of 0.4 s, and leaves half of the disk to make up for it.
@@ -51,7 +55,10 @@ fn a_storm_after_a_lost_quorum_is_told_from_the_loss_that_all_points_share() {
         cost = { sync = '1ms', disk_bandwidth = '10MB' }
         load = { rate = 1_200, payload = '4KiB', keys = 'uniform:1000', preload = 'on' }
         faults = [{ at = '2s', kind = 'pause', target = [0, 1], for = '1s' }]";
-    let ran = SimulatedRun::of_protocols(lines, &["protocol=raft", "warmup=0s", "duration=20s"]);
+    let ran = SimulatedRun::of_protocols(
+        lines,
+        &["protocol=raft", "warmup=0s", "duration=20s", "window=65536", "load.timeout=60s"],
+    );
     // The storm's longest outage comes long after the pause, whose own second is no throughput of zero.
     ran.has("/effects/0/completed_per_s", 1000.0..1201.0);
     assert_eq!(ran.best()["has_lost_quorum"], true);

@@ -5,7 +5,7 @@ use std::time::Instant;
 use quinn_proto::{
     Connection, ConnectionError, ConnectionHandle, Endpoint, Event, ReadError, SendDatagramError, StreamEvent, VarInt,
 };
-use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Payload};
+use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Payload, Transmit};
 
 use super::observed::Observations;
 use super::outgoing::{SharedFrames, Stage};
@@ -125,6 +125,18 @@ impl PeerConnection {
             self.fresh_bytes += Head::BYTES + body.len();
             self.stirred = true;
         }
+    }
+
+    pub(super) fn push_control(
+        &mut self,
+        sent: &Transmit,
+        options: &Options,
+        rooms: &mut Pool,
+        counters: &mut Counters,
+    ) {
+        self.streams.push_control(sent, options, rooms, counters);
+        self.fresh_bytes += Head::BYTES + sent.body.len();
+        self.stirred = true;
     }
 
     /// Queues the frames if all of them fit, and returns whether they did.

@@ -418,6 +418,20 @@ impl Transport for Quic {
         Ok(())
     }
 
+    /// A stream of a higher priority stands for the control connection.
+    fn send_control(&mut self, transmits: &mut Vec<Transmit>) -> io::Result<()> {
+        let Self { peers, connections, options, scratch, counters, .. } = self;
+        for transmit in transmits.drain(..) {
+            for peer in transmit.to.iter() {
+                match peers.reach(peer).and_then(|at| connections[at].as_mut()) {
+                    Some(connection) => connection.push_control(&transmit, options, &mut scratch.rooms, counters),
+                    None => counters.dropped_frames += 1,
+                }
+            }
+        }
+        Ok(())
+    }
+
     fn recv(&mut self, deadline: Nanos, inbox: &mut Vec<Frame>) -> io::Result<()> {
         let before = inbox.len();
         let lost = self.counters.lost_connections;

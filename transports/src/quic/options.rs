@@ -171,8 +171,8 @@ pub(super) fn transport(options: &Options, packet_threshold: u32) -> TransportCo
     discovery.upper_bound(mtu).minimum_change(if JUMBO.contains(&mtu) { 1 } else { ((mtu - MIN_MTU) / 3).max(1) });
     let mut transport = TransportConfig::default();
     transport
-        // Each end opens its own.
-        .max_concurrent_uni_streams(options.quic.streams.most().into())
+        // Each end opens its own, and one more for control frames.
+        .max_concurrent_uni_streams((options.quic.streams.most() + 1).into())
         .max_concurrent_bidi_streams(0u8.into())
         .datagram_receive_buffer_size(datagrams.then(|| window.into_inner() as usize))
         .datagram_send_buffer_size(options.link_bytes)

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use quinn_proto::{Connection, Dir, ReadError, StreamId};
-use quorumbench_protocols::{Frame, Head, Payload};
+use quorumbench_protocols::{Frame, Head, Payload, Transmit};
 
 use super::options::Streams;
 use super::outgoing::{Outgoing, SharedFrames};
@@ -15,6 +15,8 @@ use crate::{Counters, Options};
 #[derive(Debug)]
 pub(super) struct FrameStreams {
     outward: Vec<Outward>,
+    /// The stream of control frames, which goes before all others.
+    control: Outward,
     /// Incoming streams, in the order in which the other end opened them: quinn numbers them so.
     inward: Vec<Inward>,
     /// Bytes that wait on all streams.
@@ -39,13 +41,13 @@ struct Inward {
     readable: bool,
 }
 
-/// Most streams that a peer may open. Further groups share them.
+/// Most streams of groups that a peer may open. Further groups share them.
 pub(super) const MAX_STREAMS: u16 = 1024;
 
 impl FrameStreams {
     pub(super) fn new(max_body: usize) -> Self {
         let outward = vec![Outward::default()];
-        Self { outward, inward: Vec::new(), queued_bytes: 0, turn: 0, max_body }
+        Self { outward, control: Outward::default(), inward: Vec::new(), queued_bytes: 0, turn: 0, max_body }
     }
 
     /// Opens the first stream with this node's hello, which the other end reads before anything else.
@@ -72,6 +74,23 @@ impl FrameStreams {
         self.outgoing(head.group, options).push(head, body, options.gather_threshold, rooms, counters);
         self.queued_bytes += bytes;
         true
+    }
+
+    /// Queues a control frame, or drops and counts it if too many of them wait.
+    pub(super) fn push_control(
+        &mut self,
+        sent: &Transmit,
+        options: &Options,
+        rooms: &mut Pool,
+        counters: &mut Counters,
+    ) {
+        let bytes = Head::BYTES + sent.body.len();
+        if self.control.outgoing.queued_bytes() + bytes > options.link_bytes {
+            counters.dropped_frames += 1;
+            return;
+        }
+        self.control.outgoing.push(&sent.head, &sent.body, options.gather_threshold, rooms, counters);
+        self.queued_bytes += bytes;
     }
 
     /// Queues the frames if all of them fit, and returns whether they did.
@@ -107,22 +126,11 @@ impl FrameStreams {
         if self.queued_bytes == 0 || self.outward[0].id.is_none() {
             return;
         }
+        self.queued_bytes -= self.control.write(quinn, 1);
         let count = self.outward.len();
         self.turn = (self.turn + 1) % count;
         for at in 0..count {
-            let Outward { id, outgoing } = &mut self.outward[(self.turn + at) % count];
-            if outgoing.is_empty() {
-                continue;
-            }
-            *id = id.or_else(|| quinn.streams().open(Dir::Uni));
-            let Some(id) = *id else { continue };
-            let mut stream = quinn.send_stream(id);
-            while let Some(block) = outgoing.next() {
-                // Otherwise it waits for an acknowledgement; or the stream is over, which is an event.
-                let Ok(written) = stream.write_chunks(std::slice::from_mut(block)) else { break };
-                outgoing.took(written.bytes);
-                self.queued_bytes -= written.bytes;
-            }
+            self.queued_bytes -= self.outward[(self.turn + at) % count].write(quinn, 0);
         }
     }
 
@@ -175,13 +183,37 @@ impl FrameStreams {
 
     /// Frames that no stream has taken whole.
     pub(super) fn frames(&self) -> usize {
-        self.outward.iter().map(|outward| outward.outgoing.frames()).sum()
+        self.outward.iter().chain([&self.control]).map(|outward| outward.outgoing.frames()).sum()
     }
 
     /// Returns the staging buffers to the pool.
     pub(super) fn close(&mut self, rooms: &mut Pool) {
-        self.outward.iter_mut().for_each(|outward| outward.outgoing.close(rooms));
+        self.outward.iter_mut().chain([&mut self.control]).for_each(|outward| outward.outgoing.close(rooms));
         self.queued_bytes = 0;
+    }
+}
+
+impl Outward {
+    /// Writes as many queued bytes as the stream accepts, and returns their number. Streams of a higher priority are sent first.
+    fn write(&mut self, quinn: &mut Connection, priority: i32) -> usize {
+        if self.outgoing.is_empty() {
+            return 0;
+        }
+        let is_new = self.id.is_none();
+        self.id = self.id.or_else(|| quinn.streams().open(Dir::Uni));
+        let Some(id) = self.id else { return 0 };
+        let mut stream = quinn.send_stream(id);
+        if is_new {
+            stream.set_priority(priority).expect("the stream has just been opened");
+        }
+        let mut bytes = 0;
+        while let Some(block) = self.outgoing.next() {
+            // Otherwise it waits for an acknowledgement; or the stream is over, which is an event.
+            let Ok(written) = stream.write_chunks(std::slice::from_mut(block)) else { break };
+            self.outgoing.took(written.bytes);
+            bytes += written.bytes;
+        }
+        bytes
     }
 }
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use quorumbench_protocols::{Frame, Nanos, NodeId, PeerSet, Recipients, Transmit};
 
+use super::Leaving;
 use crate::storage::{FileWrite, FileWritten};
 use crate::{Clock, ConnectionChange, ConnectionStats, Counters, Transport};
 
@@ -45,11 +46,17 @@ pub struct Faulty<T> {
     /// Peers whose frames are lost, ascending.
     unheard: Vec<NodeId>,
     delay_ns: u64,
-    /// Held frames in order, each with the time at which it leaves.
-    held: VecDeque<(Nanos, Transmit)>,
-    /// Scratch space for the frames that leave now.
-    leaving: Vec<Transmit>,
+    /// Held frames in order.
+    held: VecDeque<Held>,
+    leaving: Leaving,
     dropped: u64,
+}
+
+#[derive(Debug)]
+struct Held {
+    leaves: Nanos,
+    transmit: Transmit,
+    is_control: bool,
 }
 
 impl<T: Transport> Faulty<T> {
@@ -63,7 +70,7 @@ impl<T: Transport> Faulty<T> {
             unheard: Vec::new(),
             delay_ns: 0,
             held: VecDeque::new(),
-            leaving: Vec::new(),
+            leaving: Leaving::default(),
             dropped: 0,
         }
     }
@@ -115,35 +122,40 @@ impl<T: Transport> Faulty<T> {
         }
     }
 
-    fn hold(&mut self, now: Nanos, transmits: &mut Vec<Transmit>) {
+    /// Sends frames through the faults.
+    fn pass(&mut self, transmits: &mut Vec<Transmit>, is_control: bool) -> io::Result<()> {
+        let now = self.clock.now();
         for transmit in transmits.drain(..) {
             let reached = self.reached(transmit.to);
             self.dropped += (transmit.to.iter().count() - reached.map_or(0, |to| to.iter().count())) as u64;
             if let Some(to) = reached {
                 // A link keeps its order, also when it gets faster.
-                let leaves = self.held.back().map_or(Nanos::ZERO, |&(last, _)| last).max(now + self.delay_ns);
-                self.held.push_back((leaves, Transmit { to, ..transmit }));
+                let leaves = self.held.back().map_or(Nanos::ZERO, |last| last.leaves).max(now + self.delay_ns);
+                self.held.push_back(Held { leaves, transmit: Transmit { to, ..transmit }, is_control });
             }
         }
+        self.release(now)
     }
 
     fn release(&mut self, now: Nanos) -> io::Result<()> {
-        let due = |(leaves, _): &(Nanos, Transmit)| self.delay_ns == 0 || *leaves <= now;
-        let count = self.held.iter().take_while(|held| due(held)).count();
-        self.leaving.extend(self.held.drain(..count).map(|(_, transmit)| transmit));
+        let count = self.held.iter().take_while(|held| self.delay_ns == 0 || held.leaves <= now).count();
+        self.held.drain(..count).for_each(|held| self.leaving.push(held.transmit, held.is_control));
         self.look();
-        if self.leaving.is_empty() { Ok(()) } else { self.inner.send(&mut self.leaving) }
+        self.leaving.send(&mut self.inner)
     }
 }
 
 impl<T: Transport> Transport for Faulty<T> {
     fn send(&mut self, transmits: &mut Vec<Transmit>) -> io::Result<()> {
-        if !self.active {
-            return self.inner.send(transmits);
-        }
-        let now = self.clock.now();
-        self.hold(now, transmits);
-        self.release(now)
+        if self.active { self.pass(transmits, false) } else { self.inner.send(transmits) }
+    }
+
+    fn open_control_connections(&mut self) {
+        self.inner.open_control_connections();
+    }
+
+    fn send_control(&mut self, transmits: &mut Vec<Transmit>) -> io::Result<()> {
+        if self.active { self.pass(transmits, true) } else { self.inner.send_control(transmits) }
     }
 
     fn recv(&mut self, deadline: Nanos, inbox: &mut Vec<Frame>) -> io::Result<()> {
@@ -151,7 +163,7 @@ impl<T: Transport> Transport for Faulty<T> {
             return self.inner.recv(deadline, inbox);
         }
         let before = inbox.len();
-        let leaves = self.held.front().map_or(Nanos::NEVER, |&(leaves, _)| leaves);
+        let leaves = self.held.front().map_or(Nanos::NEVER, |held| held.leaves);
         self.inner.recv(deadline.min(leaves), inbox)?;
         if !self.unheard.is_empty() {
             let mut heard = inbox.split_off(before);

@@ -57,8 +57,7 @@ pub struct Shape<T> {
     queues: Vec<Queue>,
     /// A lower bound on the time at which the next held frame leaves.
     next: Nanos,
-    /// Scratch space for the frames that leave now.
-    leaving: Vec<Transmit>,
+    leaving: Leaving,
     lateness: Histogram<u64>,
     lost: u64,
     full: u64,
@@ -75,7 +74,7 @@ impl<T: Transport> Shape<T> {
             clock,
             queues: (0..).zip(links).map(|(id, link)| Queue::new(NodeId(id), link, link_bytes)).collect(),
             next: Nanos::NEVER,
-            leaving: Vec::new(),
+            leaving: Leaving::default(),
             lateness: Histogram::new_with_bounds(1, LONGEST_NS, 3).expect("constant bounds are valid"),
             lost: 0,
             full: 0,
@@ -98,11 +97,11 @@ impl<T: Transport> Shape<T> {
     }
 
     fn take(&mut self, now: Nanos, peer: NodeId, transmit: Transmit) {
-        let Some(queue) = self.queues.get_mut(peer.0 as usize) else { return self.leaving.push(transmit) };
+        let Some(queue) = self.queues.get_mut(peer.0 as usize) else { return self.leaving.push(transmit, false) };
         let bytes = Head::BYTES + transmit.body.len();
         match queue.pass(now, bytes) {
             // This is the usual case on a link without delay.
-            Fate::Arrives(at) if at <= now && queue.is_empty() => self.leaving.push(transmit),
+            Fate::Arrives(at) if at <= now && queue.is_empty() => self.leaving.push(transmit, false),
             Fate::Arrives(at) => {
                 self.next = self.next.min(at);
                 queue.hold(at, transmit.head, transmit.body);
@@ -122,7 +121,7 @@ impl<T: Transport> Shape<T> {
             let due = self.queues.iter_mut().map(|queue| queue.release(now, &mut self.leaving, &mut self.lateness));
             self.next = due.min().unwrap_or(Nanos::NEVER);
         }
-        if self.leaving.is_empty() { Ok(()) } else { self.inner.send(&mut self.leaving) }
+        self.leaving.send(&mut self.inner)
     }
 }
 
@@ -136,6 +135,24 @@ impl<T: Transport> Transport for Shape<T> {
                     let body = transmit.body.clone();
                     self.take(now, peer, Transmit { to: Recipients::One(peer), head: transmit.head, body });
                 }),
+            }
+        }
+        self.release(now)
+    }
+
+    fn open_control_connections(&mut self) {
+        self.inner.open_control_connections();
+    }
+
+    fn send_control(&mut self, transmits: &mut Vec<Transmit>) -> io::Result<()> {
+        let now = self.clock.now();
+        for Transmit { to, head, body } in transmits.drain(..) {
+            for peer in to.iter() {
+                match self.queues.get_mut(peer.0 as usize).map(|queue| queue.hold_control(now, head, body.clone())) {
+                    Some(Some(leaves)) => self.next = self.next.min(leaves),
+                    Some(None) => self.lost += 1,
+                    None => self.leaving.push(Transmit { to: Recipients::One(peer), head, body: body.clone() }, true),
+                }
             }
         }
         self.release(now)
@@ -182,6 +199,26 @@ impl<T: Transport> Transport for Shape<T> {
     fn counters(&self) -> Counters {
         let inner = self.inner.counters();
         Counters { dropped_frames: inner.dropped_frames + self.dropped_frames(), ..inner }
+    }
+}
+
+/// Scratch space for the frames that leave now.
+#[derive(Debug, Default)]
+struct Leaving {
+    frames: Vec<Transmit>,
+    control: Vec<Transmit>,
+}
+
+impl Leaving {
+    fn push(&mut self, transmit: Transmit, is_control: bool) {
+        if is_control { &mut self.control } else { &mut self.frames }.push(transmit);
+    }
+
+    fn send(&mut self, transport: &mut impl Transport) -> io::Result<()> {
+        if !self.control.is_empty() {
+            transport.send_control(&mut self.control)?;
+        }
+        if self.frames.is_empty() { Ok(()) } else { transport.send(&mut self.frames) }
     }
 }
 

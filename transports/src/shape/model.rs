@@ -84,6 +84,8 @@ pub struct LinkState {
     last: Nanos,
     /// The arrival time of the last frame that is held back.
     last_held_back: Nanos,
+    /// The arrival time of the last frame that has overtaken the queue.
+    last_ahead: Nanos,
     /// Separate generators, so that losses do not depend on the jitter.
     loss_dice: Prng,
     jitter_dice: Prng,
@@ -110,6 +112,7 @@ impl LinkState {
             reorder_ns: nanos(model.reorder_delay),
             last: Nanos::ZERO,
             last_held_back: Nanos::ZERO,
+            last_ahead: Nanos::ZERO,
             loss_dice: dice.fork(0),
             jitter_dice: dice.fork(1),
             reorder_dice: dice.fork(2),
@@ -133,11 +136,7 @@ impl LinkState {
         if self.loses() {
             return Fate::Lost;
         }
-        let jitter_ns = match self.jitter_ns {
-            0 => 0,
-            mean_ns => self.distribution.draw(mean_ns, &mut self.jitter_dice),
-        };
-        let at = self.last.max(left.later(self.delay_ns).later(jitter_ns));
+        let at = self.arrival(left).max(self.last);
         if self.reorder > 0 && self.reorder_dice.next_u64() < self.reorder {
             self.last_held_back = self.last_held_back.max(at.later(self.reorder_ns));
             return Fate::HeldBack(self.last_held_back);
@@ -146,11 +145,35 @@ impl LinkState {
         Fate::Arrives(at)
     }
 
+    /// Sends a few `bytes` past the queue, as fair queueing does for a sparse connection. Later bytes wait for their time.
+    #[doc(hidden)]
+    pub fn pass_ahead(&mut self, now: Nanos, bytes: usize) -> Fate {
+        // Without a queue there is nothing to pass, and a spike of jitter holds up every connection.
+        let Some(line) = &mut self.line else { return self.pass(now, bytes) };
+        line.pass(now, bytes);
+        let left = now + (bytes as u128 * NANOS_PER_SECOND / u128::from(line.rate)) as u64;
+        if self.loses() {
+            return Fate::Lost;
+        }
+        self.last_ahead = self.arrival(left).max(self.last_ahead);
+        Fate::Arrives(self.last_ahead)
+    }
+
     /// Returns whether all that was sent has arrived by now. Later frames then pass as over a new link, but for runs
     /// of losses.
     pub fn is_at_rest(&self, now: Nanos) -> bool {
         let is_free = self.line.as_ref().is_none_or(|line| line.free_at <= now);
-        is_free && self.last.max(self.last_held_back) <= now
+        is_free && self.last.max(self.last_held_back).max(self.last_ahead) <= now
+    }
+
+    /// Draws the arrival time of bytes that have `left`.
+    #[inline]
+    fn arrival(&mut self, left: Nanos) -> Nanos {
+        let jitter_ns = match self.jitter_ns {
+            0 => 0,
+            mean_ns => self.distribution.draw(mean_ns, &mut self.jitter_dice),
+        };
+        left.later(self.delay_ns).later(jitter_ns)
     }
 
     fn loses(&mut self) -> bool {

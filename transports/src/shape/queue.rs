@@ -5,15 +5,18 @@ use std::collections::VecDeque;
 use hdrhistogram::Histogram;
 use quorumbench_protocols::{Head, Nanos, NodeId, Payload, Recipients, Transmit};
 
-use super::{Fate, LinkState};
+use super::{Fate, Leaving, LinkState};
+
+/// The lane of control frames.
+const CONTROL: usize = 2;
 
 /// A link, and the frames that it holds.
 #[derive(Debug)]
 pub(super) struct Queue {
     peer: NodeId,
     link: LinkState,
-    /// Two queues, each in the order of departure: ordinary frames, and those that others may overtake.
-    lanes: [VecDeque<Held>; 2],
+    /// Three queues, each in the order of departure: ordinary frames, those that others may overtake, and control frames.
+    lanes: [VecDeque<Held>; 3],
     /// Bytes of all held frames, heads included.
     bytes: usize,
     most_bytes: usize,
@@ -59,21 +62,29 @@ impl Queue {
         self.push(1, Held { head, body, leaves });
     }
 
+    /// Holds a control frame, which does not wait for the others. Returns the time at which it leaves, unless it is lost.
+    pub(super) fn hold_control(&mut self, now: Nanos, head: Head, body: Payload) -> Option<Nanos> {
+        let fate = self.link.pass_ahead(now, Head::BYTES + body.len());
+        let (Fate::Arrives(leaves) | Fate::HeldBack(leaves)) = fate else { return None };
+        self.push(CONTROL, Held { head, body, leaves });
+        Some(leaves)
+    }
+
     fn push(&mut self, lane: usize, held: Held) {
         self.bytes += held.bytes();
         self.lanes[lane].push_back(held);
     }
 
     /// Appends the frames that are due, and returns the time of the next.
-    pub(super) fn release(&mut self, now: Nanos, due: &mut Vec<Transmit>, lateness: &mut Histogram<u64>) -> Nanos {
+    pub(super) fn release(&mut self, now: Nanos, due: &mut Leaving, lateness: &mut Histogram<u64>) -> Nanos {
         let to = Recipients::One(self.peer);
-        for lane in &mut self.lanes {
+        for (index, lane) in self.lanes.iter_mut().enumerate() {
             while lane.front().is_some_and(|held| held.leaves <= now)
                 && let Some(held) = lane.pop_front()
             {
                 self.bytes -= held.bytes();
                 lateness.saturating_record(now.0 - held.leaves.0);
-                due.push(Transmit { to, head: held.head, body: held.body });
+                due.push(Transmit { to, head: held.head, body: held.body }, index == CONTROL);
             }
         }
         self.lanes.iter().filter_map(VecDeque::front).map(|held| held.leaves).min().unwrap_or(Nanos::NEVER)

@@ -155,3 +155,19 @@ fn a_peer_without_a_link_model_is_not_delayed() {
     assert_eq!(faulty.counters().dropped_frames, 2);
     assert_eq!((link.next, arrived(&mut others[0])), (Nanos::NEVER, vec![]));
 }
+
+#[test]
+fn a_control_frame_passes_the_queue_of_a_link() {
+    let slow = LinkModel { rate: Some(1 << 20), ..LinkModel::late(MS) };
+    let (clock, mut link, mut others) = joined(&[slow, slow], 1 << 30);
+    // This takes a minute.
+    let value = Payload::from(bytes::Bytes::from(vec![0; 60 << 20]));
+    link.send(&mut vec![Transmit { body: value, ..transmit(Recipients::One(NodeId(1)), 1) }]).expect("sent");
+    link.send_control(&mut to_one(2..3)).expect("sent");
+    let mut frames = Vec::new();
+    while frames.is_empty() {
+        link.recv(clock.now() + 1_000_000, &mut Vec::new()).expect("received");
+        frames = arrived(&mut others[0]);
+    }
+    assert_eq!(frames, [2]);
+}

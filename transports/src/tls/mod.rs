@@ -13,7 +13,7 @@ use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Recipients, Transmit};
 
 use crate::sleep::Sleep;
 use crate::storage::{FileWrite, FileWritten};
-use crate::{ConnectionChange, ConnectionStats, Counters, Mesh, Options, Transport, peers};
+use crate::{ConnectionChange, ConnectionStats, Counters, Mesh, Options, Transport, control, peers};
 
 pub(crate) mod config;
 mod handshake;
@@ -23,7 +23,7 @@ mod session;
 use config::Configs;
 use handshake::Handshake;
 pub(crate) use private::Tcp;
-use session::{CLIENT_HELLO, Chunk, RECORDS, Session};
+use session::{CLIENT_HELLO, Chunk, RECORDS, Session, peer_of};
 
 mod private {
     use super::{Mesh, NodeId, Transport, io};
@@ -48,7 +48,7 @@ pub struct Tls<T> {
     dialled: Vec<NodeId>,
     configs: Configs,
     options: Options,
-    /// By peer.
+    /// By [`control::index`].
     sessions: Vec<Option<Box<Session>>>,
     /// Sessions that have opened or closed, until the caller takes them.
     changes: Vec<ConnectionChange>,
@@ -92,7 +92,7 @@ impl<T: Tcp> Tls<T> {
 
     /// Queues frames for a peer, and drops those that its link has no room for.
     fn push(&mut self, peer: NodeId, run: &[Transmit]) {
-        let session = self.sessions.get_mut(peer.0 as usize).and_then(Option::as_mut);
+        let session = self.sessions.get_mut(control::index(peer)).and_then(Option::as_mut);
         let Some(session) = session.filter(|session| session.is_open()) else {
             self.counters.dropped_frames += run.len() as u64;
             return;
@@ -119,9 +119,9 @@ impl<T: Tcp> Tls<T> {
         self.inner.connections(&mut changes);
         // Frames come first, because they may be the last ones of a connection that has closed.
         let mut incoming = std::mem::take(&mut self.incoming);
-        for frames in incoming.chunk_by(|one, next| one.head.from == next.head.from && next.head.flags == 0) {
-            let Head { from: peer, flags, .. } = frames[0].head;
-            if flags == CLIENT_HELLO && !self.dialled.contains(&peer) {
+        for frames in incoming.chunk_by(|one, next| peer_of(&one.head) == peer_of(&next.head) && next.head.flags == 0) {
+            let peer = peer_of(&frames[0].head);
+            if frames[0].head.flags == CLIENT_HELLO && !self.dialled.contains(&control::node(peer)) {
                 let session = Session::new(self.id, peer, Handshake::accept(&self.configs)?, self.options.max_body);
                 self.replace(peer, Some(session));
                 // The new session belongs to the newest connection.
@@ -146,8 +146,8 @@ impl<T: Tcp> Tls<T> {
             // A response in the old connection's handshake must not begin the new connection.
             self.outgoing.retain(|transmit| transmit.to != Recipients::One(peer));
             self.replace(peer, None);
-            if up && self.dialled.contains(&peer) {
-                let handshake = Handshake::connect(&self.configs, peer)?;
+            if up && self.dialled.contains(&control::node(peer)) {
+                let handshake = Handshake::connect(&self.configs, control::node(peer))?;
                 let mut session = Session::new(self.id, peer, handshake, self.options.max_body);
                 session.begin(&mut self.outgoing)?;
                 self.replace(peer, Some(session));
@@ -158,7 +158,7 @@ impl<T: Tcp> Tls<T> {
 
     fn decrypt(&mut self, peer: NodeId, frames: &[Frame], inbox: &mut Vec<Frame>) -> io::Result<()> {
         let session =
-            self.sessions.get_mut(peer.0 as usize).and_then(Option::as_mut).ok_or(io::ErrorKind::NotConnected)?;
+            self.sessions.get_mut(control::index(peer)).and_then(Option::as_mut).ok_or(io::ErrorKind::NotConnected)?;
         let was_open = session.is_open();
         for Frame { head, body } in frames {
             if head.kind != RECORDS {
@@ -166,7 +166,7 @@ impl<T: Tcp> Tls<T> {
             }
             session.receive(body, &mut self.plaintext, inbox, &mut self.outgoing)?;
         }
-        if session.is_open() && !was_open {
+        if session.is_open() && !was_open && !control::is_control(peer) {
             ConnectionChange::new(peer, true).add_to(&mut self.changes);
         }
         session.take_frames(&mut self.plaintext, inbox)
@@ -185,13 +185,13 @@ impl<T: Tcp> Tls<T> {
 
     /// Replaces the session of a peer, and returns whether the old one was open.
     fn replace(&mut self, peer: NodeId, session: Option<Session>) -> bool {
-        let index = peer.0 as usize;
+        let index = control::index(peer);
         if self.sessions.len() <= index {
             self.sessions.resize_with(index + 1, || None);
         }
         let was_open =
             std::mem::replace(&mut self.sessions[index], session.map(Box::new)).is_some_and(|old| old.is_open());
-        if was_open {
+        if was_open && !control::is_control(peer) {
             ConnectionChange::new(peer, false).add_to(&mut self.changes);
         }
         was_open
@@ -205,11 +205,21 @@ impl<T: Tcp> Transport for Tls<T> {
         }
         transmits.clear();
         for peer in self.dirty.drain(..) {
-            if let Some(session) = &mut self.sessions[peer.0 as usize] {
+            if let Some(session) = &mut self.sessions[control::index(peer)] {
                 session.encrypt(&mut self.ciphertext, &mut self.outgoing)?;
             }
         }
         self.inner.send(&mut self.outgoing)
+    }
+
+    fn open_control_connections(&mut self) {
+        self.inner.open_control_connections();
+    }
+
+    fn send_control(&mut self, transmits: &mut Vec<Transmit>) -> io::Result<()> {
+        let session = |peer| self.sessions.get(control::index(peer)).and_then(Option::as_deref);
+        control::readdress(transmits, |peer| session(peer).is_some_and(Session::is_open));
+        self.send(transmits)
     }
 
     fn recv(&mut self, deadline: Nanos, inbox: &mut Vec<Frame>) -> io::Result<()> {

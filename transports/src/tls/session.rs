@@ -7,6 +7,7 @@ use quorumbench_protocols::{Frame, Head, NodeId, Payload, Recipients, Transmit};
 
 use super::handshake::Handshake;
 use super::records::{MAX_PLAINTEXT_BYTES, MAX_RECORD_BYTES, RecordLayer};
+use crate::control;
 use crate::framing::Framer;
 use crate::gather::Gather;
 use crate::pool::Pool;
@@ -111,7 +112,7 @@ impl Session {
             outgoing.push(transmit(self.own, self.peer, flags, response.into()));
         }
         if let Some(handshake) = self.handshake.take_if(|handshake| handshake.is_finished()) {
-            let (secrets, schedule) = handshake.finish(self.peer)?;
+            let (secrets, schedule) = handshake.finish(control::node(self.peer))?;
             self.records = Some(RecordLayer::new(secrets, schedule)?);
         }
         Ok(())
@@ -126,8 +127,14 @@ impl fmt::Debug for Session {
 }
 
 fn transmit(from: NodeId, to: NodeId, flags: u8, body: Bytes) -> Transmit {
-    let head = Head { body_len: body.len() as u32, kind: RECORDS, flags, from, ..Head::default() };
+    let group = control::is_control(to).into();
+    let head = Head { body_len: body.len() as u32, kind: RECORDS, flags, group, from, ..Head::default() };
     Transmit { to: Recipients::One(to), head, body: body.into() }
+}
+
+/// Returns the peer whose session a record belongs to. Its group tells a control connection from the main one.
+pub(super) fn peer_of(record: &Head) -> NodeId {
+    if record.group == 0 { record.from } else { control::of(record.from) }
 }
 
 /// The chunk that all sessions of a node fill in turn, in one direction.

@@ -20,7 +20,7 @@ use crate::peers::{ACCEPT_PAUSE_NS, End, MAX_SILENT, Origin, Peers, makes_room};
 use crate::pool::STARVED_NS;
 use crate::storage::{FileWrite, FileWritten, Writer};
 use crate::tls::Tcp;
-use crate::{Clock, ConnectionChange, ConnectionStats, Counters, Mesh, Options, Transport, Wait, socket};
+use crate::{Clock, ConnectionChange, ConnectionStats, Counters, Mesh, Options, Transport, Wait, control, socket};
 
 mod alarm;
 mod chunks;
@@ -117,6 +117,15 @@ impl Transport for TokioTcp {
         Ok(())
     }
 
+    fn open_control_connections(&mut self) {
+        self.node.dials.add_control_connections();
+    }
+
+    fn send_control(&mut self, transmits: &mut Vec<Transmit>) -> io::Result<()> {
+        control::readdress(transmits, |peer| self.node.peers.reach(peer).is_some());
+        self.send(transmits)
+    }
+
     fn recv(&mut self, deadline: Nanos, inbox: &mut Vec<Frame>) -> io::Result<()> {
         let Self { node, runtime } = self;
         let before = inbox.len();
@@ -174,7 +183,8 @@ impl Transport for TokioTcp {
     }
 
     fn connection_stats(&self) -> Vec<ConnectionStats> {
-        self.node.connections.iter().flatten().filter_map(Connection::stats).collect()
+        let open = self.node.connections.iter().flatten();
+        open.filter(|connection| !control::is_control(connection.peer())).filter_map(Connection::stats).collect()
     }
 
     fn counters(&self) -> Counters {
@@ -360,7 +370,7 @@ impl Node {
     fn close(&mut self, at: usize, end: End) {
         let Some(connection) = self.connections[at].take() else { return };
         self.counters.malformed += u64::from(end == End::Malformed);
-        self.counters.lost_connections += 1;
+        self.counters.lost_connections += u64::from(!control::is_control(connection.peer()));
         self.peers.disconnect(connection.peer(), at);
         if let Origin::Dialled(peer) = connection.origin() {
             self.dials.failed(peer, self.clock.now());

@@ -90,7 +90,7 @@ impl Newcomer {
     fn greet(&mut self, cx: &mut Context<'_>, peers: &Peers, counters: &mut Counters) -> Poll<io::Result<Progress>> {
         if !self.said && self.origin != Origin::Accepted {
             ready!(self.line.poll_connected(cx))?;
-            self.line.open(peers.hello());
+            self.line.open(&peers.hello_on(self.origin));
             self.said = true;
         }
         self.line.poll_write(cx, counters)?;

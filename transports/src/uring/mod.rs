@@ -28,7 +28,7 @@ use crate::pool::Pool;
 use crate::sleep::{Interest, Sleep, timeout};
 use crate::storage::{FileWrite, FileWritten};
 use crate::tls::Tcp;
-use crate::{Clock, ConnectionChange, ConnectionStats, Counters, Mesh, Options, Transport, Wait};
+use crate::{Clock, ConnectionChange, ConnectionStats, Counters, Mesh, Options, Transport, Wait, control};
 
 mod capabilities;
 mod connection;
@@ -88,7 +88,8 @@ pub fn probe() -> io::Result<Capabilities> {
 /// # Errors
 /// As [`probe`].
 pub fn probe_mesh(replicas: usize, clients: usize) -> io::Result<()> {
-    let connections = (0..replicas).map(|_| replicas - 1 + clients).chain((0..clients).map(|_| replicas));
+    // Two replicas have a control connection too.
+    let connections = (0..replicas).map(|_| 2 * (replicas - 1) + clients).chain((0..clients).map(|_| replicas));
     probe_rings(&connections.collect::<Vec<_>>())
 }
 
@@ -357,6 +358,16 @@ impl Transport for Uring {
         Ok(())
     }
 
+    fn open_control_connections(&mut self) {
+        self.dials.add_control_connections();
+        self.alarm = Nanos::ZERO;
+    }
+
+    fn send_control(&mut self, transmits: &mut Vec<Transmit>) -> io::Result<()> {
+        control::readdress(transmits, |peer| self.peers.reach(peer).is_some());
+        self.send(transmits)
+    }
+
     fn recv(&mut self, deadline: Nanos, inbox: &mut Vec<Frame>) -> io::Result<()> {
         let before = inbox.len();
         let lost = self.counters.lost_connections;
@@ -399,8 +410,10 @@ impl Transport for Uring {
 
     fn connection_stats(&self) -> Vec<ConnectionStats> {
         let stats = |connection: &Connection| match connection.phase {
-            Phase::Established { peer } => ConnectionStats::of_tcp(connection.socket(), peer),
-            Phase::Unidentified { .. } | Phase::Closing => None,
+            Phase::Established { peer } if !control::is_control(peer) => {
+                ConnectionStats::of_tcp(connection.socket(), peer)
+            }
+            _ => None,
         };
         self.connections.iter().flatten().map(Box::as_ref).filter_map(stats).collect()
     }

@@ -15,7 +15,7 @@ use crate::hello::Hello;
 use crate::peers::{ACCEPT_PAUSE_NS, HELLO_PATIENCE_NS, Origin, makes_room};
 use crate::pool::STARVED_NS;
 use crate::sleep::timeout;
-use crate::{socket, storage};
+use crate::{control, socket, storage};
 
 /// The tag of accepts.
 const LISTENER: Tag = Tag { slot: u16::MAX, generation: 0 };
@@ -124,7 +124,7 @@ impl Uring {
 
     fn say_hello(&mut self, slot: u16) {
         let connection = self.connections[usize::from(slot)].as_mut().expect("a slot in use");
-        connection.open(self.peers.hello());
+        connection.open(&self.peers.hello_on(connection.origin));
         self.mark_dirty(slot);
     }
 
@@ -181,7 +181,7 @@ impl Uring {
         connection.close(&mut self.ring)?;
         let _ = rustix::net::shutdown(connection.socket(), rustix::net::Shutdown::Both);
         if let Phase::Established { peer } = phase {
-            self.counters.lost_connections += 1;
+            self.counters.lost_connections += u64::from(!control::is_control(peer));
             self.peers.disconnect(peer, usize::from(slot));
         }
         if let Origin::Dialled(peer) = origin {

@@ -14,6 +14,7 @@ use quorumbench_transports::tokio_tcp::TokioTcp;
 use quorumbench_transports::uring::Uring;
 
 mod accounting;
+mod control;
 mod delivery;
 mod files;
 mod harness;
@@ -133,6 +134,7 @@ macro_rules! over_sockets {
             }
             every_transport! { UnderTest }
             at_once! { UnderTest }
+            tests! { UnderTest: control::a_control_frame_overtakes_a_backlog_in_both_directions, }
             $($group! { UnderTest, $transport })*
             tests! { $transport:
                 #[ignore = "long"]
@@ -265,6 +267,7 @@ macro_rules! with_tls {
             type UnderTest = crate::OverSockets<crate::Tls<$transport>>;
             every_transport! { UnderTest }
             at_once! { UnderTest }
+            tests! { UnderTest: control::a_control_frame_overtakes_a_backlog_in_both_directions, }
             $($group! { UnderTest })*
             tests! { crate::Tls<$transport>:
                 reconnect::a_listener_that_comes_back_is_dialled_again,

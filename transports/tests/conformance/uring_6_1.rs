@@ -30,6 +30,14 @@ impl Transport for Uring61 {
         self.0.send(transmits)
     }
 
+    fn open_control_connections(&mut self) {
+        self.0.open_control_connections();
+    }
+
+    fn send_control(&mut self, transmits: &mut Vec<Transmit>) -> io::Result<()> {
+        self.0.send_control(transmits)
+    }
+
     fn recv(&mut self, deadline: Nanos, inbox: &mut Vec<Frame>) -> io::Result<()> {
         self.0.recv(deadline, inbox)
     }

@@ -59,8 +59,6 @@ pub struct Measured {
     pub counts: Vec<quorumbench_node::replica::node::Counts>,
     /// The elections that replicas won in the window, in all groups, since their last restart.
     pub(crate) elections: u64,
-    /// The longest wait of a sampled turn for its sync.
-    pub(crate) longest_sync_ns: u64,
     pub(crate) peer_traffic: PeerTraffic,
     /// `None` unless the point's protocol is a system.
     pub(crate) system: Option<SystemReport>,
@@ -109,7 +107,6 @@ impl Measured {
             notes: report.nodes.iter_mut().map(|node| std::mem::take(&mut node.notes)).collect(),
             counts: report.nodes.iter().map(|node| node.counts.clone()).collect(),
             elections: report.elections(),
-            longest_sync_ns: report.longest_sync_ns(),
             peer_traffic: report
                 .nodes
                 .iter()

@@ -57,7 +57,7 @@ pub use faults::{FaultReport, Side, SplitReport};
 pub use measured::Measured;
 pub(crate) use nodes::build::Builder;
 pub use nodes::footprint::Footprint;
-pub use nodes::groups::{Groups, is_heartbeat, split};
+pub use nodes::groups::{Groups, is_reachability, split};
 pub use nodes::layout::CpuLayout;
 pub use nodes::replica::Replica;
 use nodes::setup::{NodeSetup, RecordOptions};

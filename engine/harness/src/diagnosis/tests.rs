@@ -3,7 +3,7 @@
 use std::sync::atomic::AtomicBool;
 
 use super::doubts::{Repetition, WarningKind};
-use crate::cluster::{Extras, measure_placed};
+use crate::cluster::{Extras, Measured, measure_placed};
 use crate::results::PointRecord;
 use crate::spec::Spec;
 
@@ -14,6 +14,11 @@ pub(crate) fn is_raised(kind: &WarningKind, config: &str, set: &[&str]) -> bool 
 
 /// Returns the result of the first point of a config, after half a second of virtual time unless `set` has another duration.
 pub(crate) fn simulate(config: &str, set: &[&str]) -> PointRecord {
+    simulate_edited(config, set, |_| ())
+}
+
+/// Returns the same after an `edit` of the measurements, for what no built-in protocol does.
+pub(crate) fn simulate_edited(config: &str, set: &[&str], edit: fn(&mut Measured)) -> PointRecord {
     let mut overrides: Vec<String> = set.iter().map(|&set| set.into()).collect();
     overrides.extend(["transport=sim", "warmup=100ms"].map(String::from));
     if !set.iter().any(|set| set.starts_with("duration=")) {
@@ -23,7 +28,8 @@ pub(crate) fn simulate(config: &str, set: &[&str]) -> PointRecord {
     let (point, run) = (&spec.points()[0], spec.run());
     let interrupted = &AtomicBool::new(false);
     let measured = measure_placed(point, run, run.seed, point.faults(), Extras::default(), interrupted, &mut |_| ());
-    let measured = &measured.expect("a simulated point");
+    let measured = &mut measured.expect("a simulated point");
+    edit(measured);
     let record = PointRecord::of("x", point, 0, run.seed, measured);
     Repetition { spec: &spec, point, run, measured, record, disk: None, is_checked: false, violation: None }
         .with_warnings(Vec::new())

@@ -17,7 +17,8 @@ impl Hosts {
             let connections = |(point, places): &(&Point, Vec<usize>)| -> Vec<usize> {
                 let replicas = point.replica_nodes();
                 let nodes = (0..places.len()).filter(|&node| places[node] == host);
-                nodes.map(|node| if node < replicas { places.len() - 1 } else { replicas }).collect()
+                // Two replicas have a control connection too.
+                nodes.map(|node| if node < replicas { places.len() - 1 + replicas - 1 } else { replicas }).collect()
             };
             let connections = placed.iter().map(connections).max_by_key(|rings| rings.iter().sum::<usize>())?;
             self.all[host].connection.ask::<()>(Question::Rings { connections }).err()

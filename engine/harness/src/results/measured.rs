@@ -8,7 +8,7 @@ use serde_json::{Map, Value as Json};
 
 use super::{
     CommandCost, EventLine, FaultLine, Histograms, HostsLine, Leaders, LinkStats, POINT_SCHEMA, Packets, Percentiles,
-    PointRecord, Polling, StorageStats, TransactionResult, encode_histogram,
+    PointRecord, Polling, StorageStats, TransactionResult, WINDOW_BYTES, encode_histogram,
 };
 use crate::cluster::{self, Event, FaultReport, LinkLine, Measured, Outcome, PacketsReport, Usage};
 use crate::host::disk::Disk;
@@ -165,6 +165,7 @@ fn chosen(point: &Point, outcome: &Outcome) -> Map<String, Json> {
         return chosen;
     }
     chosen.insert("window".into(), point.batch.window.into());
+    chosen.extend(point.window_bytes().map(|bytes| (WINDOW_BYTES.into(), bytes.into())));
     if point.coordinate(&GROUPS) == Some(&Value::Auto) {
         chosen.insert(GROUPS.coordinate.into(), point.cluster.groups.into());
     }

@@ -48,7 +48,8 @@ pub use store::{Ending, RunDir, StoreError};
 pub use store::{replace, replace_record, stamped_folder, write_manifest};
 pub use stored::{Coordinates, ReadError, SIDES, StoredRun};
 pub use stored::{
-    THREADS, WORLD, counter_of, default_of, may_be_run, named, read_lines, read_manifest, runs_in, shared_unasked,
+    THREADS, WINDOW_BYTES, WORLD, counter_of, default_of, may_be_run, named, read_lines, read_manifest, runs_in,
+    shared_unasked,
 };
 pub(crate) use trials::NodeHosts;
 pub use trials::TrialsLine;

@@ -322,6 +322,8 @@ fn coordinates(line: &Json) -> Result<Coordinates, String> {
 
 /// Coordinate that says whether nodes shared threads.
 pub const THREADS: &str = "threads";
+/// The choice that limits the bytes in a leader's window.
+pub const WINDOW_BYTES: &str = "window_bytes";
 
 /// Returns true if a line is of a release without the key `cluster.threads`, which chose to share them.
 pub fn shared_unasked(line: &Json) -> bool {

@@ -73,7 +73,6 @@ use parsing::tables::{List, Row};
 
 pub use crate::fault_kinds::{Fault, FaultKind, FaultName, Nodes, Ratio, Target};
 pub use checks::caps::Cap;
-pub(crate) use checks::timeout::ShortTimeout;
 pub use derived::auto_rate::{CurveRates, curve_id, sets_auto_load, without_auto_load};
 pub use derived::auto_repetitions::{StoppingRule, is_of_repetitions, without_repetitions};
 pub use derived::congestion::quic_congestion_name;

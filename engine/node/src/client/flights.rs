@@ -33,6 +33,8 @@ pub(super) struct InFlightBatch {
     /// The batch consists of reads that are answered without the log.
     pub(super) reads: bool,
     pub(super) answered: bool,
+    /// The batch waits for room in the send window, and no copy has left yet.
+    pub(super) is_held: bool,
     /// The recipient of the last copy.
     pub(super) to: NodeId,
     /// The time at which the first copy was sent.
@@ -94,6 +96,7 @@ impl InFlightBatch {
             commands,
             reads,
             answered: false,
+            is_held: false,
             to: NodeId(0),
             sent,
             held_ns: 0,
@@ -211,9 +214,9 @@ impl InFlightBatches {
         self.batches.get_mut(sequence.checked_sub(self.settled)? as usize)
     }
 
-    /// Lists the unanswered batches with their sequences.
+    /// Lists the batches that have left and are not answered, with their sequences.
     pub(super) fn unanswered(&self) -> impl Iterator<Item = (u64, &InFlightBatch)> {
-        (self.settled..).zip(&self.batches).filter(|(_, flight)| !flight.answered)
+        (self.settled..).zip(&self.batches).filter(|(_, flight)| !flight.answered && !flight.is_held)
     }
 
     /// The first batch, with the intended time of its first command.

@@ -28,9 +28,11 @@ mod bursts;
 mod kinds;
 mod planned;
 mod resending;
+mod send_window;
 
 use kinds::EndedBatch;
 use planned::Planned;
+pub(super) use send_window::SendWindow;
 
 /// A client's session with one consensus group. Batches are numbered from 0.
 #[derive(Debug)]
@@ -52,6 +54,8 @@ pub struct GroupSession {
     /// Set once the group has answered the search.
     answered: bool,
     pub(super) flights: InFlightBatches,
+    /// `None` if every batch leaves at once.
+    pub(super) send_window: Option<Box<SendWindow>>,
     retries: Retries,
     /// The wait that the cluster's present delays explain: twice the last one, or twice the last time-out.
     backoff_ns: u64,
@@ -107,6 +111,7 @@ impl GroupSession {
             home_slot: Slot::ZERO,
             answered: false,
             flights: InFlightBatches::default(),
+            send_window: None,
             retries: Retries::default(),
             backoff_ns: 0,
             progress: None,
@@ -291,8 +296,8 @@ impl GroupSession {
         // Commands that were due already count as in flight.
         shared.in_flight += commands as usize - open;
         let retry_at = now + self.patience_ns(shared);
-        self.retries.add(retry_at, self.flights.next_sequence());
-        shared.retry_by(retry_at);
+        let sequence = self.flights.next_sequence();
+        let is_held = self.send_window.as_mut().is_some_and(|window| !reads && window.holds(sequence, body.len()));
         shared.probe_by(now + PROBE_PAUSE_NS);
         if let Some(trace) = &mut self.trace {
             let (answered_ns, told, overlapping) = (Asked::UNANSWERED, 0, 0);
@@ -304,9 +309,13 @@ impl GroupSession {
             false if commands > 0 => self.route.entry(now, shared.patience_ns()),
             _ => self.route.target,
         };
-        self.transmit(to, body.clone(), reads, shared);
+        if !is_held {
+            self.retries.add(retry_at, sequence);
+            shared.retry_by(retry_at);
+            self.transmit(to, body.clone(), reads, shared);
+        }
         let mut flight = InFlightBatch::new(Body::Own(body), commands, reads, now, retry_at);
-        (flight.held_ns, flight.to) = (held_ns, to);
+        (flight.held_ns, flight.to, flight.is_held) = (held_ns, to, is_held);
         self.flights.push(flight);
         self.waits[usize::from(reads)].sent(now);
         if open > 0 {

@@ -35,6 +35,7 @@ pub mod trace;
 mod workload;
 
 pub use group_session::GroupSession;
+use group_session::SendWindow;
 pub use shared::{Setback, Shared, Stage};
 use spacing::Limits;
 pub use spacing::Resource;
@@ -167,6 +168,12 @@ impl Client {
     pub fn with_resources(mut self, resources: Vec<Resource>) -> Self {
         self.limits = self.limits.map(|limits| limits.with(resources));
         self
+    }
+
+    /// Lets batches for the log wait at the client while a group has so many bytes of them unanswered.
+    #[doc(hidden)]
+    pub fn limit_unanswered_bytes(&mut self, max_bytes: usize) {
+        self.sessions.iter_mut().for_each(|session| session.send_window = Some(Box::new(SendWindow::new(max_bytes))));
     }
 
     /// Sends the load to the replica `home` as long as it answers, for clusters without a leader. Further groups use the
@@ -321,7 +328,10 @@ impl Client {
         if self.shared.in_flight < in_flight {
             self.shared.on_responses(now);
         }
-        self.sessions.iter_mut().for_each(GroupSession::forget_settled);
+        for session in &mut self.sessions {
+            session.forget_settled();
+            session.send_held(now, &mut self.shared);
+        }
         match &self.shared.stage {
             Stage::Searching => self.search(now),
             Stage::Loading { .. } => self.load(now),

@@ -1,7 +1,7 @@
 //! The two kinds of frames that the relay layer sends.
 
 use bytes::BytesMut;
-use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Payload, PeerSet};
+use quorumbench_protocols::{Frame, Head, NodeId, Payload, PeerSet};
 use zerocopy::IntoBytes;
 
 /// The header around a leader's frame. The body has that frame's header, a sequence number for each recipient in the order of
@@ -27,12 +27,8 @@ pub struct Report {
     pub(super) epoch: u64,
     /// The sequence number of the last frame that its protocol got.
     pub number: u32,
-    /// True if it follows another leader by now.
-    pub(super) has_left: bool,
     /// The nodes to which its connection is closed, so that it cannot relay to them.
     pub(super) closed: PeerSet,
-    /// The time at which the follower sent it, by the follower's clock.
-    pub(super) sent_at: Nanos,
 }
 
 impl Envelope {
@@ -113,18 +109,12 @@ impl Envelope {
 impl Report {
     /// Decodes a header; `None` if it is of another kind.
     pub fn read(head: &Head) -> Option<Self> {
-        let [epoch, number, has_left, closed, sent_at, _] = head.words;
-        (head.kind == REPORT).then_some(Self {
-            epoch,
-            number: number as u32,
-            has_left: has_left != 0,
-            closed: PeerSet::from_bits(closed),
-            sent_at: Nanos(sent_at),
-        })
+        let [epoch, number, closed, ..] = head.words;
+        (head.kind == REPORT).then_some(Self { epoch, number: number as u32, closed: PeerSet::from_bits(closed) })
     }
 
     pub(super) fn head(self, from: NodeId, group: u16) -> Head {
-        let words = [self.epoch, self.number.into(), self.has_left.into(), self.closed.bits(), self.sent_at.0, 0];
+        let words = [self.epoch, self.number.into(), self.closed.bits(), 0, 0, 0];
         Head { kind: REPORT, from, group, words, ..Head::default() }
     }
 }

@@ -56,7 +56,7 @@ impl Inbound {
         self.early.clear();
     }
 
-    pub(super) fn report(&self, now: Nanos, has_left: bool, closed: PeerSet) -> Report {
-        Report { epoch: self.epoch, number: (self.next as u32).wrapping_sub(1), has_left, closed, sent_at: now }
+    pub(super) fn report(&self, closed: PeerSet) -> Report {
+        Report { epoch: self.epoch, number: (self.next as u32).wrapping_sub(1), closed }
     }
 }

@@ -4,7 +4,7 @@
 //! envelope's body by handle, and keeps no state for that. Recipients restore the order, because a heartbeat that overtook an
 //! append would look like a loss. Frames of followers go directly.
 //!
-//! Followers report their last sequence number, from which the leader finds dead relays and broken links.
+//! Followers report their last sequence number over the control connection, from which the leader finds dead relays and broken links.
 //! It resends what was lost behind them, once, on the new routes. Protocols repair all other losses.
 
 mod envelope;
@@ -45,8 +45,6 @@ pub struct Relaying {
     hears: Vec<PeerSet>,
     /// The replicas to which the connection has closed, and is not open again.
     closed: PeerSet,
-    /// The result of [`receive`](Self::receive), while that runs.
-    alive: PeerSet,
     report_at: Nanos,
     reroutes: u64,
     /// Empty lists that keep their capacity between turns.
@@ -63,8 +61,6 @@ pub struct RelayOptions {
     pub election_timeout_ns: u64,
     /// False for a protocol that cannot repair the loss which a bypass may cause.
     pub bypasses: bool,
-    /// True if followers send batches too: those of other consensus groups, or forwarded ones.
-    pub shares_links: bool,
     /// The clients whose reads make a replica send values, which share its NIC with the frames that it relays.
     pub readers: u64,
     /// True if a replica sends nothing while it syncs.
@@ -84,7 +80,6 @@ impl Relaying {
             heard: PeerSet::EMPTY,
             inbound: BTreeMap::new(),
             closed: PeerSet::EMPTY,
-            alive: PeerSet::EMPTY,
             report_at: Nanos::NEVER,
             reroutes: 0,
             frames: Vec::new(),
@@ -94,10 +89,7 @@ impl Relaying {
 
     /// Forwards the envelopes in `inbox`, and replaces them by the frames that are next in order. Malformed ones stay, for the
     /// node to count.
-    ///
-    /// Returns the peers with a sign of life that the protocol cannot see: a leader whose frame waits for an earlier one, which took
-    /// a slower route, and a follower that has reported.
-    pub fn receive(&mut self, now: Nanos, inbox: &mut Vec<Frame>, out: &mut Outbox) -> PeerSet {
+    pub fn receive(&mut self, now: Nanos, inbox: &mut Vec<Frame>, out: &mut Outbox) {
         if let Some(outbound) = &mut self.outbound {
             outbound.begin_turn(now, inbox);
         }
@@ -112,17 +104,12 @@ impl Relaying {
             if let Some(report) = Report::read(&frame.head) {
                 if let Some(outbound) = &mut self.outbound {
                     outbound.on_report(frame.head.from, report, &self.hears);
-                    // Reports answer a deposed leader's pings, and would keep it from resigning for ever.
-                    if !report.has_left {
-                        self.alive = self.alive.with(frame.head.from);
-                    }
                 }
             } else if self.on_envelope(now, &frame, inbox, out).is_none() {
                 inbox.push(frame);
             }
         }
         self.frames = arrived;
-        std::mem::take(&mut self.alive)
     }
 
     /// Wraps the protocol's frames if this node is the `leader`, and adds the reports that are due.
@@ -156,12 +143,10 @@ impl Relaying {
         }
     }
 
-    /// Takes a sign of life that came through another consensus group, from a peer that `hears` these replicas.
-    pub fn on_heartbeat(&mut self, peer: NodeId, hears: PeerSet) {
-        let Some(known) = self.hears.get_mut(peer.0 as usize) else { return };
-        *known = hears;
-        if let Some(outbound) = &mut self.outbound {
-            outbound.on_heartbeat(peer);
+    /// Takes the news that a replica `hears` these others, in any consensus group.
+    pub fn set_heard(&mut self, replica: NodeId, hears: PeerSet) {
+        if let Some(known) = self.hears.get_mut(replica.0 as usize) {
+            *known = hears;
         }
     }
 
@@ -199,11 +184,7 @@ impl Relaying {
         inbound.is_closed &= frame.head.from != envelope.origin;
         if inbound.epoch == envelope.epoch && !inbound.is_closed {
             inbound.heard_at = now;
-            let delivered = inbox.len();
             inbound.receive(number, content, envelope.may_skip.contains(id), inbox);
-            if inbox.len() == delivered {
-                self.alive = self.alive.with(envelope.origin);
-            }
         }
         Some(())
     }
@@ -235,7 +216,7 @@ impl Relaying {
         self.report_at = Nanos::NEVER;
         for (&origin, inbound) in &mut self.inbound {
             if leader == Some(origin) || now.saturating_since(inbound.heard_at) < election_timeout_ns {
-                let report = inbound.report(now, leader.is_some_and(|leader| leader != origin), self.closed);
+                let report = inbound.report(self.closed);
                 out.transmit(Recipients::One(origin), report.head(id, group), Payload::EMPTY);
                 self.report_at = now.later(self.options.report_ns());
             } else if leader.is_some() {

@@ -65,12 +65,8 @@ struct Follower {
     relays: PeerSet,
     slowest: Hop,
     heard_at: Nanos,
-    /// The arrival of its last report, and whether a batch has come from it since then. The next report may wait behind more.
+    /// The arrival of its last report.
     reported_at: Nanos,
-    is_sending_batches: bool,
-    /// The time of that report by the follower's clock, and how long it waited in a queue.
-    report_sent_at: Option<Nanos>,
-    report_delay_ns: u64,
     /// The nodes to which it cannot relay.
     closed: PeerSet,
     /// The last time at which it made progress, or lacked nothing.
@@ -127,13 +123,8 @@ impl Outbound {
         for frame in inbox {
             if let Some(follower) = self.followers.get_mut(frame.head.from.0 as usize) {
                 follower.heard_at = self.clock;
-                follower.is_sending_batches |= !frame.body.is_empty() && frame.head.kind >= Head::FIRST_FOREIGN_KIND;
             }
         }
-    }
-
-    pub(super) fn on_heartbeat(&mut self, id: NodeId) {
-        self.followers[id.0 as usize].heard_at = self.clock;
     }
 
     /// Records a follower's progress, and takes it into the routes or promotes it, if that is due.
@@ -144,7 +135,7 @@ impl Outbound {
         if has_synced_long {
             follower.demoted_until = self.clock + PROBATION_TIMEOUTS * self.options.election_timeout_ns;
         }
-        follower.time_report(report.sent_at, self.clock);
+        follower.reported_at = self.clock;
         follower.closed = report.closed;
         let received = follower.sent.saturating_sub((follower.sent as u32).wrapping_sub(report.number).into());
         if report.epoch != self.epoch || received <= follower.received {
@@ -177,7 +168,7 @@ impl Outbound {
 
     /// Returns whether every relay can send to a follower. One that is back may reach the leader before its relays have reconnected.
     fn is_reachable(&self, id: NodeId, hears: &[PeerSet]) -> bool {
-        // Only coalesced heartbeats tell who hears whom.
+        // Only replicas with several groups tell who hears whom.
         let is_known = self.follower(id).given_up_at.is_some() && hears.iter().any(|heard| !heard.is_empty());
         let is_heard = |relay: NodeId| !is_known || hears[id.0 as usize].contains(relay);
         self.routed.iter().all(|relay| is_heard(relay) && !self.follower(relay).closed.contains(id))
@@ -209,7 +200,7 @@ impl Outbound {
             return 0;
         }
         let timeout_ns = self.timeout_ns();
-        let silent = self.silent_for(timeout_ns, routes);
+        let silent = self.silent_for(timeout_ns);
         if !silent.is_empty() {
             return self.bypass_and_resend(silent);
         }
@@ -217,7 +208,7 @@ impl Outbound {
         self.note_silent_links(hears);
         let Some(stuck) = self.stuck_for(timeout_ns, routes).iter().next() else { return 0 };
         // Reports come at different times, so others may show the same fault a little later.
-        let silent = self.silent_for(timeout_ns / 2, routes);
+        let silent = self.silent_for(timeout_ns / 2);
         if !silent.is_empty() {
             return self.bypass_and_resend(silent);
         }
@@ -377,15 +368,11 @@ impl Outbound {
             && !self.routed.iter().any(|other| self.follower(other).relays.contains(id))
     }
 
-    fn silent_for(&self, time_ns: u64, routes: &Routes) -> PeerSet {
-        // A follower that leads other groups may be sending a batch to each of its peers, and one that forwards shares the
-        // leader's NIC with all others.
-        let batches = if self.options.shares_links { self.followers.len() as u64 - 1 } else { 0 };
+    fn silent_for(&self, time_ns: u64) -> PeerSet {
         let is_silent = |&id: &NodeId| {
             let sync_ns =
                 if self.may_sync_long(id) { MAX_QUEUE_TIMEOUTS * self.options.election_timeout_ns } else { 0 };
-            let queue_ns = batches * routes.link(id, self.options.id).batch_ns;
-            self.clock >= self.follower(id).heard_at + time_ns + queue_ns + sync_ns
+            self.clock >= self.follower(id).heard_at + time_ns + sync_ns
         };
         self.routed.iter().filter(is_silent).collect()
     }
@@ -399,11 +386,9 @@ impl Outbound {
             let copies = if routes.rotates() { self.followers.len() as u64 - 1 } else { 0 };
             let responses = (follower.slowest.relays.len() as u64 + 1) * self.options.readers;
             let round_trip_ns = round_trip_ns + (copies + responses) * routes.link(self.options.id, id).batch_ns;
-            let may_report_late = follower.is_sending_batches || self.may_sync_long(id);
-            let known_until = if may_report_late { follower.reported_at } else { self.clock };
-            let queues_ns = follower.report_delay_ns + self.shared_queue_ns(id);
+            let known_until = if self.may_sync_long(id) { follower.reported_at } else { self.clock };
             follower.received < follower.sent
-                && known_until >= follower.progress_at + time_ns + round_trip_ns + queues_ns
+                && known_until >= follower.progress_at + time_ns + round_trip_ns + self.shared_queue_ns(id)
         };
         self.routed.iter().filter(is_stuck).collect()
     }
@@ -468,17 +453,6 @@ impl Follower {
         }
         self.sent += 1;
         self.in_flight.push_back(clock);
-    }
-
-    /// Records the arrival of a report. Reports that arrive further apart than they were sent have met a growing queue, so their
-    /// news is old. The follower's clock may be a sixteenth slower than the leader's.
-    fn time_report(&mut self, sent_at: Nanos, clock: Nanos) {
-        if let Some(last_sent_at) = self.report_sent_at.replace(sent_at) {
-            let waited_ns = self.report_delay_ns + clock.saturating_since(self.reported_at);
-            let interval_ns = sent_at.0.abs_diff(last_sent_at.0);
-            self.report_delay_ns = waited_ns.saturating_sub(interval_ns.saturating_add(interval_ns / 16));
-        }
-        (self.reported_at, self.is_sending_batches) = (clock, false);
     }
 
     fn on_progress(&mut self, received: u64, clock: Nanos) {

@@ -80,7 +80,6 @@ fn node(id: u32, topology: &str, count: usize) -> Relaying {
         group: 0,
         election_timeout_ns: 300 * MS,
         bypasses: true,
-        shares_links: false,
         readers: 0,
         has_blocking_syncs: false,
         mutant,
@@ -228,21 +227,6 @@ fn no_frame_of_a_leader_follows_the_close_of_its_connection() {
     cluster.nodes[2].connection(LEADER, false);
     cluster.run_until(15);
     assert_eq!(cluster.got[2], [5, 10]);
-}
-
-#[test]
-fn a_report_is_a_sign_of_life_unless_its_sender_follows_another_leader() {
-    for (followed, is_alive) in [(Some(LEADER), true), (None, true), (Some(NodeId(2)), false)] {
-        let mut cluster = Cluster::new("chain", 3, 1);
-        cluster.run_until(10);
-        let now = Nanos(50 * MS);
-        let mut out = Outbox::default();
-        cluster.nodes[1].send(now, followed, &mut out);
-        let mut reports: Vec<Frame> =
-            out.transmits.drain(..).map(|sent| Frame { head: sent.head, body: sent.body }).collect();
-        assert_eq!(reports.len(), 1);
-        assert_eq!(cluster.nodes[0].receive(now, &mut reports, &mut out).contains(NodeId(1)), is_alive, "{followed:?}");
-    }
 }
 
 #[test]

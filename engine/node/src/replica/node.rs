@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use quorumbench_protocols::mutant::Switch;
 use quorumbench_protocols::{
-    Change, Frame, Input, Leadership, Lsn, Nanos, NodeId, Outbox, Protocol, Record, Refusal, Slot, Transmit,
+    Change, Frame, Input, Lsn, Nanos, NodeId, Outbox, Protocol, Record, Refusal, Slot, Transmit,
 };
 
 use super::reconfiguration::Reconfiguration;
@@ -23,6 +23,8 @@ mod backlog;
 mod batching;
 mod blocking;
 mod budget;
+mod byte_window;
+mod control;
 mod counters;
 mod durability;
 mod forwarding;
@@ -45,6 +47,8 @@ mod work;
 pub use batching::LeaderBatching;
 pub use blocking::BlockingSyncs;
 pub use budget::TurnBudget;
+pub use byte_window::ByteWindow;
+pub use control::{Control, is_heartbeat};
 pub use counters::Counts;
 use counters::OwnCounters;
 use durability::DurableProgress;
@@ -93,6 +97,12 @@ pub struct Node<P, M> {
     /// `None` if the replica goes on during a sync.
     #[doc(hidden)]
     pub blocking: Option<Box<BlockingSyncs>>,
+    /// `None` if all frames take the main connections.
+    #[doc(hidden)]
+    pub control: Option<Box<Control>>,
+    /// `None` if the window is limited only by its slots.
+    #[doc(hidden)]
+    pub byte_window: Option<Box<ByteWindow>>,
     /// The time by which the clock of the protocol and the relays is behind, because it stops during such syncs.
     clock_lag_ns: u64,
     /// The node that an operator wants as the leader.
@@ -155,6 +165,8 @@ impl<P: Protocol, M: Machine> Node<P, M> {
             shedding: None,
             batching: None,
             blocking: None,
+            control: None,
+            byte_window: None,
             clock_lag_ns: 0,
             transfer_to: None,
             change: None,
@@ -234,8 +246,10 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         let is_blocked = self.blocking.is_some() && self.is_blocked(now);
         let protocol_now = self.protocol_time(now);
         if let Some(relaying) = &mut self.relaying {
-            let alive = relaying.receive(protocol_now, &mut self.inbox, &mut self.outbox);
-            alive.iter().for_each(|peer| self.on_heartbeat(now, peer));
+            relaying.receive(protocol_now, &mut self.inbox, &mut self.outbox);
+        }
+        if let Some(control) = &mut self.control {
+            control.hear(&self.inbox);
         }
         self.step_inbox(protocol_now);
         if is_blocked && let Some(blocking) = &mut self.blocking {
@@ -259,6 +273,9 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         }
         if protocol_now >= self.protocol.deadline() {
             self.step(now, Input::Timeout);
+            if let Some(control) = &mut self.control {
+                control.check(protocol_now, self.protocol.leadership());
+            }
         }
         self.ask_reads(now);
         if self.has_steps() {
@@ -277,8 +294,8 @@ impl<P: Protocol, M: Machine> Node<P, M> {
             {
                 continue;
             }
-            let admissible =
-                !self.service.waiting.is_empty() && self.protocol.room() > 0 && self.lingers_until() <= Some(now);
+            self.update_byte_window();
+            let admissible = !self.service.waiting.is_empty() && self.has_room() && self.lingers_until() <= Some(now);
             let settled = self.outbox.records.is_empty() || self.storage == StorageMode::Deferred;
             if settled && (!admissible || self.is_turn_full()) {
                 break;
@@ -312,6 +329,7 @@ impl<P: Protocol, M: Machine> Node<P, M> {
             forwarding.route_answers(self.protocol.leader() == Some(self.id), &mut self.outbox.transmits);
         }
         self.answer_reads();
+        self.collect_control_frames();
         self.stats.rounds = self.protocol.rounds();
         self.count_leader_change(led_by);
     }
@@ -324,21 +342,6 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         }
         self.clock_lag_ns = self.blocking.as_ref().map_or(0, |blocking| blocking.clock_lag_ns(now));
         self.protocol.connection(self.protocol_time(now), peer, up, &mut self.outbox);
-    }
-
-    /// Returns the peers with which this node exchanges heartbeats; none while it is held up by a long sync.
-    #[doc(hidden)]
-    pub fn leadership(&self, now: Nanos) -> Leadership {
-        let is_stalled = self.blocking.as_ref().is_some_and(|blocking| blocking.has_stopped_clock(now));
-        if is_stalled { Leadership::None } else { self.protocol.leadership() }
-    }
-
-    /// Tells the protocol of a sign of life that came beside its own frames, if the peer is its leader or one of its followers.
-    #[doc(hidden)]
-    pub fn on_heartbeat(&mut self, now: Nanos, peer: NodeId) {
-        if self.leadership(now).peers().contains(peer) {
-            self.protocol.on_heartbeat(self.protocol_time(now), peer);
-        }
     }
 
     /// The latest time for the next turn if nothing arrives.

@@ -152,6 +152,17 @@ impl Network {
         [arrives, Nanos::NEVER]
     }
 
+    /// Sends a control frame past the queue of an emulated link that loses nothing. Returns its arrival time.
+    pub fn send_control(&mut self, departs: Nanos, from: NodeId, to: NodeId, bytes: usize) -> Nanos {
+        let index = from.0 as usize * self.nodes + to.0 as usize;
+        let owner = self.links[index].owner.unwrap_or(index);
+        match self.links[owner].emulated.as_mut().map(|state| state.pass_ahead(departs, bytes)) {
+            Some(Fate::Arrives(at)) => at,
+            Some(_) => Nanos::NEVER,
+            None => departs,
+        }
+    }
+
     /// Takes a frame at the end of its link. Returns `None` if the link holds it, or was cut in the meantime.
     pub fn arrive(&mut self, to: NodeId, frame: Frame) -> Option<Frame> {
         let link = self.link(frame.head.from, to);

@@ -92,12 +92,6 @@ pub fn nic_ns(bytes: u64, bytes_per_s: usize) -> u64 {
     (u128::from(on_wire) * 1_000_000_000).div_ceil(bytes_per_s as u128) as u64
 }
 
-/// Returns that time if so many connections have a backlog, and take turns.
-#[doc(hidden)]
-pub fn shared_nic_ns(bytes: u64, connections: usize, bytes_per_s: usize) -> u64 {
-    nic_ns(bytes.next_multiple_of(TURN_BYTES) * connections as u64, bytes_per_s)
-}
-
 /// The indices of a NIC's two ports.
 pub const SENDING: usize = 0;
 #[doc(hidden)]

@@ -3,6 +3,8 @@
 //! Every frame arrives, and in order. A lost packet costs a retransmission, holds up all frames behind it, and shrinks its
 //! sender's window. Each packet is acknowledged at once, over the link back. Headers take only the time of NICs,
 //! and acknowledgements none. The [send buffer](super::send_buffer) comes before all this.
+//!
+//! Each pair of nodes also has a control connection, whose few packets pass the queue of their link, as with fair queueing.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -20,8 +22,9 @@ pub struct Streams<T> {
     nodes: usize,
     /// The most bytes in a packet.
     segment_bytes: u64,
-    /// Streams by sender, then by receiver.
+    /// Streams by sender, then by receiver; and after them the control connections, in the same order.
     all: Vec<Stream<T>>,
+    links: Vec<LinkState>,
     queue: Queue<(usize, StreamEvent)>,
     /// True if no link ever loses or reorders, so that packets need no acknowledgements.
     is_steady: bool,
@@ -35,8 +38,7 @@ pub struct Streams<T> {
 
 #[derive(Debug)]
 struct Stream<T> {
-    link: LinkState,
-    /// The index of the stream whose link this one uses.
+    /// The index of the link that this stream uses.
     link_owner: usize,
     sender: Sender,
     /// Items that have not arrived, each with the offset of its end.
@@ -73,8 +75,8 @@ const HEADER_BYTES: usize = 52;
 impl<T> Streams<T> {
     /// Creates idle streams over `links`, which are ordered like them, each with its round trip.
     pub fn new(nodes: usize, links: impl Iterator<Item = (LinkState, u64)>, mtu: usize) -> Self {
-        let stream = |(link_owner, (link, round_trip_ns))| Stream {
-            link,
+        let (links, round_trips): (Vec<_>, Vec<_>) = links.unzip();
+        let stream = |(link_owner, &round_trip_ns)| Stream {
             link_owner,
             sender: Sender::new(round_trip_ns),
             items: VecDeque::new(),
@@ -88,7 +90,8 @@ impl<T> Streams<T> {
         Self {
             nodes,
             segment_bytes: (mtu - HEADER_BYTES) as u64,
-            all: links.enumerate().map(stream).collect(),
+            all: (0..2).flat_map(|_| round_trips.iter().enumerate()).map(stream).collect(),
+            links,
             queue: Queue::new(),
             is_steady: false,
             nic: 0,
@@ -106,7 +109,7 @@ impl<T> Streams<T> {
 
     /// Lets the streams with the same one of `owners` share its link.
     pub fn share_links(&mut self, owners: &[usize]) {
-        self.all.iter_mut().zip(owners).for_each(|(stream, &owner)| stream.link_owner = owner);
+        self.all.iter_mut().zip(owners.iter().cycle()).for_each(|(stream, &owner)| stream.link_owner = owner);
     }
 
     /// Sets the bytes per second of the slowest part of a stream's path, which limits its first window.
@@ -116,7 +119,15 @@ impl<T> Streams<T> {
 
     /// Writes an item of `bytes` at the time `departs`. Items of one time share their packets.
     pub fn send(&mut self, departs: Nanos, from: usize, to: usize, bytes: usize, item: T) {
-        let index = from * self.nodes + to;
+        self.write(departs, from * self.nodes + to, bytes, item);
+    }
+
+    /// Writes an item to the control connection.
+    pub fn send_control(&mut self, departs: Nanos, from: usize, to: usize, bytes: usize, item: T) {
+        self.write(departs, self.links.len() + from * self.nodes + to, bytes, item);
+    }
+
+    fn write(&mut self, departs: Nanos, index: usize, bytes: usize, item: T) {
         let stream = &mut self.all[index];
         stream.end += bytes.max(1) as u64;
         let end = stream.end;
@@ -133,7 +144,7 @@ impl<T> Streams<T> {
     /// Handles the next event, and passes the items that arrive with it to `deliver`.
     pub fn step(&mut self, deliver: impl FnMut(T)) {
         let Some((now, (index, event))) = self.queue.pop() else { return };
-        let (from, to) = (index / self.nodes, index % self.nodes);
+        let (from, to) = self.ends(index);
         let [sending_nic, receiving_nic] = [from, to].map(|node| self.nic_owners[node]);
         let stream = &mut self.all[index];
         match event {
@@ -154,8 +165,9 @@ impl<T> Streams<T> {
             }
             StreamEvent::Arrival(packet) => {
                 stream.receive(packet.segment, deliver);
+                let back = index - (from * self.nodes + to) + to * self.nodes + from;
                 if !self.is_steady
-                    && let Some(at) = arrival(self.link(to, from).pass(now, 0))
+                    && let Some(at) = self.pass(now, back, 0)
                 {
                     self.queue.push(at, (index, StreamEvent::Acknowledgement(packet)));
                 }
@@ -179,7 +191,8 @@ impl<T> Streams<T> {
     /// Forgets all that has not left its sender's NIC yet, from a node and to it.
     pub fn discard(&mut self, node: usize) {
         for peer in 0..self.ports.len() {
-            for index in [node * self.nodes + peer, peer * self.nodes + node] {
+            let main = [node * self.nodes + peer, peer * self.nodes + node];
+            for index in main.into_iter().chain(main.map(|index| index + self.links.len())) {
                 let stream = &mut self.all[index];
                 stream.end = stream.sender.discard_unsent();
                 stream.items.truncate(stream.items.partition_point(|&(end, _)| end <= stream.end));
@@ -189,8 +202,7 @@ impl<T> Streams<T> {
     }
 
     pub fn link(&mut self, from: usize, to: usize) -> &mut LinkState {
-        let owner = self.all[from * self.nodes + to].link_owner;
-        &mut self.all[owner].link
+        &mut self.links[self.all[from * self.nodes + to].link_owner]
     }
 
     pub fn next_at(&self) -> Option<Nanos> {
@@ -204,7 +216,7 @@ impl<T> Streams<T> {
 
     /// Sends the packets that a stream's window and its NIC allow, and sets its timer.
     fn transmit(&mut self, now: Nanos, index: usize) {
-        let nic = self.nic_owners[index / self.nodes];
+        let nic = self.nic_owners[self.ends(index).0];
         if let Some(ports) = self.ports.get_mut(nic) {
             ports[SENDING].wake(index);
             self.send_through_nic(now, nic);
@@ -249,13 +261,26 @@ impl<T> Streams<T> {
 
     /// Returns the packet with its time of arrival, unless the link loses it.
     fn put_on_link(&mut self, at: Nanos, index: usize, packet: Packet) -> Option<Packet> {
-        let owner = self.all[index].link_owner;
-        let fate = self.all[owner].link.pass(at, packet.segment.bytes() as usize);
-        let arrived = arrival(fate).map(|arrives| Packet { arrives, ..packet });
+        let arrived = self.pass(at, index, packet.segment.bytes() as usize).map(|arrives| Packet { arrives, ..packet });
         if !self.is_steady {
             self.all[index].sender.sent(arrived.unwrap_or(packet));
         }
         arrived
+    }
+
+    /// Puts bytes on a stream's link, and returns their time of arrival unless they are lost.
+    fn pass(&mut self, at: Nanos, index: usize, bytes: usize) -> Option<Nanos> {
+        let is_control = index >= self.links.len();
+        let link = &mut self.links[self.all[index].link_owner];
+        match if is_control { link.pass_ahead(at, bytes) } else { link.pass(at, bytes) } {
+            Fate::Arrives(at) | Fate::HeldBack(at) => Some(at),
+            Fate::Lost | Fate::Full => None,
+        }
+    }
+
+    /// Returns the sender and the receiver of a stream.
+    fn ends(&self, index: usize) -> (usize, usize) {
+        (index / self.nodes % self.nodes, index % self.nodes)
     }
 
     fn set_timer(&mut self, now: Nanos, index: usize) {
@@ -280,13 +305,6 @@ impl<T> Stream<T> {
         }
         let whole = self.items.partition_point(|&(end, _)| end <= self.received);
         self.items.drain(..whole).for_each(|(_, item)| deliver(item));
-    }
-}
-
-fn arrival(fate: Fate) -> Option<Nanos> {
-    match fate {
-        Fate::Arrives(at) | Fate::HeldBack(at) => Some(at),
-        Fate::Lost | Fate::Full => None,
     }
 }
 

@@ -124,11 +124,6 @@ impl ClusterReport {
         replicas.iter().max_by_key(|stats| stats.commands).map_or(0, |stats| stats.slots)
     }
 
-    pub(crate) fn longest_sync_ns(&self) -> u64 {
-        let waits = self.nodes.iter().flat_map(|node| &node.leading).flat_map(|leading| &leading.sync_waits);
-        waits.map(|wait| wait.ns).max().unwrap_or(0)
-    }
-
     /// Returns the outcome of `point` in virtual time, and the trace; `None` if no client began. On a real machine, the
     /// caller replaces the figures that it has measured there.
     pub(crate) fn outcome(&mut self, point: &Point, plan: FaultPlan, control: &Control) -> Option<(Outcome, Trace)> {

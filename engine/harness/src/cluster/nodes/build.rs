@@ -5,7 +5,7 @@ use std::io;
 use quorumbench_node::relays::{RelayOptions, Relaying};
 use quorumbench_node::replica::machine::AnyMachine;
 use quorumbench_node::replica::node::{
-    BlockingSyncs, LeaderBatching, MemoryLog, Node, Shedding, SnapshotPolicy, StorageMode, TurnBudget,
+    self, BlockingSyncs, ByteWindow, LeaderBatching, MemoryLog, Node, Shedding, SnapshotPolicy, StorageMode, TurnBudget,
 };
 use quorumbench_protocols::mutant::Switch;
 use quorumbench_protocols::twins::{LIAR, Twins};
@@ -171,11 +171,11 @@ fn replica_of<P: Protocol + Send + 'static>(
     if point.cluster.groups == 1 { Box::new(nodes.remove(0)) } else { Box::new(placed(point, id, Groups::new(nodes))) }
 }
 
-/// Gives a replica's groups their numbers, and their shared heartbeats.
+/// Gives a replica's groups their numbers, and their peers.
 fn placed<P: Protocol>(point: &Point, id: NodeId, groups: Groups<P, AnyMachine>) -> Groups<P, AnyMachine> {
     let held = point.groups_of(id);
     let voters = held.iter().fold(PeerSet::EMPTY, |voters, &group| voters | point.voters_of(group));
-    groups.numbered(&held).with_heartbeats(&Config { voters, ..config(point, id, 0) })
+    groups.numbered(&held).among(&Config { voters, ..config(point, id, 0) })
 }
 
 fn foreign_log(why: Malformed) -> io::Error {
@@ -230,6 +230,8 @@ fn node<P: Protocol>(
     if point.get(&BLOCKING) {
         node.blocking = Some(Box::new(BlockingSyncs::new(point.cluster.heartbeat)));
     }
+    node.control = control(point).map(Box::new);
+    node.byte_window = point.window_bytes().map(|bytes| Box::new(ByteWindow::new(bytes, point.batch.window)));
     // With the other machines, commands take less time than a further turn. In virtual time their costs decide.
     if point.is_virtual() {
         let prices @ Prices { turn, slot, command, .. } = Prices::of(point);
@@ -263,13 +265,20 @@ fn machine(name: MachineName) -> AnyMachine {
     }
 }
 
+fn control(point: &Point) -> Option<node::Control> {
+    let followers_send_batches = point.cluster.groups > 1 || point.cluster.entry == EntryName::Forward;
+    // Where no queue can form, a second write to each peer would only cost time. Other people's protocols may rely on one order.
+    let takes_acknowledgements =
+        followers_send_batches && point.has_narrow_links() && !point.cluster.protocol.is_guest();
+    point.has_control_connections().then(|| node::Control::new(point.cluster.heartbeat, takes_acknowledgements))
+}
+
 fn relaying(point: &Point, id: NodeId, group: u16) -> Option<Relaying> {
     let options = RelayOptions {
         id,
         group,
         election_timeout_ns: point.cluster.election_timeout.as_nanos() as u64,
         bypasses: !point.cluster.protocol.is_floor(),
-        shares_links: point.cluster.groups > 1 || point.cluster.entry == EntryName::Forward,
         readers: if point.read_share() > 0.0 && point.nic().is_some() { point.load.clients as u64 } else { 0 },
         has_blocking_syncs: point.get(&BLOCKING),
         mutant: Switch::default(),

@@ -31,6 +31,9 @@ pub(crate) fn client(point: &Point, id: NodeId, seed: u64, record: RecordOptions
     if point.sheds() {
         client.fail_when_busy();
     }
+    if let Some(max_bytes) = point.client_window_bytes() {
+        client.limit_unanswered_bytes(max_bytes);
+    }
     keep_records(record, &mut client);
     tell_distances(point, id, &mut client);
 

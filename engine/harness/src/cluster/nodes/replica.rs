@@ -43,6 +43,9 @@ pub trait Replica: Send {
     fn keep_trace(&mut self);
     fn take_traces(&mut self) -> Vec<ReplicaTrace>;
 
+    /// Appends the frames of the last turn that go over control connections.
+    fn take_control_frames(&mut self, _transmits: &mut Vec<Transmit>) {}
+
     /// Measures in `window` the staleness of writes, if the replica merges, and what its notes have. A later call changes only
     /// the window.
     fn measure_during(&mut self, _window: Window) {}
@@ -114,6 +117,10 @@ impl<P: Protocol + Send, M: Machine> Replica for Node<P, M> {
 
     fn transmits(&mut self) -> &mut Vec<Transmit> {
         Self::transmits(self)
+    }
+
+    fn take_control_frames(&mut self, transmits: &mut Vec<Transmit>) {
+        Self::take_control_frames(self, transmits);
     }
 
     fn records(&mut self) -> &mut Vec<Record> {

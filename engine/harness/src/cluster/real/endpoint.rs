@@ -34,7 +34,7 @@ pub(crate) enum Endpoint {
     /// Mailboxes to all nodes.
     Mem(Box<Mem>),
     /// A mesh of sockets.
-    Socket(Stack, Box<Mesh>),
+    Socket { stack: Stack, mesh: Box<Mesh>, has_control_connections: bool },
 }
 
 /// A transport over sockets, with the settings that a [`Mesh`] lacks.
@@ -58,16 +58,21 @@ impl Stack {
 impl Endpoint {
     /// Connects the transport. Call it on the thread that will use it.
     pub(crate) fn join(self) -> io::Result<Box<dyn Transport>> {
-        Ok(match self {
-            Self::Mem(mem) => mem as Box<dyn Transport>,
-            Self::Socket(Stack::Tcp(TransportName::TokioTcp), mesh) => Box::new(TokioTcp::join(*mesh)?),
-            Self::Socket(Stack::Tcp(_), mesh) => Box::new(Uring::join(*mesh)?),
-            Self::Socket(Stack::Tls(TransportName::TokioTcp), mesh) => Box::new(Tls::<TokioTcp>::join(*mesh)?),
-            Self::Socket(Stack::Tls(_), mesh) => Box::new(Tls::<Uring>::join(*mesh)?),
-            Self::Socket(Stack::Quic { packet_threshold }, mesh) => {
-                Box::new(Quic::join_with_packet_threshold(*mesh, packet_threshold)?)
-            }
-        })
+        let (stack, mesh, has_control_connections) = match self {
+            Self::Mem(mem) => return Ok(mem),
+            Self::Socket { stack, mesh, has_control_connections } => (stack, *mesh, has_control_connections),
+        };
+        let mut transport: Box<dyn Transport> = match stack {
+            Stack::Tcp(TransportName::TokioTcp) => Box::new(TokioTcp::join(mesh)?),
+            Stack::Tcp(_) => Box::new(Uring::join(mesh)?),
+            Stack::Tls(TransportName::TokioTcp) => Box::new(Tls::<TokioTcp>::join(mesh)?),
+            Stack::Tls(_) => Box::new(Tls::<Uring>::join(mesh)?),
+            Stack::Quic { packet_threshold } => Box::new(Quic::join_with_packet_threshold(mesh, packet_threshold)?),
+        };
+        if has_control_connections {
+            transport.open_control_connections();
+        }
+        Ok(transport)
     }
 }
 
@@ -101,7 +106,8 @@ impl EndpointConfig {
         let earlier = (0..id.0).map(NodeId).zip(replicas);
         let dial = earlier.filter(|(peer, _)| point.are_connected(id.0 as usize, peer.0 as usize)).collect();
         let mesh = Mesh { run, id, role, listener, dial, credentials, clock, options: options(point) };
-        Endpoint::Socket(Stack::of(point), Box::new(mesh))
+        let has_control_connections = role == Role::Replica && point.has_control_connections();
+        Endpoint::Socket { stack: Stack::of(point), mesh: Box::new(mesh), has_control_connections }
     }
 }
 

@@ -63,7 +63,7 @@ pub(crate) fn run_replica(
             node.log.as_mut().map_or(Ok(()), |log| log.leave(shared.control.clock(), &mut *mem))?;
             (Some(Endpoint::Mem(mem)), Counters::default(), ran)
         }
-        Endpoint::Socket(..) => {
+        Endpoint::Socket { .. } => {
             let mut transport = endpoint.join()?;
             let ran = run(&mut *transport)?;
             node.meter.datagram_bytes = transport.datagram_bytes();

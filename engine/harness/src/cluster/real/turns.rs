@@ -6,7 +6,7 @@ use std::sync::Arc;
 use quorumbench_node::client::{Client, Pace};
 use quorumbench_node::measure::Window;
 use quorumbench_node::replica::node::{NodeStats, TurnWork};
-use quorumbench_protocols::{Frame, Nanos, NodeId, PeerSet};
+use quorumbench_protocols::{Frame, Nanos, NodeId, PeerSet, Transmit};
 use quorumbench_transports::{ConnectionChange, Counters, Transport};
 
 use super::head_start::HeadStart;
@@ -56,6 +56,8 @@ pub(crate) struct RunningReplica {
     window: Option<Window>,
     /// The connections that changed in the last turn. The replica takes another at once for them.
     changes: Vec<ConnectionChange>,
+    /// Buffer, reused each turn.
+    control_frames: Vec<Transmit>,
     connections: ConnectionMeter,
     watch: StallWatch,
     head_start: HeadStart,
@@ -88,6 +90,7 @@ impl RunningReplica {
             id,
             window: None,
             changes: Vec::new(),
+            control_frames: Vec::new(),
             connections: ConnectionMeter::new(point),
             watch,
             head_start,
@@ -149,12 +152,18 @@ impl RunningNode for RunningReplica {
             shared.control.send_traces(&replica.take_traces());
             replica.keep_trace();
         }
+        replica.take_control_frames(&mut self.control_frames);
         meter.sends += work::sends(replica.transmits());
         if let Some(remote) = self.remote {
             let reroutes = replica.take_reroutes();
             if window.is_some_and(|window| window.contains(now)) {
                 meter.peer_traffic.count_turn(replica.transmits(), remote, reroutes);
+                meter.peer_traffic.count_turn(&self.control_frames, remote, 0);
             }
+        }
+        if !self.control_frames.is_empty() {
+            meter.sends += work::sends(&self.control_frames);
+            transport.send_control(&mut self.control_frames)?;
         }
         transport.send(replica.transmits())?;
         let sent = clock.now();

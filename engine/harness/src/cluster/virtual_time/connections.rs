@@ -1,8 +1,6 @@
 //! The connections between the members of a world: a send buffer, and then a link.
 
-use std::time::Duration;
-
-use quorumbench_node::virtual_time::send_buffer::{BufferedWrite, SendBuffer, USABLE_SHARE};
+use quorumbench_node::virtual_time::send_buffer::{BufferedWrite, SendBuffer};
 use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Transmit};
 use quorumbench_transports::ConnectionChange;
 
@@ -16,29 +14,25 @@ pub(super) fn buffers(point: &Point) -> Vec<SendBuffer<Planned>> {
     let buffer = |link: usize| {
         let (from, to) = (link / nodes, link % nodes);
         let back = point.way(to, from);
-        let size = point.get::<Option<usize>>(&SEND_BUFFER).into_iter().chain(shared_window(point, from, to)).min();
-        SendBuffer::new(size, (back.delay + back.jitter).as_nanos() as u64)
+        SendBuffer::new(point.get(&SEND_BUFFER), (back.delay + back.jitter).as_nanos() as u64)
     };
     (0..nodes * nodes).map(buffer).collect()
 }
 
-/// Returns the most that a core's connection has in flight on a link that it shares with the other cores. Congestion control keeps
-/// the link's queue short, or one core's backlog would hold up the heartbeats of all.
-fn shared_window(point: &Point, from: usize, to: usize) -> Option<usize> {
-    let bandwidth = point.way(from, to).bandwidth.filter(|_| point.cores() > 1)?;
-    let in_flight = point.round_trip(from, to, 1) + MAX_SHARED_QUEUE;
-    Some((bandwidth as f64 * in_flight.as_secs_f64() / USABLE_SHARE) as usize)
+/// One of the two connections between replicas.
+#[derive(Clone, Copy)]
+pub(super) enum Lane {
+    Main,
+    /// The connection for small frames, which never fill its send buffer.
+    Control,
 }
 
-/// The time that one connection's bytes take in the queue of a shared link.
-const MAX_SHARED_QUEUE: Duration = Duration::from_millis(20);
-
 impl World {
-    pub(super) fn send(&mut self, from: usize, departs: Nanos, transmit: &Transmit) {
+    pub(super) fn send(&mut self, from: usize, departs: Nanos, transmit: &Transmit, lane: Lane) {
         let bytes = Head::BYTES + transmit.body.len();
         for to in transmit.to.iter() {
             let frame = Frame { head: transmit.head, body: transmit.body.clone() };
-            let passes = self.pass(departs, from, to.0 as usize, bytes, What::Frame(frame));
+            let passes = self.pass(departs, from, to.0 as usize, bytes, What::Frame(frame), lane);
             let counters = &mut self.members[from].reading.counters;
             if passes {
                 counters.sent_frames += 1;
@@ -50,7 +44,7 @@ impl World {
     }
 
     /// Puts something on the connection from one member to another. Returns false if it is lost.
-    fn pass(&mut self, departs: Nanos, from: usize, to: usize, bytes: usize, what: What) -> bool {
+    fn pass(&mut self, departs: Nanos, from: usize, to: usize, bytes: usize, what: What, lane: Lane) -> bool {
         let ids = [from, to].map(|index| NodeId(index as u32));
         // A real sender spends no bandwidth on a peer that acknowledges nothing.
         let is_deaf = (self.members[to].down || self.members[to].faults.loses(ids[0], ids[1]))
@@ -58,8 +52,10 @@ impl World {
         let passes = departs >= self.connected_at[from * self.members.len() + to]
             && !self.members[from].faults.loses(ids[0], ids[1])
             && !is_deaf;
-        if passes {
-            self.write(departs, from, to, bytes, what);
+        match lane {
+            Lane::Main if passes => self.write(departs, from, to, bytes, what),
+            Lane::Control if passes => self.carry_control(departs, from, bytes, self.planned(to, what)),
+            Lane::Main | Lane::Control => {}
         }
         passes
     }
@@ -129,6 +125,16 @@ impl World {
         }
     }
 
+    fn carry_control(&mut self, departs: Nanos, from: usize, bytes: usize, planned: Planned) {
+        let to = planned.index;
+        if let Some(streams) = &mut self.streams {
+            streams.send_control(departs, from, to, bytes, planned);
+        } else {
+            let arrives = self.network.send_control(departs, NodeId(from as u32), NodeId(to as u32), bytes);
+            self.queue.push(arrives, planned);
+        }
+    }
+
     /// Forgets all that has not left its sender yet, from a replica and to it.
     pub(super) fn discard(&mut self, index: usize) {
         self.streams.iter_mut().for_each(|streams| streams.discard(index));
@@ -143,7 +149,7 @@ impl World {
     pub(super) fn close(&mut self, index: usize) {
         let closed = ConnectionChange::new(NodeId(index as u32), false);
         for peer in self.peers_of(index) {
-            self.pass(self.now, index, peer, 0, What::Connection(closed));
+            self.pass(self.now, index, peer, 0, What::Connection(closed), Lane::Main);
         }
     }
 

@@ -11,10 +11,11 @@ use std::collections::VecDeque;
 
 use quorumbench_node::load::batch::BatchHead;
 use quorumbench_node::load::request::Request;
-use quorumbench_node::relays::is_of_relays;
+use quorumbench_node::relays::{Report, is_of_relays};
+use quorumbench_node::replica::node::is_heartbeat;
 use quorumbench_protocols::{Frame, Head, NodeId};
 
-use crate::cluster::nodes::groups::is_heartbeat;
+use crate::cluster::nodes::groups::is_reachability;
 use crate::cluster::reports::work::{Prices, Work};
 use crate::spec::Point;
 use crate::spec::keys::POLICY;
@@ -82,14 +83,15 @@ impl Intake {
 
     /// Adds a frame to the inbox of the next turn, or lets it wait.
     pub(super) fn push(&mut self, frame: Frame, inbox: &mut Vec<Frame>) {
+        // Each turn reads the control connections, whose signs of life cost next to nothing.
+        if is_heartbeat(&frame.head) || is_reachability(&frame.head) || Report::read(&frame.head).is_some() {
+            return inbox.push(frame);
+        }
         let request = Request::read(&frame.head);
         let cost = self.cost(&frame, request);
         let is_response =
             matches!(request, Some(Request::Applied { .. } | Request::Redirect { .. } | Request::Busy { .. }));
-        let is_of_peer = frame.head.kind < Head::FIRST_FOREIGN_KIND
-            || is_response
-            || is_of_relays(&frame.head)
-            || is_heartbeat(&frame.head);
+        let is_of_peer = frame.head.kind < Head::FIRST_FOREIGN_KIND || is_response || is_of_relays(&frame.head);
         let queue = if is_of_peer { &mut self.peers } else { &mut self.clients };
         if queue.has_room() {
             queue.take(cost, frame, inbox);

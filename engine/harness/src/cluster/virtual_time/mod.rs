@@ -29,6 +29,7 @@ use super::reports::roles::RoleCounter;
 use super::reports::work::{self, Prices, Work};
 use crate::packets::LinkLoss;
 use crate::process::error::DriveError;
+use crate::spec::keys::BLOCKING;
 use crate::spec::{Fault, FaultKind, Point};
 
 mod connections;
@@ -36,10 +37,13 @@ mod intake;
 mod member;
 mod outlet;
 
+use connections::Lane;
 use member::{Actor, Member};
 
 /// Events between two calls of `progress` and checks for an interruption.
 const LOOK_STEPS: u64 = 1 << 16;
+/// A blocking sync of several groups takes up to one part in so many longer than the config says.
+const DRIFT_PARTS: u64 = 25;
 
 /// A cluster with its clients in virtual time.
 pub(super) struct World {
@@ -262,10 +266,14 @@ impl World {
     /// Begins a sync if the member's disk has records for one. The cores of a replica sync in parallel, but write their bytes in turn.
     fn sync(&mut self, index: usize) {
         let Some(sync) = self.members[index].disk.as_mut().and_then(|disk| disk.sync(self.now)) else { return };
+        // With groups, replicas block for each other in a circle. If all syncs took exactly as long, those that began in step would
+        // stay so for ever, and each frame would just miss a turn. No two real disks keep step.
+        let drifts = self.point.cluster.groups > 1 && self.point.get(&BLOCKING);
+        let drift_ns = if drifts { self.prng.below(1 + sync.ends.saturating_since(self.now) / DRIFT_PARTS) } else { 0 };
         let first_core = &mut self.members[self.point.server_of(index)];
         let wait_ns = first_core.writes_until.saturating_since(self.now);
         first_core.writes_until = self.now + wait_ns + sync.writing_ns;
-        let ends = sync.ends + wait_ns;
+        let ends = sync.ends + wait_ns + drift_ns;
         let in_window = self.control.window().map(|window| window.overlap_ns(Nanos(ends.0 - sync.writing_ns), ends));
         first_core.disk_ns += in_window.unwrap_or_default();
         self.plan(ends, index, What::Synced(sync.last));
@@ -309,13 +317,16 @@ impl World {
             }
             _ => member.actor.turn(now),
         };
-        if matches!(member.actor, Actor::Replica(_)) {
+        let mut control_frames = Vec::new();
+        if let Actor::Replica(replica) = &mut member.actor {
+            replica.take_control_frames(&mut control_frames);
             member.outlet.limit(&mut transmits);
         }
-        let sent = transmits.iter().map(|transmit| transmit.to.iter().count() as u64);
-        let sent_bytes = transmits.iter().map(|each| (each.to.iter().count() * (Head::BYTES + each.body.len())) as u64);
+        let all = transmits.iter().chain(&control_frames);
+        let sent = all.clone().map(|transmit| transmit.to.iter().count() as u64);
+        let sent_bytes = all.map(|each| (each.to.iter().count() * (Head::BYTES + each.body.len())) as u64);
         let (sent, sent_bytes) = (sent.sum::<u64>(), sent_bytes.sum::<u64>());
-        let (sends, commands) = (work::sends(&transmits), member.actor.commands());
+        let (sends, commands) = (work::sends(&transmits) + work::sends(&control_frames), member.actor.commands());
         let slots = slots_before.map_or(0, |before| member.actor.slots() - before);
         let work = Work { turns: 1, frames: frames + sent, bytes: bytes + sent_bytes, sends, slots, commands };
         let cost = self.prices.cpu_ns(&work);
@@ -329,6 +340,7 @@ impl World {
                 let reroutes = replica.take_reroutes();
                 if self.control.window().is_some_and(|window| window.contains(now)) {
                     member.peer_traffic.count_turn(&transmits, remote, reroutes);
+                    member.peer_traffic.count_turn(&control_frames, remote, 0);
                 }
             }
         }
@@ -357,8 +369,8 @@ impl World {
         if let Some(written) = written {
             self.plan(departs, index, What::Write(written));
         }
-        for transmit in transmits {
-            self.send(index, leaves, &transmit);
+        for (transmits, lane) in [(control_frames, Lane::Control), (transmits, Lane::Main)] {
+            transmits.iter().for_each(|transmit| self.send(index, leaves, transmit, lane));
         }
         if deadline < Nanos::NEVER {
             // Time must advance even where work costs nothing: a deadline in the past leads to one more turn, a nanosecond

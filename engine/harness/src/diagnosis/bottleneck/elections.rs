@@ -1,7 +1,7 @@
 //! The rule for a cluster that loses its leaders without a fault. Resent commands then fill resources that are not the cause.
 
 use super::{Bottleneck, Evidence, Resource};
-use crate::diagnosis::rules::elections::{has_lost_a_leader, short_timeout};
+use crate::diagnosis::rules::elections::has_lost_a_leader;
 use crate::spec::duration_text;
 use crate::spec::keys::ELECTION_TIMEOUT;
 
@@ -17,7 +17,7 @@ impl Evidence<'_> {
         let key = ELECTION_TIMEOUT.full();
         let timeout = point.cluster.election_timeout;
         let lost = format!("replicas lost their leader without a fault, at a timeout of {}", duration_text(timeout));
-        if let Some(short) = short_timeout(point, outcome) {
+        if let Some(short) = point.short_timeout() {
             let evidence = format!("{lost}, because {}", short.evidence());
             return Some(Bottleneck::new(
                 Resource::Elections,

@@ -158,3 +158,16 @@ const MIN_ON_ROUTE: f64 = 0.8;
 const MIN_HEALTHY_SHARE: f64 = 0.5;
 /// The fewest slots whose copies are counted, because a window may end before its last slots are relayed.
 const MIN_SLOTS: u64 = 100;
+
+#[cfg(test)]
+mod tests {
+    use crate::diagnosis::tests::{simulate, simulate_edited};
+
+    #[test]
+    fn relays_that_pass_on_no_frame_are_named() {
+        let config = "cluster = { replicas = 5, relays = 'chain' }\nload.rate = 500";
+        assert!(!simulate(config, &[]).is_warned("nothing_relayed"));
+        let direct = simulate_edited(config, &[], |measured| measured.peer_traffic.relayed_frames = 0);
+        assert!(direct.is_warned("nothing_relayed"));
+    }
+}

@@ -31,6 +31,7 @@ const NIC_TOO_SLOW: WarningKind = warning(
     "gossip.updates_per_second needs more bandwidth than a NIC has; the times are those of a single update",
     "measure that rate with load.stream",
 )
+.marks(WarningSeverity::Failing, "beyond the NIC")
 .told("");
 
 pub(super) const SATURATED: WarningKind = warning(

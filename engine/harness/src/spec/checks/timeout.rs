@@ -1,18 +1,18 @@
-//! Compares the election timeout with the work that nothing can interrupt: sending one slot, one turn, and syncs.
+//! Compares the election timeout with the work that nothing can interrupt: one turn, and syncs. Only the config decides, and never
+//! the outcome, which would then excuse itself.
+//!
+//! The heartbeats of the built-in protocols overtake a large slot. Those of a library wait for it.
 
 use std::fmt;
 use std::time::Duration;
 
 use quorumbench_node::settings::units::duration_text;
-use quorumbench_node::virtual_time::nics::{nic_ns, shared_nic_ns};
+use quorumbench_node::virtual_time::nics::nic_ns;
 use quorumbench_protocols::Head;
 
 use crate::spec::keys::{BLOCKING, COMMAND, ELECTION_TIMEOUT, SEND, SLOT};
 use crate::spec::settings::point::{Batch, Point};
 use crate::text::{bytes_text, time_text};
-
-/// TCP's shortest retransmission timeout, and its double for a packet that is lost twice.
-const MAX_RETRANSMISSION: Duration = Duration::from_millis(200 + 400);
 
 /// An election timeout that expires although no replica has failed.
 #[derive(Clone, Copy, Debug)]
@@ -37,70 +37,49 @@ enum Cause {
     Votes,
     /// Heartbeats wait for a sync that blocks its replica.
     Sync,
-    /// A slot shares its NICs with the slots of other groups, or with responses to reads.
-    SharedNics { bytes: usize },
-    /// A connection stalls until a lost packet is sent again.
-    Retransmission,
 }
 
 impl Point {
-    /// Returns the most commands that the load can put into one slot.
-    pub(crate) fn max_slot_commands(&self) -> usize {
-        self.max_in_flight_per_sender().clamp(1, self.batch.commands)
+    /// Finds a reason in the config why a timeout can expire although no replica has failed.
+    pub(crate) fn short_timeout(&self) -> Option<ShortTimeout> {
+        // Only a fault leads to a further election, and the commands that have waited for its winner fill their batches.
+        let has_faults = !self.faults().is_empty();
+        let in_slot = self.timeout_in_slot(1).or_else(|| self.timeout_in_slot(self.slot_commands(has_faults)));
+        let in_sync = in_slot.or_else(|| self.timeout_in_sync(1.0));
+        if has_faults { in_sync.or_else(|| self.timeout_in_election()) } else { in_sync }
+    }
+
+    /// Returns the commands that a slot is sure to have at some time. Without a backlog, only a closed loop fills its batches.
+    fn slot_commands(&self, has_backlog: bool) -> usize {
+        if self.load.arrival.is_open() && !has_backlog {
+            return 1;
+        }
+        let in_log = if self.reads_apart().is_some() { 1.0 - self.read_share() } else { 1.0 };
+        let commands = self.max_in_flight_per_sender().min(self.batch.commands);
+        ((in_log * commands as f64) as usize).max(1)
     }
 
     /// Finds that followers time out while the leader replicates a slot of so many commands.
-    pub(crate) fn timeout_in_slot(&self, commands: usize) -> Option<ShortTimeout> {
-        self.timeout_in_bytes(self.slot_bytes(commands))
-    }
-
-    /// Finds that followers time out while the leader replicates a full slot with unusually many large values.
-    pub(crate) fn timeout_in_large_slot(&self) -> Option<ShortTimeout> {
-        self.timeout_in_bytes(self.large_slot_bytes())
-    }
-
-    fn timeout_in_bytes(&self, bytes: usize) -> Option<ShortTimeout> {
+    fn timeout_in_slot(&self, commands: usize) -> Option<ShortTimeout> {
         if !self.has_timed_elections() {
             return None;
         }
-        let sending = (0..).zip(self.first_leaders()).map(|(group, id)| self.sending_time(group, id, bytes)).max()?;
+        let bytes = self.slot_bytes(commands);
+        let mut sending = Duration::ZERO;
+        if self.cluster.protocol.is_guest() {
+            sending = (0..).zip(self.first_leaders()).map(|(group, id)| self.sending_time(group, id, bytes)).max()?;
+        }
         let turns = self.turn_time(bytes);
         let (cause, time) = match () {
-            () if turns > sending => (Cause::Turn, turns),
+            () if turns >= sending => (Cause::Turn, turns),
             () if bytes < 2 * self.slot_bytes(1) => (Cause::Value { bytes }, sending),
             () => (Cause::Batch { bytes }, sending),
         };
-        self.short_timeout(cause, time, self.cluster.heartbeat + sending + turns)
-    }
-
-    /// Finds a cause of stalls that last `1 / parts` of the timeout only at worst. It explains a timeout, and predicts none.
-    pub(crate) fn timeout_at_worst(&self, parts: u32) -> Option<ShortTimeout> {
-        if !self.has_timed_elections() {
-            return None;
-        }
-        let stall = |cause, time| self.short_timeout(cause, time, parts * (self.cluster.heartbeat + time));
-        let bytes = self.large_slot_bytes();
-        // With several groups, or with values to read, each replica may send to every node, and receive from every node.
-        let nic = self.nic().filter(|_| self.cluster.groups > 1 || self.read_share() > 0.0);
-        let connections = (self.servers() - 1 + self.load.clients) * self.cores();
-        let shared = nic.map(|nic| Duration::from_nanos(shared_nic_ns(bytes as u64, connections, nic)));
-        let lossy = self.has_unsteady_links().then(|| MAX_RETRANSMISSION + self.longest_way());
-        let in_nics = shared.and_then(|time| stall(Cause::SharedNics { bytes }, time));
-        in_nics.or_else(|| stall(Cause::Retransmission, lossy?))
-    }
-
-    /// Finds that a backlog of slots for rotating relays shares the leader's NIC among the connections to all followers.
-    pub(crate) fn timeout_in_rotation(&self) -> Option<ShortTimeout> {
-        if !self.has_timed_elections() || !self.routes()?.rotates() {
-            return None;
-        }
-        let bytes = self.large_slot_bytes();
-        let time = Duration::from_nanos(shared_nic_ns(bytes as u64, self.servers() - 1, self.nic()?));
-        self.short_timeout(Cause::SharedNics { bytes }, time, self.cluster.heartbeat + time)
+        self.timeout_within(cause, time, self.cluster.heartbeat + sending + turns)
     }
 
     /// Finds that candidates time out before the votes of a quorum are durable.
-    pub(crate) fn timeout_in_election(&self) -> Option<ShortTimeout> {
+    fn timeout_in_election(&self) -> Option<ShortTimeout> {
         if !self.has_timed_elections() || !self.is_virtual() {
             return None;
         }
@@ -111,24 +90,16 @@ impl Point {
         let mut syncs: Vec<_> = self.voters_of(0).iter().map(|id| self.disk_of(id.0 as usize).sync.median()).collect();
         syncs.sort_unstable();
         let time = 2 * *syncs.get(self.quorums().phase1().checked_sub(1)?)?;
-        self.short_timeout(Cause::Votes, time, time + self.quorum_round_trip(self.first_leader(0)?, 1))
+        self.timeout_within(Cause::Votes, time, time + self.quorum_round_trip(self.first_leader(0)?, 1))
     }
 
     /// Finds that replicas time out while another waits for a sync, at this quantile of the slowest simulated disk.
-    pub(crate) fn timeout_in_sync(&self, share: f64) -> Option<ShortTimeout> {
+    fn timeout_in_sync(&self, share: f64) -> Option<ShortTimeout> {
         if !self.has_timed_elections() || !self.is_virtual() || !self.get::<bool>(&BLOCKING) {
             return None;
         }
         let time = Duration::from_nanos((0..self.voters()).map(|id| self.disk_of(id).sync.quantile_ns(share)).max()?);
-        self.short_timeout(Cause::Sync, time, self.cluster.heartbeat + time)
-    }
-
-    /// Finds that a blocking sync of this measured `time` has silenced a replica for `1 / parts` of the timeout.
-    pub(crate) fn timeout_in_write(&self, time: Duration, parts: u32) -> Option<ShortTimeout> {
-        if !self.has_timed_elections() || !self.get::<bool>(&BLOCKING) {
-            return None;
-        }
-        self.short_timeout(Cause::Sync, time, parts * (self.cluster.heartbeat + time))
+        self.timeout_within(Cause::Sync, time, self.cluster.heartbeat + time)
     }
 
     /// Returns whether replicas elect their leader, over links whose speed the config states.
@@ -136,7 +107,7 @@ impl Point {
         self.cluster.protocol.elects() && self.has_links() && self.copies() > 1
     }
 
-    fn short_timeout(&self, cause: Cause, time: Duration, silence: Duration) -> Option<ShortTimeout> {
+    fn timeout_within(&self, cause: Cause, time: Duration, silence: Duration) -> Option<ShortTimeout> {
         let timeout = self.cluster.election_timeout;
         (silence >= timeout).then_some(ShortTimeout { timeout, cause, time, silence })
     }
@@ -145,15 +116,6 @@ impl Point {
     fn slot_bytes(&self, commands: usize) -> usize {
         let largest = if self.read_share() < 1.0 { self.payloads().largest() } else { 0 };
         self.frame_bytes(commands, largest + self.writes_among(commands - 1) * self.payloads().mean())
-    }
-
-    /// Returns the bytes of a full slot that has drawn unusually many large values.
-    fn large_slot_bytes(&self) -> usize {
-        let commands = self.max_slot_commands();
-        let writes = self.writes_among(commands);
-        let values =
-            (writes * self.payloads().mean() + self.excess_bytes(writes)).min(writes * self.payloads().largest());
-        self.frame_bytes(commands, values).max(self.slot_bytes(commands))
     }
 
     /// Returns how many of a slot's commands are writes. Reads that bypass the log leave its slots to the writes.
@@ -207,10 +169,6 @@ impl ShortTimeout {
             Cause::Value { bytes } | Cause::Batch { bytes } => {
                 format!("heartbeats wait {time} behind the copies of one slot of {}", bytes_text(bytes as f64))
             }
-            Cause::SharedNics { bytes } => {
-                format!("a slot of {} can take {time} on NICs that other traffic shares", bytes_text(bytes as f64))
-            }
-            Cause::Retransmission => format!("lost packets can stall a connection for {time}"),
             Cause::Turn => format!("heartbeats wait {time} for the CPU time that [cost] gives one slot"),
             Cause::Votes => format!("an election waits {time} for two syncs"),
             Cause::Sync => format!("heartbeats wait {time} for a sync, because {BLOCKING} is set"),
@@ -219,7 +177,7 @@ impl ShortTimeout {
 
     /// Returns the warning for a point in which no healthy leader was deposed.
     pub(crate) fn text_without_elections(&self) -> String {
-        if !matches!(self.cause, Cause::Sync | Cause::Retransmission) {
+        if !matches!(self.cause, Cause::Sync) {
             return self.to_string();
         }
         let (key, timeout) = (ELECTION_TIMEOUT.full(), duration_text(self.timeout));
@@ -235,8 +193,8 @@ impl ShortTimeout {
         let enough = Duration::from_millis((2 * self.silence).as_millis().next_multiple_of(10) as u64);
         let other = match self.cause {
             Cause::Value { .. } => ", or lower load.payload",
-            Cause::Batch { .. } | Cause::SharedNics { .. } => ", or lower batch.bytes",
-            Cause::Turn | Cause::Votes | Cause::Sync | Cause::Retransmission => "",
+            Cause::Batch { .. } => ", or lower batch.bytes",
+            Cause::Turn | Cause::Votes | Cause::Sync => "",
         };
         format!("to \"{}\"{other}", duration_text(enough))
     }
@@ -249,9 +207,7 @@ impl fmt::Display for ShortTimeout {
     }
 }
 
-/// Notes a timeout that is too short however the run goes. Only a closed loop is sure to fill its batches.
+/// Notes a timeout that is too short however the run goes.
 pub(in crate::spec) fn note(point: &Point) -> Option<String> {
-    let in_log = if point.reads_apart().is_some() { 1.0 - point.read_share() } else { 1.0 };
-    let commands = if point.load.arrival.is_open() { 1 } else { (in_log * point.max_slot_commands() as f64) as usize };
-    Some(point.timeout_in_slot(commands.max(1)).or_else(|| point.timeout_in_election())?.to_string())
+    Some(point.timeout_in_slot(point.slot_commands(false)).or_else(|| point.timeout_in_election())?.to_string())
 }

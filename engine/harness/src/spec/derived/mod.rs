@@ -7,6 +7,7 @@ pub(super) mod copies;
 pub(super) mod cores;
 pub(super) mod disks;
 pub(super) mod estimate;
+pub(super) mod flow_control;
 pub(super) mod leader;
 pub(super) mod links;
 pub(super) mod load;

@@ -120,7 +120,7 @@ const MAX_CACHED_SLOTS: usize = 2048;
 /// The most bytes of the frames that saturate one core over loopback, unless they are fewer than [`MIN_SATURATING_BATCHES`].
 const SATURATING_BYTES: usize = 768 << 10;
 const MIN_SATURATING_BATCHES: usize = 32;
-const MAX_QUEUE: Duration = Duration::from_millis(50);
+pub(super) const MAX_QUEUE: Duration = Duration::from_millis(50);
 /// Most bytes in a window, over all groups. Replicas hold them under overload.
 const MAX_BYTES: usize = 512 << 20;
 /// Fewest commands that a window holds over all groups, and its fewest slots. Batches of a closed loop are not always full.

@@ -216,7 +216,7 @@ table! {
         BYTES = axis("bytes", size(1, BATCH_BYTES), "64KiB") => batch.bytes;
         /// the longest wait for more commands in a batch
         LINGER = axis("linger", duration(Duration::ZERO, Duration::from_secs(1)), "0us") => batch.linger;
-        /// slots in flight: the pipeline's depth; 0 for enough that it does not limit throughput, up to 512 MiB
+        /// slots in flight: the pipeline's depth; 0 for enough that it does not limit throughput, but no more bytes than the links and disks can take
         WINDOW = axis("window", count(0, MAX_SLOTS as u64), "0") => batch.window;
         /// where commands are batched; commands, bytes and linger apply there
         FORMED_BY = axis("formed_by", Kind::Choice(FormedBy::CHOICES), "client").only(WITH_OWN_LEADER).of_family();

@@ -20,8 +20,8 @@ impl GroupSession {
         chunk: &mut BytesMut,
         shared: &mut Shared,
     ) -> usize {
-        // Each batch draws whether it bypasses the log.
-        if self.commands.has_reads_apart() {
+        // Each batch draws whether it bypasses the log, or may have to wait.
+        if self.commands.has_reads_apart() || self.send_window.is_some() {
             return 0;
         }
         let batches = max_batches.min(BatchHead::MAX_AHEAD as usize - 1 - self.flights.len());

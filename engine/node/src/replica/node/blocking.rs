@@ -88,10 +88,6 @@ impl BlockingSyncs {
         self.lost_ns + self.sync.map_or(0, |sync| now.saturating_since(sync.clock_stops_at))
     }
 
-    pub(super) fn has_stopped_clock(&self, now: Nanos) -> bool {
-        self.sync.is_some_and(|sync| now > sync.clock_stops_at)
-    }
-
     /// Returns the time of the next turn; `None` unless the replica waits.
     pub(super) fn deadline(&self, durable: Option<Lsn>) -> Option<Nanos> {
         self.sync.map(|sync| if sync.is_over(durable) { Nanos::ZERO } else { Nanos::NEVER })

@@ -2,10 +2,10 @@
 
 use std::vec::Drain;
 
-use quorumbench_protocols::{Frame, Head, Input, Leadership, Nanos, Payload, Protocol};
+use quorumbench_protocols::{Frame, Head, Input, Nanos, Payload, Protocol};
 
-use super::Node;
 use super::streak::Streak;
+use super::{Node, is_heartbeat};
 use crate::load::batch::BatchHead;
 use crate::load::bundle;
 use crate::load::request::Request;
@@ -34,8 +34,10 @@ impl<P: Protocol, M: Machine> Node<P, M> {
                 if head.body_len > 0 && frames.len() >= MIN_BURST {
                     self.protocol.step_frames(now, &mut frames, &mut self.outbox);
                 }
+            } else if is_heartbeat(&head) {
+                self.on_heartbeat(now, &head);
             } else if self.forwarding.is_some() {
-                self.forward(now, Frame { head, body });
+                self.forward(Frame { head, body });
             } else if let Some(batch) = self.on_request(&head, body)
                 && frames.len() >= MIN_BURST
             {
@@ -48,16 +50,9 @@ impl<P: Protocol, M: Machine> Node<P, M> {
 
     /// Passes a frame on to the leader or a client, or handles it here.
     #[inline(never)]
-    fn forward(&mut self, now: Nanos, frame: Frame) {
+    fn forward(&mut self, frame: Frame) {
         let Some(forwarding) = &mut self.forwarding else { return };
-        let sender = frame.head.from;
         if let Some(frame) = forwarding.receive(frame, self.protocol.leader(), &mut self.outbox) {
-            // A follower forwards only to its leader, and its acknowledgements wait behind these batches.
-            if frame.head.from != sender
-                && matches!(self.protocol.leadership(), Leadership::Leads(followers) if followers.contains(sender))
-            {
-                self.protocol.on_heartbeat(now, sender);
-            }
             self.on_request(&frame.head, frame.body);
         }
     }
@@ -144,7 +139,7 @@ impl<P: Protocol, M: Machine> Node<P, M> {
 
     #[inline(never)]
     pub(super) fn admit(&mut self, now: Nanos) {
-        if self.batching.is_some() || self.service.waiting.len() > self.max_submitted {
+        if self.batching.is_some() || self.byte_window.is_some() || self.service.waiting.len() > self.max_submitted {
             return self.admit_by_slot(now);
         }
         let protocol_now = self.protocol_time(now);
@@ -172,12 +167,13 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         if self.is_turn_full() {
             return;
         }
+        self.update_byte_window();
         let commit_ns = self.service.admission.as_ref().map_or(0, |admission| admission.last_commit_ns);
         for _ in 0..self.max_submitted {
-            let waiting = &mut self.service.waiting;
-            if waiting.is_empty() || self.protocol.room() == 0 {
+            if self.service.waiting.is_empty() || !self.has_room() {
                 return;
             }
+            let waiting = &mut self.service.waiting;
             let count = self.batching.as_mut().map_or(Some(1), |batching| batching.take_slot(now, waiting, commit_ns));
             let Some(count) = count else { return };
             self.timer.dequeued += count as u64;
@@ -186,10 +182,28 @@ impl<P: Protocol, M: Machine> Node<P, M> {
             }
             let single = if count == 1 { waiting.pop_front() } else { None };
             let slot = single.unwrap_or_else(|| bundle::join(waiting.drain(..count)));
+            if let Some(window) = &mut self.byte_window {
+                window.on_submitted(Head::BYTES + slot.len());
+            }
             self.step(now, Input::Submit(&slot));
         }
         if !self.service.waiting.is_empty() {
             self.limited_turn = Some(self.stats.turns);
+        }
+    }
+
+    /// Returns whether the window has room for another slot.
+    #[inline]
+    pub(super) fn has_room(&self) -> bool {
+        self.protocol.room() > 0 && self.byte_window.as_ref().is_none_or(|window| !window.is_full())
+    }
+
+    #[inline]
+    pub(super) fn update_byte_window(&mut self) {
+        if let Some(window) = &mut self.byte_window {
+            // A node that does not lead has nothing in flight.
+            let room = if self.protocol.leader() == Some(self.id) { self.protocol.room() } else { usize::MAX };
+            window.update(room, self.service.delivered);
         }
     }
 
@@ -201,6 +215,6 @@ impl<P: Protocol, M: Machine> Node<P, M> {
     /// The time until which a slot waits for more batches, if the window has room for it.
     pub(super) fn lingers_until(&self) -> Option<Nanos> {
         let due_at = self.batching.as_ref()?.due_at()?;
-        (self.protocol.room() > 0).then_some(due_at)
+        self.has_room().then_some(due_at)
     }
 }

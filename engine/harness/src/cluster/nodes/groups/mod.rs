@@ -9,21 +9,21 @@ use quorumbench_node::measure::Window;
 use quorumbench_node::replica::machine::Machine;
 use quorumbench_node::replica::node::{Counts, Leading, MemoryLog, Node, NodeStats, TurnWork};
 use quorumbench_protocols::mutant::Switch;
-use quorumbench_protocols::{Config, Frame, Lsn, Nanos, NodeId, Payload, PeerSet, Protocol, Record, Transmit};
+use quorumbench_protocols::{Config, Frame, Lsn, Nanos, NodeId, Payload, Protocol, Record, Transmit};
 
 use super::footprint::Footprint;
 use super::replica::Replica;
 use crate::check::witness::ReplicaTrace;
 use crate::cluster::reports::orders::{AppliedSlots, ReplicaStatus};
 
-mod heartbeats;
 mod journal;
+mod reachability;
 
-use heartbeats::Heartbeats;
-pub use heartbeats::is_heartbeat;
 use journal::Journal;
 pub(crate) use journal::Split;
 pub use journal::split;
+use reachability::Reachability;
+pub use reachability::is_reachability;
 
 /// Nodes of all consensus groups of one replica.
 #[derive(Debug)]
@@ -31,6 +31,7 @@ pub use journal::split;
 pub struct Groups<P, M> {
     inbox: Vec<Frame>,
     transmits: Vec<Transmit>,
+    control_frames: Vec<Transmit>,
     /// The index of each group's node; `None` for a group that is on other replicas.
     indices: Vec<Option<usize>>,
     /// Nodes in the order of their groups.
@@ -40,10 +41,8 @@ pub struct Groups<P, M> {
     journal: Journal,
     /// The last record of the sync for which all groups wait, if syncs block.
     blocked_until: Option<Lsn>,
-    /// The group of each node.
-    numbers: Vec<u16>,
-    heartbeats: Option<Heartbeats>,
-    has_restarted: bool,
+    /// `None` without relays.
+    reachability: Option<Reachability>,
     /// Number of frames for unknown groups.
     malformed: u64,
     /// Indices of the nodes whose samples need the end of the last turn.
@@ -63,26 +62,20 @@ impl<P: Protocol, M: Machine> Groups<P, M> {
     /// Creates groups from nodes rebuilt from the records in `split`.
     pub fn recovered(nodes: Vec<Node<P, M>>, split: &Split) -> Self {
         let journal = Journal::resume(split, P::SNAPSHOT_RECORD);
-        Self { has_restarted: true, ..Self::with_journal(nodes, journal) }
+        Self::with_journal(nodes, journal)
     }
 
     /// Sets the groups of the nodes, in ascending order. Otherwise they count from 0.
     pub(crate) fn numbered(self, groups: &[u16]) -> Self {
         let last = groups.last().copied().unwrap_or_default();
-        Self {
-            indices: (0..=last).map(|group| groups.binary_search(&group).ok()).collect(),
-            numbers: groups.to_vec(),
-            ..self
-        }
+        Self { indices: (0..=last).map(|group| groups.binary_search(&group).ok()).collect(), ..self }
     }
 
-    /// Lets the groups share their [heartbeats], with the timing and the replicas of `config`. Call it after
-    /// [`numbered`](Self::numbered).
+    /// Tells the relays of all groups about the [reachability] of the replicas in `config`.
     #[must_use]
-    pub fn with_heartbeats(self, config: &Config) -> Self {
-        // Any replica may relay for any other. After a restart, any may still follow this one, and be unable to say so.
-        let tells_all = self.has_restarted || self.nodes.iter().any(|node| node.relaying.is_some());
-        Self { heartbeats: Some(Heartbeats::new(config, self.indices.len(), tells_all)), ..self }
+    pub fn among(self, config: &Config) -> Self {
+        let has_relays = self.nodes.iter().any(|node| node.relaying.is_some());
+        Self { reachability: has_relays.then(|| Reachability::new(config)), ..self }
     }
 
     /// Plants a bug in the shared log.
@@ -107,9 +100,8 @@ impl<P: Protocol, M: Machine> Groups<P, M> {
             inbox: Vec::new(),
             transmits: Vec::new(),
             indices,
-            numbers: (0..nodes.len() as u16).collect(),
-            heartbeats: None,
-            has_restarted: false,
+            control_frames: Vec::new(),
+            reachability: None,
             nodes,
             deadlines,
             journal,
@@ -120,18 +112,12 @@ impl<P: Protocol, M: Machine> Groups<P, M> {
     }
 
     fn hand_out(&mut self, now: Nanos) {
-        let mut heard = PeerSet::EMPTY;
         for frame in self.inbox.drain(..) {
-            if let Some(heartbeats) = &mut self.heartbeats {
-                if is_heartbeat(&frame.head) {
-                    heartbeats.receive(&frame);
-                }
-                if heartbeats.counts(now, frame.head.from) {
-                    heard = heard.with(frame.head.from);
-                }
-                if is_heartbeat(&frame.head) {
-                    continue;
-                }
+            if let Some(reachability) = self.reachability.as_mut().filter(|_| is_reachability(&frame.head)) {
+                let hears = reachability.receive(now, &frame.head);
+                let relays = self.nodes.iter_mut().flat_map(|node| &mut node.relaying);
+                relays.for_each(|relaying| relaying.set_heard(frame.head.from, hears));
+                continue;
             }
             match self.indices.get(usize::from(frame.head.group)).copied().flatten() {
                 Some(index) => {
@@ -140,19 +126,6 @@ impl<P: Protocol, M: Machine> Groups<P, M> {
                 }
                 None => self.malformed += 1,
             }
-        }
-        heard.iter().for_each(|peer| self.on_heartbeat(now, peer));
-    }
-
-    /// Tells each group of a sign of life of a peer.
-    fn on_heartbeat(&mut self, now: Nanos, peer: NodeId) {
-        let Some(heartbeats) = &self.heartbeats else { return };
-        for index in heartbeats.shared_with(peer).filter_map(|group| self.indices[group]) {
-            self.nodes[index].on_heartbeat(now, peer);
-            self.deadlines[index] = self.deadlines[index].min(self.nodes[index].deadline());
-        }
-        for relaying in self.nodes.iter_mut().filter_map(|node| node.relaying.as_mut()) {
-            relaying.on_heartbeat(peer, heartbeats.heard_by(peer));
         }
     }
 
@@ -185,13 +158,11 @@ impl<P: Protocol + Send, M: Machine> Replica for Groups<P, M> {
             }
             node.turn(now);
             self.deadlines[group] = node.deadline();
-            if let Some(heartbeats) = &mut self.heartbeats {
-                heartbeats.update(self.numbers[group].into(), node.leadership(now));
-            }
             if node.awaits_end() {
                 self.sampled.push(group);
             }
             self.transmits.append(node.transmits());
+            node.take_control_frames(&mut self.control_frames);
             self.journal.write(group, node.records());
             let laggard = node.take_release().and_then(|before| self.journal.release(group, before));
             behind = behind.or(laggard);
@@ -199,14 +170,8 @@ impl<P: Protocol + Send, M: Machine> Replica for Groups<P, M> {
         if self.nodes[0].blocking.is_some() {
             self.block_for_sync(now);
         }
-        if let Some(heartbeats) = &mut self.heartbeats {
-            // A group that waits for a sync takes no turn.
-            if now >= heartbeats.deadline() {
-                for (node, &group) in self.nodes.iter().zip(&self.numbers) {
-                    heartbeats.update(group.into(), node.leadership(now));
-                }
-            }
-            heartbeats.send(now, &mut self.transmits);
+        if let Some(reachability) = &mut self.reachability {
+            self.control_frames.extend(reachability.send(now));
         }
         if let Some(group) = behind {
             self.nodes[group].want_snapshot();
@@ -215,12 +180,16 @@ impl<P: Protocol + Send, M: Machine> Replica for Groups<P, M> {
     }
 
     fn deadline(&self) -> Nanos {
-        let heartbeat_at = self.heartbeats.as_ref().map_or(Nanos::NEVER, Heartbeats::deadline);
-        self.deadlines.iter().copied().fold(heartbeat_at, Nanos::min)
+        let tell_at = self.reachability.as_ref().map_or(Nanos::NEVER, Reachability::deadline);
+        self.deadlines.iter().copied().fold(tell_at, Nanos::min)
     }
 
     fn transmits(&mut self) -> &mut Vec<Transmit> {
         &mut self.transmits
+    }
+
+    fn take_control_frames(&mut self, transmits: &mut Vec<Transmit>) {
+        transmits.append(&mut self.control_frames);
     }
 
     fn records(&mut self) -> &mut Vec<Record> {
@@ -283,9 +252,6 @@ impl<P: Protocol + Send, M: Machine> Replica for Groups<P, M> {
     fn connection(&mut self, now: Nanos, peer: NodeId, up: bool) {
         self.nodes.iter_mut().for_each(|node| node.connection(now, peer, up));
         self.deadlines.fill(DUE);
-        if let Some(heartbeats) = &mut self.heartbeats {
-            heartbeats.forget(peer);
-        }
     }
 
     fn memory_logs(&mut self) -> Vec<&mut Option<MemoryLog>> {
