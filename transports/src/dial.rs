@@ -37,7 +37,8 @@ impl Dials {
     /// Plans to dial a control connection to each peer too.
     pub(crate) fn add_control_connections(&mut self) {
         let second = |dial: &Dial| Dial { peer: control::of(dial.peer), due: Nanos::ZERO, ..*dial };
-        self.0.extend(Vec::from_iter(self.0.iter().map(second)));
+        let seconds: Vec<_> = self.0.iter().map(second).collect();
+        self.0.extend(seconds);
     }
 
     /// Returns the time of the next attempt.

@@ -112,7 +112,7 @@ fn one_overloaded_repetition_does_not_single_out_a_timeout_if_all_are_too_short(
     ran.says("of 40 repetitions, so this may be a stall");
     ran.never_says("fails with");
     // The answer and the worst warning state the same share.
-    let numbers = |text: &str| Vec::from_iter(text.split(' ').filter_map(|word| word.parse::<f64>().ok()));
+    let numbers = |text: &str| text.split(' ').filter_map(|word| word.parse().ok()).collect::<Vec<f64>>();
     let stated = numbers(ran.answer.iter().find(|sentence| sentence.contains("Overloaded: only")).expect("a problem"));
     let warnings = ran.lines().into_iter().flat_map(|line| line["warnings"].as_array().cloned().unwrap_or_default());
     let percents = warnings.filter_map(|warning| Some(numbers(warning.as_str()?.strip_prefix("overloaded: ")?)[0]));

@@ -14,7 +14,7 @@ pub(crate) fn a_control_frame_overtakes_a_backlog_in_both_directions<S: UnderTes
     for (from, to) in [(0, 1), (1, 0)] {
         // Until the control connection is open, the frame takes the main one, and is the last to arrive.
         until("a control frame overtakes", || {
-            let mut backlog = Vec::from_iter((0..BACKLOG).map(|number| transmit(from, to, number, value.clone())));
+            let mut backlog = (0..BACKLOG).map(|number| transmit(from, to, number, value.clone())).collect();
             let sender = &mut cluster.nodes[from as usize];
             sender.send(&mut backlog).expect("takes all");
             sender.send_control(&mut vec![transmit(from, to, BACKLOG, Payload::EMPTY)]).expect("takes all");

@@ -27,6 +27,7 @@ pub(super) struct InFlightBatches {
 
 /// A batch in flight, or answered and waiting for earlier ones.
 #[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub(super) struct InFlightBatch {
     pub(super) body: Body,
     pub(super) commands: u32,

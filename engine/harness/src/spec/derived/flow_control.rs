@@ -59,7 +59,7 @@ impl Point {
         }
         let leader = self.first_leader(0)?;
         let speed = |bytes_per_s: Option<usize>| bytes_per_s.map_or(f64::INFINITY, |bytes| bytes as f64);
-        let own_links = Vec::from_iter(self.route_links(0, leader).into_iter().filter(|link| link.from == leader));
+        let own_links: Vec<_> = self.route_links(0, leader).into_iter().filter(|link| link.from == leader).collect();
         let copies: f64 = own_links.iter().map(|link| link.share).sum();
         // Any replica may come to lead, and the fastest links and disks may be its quorum.
         let replicas = self.replica_nodes();
@@ -77,7 +77,7 @@ impl Point {
         let ways = self.pairs().map(|(from, to)| self.way(from, to));
         let way = ways.map(|way| way.delay + 2 * way.jitter).max().unwrap_or_default();
         let sync_ns = (0..self.servers()).map(|id| self.disk_of(id).sync.quantile_ns(0.99)).max().unwrap_or(0);
-        let extra = self.faults().into_iter().map(|fault| match fault.kind {
+        let extra = self.faults().iter().map(|fault| match fault.kind {
             FaultKind::SlowDisk { extra } | FaultKind::SlowLink { extra } => extra,
             _ => Duration::ZERO,
         });
