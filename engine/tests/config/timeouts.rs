@@ -22,7 +22,7 @@ fn suggested(line: &Json) -> Option<String> {
 #[test]
 #[cfg(feature = "raft-rs")]
 fn the_elections_of_a_library_behind_a_large_value_are_the_bottleneck() {
-    let line = run(LARGE, &["protocol=raft-rs"]);
+    let line = run(LARGE, &["protocol=raft-rs", "arrival=closed", "outstanding=1"]);
     let limit = &line["limit"];
     assert!(limit["resource"] == "elections" && limit["name"] == "cluster.election_timeout", "{limit}");
     assert_eq!(suggested(&line).as_deref(), Some("1120ms"), "twice the four copies and a heartbeat");

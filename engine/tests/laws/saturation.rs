@@ -115,3 +115,22 @@ fn the_window_in_bytes_limits_nothing_over_a_far_link_or_after_a_fault_that_slow
         faults = [{ at = '0s', kind = 'slow-link', target = 'leader', extra = '100ms' }]";
     run(slowed).has("/response_ns/p50", 200e6..230e6);
 }
+
+#[test]
+#[ignore = "long unless optimised"]
+fn the_window_in_bytes_has_room_for_the_long_syncs_of_a_busy_disk() {
+    let lines = "cost = { disk_bandwidth = '10MB', sync = '50ms' }\nload = { rate = 7500, payload = '1KiB' }";
+    SimulatedRun::of_protocols(lines, &["warmup=3s", "duration=5s"]).has("/response_ns/p50", 250e6..450e6);
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn one_election_replaces_a_leader_although_each_value_takes_longer_than_the_timeout() {
+    let lines =
+        "network.nic = '10Mbit'\nload = { arrival = 'closed', outstanding = 4, payload = '1MB', resend = '60s' }
+        faults = [{ at = '10s', kind = 'kill' }]";
+    let ran = SimulatedRun::of_protocols(lines, &["duration=40s", "repetitions=3"]);
+    ran.has("/elections/won", 1.0..2.0);
+    // A value takes 0.8 s on one NIC. All four may be reported to a new leader, which then sends each to two followers.
+    ran.has("/faults/0/gap_ns", 0.3e9..0.6e9 + 4.0 * 3.0 * 0.8e9);
+}

@@ -439,10 +439,19 @@ impl Protocol for MultiPaxos {
         }
     }
 
+    /// A candidate and the acceptors that have promised count too, because a single report may take longer than a timeout.
     fn leadership(&self) -> Leadership {
+        let promised = self.replica.promised;
         match &self.state {
             State::Leader(_) => Leadership::Leads(self.replica.learners),
-            _ => self.leader().map_or(Leadership::None, Leadership::Follows),
+            State::Scout(scout) if scout.hears_quorum => Leadership::Leads(self.replica.peers),
+            State::Follower(Follower { leader: Some(leader), .. }) => Leadership::Follows(*leader),
+            State::Follower(follower)
+                if follower.pre_votes.is_empty() && promised != Ballot::ZERO && promised.node != self.replica.id =>
+            {
+                Leadership::Follows(promised.node)
+            }
+            State::Scout(_) | State::Follower(_) => Leadership::None,
         }
     }
 
@@ -453,7 +462,7 @@ impl Protocol for MultiPaxos {
                 follower.heard_at = now;
                 self.replica.timer.rearm(now);
             }
-            State::Scout(_) => {}
+            State::Scout(scout) => scout.on_heartbeat(now, peer),
         }
     }
 

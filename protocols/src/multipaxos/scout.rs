@@ -23,6 +23,8 @@ pub(super) struct Scout {
     tries: usize,
     /// The reports and decided slots that the candidate had when it last announced its progress.
     progress: u64,
+    /// False while no quorum responds to heartbeats. The acceptors must then be free to campaign.
+    pub(super) hears_quorum: bool,
     /// The answers by node id.
     answers: Vec<Answer>,
     /// The value of the highest ballot in each slot.
@@ -37,6 +39,8 @@ struct Answer {
     is_arriving: bool,
     /// Set if a promise came since the last question.
     has_ended: bool,
+    /// The acceptor's last response to a heartbeat, or else the start of phase 1.
+    heard_at: Nanos,
 }
 
 impl Answer {
@@ -65,7 +69,8 @@ impl Scout {
             retry_at: now.later(replica.heartbeat),
             tries: 0,
             progress: replica.log.last().0,
-            answers: vec![Answer::default(); replica.voters.end()],
+            hears_quorum: true,
+            answers: vec![Answer { heard_at: now, ..Answer::default() }; replica.voters.end()],
             adopted: BTreeMap::new(),
         }
     }
@@ -104,6 +109,10 @@ impl Scout {
         }
     }
 
+    pub(super) fn on_heartbeat(&mut self, now: Nanos, from: NodeId) {
+        self.answers[from.0 as usize].heard_at = now;
+    }
+
     pub(super) fn retry_at(&self) -> Nanos {
         self.retry_at
     }
@@ -113,6 +122,8 @@ impl Scout {
         if now >= self.retry_at {
             self.retry_at = now.later(replica.heartbeat);
             self.asked = false;
+            let is_heard = |id: &NodeId| now < self.answers[id.0 as usize].heard_at.later(replica.timer.shortest());
+            self.hears_quorum = 1 + replica.peers.iter().filter(is_heard).count() >= replica.quorums.phase1();
             // Each request for decided slots brings all of them, and a large one takes longer than a heartbeat.
             if (self.tries as u64).is_multiple_of(heartbeats_of_patience(replica)) {
                 replica.lose_patience();
@@ -142,9 +153,11 @@ impl Scout {
         let silent: PeerSet = replica.peers.iter().filter(|id| self.answers[id.0 as usize].take_silence()).collect();
         let unheard: PeerSet =
             silent.iter().filter(|id| !std::mem::take(&mut self.answers[id.0 as usize].has_ended)).collect();
+        // An acceptor may forget in a crash what it knew to be decided. It then cannot teach those slots, and must report them.
+        let reminded = unheard | self.teachers(replica).minus(silent);
         let prepare = Prepare { ballot: self.ballot, from: replica.log.last() + 1, transfer: self.transfer };
         let head = replica.head(Message::Prepare(prepare));
-        for (to, head) in [(unheard, as_reminder(head)), (silent.minus(unheard), head)] {
+        for (to, head) in [(reminded, as_reminder(head)), (silent.minus(unheard), head)] {
             if !to.is_empty() {
                 out.transmit(Recipients::Peers(to), head, Payload::EMPTY);
             }
@@ -177,16 +190,21 @@ impl Scout {
     /// Asks a node that promised for the decided slots that this node lacks. Each time it asks another one, because a
     /// node may be gone.
     fn catch_up(&self, replica: &mut Replica, out: &mut Outbox) -> bool {
-        let more = |id: &NodeId| {
-            let promise = self.answers[id.0 as usize].promise;
-            promise.is_some_and(|promise| promise.decided > replica.log.last())
-        };
-        let teachers: PeerSet = replica.peers.iter().filter(more).collect();
+        let teachers = self.teachers(replica);
         let turn = self.tries.div_ceil(heartbeats_of_patience(replica) as usize);
         if let Some(teacher) = teachers.iter().nth(turn % teachers.len().max(1)) {
             replica.ask(teacher, out);
         }
         false
+    }
+
+    /// Returns the acceptors whose promises tell of decided slots that this node lacks.
+    fn teachers(&self, replica: &Replica) -> PeerSet {
+        let more = |id: &NodeId| {
+            let promise = self.answers[id.0 as usize].promise;
+            promise.is_some_and(|promise| promise.decided > replica.log.last())
+        };
+        replica.peers.iter().filter(more).collect()
     }
 
     /// The values that the new leader must propose, from its first undecided slot on. In each slot it is the value of the

@@ -66,7 +66,7 @@ impl Point {
         }
         let bytes = self.slot_bytes(commands);
         let mut sending = Duration::ZERO;
-        if self.cluster.protocol.is_guest() {
+        if self.cluster.protocol.is_guest() && !self.cluster.protocol.is_system() {
             sending = (0..).zip(self.first_leaders()).map(|(group, id)| self.sending_time(group, id, bytes)).max()?;
         }
         let turns = self.turn_time(bytes);

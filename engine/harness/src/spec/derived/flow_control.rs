@@ -33,7 +33,7 @@ impl Point {
         let hops = self.hops(0, self.first_leader(0)?).iter().map(|hop| hop.relays.len() + 1).max().unwrap_or(1);
         let groups_led = usize::from(self.cluster.groups).div_ceil(self.servers());
         let queue = (MAX_QUEUE / groups_led as u32).max(MIN_QUEUE);
-        let time = 2 * self.slowest_commit(hops as u32) + queue;
+        let time = 2 * self.slowest_commit(hops as u32, bytes_per_s) + queue;
         let slot_bytes = Head::BYTES + Batch::HEADER_BYTES + self.full_batch() * self.command_bytes();
         Some(((bytes_per_s * time.as_secs_f64()) as usize).max(2 * hops * slot_bytes))
     }
@@ -73,17 +73,22 @@ impl Point {
 
     /// Returns the time of a commit over the longest links and the slowest disk, with the delays of all faults. A record may wait
     /// for the sync before its own.
-    fn slowest_commit(&self, hops: u32) -> Duration {
+    fn slowest_commit(&self, hops: u32, bytes_per_s: f64) -> Duration {
         let ways = self.pairs().map(|(from, to)| self.way(from, to));
         let way = ways.map(|way| way.delay + 2 * way.jitter).max().unwrap_or_default();
         let sync_ns = (0..self.servers()).map(|id| self.disk_of(id).sync.quantile_ns(0.99)).max().unwrap_or(0);
+        // A disk writes nothing during the fixed time of a sync. The busier it is, the more bytes each sync must therefore have.
+        let utilisation = self.cost.disk_bandwidth.map_or(0.0, |bandwidth| bytes_per_s / bandwidth as f64);
+        let stretch = 1.0 / (1.0 - utilisation.min(MAX_DISK_UTILISATION));
         let extra = self.faults().iter().map(|fault| match fault.kind {
             FaultKind::SlowDisk { extra } | FaultKind::SlowLink { extra } => extra,
             _ => Duration::ZERO,
         });
-        (hops + 1) * way + 2 * (Duration::from_nanos(sync_ns) + extra.max().unwrap_or_default())
+        (hops + 1) * way + 2 * (Duration::from_nanos(sync_ns) + extra.max().unwrap_or_default()).mul_f64(stretch)
     }
 }
 
+/// With room for two such commits, a disk reaches 95 % of its bandwidth.
+const MAX_DISK_UTILISATION: f64 = 0.9;
 /// The shortest queue of each of many groups, one of which may have most of the load.
 const MIN_QUEUE: Duration = Duration::from_millis(10);

@@ -121,7 +121,7 @@ impl<P: Protocol, M: Machine> Node<P, M> {
     /// Takes the reports of relays out of the turn's frames, and the protocol's frames unless they follow a payload.
     #[inline(never)]
     fn divert_frames(&mut self) {
-        let follows = matches!(self.protocol.leadership(), Leadership::Follows(_));
+        let follows = self.protocol.leader().is_some_and(|leader| leader != self.id);
         let Some(control) = &mut self.control else { return };
         let transmits = &mut self.outbox.transmits;
         let has_payload = transmits.iter().any(|sent| is_of_protocol(&sent.head) && !sent.body.is_empty());
