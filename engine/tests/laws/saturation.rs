@@ -134,3 +134,12 @@ fn one_election_replaces_a_leader_although_each_value_takes_longer_than_the_time
     // A value takes 0.8 s on one NIC. All four may be reported to a new leader, which then sends each to two followers.
     ran.has("/faults/0/gap_ns", 0.3e9..0.6e9 + 4.0 * 3.0 * 0.8e9);
 }
+
+#[test]
+#[ignore = "long unless optimised"]
+fn reads_that_fill_a_clients_nic_do_not_starve_its_writes() {
+    // The NIC receives 760 values a second, and the load has a write for each read.
+    let lines = "cluster.groups = 5\ncluster.machine = 'kv'\nnetwork.nic = '50Mbit'\nreads.mode = 'stale'
+        load = { rate = 2500, reads = 0.5, payload = '8KiB', keys = 'uniform:200' }";
+    SimulatedRun::of_protocols(lines, &["warmup=1s", "duration=10s"]).has("/completed_per_s", 1050.0..1530.0);
+}

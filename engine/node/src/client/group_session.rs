@@ -10,6 +10,7 @@ use super::flights::{Answered, Body, InFlightBatch, InFlightBatches};
 use super::liveness::Liveness;
 use super::retries::Retries;
 use super::route::Route;
+use super::send_window::SendWindow;
 use super::spacing::{Limits, Spacing};
 use super::{ClientOptions, PROBE_PAUSE_NS, Shared, Stage};
 use crate::client::trace::{Asked, ClientTrace, Served};
@@ -28,11 +29,9 @@ mod bursts;
 mod kinds;
 mod planned;
 mod resending;
-mod send_window;
 
 use kinds::EndedBatch;
 use planned::Planned;
-pub(super) use send_window::SendWindow;
 
 /// A client's session with one consensus group. Batches are numbered from 0.
 #[derive(Debug)]
@@ -326,6 +325,24 @@ impl GroupSession {
             self.spaced_from = now;
             self.due_since = now;
         }
+    }
+
+    /// Sends the batches for which responses have made room in the send window.
+    #[inline]
+    pub(super) fn send_held(&mut self, now: Nanos, shared: &mut Shared) {
+        let Some(mut window) = self.send_window.take() else { return };
+        window.release(|sequence| self.flights.get_mut(sequence).is_none_or(|flight| flight.answered));
+        while let Some(sequence) = window.take_held() {
+            let retry_at = now + self.patience_ns(shared);
+            let to = self.route.entry(now, shared.patience_ns());
+            let Some(flight) = self.flights.get_mut(sequence) else { continue };
+            (flight.is_held, flight.to, flight.retry_at) = (false, to, retry_at);
+            window.on_sent(sequence, flight.body.len());
+            self.retries.add(retry_at, sequence);
+            shared.retry_by(retry_at);
+            self.transmit(to, self.flights.body(sequence).into_owned(), false, shared);
+        }
+        self.send_window = Some(window);
     }
 
     #[inline(always)]

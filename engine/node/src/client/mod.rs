@@ -28,6 +28,7 @@ mod group_session;
 mod liveness;
 mod retries;
 mod route;
+mod send_window;
 mod sending;
 mod shared;
 mod spacing;
@@ -35,7 +36,7 @@ pub mod trace;
 mod workload;
 
 pub use group_session::GroupSession;
-use group_session::SendWindow;
+use send_window::SendWindow;
 pub use shared::{Setback, Shared, Stage};
 use spacing::Limits;
 pub use spacing::Resource;

@@ -25,6 +25,7 @@ mod blocking;
 mod budget;
 mod byte_window;
 mod control;
+mod control_frames;
 mod counters;
 mod durability;
 mod forwarding;

@@ -39,9 +39,11 @@ impl Point {
     }
 
     /// Returns the most bytes that a client has unanswered in one group. Together, the clients fill the
-    /// pipeline twice. A leader that sheds load must see all of it, and so must one whose clients give up.
+    /// pipeline twice. A leader that sheds load must see all of it, and so must one whose clients give up. Reads beside the log
+    /// are never held back, so their responses would crowd out those of writes.
     pub(crate) fn client_window_bytes(&self) -> Option<usize> {
-        if self.limits_load() || self.load.timeout.is_some() || self.has_transactions() {
+        if self.limits_load() || self.load.timeout.is_some() || self.has_transactions() || self.reads_apart().is_some()
+        {
             return None;
         }
         // A request may be forwarded, and so may its response. At the leader it may linger.

@@ -8,11 +8,9 @@
 
 use std::time::Duration;
 
-use quorumbench_protocols::{Frame, Head, Leadership, Nanos, Payload, PeerSet, Protocol, Recipients, Transmit};
+use quorumbench_protocols::{Frame, Head, Leadership, Nanos, NodeId, Payload, PeerSet, Recipients, Transmit};
 
-use super::Node;
 use crate::relays::Report;
-use crate::replica::machine::Machine;
 
 /// The heartbeats of one node, and the choice of its other control frames.
 #[derive(Debug)]
@@ -25,11 +23,11 @@ pub struct Control {
     /// The peers that get a heartbeat at the end of the turn, and those that get a response.
     to_ask: PeerSet,
     to_answer: PeerSet,
-    takes_acknowledgements: bool,
+    pub(super) takes_acknowledgements: bool,
     /// True if the protocol's frames must stay behind a payload of its own: from the turn that sends one, until this node
     /// follows a leader.
     has_sent_payload: bool,
-    transmits: Vec<Transmit>,
+    pub(super) transmits: Vec<Transmit>,
 }
 
 impl Control {
@@ -66,70 +64,41 @@ impl Control {
         self.check_at = now.later(self.interval_ns / 2);
         self.to_ask = std::mem::replace(&mut self.silent, leadership.peers());
     }
-}
 
-impl<P: Protocol, M: Machine> Node<P, M> {
-    /// Moves the control frames of the last turn to the end of `transmits`.
-    #[doc(hidden)]
-    #[inline]
-    pub fn take_control_frames(&mut self, transmits: &mut Vec<Transmit>) {
-        if let Some(control) = self.control.as_mut().filter(|control| !control.transmits.is_empty()) {
-            transmits.append(&mut control.transmits);
+    /// Takes a heartbeat, and returns whether it is a sign of life: it is only if both ends agree on who leads.
+    pub(super) fn on_heartbeat(&mut self, head: &Head, leadership: Leadership) -> bool {
+        let agrees = leadership.peers().contains(head.from) && head.flags & OF_LEADER != role(leadership);
+        if agrees && head.flags & RESPONSE == 0 {
+            self.to_answer = self.to_answer.with(head.from);
         }
+        agrees
     }
 
-    /// Takes a heartbeat, which counts only if both ends agree on who leads. `now` is the protocol's time.
-    #[cold]
-    pub(super) fn on_heartbeat(&mut self, now: Nanos, head: &Head) {
-        let Some(control) = &mut self.control else { return };
-        let leadership = self.protocol.leadership();
-        if !leadership.peers().contains(head.from) || head.flags & OF_LEADER == role(leadership) {
-            return;
-        }
-        if head.flags & RESPONSE == 0 {
-            control.to_answer = control.to_answer.with(head.from);
-        }
-        self.protocol.on_heartbeat(now, head.from);
-    }
-
-    /// Sets the control frames apart at the end of a turn.
     #[inline]
-    pub(super) fn collect_control_frames(&mut self) {
-        let Some(control) = &self.control else { return };
-        if !(control.to_ask | control.to_answer).is_empty() {
-            self.send_heartbeats();
-        }
-        if self.relaying.is_some() || self.control.as_ref().is_some_and(|control| control.takes_acknowledgements) {
-            self.divert_frames();
-        }
+    pub(super) fn has_heartbeats_due(&self) -> bool {
+        !(self.to_ask | self.to_answer).is_empty()
     }
 
     #[cold]
-    fn send_heartbeats(&mut self) {
-        let Some(control) = &mut self.control else { return };
-        let leadership = self.protocol.leadership();
-        for (due, kind) in [(&mut control.to_ask, 0), (&mut control.to_answer, RESPONSE)] {
+    pub(super) fn send_heartbeats(&mut self, from: NodeId, group: u16, leadership: Leadership) {
+        for (due, kind) in [(&mut self.to_ask, 0), (&mut self.to_answer, RESPONSE)] {
             let to: PeerSet = std::mem::take(due).iter().filter(|&id| leadership.peers().contains(id)).collect();
             if !to.is_empty() {
-                let flags = role(leadership) | kind;
-                let head = Head { kind: HEARTBEAT, flags, from: self.id, group: self.group, ..Head::default() };
-                control.transmits.push(Transmit { to: Recipients::Peers(to), head, body: Payload::EMPTY });
+                let head = Head { kind: HEARTBEAT, flags: role(leadership) | kind, from, group, ..Head::default() };
+                self.transmits.push(Transmit { to: Recipients::Peers(to), head, body: Payload::EMPTY });
             }
         }
     }
 
-    /// Takes the reports of relays out of the turn's frames, and the protocol's frames unless they follow a payload.
+    /// Takes the reports of relays out of a turn's frames, and the protocol's frames unless they follow a payload.
     #[inline(never)]
-    fn divert_frames(&mut self) {
-        let follows = self.protocol.leader().is_some_and(|leader| leader != self.id);
-        let Some(control) = &mut self.control else { return };
-        let transmits = &mut self.outbox.transmits;
+    pub(super) fn divert(&mut self, transmits: &mut Vec<Transmit>, follows_leader: bool) {
         let has_payload = transmits.iter().any(|sent| is_of_protocol(&sent.head) && !sent.body.is_empty());
-        control.has_sent_payload = has_payload || control.has_sent_payload && !follows;
-        let overtakes = control.takes_acknowledgements && !control.has_sent_payload;
+        self.has_sent_payload = has_payload || self.has_sent_payload && !follows_leader;
+        let overtakes = self.takes_acknowledgements && !self.has_sent_payload;
         let is_control =
             |sent: &mut Transmit| overtakes && is_of_protocol(&sent.head) || Report::read(&sent.head).is_some();
-        control.transmits.extend(transmits.extract_if(.., is_control));
+        self.transmits.extend(transmits.extract_if(.., is_control));
     }
 }
 
