@@ -238,8 +238,7 @@ pub trait Deliver {
     /// Takes consecutive slots from `first` on, with the same effect as [`deliver`](Self::deliver) for each.
     /// [`Entry::stamp`] is ignored. A snapshot is no entry, and needs `deliver`.
     ///
-    /// A state machine that only counts commands takes a client's consecutive batches in one step, so pass slices that are as
-    /// long as the log has them.
+    /// A state machine takes a client's consecutive batches together, so pass slices that are as long as the log has them.
     #[inline]
     fn deliver_all(&mut self, first: Slot, entries: &[Entry]) {
         for (slot, entry) in (first.0..).zip(entries) {

@@ -375,7 +375,8 @@ TABLES = {
     "floors": Floors(),
     "null": Answer(base=RAFT, protocol=["echo", *CONSENSUS, "crdt-store"]),
     "threads": Answer(base={"threads": "own", "transport": "uring"}, threads=["own", "shared"], transport=["uring", "mem"]),
-    "kv": Answer(KV, protocol=[*CONSENSUS, "crdt-store"]),
+    "kv": Answer(KV, RAFT, protocol=[*CONSENSUS, "crdt-store"]),
+    "kv-logs": Answer("machine=kv warmup=1200ms duration=2s", durability=["none", "fsync"], commands=[1, 64]),
     "25-replicas": Answer("replicas=25", protocol=CONSENSUS),
     "liars": Answer("replicas=4", protocol=["raft", "tendermint"], signatures=["none", "ed25519"]),
     "sizes": Sizes(),
@@ -385,6 +386,7 @@ TABLES = {
     "memory": Memory(),
     "sweep": Sweep(),
     "libraries": Answer(base=RAFT, protocol=["raft", "omnipaxos", "raft-rs", "openraft"], commands=[1, 64]),
+    "libraries-kv": Answer(f"{KV} commands=1", RAFT, protocol=["raft", "omnipaxos", "raft-rs", "openraft"]),
 }
 
 

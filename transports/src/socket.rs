@@ -70,7 +70,11 @@ fn refused(congestion: &str, errno: Errno) -> io::Error {
     match errno {
         Errno::NOENT | Errno::INVAL => {
             let available = listed(AVAILABLE);
-            let what = format!("there is no TCP congestion control `{congestion}`; available: {available}");
+            // The kernel loads a module by itself only for the real root, and not for that of a user namespace.
+            let what = format!(
+                "the kernel has not loaded a TCP congestion control `{congestion}`; run `sudo modprobe tcp_{congestion}`, \
+                 or choose one of: {available}"
+            );
             io::Error::new(io::ErrorKind::InvalidInput, what)
         }
         Errno::PERM => {
@@ -119,5 +123,6 @@ mod tests {
         assert_eq!(error.kind(), io::ErrorKind::InvalidInput);
         let error = error.to_string();
         assert!(error.contains("`no-such-one`") && error.contains("reno"), "{error}");
+        assert!(error.contains("modprobe tcp_no-such-one"), "{error}");
     }
 }

@@ -5,7 +5,7 @@ use std::os::fd::{AsRawFd, BorrowedFd};
 use quorumbench_protocols::NodeId;
 use zerocopy::{FromBytes, FromZeros, IntoBytes};
 
-/// A reading of one connection. Counts begin when the connection opens.
+/// A reading of one connection. Counts begin when the connection opens. Those of TCP's packets wrap at 32 bits.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
@@ -61,7 +61,8 @@ impl ConnectionStats {
     }
 }
 
-/// `struct tcp_info` of Linux 6.7, from `<linux/tcp.h>`. Times are in microseconds. The crate `libc` lacks the later fields.
+/// `struct tcp_info` of Linux 6.7, from `<linux/tcp.h>`. Times are in microseconds. For musl, which the static program
+/// uses, the crate `libc` lacks `total_rto`.
 #[derive(FromBytes, IntoBytes)]
 #[repr(C)]
 struct TcpInfo {

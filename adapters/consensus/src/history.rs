@@ -51,10 +51,7 @@ impl History {
             self.delivered = snapshot.slot;
             self.taking = None;
         }
-        while let Some(entry) = self.log.get(self.delivered + 1).filter(|_| self.delivered < upto) {
-            self.delivered += 1;
-            machine.deliver(self.delivered, entry.kind, &entry.body);
-        }
+        self.log.deliver(&mut self.delivered, upto, machine);
     }
 
     /// Releases the records that a durable snapshot replaces, and trims the log up to `covered` or as far as all nodes have it.

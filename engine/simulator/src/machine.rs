@@ -6,6 +6,7 @@ use bytes::BytesMut;
 use quorumbench_node::load::batch::{BatchHead, Commands};
 use quorumbench_node::replica::machine::{Kv, Machine, Null};
 use quorumbench_protocols::Payload;
+use quorumbench_protocols::log::Entry;
 
 use super::checks::{AppliedBatch, Given};
 
@@ -39,6 +40,15 @@ impl Machine for Watched {
         }
         self.given.push(Given::Batch(AppliedBatch::new(head, commands.clone())));
         self.kv.apply(head, commands, results);
+    }
+
+    fn apply_slots(&mut self, slots: &[Entry], results: &mut BytesMut, ends: &mut [usize]) {
+        assert!(self.counter.is_none(), "the node adds to a counter by itself");
+        for Entry { body, .. } in slots {
+            let head = BatchHead::read(body).expect("the batch is valid");
+            self.given.push(Given::Batch(AppliedBatch::new(&head, Commands::new(&head, body))));
+        }
+        self.kv.apply_slots(slots, results, ends);
     }
 
     fn as_counter(&mut self) -> Option<&mut u64> {

@@ -10,7 +10,10 @@ use quorumbench_harness::results::{Coordinates, Resource, StoredRun, THREADS, WI
 use quorumbench_harness::sorting::InsertAll;
 use quorumbench_harness::spec::keys::value::AUTO;
 use quorumbench_harness::spec::keys::{self, PRELOAD};
-use quorumbench_harness::spec::{Key, PreloadName, ProtocolName, Spec, quic_congestion_name};
+use quorumbench_harness::spec::{
+    Key, MIN_AUTO_SNAPSHOT_BYTES, MIN_AUTO_SNAPSHOT_SLOTS, PreloadName, ProtocolName, SnapshotBasis, Spec,
+    quic_congestion_name,
+};
 use quorumbench_harness::text::json_text;
 use serde::Deserialize;
 use serde_json::Value as Json;
@@ -78,7 +81,10 @@ impl Defaults {
             setting_of(lines[side], name).or_else(|| unrecorded_choice(lines[side], name)).map(json_text)
         };
         let mut changed = Vec::new();
-        for key in self.0.iter().filter(|key| !key.axis || is_axis(key.coordinate)) {
+        let has_snapshots = lines.into_iter().any(may_take_snapshot);
+        let has_large_snapshots = has_snapshots && keeps_state_and_log(lines[0]);
+        let matters = |key: &Key| has_large_snapshots || !SNAPSHOT_THRESHOLDS.contains(&key.coordinate);
+        for key in self.0.iter().filter(|key| (!key.axis || is_axis(key.coordinate)) && matters(key)) {
             let [Some(from), Some(to)] = runs.map(|run| default_in(run, key)) else { continue };
             // A default may leave the value to the program.
             let values = [recorded(0, key.coordinate).or(Some(from)), recorded(1, key.coordinate).or(Some(to))];
@@ -98,6 +104,14 @@ impl Defaults {
             if is_new_default(0) || is_new_default(1) {
                 changed.push(ChangedDefault { name: key.full(), values });
             }
+        }
+        if has_snapshots && lines[0]["axes"]["snapshot_basis"] == AUTO && has_simulated_disk(lines[0]) {
+            // Simulated disks got the snapshots of real ones when the thresholds became `auto`.
+            let basis = |run: &StoredRun| match run.manifest["defaults"]["cluster"]["snapshot_bytes"].as_str() {
+                Some(AUTO) => Some(SnapshotBasis::Delivered.name().into()),
+                _ => Some(SnapshotBasis::Kept.name().into()),
+            };
+            changed.push(ChangedDefault { name: keys::SNAPSHOT_BASIS.full(), values: runs.map(basis) });
         }
         changed.retain(|default| default.values[0] != default.values[1]);
         changed
@@ -140,8 +154,22 @@ fn keys_with_effect(lines: [&Json; 2]) -> impl Iterator<Item = &'static Key> {
 /// Returns whether the commands of a line may have reached a threshold for snapshots.
 fn may_take_snapshot(line: &Json) -> bool {
     let commands = line["commands"].as_f64().unwrap_or(0.0);
-    let size = |name: &str| line["axes"][name].as_str().and_then(amount).unwrap_or(0.0);
-    Some(commands) >= line["axes"]["snapshot_slots"].as_f64() || commands * size("payload") >= size("snapshot_bytes")
+    let size = |name: &str| line["axes"][name].as_str().and_then(amount);
+    let slots = line["axes"]["snapshot_slots"].as_f64().unwrap_or(MIN_AUTO_SNAPSHOT_SLOTS as f64);
+    let bytes = size("snapshot_bytes").unwrap_or(MIN_AUTO_SNAPSHOT_BYTES as f64);
+    commands >= slots || commands * size("payload").unwrap_or(0.0) >= bytes
+}
+
+/// Returns whether the replicas of a line have a state to save, and a log that only a snapshot can trim.
+fn keeps_state_and_log(line: &Json) -> bool {
+    let has_disk = line["storage"].is_object() || has_simulated_disk(line);
+    let keeps_log = has_disk || line["faults"][0].is_object() || line["axes"]["snapshot_basis"] == "delivered";
+    keeps_log && line["axes"]["machine"] != "null"
+}
+
+fn has_simulated_disk(line: &Json) -> bool {
+    let differs = |name: &str, none: &str| line["axes"][name].as_str().is_some_and(|value| value != none);
+    differs("sync", "0s") || differs("disk_bandwidth", "off")
 }
 
 /// Returns whether the messages of gossip take more than one turn of a NIC.
@@ -184,6 +212,7 @@ pub(super) const FOLLOWER_READS: &str = "followers";
 pub(super) const FORMED_BY: &str = "formed_by";
 pub(super) const ON_DISCONNECT: &str = "on_disconnect";
 pub(super) const RELAYS: &str = "relays";
+const SNAPSHOT_THRESHOLDS: [&str; 2] = ["snapshot_slots", "snapshot_bytes"];
 const SEND_BUFFER: &str = "send_buffer";
 const TRAILING_SLOTS: &str = "trailing_slots";
 const SEND_ORDER: &str = "send_order";

@@ -9,9 +9,10 @@ use quorumbench_harness::host::doctor::Watch;
 use quorumbench_harness::host::fingerprint::{fingerprint_hash, fingerprint_of};
 use quorumbench_harness::results::RunDir;
 use quorumbench_harness::runner::references::References;
-use quorumbench_harness::spec::{CounterName, Emulation, Mover, Point, question};
+use quorumbench_harness::spec::{CounterName, Emulation, Mover, Placement, Point, TransportName, question};
 use quorumbench_harness::text::shortened;
 use quorumbench_harness::{bundled, host};
+use quorumbench_transports::uring;
 use serde_json::{Value as Json, json};
 
 mod ahead;
@@ -52,8 +53,8 @@ use crate::analysis::limits::Limit;
 /// [`Finished::failed`]. Setting `interrupted` ends the run after cleaning up; finished points stay on disk.
 ///
 /// # Errors
-/// [`RunError`] if the run cannot begin, because its folder cannot be created, or the emulated links or the
-/// congestion control that all points need are not available. Later failures are part of [`Finished`].
+/// [`RunError`] if the run cannot begin, because its folder cannot be created, or the emulated links, the
+/// `io_uring` or the congestion control that a point needs are not available. Later failures are part of [`Finished`].
 pub fn run(
     experiment: &Experiment<'_>,
     interrupted: &AtomicBool,
@@ -82,17 +83,7 @@ fn begin<'a>(
 ) -> Result<Sweep<'a>, RunError> {
     let spec = experiment.spec;
     let points = spec.points();
-    for &mover in Mover::ALL {
-        let needs = |Point { network, .. }: &Point| network.emulation == Emulation::Packets && network.mover == mover;
-        if points.iter().all(needs) {
-            cluster::probe_packets(mover).map_err(|source| RunError::Drive { label: String::new(), source })?;
-        }
-    }
-    if points.iter().all(|point| point.cluster.transport.is_tcp()) {
-        let usable = points.iter().map(cluster::tcp_congestion).reduce(Result::or).transpose();
-        usable.map_err(|source| RunError::Drive { label: String::new(), source })?;
-    }
-    check_counter(&points).map_err(|source| RunError::Drive { label: String::new(), source })?;
+    check_machine(&points).map_err(|source| RunError::Drive { label: String::new(), source })?;
     hosts_of(&points).iter().for_each(|hosts| hosts.assign(&points));
     systems::run_trials(experiment, interrupted, observer)?;
     let watch = watch(&points, experiment.out);
@@ -116,6 +107,27 @@ fn begin<'a>(
         to_prove: Vec::new(),
         shared_clusters: None,
     })
+}
+
+/// Checks that the kernel offers this user whatever any of the points needs.
+fn check_machine(points: &[Point]) -> Result<(), DriveError> {
+    for &mover in Mover::ALL {
+        let needs = |Point { network, .. }: &Point| network.emulation == Emulation::Packets && network.mover == mover;
+        if points.iter().any(needs) {
+            cluster::probe_packets(mover)?;
+        }
+    }
+    let needs_rings = |Point { cluster, .. }: &Point| {
+        let is_here = cluster.placement != Placement::Hosts;
+        is_here && cluster.transport == TransportName::Uring && cluster.protocol.info().uses_transports
+    };
+    if points.iter().any(needs_rings) {
+        uring::probe().map_err(DriveError::at("`cluster.transport`"))?;
+    }
+    for point in points {
+        cluster::tcp_congestion(point)?;
+    }
+    check_counter(points).map(drop)
 }
 
 /// Returns the counter of instructions that the points ask for, if this machine has it.

@@ -380,6 +380,7 @@ fn value(figure: &str, line: &Json) -> Option<f64> {
         "throughput" => line["completed_per_s"].as_f64(),
         "errors" => line["errors"].as_f64(),
         "p50" | "p99" => line["response_ns"][figure].as_f64().or(is_void.then_some(f64::INFINITY)),
+        "read-p50" | "read-p99" => line["operations"]["each"]["read"]["response_ns"][&figure["read-".len()..]].as_f64(),
         "staleness" => line["staleness_ns"]["p50"]
             .as_f64()
             .or((is_void && line.get("staleness_ns").is_some()).then_some(f64::INFINITY)),

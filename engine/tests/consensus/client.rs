@@ -11,6 +11,7 @@ use quorumbench::load::request::Request;
 use quorumbench::load::{Arrivals, CommandStream, Mix, Schedule};
 use quorumbench::measure::{Recording, Window};
 use quorumbench::spec::Keys;
+use quorumbench_node::replica::trace::digest;
 use quorumbench_protocols::floors::Echo;
 use quorumbench_protocols::raft::Raft;
 use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Payload, Protocol, ReadMode, Recipients, Slot};
@@ -566,4 +567,20 @@ fn groups_are_searched_and_take_turns_each_with_its_own_leader() {
     assert_eq!(alone.turn(1), [], "there is no group 7");
     hear(&mut alone, 0, 0, applied(1, 2));
     assert_eq!(alone.turn(1), [(2, 2, 4), (2, 2, 2)], "six are free: group 1's turn, and then group 2's");
+}
+
+#[test]
+fn each_of_a_turn_s_responses_gives_its_own_batch_its_results() {
+    let mut alone = Alone::new(options(3));
+    alone.client.keep_trace();
+    let mut alone = alone.start(Pace::Closed { outstanding: 24 });
+    assert_eq!(alone.turn(1).len(), 6);
+    let results = |sequence: u64| Payload::from(bytes::Bytes::from(vec![sequence as u8; 5]));
+    for sequence in [1, 2, 3, 5, 6, 7] {
+        alone.client.inbox.push(Frame { head: applied(sequence, 1).head(NodeId(0)), body: results(sequence) });
+    }
+    assert_eq!(alone.turn(1).len(), 5, "batch 4 has no response, and batch 7 was not sent");
+    let told: Vec<_> = alone.client.take_traces()[0].asked[1..=7].iter().map(|asked| asked.told).collect();
+    let expected = (1..=7).map(|sequence| if [4, 7].contains(&sequence) { 0 } else { digest(&results(sequence)) });
+    assert_eq!(told, expected.collect::<Vec<_>>());
 }

@@ -23,9 +23,11 @@ fn snapshots_that_make_each_other_due_after_a_fault_name_the_setting() {
         assert!(warning(line, "snapshot_storm").is_some_and(|text| text.contains("cluster.snapshot_bytes")));
     }
 
-    let advised = SimulatedRun::of_protocols(lines, &["duration=25s", "snapshot_bytes=64MiB"]);
-    advised.has("/errors", 0.0..1.0);
-    assert!(advised.lines().iter().all(|line| warning(line, "snapshot_storm").is_none()));
+    // The load reaches 64 MiB once, and the default never.
+    let [advised, default] = ["snapshot_bytes=64MiB", "snapshot_bytes=auto"]
+        .map(|threshold| SimulatedRun::of_protocols(lines, &["duration=25s", threshold]));
+    default.has("/errors", 0.0..1.0);
+    assert!(advised.lines().iter().chain(&default.lines()).all(|line| warning(line, "snapshot_storm").is_none()));
 }
 
 /// Only a backlog that nothing limits starts this storm, and clients with a timeout hold back nothing.
@@ -64,4 +66,32 @@ fn a_storm_after_a_lost_quorum_is_told_from_the_loss_that_all_points_share() {
     assert_eq!(ran.best()["has_lost_quorum"], true);
     ran.says("fell behind without a quorum");
     ran.never_says("3MiB (lost the quorum)");
+}
+
+#[test]
+#[ignore = "long unless optimised"]
+fn a_simulated_disk_takes_the_snapshots_of_a_real_one() {
+    let lines =
+        "cluster.machine = 'kv'\ncluster.snapshot_bytes = '1MiB'\ncost = { sync = '1ms', disk_bandwidth = '20MB' }
+        load = { arrival = 'closed', outstanding = 128, payload = '1KiB', keys = 'uniform:4000', preload = 'on' }";
+    let throughput = |basis| {
+        let ran = SimulatedRun::of_protocols(lines, &["protocol=raft", "warmup=500ms", "duration=2s", basis]);
+        ran.lines()[0]["completed_per_s"].as_f64().expect("a number")
+    };
+    let auto = throughput("snapshot_basis=auto");
+    assert_eq!(auto.to_bits(), throughput("snapshot_basis=delivered").to_bits());
+    assert!(throughput("snapshot_basis=kept") > 2.0 * auto);
+}
+
+#[test]
+#[ignore = "long"]
+fn by_default_snapshots_take_a_fifth_of_a_disk_however_large_the_state_is() {
+    let lines = "cluster.machine = 'kv'\ncluster.replicas = 1\ncost.disk_bandwidth = '100MB'
+        load = { arrival = 'closed', outstanding = 32, payload = '32KiB', keys = 'uniform:8000', preload = 'on' }";
+    let logged_share = |threshold| {
+        let ran = SimulatedRun::of_protocols(lines, &["protocol=raft", "warmup=3s", "duration=26s", threshold]);
+        ran.lines()[0]["completed_per_s"].as_f64().expect("a number") * 32_768.0 / 100e6
+    };
+    let [auto, fixed] = ["snapshot_bytes=auto", "snapshot_bytes=256MiB"].map(logged_share);
+    assert!((0.75..0.85).contains(&auto) && (0.45..0.55).contains(&fixed), "{auto} and {fixed}");
 }

@@ -2,9 +2,9 @@
 
 use serde_json::Value as Json;
 
-use crate::support::desk::{Desk, whole};
+use crate::support::desk::{Desk, fails, whole};
 use crate::support::story::number;
-use crate::support::{PATIENT, packets_work, set_arguments, uring_works};
+use crate::support::{PATIENT, edit_points, packets_work, set_arguments, uring_works};
 
 /// Returns the document of a run that succeeds.
 fn run(config: &str, more: &[&str]) -> Json {
@@ -99,4 +99,28 @@ fn reordering_that_quic_takes_for_loss_is_told_from_loss() {
     };
     assert!(reordered("reorder = 0.05\nreorder_delay = '5ms'") >= 0.5);
     assert!(reordered("loss = 0.02") < 0.5);
+}
+
+#[test]
+fn a_missing_congestion_control_ends_the_run_before_it_measures_and_names_its_module() {
+    let desk = Desk::new("name = 'x'\ncluster.transport = ['mem', 'tcp']\ntransport.congestion = ['reno', 'unloaded']");
+    fails(&desk.run(&["run", "x.toml"]), 1, &["`transport.congestion`", "modprobe tcp_unloaded"]);
+    assert!(!desk.path("results").exists());
+}
+
+#[test]
+#[ignore = "long"]
+fn the_bbr_of_quic_is_not_taken_for_that_of_tcp() {
+    let desk = Desk::new(
+        "name = 'x'\ncluster.transport = ['tcp', 'quic']\nload.rate = 2000\nrun = { warmup = '0s', until_answered = 20 }
+        transport = { congestion = 'reno', quic_congestion = 'bbr' }",
+    );
+    assert_eq!(desk.run(&[&["run", "x.toml"][..], &set_arguments(PATIENT)].concat()).code, Some(0));
+    let run = desk.only_run("results");
+    let is_named =
+        || desk.run(&["report", run.to_str().expect("a path"), "--markdown"]).out.contains("not the kernel's");
+    assert!(!is_named());
+    // Not every kernel has BBR.
+    edit_points(&run, |_, line| line["tcp_congestion"] = "bbr".into());
+    assert!(is_named());
 }

@@ -165,3 +165,23 @@ fn history_names_a_changed_default_and_still_finds_a_later_change() {
     let steady = history(change_default_resend, [1, 1, 1]);
     assert_eq!(steady["series"][0]["values"].as_array().map(Vec::len), Some(21), "the series goes on");
 }
+
+#[test]
+fn the_defaults_of_snapshots_are_named_only_where_one_may_have_been_taken() {
+    for (commands, is_named) in [(50, false), (2_000_000, true)] {
+        let desk = measured(&format!("{CONFIG}cost.sync = '1ms'\ncluster.machine = 'kv'"));
+        let nights = [night(&desk, 1, 1), night(&desk, 2, 2)];
+        for (key, value) in [("snapshot_bytes", json!("256MiB")), ("snapshot_slots", json!(1_048_576))] {
+            edit_manifest(&nights[0], |manifest| {
+                manifest["spec"]["cluster"][key] = value.clone();
+                manifest["defaults"]["cluster"][key] = value.clone();
+            });
+            edit_points(&nights[0], |_, line| line["axes"][key] = value.clone());
+        }
+        nights.iter().for_each(|night| edit_points(night, |_, line| line["commands"] = json!(commands)));
+        let said = compare(&desk);
+        for change in ["snapshot_bytes changed from 256MiB to auto", "snapshot_basis changed from kept to delivered"] {
+            assert_eq!(said.out.contains(change), is_named, "{said:?}");
+        }
+    }
+}

@@ -2,7 +2,7 @@
 
 use std::fmt;
 use std::io;
-use std::time::{Duration, SystemTime};
+use std::time::SystemTime;
 
 use quorumbench_protocols::NodeId;
 use rcgen::{
@@ -17,6 +17,8 @@ pub struct Authority {
     issuer: Issuer<'static, KeyPair>,
     secret: hmac::Key,
     certificate: Vec<u8>,
+    /// A date that is centuries away.
+    expires: SystemTime,
 }
 
 /// A node's proof that it belongs to a run, and of its identity. Byte strings, so that they can be handed to a
@@ -34,11 +36,6 @@ pub struct Credentials {
     pub secret: Vec<u8>,
 }
 
-/// The longest duration of a run.
-const LIFETIME: Duration = Duration::from_secs(30 * 86_400);
-/// The largest difference between the clocks of two machines.
-const SKEW: Duration = Duration::from_secs(86_400);
-
 /// Returns the name in node `id`'s certificate.
 pub fn name(id: NodeId) -> String {
     format!("node-{}.quorumbench", id.0)
@@ -50,25 +47,26 @@ impl Authority {
     /// # Errors
     /// If the system provides no randomness.
     pub fn new(run: u64) -> io::Result<Self> {
+        // It dies with the run, so its certificates hold on any date that a host may believe in.
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign];
         params.distinguished_name.push(DnType::CommonName, format!("quorumbench run {run:016x}"));
-        (params.not_before, params.not_after) = lifetime(SystemTime::now() + LIFETIME);
+        params.not_before = SystemTime::UNIX_EPOCH.into();
         let key = KeyPair::generate().map_err(io::Error::other)?;
         let certificate = params.self_signed(&key).map_err(io::Error::other)?.der().to_vec();
         let secret = hmac::Key::generate(hmac::HMAC_SHA256, &SystemRandom::new());
         let secret = secret.map_err(|_| io::Error::other("no randomness"))?;
-        Ok(Self { issuer: Issuer::new(params, key), secret, certificate })
+        Ok(Self { expires: params.not_after.into(), issuer: Issuer::new(params, key), secret, certificate })
     }
 
-    /// Issues credentials for node `id`, valid for a month. Each call makes a new key with the same secret, and earlier
+    /// Issues credentials for node `id`, which do not expire. Each call makes a new key with the same secret, and earlier
     /// credentials stay valid.
     ///
     /// # Errors
     /// As [`new`](Self::new).
     pub fn admit(&self, id: NodeId) -> io::Result<Credentials> {
-        self.admit_until(id, SystemTime::now() + LIFETIME)
+        self.admit_until(id, self.expires)
     }
 
     /// The same, until `end`.
@@ -81,18 +79,12 @@ impl Authority {
         // Either of two nodes may have dialled the other.
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
         params.distinguished_name.push(DnType::CommonName, name(id));
-        (params.not_before, params.not_after) = lifetime(end);
+        (params.not_before, params.not_after) = (SystemTime::UNIX_EPOCH.into(), end.into());
         let key = KeyPair::generate().map_err(io::Error::other)?;
         let certificate = params.signed_by(&key, &self.issuer).map_err(io::Error::other)?.der().to_vec();
         let secret = hmac::sign(&self.secret, name(id).as_bytes()).as_ref().to_vec();
         Ok(Credentials { certificate, key: key.serialize_der(), authority: self.certificate.clone(), secret })
     }
-}
-
-/// From before anything of the run was made, until `end`.
-fn lifetime<T: From<SystemTime>>(end: SystemTime) -> (T, T) {
-    let start = SystemTime::now().min(end) - SKEW;
-    (start.into(), end.into())
 }
 
 impl fmt::Debug for Authority {
@@ -110,7 +102,29 @@ impl fmt::Debug for Credentials {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+    use std::time::Duration;
+
+    use rustls::RootCertStore;
+    use rustls::pki_types::UnixTime;
+    use rustls::server::WebPkiClientVerifier;
+
     use super::*;
+
+    #[test]
+    fn a_certificate_holds_whatever_date_a_host_has() {
+        let credentials = Authority::new(1).expect("an authority").admit(NodeId(0)).expect("credentials");
+        let mut roots = RootCertStore::empty();
+        roots.add(credentials.authority.into()).expect("a root");
+        #[allow(deprecated, reason = "only its signatures are used")]
+        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let verifier = WebPkiClientVerifier::builder_with_provider(roots.into(), provider).build().expect("a verifier");
+        for year in [1970, 2000, 2500] {
+            let now = UnixTime::since_unix_epoch(Duration::from_secs((year - 1970) * 365 * 86_400));
+            let verified = verifier.verify_client_cert(&credentials.certificate.clone().into(), &[], now);
+            assert!(verified.is_ok(), "{year}: {verified:?}");
+        }
+    }
 
     #[test]
     fn a_secret_is_one_node_s_of_one_run_and_the_same_each_time() {

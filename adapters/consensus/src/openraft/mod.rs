@@ -24,8 +24,8 @@ use openraft::type_config::alias::WatchReceiverOf;
 use openraft::{RaftMetrics, ReadPolicy, SnapshotPolicy};
 use openraft_rt::{AsyncRuntime, WatchReceiver};
 use quorumbench_protocols::{
-    Config, Delivery, DeliveryKind, Feature, Head, Input, LogSize, Malformed, Nanos, NodeId, Outbox, Payload, Protocol,
-    ReadAnswer, ReadMode, ReadOutcome, Record, Refusal, Slot,
+    Config, Deliver, Delivery, DeliveryKind, Feature, Head, Input, LogSize, Malformed, Nanos, NodeId, Outbox, Payload,
+    Protocol, ReadAnswer, ReadMode, ReadOutcome, Record, Refusal, Slot, log,
 };
 
 use crate::adapter::{Identity, contiguous};
@@ -63,6 +63,8 @@ pub struct OpenRaft {
     reads: Vec<u64>,
     /// The vote under which this node has begun to hand its leadership over.
     handed_over: Option<Vote>,
+    /// Consecutive slots on their way to the state machine; empty between flushes.
+    delivering: Vec<log::Entry>,
     status: Status,
 }
 
@@ -214,6 +216,7 @@ impl Protocol for OpenRaft {
             recovered,
             reads: Vec::new(),
             handed_over: None,
+            delivering: Vec::new(),
             status: Status::default(),
         })
     }
@@ -256,6 +259,25 @@ impl Protocol for OpenRaft {
             self.confirm_reads();
         }
         self.run(now, out);
+    }
+
+    fn end_flush(&mut self, out: &mut Outbox, machine: &mut impl Deliver) {
+        let mut deliveries = out.deliveries.drain(..).peekable();
+        while let Some(Delivery { slot, kind, body }) = deliveries.next() {
+            if kind == DeliveryKind::Snapshot {
+                machine.deliver(slot, kind, &body);
+                continue;
+            }
+            let entries = &mut self.delivering;
+            entries.push(log::Entry { stamp: 0, kind, body });
+            while let Some(Delivery { kind, body, .. }) = deliveries
+                .next_if(|next| next.slot == slot + entries.len() as u64 && next.kind != DeliveryKind::Snapshot)
+            {
+                entries.push(log::Entry { stamp: 0, kind, body });
+            }
+            machine.deliver_all(slot, entries);
+            entries.clear();
+        }
     }
 
     fn deadline(&self) -> Nanos {

@@ -184,7 +184,10 @@ pub fn measure_partly(
     let footprint = Footprint::of(point, run);
     let layout = CpuLayout::of(point);
     let mut setups = NodeSetup::all(point, seed, record, &layout.clone().unwrap_or_default());
-    setups.iter_mut().for_each(|setup| setup.footprint = footprint);
+    for setup in &mut setups {
+        setup.footprint = footprint;
+        setup.log_room = nodes::footprint::LogRoom::of(point, run);
+    }
     let _pages = real::pages::SmallPages::of(point);
     let network = Network::of(point, seed, control.clock())?;
     let goes_on = &mut || {

@@ -106,7 +106,7 @@ const RESULTS: &[Figure] = &[
     less("replica-cpu", "/cost/replica_cpu_ns_per_command", Time, "CPU time of replicas per command"),
     less("client-cpu", "/cost/client_cpu_ns_per_command", Time, "CPU time of clients per command"),
     less("syscalls", "/cost/syscalls_per_command", Number, "system calls per command"),
-    less("copied-bytes", "/cost/copied_bytes_per_command", Bytes, "payload bytes copied per command"),
+    less("copied-bytes", "/cost/copied_bytes_per_command", Bytes, "payload bytes that transports copy per command"),
     less("wire-bytes", "/cost/wire_bytes_per_command", Bytes, "bytes sent per command")
         .rank(2).shown_if("/staleness_ns/count"),
     less("cross-region-bytes", "/routing/cross_region_bytes_per_command", Bytes,

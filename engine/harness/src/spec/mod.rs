@@ -77,6 +77,7 @@ pub use derived::auto_rate::{CurveRates, curve_id, sets_auto_load, without_auto_
 pub use derived::auto_repetitions::{StoppingRule, is_of_repetitions, without_repetitions};
 pub use derived::congestion::quic_congestion_name;
 pub use derived::estimate::protocols_with_trials;
+pub use derived::snapshots::{MIN_AUTO_SNAPSHOT_BYTES, MIN_AUTO_SNAPSHOT_SLOTS};
 pub(crate) use derived::window::PARTIAL_BATCHES;
 pub use faults::fault_values;
 pub(crate) use faults::fewest_voters;

@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 use std::ops::Range;
+use std::slice;
 
 use bytes::BytesMut;
 use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Payload, PeerSet, ReadMode, Recipients, Slot, Transmit};
@@ -369,7 +370,7 @@ impl GroupSession {
                     self.min_commit_ns = Some(self.min_commit_ns.unwrap_or(u64::MAX).min(load.commit_ns));
                 }
                 let to = first.saturating_add(batches).min(self.flights.next_sequence());
-                self.on_answers(now, first.max(self.flights.settled())..to, &frame.body, None, shared);
+                self.on_answers(now, first.max(self.flights.settled())..to, slice::from_ref(frame), None, shared);
                 self.route.on_answer(frame.head.from);
                 if !self.route.may_forward(frame.head.from) {
                     self.on_leader(now, frame.head.from, shared);
@@ -380,7 +381,7 @@ impl GroupSession {
                 if let Some(progress) = self.read_progress.get_mut(frame.head.from.0 as usize) {
                     *progress = Some((progress.map_or(sequence, |(last, _)| last.max(sequence)), now));
                 }
-                self.on_answers(now, sequence..sequence.saturating_add(1), &frame.body, Some(slot), shared);
+                self.on_answers(now, sequence..sequence.saturating_add(1), slice::from_ref(frame), Some(slot), shared);
             }
             Some(Request::Redirect { sequence, leader }) => {
                 if leader.is_some() {
@@ -401,6 +402,29 @@ impl GroupSession {
         }
     }
 
+    /// Handles the responses at the front of `frames` that a leader has sent in one turn with `last`, one to each of the next
+    /// batches. Returns their number. Only their results are news.
+    #[inline(always)]
+    pub(super) fn on_following(&mut self, now: Nanos, last: &Head, frames: &[Frame], shared: &mut Shared) -> usize {
+        let Some(Request::Applied { first, batches: 1, .. }) = Request::read(last) else { return 0 };
+        if !(self.flights.settled()..self.flights.next_sequence()).contains(&first) {
+            return 0;
+        }
+        let follows = |&(frame, sequence): &(&Frame, u64)| {
+            let Head { kind, group, from, words, .. } = &frame.head;
+            (*kind, *group, *from, words[0]) == (last.kind, last.group, last.from, sequence)
+                && (1..words.len()).all(|at| words[at] == last.words[at])
+        };
+        let len = frames.iter().zip(first + 1..self.flights.next_sequence()).take_while(follows).count();
+        if len > 0 {
+            if self.leaves_at(shared) >= now {
+                self.load_changed_at = now;
+            }
+            self.on_answers(now, first + 1..first + 1 + len as u64, &frames[..len], None, shared);
+        }
+        len
+    }
+
     /// Notes that a replica has answered, and the last slot that it has delivered.
     fn on_slot(&mut self, from: NodeId, slot: Slot) {
         self.liveness.on_answer(from);
@@ -413,17 +437,18 @@ impl GroupSession {
         BatchId { group: self.group, client: options.id.0, sequence }
     }
 
-    /// Handles the answer to some batches. `slot` is the last slot delivered by a replica that answered without the log. An
-    /// answer of the wrong kind is ignored.
+    /// Handles the answer to some batches, which is one frame for all or one for each. `slot` is the last slot delivered by a
+    /// replica that answered without the log. An answer of the wrong kind is ignored.
     fn on_answers(
         &mut self,
         now: Nanos,
         mut sequences: Range<u64>,
-        results: &Payload,
+        frames: &[Frame],
         slot: Option<Slot>,
         shared: &mut Shared,
     ) {
-        let told = if self.trace.is_some() { digest(results) } else { 0 };
+        let first = sequences.start;
+        let results = |sequence: u64| &frames.get((sequence - first) as usize).unwrap_or(&frames[0]).body;
         let next = self.flights.next_sequence();
         let reads = slot.is_some();
         while !sequences.is_empty() {
@@ -443,6 +468,7 @@ impl GroupSession {
             if let Some(trace) = &mut self.trace {
                 for sequence in start..end {
                     let asked = &mut trace.asked[sequence as usize];
+                    let told = digest(results(sequence));
                     (asked.answered_ns, asked.told, asked.overlapping) = (now.0, told, (next - sequence) as u32);
                     trace.served.extend(slot.map(|slot| Served { sequence, slot: slot.0 }));
                 }
@@ -454,7 +480,13 @@ impl GroupSession {
 
     /// Records the latency of each command of the load.
     #[inline(always)]
-    fn record_answers(&mut self, now: Nanos, answered: Answered, results: &Payload, shared: &mut Shared) {
+    fn record_answers<'a>(
+        &mut self,
+        now: Nanos,
+        answered: Answered,
+        results: impl Fn(u64) -> &'a Payload,
+        shared: &mut Shared,
+    ) {
         let Answered { sequences, sent, commands } = answered;
         let Stage::Loading { recorder, window, .. } = &mut shared.stage else { return };
         // The empty batches of the search were sent before the recorder existed; a workload records its own.
@@ -463,7 +495,7 @@ impl GroupSession {
         }
         self.backoff_ns = 2 * now.saturating_since(sent);
         if shared.planner.is_some() {
-            return sequences.for_each(|sequence| self.on_planned_answer(now, sequence, results, shared));
+            return sequences.for_each(|sequence| self.on_planned_answer(now, sequence, results(sequence), shared));
         }
         for sequence in sequences.clone() {
             if shared.keeps_fates {
@@ -471,7 +503,7 @@ impl GroupSession {
                 recorder.ended(now, shared.options.id, sent, flight.commands, self.flights.ending(sequence));
             }
             if let Some(value_bytes) = shared.value_bytes {
-                let (flights, group, results) = (&self.flights, self.group, Some(results));
+                let (flights, group, results) = (&self.flights, self.group, Some(results(sequence)));
                 EndedBatch { flights, group, sequence, value_bytes, results }.record(now, recorder);
             }
             let id = self.id_of(sequence, &shared.options);

@@ -318,14 +318,16 @@ impl Client {
             self.sessions.iter_mut().for_each(|session| session.expire(now, timeout_ns, &mut self.shared));
         }
         let in_flight = self.shared.in_flight;
-        let mut inbox = std::mem::take(&mut self.inbox);
-        for frame in inbox.drain(..) {
+        let mut frames = &self.inbox[..];
+        while let Some((frame, rest)) = frames.split_first() {
+            frames = rest;
             // Frames of an unknown group are ignored.
             if let Some(session) = self.sessions.get_mut(frame.head.group as usize) {
-                session.on_frame(now, &frame, &mut self.shared);
+                session.on_frame(now, frame, &mut self.shared);
+                frames = &rest[session.on_following(now, &frame.head, rest, &mut self.shared)..];
             }
         }
-        self.inbox = inbox;
+        self.inbox.clear();
         if self.shared.in_flight < in_flight {
             self.shared.on_responses(now);
         }

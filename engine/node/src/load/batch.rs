@@ -232,6 +232,19 @@ impl<'a> Commands<'a> {
     }
 }
 
+/// Lists the commands of a batch in one piece, as [`Commands`] does; none if it has several pieces.
+#[inline(always)]
+pub(crate) fn commands_in_piece(batch: &Payload) -> impl Iterator<Item = &[u8]> {
+    let bytes = if let Payload::Whole(bytes) = batch { &bytes[..] } else { &[] };
+    let (head, mut rest) = BatchHead::read_from_prefix(bytes).unwrap_or_default();
+    (0..head.commands).map_while(move |_| {
+        let (prefix, after) = rest.split_first_chunk()?;
+        let (command, after) = after.split_at_checked(u32::from_le_bytes(*prefix) as usize)?;
+        rest = after;
+        Some(command)
+    })
+}
+
 /// Reads a payload across its pieces.
 #[derive(Clone, Debug)]
 pub(super) struct Reader<'a> {

@@ -3,6 +3,7 @@
 pub mod machine;
 pub mod node;
 pub mod reconfiguration;
+mod results;
 pub mod rollback;
 pub mod session;
 pub mod store;

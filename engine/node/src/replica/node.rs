@@ -122,6 +122,8 @@ pub struct Node<P, M> {
     durable: Option<Lsn>,
     progress: DurableProgress,
     snapshots: SnapshotPolicy,
+    /// Thresholds that grow with the state.
+    min_snapshots: SnapshotPolicy,
     /// Set when a snapshot was requested.
     wants_snapshot: bool,
     /// The time from the start of a turn to the next step of a snapshot or a backlog, unless input comes sooner.
@@ -178,6 +180,7 @@ impl<P: Protocol, M: Machine> Node<P, M> {
             durable: None,
             progress: DurableProgress::default(),
             snapshots: SnapshotPolicy::NEVER,
+            min_snapshots: SnapshotPolicy::NEVER,
             wants_snapshot: false,
             step_pause_ns: 0,
             max_commands_before_output: None,
@@ -554,11 +557,15 @@ impl<P: Protocol, M: Machine> Node<P, M> {
                 is_leaderless: P::LEADERLESS,
                 streak: Streak::CLOSED,
                 max_streak_commands: 0,
+                unanswered: 0,
             },
         )
     }
 }
 
+#[cfg(test)]
+#[expect(clippy::disallowed_types, reason = "a node needs some protocol")]
+mod kv_tests;
 #[cfg(test)]
 #[expect(clippy::disallowed_types, reason = "baselines are the smallest protocols to test with")]
 mod tests;

@@ -3,11 +3,12 @@
 //! Sessions are part of the replicated state, hence equal on every replica (Ongaro's thesis, section 6.3). A resent batch
 //! that was already applied changes nothing, whoever leads by then, and its client receives the same results again.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::ops::Range;
 
 use bytes::{BufMut, Bytes, BytesMut};
 
+use super::results::{KeptResults, Results};
 use crate::load::batch::BatchHead;
 
 /// The sessions of all clients.
@@ -28,7 +29,7 @@ struct Session {
     /// The sequences from `settled` to `next` that are not applied, ascending.
     gaps: VecDeque<Range<u64>>,
     /// Results that are not empty, kept until their batch is settled.
-    results: BTreeMap<u64, Bytes>,
+    results: KeptResults,
 }
 
 /// The state of a batch in its client's session.
@@ -140,8 +141,14 @@ impl Sessions {
         session.settle(head.settled());
         session.mark(head.sequence);
         if !results.is_empty() {
-            session.results.insert(head.sequence, results);
+            session.results.add(Results::of_one(head.sequence, results));
         }
+    }
+
+    /// Keeps the results of a client's batches in case they are sent again.
+    #[inline]
+    pub(super) fn keep(&mut self, client: u32, results: Results) {
+        self.open(client).results.add(results);
     }
 
     /// Forgets the batches that this one's client no longer awaits.
@@ -158,8 +165,8 @@ impl Sessions {
             let words = session.settled / 64..session.next.div_ceil(64);
             out.put_u32_le(words.clone().count() as u32);
             words.for_each(|word| out.put_u64_le(session.applied_bits(word)));
-            out.put_u32_le(session.results.len() as u32);
-            for (&sequence, results) in &session.results {
+            out.put_u32_le(session.results.from(session.settled).count() as u32);
+            for (sequence, results) in session.results.from(session.settled) {
                 out.put_u64_le(sequence);
                 out.put_u32_le(results.len() as u32);
                 out.put_slice(results);
@@ -179,7 +186,7 @@ impl Sessions {
             for _ in 0..take_u32(bytes)? {
                 let (sequence, len) = (take_u64(bytes)?, take_u32(bytes)? as usize);
                 let results = bytes.split_off(..len)?;
-                session.results.insert(sequence, results.to_vec().into());
+                session.results.add(Results::of_one(sequence, results.to_vec().into()));
             }
             *sessions.open(client) = session;
         }
@@ -210,11 +217,7 @@ impl Session {
 
     #[cold]
     fn seen_before(&self, sequence: u64) -> Seen {
-        if sequence < self.settled {
-            Seen::Settled
-        } else {
-            Seen::Applied(self.results.get(&sequence).cloned().unwrap_or_default())
-        }
+        if sequence < self.settled { Seen::Settled } else { Seen::Applied(self.results.get(sequence)) }
     }
 
     #[inline(always)]
@@ -264,9 +267,7 @@ impl Session {
         if let Some(gap) = self.gaps.front_mut() {
             gap.start = gap.start.max(self.settled);
         }
-        while self.results.first_key_value().is_some_and(|(&sequence, _)| sequence < self.settled) {
-            self.results.pop_first();
-        }
+        self.results.forget_below(self.settled);
     }
 
     /// Returns a bit for each of the 64 batches from `64 * word` on, as a snapshot has them. It is set for those below

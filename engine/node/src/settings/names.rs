@@ -18,7 +18,7 @@ names! {
     /// Slots and bytes that count towards a replica's next snapshot.
     #[derive(Serialize, Deserialize)]
     SnapshotBasis {
-        Auto = "auto": "`delivered` with a log on a disk, otherwise `kept`",
+        Auto = "auto": "`delivered` with a log on a real or simulated disk, otherwise `kept`",
         Kept = "kept": "those still in the log: while all replicas keep up, it is trimmed without snapshots",
         Delivered = "delivered": "all delivered since the last snapshot, as needed to trim a log on a disk",
     }

@@ -16,6 +16,13 @@ pub struct VirtualDisk {
     pub bandwidth: Option<usize>,
 }
 
+impl VirtualDisk {
+    /// Returns whether records are not durable at once.
+    pub fn takes_time(&self) -> bool {
+        !self.sync.is_zero() || self.bandwidth.is_some()
+    }
+}
+
 /// A distribution of sync times, written `p50 1ms, p99 8ms, max 40ms`.
 ///
 /// The tail falls exponentially between two percentiles. No sync is faster than the first, or slower than the last.

@@ -31,6 +31,8 @@ pub(super) enum Inequality {
     },
     /// The packet forwarder does more of TCP's work than of QUIC's.
     ForwarderCpu,
+    /// TCP and QUIC both have a congestion control of this name, but they are different ones.
+    TwoKindsOfBbr,
 }
 
 #[derive(Debug, Default, Serialize)]

@@ -218,7 +218,8 @@ fn node<P: Protocol>(
     protocol.configure(&settings).expect("the protocol took these settings when the config was read");
     let mut node = Node::with_storage(id, protocol, storage)
         .in_group(group)
-        .with_snapshots(snapshots(point, id))
+        .with_snapshots(snapshots(point, id, false))
+        .with_min_snapshots(snapshots(point, id, true))
         .with_forwarding(point.cluster.entry == EntryName::Forward);
     *node.machine_mut() = machine(point.cluster.machine);
     node.relaying = relaying(point, id, group).map(Box::new);
@@ -245,7 +246,8 @@ fn node<P: Protocol>(
             node.limit_turns(slots, TurnBudget::new(0, command, turn_ns));
         }
     } else if point.cluster.machine == MachineName::Kv {
-        node.max_commands_before_output = Some(MAX_COMMANDS_BEFORE_OUTPUT);
+        node.max_commands_before_output =
+            (point.batch.commands >= MIN_DEFERRED_BATCH_COMMANDS).then_some(MAX_COMMANDS_BEFORE_OUTPUT);
         node.step_pause_ns = STEP_PAUSE_NS;
     }
     node
@@ -253,6 +255,8 @@ fn node<P: Protocol>(
 
 /// Commands that take about as long in a large map as a further turn.
 const MAX_COMMANDS_BEFORE_OUTPUT: u64 = 64;
+/// Smaller batches are applied together at once. Setting each aside for the next turn would cost more than it saves.
+const MIN_DEFERRED_BATCH_COMMANDS: usize = 32;
 /// A follower's pause before it applies the rest, so that a leader on its core can answer first.
 const STEP_PAUSE_NS: u64 = 30_000;
 
@@ -295,13 +299,15 @@ fn shedding(point: &Point) -> Option<Shedding> {
     }
 }
 
-/// Returns when one group's node takes snapshots.
-fn snapshots(point: &Point, id: NodeId) -> SnapshotPolicy {
+/// Returns the thresholds for the snapshots of one group's node: those that are `auto`, or the others.
+fn snapshots(point: &Point, id: NodeId, are_auto: bool) -> SnapshotPolicy {
     let cluster = &point.cluster;
     if !cluster.protocol.has_log() {
         return SnapshotPolicy::NEVER;
     }
-    let [slots, bytes] = [cluster.snapshot_slots, cluster.snapshot_bytes].map(|size| share_of_group(point, id, size));
+    let threshold = |size, is_auto| if is_auto == are_auto { share_of_group(point, id, size) } else { u64::MAX };
+    let slots = threshold(cluster.snapshot_slots, point.auto_snapshots.slots);
+    let bytes = threshold(cluster.snapshot_bytes, point.auto_snapshots.bytes);
     SnapshotPolicy { slots, bytes, of: point.snapshot_basis() }
 }
 
@@ -381,7 +387,10 @@ impl ReplicaWithLog {
                 if incarnations.count > 0 {
                     place.clear()?;
                 }
-                (build(point, setup.id(), setup.seed, StorageMode::Deferred), Some(place.create()?))
+                (
+                    build(point, setup.id(), setup.seed, StorageMode::Deferred),
+                    Some(place.create(setup.log_room, control)?),
+                )
             }
             (Some(place), Some(reached)) => {
                 let (log, recovered) = place.open()?;

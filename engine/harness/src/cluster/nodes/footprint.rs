@@ -1,9 +1,10 @@
-//! Estimates the keys that a load writes, so that replicas can take their memory before it begins.
+//! Estimates the keys and the bytes that a load writes, so that replicas can take their memory and disk space before it begins.
 
 use quorumbench_node::settings::{Keys, MachineName, OperationKind};
+use quorumbench_protocols::Head;
 use serde::{Deserialize, Serialize};
 
-use crate::spec::{Arrival, Point, Run};
+use crate::spec::{Arrival, Batch, Point, Run};
 
 /// The keys that a key-value machine is expected to gain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -18,11 +19,7 @@ impl Footprint {
     /// Returns the new keys at the end of a run, within a limit on memory; `None` unless the machine is `kv`.
     pub fn of(point: &Point, run: Run) -> Option<Self> {
         let load = &point.load;
-        let rate = match load.arrival {
-            Arrival::Poisson { rate } | Arrival::Constant { rate } => rate,
-            Arrival::Closed { outstanding } => (outstanding as f64 / CLOSED_RESPONSE_S).min(MAX_CLOSED_RATE),
-        };
-        let commands = rate * (run.warmup + run.duration).as_secs_f64();
+        let commands = expected_rate(point) * (run.warmup + run.duration).as_secs_f64();
         let inserts = commands * point.shares().of(OperationKind::Insert);
         let writes = if point.preloads() { 0.0 } else { commands * (1.0 - load.reads) - inserts };
         let entry_bytes = size_of::<u64>() + point.payloads().mean();
@@ -34,6 +31,32 @@ impl Footprint {
     /// Returns the memory that these keys take on all replicas of the point.
     pub fn bytes(self, point: &Point) -> usize {
         self.keys * usize::from(point.cluster.groups) * point.holders() * (self.entry_bytes + BYTES_PER_KEY)
+    }
+}
+
+/// The bytes that a load is expected to write to each log, and its duration.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct LogRoom {
+    pub(crate) bytes: u64,
+    pub(crate) load_ns: u64,
+}
+
+impl LogRoom {
+    pub(crate) fn of(point: &Point, run: Run) -> Self {
+        let time = run.warmup + run.duration;
+        let rate = expected_rate(point) / point.cores() as f64;
+        // At worst, each command has a record of its own, and each write wastes a block.
+        let record_bytes = Head::BYTES + Batch::HEADER_BYTES + point.command_bytes();
+        let bytes_per_s = rate * record_bytes as f64 + rate.min(MAX_WRITES_PER_S) * MAX_BLOCK_BYTES;
+        Self { bytes: (bytes_per_s * time.as_secs_f64()) as u64, load_ns: time.as_nanos() as u64 }
+    }
+}
+
+/// Returns the commands per second.
+fn expected_rate(point: &Point) -> f64 {
+    match point.load.arrival {
+        Arrival::Poisson { rate } | Arrival::Constant { rate } => rate,
+        Arrival::Closed { outstanding } => (outstanding as f64 / CLOSED_RESPONSE_S).min(MAX_CLOSED_RATE),
     }
 }
 
@@ -54,6 +77,9 @@ fn distinct(keys: Keys, draws: f64) -> f64 {
 /// Guesses for a closed loop, whose rate is not known beforehand.
 const CLOSED_RESPONSE_S: f64 = 250e-6;
 const MAX_CLOSED_RATE: f64 = 4e6;
+/// Guesses for the padding of a log.
+const MAX_WRITES_PER_S: f64 = 10_000.0;
+const MAX_BLOCK_BYTES: f64 = 4096.0;
 /// The most memory that all replicas take beforehand. A virtual machine can need three seconds to provide it.
 const MAX_BYTES: usize = 1 << 30;
 /// The most memory that a key takes besides its bytes and its value.

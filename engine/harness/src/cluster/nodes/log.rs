@@ -12,8 +12,9 @@ use quorumbench_protocols::{Nanos, NodeId};
 use quorumbench_transports::storage::{FileWrite, FileWritten};
 use quorumbench_transports::{Clock, Counters, Transport};
 
+use super::footprint::LogRoom;
 use super::replica::Replica;
-use crate::cluster::reports::control::LOOK_NS;
+use crate::cluster::reports::control::{Control, LOOK_NS};
 use crate::cluster::reports::stalls::PendingRecords;
 use crate::host;
 use crate::spec::{self, Point};
@@ -72,9 +73,14 @@ impl LogPlace {
         }
     }
 
-    /// Creates an empty log.
-    pub(crate) fn create(self) -> io::Result<Log> {
-        Ok(Log::new(Wal::create(self.options, self.identity)?))
+    /// Creates an empty log, with the segments that the load will need.
+    pub(crate) fn create(self, room: LogRoom, control: &Control) -> io::Result<Log> {
+        let segments = room.bytes.div_ceil(self.options.segment_bytes as u64).min(MAX_PREPARED_SEGMENTS);
+        let clock = control.clock();
+        // In its own time, the load cannot write more bytes than the zeros have.
+        let until = (clock.now() + room.load_ns).min(Nanos(MAX_PREPARING_NS));
+        let mut wants_more = |spares| 1 + (spares as u64) < segments && clock.now() < until && !control.stopped();
+        Ok(Log::new(Wal::create_with_spares(self.options, self.identity, &mut wants_more)?))
     }
 
     /// Opens the log that the replica left, after an orderly stop or a crash, and returns its contents too.
@@ -83,6 +89,11 @@ impl LogPlace {
         Ok((Log::new(wal), recovered))
     }
 }
+
+/// With the default size, these last until the first snapshot frees some.
+const MAX_PREPARED_SEGMENTS: u64 = 6;
+/// The time from a point's start after which no further segment is filled. The conductor waits three times as long.
+const MAX_PREPARING_NS: u64 = 5_000_000_000;
 
 /// Returns the folder of a run's logs.
 pub(crate) fn folder(point: &Point, run: u64) -> PathBuf {

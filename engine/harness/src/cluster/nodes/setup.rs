@@ -6,7 +6,7 @@ use quorumbench_protocols::{Nanos, NodeId, Prng};
 use serde::{Deserialize, Serialize};
 
 use super::client::client;
-use super::footprint::Footprint;
+use super::footprint::{Footprint, LogRoom};
 use super::layout::CpuLayout;
 use crate::host::NodeCpus;
 use crate::spec::{Arrival, Point};
@@ -39,6 +39,7 @@ pub(crate) struct NodeSetup {
     pub(crate) record: RecordOptions,
     /// The memory that a replica takes before its first start.
     pub(crate) footprint: Option<Footprint>,
+    pub(crate) log_room: LogRoom,
 }
 
 impl NodeSetup {
@@ -49,7 +50,7 @@ impl NodeSetup {
             let cpus = NodeCpus { own: layout.nodes.get(index).copied(), log: layout.logs.get(index).copied() };
             let seed = prng.next_u64();
             let pace_seed = if index < point.replica_nodes() { 0 } else { prng.next_u64() };
-            Self { id: index as u32, seed, pace_seed, cpus, record, footprint: None }
+            Self { id: index as u32, seed, pace_seed, cpus, record, footprint: None, log_room: LogRoom::default() }
         };
         (0..point.nodes()).map(setup).collect()
     }

@@ -175,7 +175,11 @@ impl Readings {
         }
     }
 
-    fn add(&mut self, now: Nanos, stats: ConnectionStats, infers_queues: bool) {
+    fn add(&mut self, now: Nanos, mut stats: ConnectionStats, infers_queues: bool) {
+        // At 10 Gbit/s, TCP's counts of packets wrap after 83 minutes.
+        let unwrapped = |count: u64, last: u64| last + u64::from(count.wrapping_sub(last) as u32);
+        stats.sent_packets = unwrapped(stats.sent_packets, self.last.sent_packets);
+        stats.received_packets = unwrapped(stats.received_packets, self.last.received_packets);
         let bytes_per_ns = (stats.sent_bytes - self.last.sent_bytes) as f64 / now.saturating_since(self.last_at) as f64;
         let queued_ns = stats.round_trip_ns.saturating_sub(stats.min_round_trip_ns);
         // A delayed acknowledgement lengthens the round trip too, but only of one or two packets.

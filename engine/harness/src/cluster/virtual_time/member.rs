@@ -258,8 +258,7 @@ fn storage(disk: Option<&Disk>) -> StorageMode {
 /// Creates a replica's disk; `None` where a sync takes no time, so that records are durable at once.
 fn disk(point: &Point, id: NodeId, prng: &Prng) -> Option<Disk> {
     let disk = point.disk_of(id.0 as usize);
-    let takes_time = !disk.sync.is_zero() || disk.bandwidth.is_some();
-    takes_time.then(|| Disk::with_group_commit(disk, prng.fork(DISK)))
+    disk.takes_time().then(|| Disk::with_group_commit(disk, prng.fork(DISK)))
 }
 
 /// The random stream of a replica's disk.

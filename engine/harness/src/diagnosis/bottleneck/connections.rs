@@ -162,9 +162,12 @@ impl Evidence<'_> {
 
     fn remedy_for_loss(&self) -> &'static str {
         match () {
-            () if self.point.is_virtual() => "Try BBR: set transport.congestion to \"bbr\", with real TCP or QUIC",
+            () if self.point.is_virtual() => "Try BBR: set transport.congestion to \"bbr\", with real TCP",
             () if !self.point.cluster.protocol.info().uses_transports => {
                 "Try BBR: set the sysctl net.ipv4.tcp_congestion_control"
+            }
+            () if self.point.cluster.transport == TransportName::Quic && !self.has_bbr() => {
+                "Try TCP with BBR: set cluster.transport to \"tcp\", and transport.congestion to \"bbr\""
             }
             () if self.has_bbr() => {
                 "Spread the load over more connections, as cluster.groups with several leaders does"

@@ -13,6 +13,9 @@ pub(crate) const SNAPSHOT_STORM: WarningKind = warning(
 .told("")
 .raised_by(snapshot_storm);
 
+/// The most of a disk's bandwidth that snapshots take if their thresholds are `auto`.
+const AUTO_SNAPSHOT_SHARE: f64 = 0.2;
+
 /// Warns if a cluster fell behind after a fault, because the backlog of one snapshot makes the next one due. A point
 /// without faults has a bottleneck instead.
 fn snapshot_storm(repetition: &Repetition<'_>) -> Option<String> {
@@ -35,9 +38,12 @@ fn snapshot_storm(repetition: &Repetition<'_>) -> Option<String> {
     let writes = writes_per_s * stall.longest_ns as f64 / 1e9 / spare_share;
     let log_bytes_at_slots = point.cluster.snapshot_slots as f64 * record.cost.commands_per_slot * write_bytes;
     let is_due_by_slots = log_bytes_at_slots < point.cluster.snapshot_bytes as f64;
-    let (amount, key) = if writes * write_bytes >= point.cluster.snapshot_bytes as f64 {
+    let can_be_due = |is_auto: bool| !is_auto || spare_share <= AUTO_SNAPSHOT_SHARE;
+    let is_due_by_bytes = writes * write_bytes >= point.cluster.snapshot_bytes as f64;
+    let (amount, key) = if is_due_by_bytes && can_be_due(point.auto_snapshots.bytes) {
         (bytes_text(writes * write_bytes), "cluster.snapshot_bytes")
-    } else if is_due_by_slots && writes >= point.cluster.snapshot_slots as f64 {
+    } else if is_due_by_slots && writes >= point.cluster.snapshot_slots as f64 && can_be_due(point.auto_snapshots.slots)
+    {
         // Batches shrink as a backlog does, so each write may take a slot.
         (format!("up to {} slots", thousands(writes)), "cluster.snapshot_slots")
     } else {

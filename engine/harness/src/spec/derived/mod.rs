@@ -15,6 +15,7 @@ pub(super) mod places;
 pub(super) mod placing;
 pub(crate) mod relays;
 pub(super) mod run_length;
+pub(super) mod snapshots;
 pub(super) mod systems;
 pub(super) mod tcp;
 pub(super) mod threads;

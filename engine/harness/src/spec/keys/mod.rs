@@ -191,10 +191,12 @@ table! {
                     to.point.set_on_disconnect(value.get());
                 }
             });
-        /// slots after which a replica takes a snapshot and trims its log
-        SNAPSHOT_SLOTS = axis("snapshot_slots", count(1, 1 << 40), "1_048_576") => cluster.snapshot_slots;
-        /// bytes of batches after which a replica takes a snapshot
-        SNAPSHOT_BYTES = axis("snapshot_bytes", size(1, 1 << 40), "256MiB") => cluster.snapshot_bytes;
+        /// slots after which a replica takes a snapshot and trims its log; auto for 1,048,576, once they have four times the bytes of the last snapshot
+        SNAPSHOT_SLOTS = axis("snapshot_slots", count(1, 1 << 40), "auto").or_auto()
+            .applied_by(|to, value| to.point.set_snapshot_slots(value.get()));
+        /// bytes of batches after which a replica takes a snapshot; auto for four times the last snapshot, and at least 256 MiB
+        SNAPSHOT_BYTES = axis("snapshot_bytes", size(1, 1 << 40), "auto").or_auto()
+            .applied_by(|to, value| to.point.set_snapshot_bytes(value.get()));
         /// the slots and bytes that count towards the next snapshot
         SNAPSHOT_BASIS = axis("snapshot_basis", Kind::Choice(SnapshotBasis::CHOICES), "auto") => cluster.snapshot_basis;
         /// slots that the log keeps behind a snapshot; a follower that lags by more may need the snapshot
@@ -345,7 +347,7 @@ table! {
         SEGMENT = axis("segment", size(64 << 10, 1 << 32), "64MiB").only(WITH_DISK) => storage.segment;
     }
     "transport" {
-        /// the congestion control, by Linux's name; QUIC has cubic, reno and bbr; auto for cubic, or for TCP the system's own if this user may not set that
+        /// the congestion control, by Linux's name; QUIC has cubic, reno and an experimental bbr that is not Linux's; auto for cubic, or for TCP the system's own if this user may not set that
         CONGESTION = axis("congestion", Kind::Label { max: 15 }, "auto")
             .only(WITH_SOCKETS) => transport_options.congestion;
         /// true to encrypt and authenticate TCP with mutual TLS 1.3, as QUIC always does

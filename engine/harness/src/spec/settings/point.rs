@@ -95,6 +95,9 @@ pub struct Point {
     /// The disks of `[[disks]]`, each with the id of its replica.
     #[serde(default)]
     pub(crate) disks: Vec<(usize, VirtualDisk)>,
+    /// The thresholds for snapshots that the program chose.
+    #[serde(default)]
+    pub(crate) auto_snapshots: AutoSnapshots,
     /// The rest of `[load]`.
     #[serde(default = "blank")]
     pub(in crate::spec) operations: Operations,
@@ -104,6 +107,13 @@ pub struct Point {
     /// Value of each axis that applies to this point, in the table's order.
     #[serde(skip)]
     pub(in crate::spec) coordinates: Vec<(&'static str, Value)>,
+}
+
+/// Tells for each threshold for snapshots whether it is `auto`, and so only the least that a replica waits for.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct AutoSnapshots {
+    pub(crate) slots: bool,
+    pub(crate) bytes: bool,
 }
 
 impl Point {
@@ -150,15 +160,6 @@ impl Point {
     /// Returns whether any write has a condition.
     pub(crate) fn swaps(&self) -> bool {
         self.operations.cas > 0.0 || self.operations.rmw > 0.0 && self.on_conflict() != OnConflict::Overwrite
-    }
-
-    /// The basis of a replica's next snapshot, with [`SnapshotBasis::Auto`] resolved.
-    pub fn snapshot_basis(&self) -> SnapshotBasis {
-        match (self.cluster.snapshot_basis, self.storage.durability) {
-            (SnapshotBasis::Auto, Durability::None) => SnapshotBasis::Kept,
-            (SnapshotBasis::Auto, _) => SnapshotBasis::Delivered,
-            (basis, _) => basis,
-        }
     }
 
     /// Returns whether a replica that is killed and restarted still knows its promises: from its log, or because a thread

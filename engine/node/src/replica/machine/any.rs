@@ -4,6 +4,7 @@ use std::task::Poll;
 
 use bytes::BytesMut;
 use quorumbench_protocols::Payload;
+use quorumbench_protocols::log::Entry;
 
 use super::{Bank, Kv, Machine, Null};
 use crate::load::batch::{BatchHead, Commands};
@@ -46,6 +47,10 @@ impl Machine for AnyMachine {
     #[inline(always)]
     fn apply_body(&mut self, head: &BatchHead, body: &Payload, results: &mut BytesMut) {
         forward!(self.apply_body(head, body, results));
+    }
+
+    fn apply_slots(&mut self, slots: &[Entry], results: &mut BytesMut, ends: &mut [usize]) {
+        forward!(self.apply_slots(slots, results, ends));
     }
 
     #[inline(always)]

@@ -5,10 +5,11 @@ use std::task::Poll;
 
 use bytes::{Bytes, BytesMut};
 use quorumbench_protocols::Payload;
+use quorumbench_protocols::log::Entry;
 use quorumbench_protocols::mutant::{Mutant, Switch};
 
 use super::table::{Lookup, Table};
-use super::{Machine, lookahead};
+use super::{GROUP_COMMANDS, Machine, lookahead};
 use crate::load::KvCommand;
 use crate::load::batch::{BatchHead, Commands};
 use crate::load::kv::{RESULT_OVERHEAD, Status, Swap};
@@ -77,25 +78,20 @@ impl Machine for Kv {
             &mut self.table,
             commands,
             #[inline(always)]
-            |table, command, lookup| {
-                // With a key of a constant length, most checks of bounds disappear.
-                if let Some((key, value)) = KvCommand::read_usual_put(command) {
-                    table.put(key, lookup, &[], value);
-                    return push_status(results, Status::Found);
-                }
-                match KvCommand::read(command) {
-                    Some(KvCommand::Get(key)) => push_value(results, table.get(key, lookup)),
-                    Some(KvCommand::Put(key, value)) => {
-                        table.put(key, lookup, &[], value);
-                        push_status(results, Status::Found);
-                    }
-                    Some(KvCommand::Delete(key)) => {
-                        push_status(results, if table.remove(key, lookup) { Status::Found } else { Status::Absent });
-                    }
-                    None => swap(table, command, lookup, self.mutant, results),
-                }
-            },
+            |table, command, lookup| apply_command(table, command, lookup, self.mutant, results),
         );
+    }
+
+    fn apply_slots(&mut self, slots: &[Entry], results: &mut BytesMut, ends: &mut [usize]) {
+        // Each batch also leaves the offset of its results in this buffer.
+        reserve(results, GROUP_COMMANDS * (RESULT_OVERHEAD + size_of::<usize>()));
+        let mut ends = ends.iter_mut();
+        lookahead::for_each_slot(&mut self.table, slots, |table, commands| {
+            for &(command, lookup) in commands {
+                apply_command(table, command, lookup, self.mutant, results);
+            }
+            *ends.next().expect("each slot has an end") = results.len();
+        });
     }
 
     fn read(&self, head: &BatchHead, commands: Commands<'_>, results: &mut BytesMut) {
@@ -152,6 +148,26 @@ impl Machine for Kv {
     }
 }
 
+#[inline(always)]
+fn apply_command(table: &mut Table, command: &[u8], lookup: Lookup, mutant: Switch, results: &mut BytesMut) {
+    // With a key of a constant length, most checks of bounds disappear.
+    if let Some((key, value)) = KvCommand::read_usual_put(command) {
+        table.put(key, lookup, &[], value);
+        return push_status(results, Status::Found);
+    }
+    match KvCommand::read(command) {
+        Some(KvCommand::Get(key)) => push_value(results, table.get(key, lookup)),
+        Some(KvCommand::Put(key, value)) => {
+            table.put(key, lookup, &[], value);
+            push_status(results, Status::Found);
+        }
+        Some(KvCommand::Delete(key)) => {
+            push_status(results, if table.remove(key, lookup) { Status::Found } else { Status::Absent });
+        }
+        None => swap(table, command, lookup, mutant, results),
+    }
+}
+
 /// Applies a compare-and-swap, and refuses any other command.
 #[inline(never)]
 fn swap(table: &mut Table, command: &[u8], lookup: Lookup, mutant: Switch, results: &mut BytesMut) {
@@ -169,7 +185,11 @@ fn swap(table: &mut Table, command: &[u8], lookup: Lookup, mutant: Switch, resul
 /// Makes room for the results of a batch without their values. One allocation serves many batches.
 #[inline(always)]
 pub(super) fn make_room(results: &mut BytesMut, head: &BatchHead) {
-    let bytes = head.commands as usize * Kv::RESULT_OVERHEAD;
+    reserve(results, head.commands as usize * Kv::RESULT_OVERHEAD);
+}
+
+#[inline(always)]
+fn reserve(results: &mut BytesMut, bytes: usize) {
     if results.capacity() - results.len() < bytes {
         results.reserve(bytes.max(MIN_RESULT_BUFFER_BYTES));
     }

@@ -2,9 +2,11 @@
 
 use std::borrow::Borrow;
 
+use quorumbench_protocols::log::Entry;
+
 use super::table::{Lookup, Table};
 use crate::load::KvCommand;
-use crate::load::batch::Commands;
+use crate::load::batch::{Commands, commands_in_piece};
 
 /// Passes each command of a batch to `apply`, with the lookup of its key.
 ///
@@ -46,9 +48,34 @@ pub(super) fn for_each<T: Borrow<Table>>(
     }
 }
 
+/// Passes the commands of each slot to `apply`, with the lookups of their keys. All slots share the loops of [`for_each`].
+///
+/// # Panics
+/// If the slots or their commands are more than [`GROUP_COMMANDS`].
+#[inline(always)]
+pub(super) fn for_each_slot(table: &mut Table, slots: &[Entry], mut apply: impl FnMut(&mut Table, &[(&[u8], Lookup)])) {
+    let mut group = [(&[][..], Lookup::default()); GROUP_COMMANDS];
+    let mut ends = [0_u8; GROUP_COMMANDS];
+    let mut len = 0;
+    for (slot, end) in slots.iter().zip(&mut ends[..slots.len()]) {
+        for command in commands_in_piece(&slot.body) {
+            group[len] = (command, fetch_slot(table, command));
+            len += 1;
+        }
+        *end = len as u8;
+    }
+    group[..len].iter_mut().for_each(|(_, lookup)| table.fetch_entry(lookup));
+    let mut start = 0;
+    for &end in &ends[..slots.len()] {
+        apply(table, &group[start..end.into()]);
+        start = end.into();
+    }
+}
+
 #[inline(always)]
 fn fetch_slot(table: &Table, command: &[u8]) -> Lookup {
     table.fetch_slot(KvCommand::key_in(command))
 }
 
-const GROUP_COMMANDS: usize = 64;
+/// The most commands whose memory is fetched together.
+pub(crate) const GROUP_COMMANDS: usize = 64;

@@ -4,6 +4,7 @@ use std::task::Poll;
 
 use bytes::BytesMut;
 use quorumbench_protocols::Payload;
+use quorumbench_protocols::log::Entry;
 
 use crate::load::batch::{BatchHead, Commands};
 
@@ -18,6 +19,7 @@ mod table;
 pub use crate::load::KvCommand;
 pub use any::AnyMachine;
 pub use kv::Kv;
+pub(crate) use lookahead::GROUP_COMMANDS;
 pub use null::Null;
 pub use quorumbench_protocols::commit::Bank;
 pub use registers::Version;
@@ -33,6 +35,16 @@ pub trait Machine: Default + Send + 'static {
     #[inline(always)]
     fn apply_body(&mut self, head: &BatchHead, body: &Payload, results: &mut BytesMut) {
         self.apply(head, Commands::new(head, body), results);
+    }
+
+    /// Applies the batches of consecutive slots in order, and writes the length that `results` has after each to `ends`. Each
+    /// batch is valid and in one piece, and together they have at most 64 commands.
+    #[doc(hidden)]
+    fn apply_slots(&mut self, slots: &[Entry], results: &mut BytesMut, ends: &mut [usize]) {
+        for (Entry { body, .. }, end) in slots.iter().zip(ends) {
+            self.apply_body(&BatchHead::read(body).expect("the batch is valid"), body, results);
+            *end = results.len();
+        }
     }
 
     /// Returns the counter of applied commands, if the machine has no other state. The caller may then add to it instead of

@@ -1,6 +1,7 @@
 //! The side of a replica that faces clients: applies delivered batches at most once, and collects the answers.
 
 use std::collections::VecDeque;
+use std::ops::Range;
 use std::task::Poll;
 
 use bytes::{Bytes, BytesMut};
@@ -16,7 +17,8 @@ use super::streak::Streak;
 use super::trace::Tracer;
 use crate::load::batch::BatchHead;
 use crate::load::bundle;
-use crate::replica::machine::Machine;
+use crate::replica::machine::{GROUP_COMMANDS, Machine};
+use crate::replica::results::Results;
 use crate::replica::rollback::UncommittedTail;
 use crate::replica::session::{Seen, Sessions};
 
@@ -35,6 +37,8 @@ pub(super) struct Service<M> {
     pub(super) results: BytesMut,
     /// Slots and bytes delivered since the last snapshot.
     pub(super) since: LogSize,
+    /// The size of the last snapshot that was taken or restored.
+    pub(super) snapshot_bytes: u64,
     /// The last slot that has reached the state machine.
     pub(super) delivered: Slot,
     pub(super) taking: Option<Taking>,
@@ -90,14 +94,17 @@ impl<M> Service<M> {
     /// Adds an answer, merged with the previous one if it follows directly and neither has results.
     #[inline(always)]
     pub(super) fn push_answer(&mut self, head: &BatchHead, results: Option<Bytes>) {
-        let client = NodeId(head.client);
-        let first = head.sequence;
-        let joins = |answer: &&mut Answer| {
-            answer.client == client && answer.first + answer.batches == first && answer.results.is_empty()
-        };
-        match self.answers.last_mut().filter(joins) {
-            Some(answer) if results.as_ref().is_none_or(Bytes::is_empty) => answer.batches += 1,
-            _ => self.answers.push(Answer { client, first, batches: 1, results: results.unwrap_or_default() }),
+        self.push_answers(head.client, head.sequence..head.sequence + 1, results.unwrap_or_default());
+    }
+
+    /// Adds an answer to consecutive batches, of which only a single one may have results.
+    #[inline(always)]
+    fn push_answers(&mut self, client: u32, sequences: Range<u64>, results: Bytes) {
+        let (client, first, batches) = (NodeId(client), sequences.start, sequences.end - sequences.start);
+        let joins = |last: &Answer| last.client == client && last.first + last.batches == first;
+        match self.answers.last_mut() {
+            Some(last) if results.is_empty() && last.results.is_empty() && joins(last) => last.batches += batches,
+            _ => self.answers.push(Answer { client, first, batches, results }),
         }
     }
 }
@@ -115,6 +122,8 @@ pub(super) struct Applier<'a, M> {
     pub(super) streak: Streak,
     /// The commands from which on the slots after the streak wait for the next turn.
     pub(super) max_streak_commands: u64,
+    /// The first batch of the streak that has no response yet. It has no results, and neither has any after it.
+    pub(super) unanswered: u64,
 }
 
 impl<M: Machine> Deliver for Applier<'_, M> {
@@ -129,7 +138,7 @@ impl<M: Machine> Deliver for Applier<'_, M> {
             service.tracer.on_applied(slot, &head, body);
             service.machine.apply_body(&head, body, &mut service.results);
             if !service.results.is_empty() {
-                self.end_streak_with_results(head);
+                self.take_results(&[self.service.results.len()]);
             }
         } else {
             self.deliver_alone(slot, kind, body);
@@ -141,15 +150,43 @@ impl<M: Machine> Deliver for Applier<'_, M> {
         let end = first + entries.len() as u64;
         while let Some((Entry { kind, body, .. }, rest)) = entries.split_first() {
             self.deliver(end - entries.len() as u64, *kind, body);
-            let may_count = self.streak.len() > 0
-                && self.service.machine.as_counter().is_some()
-                && rest.first().is_some_and(|next| next.body.len() == body.len());
-            entries = if may_count { &rest[self.count_alike(body, rest)..] } else { rest };
+            let Some(next) = rest.first() else { return };
+            let taken = if self.service.machine.as_counter().is_some() {
+                let may_count = self.streak.len() > 0 && next.body.len() == body.len();
+                if may_count { self.count_alike(body, rest) } else { 0 }
+            } else {
+                self.apply_together(rest)
+            };
+            entries = &rest[taken..];
         }
     }
 }
 
 impl<M: Machine> Applier<'_, M> {
+    /// Applies the slots at the front of `entries` as long as they are small and continue the streak, and returns their number.
+    /// The state machine gets many at once, so that their cache misses overlap.
+    #[inline(never)]
+    fn apply_together(&mut self, entries: &[Entry]) -> usize {
+        let mut rest = entries;
+        loop {
+            let max_commands = self.max_streak_commands.saturating_sub(self.streak.commands);
+            let len =
+                self.streak.add_up_to(&rest[..rest.len().min(GROUP_COMMANDS)], max_commands.min(GROUP_COMMANDS as u64));
+            if len == 0 {
+                return entries.len() - rest.len();
+            }
+            let (slots, ends) = (&rest[..len], &mut [0; GROUP_COMMANDS][..len]);
+            let service = &mut *self.service;
+            service.tracer.on_all_applied(service.delivered + 1, slots);
+            service.delivered += len as u64;
+            service.machine.apply_slots(slots, &mut service.results, ends);
+            if !service.results.is_empty() {
+                self.take_results(ends);
+            }
+            rest = &rest[len..];
+        }
+    }
+
     /// Takes the next slots whose batches are like `last`, the streak's last one, if the state machine only counts commands.
     /// Returns their number.
     #[inline(never)]
@@ -171,25 +208,42 @@ impl<M: Machine> Applier<'_, M> {
     pub(super) fn end_streak(&mut self) {
         self.max_streak_commands = 0;
         if self.streak.len() > 0 {
-            self.account_for_streak(self.streak.len());
+            self.account_for_streak();
         }
     }
 
-    /// Ends a streak whose last batch has results, and so needs a response of its own.
-    #[cold]
+    /// Keeps the results of the streak's last batches, and responds with them. Those of each batch end at one of `ends`.
     #[inline(never)]
-    fn end_streak_with_results(&mut self, last: BatchHead) {
-        self.account_for_streak(self.streak.len() - 1);
-        let results = self.service.results.split().freeze();
-        self.service.sessions.apply(&last, results.clone());
+    fn take_results(&mut self, ends: &[usize]) {
+        let client = self.streak.client;
+        let first = self.streak.sequences.end - ends.len() as u64;
+        let results = Results::take(first, &mut self.service.results, ends);
         if self.leads {
-            self.service.push_answer(&last, Some(results));
+            self.answer_until(first);
+            let mut start = 0;
+            for (sequence, &end) in (first..).zip(ends) {
+                self.service.push_answers(client, sequence..sequence + 1, results.share(start..end));
+                start = end;
+            }
+            self.unanswered = self.streak.sequences.end;
+        }
+        self.service.sessions.keep(client, results);
+    }
+
+    /// Responds to the streak's batches before `end` that have no results.
+    #[inline(always)]
+    fn answer_until(&mut self, end: u64) {
+        if self.unanswered < end {
+            self.service.push_answers(self.streak.client, self.unanswered..end, Bytes::new());
         }
     }
 
-    /// Ends a streak that is not empty. So many of its first batches have no results.
+    /// Ends a streak that is not empty.
     #[inline(never)]
-    fn account_for_streak(&mut self, without_results: u64) {
+    fn account_for_streak(&mut self) {
+        if self.leads {
+            self.answer_until(self.streak.sequences.end);
+        }
         let streak = std::mem::replace(&mut self.streak, Streak::CLOSED);
         let service = &mut *self.service;
         service.since.slots += streak.len();
@@ -200,12 +254,6 @@ impl<M: Machine> Applier<'_, M> {
         service.sessions.mark_all(streak.client, &streak.sequences, streak.settled);
         if let Some(admission) = &mut service.admission {
             admission.on_streak_applied(self.now, &streak);
-        }
-        // The last response is that of the batch before the streak.
-        if self.leads
-            && let Some(answer) = service.answers.last_mut()
-        {
-            answer.batches += without_results;
         }
     }
 
@@ -219,12 +267,13 @@ impl<M: Machine> Applier<'_, M> {
         } else if let Some(head) = self.apply_slot(slot, kind, body)
             && self.may_begin_streak(slot, &head)
         {
-            self.streak = Streak::at(head.client, head.sequence + 1);
+            self.unanswered = head.sequence + 1;
+            self.streak = Streak::at(head.client, self.unanswered);
             self.max_streak_commands = self.service.defers_from.saturating_sub(self.stats.commands);
         }
     }
 
-    /// Returns whether the client's batches after `last` would need nothing but the state machine and a shared response.
+    /// Returns whether the client's batches after `last` would need nothing but the state machine and their responses.
     #[inline(always)]
     fn may_begin_streak(&self, slot: Slot, last: &BatchHead) -> bool {
         let service = &*self.service;
@@ -254,7 +303,7 @@ impl<M: Machine> Applier<'_, M> {
         self.service.defers_from = if self.service.may_defer_any() { 0 } else { u64::MAX };
     }
 
-    /// Applies a slot. Returns the header of its only batch, if that was new and has no results.
+    /// Applies a slot. Returns the header of its batch, if it has only one.
     #[inline(always)]
     fn apply_slot(&mut self, slot: Slot, kind: DeliveryKind, body: &Payload) -> Option<BatchHead> {
         self.service.delivered = slot;
@@ -266,7 +315,8 @@ impl<M: Machine> Applier<'_, M> {
             self.apply_bundle(slot, body);
             return None;
         };
-        self.apply(slot, head, body, true).then_some(head)
+        self.apply(slot, head, body, true);
+        Some(head)
     }
 
     #[inline(never)]
@@ -276,9 +326,9 @@ impl<M: Machine> Applier<'_, M> {
         }
     }
 
-    /// Applies a batch at most once, and answers it if its client still waits. Returns whether it was new and has no results.
+    /// Applies a batch at most once, and answers it if its client still waits.
     #[inline(always)]
-    fn apply(&mut self, slot: Slot, head: BatchHead, body: &Payload, is_first_of_slot: bool) -> bool {
+    fn apply(&mut self, slot: Slot, head: BatchHead, body: &Payload, is_first_of_slot: bool) {
         let service = &mut *self.service;
         let spoiled = (service.mutant.is(Mutant::Q7) && !self.leads).then(|| spoiled(body));
         let body = spoiled.as_ref().unwrap_or(body);
@@ -298,18 +348,17 @@ impl<M: Machine> Applier<'_, M> {
             service.tracer.on_applied(slot, &head, body);
             service.machine.apply_body(&head, body, &mut service.results);
             let results = (!service.results.is_empty()).then(|| service.results.split().freeze());
-            results.inspect(|results| service.sessions.apply(&head, results.clone()))
+            results
+                .inspect(|results| service.sessions.keep(head.client, Results::of_one(head.sequence, results.clone())))
         } else {
             self.stats.duplicates += 1;
-            let Seen::Applied(results) = service.sessions.seen(&head) else { return false };
+            let Seen::Applied(results) = service.sessions.seen(&head) else { return };
             Some(results)
         };
-        let is_plain = results.is_none();
         // A leader answers all batches it delivers. Without a leader, the replica that received the batch does.
         if self.leads && (!self.is_leaderless || service.admission.as_ref().is_some_and(|taken| taken.has(&head))) {
             service.push_answer(&head, results);
         }
-        is_plain
     }
 
     /// Begins to replace the state by the snapshot of `slot`, which includes all slots that wait.
@@ -325,6 +374,7 @@ impl<M: Machine> Applier<'_, M> {
         if let Some(budget) = &mut self.service.budget {
             budget.prepaid = 0;
         }
+        self.service.snapshot_bytes = body.len() as u64;
         let progress = self.service.machine.begin_restore(&state);
         let mut backlog = Box::new(Backlog::of_snapshot(slot, sessions));
         self.on_progress(&mut backlog, progress);

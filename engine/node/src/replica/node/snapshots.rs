@@ -35,7 +35,18 @@ impl SnapshotPolicy {
     }
 }
 
+/// The multiple of the last snapshot's size that a log may reach. Snapshots then take a fifth of the disk's bandwidth (Ongaro's
+/// thesis, section 5.1.2).
+const SNAPSHOT_GROWTH: u64 = 4;
+
 impl<P: Protocol, M: Machine> Node<P, M> {
+    /// Adds thresholds at which a snapshot is taken only if the log has also grown to four times the size of the last one.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn with_min_snapshots(self, min_snapshots: SnapshotPolicy) -> Self {
+        Self { min_snapshots, ..self }
+    }
+
     /// Begins a snapshot of the sessions and the state machine, if the policy or the protocol wants one.
     pub(super) fn snapshot(&mut self, now: Nanos) {
         if self.service.backlog.is_some() || self.service.snapshot_at.is_some() {
@@ -65,7 +76,10 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         let asked = self.wants_snapshot || self.protocol.wants_snapshot();
         // Only a snapshot releases the records in memory.
         let kept = if self.memory_log.is_some() { self.service.since } else { self.protocol.kept() };
-        (asked || self.snapshots.is_due(self.service.since, kept)) && self.service.taking.is_none()
+        let since = self.service.since;
+        let has_outgrown_state = since.bytes >= SNAPSHOT_GROWTH * self.service.snapshot_bytes;
+        let is_due = self.snapshots.is_due(since, kept) || self.min_snapshots.is_due(since, kept) && has_outgrown_state;
+        (asked || is_due) && self.service.taking.is_none()
     }
 
     /// Returns whether a snapshot is being taken, or deliveries wait.
@@ -107,6 +121,7 @@ impl<P: Protocol, M: Machine> Node<P, M> {
         }
         self.stats.snapshots += 1;
         self.wants_snapshot = false;
+        self.service.snapshot_bytes = taking.bytes.len() as u64;
         self.step(now, Input::Snapshot { slot: taking.slot, body: &taking.bytes.freeze().into() });
         self.protocol.keep_log_after(None);
     }

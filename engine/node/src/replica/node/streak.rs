@@ -5,7 +5,8 @@
 
 use std::ops::Range;
 
-use quorumbench_protocols::Payload;
+use quorumbench_protocols::log::Entry;
+use quorumbench_protocols::{DeliveryKind, Payload};
 use zerocopy::FromBytes;
 
 use crate::load::batch::BatchHead;
@@ -44,6 +45,24 @@ impl Streak {
         self.commands += u64::from(head.commands);
         self.bytes += bytes.len() as u64;
         Some(head)
+    }
+
+    /// Adds the slots at the front of `entries` that continue the streak, and have at most `max_commands` together. Returns their
+    /// number.
+    #[inline(always)]
+    pub(super) fn add_up_to(&mut self, entries: &[Entry], max_commands: u64) -> usize {
+        let max_commands = self.commands + max_commands;
+        let mut added = self.clone();
+        for Entry { kind, body, .. } in entries {
+            let mut longer = added.clone();
+            if *kind != DeliveryKind::Batch || longer.try_add(body).is_none() || longer.commands > max_commands {
+                break;
+            }
+            added = longer;
+        }
+        let len = added.len() - self.len();
+        *self = added;
+        len as usize
     }
 
     /// Adds the batches at the front of `batches` that their client has sent in one turn with `last`, the streak's last batch.

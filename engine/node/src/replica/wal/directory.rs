@@ -13,10 +13,14 @@ use super::error::WalError;
 /// The file of marks.
 pub(super) const MARK: &str = "mark";
 /// A segment that is still being prepared.
-pub(super) const SPARE: &str = "segment.tmp";
+pub(super) const UNFINISHED_SEGMENT: &str = "segment.tmp";
 
 pub(super) fn segment_name(sequence: u64) -> String {
     format!("{sequence:020}.log")
+}
+
+pub(super) fn spare_name(number: usize) -> String {
+    format!("{SPARE_PREFIX}{number}")
 }
 
 pub(super) fn snapshot_name(lsn: Lsn) -> String {
@@ -28,6 +32,7 @@ pub(super) fn unfinished_snapshot_name(lsn: Lsn) -> String {
 }
 
 const UNFINISHED: &str = ".tmp";
+const SPARE_PREFIX: &str = "spare-";
 
 /// A kind of file, by its name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,6 +40,8 @@ pub(super) enum Entry {
     Mark,
     Segment(u64),
     Snapshot(Lsn),
+    /// A file of zeros, which becomes a segment when one is needed.
+    Spare,
     /// A file that a crash left unfinished.
     Unfinished,
     /// Not a file of the log.
@@ -48,7 +55,8 @@ impl Entry {
         let snapshot = || name.strip_prefix("snapshot-").and_then(number).map(|lsn| Self::Snapshot(Lsn(lsn)));
         match name {
             MARK => Self::Mark,
-            SPARE => Self::Unfinished,
+            UNFINISHED_SEGMENT => Self::Unfinished,
+            _ if name.starts_with(SPARE_PREFIX) => Self::Spare,
             _ if name.starts_with("snapshot-") && name.ends_with(UNFINISHED) => Self::Unfinished,
             _ => segment.or_else(snapshot).unwrap_or(Self::Other),
         }
@@ -108,7 +116,7 @@ impl<F> Image<F> {
                 }
                 Entry::Segment(sequence) => image.segments.push((sequence, file()?)),
                 Entry::Snapshot(lsn) => image.snapshots.push((lsn, file()?)),
-                Entry::Unfinished | Entry::Other => {}
+                Entry::Unfinished | Entry::Spare | Entry::Other => {}
             }
         }
         Ok(image)

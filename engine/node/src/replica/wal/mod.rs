@@ -6,9 +6,10 @@
 //!
 //! # Files in the directory
 //!
-//! - `00000000000000000001.log` and on: *segments*, numbered without gaps, of a fixed size and filled with zeros before use.
+//! - `00000000000000000001.log` and on: *segments*, numbered without gaps, of a fixed size and all zeros before use.
 //!   The first block is the header: format, run, node, protocol, and the segment's first record. A segment that lies before
 //!   the last release is recycled under a later number.
+//! - `spare-…`: files of zeros, written when the log is created. Each becomes a segment when none can be recycled.
 //! - In a segment, *batches*, each beginning at a block and padded to whole blocks. A batch has a header of 64 bytes: its
 //!   first record's number, the number of records and of bytes, and the last durable and the first needed record at the
 //!   time it was built. Its records follow as they are sent on the network: the head, whose

@@ -4,42 +4,65 @@ use std::collections::VecDeque;
 use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::os::unix::fs::FileExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use quorumbench_protocols::{Lsn, Nanos};
 use zerocopy::IntoBytes;
 
-use super::directory::{self, Entry, Image, MARK, OnDisk, Pieces as _, segment_name};
+use super::directory::{self, Entry, Image, MARK, OnDisk, Pieces as _, segment_name, spare_name};
 use super::error::{Problem, WalError};
 use super::format::{BLOCK, DIRECT_BLOCK, Mark, SegmentHeader};
 use super::recovery::{Heed, Recovered, Scan, scan};
-use super::segment_thread::{FileOptions, Segment};
+use super::segment_thread::{FileOptions, Segment, free_bytes};
 use super::writer::{Closed, Marks, Start, Wal};
 use super::{Identity, Options, WalDurability};
 
 /// Bytes that recovery reads from a segment at a time, unless a batch is larger.
 const WINDOW: u64 = 1 << 20;
+/// The free space that spare segments leave to other logs and to snapshots, in segments.
+const MIN_FREE_SEGMENTS: u64 = 32;
 
 impl Wal {
-    /// Creates a log, and its directory if needed.
+    /// Creates a log, and its directory if needed. Its first two segments are filled with zeros.
     ///
     /// # Errors
     /// [`Problem::Occupied`] if the directory holds a log; or if the system reports an error.
     pub fn create(options: Options, identity: Identity) -> Result<Self, WalError> {
+        Self::create_with_spares(options, identity, &mut |spares| spares < 1)
+    }
+
+    /// Creates a log as [`create`](Self::create) does. After the first segment, it fills spare ones while the disk has plenty of
+    /// room and `wants_more` accepts their number.
+    #[doc(hidden)]
+    pub fn create_with_spares(
+        options: Options,
+        identity: Identity,
+        wants_more: &mut dyn FnMut(usize) -> bool,
+    ) -> Result<Self, WalError> {
         let (dir, file_options) = (&options.dir, options.file_options());
         directory::create(dir, file_options.sync)?;
         if directory::list(dir)?.iter().any(|(_, entry)| *entry != Entry::Other) {
             return Err(WalError::new(dir, None, Problem::Occupied));
         }
         let block = options.block();
-        let mut current = file_options.prepare(1, options.least_segment(block), None)?;
+        let bytes = options.least_segment(block);
+        let first = dir.join(spare_name(0));
+        file_options.create_spare(&first, bytes)?;
+        let mut current = file_options.prepare(1, bytes, Some(&first))?;
+        let has_room = || rustix::fs::statvfs(dir).is_ok_and(|disk| free_bytes(&disk) / bytes >= MIN_FREE_SEGMENTS);
+        let mut spares = Vec::new();
+        while has_room() && wants_more(spares.len()) {
+            let path = dir.join(spare_name(spares.len()));
+            file_options.create_spare(&path, bytes)?;
+            spares.push(path);
+        }
         let header = SegmentHeader::new(&identity, block, 1, Lsn(1), current.len);
         current.at = u64::from(block);
         put(&dir.join(segment_name(1)), header.as_bytes(), 0, &file_options)?;
         let marks = Marks::create(dir, &identity, &file_options)?;
         let (closed, snapshots, zero) = (VecDeque::new(), VecDeque::new(), Lsn::ZERO);
-        let start = Start { file_options, block, current, closed, last: zero, release: zero, snapshots, marks };
+        let start = Start { file_options, block, current, closed, spares, last: zero, release: zero, snapshots, marks };
         Self::start(options, identity, start)
     }
 
@@ -58,7 +81,7 @@ impl Wal {
             return Err(WalError::new(&path, Some(0), Problem::Foreign { what: "block size", found, expected }));
         }
         let file_options = options.file_options();
-        clean(&image, &scan, &file_options)?;
+        let spares = clean(&image, &scan, &file_options)?;
         cut(&image, &scan, &file_options)?;
         let marks = Marks::open(&options.dir, &identity, &scan, &file_options)?;
         let mut segments = VecDeque::new();
@@ -73,27 +96,34 @@ impl Wal {
         };
         let Scan { block, last, release, .. } = scan;
         let snapshots = scan.snapshots.into();
-        let start = Start { file_options, block, current, closed: segments, last, release, snapshots, marks };
+        let start = Start { file_options, block, current, closed: segments, spares, last, release, snapshots, marks };
         Ok((Self::start(options, identity, start)?, scan.recovered))
     }
 }
 
 /// Removes unfinished files, snapshots without a record, and segments after the end of the log: even one with a damaged
-/// header may hold complete batches. Files are removed in descending order, so that a crash leaves no gap.
-fn clean(image: &Image<OnDisk>, scan: &Scan, file_options: &FileOptions) -> Result<(), WalError> {
+/// header may hold complete batches. Files are removed in descending order, so that a crash leaves no gap. Returns the spare
+/// segments.
+fn clean(image: &Image<OnDisk>, scan: &Scan, file_options: &FileOptions) -> Result<Vec<PathBuf>, WalError> {
+    let mut spares = Vec::new();
     let end = image.segments[scan.segments.len() - 1].0;
     for (path, entry) in directory::list(&image.dir)?.into_iter().rev() {
         let needless = match entry {
             Entry::Unfinished => true,
             Entry::Snapshot(lsn) => !scan.snapshots.contains(&lsn),
             Entry::Segment(sequence) => sequence > end,
-            Entry::Mark | Entry::Other => false,
+            Entry::Mark | Entry::Spare | Entry::Other => false,
         };
         if needless {
             directory::remove(&path)?;
+        } else if entry == Entry::Spare {
+            spares.push(path);
         }
     }
-    if file_options.sync { directory::sync(&image.dir) } else { Ok(()) }
+    if file_options.sync {
+        directory::sync(&image.dir)?;
+    }
+    Ok(spares)
 }
 
 /// Rewrites the batches that may not have been acknowledged, as they were read: the disk may hold less than the page cache.

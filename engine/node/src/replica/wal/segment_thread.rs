@@ -14,9 +14,9 @@ use std::thread::JoinHandle;
 use quorumbench_protocols::Lsn;
 use quorumbench_transports::helpers;
 use quorumbench_transports::storage::FileBytes;
-use rustix::fs::FallocateFlags;
+use rustix::fs::{FallocateFlags, StatVfs};
 
-use super::directory::{self, SPARE, segment_name, snapshot_name, unfinished_snapshot_name};
+use super::directory::{self, UNFINISHED_SEGMENT, segment_name, snapshot_name, unfinished_snapshot_name};
 use super::error::WalError;
 use super::format::DIRECT_BLOCK;
 
@@ -68,7 +68,7 @@ pub(super) struct FileOptions {
     pub(super) direct: bool,
     /// Sync files and directories.
     pub(super) sync: bool,
-    /// Bytes written so far: zeros to prepare segments, and snapshots.
+    /// Bytes written so far: zeros, and snapshots.
     pub(super) written: Arc<AtomicU64>,
 }
 
@@ -141,27 +141,41 @@ impl FileOptions {
         }
     }
 
-    /// Prepares a segment with all its blocks written: a sync that must also record newly used blocks takes half as long
-    /// again. The segment gets its name only when complete, so that a crash never leaves half of one.
+    /// Creates a file of zeros for a later segment. A sync that must also record newly used blocks takes half as long again as
+    /// one of a recycled segment, which is what a log in steady use has.
+    pub(super) fn create_spare(&self, path: &Path, bytes: u64) -> Result<(), WalError> {
+        let file = File::create(path).map_err(WalError::io(path, "creating it"))?;
+        let filled = allocate(&file, 0, bytes).and_then(|()| self.write_zeros(&file, 0, bytes));
+        filled.map_err(WalError::io(path, self.preallocating(bytes)))?;
+        if self.sync { file.sync_all().map_err(WalError::io(path, "syncing it")) } else { Ok(()) }
+    }
+
+    /// Makes a segment of the file `from`, or of a new one. New blocks are only allocated, as etcd's are, because zeros would
+    /// compete with the log for the disk. The segment gets its name only when complete, so that a crash never leaves half of one.
     pub(super) fn prepare(&self, sequence: u64, bytes: u64, from: Option<&Path>) -> Result<Segment, WalError> {
-        let (spare, path) = (self.dir.join(SPARE), self.dir.join(segment_name(sequence)));
+        let (unfinished, path) = (self.dir.join(UNFINISHED_SEGMENT), self.dir.join(segment_name(sequence)));
         if let Some(from) = from {
-            fs::rename(from, &spare).map_err(WalError::io(from, "setting it aside to be used again"))?;
+            fs::rename(from, &unfinished).map_err(WalError::io(from, "setting it aside to be used again"))?;
         }
-        let opened = OpenOptions::new().write(true).create(true).truncate(false).open(&spare);
-        let file = opened.map_err(WalError::io(&spare, "creating it"))?;
-        let len = file.metadata().map_err(WalError::io(&spare, "asking for its size"))?.len();
-        let preallocating = format!("preallocating {bytes} bytes in {}", self.dir.display());
-        self.fill(&file, len, bytes).map_err(WalError::io(&spare, preallocating))?;
+        let opened = OpenOptions::new().write(true).create(true).truncate(false).open(&unfinished);
+        let file = opened.map_err(WalError::io(&unfinished, "creating it"))?;
+        let len = file.metadata().map_err(WalError::io(&unfinished, "asking for its size"))?.len();
+        let header_bytes = u64::from(DIRECT_BLOCK).min(len);
+        let cleared = allocate(&file, len, bytes).and_then(|()| self.write_zeros(&file, 0, header_bytes));
+        cleared.map_err(WalError::io(&unfinished, self.preallocating(bytes)))?;
         if self.sync {
             // A recycled segment keeps its size and its blocks, so only its header must reach the disk.
             let synced = if len < bytes { file.sync_all() } else { file.sync_data() };
-            synced.map_err(WalError::io(&spare, "syncing it"))?;
+            synced.map_err(WalError::io(&unfinished, "syncing it"))?;
         }
-        fs::rename(&spare, &path).map_err(WalError::io(&path, "naming it"))?;
+        fs::rename(&unfinished, &path).map_err(WalError::io(&path, "naming it"))?;
         self.sync_names()?;
         let file = Arc::new(directory::open_to_write(&path, self.direct)?);
         Ok(Segment { sequence, file, len: len.max(bytes), at: 0 })
+    }
+
+    fn preallocating(&self, bytes: u64) -> String {
+        format!("preallocating {bytes} bytes in {}", self.dir.display())
     }
 
     fn set_aside(&self, lsn: Lsn, bytes: &FileBytes) -> Result<(), WalError> {
@@ -181,25 +195,6 @@ impl FileOptions {
         if self.sync { directory::sync(&self.dir) } else { Ok(()) }
     }
 
-    /// Zeros the header of a file that has `len` bytes, and extends the file with zeros to `bytes`.
-    fn fill(&self, file: &File, len: u64, bytes: u64) -> io::Result<()> {
-        if bytes > len {
-            // Some file systems allocate all free space before they report that it is too little, which would disturb other
-            // processes.
-            let disk = rustix::fs::fstatvfs(file)?;
-            if disk.f_blocks > 0 && (bytes - len) / disk.f_frsize.max(1) > disk.f_bavail {
-                return Err(rustix::io::Errno::NOSPC.into());
-            }
-            // Fails at once if the disk is too small. Some file systems do not support this call.
-            match rustix::fs::fallocate(file, FallocateFlags::empty(), 0, bytes) {
-                Ok(()) | Err(rustix::io::Errno::OPNOTSUPP) => {}
-                Err(error) => return Err(error.into()),
-            }
-        }
-        self.write_zeros(file, 0, u64::from(DIRECT_BLOCK).min(len))?;
-        self.write_zeros(file, len, bytes)
-    }
-
     /// Writes zeros to `from..to`.
     pub(super) fn write_zeros(&self, file: &File, from: u64, to: u64) -> io::Result<()> {
         let zeros = vec![0; MAX_ZEROS_BYTES.min(to.saturating_sub(from)) as usize];
@@ -212,4 +207,24 @@ impl FileOptions {
         }
         Ok(())
     }
+}
+
+/// Extends a file of `len` bytes to at least `bytes`. The new ones read as zeros.
+fn allocate(file: &File, len: u64, bytes: u64) -> io::Result<()> {
+    if bytes <= len {
+        return Ok(());
+    }
+    // Some file systems allocate all free space before they report that it is too little, which would disturb other processes.
+    if bytes - len > free_bytes(&rustix::fs::fstatvfs(file)?) {
+        return Err(rustix::io::Errno::NOSPC.into());
+    }
+    match rustix::fs::fallocate(file, FallocateFlags::empty(), 0, bytes) {
+        Err(rustix::io::Errno::OPNOTSUPP) => file.set_len(bytes),
+        allocated => Ok(allocated?),
+    }
+}
+
+/// Returns the space that this user may still take; unlimited if the file system does not tell.
+pub(super) fn free_bytes(disk: &StatVfs) -> u64 {
+    if disk.f_blocks == 0 { u64::MAX } else { disk.f_bavail.saturating_mul(disk.f_frsize.max(1)) }
 }

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use quorumbench_protocols::{Head, Lsn, Nanos, NodeId, Prng, Record};
 use tempfile::TempDir;
 
-use super::directory::{Image, MARK, segment_name, snapshot_name, unfinished_snapshot_name};
+use super::directory::{Entry, Image, MARK, list, segment_name, snapshot_name, unfinished_snapshot_name};
 use super::open::cut;
 use super::reader::Reader;
 use super::recovery::{Heed, Scan, openings, read_marks, scan};
@@ -426,4 +426,33 @@ fn released_segments_are_reused() {
     assert!(sequences[0] > 5 && sequences.len() < 12, "{sequences:?}");
     lab.check(&lab.scan());
     assert!(fs::metadata(Path::new(lab.dir.path()).join(segment_name(1))).is_err());
+}
+
+#[test]
+fn a_log_in_use_writes_no_zeros_and_keeps_its_spares_across_a_restart() {
+    const SEGMENT_BYTES: usize = 256 << 10;
+    let dir = directory();
+    let options = Options { segment_bytes: SEGMENT_BYTES, ..Options::new(dir.path()) };
+    let spares = || list(dir.path()).expect("a folder").iter().filter(|(_, entry)| *entry == Entry::Spare).count();
+    let created = Wal::create_with_spares(options.clone(), IDENTITY, &mut |spares| spares < 4).expect("a new log");
+    assert!(created.stats().prepared_bytes >= 5 * SEGMENT_BYTES as u64);
+    drop(created);
+    assert_eq!(spares(), 3, "one has become the second segment");
+
+    let (mut wal, _) = Wal::open(options.clone(), IDENTITY).expect("a log");
+    let (mut prng, mut writes) = (Prng::new(1), Vec::new());
+    for lsn in (1..=100).map(Lsn) {
+        wal.append(Nanos(1), &mut vec![record(lsn, 1, 30_000, &mut prng)]).expect("a log that works");
+        while wal.durable() < lsn {
+            wal.submit(Nanos(1), &mut writes).expect("a log that works");
+            for FileWrite { id, file, offset, bytes, .. } in writes.drain(..) {
+                write_through(&file, &bytes.runs(0).flatten().copied().collect::<Vec<_>>(), offset).expect("a write");
+                wal.written(Nanos(1), FileWritten { id, result: Ok(()), bytes }).expect("a log that works");
+            }
+        }
+    }
+    let stats = wal.stats();
+    assert!(stats.bytes > 10 * SEGMENT_BYTES as u64 && stats.prepared_bytes < stats.bytes / 100, "{stats:?}");
+    drop(wal);
+    assert_eq!((spares(), Wal::open(options, IDENTITY).expect("a log").1.records.len()), (0, 100));
 }

@@ -40,6 +40,8 @@ pub struct Wal {
     closed: VecDeque<Closed>,
     /// Segments that are no longer needed and may be recycled, in order.
     released: VecDeque<PathBuf>,
+    /// Files of zeros that were created with the log, and are not used yet.
+    spares: Vec<PathBuf>,
     /// Batches in flight, in order.
     flights: VecDeque<Flight>,
     /// The number of the first batch in flight.
@@ -77,6 +79,7 @@ pub(super) struct Start {
     pub(super) block: u32,
     pub(super) current: Segment,
     pub(super) closed: VecDeque<Closed>,
+    pub(super) spares: Vec<PathBuf>,
     pub(super) last: Lsn,
     pub(super) release: Lsn,
     pub(super) snapshots: VecDeque<Lsn>,
@@ -125,7 +128,7 @@ const MARK_NS: u64 = 1_000_000;
 
 impl Wal {
     pub(super) fn start(options: Options, identity: Identity, start: Start) -> Result<Self, WalError> {
-        let Start { file_options, block, current, closed, last, release, snapshots, marks } = start;
+        let Start { file_options, block, current, closed, spares, last, release, snapshots, marks } = start;
         let segment_thread = SegmentThread::start(file_options)?;
         let mut wal = Self {
             options,
@@ -139,6 +142,7 @@ impl Wal {
             stalled: false,
             closed,
             released: VecDeque::new(),
+            spares,
             flights: VecDeque::new(),
             first_flight: 0,
             aside: VecDeque::new(),
@@ -351,7 +355,8 @@ impl Wal {
 
     fn prepare_next(&mut self) {
         let (sequence, bytes) = (self.current.sequence + 1, self.options.least_segment(self.block));
-        self.segment_thread.leave(SegmentTask::Prepare { sequence, bytes, from: self.released.pop_front() });
+        let from = self.released.pop_front().or_else(|| self.spares.pop());
+        self.segment_thread.leave(SegmentTask::Prepare { sequence, bytes, from });
     }
 
     fn take_done(&mut self) -> Result<(), WalError> {
@@ -466,7 +471,7 @@ impl Wal {
             self.released.push_back(self.options.dir.join(segment_name(closed.segment.sequence)));
             self.closed.pop_front();
         }
-        // The log will need as many segments again until its next snapshot, and a new one must first be filled with zeros.
+        // The log will need as many segments again until its next snapshot, and the syncs of a new one take longer.
         let freed = self.released.len() - unused;
         while freed > 0 && self.released.len() > freed + 1 {
             self.released.pop_front().into_iter().for_each(|path| self.segment_thread.leave(SegmentTask::Remove(path)));

@@ -351,6 +351,9 @@ fn inequality(inequality: &Inequality) -> Entry {
         Inequality::ForwarderCpu => Entry::main(
             "the CPU time of TCP lacks the work that its kernel does in the packet forwarder; compare CPU time with emulation=none",
         ),
+        Inequality::TwoKindsOfBbr => Entry::main(
+            "QUIC's bbr is quinn's experimental one, and not the kernel's: it can flood a link; compare the transports with cubic",
+        ),
         // A terminal has this below its table.
         Inequality::Library { name, differences } => Entry::new(Role::Detail, differences).about(name),
     }

@@ -55,8 +55,9 @@ fn serve(assignment: Assignment<'_>, outlet: &Outlet, mut inlet: Inlet) -> Resul
     let clock = Clock::since(epoch_ns);
     let mut control = Control::remote(clock, outlet.clone());
     control.live = setup.record.live.then(Arc::default);
-    // All replicas have their keys before any joins, or the quickest would begin an election.
-    let is_early = setup.is_replica(&point) && incarnations.count == 0 && point.preloads();
+    // All replicas have their keys and their logs before any joins, or the quickest would begin an election.
+    let takes_long = point.preloads() || point.storage.durability != crate::spec::Durability::None;
+    let is_early = setup.is_replica(&point) && incarnations.count == 0 && takes_long;
     let early =
         is_early.then(|| ReplicaWithLog::make(setup, &point, config.run, &incarnations, &control)).transpose()?;
     if listener.is_some() {
