@@ -33,7 +33,7 @@ PLANTED = [
     ("the disk", [*CLOSED, "durability=fsync", "payload=256KiB", "commands=1", "transport=mem"], ["payload=128KiB"]),
     (
         "the leader's CPU",
-        ["rate=3000000", "replicas=1", "transport=mem", "machine=kv", "keys=uniform:400000", "payload=1KiB"],
+        ["rate=8000000", "replicas=1", "transport=mem", "machine=kv", "keys=uniform:400000", "payload=1KiB"],
         ["keys=uniform:1"],
     ),
 ]

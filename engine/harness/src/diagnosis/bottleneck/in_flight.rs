@@ -115,9 +115,10 @@ impl Evidence<'_> {
         let sum = all.iter().map(|used| used.share).sum::<f64>() + follower;
         // Faster cores speed up the follower too.
         let gain = |used: &Used| used.share + if used.limit.resource == Resource::Cpu { follower } else { 0.0 };
-        let Used { limit, .. } = all.into_iter().max_by(|a, b| gain(a).total_cmp(&gain(b)))?;
+        let Used { limit, share, .. } = all.into_iter().max_by(|a, b| gain(a).total_cmp(&gain(b)))?;
         let evidence = format!("{}, and the resources worked in turn instead of in parallel", limit.evidence);
-        let found = if point.load.arrival.is_open() || self.is_window_full() {
+        // More commands in flight can only fill the time in which that resource is idle.
+        let found = if point.load.arrival.is_open() || self.is_window_full() || *share >= super::MIN_SATURATED {
             Bottleneck { evidence, ..limit.clone() }
         } else if self.batch_key().is_none() {
             let remedy = format!("{}, or raise load.outstanding until it fills several batches", limit.remedy);
