@@ -14,7 +14,7 @@ use quorumbench_harness::spec::{
     Key, MIN_AUTO_SNAPSHOT_BYTES, MIN_AUTO_SNAPSHOT_SLOTS, PreloadName, ProtocolName, SnapshotBasis, Spec,
     quic_congestion_name,
 };
-use quorumbench_harness::text::json_text;
+use quorumbench_harness::text::{bytes_text, json_text};
 use serde::Deserialize;
 use serde_json::Value as Json;
 
@@ -81,9 +81,11 @@ impl Defaults {
             setting_of(lines[side], name).or_else(|| unrecorded_choice(lines[side], name)).map(json_text)
         };
         let mut changed = Vec::new();
-        let has_snapshots = lines.into_iter().any(may_take_snapshot);
-        let has_large_snapshots = has_snapshots && keeps_state_and_log(lines[0]);
-        let matters = |key: &Key| has_large_snapshots || !SNAPSHOT_THRESHOLDS.contains(&key.coordinate);
+        let is_reached =
+            |key: &Key| lines.into_iter().any(|line| reached_thresholds(line).any(|it| it == key.coordinate));
+        let matters = |key: &Key| {
+            !SNAPSHOT_THRESHOLDS.contains(&key.coordinate) || is_reached(key) && keeps_state_and_log(lines[0])
+        };
         for key in self.0.iter().filter(|key| (!key.axis || is_axis(key.coordinate)) && matters(key)) {
             let [Some(from), Some(to)] = runs.map(|run| default_in(run, key)) else { continue };
             // A default may leave the value to the program.
@@ -93,8 +95,12 @@ impl Defaults {
         for name in distinct(lines.into_iter().flat_map(choices).filter(|name| !is_axis(name))) {
             let values = [recorded(0, &name), recorded(1, &name)];
             let key = Spec::keys().iter().find(|key| key.coordinate == name);
-            let name = if name == WINDOW_BYTES { format!("{} in bytes", keys::WINDOW) } else { name };
-            changed.push(ChangedDefault { name: key.map_or(name, |key| key.full()), values });
+            changed.push(if name == WINDOW_BYTES {
+                let values = values.map(|value| value.map(|text| text.parse().map_or(text, bytes_text)));
+                ChangedDefault { name: format!("{} in bytes", keys::WINDOW), values }
+            } else {
+                ChangedDefault { name: key.map_or(name, |key| key.full()), values }
+            });
         }
         for key in keys_with_effect(lines) {
             let name = key.coordinate;
@@ -105,6 +111,7 @@ impl Defaults {
                 changed.push(ChangedDefault { name: key.full(), values });
             }
         }
+        let has_snapshots = lines.into_iter().any(may_take_snapshot);
         if has_snapshots && lines[0]["axes"]["snapshot_basis"] == AUTO && has_simulated_disk(lines[0]) {
             // Simulated disks got the snapshots of real ones when the thresholds became `auto`.
             let basis = |run: &StoredRun| match run.manifest["defaults"]["cluster"]["snapshot_bytes"].as_str() {
@@ -151,13 +158,18 @@ fn keys_with_effect(lines: [&Json; 2]) -> impl Iterator<Item = &'static Key> {
     all.into_iter().filter_map(|(key, has_effect)| has_effect.then_some(key)).chain(send_order.copied())
 }
 
-/// Returns whether the commands of a line may have reached a threshold for snapshots.
 fn may_take_snapshot(line: &Json) -> bool {
+    reached_thresholds(line).next().is_some()
+}
+
+/// Returns the thresholds for snapshots that the commands of a line may have reached.
+fn reached_thresholds(line: &Json) -> impl Iterator<Item = &'static str> {
     let commands = line["commands"].as_f64().unwrap_or(0.0);
     let size = |name: &str| line["axes"][name].as_str().and_then(amount);
     let slots = line["axes"]["snapshot_slots"].as_f64().unwrap_or(MIN_AUTO_SNAPSHOT_SLOTS as f64);
     let bytes = size("snapshot_bytes").unwrap_or(MIN_AUTO_SNAPSHOT_BYTES as f64);
-    commands >= slots || commands * size("payload").unwrap_or(0.0) >= bytes
+    let are_reached = [commands >= slots, commands * size("payload").unwrap_or(0.0) >= bytes];
+    SNAPSHOT_THRESHOLDS.into_iter().zip(are_reached).filter_map(|(name, is_reached)| is_reached.then_some(name))
 }
 
 /// Returns whether the replicas of a line have a state to save, and a log that only a snapshot can trim.
@@ -206,6 +218,12 @@ pub(super) fn congestion_of(line: &Json) -> Option<&str> {
     asked.and_then(Json::as_str).map(quic_congestion_name)
 }
 
+/// Returns whether a line is one of QUIC with quinn's BBR.
+pub(super) fn has_quinns_bbr(line: &Json) -> bool {
+    line["axes"]["transport"] == "quic" && congestion_of(line) == Some("bbr")
+}
+
+pub(super) const QUINNS_BBR: &str = "QUIC's bbr is quinn's experimental one, and not the kernel's: it can flood a link; compare the transports with cubic";
 pub(super) const CONGESTION: &str = "congestion";
 pub(super) const TLS: &str = "tls";
 pub(super) const FOLLOWER_READS: &str = "followers";

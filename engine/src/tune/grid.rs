@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use quorumbench_harness::spec::{Key, Kind, Value};
+use quorumbench_harness::spec::keys::{SNAPSHOT_BYTES, SNAPSHOT_SLOTS};
+use quorumbench_harness::spec::{Key, Kind, MIN_AUTO_SNAPSHOT_BYTES, MIN_AUTO_SNAPSHOT_SLOTS, Value};
 
 /// Returns the values to try, in order, with `base` among them: eight powers of two around `base`, half of them below it, as
 /// far as the key allows. If `base` is zero, these are zero and powers of two above it; for a key with named values, all
@@ -12,6 +13,9 @@ use quorumbench_harness::spec::{Key, Kind, Value};
 /// Fails if the key's values have no such order. The text says what to do instead, and completes a sentence that begins with
 /// the key.
 pub fn grid(key: &Key, base: &Value) -> Result<Vec<Value>, String> {
+    if let (Value::Auto, Some(least)) = (base, least_of_auto(key)) {
+        return Ok([vec![Value::Auto], grid(key, &least)?].concat());
+    }
     let values = match (key.values(), base) {
         (Kind::Count { min, max }, Value::Count(base)) => whole(*base, 1, min, max, Value::Count),
         (Kind::Size { min, max }, Value::Size(base)) => whole(*base, 64, min, max, Value::Size),
@@ -28,6 +32,13 @@ pub fn grid(key: &Key, base: &Value) -> Result<Vec<Value>, String> {
         _ => return Err(format!("has no default grid around {base}: list the values to try")),
     };
     Ok(values)
+}
+
+/// Returns the lowest value that `auto` can stand for, if the key has one.
+fn least_of_auto(key: &Key) -> Option<Value> {
+    [(&SNAPSHOT_SLOTS, Value::Count(MIN_AUTO_SNAPSHOT_SLOTS)), (&SNAPSHOT_BYTES, Value::Size(MIN_AUTO_SNAPSHOT_BYTES))]
+        .into_iter()
+        .find_map(|(threshold, least)| (threshold.coordinate == key.coordinate).then_some(least))
 }
 
 /// Returns closer values than [`grid`] does, for simulated trials, which are cheap: each count up to 20, or round times from a
@@ -83,6 +94,7 @@ mod tests {
         is("gossip.fanout", "1 2 4 8");
         is("gossip.k", "1 2 4 8 16");
         is("gossip.exchange", "push pull push-pull");
+        is("cluster.snapshot_bytes", "auto 16MiB 32MiB 64MiB 128MiB 256MiB 512MiB 1GiB 2GiB");
         is("storage.direct", "false true");
         assert!(values("quorum.phase2").is_err_and(|why| why.contains("list the values")));
     }

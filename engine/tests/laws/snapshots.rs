@@ -88,10 +88,11 @@ fn a_simulated_disk_takes_the_snapshots_of_a_real_one() {
 fn by_default_snapshots_take_a_fifth_of_a_disk_however_large_the_state_is() {
     let lines = "cluster.machine = 'kv'\ncluster.replicas = 1\ncost.disk_bandwidth = '100MB'
         load = { arrival = 'closed', outstanding = 32, payload = '32KiB', keys = 'uniform:8000', preload = 'on' }";
-    let logged_share = |threshold| {
-        let ran = SimulatedRun::of_protocols(lines, &["protocol=raft", "warmup=3s", "duration=26s", threshold]);
-        ran.lines()[0]["completed_per_s"].as_f64().expect("a number") * 32_768.0 / 100e6
-    };
-    let [auto, fixed] = ["snapshot_bytes=auto", "snapshot_bytes=256MiB"].map(logged_share);
+    let settings = ["protocol=raft", "warmup=3s", "duration=26s", "snapshot_bytes=auto,256MiB"];
+    let lines = SimulatedRun::of_protocols(lines, &settings).lines();
+    let [auto, fixed] = ["auto", "256MiB"].map(|threshold| {
+        let line = lines.iter().find(|line| line["axes"]["snapshot_bytes"] == threshold).expect("a point");
+        line["completed_per_s"].as_f64().expect("a number") * 32_768.0 / 100e6
+    });
     assert!((0.75..0.85).contains(&auto) && (0.45..0.55).contains(&fixed), "{auto} and {fixed}");
 }

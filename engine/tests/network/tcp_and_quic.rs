@@ -2,9 +2,9 @@
 
 use serde_json::Value as Json;
 
-use crate::support::desk::{Desk, fails, whole};
+use crate::support::desk::{Desk, Said, fails, whole};
 use crate::support::story::number;
-use crate::support::{PATIENT, edit_points, packets_work, set_arguments, uring_works};
+use crate::support::{PATIENT, packets_work, set_arguments, uring_works};
 
 /// Returns the document of a run that succeeds.
 fn run(config: &str, more: &[&str]) -> Json {
@@ -50,7 +50,7 @@ fn whatever_differs_between_tcp_and_quic_is_named() {
     assert_eq!(not_equal(&[]), ["tls", "large_datagrams"]);
     assert_eq!(not_equal(&["tls=true", "transport.mtu=1452B"]), [""; 0]);
     let unequal = ["tls=true", "transport.mtu=1452B", "quic_congestion=bbr", "emulation=shape"];
-    assert_eq!(not_equal(&unequal), ["congestion", "hidden_delay"]);
+    assert_eq!(not_equal(&unequal), ["congestion", "experimental_bbr", "hidden_delay"]);
 }
 
 const FAR: &str = "cluster.replicas = 2\nload = { arrival = 'closed', outstanding = 64, payload = '8KiB' }
@@ -111,16 +111,17 @@ fn a_missing_congestion_control_ends_the_run_before_it_measures_and_names_its_mo
 #[test]
 #[ignore = "long"]
 fn the_bbr_of_quic_is_not_taken_for_that_of_tcp() {
-    let desk = Desk::new(
-        "name = 'x'\ncluster.transport = ['tcp', 'quic']\nload.rate = 2000\nrun = { warmup = '0s', until_answered = 20 }
-        transport = { congestion = 'reno', quic_congestion = 'bbr' }",
-    );
-    assert_eq!(desk.run(&[&["run", "x.toml"][..], &set_arguments(PATIENT)].concat()).code, Some(0));
-    let run = desk.only_run("results");
-    let is_named =
-        || desk.run(&["report", run.to_str().expect("a path"), "--markdown"]).out.contains("not the kernel's");
-    assert!(!is_named());
-    // Not every kernel has BBR.
-    edit_points(&run, |_, line| line["tcp_congestion"] = "bbr".into());
-    assert!(is_named());
+    let desk = Desk::new("name = 'x'\nload.rate = 2000\nrun = { warmup = '0s', until_answered = 20 }");
+    let is_named = |said: Said| said.out.contains("quinn's experimental");
+    let run =
+        |out, settings: [&str; 2]| {
+            is_named(desk.run(
+                &[&["run", "x.toml", "--out", out][..], &set_arguments(PATIENT), &set_arguments(&settings)].concat(),
+            ))
+        };
+    assert!(run("both", ["transport=tcp,quic", "quic_congestion=bbr"]));
+    assert!(run("controls", ["transport=quic", "congestion=cubic,bbr"]));
+    assert!(!run("cubic", ["transport=quic", "quic_congestion=cubic"]));
+    assert!(!run("bbr", ["transport=quic", "quic_congestion=bbr"]));
+    assert!(is_named(desk.run(&["compare", "cubic", "bbr"])));
 }

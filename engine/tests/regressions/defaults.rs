@@ -167,8 +167,26 @@ fn history_names_a_changed_default_and_still_finds_a_later_change() {
 }
 
 #[test]
+fn a_changed_default_does_not_fail_a_short_history() {
+    for (change, code) in [(change_default_resend as fn(&Path), 0), (|_| (), 3)] {
+        let desk = measured(CONFIG);
+        night(&desk, 1, 1);
+        night(&desk, 2, 1);
+        change(&night(&desk, 3, 10));
+        let said = desk.run(&["history", "nights", "--metric", "p99", "--fail-on", "worse"]);
+        assert_eq!(said.code, Some(code), "{said:?}");
+    }
+}
+
+#[test]
 fn the_defaults_of_snapshots_are_named_only_where_one_may_have_been_taken() {
-    for (commands, is_named) in [(50, false), (2_000_000, true)] {
+    let changes = [
+        "snapshot_basis changed from kept",
+        "snapshot_slots changed from 1048576",
+        "snapshot_bytes changed from 256MiB",
+    ];
+    // With commands of 16 bytes, the threshold of slots comes first.
+    for (commands, named) in [(50, 0), (2_000_000, 2), (20_000_000, 3)] {
         let desk = measured(&format!("{CONFIG}cost.sync = '1ms'\ncluster.machine = 'kv'"));
         let nights = [night(&desk, 1, 1), night(&desk, 2, 2)];
         for (key, value) in [("snapshot_bytes", json!("256MiB")), ("snapshot_slots", json!(1_048_576))] {
@@ -180,8 +198,8 @@ fn the_defaults_of_snapshots_are_named_only_where_one_may_have_been_taken() {
         }
         nights.iter().for_each(|night| edit_points(night, |_, line| line["commands"] = json!(commands)));
         let said = compare(&desk);
-        for change in ["snapshot_bytes changed from 256MiB to auto", "snapshot_basis changed from kept to delivered"] {
-            assert_eq!(said.out.contains(change), is_named, "{said:?}");
+        for (index, change) in changes.into_iter().enumerate() {
+            assert_eq!(said.out.contains(change), index < named, "{change}: {said:?}");
         }
     }
 }

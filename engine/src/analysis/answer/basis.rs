@@ -18,7 +18,7 @@ use super::{IGNORED, assumptions};
 use crate::analysis::conditions::{Conditions, partial_settings};
 use crate::analysis::curves::Curve;
 use crate::analysis::defaults::{
-    CONGESTION, FOLLOWER_READS, FORMED_BY, ON_DISCONNECT, RELAYS, TLS, congestion_of, implied_choice,
+    CONGESTION, FOLLOWER_READS, FORMED_BY, ON_DISCONNECT, RELAYS, TLS, congestion_of, has_quinns_bbr, implied_choice,
 };
 use crate::analysis::lists::{distinct, grouped};
 use crate::analysis::places::{Scope, Settings};
@@ -116,6 +116,8 @@ pub(super) fn inequalities(run: &StoredRun, groups: &[Group], compared: &Compare
             found.push(Inequality::Setting { name: name.into(), values });
         }
         found.extend(ignored_conditions(group, &points));
+        let with_bbr = points.iter().filter(|point| has_quinns_bbr(&point.lines[0])).count();
+        found.extend((1..points.len()).contains(&with_bbr).then_some(Inequality::ExperimentalBbr));
         let compares_quic = |row: &Row<'_>| {
             let has = |transports: &[&str]| {
                 row.candidates().iter().any(|cell| transports.contains(&cell.point.axis("transport")))
@@ -135,16 +137,13 @@ pub(super) fn inequalities(run: &StoredRun, groups: &[Group], compared: &Compare
     found
 }
 
-/// Returns the ways in which a comparison between QUIC and TCP favours one of them.
+/// Returns the ways in which the links of a comparison between QUIC and TCP favour one of them.
 fn unrealistic_links(points: &[&Point], asks_for_cpu: bool) -> impl Iterator<Item = Inequality> {
     let has = |emulation: &str| points.iter().any(|point| is_quic(point) && point.axis("emulation") == emulation);
     let on_loopback =
         |point: &&&Point| is_quic(point) && point.axis("emulation") != "packets" && point.lines[0]["hosts"].is_null();
     let smallest = points.iter().filter(on_loopback).filter_map(|point| amount(point.axis("mtu"))).reduce(f64::min);
-    let has_bbr = |point: &Point| congestion_of(&point.lines[0]).is_some_and(|name| name.starts_with("bbr"));
-    let has_bbr_over = |quic: bool| points.iter().any(|point| is_quic(point) == quic && has_bbr(point));
     [
-        (has_bbr_over(true) && has_bbr_over(false)).then_some(Inequality::TwoKindsOfBbr),
         has("shape").then_some(Inequality::HiddenDelay),
         smallest.filter(|&bytes| bytes > MAX_JUMBO_BYTES).map(|bytes| Inequality::LargeDatagrams { bytes }),
         (asks_for_cpu && has("packets")).then_some(Inequality::ForwarderCpu),

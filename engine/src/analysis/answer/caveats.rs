@@ -31,8 +31,8 @@ pub(super) enum Inequality {
     },
     /// The packet forwarder does more of TCP's work than of QUIC's.
     ForwarderCpu,
-    /// TCP and QUIC both have a congestion control of this name, but they are different ones.
-    TwoKindsOfBbr,
+    /// Some candidates have quinn's BBR, which is not the kernel's.
+    ExperimentalBbr,
 }
 
 #[derive(Debug, Default, Serialize)]

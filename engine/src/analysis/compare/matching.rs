@@ -16,7 +16,7 @@ use serde_json::Value as Json;
 use super::interleave::INTERLEAVED;
 use super::settings::disjoint;
 use super::{Design, Disturbance, DisturbanceKind, Incomparable, Judged};
-use crate::analysis::defaults::ChangedDefault;
+use crate::analysis::defaults::{ChangedDefault, QUINNS_BBR, has_quinns_bbr};
 use crate::analysis::lists::{grouped, median};
 
 /// The ratio up to which trials count as equally long.
@@ -275,7 +275,7 @@ pub(super) fn lost(base: &StoredRun, new: &StoredRun, pairs: &[Pair<'_>], metric
     lost
 }
 
-/// Returns notes on runs that did not complete, and on kernels and disks that differ.
+/// Returns notes on runs that did not complete, and on kernels, congestion controls and disks that differ.
 pub(super) fn circumstances(base: &StoredRun, new: &StoredRun) -> Vec<String> {
     let mut notes = Vec::new();
     for (name, run) in [("base", base), ("new", new)] {
@@ -293,6 +293,8 @@ pub(super) fn circumstances(base: &StoredRun, new: &StoredRun) -> Vec<String> {
     {
         notes.push(format!("the kernel is {of_base} in base and {of_new} in new"));
     }
+    let has_bbr = |run: &StoredRun| run.points.values().any(|lines| has_quinns_bbr(&lines[0]));
+    notes.extend((has_bbr(base) != has_bbr(new)).then(|| QUINNS_BBR.into()));
     if let (Some(of_base), Some(of_new)) = (sync_ns(base), sync_ns(new))
         && of_base.max(of_new) > OTHER_DISK * of_base.min(of_new)
     {

@@ -89,10 +89,12 @@ impl<'a> Draft<'a> {
         notes: &mut BTreeSet<String>,
     ) -> Vec<Self> {
         let mut cuts = Vec::new();
+        let early_step = early_step(self.last.metric, &self.samples().values);
+        let steps = || levels.stretches[1..].iter().map(|stretch| stretch.from).chain(early_step);
         for (at, pair) in (1..).zip(self.readings.windows(2)) {
             let changed = defaults.changed([pair[0].run, pair[1].run], [pair[0].line, pair[1].line]);
             notes.extend(changed.iter().map(|default| notes::changed_default(default, pair[1].run)));
-            let is_near = || levels.stretches[1..].iter().any(|stretch| stretch.from.abs_diff(at) <= MAX_MISPLACED);
+            let is_near = || steps().any(|step| step.abs_diff(at) <= MAX_MISPLACED);
             let may_step = at + MAX_MISPLACED >= self.readings.len() && levels.ends_far;
             cuts.extend((!changed.is_empty() && (may_step || is_near())).then_some(at));
         }

@@ -45,6 +45,8 @@ pub struct Key {
     pub takes_words: bool,
     /// True if `auto` may stand for a value, or a list of them, that the run finds.
     pub(crate) takes_auto: bool,
+    /// True if `auto` is a rule of its own, which a list may compare with numbers.
+    pub(crate) lists_auto: bool,
     /// True if a family has declared it, so that [`Point::get`] finds its value.
     pub(crate) is_of_family: bool,
     /// True if only protocols that order commands have it, whatever its condition.
@@ -211,6 +213,10 @@ impl Key {
         Self { takes_auto: true, ..self }
     }
 
+    pub(crate) const fn or_listed_auto(self) -> Self {
+        Self { takes_auto: true, lists_auto: true, ..self }
+    }
+
     pub(in crate::spec) const fn written_as(self, syntax: Syntax) -> Self {
         Self { syntax, ..self }
     }
@@ -273,6 +279,7 @@ pub(crate) const fn key(name: &'static str, kind: Kind, default: &'static str) -
         is_own: false,
         takes_words: false,
         takes_auto: false,
+        lists_auto: false,
         is_of_family: false,
         needs_commands: true,
         is_of_streams: false,

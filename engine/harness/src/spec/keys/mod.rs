@@ -192,10 +192,10 @@ table! {
                 }
             });
         /// slots after which a replica takes a snapshot and trims its log; auto for 1,048,576, once they have four times the bytes of the last snapshot
-        SNAPSHOT_SLOTS = axis("snapshot_slots", count(1, 1 << 40), "auto").or_auto()
+        SNAPSHOT_SLOTS = axis("snapshot_slots", count(1, 1 << 40), "auto").or_listed_auto()
             .applied_by(|to, value| to.point.set_snapshot_slots(value.get()));
         /// bytes of batches after which a replica takes a snapshot; auto for four times the last snapshot, and at least 256 MiB
-        SNAPSHOT_BYTES = axis("snapshot_bytes", size(1, 1 << 40), "auto").or_auto()
+        SNAPSHOT_BYTES = axis("snapshot_bytes", size(1, 1 << 40), "auto").or_listed_auto()
             .applied_by(|to, value| to.point.set_snapshot_bytes(value.get()));
         /// the slots and bytes that count towards the next snapshot
         SNAPSHOT_BASIS = axis("snapshot_basis", Kind::Choice(SnapshotBasis::CHOICES), "auto") => cluster.snapshot_basis;

@@ -70,8 +70,9 @@ fn property(key: &Key) -> Json {
         scalar
     };
     let alone = if key.takes_auto { json!({"anyOf": [{"const": AUTO}, scalar]}) } else { scalar.clone() };
+    let items = if key.lists_auto { alone.clone() } else { scalar };
     let values =
-        if key.axis { json!({"anyOf": [alone, {"type": "array", "minItems": 1, "items": scalar}]}) } else { alone };
+        if key.axis { json!({"anyOf": [alone, {"type": "array", "minItems": 1, "items": items}]}) } else { alone };
     let list = if key.takes_words { "a list of lists" } else { "a list" };
     let about = if key.axis { format!("{}; {list} makes it an axis", key.doc) } else { key.doc.to_owned() };
     let property = with(values, "description", &format!("{about}. It must be {}.", key.expects()));

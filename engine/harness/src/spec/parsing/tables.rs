@@ -64,7 +64,7 @@ impl<'a> Written<'a> {
         let mut seen = HashSet::new();
         let read = |(item, at): &(DeValue<'_>, Range<usize>)| {
             let value = self.value(item).map_err(|complaint| error(at, complaint))?;
-            if key.takes_auto && value == Value::Auto && items.len() > 1 {
+            if key.takes_auto && !key.lists_auto && value == Value::Auto && items.len() > 1 {
                 let complaint = Complaint::new("lists \"auto\" beside other values");
                 return Err(error(at, complaint.help("give it either \"auto\" or numbers")));
             }

@@ -9,6 +9,7 @@ use quorumbench_harness::text::{bytes_text, joined, percent_text, rate_text, sho
 use super::caveats::{Basis, Caveat, Inequality, UnlimitedResource};
 use super::drill::Drill;
 use super::findings::{Findings, IGNORE_BUSY, Knee, Miss, Problem, Saturation, Slo, SloRate, Unfinished, Value};
+use crate::analysis::defaults::QUINNS_BBR;
 use crate::analysis::limits::Cause;
 use crate::analysis::lines::{Entry, Line, Role};
 use crate::analysis::lists::{grouped, listed};
@@ -351,9 +352,7 @@ fn inequality(inequality: &Inequality) -> Entry {
         Inequality::ForwarderCpu => Entry::main(
             "the CPU time of TCP lacks the work that its kernel does in the packet forwarder; compare CPU time with emulation=none",
         ),
-        Inequality::TwoKindsOfBbr => Entry::main(
-            "QUIC's bbr is quinn's experimental one, and not the kernel's: it can flood a link; compare the transports with cubic",
-        ),
+        Inequality::ExperimentalBbr => Entry::main(QUINNS_BBR),
         // A terminal has this below its table.
         Inequality::Library { name, differences } => Entry::new(Role::Detail, differences).about(name),
     }
