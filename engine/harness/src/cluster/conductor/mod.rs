@@ -177,10 +177,13 @@ impl Conductor<'_> {
         Ok(())
     }
 
-    /// Waits at least for a time, and then while clearly more commands complete than are offered: they are those of an outage.
+    /// Waits at least for a time, and then until two seconds in a row complete about as many commands as are offered. More are the
+    /// backlog of an outage, and a single second with fewer may be a stall in the middle of it.
     fn await_backlog(&mut self, at_least: Duration, latest: Nanos, plan: &mut FaultPlan) -> Result<(), DriveError> {
         const SECOND_NS: u64 = 1_000_000_000;
-        let max_usual = self.point.load.arrival.rate().map_or(f64::INFINITY, |rate| rate + 3.0 * rate.sqrt());
+        let rate = self.point.load.arrival.rate();
+        let usual = rate.map_or(0.0..=f64::INFINITY, |rate| (rate / 2.0).floor()..=rate + 3.0 * rate.sqrt());
+        let mut usual_seconds = 0;
         let earliest = self.cluster.now() + at_least.as_nanos() as u64;
         let (mut count_at, mut count) = (self.cluster.now() + SECOND_NS, self.cluster.successes());
         self.wait(Phase::Measuring, &mut |cluster| {
@@ -189,7 +192,8 @@ impl Conductor<'_> {
             if now >= count_at {
                 let before = std::mem::replace(&mut count, cluster.successes());
                 count_at = now + SECOND_NS;
-                if now >= earliest && (count - before) as f64 <= max_usual {
+                usual_seconds = if usual.contains(&((count - before) as f64)) { usual_seconds + 1 } else { 0 };
+                if now >= earliest && usual_seconds >= 2 {
                     return Ok(None);
                 }
             }
