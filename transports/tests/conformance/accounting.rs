@@ -111,7 +111,7 @@ fn refusal<T: Socketed>(options: &Options) -> String {
 
 pub(crate) fn an_unknown_congestion_control_is_an_error<T: Socketed>() {
     let error = refusal::<T>(&Options { congestion: "no-such-one".into(), ..patient() });
-    assert!(error.contains("`no-such-one`") && error.contains("available: "), "{error}");
+    assert!(error.contains("`no-such-one`") && error.contains("choose one of: "), "{error}");
 }
 
 pub(crate) fn a_pool_too_small_for_the_longest_frame_is_an_error<T: Socketed>() {
