@@ -126,6 +126,12 @@ impl Point {
         Estimate::of(figure, values).map(|estimate| estimate.value)
     }
 
+    /// Returns whether a read quorum may miss all replicas of a write quorum.
+    pub(super) fn has_disjoint_quorums(&self) -> bool {
+        let sizes = ["read", "write", "replicas"].map(|axis| self.axis(axis).parse::<usize>().ok());
+        matches!(sizes, [Some(read), Some(write), Some(replicas)] if read + write <= replicas)
+    }
+
     /// Returns the commands that a percentile has behind it and those that it needs, if they are too few.
     pub(super) fn too_few(&self, figure: Figure) -> Option<[u64; 2]> {
         let quantile = figure.quantile().filter(|&quantile| quantile > 0.5)?;

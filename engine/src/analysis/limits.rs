@@ -1,6 +1,6 @@
 //! Limits on figures, such as `p99<5ms`, of which an SLO consists.
 
-use quorumbench_harness::diagnosis::doubts::failing;
+use quorumbench_harness::diagnosis::doubts::{Doubt, failing};
 use quorumbench_harness::diagnosis::warnings::{OVERLOADED, commands_beyond};
 use quorumbench_harness::figures::{COMMANDS, Combine, Figure, ResultKind, Scale};
 use quorumbench_harness::results::StoredRun;
@@ -171,8 +171,21 @@ impl Limit {
         if let Some(share) = shares.find(|share| !self.admits(share.worst)) {
             return Some(Cause::Unproven { value: share.value, bound: share.worst, trials: share.trials });
         }
-        let kind = failing(&point.lines, figure, limited)?.kind;
-        Some(Cause::Invalid { value, doubt: kind.mark, allowed_by: kind.measured_by.first().copied() })
+        match failing(&point.lines, figure, limited) {
+            Some(Doubt { kind, .. }) => {
+                Some(Cause::Invalid { value, doubt: kind.mark, allowed_by: kind.measured_by.first().copied() })
+            }
+            None => Some(Cause::Invalid { value, doubt: self.luck(point)?, allowed_by: None }),
+        }
+    }
+
+    /// Returns why a point that has met the limit would miss it in a longer run.
+    fn luck(&self, point: &Point) -> Option<&'static str> {
+        if self.figure.name == "stale-reads" && !self.admits(f64::EPSILON) && point.has_disjoint_quorums() {
+            return Some("its quorums need not overlap, so reads can be stale");
+        }
+        (self.figure.combine == Combine::Sum && !self.admits(point.theory(self.figure)?))
+            .then_some("theory expects more")
     }
 }
 

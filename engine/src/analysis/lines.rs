@@ -1,12 +1,11 @@
 //! The labelled lines of an answer, as a terminal, Markdown and `--json` show them. The report draws the same lines.
 
 use std::fmt::Write as _;
-use std::ops::Range;
 
-use quorumbench_harness::text::terminal::{fill, visible};
+use quorumbench_harness::text::terminal::{self, Column, fill, visible};
 use serde::Serialize;
 
-use super::lists::{grouped, listed};
+use super::lists::listed;
 use super::markdown::escaped;
 
 /// The statements under one label.
@@ -14,12 +13,10 @@ use super::markdown::escaped;
 pub(crate) struct Line {
     pub(crate) label: String,
     pub(crate) entries: Vec<Entry>,
-    /// A head and rows with the same content as the entries that are a [`Role::Row`]; may be empty.
+    /// A head and rows; may be empty. A line with a table has its notes as entries, and no text for scripts.
     pub(super) table: Vec<Vec<String>>,
     /// The number of its first columns that name the rows.
     pub(super) key_columns: usize,
-    /// True if a terminal shows those entries in place of the table.
-    pub(super) is_inline: bool,
     /// True if the whole line is a [`Role::Detail`].
     pub(super) is_detail: bool,
 }
@@ -39,10 +36,12 @@ pub(crate) enum Role {
     Main,
     /// One of a list, of which a terminal shows only the first.
     Item,
-    /// A row of the table, for a medium that cannot draw it.
+    /// Values that a table has, as text for scripts.
     Row,
-    /// A terminal leaves it out, and the report folds it.
+    /// A terminal shows it with `--verbose`, and the report folds it.
     Detail,
+    /// The gist of some details, for a medium that hides them.
+    Summary,
     /// Arguments to paste, which are never wrapped.
     Command,
 }
@@ -66,7 +65,7 @@ impl Entry {
             return vec![self.text.clone()];
         }
         let mut words: Vec<String> = Vec::new();
-        for word in self.text.split(' ') {
+        for word in self.with_key().split(' ') {
             match words.last_mut() {
                 Some(last) if UNITS.contains(&word.trim_end_matches(|c| ",.;:)*".contains(c))) => {
                     *last = format!("{last} {word}");
@@ -89,100 +88,87 @@ impl Line {
             entries: entries.into_iter().collect(),
             table: Vec::new(),
             key_columns: 1,
-            is_inline: false,
             is_detail: false,
         }
     }
 
     /// Returns the lines of text after the label, for a column of this width.
-    fn shortened(&self, width: usize) -> Vec<String> {
-        let table = self.fitted_table(width).filter(|_| !self.is_inline).unwrap_or_default();
-        let has_table = !table.is_empty();
-        let is_shown = |entry: &&Entry| entry.role != Role::Detail && !(has_table && entry.role == Role::Row);
-        let shown: Vec<&Entry> = self.entries.iter().filter(is_shown).collect();
-        let mut left_out = if has_table { self.table.len().saturating_sub(MAX_ROWS + 1) } else { 0 };
-        let key_width = shown.iter().map(|entry| entry.key.chars().count()).filter(|&key| key <= width / 4).max();
-        let mut rows = if has_table { table } else { Vec::new() };
-        let mut rows_of_table = 0;
-        for (key, mut entries) in grouped(shown, |entry| entry.key.clone()) {
-            let (count, mut items) = (entries.len(), 0);
-            entries.retain(|entry| {
-                let seen = if entry.role == Role::Row { &mut rows_of_table } else { &mut items };
-                *seen += usize::from(matches!(entry.role, Role::Item | Role::Row));
-                *seen <= MAX_ITEMS || entry.role == Role::Main
-            });
-            left_out += count - entries.len();
-            let indent = match key.chars().count() {
-                0 => 0,
-                length if length <= width / 4 => key_width.unwrap_or_default() + GAP,
-                _ => GAP,
-            };
-            rows.extend(beside(&key, indent, entries.iter().flat_map(|entry| entry.wrapped(width - indent)).collect()));
-        }
-        if left_out > 0 {
-            rows.push(format!("({left_out} more in the report)"));
-        }
+    fn wrapped(&self, width: usize, is_verbose: bool) -> Vec<String> {
+        let mut shown = self.shown(is_verbose);
+        let (count, mut items) = (shown.len(), 0);
+        shown.retain(|entry| {
+            items += usize::from(entry.role == Role::Item);
+            is_verbose || entry.role != Role::Item || items <= MAX_ITEMS
+        });
+        let left_out = count - shown.len();
+        let mut rows: Vec<String> = shown.iter().flat_map(|entry| entry.wrapped(width)).collect();
+        rows.extend((left_out > 0).then(|| format!("({left_out} more with --verbose)")));
         rows
     }
 
-    /// Returns the first rows of the table. Columns that do not fit follow below the others; `None` if not even one fits.
-    fn fitted_table(&self, width: usize) -> Option<Vec<String>> {
-        let rows = &self.table[..self.table.len().min(MAX_ROWS + 1)];
-        let block = |columns: Range<usize>| {
-            let row = |cells: &Vec<String>| [&cells[..self.key_columns], &cells[columns.clone()]].concat();
-            let lines = aligned(&rows.iter().map(row).collect::<Vec<_>>());
-            lines.iter().all(|line| line.chars().count() <= width).then_some(lines)
+    /// Returns the entries for a reader, who gets either the details or their summary.
+    fn shown(&self, has_details: bool) -> Vec<&Entry> {
+        let hidden = if has_details { Role::Summary } else { Role::Detail };
+        self.entries.iter().filter(|entry| entry.role != hidden && entry.role != Role::Row).collect()
+    }
+
+    fn drawn_table(&self, width: usize) -> Option<String> {
+        let (head, rows) = self.table.split_first()?;
+        let column = |(index, title): (usize, &String)| {
+            let cells = rows.iter().map(|row| row[index].clone());
+            if index < self.key_columns { Column::names(title, cells) } else { Column::figures(title, 0, cells) }
         };
-        let (mut lines, mut first, columns) = (Vec::new(), self.key_columns, rows.first()?.len());
-        for _ in 0..MAX_BLOCKS {
-            let fitting = (first + 1..=columns).map_while(|end| Some((end, block(first..end)?)));
-            let (end, more) = fitting.last()?;
-            lines.extend(more);
-            if end == columns {
-                return Some(lines);
-            }
-            first = end;
-        }
-        None
+        Some(terminal::table(head.iter().enumerate().map(column).collect(), width))
     }
 }
 
-/// Formats lines for a terminal of this width. It is the only medium that leaves something out.
-pub(crate) fn for_terminal(lines: &[Line], width: usize) -> String {
-    let indent = if width >= MIN_WIDTH_FOR_LABELS { LABEL_WIDTH } else { GAP };
+/// Formats lines for a terminal of this width.
+pub(crate) fn for_terminal(lines: &[Line], width: usize, is_verbose: bool) -> String {
+    let mut lines: Vec<&Line> = lines.iter().filter(|line| is_verbose || !line.is_detail).collect();
+    lines.retain(|line| !line.table.is_empty() || !line.shown(is_verbose).is_empty());
+    let labels = lines.iter().filter(|line| line.table.is_empty()).map(|line| line.label.chars().count() + GAP);
+    let widest = labels.filter(|&label| label <= MAX_LABEL_WIDTH && width >= MIN_WIDTH_FOR_LABELS).max();
+    let indent = widest.unwrap_or(GAP);
     let mut text = String::new();
-    for line in lines.iter().filter(|line| !line.is_detail) {
-        for row in beside(&line.label, indent, line.shortened(width - indent)) {
+    for line in lines {
+        if let Some(table) = line.drawn_table(width) {
+            let gap = if text.is_empty() || text.ends_with("\n\n") { "" } else { "\n" };
+            let notes = listed(line.wrapped(width - 1, is_verbose), |note| format!(" {note}\n"), "");
+            let _ = writeln!(text, "{gap}{table}\n{notes}");
+            continue;
+        }
+        for row in beside(&line.label, indent, line.wrapped(width - indent, is_verbose)) {
             let _ = writeln!(text, "{}", row.trim_end());
         }
     }
     text
 }
 
-/// Returns a text for each entry, such as `What matters: replicas: no effect on p50 (within 1 %)`.
+/// Returns a text for each statement, such as `What matters: replicas: no effect on p50 (within 1 %)`.
 pub(crate) fn as_texts(lines: &[Line]) -> Vec<String> {
-    let texts =
-        |line: &Line| line.entries.iter().map(|it| format!("{}: {}", line.label, it.with_key())).collect::<Vec<_>>();
-    lines.iter().flat_map(texts).collect()
+    let mut texts = Vec::new();
+    for line in lines.iter().filter(|line| line.table.is_empty()) {
+        let entries = line.entries.iter().filter(|entry| entry.role != Role::Summary);
+        texts.extend(entries.map(|entry| format!("{}: {}", line.label, entry.with_key())));
+    }
+    texts
 }
 
 /// Formats lines in GitHub's Markdown.
 pub(super) fn as_markdown(lines: &[Line]) -> String {
     let mut text = String::new();
     for line in lines {
-        let _ = writeln!(text, "**{}**\n", escaped(&line.label));
-        text += &markdown_table(&line.table);
-        let entries = line.entries.iter().filter(|entry| line.table.is_empty() || entry.role != Role::Row);
-        let list = listed(entries, |entry| format!("- {}\n", escaped(&entry.with_key())), "");
-        if !list.is_empty() {
-            let _ = writeln!(text, "{list}");
+        let list = listed(line.shown(true), |entry| format!("- {}\n", escaped(&entry.with_key())), "");
+        let body = markdown_table(&line.table) + &list;
+        if !body.is_empty() {
+            let _ = writeln!(text, "**{}**\n\n{}\n", escaped(&line.label), body.trim_end());
         }
     }
     text
 }
 
 /// Formats a head and its rows, with an empty line after them.
-pub(super) fn markdown_table(table: &[Vec<String>]) -> String {
+fn markdown_table(table: &[Vec<String>]) -> String {
     let Some((head, rows)) = table.split_first() else { return String::new() };
     let row = |cells: &Vec<String>| format!("| {} |\n", listed(cells, |cell| escaped(cell), " | "));
     format!("{}{}|\n{}\n", row(head), "|--:".repeat(head.len()), listed(rows, row, ""))
@@ -196,23 +182,11 @@ fn beside(head: &str, indent: usize, mut rows: Vec<String>) -> Vec<String> {
     rows.iter().enumerate().map(|(index, row)| format!("{:indent$}{row}", if index == 0 { head } else { "" })).collect()
 }
 
-/// Aligns the first column of a table to the left, and the others to the right.
-fn aligned(table: &[Vec<String>]) -> Vec<String> {
-    let width = |column: usize| table.iter().map(|row| row[column].chars().count()).max().unwrap_or_default();
-    let widths: Vec<usize> = (0..table.first().map_or(0, Vec::len)).map(width).collect();
-    let cell = |(column, (text, &width)): (usize, (&String, &usize))| {
-        if column == 0 { format!("{text:width$}") } else { format!("{text:>width$}") }
-    };
-    table.iter().map(|row| listed(row.iter().zip(&widths).enumerate(), cell, "  ")).collect()
-}
-
 /// Most items of one list in a terminal.
 const MAX_ITEMS: usize = 5;
-const MAX_ROWS: usize = 9;
-/// Most parts into which a wide table is divided.
-const MAX_BLOCKS: usize = 4;
 const UNITS: [&str; 8] = ["%", "ns", "us", "ms", "s", "B", "kB", "MB"];
-const LABEL_WIDTH: usize = 16;
+/// A longer label has a line of its own.
+const MAX_LABEL_WIDTH: usize = 18;
 const GAP: usize = 2;
 /// In a narrower terminal, a label has a line of its own.
 const MIN_WIDTH_FOR_LABELS: usize = 64;
@@ -230,13 +204,13 @@ mod tests {
 
     #[test]
     fn only_a_terminal_shortens_and_it_says_so() {
-        let shown = for_terminal(&example(), 75);
-        let first =
-            "What matters    axis  the first takes 20 ms, and the second takes up to\n                        120 ms\n";
+        let shown = for_terminal(&example(), 75, false);
+        let first = "What matters  axis: the first takes 20 ms, and the second takes up to\n                120 ms\n";
         assert!(
-            shown.starts_with(first) && shown.ends_with("item 5\n                (2 more in the report)\n"),
+            shown.starts_with(first) && shown.ends_with("item 5\n              (2 more with --verbose)\n"),
             "{shown}"
         );
+        assert!(for_terminal(&example(), 75, true).ends_with("item 7\n              other: a detail\n"));
         assert_eq!(as_texts(&example()).len(), 9);
         assert!(as_markdown(&example()).ends_with("- axis: item 7\n- other: a detail\n\n"));
     }
@@ -244,14 +218,17 @@ mod tests {
     #[test]
     fn lines_fit_any_terminal() {
         for width in 40..100 {
-            assert!(for_terminal(&example(), width).lines().all(|line| line.chars().count() <= width), "{width}");
+            assert!(
+                for_terminal(&example(), width, false).lines().all(|line| line.chars().count() <= width),
+                "{width}"
+            );
         }
     }
 
     #[test]
     fn users_text_stays_text() {
         let lines = [Line::new("p50", [Entry::main("<b>\u{1b}[31m").about("a|b")])];
-        assert_eq!(for_terminal(&lines, 80), "p50             a|b  <b>\\u{1b}[31m\n");
+        assert_eq!(for_terminal(&lines, 80, false), "p50  a|b: <b>\\u{1b}[31m\n");
         assert!(as_markdown(&lines).contains("- a&#124;b: &lt;b&gt;"));
     }
 }

@@ -4,11 +4,11 @@ use quorumbench_harness::figures::{COMMANDS, Figure};
 use quorumbench_harness::results::StoredRun;
 use quorumbench_harness::text::terminal::wrap;
 
-use super::answer::Curves;
+use super::answer::{Curves, question_of};
 use super::points::{BadLine, Group, Point, groups};
 use super::subjects;
 
-pub(super) mod curves;
+mod curves;
 pub(super) mod doubts;
 mod plot;
 mod tables;
@@ -51,8 +51,7 @@ impl Summary {
                 first.insert_str(0, "Simulated, and not comparable with measured results:\n");
             }
             summary.tables.extend(tables);
-            let curves = Curves::of(group, &super::answer::question_of(run));
-            summary.tables.extend(curves::texts(&curves, asked, width));
+            summary.tables.extend(curves::table(&Curves::of(group, &question_of(run)), asked, width));
             summary.warnings.extend(layout(group));
         }
         if let Some(last) = summary.tables.last_mut() {
@@ -64,6 +63,17 @@ impl Summary {
         summary.tables.splice(0..0, (!subjects.is_empty()).then(|| subjects.join("\n")));
         Ok(summary)
     }
+}
+
+/// Returns the plots of a run's curves, and what `--check` has verified.
+pub(crate) fn plots_and_checks(run: &StoredRun, asked: &[Figure], width: usize) -> Result<[Vec<String>; 2], BadLine> {
+    let groups = groups(std::slice::from_ref(run))?;
+    let Some(group) = groups.iter().find(|group| group.results().next().is_some()) else {
+        return Ok(Default::default());
+    };
+    let mut checks = Vec::new();
+    doubts::say_checked(&Vec::from_iter(&group.points), &mut |line| checks.push(line.trim_start().to_owned()));
+    Ok([curves::plots(&Curves::of(group, &question_of(run)), asked, width), checks])
 }
 
 /// Names the CPUs of the largest cluster whose nodes had one each.

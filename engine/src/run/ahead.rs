@@ -12,7 +12,7 @@ use quorumbench_harness::host;
 use quorumbench_harness::spec::{Point, Run};
 
 /// The results of a list of tasks, which other threads compute. `P` is the progress of a task, and `T` its result.
-pub(super) struct Ahead<'a, P, T> {
+pub(crate) struct Ahead<'a, P, T> {
     tasks: Sender<usize>,
     /// The tasks that no thread has been given yet.
     unassigned: std::ops::Range<usize>,
@@ -28,11 +28,11 @@ enum Report<P, T> {
 }
 
 /// A function that computes the task with an index. It reports its progress, and ends soon after its flag is set.
-pub(super) type Compute<'a, P, T> = dyn Fn(usize, &AtomicBool, &mut dyn FnMut(P)) -> T + Sync + 'a;
+pub(crate) type Compute<'a, P, T> = dyn Fn(usize, &AtomicBool, &mut dyn FnMut(P)) -> T + Sync + 'a;
 
 impl<P: Send, T: Send> Ahead<'_, P, T> {
     /// Computes `count` tasks on so many threads while `consume` runs. Tasks that it leaves are abandoned.
-    pub(super) fn scope<R>(
+    pub(crate) fn scope<R>(
         count: usize,
         threads: usize,
         compute: &Compute<'_, P, T>,
@@ -51,7 +51,7 @@ impl<P: Send, T: Send> Ahead<'_, P, T> {
     }
 
     /// Waits for the result of a task, and drops those of earlier ones. `interrupted` stops all tasks.
-    pub(super) fn take(&mut self, index: usize, interrupted: &AtomicBool, progress: &mut dyn FnMut(P)) -> T {
+    pub(crate) fn take(&mut self, index: usize, interrupted: &AtomicBool, progress: &mut dyn FnMut(P)) -> T {
         let more = (index + self.max_tasks).saturating_sub(self.unassigned.start);
         self.unassigned.by_ref().take(more).for_each(|task| _ = self.tasks.send(task));
         self.results = self.results.split_off(&index);
@@ -99,7 +99,7 @@ fn work<P, T>(
 }
 
 /// Returns the number of these points that may be simulated at once: one for each core, as far as half the free memory reaches.
-pub(super) fn threads_for<'a>(points: impl ExactSizeIterator<Item = &'a Point>, run: Run) -> usize {
+pub(crate) fn threads_for<'a>(points: impl ExactSizeIterator<Item = &'a Point>, run: Run) -> usize {
     let most = host::cores().min(points.len());
     let bytes = points.map(|point| expected_bytes(point, run)).max().unwrap_or(1);
     let fit = host::doctor::available_bytes().map_or(usize::MAX, |free| (free / 2 / bytes) as usize);

@@ -23,7 +23,7 @@ use quorumbench_harness::{bundled, cluster, results, systems};
 use quorumbench_simulator::{lacks, try_out};
 
 use super::hosts::{HostsArgs, settle_tcp};
-use super::output::{draw, places_text, show};
+use super::output::{Form, draw, places_text, show};
 use super::plan::{details, summary};
 use super::sweep::{LOGS, Sweep, with_logs};
 use super::systems::SystemArgs;
@@ -72,8 +72,8 @@ pub(crate) struct RunArgs {
     /// Says what would be run, for how long and where, and runs nothing
     #[arg(long)]
     dry_run: bool,
-    /// Makes --dry-run list each point, and the whole config with its defaults
-    #[arg(long, short, requires = "dry_run")]
+    /// Prints the tables of all metrics, and the whole answer. With --dry-run, lists each point, and the config with its defaults
+    #[arg(long, short, conflicts_with_all = ["json", BASE])]
     verbose: bool,
     /// Shows no progress
     #[arg(long, short)]
@@ -235,7 +235,7 @@ impl RunArgs {
                 let open = |progress: &mut Progress<'_>| Ok(super::begin(&experiment, &interrupted, progress)?);
                 let slo = self.slo(spec).map_err(CommandError::usage)?;
                 let finished = self.with_progress(slo.as_ref(), metrics.as_ref(), &interrupted, &open)?;
-                (show(&finished, spec, slo.as_ref(), self.json)?, !finished.ended_early())
+                (show(&finished, spec, slo.as_ref(), self.form())?, !finished.ended_early())
             };
             if !goes_on {
                 return Ok(code);
@@ -243,6 +243,14 @@ impl RunArgs {
             worst = std::cmp::max_by_key(worst, code, |&code| rank(code));
         }
         Ok(worst)
+    }
+
+    const fn form(&self) -> Form {
+        match () {
+            () if self.json => Form::Json,
+            () if self.verbose => Form::Verbose,
+            () => Form::Brief,
+        }
     }
 
     fn default_config(&self) -> &'static str {
@@ -388,14 +396,14 @@ impl RunArgs {
         let slo = self.slo(run.spec()).map_err(CommandError::usage)?;
         if let Some(finished) = run.finished().map_err(CommandError::usage)? {
             note(&format!("{}: the run is finished, all {} points are there", dir.display(), finished.planned));
-            return show(&finished, run.spec(), slo.as_ref(), self.json);
+            return show(&finished, run.spec(), slo.as_ref(), self.form());
         }
         self.hosts.check_placement(run.spec()).map_err(CommandError::usage)?;
         let _hosts = self.hosts.connect(std::slice::from_ref(run.spec()), Some(run.manifest()), self.quiet)?;
         let remedy = "begin a new run, or continue anyway with --across-hosts";
         check_origin(dir, &run.differences(), run.is_computed() || self.across_hosts, remedy)?;
         let finished = self.with_progress(slo.as_ref(), metrics, interrupted, &|progress| Ok(run.reopen(progress)?))?;
-        show(&finished, run.spec(), slo.as_ref(), self.json)
+        show(&finished, run.spec(), slo.as_ref(), self.form())
     }
 
     /// Opens a run, shows its progress, and draws its report afterwards.

@@ -32,7 +32,7 @@ pub(super) fn runner_of(point: &Point) -> &'static dyn Runner {
 }
 
 /// Returns whether a point has clients and a cluster in virtual time. Such a point takes one core, and others do not disturb it.
-pub(super) fn is_virtual(point: &Point) -> bool {
+pub(crate) fn is_virtual(point: &Point) -> bool {
     point.is_virtual() && registry::families().all(|family| (family.runner)(point).is_none())
 }
 

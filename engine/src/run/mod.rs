@@ -15,7 +15,7 @@ use quorumbench_harness::{bundled, host};
 use quorumbench_transports::uring;
 use serde_json::{Value as Json, json};
 
-mod ahead;
+pub(crate) mod ahead;
 mod allocator;
 pub(crate) mod cli;
 mod commands;
@@ -37,6 +37,7 @@ pub(crate) mod systems;
 #[doc(hidden)]
 pub use crate::progress::NoObserver as Silence;
 pub use crate::progress::{NoObserver, Observer};
+pub(crate) use commands::is_virtual;
 pub(crate) use notes::{notes, search_notes};
 use order::{RunOrder, SHARED_SEEDS, SORTED_SEEDS};
 pub(crate) use plan::commands_text;

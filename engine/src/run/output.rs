@@ -19,21 +19,26 @@ use super::{Finished, RunError, systems};
 use crate::analysis::answer::{Answer, IGNORED};
 use crate::analysis::compare::judgement::Request;
 use crate::analysis::limits::Limits;
-use crate::analysis::lines::{as_texts, for_terminal};
+use crate::analysis::lines::{Entry, Line, as_texts, for_terminal};
 use crate::analysis::report::BadLine;
 use crate::analysis::report::cli::{report_in, write};
-use crate::analysis::summary::Summary;
+use crate::analysis::summary::{Summary, plots_and_checks};
 
-/// Prints the results of a run: its tables, what ended it early, and last the answer and the paths, which so stay on the screen.
-/// Returns the exit code of the first failure.
-pub(super) fn show(
-    finished: &Finished,
-    spec: &Spec,
-    limits: Option<&Limits>,
-    as_json: bool,
-) -> Result<u8, CommandError> {
+/// The form in which the results of a run are printed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Form {
+    /// The plots and the answer.
+    Brief,
+    /// Also the tables of all metrics, and the details of the answer.
+    Verbose,
+    Json,
+}
+
+/// Prints the results of a run, after what ended it early. Returns the exit code of the first failure.
+pub(super) fn show(finished: &Finished, spec: &Spec, limits: Option<&Limits>, form: Form) -> Result<u8, CommandError> {
     let lines = finished.lines();
     let mut manifest = json!({"spec": spec.resolved(), "planned_points": finished.planned, "error": finished.error()});
+    manifest["failed"] = json!(finished.failed);
     // Only the stored manifest has the machine, the rates that the run found, and the settings that a resumed run has dropped.
     if let Ok(stored) = read_manifest(&finished.dir) {
         [IGNORED, "host"].into_iter().for_each(|key| manifest[key] = stored[key].clone());
@@ -45,28 +50,46 @@ pub(super) fn show(
     let run = StoredRun::of_lines(&finished.dir, manifest, lines.clone());
     let answer = Answer::of(&run, limits)?;
     store_findings(&answer, &run);
-    let printed = if as_json {
-        print(&json_text(finished, &lines, &answer))
-    } else if answer.is_too_busy() {
-        0
+    let (printed, text) = if form == Form::Json {
+        (print(&json_text(finished, &lines, &answer)), String::new())
     } else {
-        print_coloured(&tables_text(&run, &answer.figures, &finished.doubts, terminal::width())?)
+        let [figures, text] = texts(&run, &answer, &finished.doubts, form)?;
+        (print_coloured(&figures), text + &places_text(&finished.dir))
     };
+    // The answer comes last, and so stays on the screen.
     let concluded = conclude(finished, answer.excused);
-    let answered = if as_json { 0 } else { print(&(answer_text(&answer) + &places_text(&finished.dir))) };
+    let answered = print(&text);
     let missed = answer.misses_slo().then_some(exit::SLO_MISSED);
     Ok([concluded, printed, answered].into_iter().find(|&code| code != 0).or(missed).unwrap_or_default())
 }
 
+/// Formats the plots and tables of a run, and its answer. `doubts` are about the machine.
+pub(super) fn texts(run: &StoredRun, answer: &Answer, doubts: &[String], form: Form) -> Result<[String; 2], BadLine> {
+    let (mut lines, width, is_verbose) = (answer.lines(), terminal::width(), form == Form::Verbose);
+    let mut figures = String::new();
+    if !answer.is_too_busy() {
+        let [plots, checks] = plots_and_checks(run, &answer.figures, width)?;
+        figures.extend(plots.iter().flat_map(|plot| ["\n", plot, "\n"]));
+        if is_verbose {
+            figures += &tables_text(run, &answer.figures, doubts, width)?;
+        } else {
+            let before_basis = lines.len().saturating_sub(1);
+            let machine = Line::new("Machine", doubts.iter().map(|doubt| Entry::main(doubt_text(doubt))));
+            lines.splice(before_basis..before_basis, [Line::new("Check", checks.iter().map(Entry::main)), machine]);
+        }
+    }
+    let text = for_terminal(&lines, width, is_verbose);
+    Ok([figures, if text.is_empty() { text } else { format!("\n{text}") }])
+}
+
+fn doubt_text(doubt: &str) -> String {
+    format!("during the run, {}", doubt.trim_start_matches("during."))
+}
+
 /// Formats the tables, the warnings and the `doubts` about the machine for `width` columns.
-pub(super) fn tables_text(
-    run: &StoredRun,
-    asked: &[Figure],
-    doubts: &[String],
-    width: usize,
-) -> Result<String, BadLine> {
+fn tables_text(run: &StoredRun, asked: &[Figure], doubts: &[String], width: usize) -> Result<String, BadLine> {
     let Summary { mut tables, warnings } = Summary::of(run, asked, width)?;
-    let doubts = doubts.iter().map(|doubt| format!("during the run, {}", doubt.trim_start_matches("during.")));
+    let doubts = doubts.iter().map(|doubt| doubt_text(doubt));
     let notes: Vec<String> =
         warnings.into_iter().chain(doubts).map(|note| wrap(&format!(" {note}"), width, "   ")).collect();
     tables.extend((!notes.is_empty()).then(|| notes.join("\n")));
@@ -81,12 +104,6 @@ pub(super) fn store_findings(answer: &Answer, run: &StoredRun) {
     {
         note(&format!("note: the findings are not stored: {error}"));
     }
-}
-
-/// Formats an answer for the terminal, after an empty line.
-pub(super) fn answer_text(answer: &Answer) -> String {
-    let text = for_terminal(&answer.lines(), terminal::width());
-    if text.is_empty() { text } else { format!("\n{text}") }
 }
 
 /// Names the folder of the results and, last, the report with a way to open it.

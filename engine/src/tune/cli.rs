@@ -1,6 +1,5 @@
 //! The command `quorumbench tune`.
 
-use std::collections::BTreeMap;
 use std::fs::{File, TryLockError};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -23,12 +22,12 @@ use serde::Deserialize;
 use serde_json::{Value as Json, json};
 
 use super::journal::{Journal, JournalError, read_steps};
-use super::measured::{Measured, Progress, TrialError};
+use super::measured::{Measured, Progress, Runner, TrialError};
 use super::objective::Aim;
 use super::page::Searched;
 use super::remarks::Remarks;
 use super::request::Request;
-use super::search::search_for;
+use super::search::{Strategy, Workers, search_for};
 use super::sizes::{self, SizeOutcome};
 use super::space::{Space, fair_cost};
 use super::{Plan, TuneConclusion, TuneOutcome, findings, text};
@@ -45,7 +44,7 @@ use crate::run::{RunError, commands_text, described, search_notes};
 pub const TUNE_SCHEMA: &str = "quorumbench.tune/1";
 
 /// Searches for the best values of the keys in a config's `tune` list under an SLO, and confirms them against the
-/// default.
+/// current ones.
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command line")]
@@ -109,9 +108,9 @@ Examples:
   quorumbench tune CONFIG --goal G --slo S --set 'batch.window=[8,32,128]'
   quorumbench tune --resume results/20261120T101500Z-tune-raft-tune
 
-A key with a list of values is tried at these; any other at powers of two around what the config says. Without
-keys in `tune`, max-throughput finds the highest rate of the config as it is. A list of cluster.nodes gets a search
-for each size.
+A key with a list of values is tried at these; any other at powers of two, and then further around the best one.
+Without keys in `tune`, max-throughput finds the highest rate of the config as it is. A list of cluster.nodes gets a
+search for each size.
 
 Exit codes: 0 done, with a recommendation or with the default as good as any; 1 it failed or was interrupted; 2 bad usage
 or config; 4 no candidate meets the SLO; 5 the load generator was the bottleneck, so the result is inconclusive";
@@ -226,7 +225,7 @@ impl TuneArgs {
         let (space, plan) = request.prepare()?;
         let _lock = folder.lock()?;
         folder.write("running")?;
-        let (outcome, remarks) = match self.search(&space, &plan, &request.config, &folder.path, interrupted) {
+        let (outcome, remarks) = match self.search(&space, &plan, request, &folder.path, interrupted) {
             Ok(found) => found,
             Err(error) => return Ok(Some(error)),
         };
@@ -296,6 +295,7 @@ impl TuneArgs {
             knows_update_rate: true,
             knows_batch_limits: true,
             sorts_lists: true,
+            explores: true,
             systems: self.systems.files().into_iter().insert_all(),
         };
         Ok((request, None))
@@ -306,32 +306,31 @@ impl TuneArgs {
         &self,
         space: &Space,
         plan: &Plan,
-        config: &Path,
+        request: &Request,
         dir: &Path,
         interrupted: &AtomicBool,
     ) -> Result<(TuneOutcome, Remarks), Stop> {
-        let (slo, progress) = (&plan.slo, Progress::new(self.quiet));
-        let path = dir.join(STEPS);
-        let bench = Measured {
-            space,
-            slo,
-            config,
-            dir: dir.to_owned(),
-            next: 0,
-            proofs: BTreeMap::new(),
-            progress,
-            interrupted,
-        };
-        let mut journal = Journal::open(&path, slo, bench)?;
+        let runner = &Runner::new(space, &plan.slo, &request.config, dir);
+        let bench = Measured { runner, next: 0, progress: Progress::new(self.quiet), interrupted };
+        let mut journal = Journal::open(&dir.join(STEPS), &plan.slo, bench)?;
         let done = journal.steps().len();
         journal.bench().next = done;
-        for step in journal.steps().to_owned() {
-            journal.bench().remember(&step.trial.settings, &step.seen);
-        }
+        journal.steps().iter().for_each(|step| runner.remember(&step.trial, &step.seen));
         if done > 0 && !self.quiet {
             note(&format!("{done} runs are already finished"));
         }
-        let outcome = search_for(space.objective, plan, &mut journal)?;
+        let measure = &|trial: &_, stop: &_| runner.run_ahead(trial, stop);
+        let workers = Workers { threads: space.threads(), interrupted, measure };
+        let strategy = Strategy {
+            has_independent_seeds: request.explores,
+            space: request.explores.then_some(space),
+            workers: (request.explores && workers.threads > 1).then_some(workers),
+        };
+        // A search that was killed may have left some.
+        runner.remove_runs_ahead();
+        let outcome = search_for(space.objective, plan, strategy, &mut journal);
+        runner.remove_runs_ahead();
+        let outcome = outcome?;
         let remarks = Remarks::of(&outcome, space.objective, &plan.slo, journal.steps(), dir);
         Ok((outcome, remarks))
     }

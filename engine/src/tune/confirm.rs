@@ -7,9 +7,9 @@ use serde::{Deserialize, Deserializer, Serialize};
 
 use super::objective::Objective;
 use super::rates::{Ceiling, rounded};
-use super::search::{FINALISTS, Search};
+use super::search::{FINALISTS, Search, Stopped};
 use super::slo::SloVerdict;
-use super::{Bench, Goal, Observation, Plan, SearchPhase, Settings, TrialLoad};
+use super::{Goal, Observation, Plan, SearchPhase, Settings, TrialLoad};
 use crate::analysis::compare::statistics::median;
 use crate::analysis::compare::{self, Design, Metric, judge};
 use crate::analysis::estimate::Estimate;
@@ -145,10 +145,7 @@ impl Descent {
 
 /// Runs all finalists in turn, each at ever lower rates until all of its runs at one hold, and compares them with the
 /// default.
-pub(super) fn confirm<B: Bench>(
-    search: &mut Search<'_, B>,
-    finalists: Vec<Contender>,
-) -> Result<Vec<Contender>, B::Error> {
+pub(super) fn confirm(search: &mut Search<'_>, finalists: Vec<Contender>) -> Result<Vec<Contender>, Stopped> {
     let (plan, objective) = (search.plan, search.objective);
     let mut descents: Vec<Descent> =
         finalists.into_iter().map(|finalist| Descent::new(plan, objective, finalist)).collect();
@@ -163,12 +160,12 @@ pub(super) fn confirm<B: Bench>(
             order.shuffle(&mut turns);
         }
         is_back = !is_back;
-        for &index in &turns {
-            let descent = &mut descents[index];
-            if let Some(load) = descent.next(plan.repetitions) {
-                let (seen, verdict) = run(search, &descent.finalist.settings, load)?;
-                descent.take(seen, verdict, plan.lowest_rate());
-            }
+        let next = |&index: &usize| Some((index, descents[index].next(plan.repetitions)?));
+        let pass: Vec<(usize, TrialLoad)> = turns.iter().filter_map(next).collect();
+        let runs =
+            search.each(&pass, &|search, &(index, load)| run(search, &descents[index].finalist.settings, load))?;
+        for (&(index, _), (seen, verdict)) in pass.iter().zip(runs) {
+            descents[index].take(seen, verdict, plan.lowest_rate());
         }
     }
     let mut contenders: Vec<Contender> =
@@ -177,11 +174,7 @@ pub(super) fn confirm<B: Bench>(
     Ok(contenders)
 }
 
-fn run<B: Bench>(
-    search: &mut Search<'_, B>,
-    settings: &Settings,
-    load: TrialLoad,
-) -> Result<(Observation, SloVerdict), B::Error> {
+fn run(search: &mut Search<'_>, settings: &Settings, load: TrialLoad) -> Result<(Observation, SloVerdict), Stopped> {
     let seconds = if search.plan.goal == Goal::MinTraffic { 0.0 } else { search.plan.full };
     search.run(SearchPhase::Confirming, settings, load, seconds)
 }
@@ -217,7 +210,7 @@ fn level(objective: Objective, load: TrialLoad, seen: &[(Observation, SloVerdict
 ///
 /// The highest rate that a contender holds is partly a matter of chance. A contender with a higher rate is therefore better
 /// only if the default does not hold that rate.
-fn against_the_default<B: Bench>(search: &mut Search<'_, B>, contenders: &mut [Contender]) -> Result<(), B::Error> {
+fn against_the_default(search: &mut Search<'_>, contenders: &mut [Contender]) -> Result<(), Stopped> {
     let plan = search.plan;
     let Some(default) = contenders.iter().position(|each| each.is_default) else { return Ok(()) };
     let Some(base) = contenders[default].level().cloned() else { return Ok(()) };
@@ -258,7 +251,7 @@ fn against_the_default<B: Bench>(search: &mut Search<'_, B>, contenders: &mut [C
 const LUCKY: usize = 5;
 
 /// Runs the default at a challenger's rate, until it is clear whether the default holds it.
-fn try_default<B: Bench>(search: &mut Search<'_, B>, settings: &Settings, rate: f64) -> Result<LoadLevel, B::Error> {
+fn try_default(search: &mut Search<'_>, settings: &Settings, rate: f64) -> Result<LoadLevel, Stopped> {
     let (load, repetitions) = (TrialLoad::Open { rate }, search.plan.repetitions);
     let lucky = repetitions / LUCKY;
     let mut runs = Vec::new();

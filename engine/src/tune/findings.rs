@@ -134,7 +134,7 @@ fn at_edges(chosen: &Contender, outcome: &TuneOutcome, remarks: &Remarks, space:
         };
         Some(format!("{name}={own} is the {end} value that was tried, so a {beyond} one may be better"))
     };
-    space.axes.iter().filter_map(text).collect()
+    space.axes.iter().filter(|(key, _)| !space.explores(key)).filter_map(text).collect()
 }
 
 /// Names the finalists that passed only in most of their runs: the chosen one, and those that would have been better.
@@ -244,7 +244,8 @@ fn relief_of_clients(space: &Space) -> &'static str {
 
 /// Returns the value of a finalist, with its ratio to the default and the rates between which its highest one lies.
 fn achieved(contender: &Contender, remarks: &Remarks, space: &Space, plan: &Plan) -> Vec<Entry> {
-    let Some(value) = contender.value() else { return Vec::new() };
+    let met = contender.level().and_then(|level| level.rate).filter(|_| space.objective.is_rate());
+    let Some(value) = met.or_else(|| contender.value()) else { return Vec::new() };
     let figure = space.figures()[0];
     let value = if figure.scale == Scale::Number && value.fract() != 0.0 {
         figure.text(value)
@@ -267,12 +268,9 @@ fn achieved(contender: &Contender, remarks: &Remarks, space: &Space, plan: &Plan
         _ => String::new(),
     };
     // Confirming runs may have missed the SLO at rates that the search had passed.
-    let met = contender.level().and_then(|level| level.rate).filter(|_| space.objective.is_rate());
     let higher = contender.levels.iter().filter_map(|level| level.rate).filter(|&rate| Some(rate) > met);
     let missed = higher.chain(contender.ceiling.as_ref().and_then(|ceiling| ceiling.beyond)).reduce(f64::min);
-    let bracket = met.zip(missed).map(|(met, missed)| {
-        format!("the SLO was met at an offered {}/s, and not reliably at {}/s", thousands(met), thousands(missed))
-    });
+    let bracket = met.and(missed).map(|missed| format!("the SLO was not met reliably at {}/s", thousands(missed)));
     let range = remarks.range.filter(|[low, high]| *high > MAX_QUIET_SPREAD * low).map(|ends| {
         let [low, high] = ends.map(|end| value_text(figure, end));
         format!("that is the median; all its runs of that length had {low} to {high}")
@@ -303,6 +301,7 @@ mod tests {
                         knows_update_rate: true,
                         knows_batch_limits: true,
                         sorts_lists: true,
+                        explores: true,
                     },
                 )
                 .expect("a space"),

@@ -2,8 +2,11 @@
 
 use std::time::Duration;
 
+use quorumbench_harness::sorting::SharedSort;
 use quorumbench_harness::spec::keys::{SNAPSHOT_BYTES, SNAPSHOT_SLOTS};
 use quorumbench_harness::spec::{Key, Kind, MIN_AUTO_SNAPSHOT_BYTES, MIN_AUTO_SNAPSHOT_SLOTS, Value};
+
+use crate::analysis::lists::bounds;
 
 /// Returns the values to try, in order, with `base` among them: eight powers of two around `base`, half of them below it, as
 /// far as the key allows. If `base` is zero, these are zero and powers of two above it; for a key with named values, all
@@ -32,6 +35,74 @@ pub fn grid(key: &Key, base: &Value) -> Result<Vec<Value>, String> {
         _ => return Err(format!("has no default grid around {base}: list the values to try")),
     };
     Ok(values)
+}
+
+/// Returns whether the values of a key are amounts, so that each has neighbours.
+pub(super) fn is_explorable(key: &Key) -> bool {
+    matches!(key.values(), Kind::Count { .. } | Kind::Size { .. } | Kind::Duration { .. } | Kind::Number { .. })
+}
+
+/// Adds the part of the grid around a key's default that lies outside of these values. A start far from the best values may lie
+/// where all are equally bad, and show no way to go.
+pub(super) fn with_default_grid(key: &Key, mut values: Vec<Value>) -> Vec<Value> {
+    let [lowest, highest] = bounds(values.iter().filter_map(size_of));
+    let usual = key.default_value().and_then(|default| grid(key, &default).ok()).unwrap_or_default();
+    let is_new = |value: &Value| size_of(value).is_some_and(|size| size < lowest || size > highest);
+    values.extend(usual.into_iter().filter(is_new));
+    values.shared_sort_by_key(|value| size_of(value).map(f64::to_bits));
+    values
+}
+
+/// Returns the values to try beside the `best`: on each side, one towards the nearest `known` value, or else three further
+/// doublings. Without a best value, these are the doublings beyond both ends.
+pub(super) fn neighbours(key: &Key, best: Option<&Value>, known: &[Value]) -> Vec<Value> {
+    // Zero means "none" or "auto", and lies beside no amount.
+    let sizes: Vec<f64> = known.iter().filter_map(size_of).filter(|&size| size > 0.0).collect();
+    let [lowest, highest] = match best.map(size_of) {
+        None => bounds(sizes.iter().copied()),
+        Some(Some(size)) if size > 0.0 => [size; 2],
+        Some(_) => return Vec::new(),
+    };
+    let below = sizes.iter().copied().filter(|&size| size < lowest).reduce(f64::max);
+    let above = sizes.iter().copied().filter(|&size| size > highest).reduce(f64::min);
+    let mut further = Vec::new();
+    for (own, nearest, factor) in [(lowest, below, 0.5_f64), (highest, above, 2.0)] {
+        match nearest.map(|nearest| (nearest, (nearest / own).max(own / nearest))) {
+            None => further.extend((1..=3).map(|power| own * factor.powi(power))),
+            Some((_, ratio)) if ratio >= 3.0 => further.push(own * factor),
+            Some((nearest, ratio)) if ratio > MIN_STEP => further.push(own.midpoint(nearest)),
+            Some(_) => {}
+        }
+    }
+    let mut values: Vec<Value> = further.into_iter().filter_map(|size| of_size(key, size)).collect();
+    values.dedup();
+    values.retain(|value| !known.contains(value));
+    values
+}
+
+/// The ratio of two values between which no other is tried.
+const MIN_STEP: f64 = 1.2;
+
+fn size_of(value: &Value) -> Option<f64> {
+    match *value {
+        Value::Count(size) | Value::Size(size) => Some(size as f64),
+        Value::Duration(time) => Some(time.as_nanos() as f64),
+        Value::Number(number) => Some(number),
+        _ => None,
+    }
+}
+
+/// Returns the value of a key that is nearest to this size, in whole microseconds if it is a time; `None` if the key has none.
+fn of_size(key: &Key, size: f64) -> Option<Value> {
+    let whole = size.round() as u64;
+    let time = Duration::from_micros(whole / 1000);
+    match key.values() {
+        Kind::Count { min, max } if (min.max(1)..=max).contains(&whole) => Some(Value::Count(whole)),
+        Kind::Size { min, max } if (min.max(1)..=max).contains(&whole) => Some(Value::Size(whole)),
+        Kind::Duration { min, max } if !time.is_zero() && (min..=max).contains(&time) => Some(Value::Duration(time)),
+        Kind::Number { min, max } if (min..=max).contains(&size) => Some(Value::Number(size)),
+        _ => None,
+    }
 }
 
 /// Returns the lowest value that `auto` can stand for, if the key has one.
@@ -76,6 +147,7 @@ fn whole(base: u64, least: u64, min: u64, max: u64, value: impl Fn(u64) -> Value
 mod tests {
     use super::*;
     use quorumbench_harness::spec::Spec;
+    use quorumbench_harness::spec::keys::COMMANDS;
 
     fn values(key: &str) -> Result<String, String> {
         let key = Spec::keys().iter().find(|each| each.full() == key).expect("a key");
@@ -83,6 +155,20 @@ mod tests {
         let grid = grid(key, &base)?;
         assert!(grid.contains(&base), "{grid:?}");
         Ok(grid.iter().map(ToString::to_string).collect::<Vec<_>>().join(" "))
+    }
+
+    #[test]
+    fn neighbours_lie_beyond_an_edge_and_between_known_values() {
+        let beside = |best: Option<u64>, known: &[u64]| {
+            let known: Vec<Value> = known.iter().copied().map(Value::Count).collect();
+            let values = neighbours(&COMMANDS, best.map(Value::Count).as_ref(), &known);
+            values.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ")
+        };
+        assert_eq!(beside(Some(8), &[1, 2, 4, 8]), "6 16 32 64");
+        assert_eq!(beside(Some(32), &[8, 32, 64]), "16 48");
+        assert_eq!(beside(Some(1), &[1, 2]), "");
+        assert_eq!(beside(Some(44), &[40, 44, 48]), "");
+        assert_eq!(beside(None, &[16, 32]), "8 4 2 64 128 256");
     }
 
     #[test]

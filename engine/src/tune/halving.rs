@@ -2,20 +2,21 @@
 
 use quorumbench_harness::sorting::SharedSort;
 
+use super::confirm::Contender;
 use super::objective::{Aim, Objective};
 use super::rates::How;
-use super::search::{FINALISTS, Search};
+use super::search::{FINALISTS, Finalist, Search, Stopped};
 use super::slo::SloVerdict;
-use super::{Bench, Goal, Plan, SearchPhase, Settings};
+use super::{Goal, Plan, SearchPhase, Settings, TrialLoad};
 
 /// Returns the length of the first runs, in seconds or epidemics.
-pub(super) fn first(plan: &Plan, objective: Objective) -> f64 {
+fn first(plan: &Plan, objective: Objective, candidates: usize) -> f64 {
     let shortest = match plan.goal {
         Goal::MaxThroughput if plan.slo.needs_whole_runs => plan.full,
         Goal::MaxThroughput => objective.rate.map_or(0.0, |rate| MIN_COMMANDS / rate).max(0.1),
         Goal::MinTraffic => 10.0,
     };
-    (plan.full / 2_f64.powi(rungs(plan.candidates.len()))).max(shortest).min(plan.full)
+    (plan.full / 2_f64.powi(rungs(candidates))).max(shortest).min(plan.full)
 }
 
 /// Fewest commands of a run that ranks candidates by a percentile.
@@ -30,47 +31,55 @@ fn half(candidates: usize) -> usize {
     candidates.div_ceil(2).max(FINALISTS)
 }
 
-/// Returns the settings with the highest rates, and the default. Each comes with its approximate highest rate, and the share
-/// by which that may be off.
-pub(super) fn by_rate<B: Bench>(
-    search: &mut Search<'_, B>,
-    guesses: Vec<(Settings, f64)>,
-) -> Result<Vec<(Settings, f64, f64)>, B::Error> {
+/// The approximate highest rate of some settings.
+#[derive(Clone)]
+pub(super) struct Guess {
+    pub(super) settings: Settings,
+    pub(super) rate: f64,
+    /// The share by which the rate may be off.
+    pub(super) error: f64,
+}
+
+/// Returns the candidates with the highest rates, and the default.
+pub(super) fn by_rate(search: &mut Search<'_>, candidates: &[Settings]) -> Result<Vec<Guess>, Stopped> {
     let plan = search.plan;
-    // The first estimate comes from a closed loop and may be far off, so the ramp begins with a factor of two.
-    let mut left: Vec<_> = guesses.into_iter().map(|(settings, guess)| (settings, guess, 1.0)).collect();
-    let mut default = left.iter().find(|(settings, ..)| *settings == plan.default).cloned();
-    let (mut seconds, mut tolerance) = (first(plan, search.objective), COARSE.max(plan.tolerance));
+    let (mut seconds, mut tolerance) = (first(plan, search.objective, candidates.len()), COARSE.max(plan.tolerance));
+    let mut left = search.each(candidates, &|search, settings| {
+        let (seen, _) = search.run(SearchPhase::Guessing, settings, TrialLoad::Closed, seconds)?;
+        // A closed loop may be far off, so the ramp begins with a factor of two.
+        Ok(Guess { settings: settings.clone(), rate: (OF_THE_PEAK * seen.throughput).max(1.0), error: 1.0 })
+    })?;
+    let mut default = left.iter().find(|guess| guess.settings == plan.default).cloned();
     while left.len() > FINALISTS {
-        let mut ranked = Vec::new();
-        for (settings, guess, off) in left {
-            let how = How { phase: SearchPhase::Halving, seconds, tolerance, votes: 1, stride: 1.0 + off };
-            let rate = search.ceiling(&settings, guess, how)?.rate;
-            // A candidate that holds no rate in a short run may hold one in a longer run.
-            let known = (settings, rate.unwrap_or(guess), if rate.is_some() { tolerance } else { 1.0 });
-            if known.0 == plan.default {
-                default = Some(known.clone());
-            }
-            ranked.push((rate.unwrap_or(0.0), known));
-        }
+        let mut ranked = search.each(&left, &|search, guess| {
+            let how = How { phase: SearchPhase::Halving, seconds, tolerance, votes: 1, stride: 1.0 + guess.error };
+            Ok(match search.ceiling(&guess.settings, guess.rate, how)?.rate {
+                Some(rate) => (rate, Guess { rate, error: tolerance, ..guess.clone() }),
+                // A candidate that holds no rate in a short run may hold one in a longer run.
+                None => (0.0, Guess { error: 1.0, ..guess.clone() }),
+            })
+        })?;
+        default = ranked.iter().map(|(_, guess)| guess).find(|it| it.settings == plan.default).cloned().or(default);
         ranked.shared_sort_by(|(a, _), (b, _)| b.total_cmp(a));
         ranked.truncate(half(ranked.len()));
-        left = ranked.into_iter().map(|(_, known)| known).collect();
+        left = ranked.into_iter().map(|(_, guess)| guess).collect();
         seconds = (2.0 * seconds).min(plan.full);
         tolerance = (tolerance / 2.0).max(plan.tolerance);
     }
-    left.extend(default.filter(|(default, ..)| left.iter().all(|(settings, ..)| settings != default)));
+    left.extend(default.filter(|default| left.iter().all(|guess| guess.settings != default.settings)));
     Ok(left)
 }
 
+/// Share of a closed loop's peak at which an open loop begins.
+const OF_THE_PEAK: f64 = 0.9;
 /// Precision of the highest rates in the first runs, as a share.
 const COARSE: f64 = 0.25;
 
-/// Returns the settings that hold the SLO with the lowest values, and the default.
-pub(super) fn by_value<B: Bench>(search: &mut Search<'_, B>) -> Result<Vec<Settings>, B::Error> {
+/// Returns the candidates that hold the SLO with the lowest values, and the default.
+pub(super) fn by_value(search: &mut Search<'_>, candidates: &[Settings]) -> Result<Vec<Finalist>, Stopped> {
     let (plan, objective) = (search.plan, search.objective);
-    let mut length = first(plan, objective);
-    let mut left = plan.candidates.clone();
+    let mut length = first(plan, objective, candidates.len());
+    let mut left = candidates.to_vec();
     // Dropped candidates, the last ones first. They replace candidates that miss the SLO at full length.
     let mut fallen = Vec::new();
     // The order of a key's values is known without any run.
@@ -85,33 +94,36 @@ pub(super) fn by_value<B: Bench>(search: &mut Search<'_, B>) -> Result<Vec<Setti
         left = ranked;
         length = (2.0 * length).min(plan.full);
     }
+    left.extend(fallen);
+    let finalist =
+        |settings: &Settings, value| Finalist { contender: Contender::new(plan, settings.clone(), None), value };
+    let (load, seconds) = objective.load(plan.full);
     let mut finalists = Vec::new();
-    for settings in left.into_iter().chain(fallen) {
-        let (load, seconds) = objective.load(plan.full);
-        let (_, verdict) = search.run(SearchPhase::Searching, &settings, load, seconds)?;
-        if verdict == SloVerdict::Held {
-            finalists.push(settings);
-        }
-        if finalists.len() == FINALISTS {
-            break;
+    while finalists.len() < FINALISTS && !left.is_empty() {
+        let next: Vec<Settings> = left.drain(..left.len().min(FINALISTS - finalists.len())).collect();
+        let runs =
+            search.each(&next, &|search, settings| search.run(SearchPhase::Searching, settings, load, seconds))?;
+        for (settings, (seen, verdict)) in next.iter().zip(runs) {
+            if verdict == SloVerdict::Held {
+                finalists.push(finalist(settings, Some(objective.value_and_delay(&seen).0)));
+            }
         }
     }
-    if plan.has_default() && !finalists.contains(&plan.default) {
-        finalists.push(plan.default.clone());
+    if candidates.contains(&plan.default) && !finalists.iter().any(|each| each.contender.is_default) {
+        finalists.push(finalist(&plan.default, None));
     }
     Ok(finalists)
 }
 
 /// Ranks the candidates by a short run: those that hold the SLO by their values, then the others by how far they miss it.
-fn rank<B: Bench>(search: &mut Search<'_, B>, candidates: &[Settings], length: f64) -> Result<Vec<Settings>, B::Error> {
-    let slo = search.plan.slo.clone();
-    let mut ranked = Vec::new();
-    for settings in candidates {
+fn rank(search: &mut Search<'_>, candidates: &[Settings], length: f64) -> Result<Vec<Settings>, Stopped> {
+    let slo = &search.plan.slo;
+    let mut ranked = search.each(candidates, &|search, settings| {
         let (load, seconds) = search.objective.load(length);
         let (seen, verdict) = search.run(SearchPhase::Halving, settings, load, seconds)?;
         let excess = if verdict == SloVerdict::Held { 0.0 } else { slo.excess(&seen).max(f64::MIN_POSITIVE) };
-        ranked.push(((excess, search.objective.value_and_delay(&seen).0), settings.clone()));
-    }
+        Ok(((excess, search.objective.value_and_delay(&seen).0), settings.clone()))
+    })?;
     ranked.shared_sort_by(|((excess, value), _), ((more, others), _)| {
         excess.total_cmp(more).then(value.total_cmp(others))
     });
@@ -134,7 +146,7 @@ mod tests {
             repetitions: 5,
             seed: 1,
         };
-        let first = |plan: &Plan| first(plan, Objective::of(plan.goal));
+        let first = |plan: &Plan| first(plan, Objective::of(plan.goal), plan.candidates.len());
         // 64, 32, 16, 8, 4, 3.
         assert_eq!([1, 3, 4, 8, 64].map(rungs), [0, 0, 1, 2, 5]);
         let ms = |count| (first(&plan(count)) * 1e3).round() as u64;

@@ -1,9 +1,11 @@
 //! Bench that measures each trial as an ordinary run, in a folder of its own.
 
 use std::collections::BTreeMap;
+use std::fs;
 use std::io::{self, IsTerminal as _};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use quorumbench_harness::diagnosis::doubts::{Source, failing, named, warned};
@@ -24,16 +26,29 @@ use crate::run::{self, Experiment, NoObserver, RunError};
 /// Bench that stores its runs in the folder of a search.
 #[derive(Debug)]
 pub(super) struct Measured<'a> {
-    pub(super) space: &'a Space,
-    pub(super) slo: &'a Slo,
-    pub(super) config: &'a Path,
-    pub(super) dir: PathBuf,
+    pub(super) runner: &'a Runner<'a>,
     /// Step of the next trial.
     pub(super) next: usize,
-    /// The confidence bounds of the settings that have had enough trials. Their confirming runs need not repeat those.
-    pub(super) proofs: BTreeMap<Settings, BTreeMap<String, f64>>,
     pub(super) progress: Progress,
     pub(super) interrupted: &'a AtomicBool,
+}
+
+/// Runs trials for the bench and for the threads that work ahead of it.
+#[derive(Debug)]
+pub(super) struct Runner<'a> {
+    space: &'a Space,
+    slo: &'a Slo,
+    config: &'a Path,
+    dir: &'a Path,
+    known: Mutex<Known>,
+}
+
+#[derive(Debug, Default)]
+struct Known {
+    /// The trials that the journal or a worker has measured, by their seeds.
+    results: BTreeMap<u64, (TuneTrial, Observation)>,
+    /// The confidence bounds of the settings that have had enough trials. Their confirming runs need not repeat those.
+    proofs: BTreeMap<Settings, BTreeMap<String, f64>>,
 }
 
 /// Progress on standard error.
@@ -78,36 +93,83 @@ pub(super) enum TrialError {
     Run(#[from] RunError),
 }
 
-impl Measured<'_> {
-    /// Keeps the confidence bounds of a run, if it has any.
-    pub(super) fn remember(&mut self, settings: &Settings, seen: &Observation) {
-        let mut bounds = seen.figures.clone();
-        bounds.retain(|name, _| name.starts_with(BOUND));
-        if !bounds.is_empty() {
-            self.proofs.insert(settings.clone(), bounds);
-        }
-    }
-}
-
 impl Bench for Measured<'_> {
     type Error = TrialError;
 
     fn measure(&mut self, trial: &TuneTrial) -> Result<Observation, TrialError> {
+        let Self { runner, next: step, .. } = *self;
         // A run of one short point may end without checking for an interruption.
         if self.interrupted.load(Ordering::Relaxed) {
             return Err(TrialError::Run(RunError::Interrupted));
         }
+        let out = runner.dir.join(run_folder(step));
+        let seen = match runner.result(trial) {
+            Some(seen) if fs::rename(runner.folder_ahead(trial), &out).is_ok() => seen,
+            _ => runner.run(trial, &out, self.interrupted)?,
+        };
+        runner.remember(trial, &seen);
+        self.next += 1;
+        self.progress.show(trial.phase, &line(step, trial, &seen, &runner.space.figures(), &runner.slo.verdict(&seen)));
+        Ok(seen)
+    }
+}
+
+impl<'a> Runner<'a> {
+    /// Creates a runner for the search in the folder `dir`.
+    pub(super) fn new(space: &'a Space, slo: &'a Slo, config: &'a Path, dir: &'a Path) -> Self {
+        Self { space, slo, config, dir, known: Mutex::default() }
+    }
+
+    /// Keeps the result of a step, and its confidence bounds if it has any.
+    pub(super) fn remember(&self, trial: &TuneTrial, seen: &Observation) {
+        let mut known = self.known();
+        known.results.insert(trial.seed, (trial.clone(), seen.clone()));
+        let mut bounds = seen.figures.clone();
+        bounds.retain(|name, _| name.starts_with(BOUND));
+        if !bounds.is_empty() {
+            known.proofs.insert(trial.settings.clone(), bounds);
+        }
+    }
+
+    /// Measures a trial whose step is not yet known, and keeps its result for the bench.
+    pub(super) fn run_ahead(&self, trial: &TuneTrial, stop: &AtomicBool) -> Option<Observation> {
+        if stop.load(Ordering::Relaxed) {
+            return None;
+        }
+        let seen = self.result(trial).or_else(|| self.run(trial, &self.folder_ahead(trial), stop).ok())?;
+        self.known().results.insert(trial.seed, (trial.clone(), seen.clone()));
+        Some(seen)
+    }
+
+    /// Removes the runs that have become no step, because the search has stopped.
+    pub(super) fn remove_runs_ahead(&self) {
+        let _ = fs::remove_dir_all(self.dir.join(AHEAD));
+    }
+
+    fn folder_ahead(&self, trial: &TuneTrial) -> PathBuf {
+        self.dir.join(AHEAD).join(trial.seed.to_string())
+    }
+
+    fn result(&self, trial: &TuneTrial) -> Option<Observation> {
+        let known = self.known();
+        let (measured, seen) = known.results.get(&trial.seed)?;
+        (measured == trial).then(|| seen.clone())
+    }
+
+    fn known(&self) -> MutexGuard<'_, Known> {
+        self.known.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn run(&self, trial: &TuneTrial, out: &Path, interrupted: &AtomicBool) -> Result<Observation, TrialError> {
         let spec = self.space.experiment(trial)?;
-        let step = self.next;
-        let out = &self.dir.join(run_folder(step));
         // Only a check counts the writes that a log has lost.
         let check = self.slo.names("lost");
         let experiment = Experiment { spec: &spec, config: self.config, out, command_line: typed(), check };
-        let proof = self.proofs.get(&trial.settings);
+        let proof = self.known().proofs.get(&trial.settings).cloned();
         // Short runs only rank the candidates.
         let to_prove =
             if trial.phase == SearchPhase::Halving || proof.is_some() { Vec::new() } else { self.slo.limits() };
-        let finished = run::run_to_prove(&experiment, to_prove.clone(), self.interrupted, &mut NoObserver)?;
+        let finished = run::run_to_prove(&experiment, to_prove.clone(), interrupted, &mut NoObserver)?;
         if let Some(failure) = finished.failure {
             return Err(TrialError::Run(failure));
         }
@@ -118,22 +180,22 @@ impl Bench for Measured<'_> {
             self.slo,
             self.space.objective.aim,
         );
-        seen.figures.extend(proof.cloned().unwrap_or_default());
+        seen.figures.extend(proof.unwrap_or_default());
         for limit in &to_prove {
             if let Some(share) = limit.share_in(&stored) {
                 seen.figures.insert(format!("{BOUND}{}", limit.figure.name), share.worst);
                 seen.figures.insert(PROOF_TRIALS.into(), share.trials as f64);
             }
         }
-        self.remember(&trial.settings, &seen);
         if let Aim::Key(key) = self.space.objective.aim {
             seen.figures.extend(trial.settings.number(key).map(|value| (key.coordinate.to_owned(), value)));
         }
-        self.next += 1;
-        self.progress.show(trial.phase, &line(step, trial, &seen, &self.space.figures(), &self.slo.verdict(&seen)));
         Ok(seen)
     }
 }
+
+/// The folder in that of a search for the runs of workers.
+const AHEAD: &str = "runs/ahead";
 
 /// Describes a finished step in one line of text.
 fn line(step: usize, trial: &TuneTrial, seen: &Observation, figures: &[Figure; 2], verdict: &SloVerdict) -> String {

@@ -4,7 +4,8 @@
 //! least traffic at which it does. The command also lowers any other metric or a key, under the config's own load.
 //! The search begins with all combinations of the keys' values. Successive halving (Jamieson
 //! and Talwalkar, *Non-stochastic best arm identification and hyperparameter optimization*, 2016) gives each a short run,
-//! keeps the better half, and doubles the runs' length until three are left. These are measured more precisely, and then
+//! keeps the better half, and doubles the runs' length until three are left. These are measured more precisely. Where
+//! the command chooses a key's values, it repeats that with the neighbours of the best, while they are better. The finalists are
 //! confirmed in runs that are interleaved with those of the default. A recommendation has to be better than the default by
 //! the rule of a run's answer. A plan whose default is no candidate gets the best finalist.
 //!

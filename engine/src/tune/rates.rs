@@ -2,9 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::search::Search;
+use super::search::{Search, Stopped};
 use super::slo::SloVerdict;
-use super::{Bench, Plan, SearchPhase, Settings, TrialLoad};
+use super::{Plan, SearchPhase, Settings, TrialLoad};
 use crate::run::search::{Bracket, RateScale, bracket};
 
 /// Highest rate that a candidate can hold.
@@ -45,8 +45,8 @@ impl Plan {
     }
 }
 
-impl<B: Bench> Search<'_, B> {
-    pub(super) fn ceiling(&mut self, settings: &Settings, guess: f64, how: How) -> Result<Ceiling, B::Error> {
+impl Search<'_> {
+    pub(super) fn ceiling(&mut self, settings: &Settings, guess: f64, how: How) -> Result<Ceiling, Stopped> {
         let (mut at_low, mut at_high) = (SloVerdict::Held, None);
         let lowest = self.plan.lowest_rate();
         let mut scale = FineRates { how, guess, lowest };
@@ -66,7 +66,7 @@ impl<B: Bench> Search<'_, B> {
     }
 
     /// Returns whether most runs allow this rate, and their verdict. Stops as soon as the majority is clear.
-    fn decide(&mut self, settings: &Settings, rate: f64, how: How) -> Result<(bool, SloVerdict), B::Error> {
+    fn decide(&mut self, settings: &Settings, rate: f64, how: How) -> Result<(bool, SloVerdict), Stopped> {
         let majority = how.votes / 2 + 1;
         let (mut held, mut against) = (0, Vec::new());
         loop {

@@ -48,6 +48,9 @@ pub(super) struct Request {
     /// Absent in searches of older versions, which took the first value of a list for the default.
     #[serde(default)]
     pub(super) sorts_lists: bool,
+    /// Absent in searches of older versions, which tried only a grid around the config's values, one run after another.
+    #[serde(default)]
+    pub(super) explores: bool,
     /// The descriptions of `--system`, by the names of their systems.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) systems: BTreeMap<String, DescriptionFile>,
@@ -62,6 +65,7 @@ impl Request {
             knows_update_rate: self.knows_update_rate,
             knows_batch_limits: self.knows_batch_limits,
             sorts_lists: self.sorts_lists,
+            explores: self.explores,
         };
         let aim = self.lowered.as_deref().map_or(Ok(Aim::Goal(self.goal)), Aim::parse).map_err(CommandError::usage)?;
         let mut space =

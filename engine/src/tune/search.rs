@@ -1,14 +1,19 @@
 //! The search: from all candidates to an outcome.
 
+use std::sync::atomic::AtomicBool;
+
+use quorumbench_harness::sorting::SharedSort;
 use quorumbench_protocols::Prng;
 
 use super::confirm::{self, Contender};
-use super::halving;
+use super::halving::{self, Guess};
 use super::objective::{Aim, Objective};
 use super::outcome::TuneOutcome;
 use super::rates::How;
 use super::slo::SloVerdict;
+use super::space::Space;
 use super::{Bench, Goal, Observation, SearchPhase, Settings, Slo, TrialLoad, TuneTrial};
+use crate::run::ahead::Ahead;
 
 /// Input of a search.
 #[derive(Clone, Debug, PartialEq)]
@@ -50,19 +55,44 @@ pub(super) const FINALISTS: usize = 3;
 /// # Errors
 /// Returns the error of the bench if a run failed or was interrupted.
 pub fn search<B: Bench>(plan: &Plan, bench: &mut B) -> Result<TuneOutcome, B::Error> {
-    search_for(Objective::of(plan.goal), plan, bench)
+    search_for(Objective::of(plan.goal), plan, Strategy::default(), bench)
 }
 
-pub(super) fn search_for<B: Bench>(objective: Objective, plan: &Plan, bench: &mut B) -> Result<TuneOutcome, B::Error> {
-    let mut search = Search { plan, objective, bench, runs: 0, whole: Vec::new() };
-    let finalists = if objective.is_rate() {
-        search.fastest()?
-    } else {
-        halving::by_value(&mut search)?.into_iter().map(|settings| Contender::new(plan, settings, None)).collect()
-    };
-    let contenders = confirm::confirm(&mut search, finalists)?;
-    Ok(TuneOutcome::new(plan, objective, contenders, &search.whole))
+pub(super) fn search_for<B: Bench>(
+    objective: Objective,
+    plan: &Plan,
+    strategy: Strategy<'_>,
+    bench: &mut B,
+) -> Result<TuneOutcome, B::Error> {
+    let mut failure = None;
+    let measure = &mut |trial: &TuneTrial| bench.measure(trial).map_err(|error| failure = Some(error)).ok();
+    let mut search = Search { plan, objective, strategy, measure, tasks: 0, runs_of_task: None, whole: Vec::new() };
+    search.outcome().map_err(|Stopped| failure.expect("only an error of the bench stops a search"))
 }
+
+/// The abilities of a search that a [`Plan`] does not describe.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Strategy<'a> {
+    /// Set if the seeds of a candidate do not depend on how many runs the others took. Journals of older versions lack that.
+    pub(super) has_independent_seeds: bool,
+    /// The space in which to look for further candidates.
+    pub(super) space: Option<&'a Space>,
+    /// Threads for simulated runs. They need independent seeds.
+    pub(super) workers: Option<Workers<'a>>,
+}
+
+/// Threads that run candidates before the bench is asked for their results.
+#[derive(Clone, Copy)]
+pub(super) struct Workers<'a> {
+    pub(super) threads: usize,
+    pub(super) interrupted: &'a AtomicBool,
+    /// Measures a trial, and keeps its result for the bench. It ends soon after its flag is set.
+    pub(super) measure: &'a (dyn Fn(&TuneTrial, &AtomicBool) -> Option<Observation> + Sync),
+}
+
+/// The bench has failed, or was interrupted.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Stopped;
 
 /// Run at full length: its trial, result and verdict.
 #[derive(Clone, Debug)]
@@ -73,16 +103,29 @@ pub(super) struct Whole {
 }
 
 /// A search in progress.
-pub(super) struct Search<'a, B> {
+pub(super) struct Search<'a> {
     pub(super) plan: &'a Plan,
     pub(super) objective: Objective,
-    bench: &'a mut B,
-    runs: u64,
+    strategy: Strategy<'a>,
+    measure: &'a mut dyn FnMut(&TuneTrial) -> Option<Observation>,
+    /// The number of finished tasks. A run outside of [`each`](Self::each) is a task of its own.
+    tasks: u64,
+    runs_of_task: Option<u64>,
     /// Runs at full length.
     whole: Vec<Whole>,
 }
 
-impl<B: Bench> Search<'_, B> {
+/// Measures one of several items, in any number of runs.
+pub(super) type Task<'a, I, T> = dyn Fn(&mut Search<'_>, &I) -> Result<T, Stopped> + Sync + 'a;
+
+/// A candidate that has come through the halving.
+pub(super) struct Finalist {
+    pub(super) contender: Contender,
+    /// Its highest rate, or its value under a fixed load; `None` if it misses the SLO.
+    pub(super) value: Option<f64>,
+}
+
+impl Search<'_> {
     /// Measures one run, with a seed that no other run has.
     pub(super) fn run(
         &mut self,
@@ -90,12 +133,9 @@ impl<B: Bench> Search<'_, B> {
         settings: &Settings,
         load: TrialLoad,
         seconds: f64,
-    ) -> Result<(Observation, SloVerdict), B::Error> {
-        // A config can only hold the lower half of all seeds.
-        let seed = Prng::new(self.plan.seed).fork(self.runs).next_u64() >> 1;
-        self.runs += 1;
-        let trial = TuneTrial { phase, settings: settings.clone(), load, seconds, seed };
-        let seen = self.bench.measure(&trial)?;
+    ) -> Result<(Observation, SloVerdict), Stopped> {
+        let trial = TuneTrial { phase, settings: settings.clone(), load, seconds, seed: self.next_seed() };
+        let seen = (self.measure)(&trial).ok_or(Stopped)?;
         let verdict = self.plan.slo.verdict(&seen);
         if matches!(phase, SearchPhase::Searching | SearchPhase::Confirming) {
             self.whole.push(Whole { trial, seen: seen.clone(), verdict: verdict.clone() });
@@ -103,36 +143,112 @@ impl<B: Bench> Search<'_, B> {
         Ok((seen, verdict))
     }
 
-    /// Returns the candidates with the highest rates, and the default, each with its highest rate.
-    fn fastest(&mut self) -> Result<Vec<Contender>, B::Error> {
-        let guesses = self.guesses()?;
-        let survivors = halving::by_rate(self, guesses)?;
-        let mut finalists = Vec::new();
-        for (settings, guess, tolerance) in survivors {
-            let how = How {
-                phase: SearchPhase::Searching,
-                seconds: self.plan.full,
-                tolerance: self.plan.tolerance,
-                votes: 3,
-                stride: 1.0 + tolerance,
-            };
-            let ceiling = self.ceiling(&settings, guess, how)?;
-            finalists.push(Contender::new(self.plan, settings, Some(ceiling)));
-        }
-        Ok(finalists)
+    /// Runs a task for each item, and returns the results in order.
+    ///
+    /// Workers run the same tasks ahead. This thread then repeats each one, and the bench answers from their results. The journal
+    /// is therefore the same with any number of threads.
+    pub(super) fn each<I: Sync, T>(&mut self, items: &[I], task: &Task<'_, I, T>) -> Result<Vec<T>, Stopped> {
+        let Some(workers) = self.strategy.workers else {
+            return items.iter().map(|item| self.run_task(item, task)).collect();
+        };
+        let (plan, objective, first) = (self.plan, self.objective, self.tasks);
+        let compute = |index: usize, stop: &AtomicBool, _: &mut dyn FnMut(())| {
+            let measure = &mut |trial: &TuneTrial| (workers.measure)(trial, stop);
+            let (strategy, tasks) = (Strategy::default(), first + index as u64);
+            let mut search =
+                Search { plan, objective, strategy, measure, tasks, runs_of_task: Some(0), whole: Vec::new() };
+            // The bench meets the same error, and reports it.
+            let _ = task(&mut search, &items[index]);
+        };
+        Ahead::scope(items.len(), workers.threads.min(items.len()), &compute, |ahead| {
+            let mut results = Vec::new();
+            for (index, item) in items.iter().enumerate() {
+                ahead.take(index, workers.interrupted, &mut drop);
+                results.push(self.run_task(item, task)?);
+            }
+            Ok(results)
+        })
     }
 
-    /// Estimates the highest rate of each candidate as a share of its peak in a closed loop.
-    fn guesses(&mut self) -> Result<Vec<(Settings, f64)>, B::Error> {
-        let seconds = halving::first(self.plan, self.objective);
-        let candidates = &self.plan.candidates;
-        let guess = |settings: &Settings| {
-            let (seen, _) = self.run(SearchPhase::Guessing, settings, TrialLoad::Closed, seconds)?;
-            Ok((settings.clone(), (OF_THE_PEAK * seen.throughput).max(1.0)))
-        };
-        candidates.iter().map(guess).collect()
+    fn run_task<I, T>(&mut self, item: &I, task: &Task<'_, I, T>) -> Result<T, Stopped> {
+        self.runs_of_task = self.strategy.has_independent_seeds.then_some(0);
+        let result = task(self, item);
+        if self.runs_of_task.take().is_some() {
+            self.tasks += 1;
+        }
+        result
+    }
+
+    fn next_seed(&mut self) -> u64 {
+        let mut prng = Prng::new(self.plan.seed).fork(self.tasks);
+        match &mut self.runs_of_task {
+            Some(runs) => {
+                if *runs > 0 {
+                    prng = prng.fork(*runs);
+                }
+                *runs += 1;
+            }
+            None => self.tasks += 1,
+        }
+        // A config can only hold the lower half of all seeds.
+        prng.next_u64() >> 1
+    }
+
+    fn outcome(&mut self) -> Result<TuneOutcome, Stopped> {
+        let mut finalists = self.finalists(&self.plan.candidates)?;
+        if let Some(space) = self.strategy.space {
+            self.explore(space, &mut finalists)?;
+        }
+        let contenders = confirm::confirm(self, finalists.into_iter().map(|each| each.contender).collect())?;
+        Ok(TuneOutcome::new(self.plan, self.objective, contenders, &self.whole))
+    }
+
+    /// Tries the neighbours of the best finalist, for as long as one of them is better.
+    fn explore(&mut self, space: &Space, finalists: &mut Vec<Finalist>) -> Result<(), Stopped> {
+        let objective = self.objective;
+        let worth = |each: &Finalist| each.value.map_or(f64::NEG_INFINITY, |value| objective.worth(value));
+        let best_of = |all: &[Finalist]| all.iter().map(worth).fold(f64::NEG_INFINITY, f64::max);
+        let mut tried = self.plan.candidates.clone();
+        for _ in 0..MAX_EXPLORATIONS {
+            let before = best_of(finalists);
+            let best = finalists.iter().find(|each| each.value.is_some() && worth(each) >= before);
+            let candidates = space.neighbours(best.map(|best| &best.contender.settings), &tried);
+            let found = self.finalists(&candidates)?;
+            let after = best_of(&found);
+            // The margin keeps noise from replacing a round value by the one beside it.
+            let is_better = after.is_finite() && after - before > after.abs() * self.plan.tolerance / 2.0;
+            if !is_better {
+                break;
+            }
+            tried.extend(candidates);
+            finalists.extend(found);
+            finalists.shared_sort_by(|a, b| worth(b).total_cmp(&worth(a)));
+            let others = finalists.split_off(FINALISTS.min(finalists.len()));
+            finalists.extend(others.into_iter().filter(|each| each.contender.is_default));
+        }
+        Ok(())
+    }
+
+    /// Returns the best of these candidates, and the default if it is among them.
+    fn finalists(&mut self, candidates: &[Settings]) -> Result<Vec<Finalist>, Stopped> {
+        if !self.objective.is_rate() {
+            return halving::by_value(self, candidates);
+        }
+        let plan = self.plan;
+        let survivors = halving::by_rate(self, candidates)?;
+        self.each(&survivors, &|search, Guess { settings, rate, error }| {
+            let how = How {
+                phase: SearchPhase::Searching,
+                seconds: plan.full,
+                tolerance: plan.tolerance,
+                votes: 3,
+                stride: 1.0 + error,
+            };
+            let ceiling = search.ceiling(settings, *rate, how)?;
+            Ok(Finalist { value: ceiling.rate, contender: Contender::new(plan, settings.clone(), Some(ceiling)) })
+        })
     }
 }
 
-/// Share of a closed loop's peak at which an open loop begins.
-const OF_THE_PEAK: f64 = 0.9;
+/// Most times that a search goes on to new candidates. Each can move a key by a factor of eight.
+const MAX_EXPLORATIONS: usize = 8;

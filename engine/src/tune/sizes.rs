@@ -59,7 +59,7 @@ pub(super) fn text(sizes: &[SizeOutcome], dir: &Path) -> String {
         "\n{}\n{}\n\n{}\nResults, with a report for each size: {}\n",
         terminal::wrap(&heading, width(), ""),
         terminal::table(columns, width()),
-        for_terminal(&lines(sizes), width()),
+        for_terminal(&lines(sizes), width(), false),
         dir.display()
     )
 }

@@ -7,17 +7,20 @@ use quorumbench_harness::figures::{Figure, RESULT_KINDS, ResultKind, Scale, Trad
 use quorumbench_harness::sorting::SharedSort;
 use quorumbench_harness::spec::keys::{CLIENTS, COMMANDS, RATE, WINDOW};
 use quorumbench_harness::spec::{
-    Arrival, FaultName, Key, Kind, Point, Spec, SpecError, Value, duration_text, protocols_with_trials,
+    Arrival, FaultName, Key, Kind, Point, Spec, SpecError, Value, duration_text, protocols_with_trials, sets_key,
 };
 
 use super::caps::BatchLimits;
-use super::grid::{fine_grid, grid};
+use super::grid::{fine_grid, grid, is_explorable, neighbours, with_default_grid};
 use super::objective::{Aim, Objective};
 use super::slo::Slo;
 use super::{Goal, Plan, SearchPhase, Settings, TrialLoad, TuneTrial};
 use crate::analysis::amount;
 use crate::analysis::conditions::Conditions;
 use crate::analysis::limits::check_needs;
+use crate::analysis::lists::grouped;
+use crate::run::ahead::threads_for;
+use crate::run::is_virtual;
 
 /// A config with tuned keys.
 #[derive(Clone, Debug)]
@@ -31,9 +34,11 @@ pub(super) struct Space {
     pub(super) axes: Vec<(&'static Key, Vec<Value>)>,
     /// Number of combinations in the whole grid, before it is thinned out.
     pub(super) combinations: usize,
+    /// The keys whose values the search chooses itself, beyond those of `axes` too.
+    explored: Vec<&'static Key>,
     /// The config's own value of each key, or else the first that it lists.
     default: Settings,
-    /// False if a list lacks its key's default, so that no candidate is what the user runs today.
+    /// False if the config has no single value for some key, so that no candidate is what the user runs today.
     has_default: bool,
     pub(super) candidates: Vec<Settings>,
     pub(super) batch_limits: Option<BatchLimits>,
@@ -51,6 +56,8 @@ pub(super) struct SpaceRules {
     pub(super) knows_batch_limits: bool,
     /// False if lists keep their order, and the first value stands in for a default that is not listed.
     pub(super) sorts_lists: bool,
+    /// False if only a grid around the config's value is tried, and a key's default counts as current wherever it is listed.
+    pub(super) explores: bool,
 }
 
 /// Most combinations to try. In a larger grid, the longest axes are thinned out.
@@ -97,12 +104,20 @@ impl Space {
         let is_fine = !traded.is_empty() && spec.points().iter().all(Point::is_simulated);
         let usual_window = Value::Count(if rules.has_auto_window { 0 } else { 32 });
         let mut axes = Vec::new();
+        let mut explored = Vec::new();
         let mut default = Settings::default();
         let mut has_default = true;
         for key in tuned {
             let own =
                 if key.coordinate == WINDOW.coordinate { Some(usual_window.clone()) } else { key.default_value() };
-            let (usual, mut values) = axis(key, own, &spec, is_lowered(key))?;
+            let (mut usual, mut values) = axis(key, own, &spec, is_lowered(key))?;
+            if rules.explores && spec.is_list(key) {
+                usual = value_before_list(key, text, file, overrides);
+                values.extend(usual.clone().filter(|usual| !values.contains(usual)));
+            } else if rules.explores && lowered.is_none() && is_explorable(key) {
+                values = with_default_grid(key, values);
+                explored.push(key);
+            }
             if rules.sorts_lists && spec.is_list(key) {
                 // Each run's seed depends on its place in the search.
                 values.shared_sort_by_cached_key(|value| {
@@ -134,17 +149,13 @@ impl Space {
             objective,
             axes,
             combinations,
+            explored,
             default,
             has_default,
             candidates: Vec::new(),
             batch_limits: None,
         };
-        // Combinations of values that exclude each other are dropped. Only grids can have them, because lists were checked
-        // with the config.
-        let fits = |settings: &Settings| {
-            space.with(settings.overrides()).is_ok_and(|spec| !space.lingers_alone(settings, &spec))
-        };
-        space.candidates = space.products().into_iter().filter(fits).collect();
+        space.candidates = space.products().into_iter().filter(|settings| space.fits(settings)).collect();
         if space.tunes_linger() && space.candidates.iter().all(|settings| space.has_usual_linger(settings)) {
             let why = "has no effect here, because a batch is full with one command: leave it out of `tune`";
             return Err(format!("{LINGER} {why}").into());
@@ -152,14 +163,61 @@ impl Space {
         // Dropping equal candidates keeps the default. A search for a key's lowest value needs the lowest, so it drops none.
         if rules.knows_batch_limits && lowered.is_none() {
             let mut candidates = std::mem::take(&mut space.candidates);
-            let point_of = |settings: &Settings| Some(space.with(settings.overrides()).ok()?.points().swap_remove(0));
-            space.batch_limits = BatchLimits::settle(&mut candidates, &space.default, &space.spec, &point_of);
+            space.batch_limits = space.settle(&mut candidates);
             space.candidates = candidates;
         }
         if !space.candidates.contains(&space.default) {
             return Err("the config's own settings are not among the candidates".into());
         }
         Ok(space)
+    }
+
+    /// Returns whether the search may go beyond the first values of a key.
+    pub(super) fn explores(&self, key: &Key) -> bool {
+        self.explored.iter().any(|explored| explored.coordinate == key.coordinate)
+    }
+
+    /// Returns the candidates that differ from the `best` in one key, and are not among those that were `tried`. If no settings
+    /// have met the SLO, these lie beyond both ends of each key.
+    pub(super) fn neighbours(&self, best: Option<&Settings>, tried: &[Settings]) -> Vec<Settings> {
+        // A limit of a batch that was raised for the best may not suit its neighbours.
+        let tuned = |all: &Settings| {
+            let values = self.axes.iter().filter_map(|(key, _)| Some((key.full(), all.get(&key.full())?)));
+            values.fold(Settings::default(), |settings, (key, value)| settings.with(key, value.to_owned()))
+        };
+        let centre = tuned(best.unwrap_or(&self.default));
+        let mut candidates = tried.to_vec();
+        for key in &self.explored {
+            let value_in = |settings: &Settings| self.value_in(settings, key);
+            let once = grouped(tried, |settings| settings.get(&key.full()));
+            let known: Vec<Value> = once.iter().filter_map(|(_, alike)| value_in(alike[0])).collect();
+            let values = neighbours(key, best.and_then(value_in).as_ref(), &known);
+            let all = values.iter().map(|value| centre.with(key.full(), value.to_string()));
+            candidates.extend(all.filter(|settings| self.fits(settings)));
+        }
+        self.settle(&mut candidates);
+        candidates.retain(|settings| !tried.contains(settings));
+        candidates
+    }
+
+    /// Returns the number of runs that may be simulated at once. Trials use all cores by themselves.
+    pub(super) fn threads(&self) -> usize {
+        let heaviest: Vec<Point> = self.heaviest_runs().iter().flat_map(Spec::points).collect();
+        if heaviest.iter().all(is_virtual) { threads_for(heaviest.iter(), self.spec.run()) } else { 1 }
+    }
+
+    fn value_in(&self, settings: &Settings, key: &Key) -> Option<Value> {
+        self.with(settings.overrides()).ok()?.values(key).first().cloned()
+    }
+
+    /// Returns false for values that exclude each other. Only grids can have them, because lists were checked with the config.
+    fn fits(&self, settings: &Settings) -> bool {
+        self.with(settings.overrides()).is_ok_and(|spec| !self.lingers_alone(settings, &spec))
+    }
+
+    fn settle(&self, candidates: &mut Vec<Settings>) -> Option<BatchLimits> {
+        let point_of = |settings: &Settings| Some(self.with(settings.overrides()).ok()?.points().swap_remove(0));
+        BatchLimits::settle(candidates, &self.default, &self.spec, &point_of)
     }
 
     /// Returns whether settings differ from other candidates only in the linger time of batches that one command fills,
@@ -444,6 +502,14 @@ fn axis(
     Ok((own.filter(|value| listed.contains(value)), listed.to_vec()))
 }
 
+/// Returns the single value that the config or an earlier override gives a key which has a list.
+fn value_before_list(key: &Key, text: &str, file: &str, overrides: &[String]) -> Option<Value> {
+    let mut earlier = (0..overrides.len()).rev().filter_map(|count| Spec::parse(text, file, &overrides[..count]).ok());
+    let spec = earlier.find(|spec| !spec.is_list(key))?;
+    let value = spec.values(key).first()?;
+    (sets_key(text, key) || key.default_value().as_ref() != Some(value)).then(|| value.clone())
+}
+
 /// Returns all sizes of a quorum, with `usual` in the place of its number.
 fn quorum_sizes(usual: &Value, voters: u64) -> Vec<Value> {
     let size =
@@ -483,6 +549,7 @@ mod tests {
                 knows_update_rate: true,
                 knows_batch_limits: true,
                 sorts_lists: true,
+                explores: true,
             },
         )
         .map_err(|error| error.to_string())
@@ -492,14 +559,25 @@ mod tests {
     fn lists_are_grids_and_what_is_not_listed_gets_one() {
         let two = space("tune = ['window', 'batch.commands']\n[batch]\ncommands = [16, 64]", &[]).expect("it is");
         assert_eq!((two.candidates.len(), two.combinations), (16, 16));
-        assert_eq!(two.default.text(), "batch.commands=64 batch.window=0", "the default, as it is listed");
+        assert!(!two.has_default, "a list in the config has no current value, even if it includes the default");
         let single = space("tune = ['commands', 'window']\nbatch = { commands = [5], window = [8, 32] }", &[]);
         assert_eq!(single.expect("it is").candidates.len(), 2, "a list of one value is a list");
         let three = space("tune = ['batch.commands', 'batch.window', 'batch.linger']", &["batch.commands=128"]);
         let three = three.expect("it is");
-        assert_eq!((three.combinations, three.candidates.len()), (512, 64));
+        assert_eq!((three.combinations, three.candidates.len()), (576, 40));
         assert!(three.candidates.contains(&three.default));
         assert_eq!(three.default.text(), "batch.commands=128 batch.linger=0s batch.window=0");
+    }
+
+    #[test]
+    fn the_current_value_is_that_of_the_file_and_never_the_default() {
+        let current = |batch: &str| {
+            let space = space(&format!("tune = ['commands']\n{batch}"), &["commands=8,64"]).expect("a space");
+            space.has_default.then(|| space.default.text())
+        };
+        assert_eq!(current("batch.commands = 1").as_deref(), Some("batch.commands=1"));
+        assert_eq!(current("batch.commands = 64").as_deref(), Some("batch.commands=64"));
+        assert_eq!([current(""), current("batch.commands = [1, 64]")], [None, None]);
     }
 
     #[test]

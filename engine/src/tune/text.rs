@@ -11,6 +11,7 @@ use super::remarks::Remarks;
 use super::space::Space;
 use super::{Contender, Goal, LoadLevel, Plan, Tradeoff, TuneOutcome, findings};
 use crate::analysis::lines::for_terminal;
+use crate::analysis::lists::grouped;
 use crate::analysis::report::cli::report_in;
 
 /// Describes what the search would try.
@@ -42,6 +43,9 @@ pub(super) fn plan(space: &Space, plan: &Plan) -> String {
         if plan.has_default() { " and the current one" } else { "" },
         plan.repetitions
     );
+    if space.axes.iter().any(|(key, _)| space.explores(key)) {
+        text += "keys without a list go on to values around the best one, while those are better\n";
+    }
     text
 }
 
@@ -60,7 +64,7 @@ pub(super) fn outcome(outcome: &TuneOutcome, remarks: &Remarks, space: &Space, p
         let _ = writeln!(text, "\n{heading}\n{}", front(outcome, figures, plan));
     }
     text.push('\n');
-    text += &for_terminal(&findings::lines(outcome, remarks, space, plan), width());
+    text += &for_terminal(&findings::lines(outcome, remarks, space, plan), width(), false);
     text.push('\n');
     let _ = writeln!(text, "Results: {}", dir.display());
     if report_in(dir).exists() {
@@ -167,5 +171,7 @@ fn front(outcome: &TuneOutcome, figures: &[Figure; 2], plan: &Plan) -> String {
             format!("{held} of {runs}"),
         ]
     };
-    table(&[("settings", 0), (value, 0), (delay, 0), (held_title(plan), 0)], outcome.front.iter().map(row).collect())
+    // The front has the same settings at several rates, the highest first.
+    let best_of_each = grouped(&outcome.front, |each| &each.settings).into_iter().map(|(_, alike)| alike[0]);
+    table(&[("settings", 0), (value, 0), (delay, 0), (held_title(plan), 0)], best_of_each.map(row).collect())
 }

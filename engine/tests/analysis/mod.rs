@@ -24,5 +24,6 @@ mod stored_slo;
 mod tune;
 mod tune_families;
 mod tune_remarks;
+mod tune_starts;
 mod unanswered;
 mod warnings;

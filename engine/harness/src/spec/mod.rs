@@ -519,6 +519,14 @@ pub(crate) fn read_text(path: &Path) -> Result<String, SpecError> {
     })
 }
 
+/// Returns whether the text of a config gives a key a value, even if that is its default.
+#[doc(hidden)]
+pub fn sets_key(config: &str, key: &Key) -> bool {
+    let source = Source { file: String::new(), text: config };
+    let document = parsing::document::read_document(&source, None, &mut parsing::error::Mistakes::default());
+    document.is_ok_and(|document| document.written.iter().any(|written| written.key.full() == key.full()))
+}
+
 /// The question that a config answers, taken from the comment on its first line.
 pub fn question(config: &str) -> Option<&str> {
     Some(config.lines().next()?.strip_prefix('#')?.trim())

@@ -2,8 +2,9 @@
 
 use std::env;
 use std::fmt::Write as _;
+use std::ops::Range;
 
-use comfy_table::{Cell, CellAlignment, ContentArrangement, LineStyle, Table, TableStyle};
+use comfy_table::{Cell, CellAlignment, ColumnConstraint, ContentArrangement, LineStyle, Table, TableStyle, Width};
 
 /// Assumed width without a terminal, as in a CI log.
 pub const USUAL_WIDTH: usize = 80;
@@ -83,6 +84,14 @@ impl Column {
         self.cells.iter().all(String::is_empty)
     }
 
+    /// Returns the width below which a figure or a word would break, with the space before it.
+    fn min_width(&self) -> usize {
+        let title = self.folded_to(0);
+        let cells: Vec<String> = self.cells.iter().map(|cell| visible(cell)).collect();
+        let pieces = cells.iter().flat_map(|cell| cell.split(|c| c == ' ' && !self.is_figure));
+        pieces.chain(title.lines()).map(|piece| piece.chars().count()).max().unwrap_or_default() + 1
+    }
+
     /// The title on a single line, unless it is long.
     fn title(&self) -> String {
         if self.title.len() > MAX_TITLE { self.folded_to(MIN_FOLD) } else { visible(&self.title) }
@@ -117,14 +126,15 @@ pub fn fitted(mut columns: Vec<Column>, width: usize) -> (String, Vec<usize>) {
     let mut left_out = Vec::new();
     loop {
         let table = drawn(&columns, Column::title);
-        let last = columns
-            .iter()
-            .enumerate()
-            .filter(|(_, column)| column.rank > 0)
-            .max_by_key(|(at, column)| (column.rank, *at));
+        let ranked = columns.iter().enumerate().filter(|(_, column)| column.rank > 0);
+        let last = ranked.max_by_key(|(at, column)| (column.rank, *at)).map(|(at, _)| at);
+        // Names can become headings, but figures need their columns.
+        let figures = || columns.iter().enumerate().filter(|(_, column)| column.is_figure);
+        let lack_room = figures().map(|(_, column)| column.min_width()).sum::<usize>() > width;
+        let last = last.or_else(|| figures().skip(1).last().filter(|_| lack_room).map(|(at, _)| at));
         let fits = width_of(&table) <= width;
-        let Some((last, _)) = last.filter(|_| !fits) else {
-            let mut text = if fits { table.trim_fmt() } else { squeezed(&columns, width).trim_fmt() };
+        let Some(last) = last.filter(|_| !fits) else {
+            let mut text = if fits { table.trim_fmt() } else { squeezed(&columns, width) };
             if !left_out.is_empty() {
                 left_out.reverse();
                 left_out.dedup();
@@ -148,14 +158,37 @@ fn width_of(table: &Table) -> usize {
     table.column_max_content_widths().iter().map(|&width| usize::from(width) + PADDING).sum()
 }
 
-/// Draws a table that is too wide although no column may be dropped. Columns get a single space between them, long titles
-/// are wrapped, and if necessary cells as well.
-fn squeezed(columns: &[Column], width: usize) -> Table {
-    let mut table = drawn(columns, |column| column.folded_to(0));
-    table.column_iter_mut().for_each(|column| _ = column.set_padding((1, 0)));
-    table.set_content_arrangement(ContentArrangement::Dynamic);
-    table.set_width(u16::try_from(width).unwrap_or(u16::MAX));
-    table
+/// Draws a table that is too wide although no column may be dropped. Columns get a single space between them, and titles and
+/// texts are wrapped between words. If that is not enough, the first names become headings above their rows.
+fn squeezed(columns: &[Column], width: usize) -> String {
+    let names = columns[..columns.len() - 1].iter().take_while(|column| !column.is_figure).count();
+    let fits_from = |&first: &usize| columns[first..].iter().map(Column::min_width).sum::<usize>() <= width;
+    let (headings, columns) = columns.split_at((0..names).find(fits_from).unwrap_or(names));
+    let draw = |rows: Range<usize>| {
+        let part = |column: &Column| Column { cells: column.cells[rows.clone()].to_vec(), ..column.clone() };
+        let title = |column: &Column| Column { title: column.folded_to(0), ..part(column) };
+        let mut table = drawn(&columns.iter().map(title).collect::<Vec<_>>(), |column| column.title.clone());
+        for (drawn, column) in table.column_iter_mut().zip(columns) {
+            let least = Width::Fixed(u16::try_from(column.min_width()).unwrap_or(u16::MAX));
+            drawn.set_padding((1, 0)).set_constraint(ColumnConstraint::LowerBoundary(least));
+        }
+        table.set_content_arrangement(ContentArrangement::Dynamic);
+        table.set_width(u16::try_from(width).unwrap_or(u16::MAX)).trim_fmt()
+    };
+    let rows = columns[0].cells.len();
+    if headings.is_empty() {
+        return draw(0..rows);
+    }
+    let heading = |row: usize| {
+        let named = headings.iter().filter(|column| !column.cells[row].is_empty());
+        visible(&named.map(|column| format!("{}={}", column.title, column.cells[row])).collect::<Vec<_>>().join(", "))
+    };
+    // A row without any name only separates others.
+    let rows: Vec<usize> = (0..rows).filter(|&row| columns.iter().any(|it| !it.cells[row].is_empty())).collect();
+    let block = |alike: &[usize]| {
+        format!("{}:\n{}", wrap(&heading(alike[0]), width, "  "), draw(alike[0]..alike[alike.len() - 1] + 1))
+    };
+    rows.chunk_by(|&one, &next| heading(one) == heading(next)).map(block).collect::<Vec<_>>().join("\n")
 }
 
 /// Longest title that stays on one line while there is room.
@@ -249,6 +282,19 @@ mod tests {
         assert!(title.contains(" avoid_") && title.contains(" propagation"), "{title}");
         for width in [20, 30, 40] {
             let table = table(columns.clone(), width);
+            assert!(table.lines().all(|line| line.chars().count() <= width), "{table}");
+        }
+    }
+
+    #[test]
+    fn no_width_breaks_a_name_or_a_number() {
+        let names = [("commit_notice", "piggyback"), ("protocol", "multipaxos"), ("transport", "tokio-tcp")];
+        let figures = [("commands/s", "43,600,000 \u{b1}3 %"), ("p99", "1.00 ms")];
+        let figures = figures.map(|(title, cell)| Column { is_figure: true, ..column(title, cell, 0) });
+        let columns = [&names.map(|(title, cell)| column(title, cell, 0))[..], &figures].concat();
+        for width in MIN_WIDTH..100 {
+            let table = table(columns.clone(), width);
+            assert!(columns.iter().all(|column| table.contains(&column.cells[0])), "{table}");
             assert!(table.lines().all(|line| line.chars().count() <= width), "{table}");
         }
     }

@@ -26,7 +26,7 @@ use crate::analysis::points::{Group, Point, amount, contenders};
 use crate::analysis::roles::is_condition;
 use crate::analysis::subjects;
 
-pub(super) fn of(run: &StoredRun, groups: &[Group], compared: &Compared<'_>) -> Basis {
+pub(super) fn of(run: &StoredRun, groups: &[Group], compared: &Compared<'_>, is_comparison: bool) -> Basis {
     let points = || groups.iter().flat_map(|group| &group.points);
     let lines = || points().flat_map(|point| &point.lines);
     let repetitions = || points().map(|point| point.repetitions);
@@ -40,6 +40,9 @@ pub(super) fn of(run: &StoredRun, groups: &[Group], compared: &Compared<'_>) -> 
     let ignored = run.manifest[IGNORED].as_array().into_iter().flatten().filter_map(Json::as_str);
 
     let mut caveats = Vec::new();
+    if is_comparison && !points().any(has_failures) {
+        caveats.push(Caveat::NoFaults);
+    }
     if compared.curves.iter().flat_map(|curves| &curves.all).any(|curve| curve.is_judged_without_faults) {
         caveats.push(Caveat::MaxThroughputWithoutFaults);
     }
@@ -158,6 +161,15 @@ fn redirects_stale_reads(point: &Point) -> bool {
     has_writes && point.axis("mode") == "stale" && point.setting("commit_notice") == "piggyback"
 }
 
+/// Returns true if a point has faults, loses messages, or has a key that stands for a fault.
+fn has_failures(point: &Point) -> bool {
+    let is_failure =
+        |axis: &&String| axis.ends_with("loss") || ["crash", "partition", "split_nodes"].contains(&axis.as_str());
+    !point.lines[0]["faults"][0].is_null()
+        || !["", "none"].contains(&point.axis("liar"))
+        || point.at.keys().filter(is_failure).any(|axis| amount(point.axis(axis)) > Some(0.0))
+}
+
 fn is_quic(point: &Point) -> bool {
     point.axis("transport") == "quic"
 }
@@ -220,7 +232,8 @@ fn own_settings(point: &Point) -> Option<&serde_json::Map<String, Json>> {
 
 fn without_nics(group: &Group) -> Option<Caveat> {
     let grows = |name: &&str| group.axis(name).is_some_and(|axis| axis.values.len() > 1);
-    let axis = ["replicas", "fanout", "relays"].into_iter().find(grows)?;
+    let gossips = group.points.iter().any(|point| point.axis("protocol") == "gossip");
+    let axis = ["replicas", "fanout", "relays"].into_iter().find(grows).or(gossips.then_some("protocol"))?;
     let has_nic = |point: &Point| point.lines[0]["hosts"].is_object() || !["", "off"].contains(&point.axis("card"));
     let point = group.points.first().filter(|_| !group.points.iter().any(has_nic))?;
     Some(Caveat::NoNic { axis, is_simulated: point.axis("transport") == "sim" })

@@ -74,6 +74,9 @@ fn finding(choice: Choice<'_>) -> Best {
         within: tied_within(&choice),
         tie_break: contest.tie_break(outcomes, &leaders),
         has_lower_bounds: others.any(|(_, it)| it.evidence == Evidence::Bounded),
+        has_brackets: outcomes.iter().any(|outcome| {
+            leaders.iter().filter_map(|place| contest.cell_at(outcome, place)).any(|cell| cell.found().is_bracket)
+        }),
         is_only_eligible: outcomes.iter().all(|outcome| outcome.ranking.ranked.len() == 1),
         is_only_candidate: outcomes.iter().all(|outcome| outcome.ranking.row.candidates().len() == 1),
         is_only_supported: outcomes.iter().all(|outcome| outcome.ranking.row.cells.len() == 1),
@@ -81,7 +84,7 @@ fn finding(choice: Choice<'_>) -> Best {
         has_effect: choice.has_effect(),
         ties_somewhere: outcomes.iter().any(|outcome| outcome.leading.len() > leaders.len()),
         extremes: if only.is_some() { Vec::new() } else { extremes(&choice) },
-        values: only.map(|only| values(contest, only)).unwrap_or_default(),
+        values: only.map(|only| values(&choice, only)).unwrap_or_default(),
         next: only.and_then(|only| runner_up(contest, only)),
         has_passed_over: !passed_over::find(&choice).is_empty(),
         better: only.and_then(|only| better_than_nearest(contest, only)),
@@ -106,8 +109,8 @@ fn extremes(choice: &Choice<'_>) -> Vec<(Metric, [Value; 2])> {
     choice.contest.extremes(&cells.map(|cell| cell.point).collect::<Vec<_>>())
 }
 
-fn values(contest: &Contest<'_>, outcome: &Outcome<'_>) -> Vec<(Metric, Value)> {
-    let point = outcome.first().point;
+fn values(Choice { contest, at, .. }: &Choice<'_>, outcome: &Outcome<'_>) -> Vec<(Metric, Value)> {
+    let point = contest.cell_at(outcome, at).unwrap_or_else(|| outcome.first()).point;
     contest.metrics.iter().filter_map(|cells| Some((Metric(cells.figure), cells.of_point(point)?.found()))).collect()
 }
 

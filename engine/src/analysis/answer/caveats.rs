@@ -61,7 +61,9 @@ pub(super) struct Basis {
 #[derive(Debug, Serialize)]
 #[serde(tag = "caveat", rename_all = "snake_case")]
 pub(super) enum Caveat {
-    /// A sweep over this axis had no NICs, so that more peers cost a sender no bandwidth.
+    /// Settings were compared without faults or losses, which does not show what they survive.
+    NoFaults,
+    /// Gossip or a sweep over this axis had no NICs, so that more peers cost a sender no bandwidth.
     NoNic {
         axis: &'static str,
         is_simulated: bool,

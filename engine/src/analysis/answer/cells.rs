@@ -343,8 +343,11 @@ impl<'a> Layout<'a> {
         let measured = candidates.iter().filter(|point| !point.is_simulated() && point.axis(TRANSPORT) != MEMORY);
         let has_networks = distinct(measured.map(|point| point.axis(TRANSPORT))).len() > 1;
         let has_one_world = candidates.iter().all(|point| point.is_simulated() == candidates[0].is_simulated());
-        let is_chosen =
-            |axis: &&Varied| !axis.is_condition && (has_networks && has_one_world || axis.name != TRANSPORT);
+        // Two cases of faults compare procedures, such as a restart with and without a transfer of leadership.
+        let is_procedure = |axis: &Varied| axis.name == "case" && axis.values.len() == 2 && self.axes.len() == 1;
+        let is_chosen = |axis: &&Varied| {
+            is_procedure(axis) || !axis.is_condition && (has_networks && has_one_world || axis.name != TRANSPORT)
+        };
         self.axes.iter().copied().filter(|axis| is_chosen(axis) && axis.varies(&candidates)).collect()
     }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorumbench_harness::figures::Figure;
+use quorumbench_harness::figures::{COMMANDS, Figure};
 use quorumbench_harness::sorting::{InsertAll, SharedSort};
 use quorumbench_harness::spec::Question;
 use serde_json::{Value as Json, json};
@@ -47,15 +47,13 @@ impl<'a> Compared<'a> {
     ) -> Self {
         let curves: Vec<Curves<'a>> = groups.iter().map(|group| Curves::of(group, question)).collect();
         let (mut studies, mut uncompared) = (Vec::new(), Vec::new());
-        let asks_for_throughput = question.figures.first().is_none_or(|figure| figure.name == "throughput");
+        // A config that lists its rates asks about those.
+        let asks_for_throughput = question.figures.first().is_some_and(|figure| figure.name == "throughput");
         for (curves, group) in curves.iter().zip(groups) {
             for cells in curves.cells(group, question, limits) {
                 let is_searched = cells.max_throughput.is_searched();
                 let capacity = cells.within_slo.into_iter().chain([cells.max_throughput]).collect();
-                // A config that lists its rates and its metrics asks about those, and several lower bounds decide nothing.
-                let bounds = curves.all.iter().filter(|curve| curve.why_at_least().is_some()).count();
-                let is_telling = bounds < 2 || limits.is_some() || !question.figures.is_empty();
-                studies.push(Study::of(capacity, 0, is_searched || asks_for_throughput && is_telling));
+                studies.push(Study::of(capacity, 0, is_searched || asks_for_throughput));
                 let Some(first) = cells.at_equal_load.first() else { continue };
                 if first.has_noisy_windows() {
                     // A measured curve spends its rounds on the max throughput, so other rates have too few for a verdict.
@@ -151,13 +149,13 @@ impl<'a> Study<'a> {
     }
 }
 
-/// Returns the index of the metric by which settings are ranked. With a question or a trade-off, that is the first metric on which
+/// Returns the index of the metric by which settings are ranked. With a question, and for trials, that is the first metric on which
 /// the SLO has no condition. Without either, only a share of failures that the SLO limits is skipped. An SLO on the share of nodes
 /// that are reached leaves the cost. If all settings that meet the SLO tie by that metric, the main one decides.
 pub(super) fn deciding(metrics: &[Cells<'_>], question: &Question, limits: Option<&Limits>) -> usize {
     let limited: Vec<Figure> = limits.into_iter().flat_map(Limits::figures).collect();
     let trade_off = metrics[0].layout.family.trade_off();
-    let has_order = !question.figures.is_empty() || trade_off.is_some();
+    let has_order = !question.figures.is_empty() || metrics[0].layout.family.key != COMMANDS.key;
     let is_settled =
         |figure: Figure| limited.contains(&figure) && (has_order || figure.is_share() && !figure.more_is_better);
     let is_open = |cells: &Cells<'_>| {

@@ -183,12 +183,18 @@ impl<'a> Choice<'a> {
         conditions: &'a [&'a Varied],
     ) -> Self {
         let mut tied = always_level(outcomes);
-        let at = if tied.is_empty() { outcomes[0].level[0].clone() } else { tied.remove(0) };
+        let mut at = if tied.is_empty() { outcomes[0].level[0].clone() } else { tied.remove(0) };
         let leads = |place: &Place| outcomes.iter().all(|outcome| outcome.leading.contains(place));
         let mut undecided: Vec<Place> =
             outcomes[0].ranking.ranked.iter().map(|cell| contest.place(cell)).filter(leads).collect();
         let level: BTreeSet<&Place> = tied.iter().chain([&at]).collect();
         undecided.retain(|place| !level.contains(place));
+        // Among settings that the first metric cannot tell apart, chance has put one first.
+        if let Some(TieBreak { best, .. }) = contest.tie_break(outcomes, &level.into_iter().chain(&undecided).collect())
+            && let Some(winner) = tied.iter_mut().chain(&mut undecided).find(|place| best.first() == Some(place))
+        {
+            std::mem::swap(&mut at, winner);
+        }
         Self { contest, outcomes, scope, conditions, at, tied, undecided }
     }
 

@@ -50,9 +50,9 @@ pub(crate) struct Findings {
 }
 
 impl Findings {
-    /// Returns true if there are settings to choose from, and none is eligible under any condition.
-    pub(super) fn has_only_nearest(&self) -> bool {
-        !self.best.is_empty() && self.best.iter().all(|best| best.obstacle.is_some())
+    /// Returns true if the metric with this name has values.
+    pub(super) fn shows(&self, name: &str) -> bool {
+        self.metrics.iter().any(|values| values.metric.0.name == name)
     }
 
     /// Removes all that a busy machine has distorted. An SLO that was met nevertheless is met, and a violation is one.
@@ -94,6 +94,9 @@ pub(super) struct Problem {
     pub(super) is_grave: bool,
     /// True if only baselines have it.
     pub(super) is_of_baselines: bool,
+    /// True if the SLO has a condition on it, and so the verdict.
+    #[serde(skip)]
+    pub(super) is_limited: bool,
     /// The worst case, as its check or its warning describes it.
     pub(super) description: String,
     /// The measure by which it is the worst, such as nanoseconds of downtime; `None` if cases have no order.
@@ -118,6 +121,8 @@ pub(super) struct Slo {
     /// The points that meet it, if only some do.
     pub(super) met_at: Option<Scope>,
     pub(super) curves: Vec<SloRate>,
+    /// Empty, because a condition that only luck has met is missed. Scripts read the field.
+    pub(super) lucky: [(); 0],
     #[serde(flatten, serialize_with = "fields_of")]
     pub(super) remarks: Vec<Remark>,
 }
@@ -272,7 +277,7 @@ pub(super) struct Best {
     /// The axes that are conditions, and the values of those under which this holds.
     pub(super) conditions: Vec<String>,
     pub(super) scope: Scope,
-    /// The best settings, or else the nearest.
+    /// The best settings, after any tie-break, or else the nearest.
     pub(super) at: Place,
     /// Set if no point is eligible: the reason why even the nearest is not.
     pub(super) obstacle: Option<Obstacle>,
@@ -283,6 +288,9 @@ pub(super) struct Best {
     /// The settings that cannot be told from the best, because of noise or of lower bounds.
     pub(super) undecided: Vec<Place>,
     pub(super) has_lower_bounds: bool,
+    /// True if a leader's value is known only to lie between two rates, which no repetition narrows.
+    #[serde(skip)]
+    pub(super) has_brackets: bool,
     pub(super) is_only_eligible: bool,
     /// True if no other settings have a value under these conditions.
     pub(super) is_only_candidate: bool,

@@ -8,7 +8,6 @@ use quorumbench_harness::spec::{MAX_FIGURES, Question};
 use super::cells::{DOWNTIME, Layout};
 use super::problems;
 use crate::analysis::limits::Limits;
-use crate::analysis::lists::bounds;
 use crate::analysis::points::Point;
 
 /// Warnings that the usual metrics do not show, each with the metric that does.
@@ -80,7 +79,7 @@ impl Layout<'_> {
             .chain(of_faults)
             .chain([Figure::known("small-stale")].into_iter().filter(|&figure| self.family.has(figure)))
             .chain(own)
-            .chain(others.into_iter().map(|figure| self.in_time(figure, &points)))
+            .chain(others.into_iter().map(|figure| self.in_time(figure)))
             .chain(FURTHER.map(Figure::known))
             .chain(OF_COSTS.into_iter().filter(|(axis, _)| varies(axis)).map(|(_, name)| Figure::known(name)))
             .filter(tells)
@@ -111,16 +110,13 @@ impl Layout<'_> {
         self.compared.iter().any(|axis| OF_COSTS.contains(&(axis.name.as_str(), figure.name)))
     }
 
-    /// Returns a figure, or its time if it counts periods whose length differs between these points.
-    fn in_time(&self, figure: Figure, points: &[&Point]) -> Figure {
-        const MAX_LENGTH_RATIO: f64 = 1.1;
-        if self.family.delay.strip_suffix("-time") != Some(figure.name) {
-            return figure;
+    /// Returns a figure, or its time if it counts periods.
+    fn in_time(&self, figure: Figure) -> Figure {
+        if self.family.delay.strip_suffix("-time") == Some(figure.name) {
+            Figure::known(self.family.delay)
+        } else {
+            figure
         }
-        let time = Figure::known(self.family.delay);
-        let lengths = points.iter().filter_map(|point| Some(point.value(time)? / point.value(figure)?));
-        let [shortest, longest] = bounds(lengths.filter(|length| length.is_normal()));
-        if longest > MAX_LENGTH_RATIO * shortest { time } else { figure }
     }
 
     /// Returns a figure, or the one that stands in for it because it does not compare between these points.

@@ -73,6 +73,9 @@ impl Answer {
     pub(crate) fn of(run: &StoredRun, limits: Option<&Limits>) -> Result<Self, BadLine> {
         let groups = groups(std::slice::from_ref(run))?;
         let question = question_of(run);
+        // A rate that was never offered has missed nothing, and lost to nothing.
+        let lacks_rates = problems::lacks_rates(run, &groups);
+        let limits = if lacks_rates { None } else { limits };
         let parts = parts(&groups, &question, limits);
         let cells = parts.iter().flatten().flat_map(documents).collect();
         let mut figures: Vec<Figure> = parts.iter().flatten().map(|cells| cells.figure).collect();
@@ -90,7 +93,7 @@ impl Answer {
         let slo = limits.map(|limits| slo::judge(limits, &groups));
         let slo_document = limits.zip(slo.as_ref()).map(|(limits, slo)| slo::document(limits, slo, &groups));
         let (mut best, mut what_matters) = (Vec::<Best>::new(), Vec::new());
-        for study in &compared.studies {
+        for study in compared.studies.iter().filter(|_| !lacks_rates) {
             let is_at_equal_load = !study.at_light_load.is_empty();
             let contest = Contest::of(study.asked(), study.deciding).filter(|_| study.is_main || is_at_equal_load);
             let mut found: Vec<Best> = contest.iter().flat_map(Contest::findings).collect();
@@ -107,25 +110,25 @@ impl Answer {
             ));
             best.extend(found.into_iter().chain(at_light_load));
         }
-        let mut comparisons = compared.documents();
+        let mut comparisons = if lacks_rates { Vec::new() } else { compared.documents() };
         let mut findings = Findings {
             unfinished: problems::unfinished(run),
             too_busy: basis::too_busy(&groups, &compared),
             is_verified: groups.iter().flat_map(Group::results).all(|result| result.checked && result.is_verified())
                 && groups.iter().any(|group| group.results().next().is_some()),
-            problems: with_curves().flat_map(|(group, curves)| problems::of(group, &curves.all)).collect(),
+            problems: with_curves().flat_map(|(group, curves)| problems::of(group, &curves.all, limits)).collect(),
             drill: groups.first().and_then(|group| Drill::of(run, group)),
             faults_were_harmless: groups.iter().any(problems::has_harmless_faults),
             faults_kept_p99: groups.iter().any(|it| problems::has_harmless_faults(it) && problems::keeps_p99(it)),
             not_measured,
             slo,
             metrics: values::of(&groups, &compared, &question, &best),
+            basis: basis::of(run, &groups, &compared, !what_matters.is_empty()),
             best,
             knee: compared.curves.iter().find_map(Curves::knee),
             what_matters,
             bottlenecks: with_curves().flat_map(|(group, curves)| bottlenecks::of(group, curves)).collect(),
             not_equal: basis::inequalities(run, &groups, &compared),
-            basis: basis::of(run, &groups, &compared),
         };
         if findings.too_busy.is_some() {
             findings.withhold_figures();

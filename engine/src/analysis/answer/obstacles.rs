@@ -8,7 +8,6 @@ use quorumbench_harness::results::{Bottleneck, PointRecord};
 
 use super::findings::{Metric, Obstacle, ObstacleKind};
 use super::problems::{self, is_usual};
-use super::sacrifices::has_disjoint_quorums;
 use crate::analysis::limits::{Cause, Limit, Limits};
 use crate::analysis::lists::median;
 use crate::analysis::points::{Point, amount};
@@ -24,8 +23,7 @@ pub(super) fn of(point: &Point, figure: Figure, limits: Option<&Limits>) -> Opti
             .or(outage)
             .or_else(|| failure(point, figure, limits))
             .or_else(|| lack_of_values(point, figure))
-            .or_else(|| growing_queue(point, figure))
-            .or_else(|| met_by_luck(point, limits?))?;
+            .or_else(|| growing_queue(point, figure))?;
         Some(limits.map_or(flaw, |limits| with_miss(&flaw, point, limits)))
     };
     violation(point, limits)
@@ -169,21 +167,6 @@ fn lasting_outage(point: &Point) -> Option<Obstacle> {
 fn lost_quorum(point: &Point, figure: Figure) -> Option<Obstacle> {
     let doubt = point.doubts(figure).into_iter().find(|doubt| doubt.kind.code == "minority")?;
     Some(Obstacle { is_void_if_shared: true, ..Obstacle::new(ObstacleKind::Failure, doubt.kind.mark) })
-}
-
-/// Finds a point that meets the SLO only because the run was too short for a stale read, or for the cases that theory expects.
-fn met_by_luck(point: &Point, limits: &Limits) -> Option<Obstacle> {
-    let doubt = |limit: &Limit| match limit.figure {
-        Figure { name: "stale-reads", .. } if !limit.admits(f64::EPSILON) && has_disjoint_quorums(point) => {
-            Some("its quorums need not overlap, so reads can be stale")
-        }
-        Figure { combine: Combine::Sum, .. } if !limit.admits(point.theory(limit.figure)?) => {
-            Some("theory expects it to miss the SLO")
-        }
-        _ => None,
-    };
-    let doubt = limits.limits().iter().find_map(doubt)?;
-    missed_slo(point, limits).is_none().then(|| Obstacle::new(ObstacleKind::Doubt, doubt))
 }
 
 /// Finds a cluster that elects leaders without a fault in half of its repetitions. Its median may look like that of a stable one.

@@ -9,11 +9,12 @@ use quorumbench_harness::results::{Coordinates, PointRecord, StoredRun, WORLD};
 
 use super::findings::{Extent, Problem, Unfinished};
 use crate::analysis::curves::{Curve, Step};
+use crate::analysis::limits::Limits;
 use crate::analysis::places::{Place, Scope};
 use crate::analysis::points::{Group, Point};
 
 /// Returns the worst case of each kind of warning in a group. Overload past the max throughput of one of the `curves` is no problem.
-pub(super) fn of(group: &Group, curves: &[Curve<'_>]) -> Vec<Problem> {
+pub(super) fn of(group: &Group, curves: &[Curve<'_>], limits: Option<&Limits>) -> Vec<Problem> {
     let axes = group.axes_but(&[WORLD]);
     let has_candidates = group.points.iter().any(|point| point.floor_axis().is_none());
     let problem = |kind: &WarningKind| {
@@ -31,6 +32,7 @@ pub(super) fn of(group: &Group, curves: &[Curve<'_>]) -> Vec<Problem> {
             kind: kind.code,
             is_grave: kind.breaks_safety || GRAVE_EVERYWHERE.contains(&kind.code) && cases.len() == group.points.len(),
             is_of_baselines: has_candidates && cases.iter().all(|(point, _)| point.floor_axis().is_some()),
+            is_limited: limits.into_iter().flat_map(Limits::figures).any(|it| kind.measured_by.contains(&it.name)),
             description: format!("{head}{}", worst.text),
             size: worst.size,
             worst_at: Place::of(&point.at, &axes),
@@ -48,6 +50,13 @@ pub(super) fn unfinished(run: &StoredRun) -> Option<Unfinished> {
     let planned_points = run.manifest["planned_points"].as_u64()? as usize;
     let error = run.manifest["error"].as_str().map(str::to_owned);
     (finished_points < planned_points).then_some(Unfinished { finished_points, planned_points, error })
+}
+
+/// Returns true if a run was stopped in its first round, before its searched curves had all their rates.
+pub(super) fn lacks_rates(run: &StoredRun, groups: &[Group]) -> bool {
+    let is_stopped = unfinished(run).is_some() && run.manifest["failed"][0].is_null();
+    let is_searched = groups.iter().flat_map(|group| &group.points).any(|point| point.is_searched);
+    is_stopped && is_searched && groups.iter().flat_map(Group::results).all(|result| result.repetition == 0)
 }
 
 pub(super) fn has_harmless_faults(group: &Group) -> bool {

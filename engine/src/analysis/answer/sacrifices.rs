@@ -45,16 +45,10 @@ pub(super) fn with_graver(consequence: &'static str) -> Vec<&'static str> {
     SACRIFICES[..=index].iter().filter(|row| row.0 == SACRIFICES[index].0).map(|row| row.2).collect()
 }
 
-/// Returns whether a read quorum may miss all replicas of a write quorum.
-pub(super) fn has_disjoint_quorums(point: &Point) -> bool {
-    let sizes = ["read", "write", "replicas"].map(|axis| point.axis(axis).parse::<usize>().ok());
-    matches!(sizes, [Some(read), Some(write), Some(replicas)] if read + write <= replicas)
-}
-
 fn sacrifice_of_quorum(axis: &str, point: &Point) -> Option<&'static str> {
     let (size, replicas): (usize, usize) = (point.axis(axis).parse().ok()?, point.axis("replicas").parse().ok()?);
     match axis {
-        "read" | "write" if has_disjoint_quorums(point) => {
+        "read" | "write" if point.has_disjoint_quorums() => {
             Some("reads may be stale wherever read + write does not exceed the replicas")
         }
         "write" | "phase2" if size == replicas => Some("one failed replica stops writes"),

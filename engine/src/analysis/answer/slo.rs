@@ -41,7 +41,7 @@ pub(super) fn judge(limits: &Limits, groups: &[Group]) -> Slo {
     });
     let is_met = misses.is_empty() || met_at.is_some();
     let remarks = remarks::on_slo(&Compliance { limits, groups, is_met });
-    Slo { conditions: limits.text().into(), misses, met_at, curves: rates, remarks }
+    Slo { conditions: limits.text().into(), misses, met_at, curves: rates, lucky: [], remarks }
 }
 
 /// Returns the verdict as the field `slo` of `--json` has it.

@@ -20,7 +20,6 @@ impl Report {
             document,
             layout: PageLayout::new(vec![subject], None),
             notes: Vec::new(),
-            curves: Vec::new(),
             unsaved: BTreeSet::new(),
             is_partial: None,
         }

@@ -47,15 +47,14 @@ mod tables;
 mod timeline;
 mod trials;
 
-use super::answer::{Curves, capitalized, charted, parts};
+use super::answer::{capitalized, charted, parts};
 use super::breakdowns::BREAKDOWNS;
 use super::conditions::Conditions;
 use super::limits::Limits;
-use super::lines::{as_markdown, markdown_table};
+use super::lines::as_markdown;
 use super::markdown::escaped;
 pub use super::points::BadLine;
 use super::points::{RUN, groups, run_names};
-use super::summary::curves;
 use document::{ReportDocument, Section};
 use doubts::Overloads;
 use layout::PageLayout;
@@ -90,8 +89,6 @@ pub struct Report {
     layout: PageLayout,
     /// Notes on parts that the report lacks, with their causes.
     notes: Vec<String>,
-    /// For each run, the table of its curves. The page has sections for them.
-    curves: Vec<Vec<Vec<String>>>,
     /// The ids of the groups of charts that are not saved: those at the many rates that a run has chosen itself.
     unsaved: BTreeSet<String>,
     /// True if a run has not finished all its points; `None` on the page of a search.
@@ -149,13 +146,12 @@ impl Report {
         sections.extend([setup::warnings(&groups), setup::config(runs)]);
         sections.extend([setup::host(runs, &unused), setup::doctor(runs, &unused)]);
         let document = answer::document(runs, &groups, sections.into_iter().flatten().collect(), &mut layout)?;
-        let curves = runs.iter().map(curve_table).collect::<Result<_, _>>()?;
         let mut unsaved = BTreeSet::new();
         if commands.points.iter().any(|point| point.is_searched) {
             let repeats = document.sections.iter().flat_map(|section| layout.at_other_rates(&section.figures));
             unsaved.extend(repeats.map(|group| group.id.clone()));
         }
-        Ok(Self { document, layout, notes, curves, unsaved, is_partial: Some(is_partial(runs)) })
+        Ok(Self { document, layout, notes, unsaved, is_partial: Some(is_partial(runs)) })
     }
 
     /// Returns the content of the report.
@@ -172,14 +168,11 @@ impl Report {
     fn markdown(&self) -> Option<String> {
         let Self { document, layout, .. } = self;
         let mut text = format!("### {}\n\n", escaped(&document.title));
-        for (index, (lines, run)) in layout.findings.iter().zip(&layout.runs).enumerate() {
+        for (lines, run) in layout.findings.iter().zip(&layout.runs) {
             if layout.findings.len() > 1 {
                 let _ = writeln!(text, "#### {}\n", escaped(run));
             }
             text += &as_markdown(lines);
-            if let Some(table) = self.curves.get(index).filter(|table| !table.is_empty()) {
-                let _ = write!(text, "**Curves**\n\n{}", markdown_table(table));
-            }
         }
         (!layout.findings.is_empty()).then(|| text.trim_end().to_owned() + "\n")
     }
@@ -212,12 +205,6 @@ impl Report {
     pub fn write(&self, path: &Path) -> io::Result<()> {
         results::replace(path, self.html().as_bytes())
     }
-}
-
-fn curve_table(run: &StoredRun) -> Result<Vec<Vec<String>>, BadLine> {
-    let question = super::answer::question_of(run);
-    let groups = groups(std::slice::from_ref(run))?;
-    Ok(curves::rows(&Curves::of(&groups[0], &question), &question.figures))
 }
 
 fn is_partial(runs: &[StoredRun]) -> bool {

@@ -15,20 +15,19 @@ use crate::analysis::max_throughput::MAX_THROUGHPUT;
 use crate::analysis::places::{Place, axis_text, curve_name};
 use crate::analysis::points::{Point, setting_text};
 
-/// Returns the plots and the table. The first percentile that is `asked` for is drawn, and other figures get a column.
-pub(super) fn texts(curves: &Curves<'_>, asked: &[Figure], width: usize) -> Vec<String> {
+/// Returns the plots of the first percentile that is `asked` for.
+pub(super) fn plots(curves: &Curves<'_>, asked: &[Figure], width: usize) -> Vec<String> {
     let drawn = asked.iter().copied().find(|figure| figure.percentile().is_some()).unwrap_or(Figure::known("p99"));
-    let mut plots = plots(curves, drawn, width);
+    let mut plots = all_plots(curves, drawn, width);
     if plots.len() > MAX_PLOTS {
         let count = plots.len();
         plots.truncate(1);
         plots.push(format!(" the first of {count} plots; the report has all curves"));
     }
-    plots.extend((!curves.all.is_empty()).then(|| table(curves, asked, width)));
     plots
 }
 
-fn plots(curves: &Curves<'_>, figure: Figure, width: usize) -> Vec<String> {
+fn all_plots(curves: &Curves<'_>, figure: Figure, width: usize) -> Vec<String> {
     let mut plots = Vec::new();
     for (shared, mut candidates) in curves.candidates() {
         candidates.retain(|curve| curve.steps.iter().filter(|step| step.holds()).count() > 1);
@@ -59,24 +58,15 @@ fn line(curves: &Curves<'_>, curve: &Curve<'_>, figure: Figure) -> Line {
     }
 }
 
-/// Returns the head and the rows of the table; none without curves.
-pub(in crate::analysis) fn rows(curves: &Curves<'_>, asked: &[Figure]) -> Vec<Vec<String>> {
-    if curves.all.is_empty() {
-        return Vec::new();
-    }
-    let (columns, _) = columns(curves, asked);
-    let head = columns.iter().map(|column| column.title.clone()).collect();
-    let row = |index: usize| columns.iter().map(|column| column.cells[index].clone()).collect();
-    std::iter::once(head).chain((0..curves.all.len()).map(row)).collect()
-}
-
-fn table(curves: &Curves<'_>, asked: &[Figure], width: usize) -> String {
+/// Returns a row for each curve, with a column for each figure that is `asked` for.
+pub(super) fn table(curves: &Curves<'_>, asked: &[Figure], width: usize) -> Option<String> {
+    curves.all.first()?;
     let (columns, has_doubted) = columns(curves, asked);
     let table = terminal::table(columns, width);
     let searched = curves.all.iter().filter(|curve| curve.is_searched());
     let points: Vec<&Point> = searched.flat_map(|curve| &curve.steps).flat_map(|step| step.points.clone()).collect();
     let notes = in_brief(&points, has_doubted);
-    notes.iter().fold(table, |text, note| format!("{text}\n{}", wrap(&visible(note), width, "   ")))
+    Some(notes.iter().fold(table, |text, note| format!("{text}\n{}", wrap(&visible(note), width, "   "))))
 }
 
 /// Returns the columns, and whether some value has a mark. Several curves have their latencies at equal load, and a single one at

@@ -131,7 +131,7 @@ pub(super) fn in_brief(points: &[&Point], has_doubted: bool) -> Vec<String> {
 }
 
 /// Reports whether the runs were verified, if `--check` was given.
-fn say_checked(rows: &[&Point], say: &mut dyn FnMut(&str)) {
+pub(super) fn say_checked(rows: &[&Point], say: &mut dyn FnMut(&str)) {
     let runs: Vec<_> = rows.iter().flat_map(|row| &row.results).collect();
     let unverified = runs.iter().filter(|run| !run.is_verified()).count();
     let stale = if runs.iter().any(|run| run.axis("mode") == "stale") { ", except for stale reads" } else { "" };

@@ -10,7 +10,6 @@ use quorumbench_harness::results::{Ending, StoredRun, stamped_folder};
 use quorumbench_harness::spec::{CounterName, MIN_ROUNDS, duration_ns};
 use quorumbench_harness::text::console::{CommandError, exit, note, print, stop_on_signals, typed};
 use quorumbench_harness::text::precision_line;
-use quorumbench_harness::text::terminal::width;
 use serde_json::json;
 
 use super::{ExternalError, MeasuredProgram};
@@ -21,7 +20,7 @@ use crate::analysis::compare::{INTERLEAVED, Metric, SIDES};
 use crate::analysis::ratios::next_check;
 use crate::analysis::report::BadLine;
 use crate::progress::turn_text;
-use crate::run::output::{answer_text, draw, places_text, store_findings, tables_text};
+use crate::run::output::{Form, draw, places_text, store_findings, texts};
 
 /// Measures a program of your own, alone or in turn with an older build of it.
 #[derive(Debug, Args)]
@@ -265,7 +264,7 @@ fn text(mut run: StoredRun, asked: &[Metric]) -> Result<String, BadLine> {
     run.manifest["spec"]["question"]["figures"] = asked.iter().map(|figure| figure.name).collect();
     let answer = Answer::of(&run, None)?;
     store_findings(&answer, &run);
-    Ok(tables_text(&run, &answer.figures, &[], width())? + &answer_text(&answer))
+    Ok(texts(&run, &answer, &[], Form::Verbose)?.concat())
 }
 
 fn repetitions(text: &str) -> Result<Repetitions, String> {

@@ -141,7 +141,7 @@ table! {
         NODES = axis("nodes", count(2, 100_000_000), "1000").given().only(WITH_TRIALS).without_commands() => cluster.nodes;
         /// the last replicas, which receive everything and never vote; ZooKeeper calls them observers
         OBSERVERS = Key { usual_name: Some("learners"), ..axis("observers", count(0, 62), "0") }
-            .only(WITH_OBSERVERS) => cluster.observers;
+            .given().only(WITH_OBSERVERS) => cluster.observers;
         /// the first leader, by its id or region; auto for replica 0, and in turn for several groups
         LEADER = axis("leader", Kind::Leader, "auto").only(WITH_LEADER) => cluster.leader;
         /// the route of a client's commands to the leader

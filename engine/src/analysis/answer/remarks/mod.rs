@@ -12,7 +12,6 @@ mod deposed_leaders;
 mod fastest_closed_loop;
 mod generator_limited;
 mod guarantees;
-mod lucky_count;
 mod may_time_out;
 mod narrow_margin;
 mod narrow_miss;
@@ -42,7 +41,6 @@ const ON_SLO: &[fn(&Compliance<'_>) -> Remark] = &[
     narrow_margin::remark,
     unproven::remark,
     slow_part::remark,
-    lucky_count::remark,
     may_time_out::remark,
     deposed_leaders::remark,
 ];

@@ -13,7 +13,6 @@ use crate::analysis::defaults::QUINNS_BBR;
 use crate::analysis::limits::Cause;
 use crate::analysis::lines::{Entry, Line, Role};
 use crate::analysis::lists::{grouped, listed};
-use crate::analysis::max_throughput::SLO_RATE;
 use crate::analysis::places::{MAX_NAMED, Scope, coordinate};
 
 mod effects;
@@ -26,57 +25,42 @@ pub(super) use values::{name, with_unit};
 /// Most settings that Basis names. The report's section on the config has all.
 const MAX_SETTINGS: usize = 14;
 
-/// Returns the lines. The decision comes first: the best settings, or without any the verdict of the SLO and the main values.
+/// Returns the lines: the decision, the table, and then what qualifies them.
 pub(super) fn lines(findings: &Findings) -> Vec<Line> {
-    let mut values: Vec<Line> = findings.metrics.iter().map(|values| values::line(values, findings)).collect();
-    if findings.faults_were_harmless && findings.drill.is_none() {
-        let p99 = if findings.faults_kept_p99 { ", and p99 stayed within 10 % of its earlier value" } else { "" };
-        let text = format!("none: after each fault, the gaps between responses were usual for this load{p99}");
-        values.insert(0, Line::new("Downtime", [Entry::main(text)]));
-    }
-    let [mut grave, mut others] = problems(findings);
-    let has_decision = !findings.best.is_empty();
-    let spans = || findings.what_matters.iter().filter_map(|axis| axis.largest.as_ref());
-    if !has_decision && !has_sound_value(findings) {
-        grave.append(&mut others);
-    }
+    let [grave, others] = problems(findings);
     let label_of_others = if grave.is_empty() { "Problems" } else { "Other problems" };
+    let is_decided = !findings.best.is_empty() || findings.knee.is_some();
     let mut lines: Vec<Line> = findings.drill.iter().map(Drill::disturbances_line).collect();
     lines.extend([
         Line::new("Problems", grave),
         Line::new("Best", effects::best(findings)),
         Line::new("SLO", findings.slo.iter().flat_map(|it| slo(it, findings))),
+        Line::new("Downtime", harmless_faults(findings).map(Entry::main)),
+        Line::new("Sustained", findings.knee.iter().map(|it| Entry::main(knee(it)))),
+        Line { is_detail: is_decided, ..Line::new("What matters", effects::axes(findings)) },
     ]);
-    // A curve is overloaded on purpose.
-    let has_failure = findings.knee.is_none() && spans().next().is_some_and(|span| !span.failing.is_empty());
-    let leads = findings.faults_were_harmless || !has_decision && !has_failure;
-    let leading = if leads { values.len().min(1) } else { 0 };
-    lines.extend(values.drain(..leading));
-    lines.push(Line::new("Sustained", findings.knee.iter().map(|it| Entry::main(knee(it)))));
-    lines.push(Line::new("What matters", effects::axes(findings)));
+    lines.extend(values::lines(findings));
     lines.push(Line::new(label_of_others, others));
-    lines.extend(values);
-    lines.push(Line::new(
-        "Bottleneck",
-        findings.bottlenecks.iter().map(|it| Entry::new(Role::Item, saturation(it, findings))),
-    ));
+    let bottleneck =
+        |(index, it)| Entry::new(if index == 0 { Role::Main } else { Role::Detail }, saturation(it, findings));
+    lines.push(Line::new("Bottleneck", findings.bottlenecks.iter().enumerate().map(bottleneck)));
     lines.push(Line::new("Not equal", findings.not_equal.iter().map(inequality)));
     lines.extend(findings.drill.iter().map(Drill::untested_line));
-    let lacks_intervals = spans().next().is_some_and(|span| span.is_of_one_repetition);
-    lines.push(Line::new("Basis", basis(findings, lacks_intervals)));
+    let [caveats, basis] = basis(findings);
+    lines.extend([Line::new("Caveats", caveats), Line::new("Basis", basis)]);
     lines.retain(|line| !line.entries.is_empty());
     lines
+}
+
+fn harmless_faults(findings: &Findings) -> Option<String> {
+    let p99 = if findings.faults_kept_p99 { ", and p99 stayed within 10 % of its earlier value" } else { "" };
+    (findings.faults_were_harmless && findings.drill.is_none())
+        .then(|| format!("none: after each fault, the gaps between responses were usual for this load{p99}"))
 }
 
 /// Returns the text of each problem but the downtime after a fault.
 pub(super) fn problem_texts(findings: &Findings) -> Vec<String> {
     findings.problems.iter().filter(|it| it.kind != OUTAGE).map(problem).collect()
-}
-
-/// Returns true if some value of the main metric has no warning.
-fn has_sound_value(findings: &Findings) -> bool {
-    let rows = findings.metrics.first().into_iter().flat_map(|values| &values.rows);
-    rows.flat_map(|row| &row.values).any(|value| value.doubts.is_empty())
 }
 
 /// Returns a text with a capital first letter, unless it begins with a percentile or a key.
@@ -95,12 +79,9 @@ pub(crate) fn capitalized(text: &str) -> String {
 fn problems(findings: &Findings) -> [Vec<Entry>; 2] {
     let mut grave: Vec<Entry> = findings.unfinished.iter().map(unfinished).map(Entry::main).collect();
     let mut others = Vec::new();
-    // A table has the downtime of each setting, and the worst is seldom one that anybody would choose.
-    let has_downtimes = findings.metrics.iter().any(|values| values.metric.0.name == "no-service");
+    let is_listed = findings.drill.as_ref().is_some_and(Drill::has_disturbances) || findings.shows("no-service");
     for it in &findings.problems {
-        let is_listed = findings.drill.as_ref().is_some_and(Drill::has_disturbances);
-        let is_expected = it.kind == OUTAGE && (is_listed || has_downtimes && !findings.best.is_empty());
-        let is_detail = is_expected || it.is_of_baselines && !it.is_grave;
+        let is_detail = it.kind == OUTAGE && is_listed || (it.is_of_baselines || it.is_limited) && !it.is_grave;
         let entry = Entry::new(if is_detail { Role::Detail } else { Role::Main }, problem(it));
         if it.is_grave { &mut grave } else { &mut others }.push(entry);
     }
@@ -111,7 +92,7 @@ fn problems(findings: &Findings) -> [Vec<Entry>; 2] {
              idle{simulate}. {IGNORE_BUSY}=1 shows the figures anyway.",
             100.0 * share
         )));
-        // The tables, which otherwise say so, are left out.
+        // The line that otherwise says so is left out.
         grave.extend(findings.is_verified.then(|| Entry::main("All runs passed --check.")));
     }
     let absent: Vec<String> = findings.not_measured.iter().map(|metric| metric.0.as_absent()).collect();
@@ -121,7 +102,6 @@ fn problems(findings: &Findings) -> [Vec<Entry>; 2] {
     [grave, others]
 }
 
-const WITHOUT_FAULT: &str = " in an outage that did not begin with a fault";
 /// The kind of problem of a downtime after a fault.
 const OUTAGE: &str = "outage";
 
@@ -169,69 +149,46 @@ fn problem(problem: &Problem) -> String {
 }
 
 fn slo(slo: &Slo, findings: &Findings) -> Vec<Entry> {
-    let mut misses: Vec<&Miss> = slo.misses.iter().collect();
-    let mut rates = rates_within(&slo.curves);
-    let verdict = slo_verdict(slo, findings, &mut misses, &mut rates);
-    let mut entries = vec![Entry::main(format!("{} is {verdict}", slo.conditions))];
+    let mut entries = vec![Entry::main(format!("{} is {}", slo.conditions, slo_verdict(slo, findings)))];
     let remarks = slo.remarks.iter().filter(|remark| !remark.opens_best || findings.best.is_empty());
     entries.extend(remarks.flat_map(|remark| &remark.texts).map(Entry::main));
-    entries.extend(misses.into_iter().map(|miss| Entry::new(Role::Item, miss_item(miss, slo, findings))));
-    entries.extend(rates.iter().map(|rate| Entry::new(Role::Item, format!("met {rate}"))));
+    for miss in &slo.misses {
+        let is_plain = matches!(miss.cause, Cause::Value { .. }) && miss.scope.is_some() && !miss.is_without_fault;
+        let is_in_table = miss.repetitions == 1 && miss.metric.is_some_and(|metric| findings.shows(metric.0.name));
+        // If the best settings meet the SLO, the misses of the others decide nothing.
+        let is_detail = is_plain && (is_in_table || slo.met_at.is_some() && !findings.best.is_empty());
+        entries.push(Entry::new(if is_detail { Role::Detail } else { Role::Item }, miss_item(miss, slo)));
+    }
+    entries.extend(rates_within(&slo.curves).iter().map(|rate| Entry::new(Role::Detail, format!("met {rate}"))));
     entries
 }
 
-/// Returns words such as `met` or `missed by some curves`. Takes the misses and the rates that these cover out of their lists.
-fn slo_verdict(slo: &Slo, findings: &Findings, misses: &mut Vec<&Miss>, rates: &mut Vec<String>) -> String {
-    let has_best = !findings.best.is_empty();
-    let mut obstacles = findings.best.iter().filter_map(|best| best.obstacle);
-    let allowable = obstacles.find_map(|obstacle| Some((obstacle.doubt, slo.allowing(&obstacle)?)));
+/// Returns words such as `met` or `missed by some curves`.
+fn slo_verdict(slo: &Slo, findings: &Findings) -> String {
+    let missed = |scope: &Scope| format!("missed at {} of {} points, and met", scope.of - scope.count, scope.of);
     match &slo.met_at {
-        _ if slo.misses.is_empty() => met_up_to(rates),
-        Some(scope) if scope.at.len() > 1 && !rates.is_empty() => {
-            format!("missed at {} of {} points, and {}", scope.of - scope.count, scope.of, met_up_to(rates))
-        }
+        _ if slo.misses.is_empty() => "met".into(),
         Some(Scope { except: Some(rule), .. }) => format!("missed at {rule}, and met elsewhere"),
-        Some(scope) if scope.at.is_empty() || scope.at.len() > MAX_NAMED && has_best => {
-            format!("missed at {} of {} points, and met at the others", scope.of - scope.count, scope.of)
+        Some(scope) if scope.at.is_empty() || scope.at.len() > MAX_NAMED && !findings.best.is_empty() => {
+            missed(scope) + " at the others"
         }
-        Some(scope) => {
-            format!(
-                "missed at {} of {} points, and met{}",
-                scope.of - scope.count,
-                scope.of,
-                scope.full_suffix(usize::MAX)
-            )
-        }
+        Some(scope) => missed(scope) + &scope.full_suffix(usize::MAX),
         None if slo.curves.iter().any(|curve| curve.rate.is_some()) => "missed by some curves".into(),
-        None => allowable.map_or("missed".into(), |(doubt, name)| {
-            misses.retain(|miss| !matches!(miss.cause, Cause::Invalid { doubt: own, .. } if own == doubt));
-            format!("missed: the best meets its conditions, but {doubt}; a condition on {name} would allow that")
-        }),
+        None => "missed".into(),
     }
 }
 
 /// Words a miss below the verdict. That has the number of points that miss the SLO, which a single condition need not repeat.
-fn miss_item(miss: &Miss, slo: &Slo, findings: &Findings) -> String {
+fn miss_item(miss: &Miss, slo: &Slo) -> String {
     let text = match (&slo.misses[..], miss.cause, &miss.scope) {
         ([_], Cause::Value { .. }, Some(Scope { count: 2.., .. })) => {
-            // `Best` has its own nearest, which also goes by problems and by the mean of the repetitions.
-            format!(
-                "the {} miss: {}",
-                if findings.has_only_nearest() { "smallest" } else { "nearest" },
-                missed_value(miss)
-            )
+            format!("the smallest miss: {}", missed_value(miss))
         }
         ([_], _, Some(_)) if slo.met_at.is_some() => missed_value(miss),
         _ => miss_text(miss),
     };
     let before = miss.p99_before_fault_ns.map(|ns| format!("; before the fault, p99 was {}", time_text(ns)));
     text + &before.unwrap_or_default()
-}
-
-/// Takes the first few rates out of their list, and returns words such as `met up to 5,000/s with raft`.
-fn met_up_to(rates: &mut Vec<String>) -> String {
-    let first: Vec<String> = rates.drain(..rates.len().min(MAX_NAMED)).collect();
-    format!("met {}", first.join("; ")).trim_end().into()
 }
 
 /// Returns words such as `up to 5,000/s with raft and zab` for each of the highest rates that meet the SLO, in descending order.
@@ -279,7 +236,8 @@ fn missed_value(miss: &Miss) -> String {
         all if figure.combine == Combine::Sum => format!(" (the sum of {all} repetitions)"),
         all => format!(" (the worst of {all} repetitions)"),
     };
-    let place = if miss.is_without_fault { WITHOUT_FAULT } else { "" }.to_owned() + &miss.at.suffix();
+    let cause = if miss.is_without_fault { " in an outage that did not begin with a fault" } else { "" };
+    let place = format!("{cause}{}", miss.at.suffix());
     let bound = if miss.is_lower_bound { "at least " } else { "" };
     match miss.cause {
         Cause::Value { value } => format!("{name} is {bound}{}{place}{repetitions}", values::missed(figure, value)),
@@ -353,14 +311,14 @@ fn inequality(inequality: &Inequality) -> Entry {
             "the CPU time of TCP lacks the work that its kernel does in the packet forwarder; compare CPU time with emulation=none",
         ),
         Inequality::ExperimentalBbr => Entry::main(QUINNS_BBR),
-        // A terminal has this below its table.
         Inequality::Library { name, differences } => Entry::new(Role::Detail, differences).about(name),
     }
 }
 
-fn basis(findings: &Findings, lacks_intervals: bool) -> Vec<Entry> {
+/// Returns the caveats that may change the decision, and the basis with all others.
+fn basis(findings: &Findings) -> [Vec<Entry>; 2] {
     let basis = &findings.basis;
-    let Some([fewest, most]) = basis.repetitions else { return Vec::new() };
+    let Some([fewest, most]) = basis.repetitions else { return Default::default() };
     let noun = match () {
         () if !basis.conditions.measured => "seed",
         () if basis.has_auto_repetitions => "round",
@@ -375,34 +333,38 @@ fn basis(findings: &Findings, lacks_intervals: bool) -> Vec<Entry> {
     match basis.trials {
         Some(trials) if most == 1 => amount = format!("{}{up_to} trials", thousands(trials as f64)),
         Some(trials) => amount = format!("{amount} of {}{up_to} trials", thousands(trials as f64)),
-        None if most == 1 && lacks_intervals => amount += ", so ratios have no interval",
         None => {}
     }
-    // A terminal names the systems above its tables.
-    let mut entries: Vec<Entry> = basis.systems.iter().map(|system| Entry::new(Role::Detail, system)).collect();
-    entries.push(Entry::main(format!("{}; {amount}", basis.conditions.text(MAX_SETTINGS))));
-    entries.extend(precision(basis).map(Entry::main));
-    if let Some(best) = findings.best.iter().find(|best| !best.undecided.is_empty() && !best.has_lower_bounds) {
-        let remedy = if best.metric.0.name == SLO_RATE.name {
-            "list closer rates in load.rate"
-        } else if basis.has_auto_repetitions {
-            "raise run.budget"
-        } else {
-            "try --set repetitions=auto"
+    let mut details = basis.systems.clone();
+    details.push(format!("{}; {amount}", basis.conditions.text(MAX_SETTINGS)));
+    details.extend(precision(basis));
+    let mut summary = format!("{}, {amount}", if basis.conditions.measured { "measured" } else { "simulated" });
+    let mut caveats = Vec::new();
+    for it in &basis.caveats {
+        match it {
+            Caveat::NoFaults => {
+                summary = format!("{summary}; {}", caveat(it));
+                details.push(caveat(it));
+            }
+            Caveat::NoNic { .. } | Caveat::Unlimited { .. } | Caveat::Warning { .. } | Caveat::Hint { .. } => {
+                caveats.push(caveat(it));
+            }
+            _ => details.push(caveat(it)),
+        }
+    }
+    if let Some(best) = findings.best.iter().find(|best| best.recommended().len() > 1 && !best.undecided.is_empty()) {
+        let remedy = match () {
+            () if best.has_brackets => "list closer rates in load.rate",
+            () if basis.has_auto_repetitions => "raise run.budget",
+            () => "try --set repetitions=auto",
         };
-        entries.push(Entry::main(format!("to tell the best settings apart, {remedy}")));
+        caveats.extend((!best.has_lower_bounds).then(|| format!("to tell the best settings apart, {remedy}")));
     }
     if !basis.ignored_settings.is_empty() {
-        entries.push(Entry::main(format!("settings that had no effect: {}", joined(&basis.ignored_settings, "and"))));
+        caveats.push(format!("settings that had no effect: {}", joined(&basis.ignored_settings, "and")));
     }
-    // A terminal names shared cores below its table, and `Best` has the hints if it needs them.
-    let role = |caveat: &Caveat| match caveat {
-        Caveat::SharedCores => Role::Detail,
-        Caveat::Hint { .. } if findings.has_only_nearest() => Role::Detail,
-        _ => Role::Main,
-    };
-    entries.extend(basis.caveats.iter().map(|it| Entry::new(role(it), caveat(it))));
-    entries
+    let details = details.iter().map(|text| Entry::new(Role::Detail, text));
+    [caveats.iter().map(Entry::main).collect(), details.chain([Entry::new(Role::Summary, summary)]).collect()]
 }
 
 fn precision(basis: &Basis) -> Option<String> {
@@ -420,15 +382,11 @@ fn precision(basis: &Basis) -> Option<String> {
 
 fn caveat(caveat: &Caveat) -> String {
     match *caveat {
-        Caveat::NoNic { axis, is_simulated } => {
-            let consequence = match axis {
-                "fanout" => "a larger fan-out costs a sender no time",
-                "relays" => "relays have no bandwidth to save",
-                _ => "another replica costs a sender no bandwidth",
-            };
+        Caveat::NoNic { is_simulated, .. } => {
             let remedy = if is_simulated { "set network.nic" } else { "simulate with transport=sim and network.nic" };
-            format!("nodes have no NIC here, so {consequence}; {remedy}")
+            format!("nodes have no NIC here, so sending more takes no time; {remedy}")
         }
+        Caveat::NoFaults => "fault tolerance was not tested".into(),
         Caveat::MaxThroughputWithoutFaults => {
             "requests failed at every rate, so max throughput was measured without faults, and latency with them".into()
         }

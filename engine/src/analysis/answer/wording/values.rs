@@ -1,4 +1,4 @@
-//! The values of a metric in words, and as a table.
+//! The values of the metrics as a table, and in words.
 
 use quorumbench_harness::figures::{Combine, Figure, Scale};
 use quorumbench_harness::text::terminal::visible;
@@ -9,46 +9,93 @@ use super::capitalized;
 use crate::analysis::answer::findings::{Extent, Findings, Value, ValueRow, Values};
 use crate::analysis::estimate::reach;
 use crate::analysis::lines::{Entry, Line, Role};
-use crate::analysis::lists::{distinct, listed};
+use crate::analysis::lists::{distinct, grouped, listed};
 use crate::analysis::max_throughput::{MAX_THROUGHPUT, SLO_RATE};
 use crate::analysis::places::axis_text;
 use crate::analysis::points::setting_text;
 
-pub(super) fn line(values: &Values, findings: &Findings) -> Line {
-    let figure = values.metric.0;
-    let all = || values.rows.iter().flat_map(|row| &row.values);
-    let is_plain = figure.percentile().is_some()
-        || ["throughput", "no-service", "mean", MAX_THROUGHPUT.name, SLO_RATE.name].contains(&figure.name);
-    let mut notes = Vec::from_iter((!is_plain).then(|| figure.definition.to_owned()));
-    let is_repeated = findings.basis.repetitions.is_some_and(|[_, most]| most > 1);
-    if is_repeated && figure.combine == Combine::Sum {
-        notes.push("the sum of all repetitions".into());
-    } else if is_repeated && figure.is_share() && all().any(|it| it.value >= 1.0 && !it.doubts.is_empty()) {
-        notes.push("in a typical repetition".into());
+/// Returns the tables, each with a row for each candidate and a column for each metric, and then the same values as text. Only the
+/// first table is no detail. Metrics whose rows are other things, such as regions, have another.
+pub(super) fn lines(findings: &Findings) -> Vec<Line> {
+    let (mut lines, mut texts) = (Vec::new(), Vec::new());
+    for (_, alike) in grouped(&findings.metrics, key_titles) {
+        let is_aside = |values: &Values| values.is_main && values.rows.len() == 1;
+        let is_inline = !lines.is_empty() && alike.iter().all(|values| is_aside(values));
+        texts.extend(alike.iter().map(|values| as_text(values, if is_inline { Role::Main } else { Role::Row })));
+        if !is_inline {
+            lines.push(Line { is_detail: !lines.is_empty(), ..table(&alike, findings) });
+        }
     }
-    if figure.name == "no-service" && findings.problems.iter().any(|problem| problem.kind == "other_outage") {
-        notes.push("without the outages that no fault caused".into());
-    }
+    lines.extend(texts);
+    lines
+}
+
+fn as_text(values: &Values, role: Role) -> Line {
+    let key = |row: &ValueRow| if values.rows.len() > 1 { row.at.to_string() } else { String::new() };
+    let rows = values.rows.iter().map(|row| Entry::new(role, row_text(values, row)).about(&key(row)));
+    Line::new(&capitalized(&title(values)), rows.chain(notes(values).map(|note| Entry::new(role, note))))
+}
+
+fn title(values: &Values) -> String {
+    format!("{} {}", name(values.metric.0), values.part).trim_end().to_owned()
+}
+
+/// Returns the settings that all rows share, and the meaning of the mark on their values.
+fn notes(values: &Values) -> impl Iterator<Item = String> {
     let mut fixed = values.fixed.clone();
     if let [row] = &values.rows[..] {
         fixed.0.extend(row.at.0.iter().cloned());
     }
-    notes.extend((!fixed.is_empty()).then(|| format!("at {fixed}")));
-    let doubts = distinct(all().flat_map(|value| &value.doubts));
-    notes.extend((!doubts.is_empty()).then(|| format!("* {}", joined(&doubts, "or"))));
-    let label = capitalized(format!("{} {}", name(figure), values.part).trim_end());
+    let doubts = distinct(values.rows.iter().flat_map(|row| &row.values).flat_map(|value| &value.doubts));
+    let fixed = (!fixed.is_empty()).then(|| format!("at {fixed}"));
+    fixed.into_iter().chain((!doubts.is_empty()).then(|| format!("* {}", joined(&doubts, "or"))))
+}
 
-    let is_detail = !values.is_main;
-    if let ([row], 1) = (&values.rows[..], all().count()) {
-        notes.insert(0, row_text(values, row));
-        return Line { is_detail, ..Line::new(&label, [Entry::main(notes.join("; "))]) };
+/// Returns the axes that name the rows of a table, and last the compared ones together.
+fn key_titles(values: &&Values) -> (Vec<String>, String) {
+    let axes = distinct(values.rows.iter().flat_map(|row| &row.at.0).map(|(axis, _)| axis));
+    (axes, listed(&values.by, |axis| axis_text(axis).to_owned(), "+"))
+}
+
+fn table(metrics: &[&Values], findings: &Findings) -> Line {
+    let (axes, by) = key_titles(&metrics[0]);
+    let mut head: Vec<String> = axes.iter().map(|axis| axis_text(axis).to_owned()).collect();
+    head.extend((!by.is_empty()).then(|| by.clone()));
+    let key_columns = head.len();
+    let mut cells = Vec::new();
+    for values in metrics {
+        let figure = values.metric.0;
+        let all = || values.rows.iter().flat_map(|row| row.values.iter().map(move |value| (&row.at, value)));
+        let mut add_column = |title: String, text: &dyn Fn(&Value) -> Option<String>| {
+            let count = cells.len();
+            cells.extend(all().filter_map(|(at, value)| Some(((at, &value.name), head.len(), text(value)?))));
+            head.extend((cells.len() > count).then_some(title));
+        };
+        add_column(title(values), &|value| Some(with_notes(&marked(figure, value), extent(value).as_slice())));
+        add_column("theory".into(), &|value| Some(figure.text(value.theory?)));
+        add_column("reference".into(), &|value| {
+            Some(format!("{} ({})", figure.short_text(value.reference?), gap(value)?))
+        });
     }
-    let notes = (!notes.is_empty()).then(|| Entry::main(notes.join("; ")));
-    let key = |row: &ValueRow| if values.rows.len() > 1 { row.at.to_string() } else { String::new() };
-    let rows = values.rows.iter().map(|row| Entry::new(Role::Row, row_text(values, row)).about(&key(row)));
-    let line = Line { is_detail, ..Line::new(&label, rows.chain(notes)) };
-    let (table, key_columns) = table(values);
-    Line { table, key_columns, is_inline: values.rows.len() == 1 && all().all(has_plain_name), ..line }
+    let mut table = vec![head];
+    for ((at, name), own) in grouped(cells, |cell| cell.0) {
+        let setting = |axis: &String| at.0.iter().find(|it| it.0 == *axis).map(|it| setting_text(axis, &it.1));
+        let mut row: Vec<String> = axes.iter().map(|axis| setting(axis).unwrap_or_else(|| NONE.into())).collect();
+        // A name such as `relays=off` need not repeat its heading.
+        row.push(name.strip_prefix(&format!("{by}=")).unwrap_or(name).to_owned());
+        row.truncate(key_columns);
+        row.resize(table[0].len(), NONE.into());
+        own.into_iter().for_each(|(_, column, text)| row[column] = text);
+        table.push(row);
+    }
+    table.iter_mut().flatten().for_each(|text| *text = visible(text));
+    let mut notes = distinct(metrics.iter().flat_map(|values| notes(values)));
+    let is_repeated = findings.basis.repetitions.is_some_and(|[_, most]| most > 1);
+    let sums = metrics.iter().filter(|it| is_repeated && it.metric.0.combine == Combine::Sum);
+    notes.extend(sums.map(|it| format!("{}: the sum of all repetitions", name(it.metric.0))));
+    let definitions = distinct(metrics.iter().map(|it| format!("{}: {}", name(it.metric.0), it.metric.0.definition)));
+    let entries = notes.iter().map(Entry::main).chain(definitions.iter().map(|text| Entry::new(Role::Detail, text)));
+    Line { table, key_columns, ..Line::new("Results", entries) }
 }
 
 /// Returns the name of a metric in a sentence.
@@ -81,7 +128,7 @@ pub(super) fn missed(figure: Figure, value: f64) -> String {
 }
 
 /// Formats a value with its unit, such as `at least 1,000/s`.
-pub(super) fn amount(figure: Figure, value: &Value) -> String {
+fn amount(figure: Figure, value: &Value) -> String {
     let text = |value| with_unit(figure, value);
     match value.interval {
         _ if !value.value.is_finite() => "never".into(),
@@ -123,15 +170,19 @@ pub(in crate::analysis) fn spread(figure: Figure, value: f64, [low, high]: [f64;
 }
 
 fn row_text(values: &Values, row: &ValueRow) -> String {
+    let figure = values.metric.0;
     let are_plain = row.values.iter().all(has_plain_name);
     let text = |value: &Value| {
-        let (amount, notes) = cell(values.metric.0, value);
+        let amount = marked(figure, value);
         let text = match &values.by[..] {
             _ if are_plain => format!("{} {amount}", value.name),
             [axis, ..] if values.is_quantity => format!("{}={}: {amount}", axis_text(axis), value.name),
             _ => format!("{}: {amount}", value.name),
         };
-        with_notes(text.trim_start(), &notes)
+        let theory = value.theory.map(|theory| format!("theory {}", figure.text(theory)));
+        let reference = gap(value).zip(value.reference);
+        let reference = reference.map(|(gap, it)| format!("{gap} against the reference of {}", figure.short_text(it)));
+        with_notes(text.trim_start(), &extent(value).into_iter().chain(theory).chain(reference).collect::<Vec<_>>())
     };
     listed(&row.values, text, if are_plain { ", " } else { "; " })
 }
@@ -143,72 +194,17 @@ fn has_plain_name(value: &Value) -> bool {
         && !value.name.starts_with(|c: char| c.is_ascii_digit())
 }
 
-/// Returns the name of a value, and for the first of some amounts also their axis.
-fn title(values: &Values, index: usize, name: &str) -> String {
-    if index == 0 && values.is_quantity { format!("{}={name}", axis_text(&values.by[0])) } else { name.into() }
-}
-
-/// Returns a table with a column for each name; or, if that is narrower, with a row for each. The number is that of the columns
-/// that name the rows.
-fn table(values: &Values) -> (Vec<Vec<String>>, usize) {
-    let axes = distinct(values.rows.iter().flat_map(|row| &row.at.0).map(|(axis, _)| axis));
-    let names = distinct(values.rows.iter().flat_map(|row| &row.values).map(|value| &value.name));
-    let text = |row: &ValueRow, name: &String| {
-        let Some(value) = row.values.iter().find(|value| value.name == *name) else { return NONE.to_owned() };
-        let (text, notes) = cell(values.metric.0, value);
-        // Several columns have no room for theory and references.
-        if values.rows.len() == 1 { with_notes(&text, &notes) } else { with_notes(&text, extent(value).as_slice()) }
-    };
-    let by = listed(&values.by, |axis| axis_text(axis).to_owned(), "+");
-    // A name such as `relays=off` need not repeat its heading.
-    let prefix = format!("{by}=");
-    let short = |name: &String| name.strip_prefix(&prefix).unwrap_or(name).to_owned();
-    let (wide, heads) = if let [row] = &values.rows[..] {
-        let metric = name(values.metric.0).to_owned();
-        let head = [by.clone()].into_iter().chain(names.iter().map(short)).collect();
-        (
-            vec![head, [metric.clone()].into_iter().chain(names.iter().map(|name| text(row, name))).collect()],
-            vec![metric],
-        )
-    } else {
-        let titles = names.iter().enumerate().map(|(index, name)| title(values, index, name));
-        let mut wide = vec![axes.iter().map(|axis| axis_text(axis).to_owned()).chain(titles).collect::<Vec<_>>()];
-        for row in &values.rows {
-            let setting = |axis: &String| {
-                row.at.0.iter().find(|it| it.0 == *axis).map_or_else(|| NONE.into(), |it| setting_text(axis, &it.1))
-            };
-            wide.push(axes.iter().map(setting).chain(names.iter().map(|name| text(row, name))).collect());
-        }
-        (wide, values.rows.iter().map(|row| row.at.to_string()).collect())
-    };
-    let mut tall = vec![[by].into_iter().chain(heads).collect::<Vec<_>>()];
-    for name in &names {
-        tall.push([short(name)].into_iter().chain(values.rows.iter().map(|row| text(row, name))).collect());
-    }
-    let width = |table: &[Vec<String>]| table.iter().map(|row| row.join("  ").chars().count()).max();
-    let keys = wide[0].len() - names.len();
-    let (table, keys) =
-        if width(&wide) > Some(MAX_WIDE) && width(&tall) < width(&wide) { (tall, 1) } else { (wide, keys) };
-    (table.iter().map(|row| row.iter().map(|text| visible(text)).collect()).collect(), keys)
-}
-
-/// The width, in characters, up to which the compared values are columns.
-const MAX_WIDE: usize = 56;
 /// The largest share that is given as plus or minus.
 const MAX_SYMMETRIC: f64 = 0.5;
 
-/// Returns a value with its marks, and the notes that go with it.
-fn cell(figure: Figure, value: &Value) -> (String, Vec<String>) {
-    let mut text = amount_with_interval(figure, value);
-    if !value.doubts.is_empty() {
-        text.push('*');
-    }
-    let theory = value.theory.map(|theory| format!("theory {}", figure.text(theory)));
-    let reference = value.reference.filter(|_| value.value.is_finite()).map(|reference| {
-        let percent = (100.0 * (value.value / reference - 1.0)).round() as i64;
-        format!("{percent:+} % against the reference of {}", figure.short_text(reference))
-    });
-    (text, extent(value).into_iter().chain(theory).chain(reference).collect())
+fn marked(figure: Figure, value: &Value) -> String {
+    amount_with_interval(figure, value) + if value.doubts.is_empty() { "" } else { "*" }
+}
+
+/// Returns the distance of a value from its reference, such as `+4 %`.
+fn gap(value: &Value) -> Option<String> {
+    let ratio = Some(value.value / value.reference?).filter(|ratio| ratio.is_finite())?;
+    Some(format!("{:+} %", (100.0 * (ratio - 1.0)).round() as i64))
 }
 
 fn extent(value: &Value) -> Option<String> {

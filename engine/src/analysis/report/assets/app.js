@@ -153,10 +153,16 @@ function drawSentences() {
 
 /** Draws the labelled lines of a run. Details are folded below the others, and so is each of several runs. */
 function drawFindings(lines, run) {
+  // Values as text are for scripts, since a table has them.
+  const isIn = (line, role, isDetail) => role !== "row" && (line.is_detail || role === "detail") === isDetail;
   const part = (isDetail) =>
     lines
-      .map((line) => ({ ...line, entries: line.entries.filter(({ role }) => (line.is_detail || role === "detail") === isDetail) }))
-      .filter(({ entries }) => entries.length);
+      .map((line) => ({
+        ...line,
+        table: line.is_detail === isDetail ? line.table : [],
+        entries: line.entries.filter(({ role }) => isIn(line, role, isDetail)),
+      }))
+      .filter(({ entries, table }) => entries.length || table.length);
   const list = (some) => element("dl", { class: "findings" }, ...some.flatMap(drawLine));
   const details = part(true).length ? [fold({ class: "further" }, "More findings", list(part(true)))] : [];
   const all = [lines.length ? list(part(false)) : element("p", { class: "answer" }, "There are no results."), ...details];
@@ -164,14 +170,14 @@ function drawFindings(lines, run) {
 }
 
 /** Returns the name of a run with its first statement. */
-function summary([line], name) {
+function summary(lines, name) {
+  const line = lines.find(({ table }) => !table.length);
   if (!line) return name;
   const [{ key, text }] = line.entries;
   return [name, line.label, key, text].filter(Boolean).join(": ");
 }
 
-function drawLine({ label, entries, table: [head, ...rows] }) {
-  const statements = entries.filter(({ role }) => !head || role !== "row");
+function drawLine({ label, entries: statements, table: [head, ...rows] }) {
   const statement = ({ key, text }, at) => {
     const isFirst = key && key !== statements[at - 1]?.key;
     return element("p", key && !isFirst ? { class: "continued" } : null, isFirst ? element("b", null, `${key}: `) : null, text);
