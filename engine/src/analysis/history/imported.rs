@@ -120,7 +120,7 @@ impl Bench {
     fn measurement(&self, tool: &str) -> Option<Measurement> {
         let unit = self.unit();
         let (amount, per) = unit.split_once('/').unwrap_or((unit, ""));
-        let more_is_better = direction_of_tool(tool).or_else(|| direction_of_unit(unit)).unwrap_or(false);
+        let more_is_better = direction_of_tool(tool, unit).or_else(|| direction_of_unit(unit)).unwrap_or(false);
         let (metric, factor, unit) = match (more_is_better, unit_ns(amount), unit_ns(per)) {
             (false, Some(ns), _) => (TIME, ns, None),
             (false, ..) => match unit_bytes(amount) {
@@ -145,7 +145,7 @@ impl Bench {
     /// Returns a note if the file does not tell for certain whether more is better.
     fn doubt(&self, tool: &str) -> Option<String> {
         let unit = self.unit();
-        match (direction_of_tool(tool), direction_of_unit(unit)) {
+        match (direction_of_tool(tool, unit), direction_of_unit(unit)) {
             (None, None) => Some(format!(
                 "the unit `{}` is unknown, so lower is guessed to be better; if higher is, write it as a rate such as ops/s, \
                  or use the tool customBiggerIsBetter",
@@ -222,9 +222,12 @@ fn are_repetitions(entries: &[Vec<&mut Measurement>]) -> bool {
     true
 }
 
-/// Returns whether more is better, if the tool decides that.
-fn direction_of_tool(tool: &str) -> Option<bool> {
+/// Returns whether more is better, if the tool decides that. It does not for a time, since a suite has one tool for both
+/// throughput and latency.
+fn direction_of_tool(tool: &str, unit: &str) -> Option<bool> {
+    let is_time = unit.split([' ', '/']).next().and_then(unit_ns).is_some();
     match tool {
+        _ if is_time && direction_of_unit(unit) == Some(false) => None,
         "customSmallerIsBetter" => Some(false),
         "customBiggerIsBetter" | "benchmarkjs" | "pytest" => Some(true),
         _ => None,
@@ -290,5 +293,20 @@ mod tests {
             bench.measurement("customSmallerIsBetter").expect("a value")
         };
         assert_eq!(measured(2000, "KB"), measured(2, "MB"));
+    }
+
+    #[test]
+    fn a_lower_time_is_better_with_any_tool() {
+        for (unit, metric, has_note) in [
+            ("ms", TIME, false),
+            ("ns/op", TIME, false),
+            ("s per call", COST, false),
+            ("req/sec", SCORE, false),
+            ("MB", SCORE, true),
+        ] {
+            let bench = Bench { name: "load".into(), value: 4.into(), unit: Some(unit.into()) };
+            assert_eq!(bench.measurement("customBiggerIsBetter").expect("a value").metric, metric.name, "{unit}");
+            assert_eq!(bench.doubt("customBiggerIsBetter").is_some(), has_note, "{unit}");
+        }
     }
 }
