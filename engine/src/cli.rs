@@ -4,13 +4,15 @@ use std::error::Error as _;
 use std::ffi::OsString;
 use std::process::{self, ExitCode};
 
+use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use quorumbench_harness::cluster::{self, ChildError};
 use quorumbench_harness::host::doctor::cli::DoctorArgs;
 use quorumbench_harness::process::foreign;
+use quorumbench_harness::spec::is_settable;
 use quorumbench_harness::text::console::{CommandError, exit, fail, note, print, shown, typed};
-use quorumbench_harness::text::program;
 use quorumbench_harness::text::terminal::width;
+use quorumbench_harness::text::{program, shell_word};
 use quorumbench_harness::{host, remote, systems};
 use quorumbench_simulator::cli::SimArgs;
 
@@ -116,7 +118,12 @@ impl Cli {
     /// Parses the command line. Prints help, fitted to the terminal, or an error, and exits if the arguments ask for it.
     pub fn read() -> Self {
         let matches = Self::definition().try_get_matches();
-        matches.and_then(|matches| Self::from_arg_matches(&matches)).unwrap_or_else(|error| refuse(&error))
+        matches.and_then(|matches| Self::from_arg_matches(&matches)).unwrap_or_else(|mut error| {
+            if let Some(tip) = override_tip(&error, &typed()) {
+                error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));
+            }
+            refuse(&error)
+        })
     }
 
     /// Runs the subcommand, and returns its exit code.
@@ -160,6 +167,24 @@ impl Cli {
         }
         laid_out(command, width())
     }
+}
+
+/// Suggests `--set` for an unknown flag that names a key of a config, if the subcommand has that option.
+fn override_tip(error: &clap::Error, arguments: &[String]) -> Option<String> {
+    let (ErrorKind::UnknownArgument, ContextValue::String(flag)) = (error.kind(), error.get(ContextKind::InvalidArg)?)
+    else {
+        return None;
+    };
+    let key = flag.strip_prefix("--")?.replace('-', "_");
+    let takes_set =
+        Cli::command().find_subcommand(arguments.get(1)?)?.get_arguments().any(|it| it.get_long() == Some("set"));
+    if !takes_set || !is_settable(&key) {
+        return None;
+    }
+    let attached = arguments.iter().find_map(|argument| argument.strip_prefix(flag)?.strip_prefix('='));
+    let next = arguments.iter().skip_while(|&argument| argument != flag).nth(1).filter(|next| !next.starts_with('-'));
+    let value = attached.or(next.map(String::as_str)).unwrap_or("VALUE");
+    Some(format!("{key} is a key of the config: write --set {}", shell_word(&format!("{key}={value}"))))
 }
 
 /// Prints help or an error of usage, and exits. The parser quotes arguments between its own colours, so an error has none if

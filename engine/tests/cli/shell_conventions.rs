@@ -165,3 +165,19 @@ fn a_dry_run_of_any_bundled_config_fits_a_screen() {
     let said = desk.run(&["run", "wan-three-regions", "--dry-run"]);
     assert!(said.out.contains("s of simulated time") && said.out.contains("; replicas in "), "{}", said.out);
 }
+
+#[test]
+fn an_unknown_flag_that_names_a_key_gets_a_hint_of_set() {
+    let desk = Desk::new(CONFIG);
+    for (arguments, hint) in [
+        (&["run", "x.toml", "--duration", "30s"][..], "--set duration=30s"),
+        (&["tune", "x.toml", "--rate=1000"], "--set rate=1000"),
+        (&["run", "--cluster.election-timeout", "--quiet"], "--set cluster.election_timeout=VALUE"),
+    ] {
+        fails(&desk.run(arguments), 2, &[hint]);
+    }
+    for arguments in [["run", "--nonsense", "1"], ["history", "--rate", "1"]] {
+        let said = desk.run(&arguments);
+        assert!(said.code == Some(2) && !said.err.contains("--set"), "{said:?}");
+    }
+}

@@ -90,6 +90,7 @@ pub use parsing::bundled_systems::BundledSystem;
 pub use parsing::description_file::{DescriptionFile, names_protocol};
 pub use parsing::error::SpecError;
 pub(crate) use parsing::error::{Complaint, Source, nearest};
+pub use parsing::overrides::is_settable;
 pub use parsing::question::{MAX_FIGURES, Question, figure_help, is_of_question, without_question};
 pub use parsing::ycsb::is_ycsb_property;
 pub(crate) use quorumbench_node::settings::KeyPattern;

@@ -31,6 +31,11 @@ pub(in crate::spec) fn depends_on_others(source: &Source<'_>) -> bool {
     namesakes(source).len() > 1 || find(source.text.split('=').next().unwrap_or_default().trim(), None).is_err()
 }
 
+/// Returns whether `--set` takes a key of this name.
+pub fn is_settable(name: &str) -> bool {
+    !namesakes(&source(name)).is_empty() || find(name, None).is_ok()
+}
+
 /// Returns the keys of all tables that have the name which an override sets.
 fn namesakes(source: &Source<'_>) -> Vec<&'static Key> {
     let name = source.text.split('=').next().unwrap_or_default().trim();
