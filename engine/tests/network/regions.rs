@@ -41,6 +41,19 @@ fn one_way_delays_are_half_of_the_round_trips() {
 }
 
 #[test]
+fn a_config_picks_regions_by_their_ip_addresses() {
+    let file = tempfile::NamedTempFile::new().expect("a file");
+    fs::write(&file, "from,to,rtt\n192.0.2.1,192.0.2.2,10\n192.0.2.1,2001:DB8:0::1,30").expect("written");
+    let table = file.path().display().to_string();
+    for round_trips in [&table, "2001:db8::1-192.0.2.1 30ms"] {
+        let network = format!("network = {{ round_trips = '{round_trips}', regions = '2001:db8::1+192.0.2.1' }}");
+        let points = Spec::parse(&format!("{CLUSTER}{network}"), "x", &[]).expect(round_trips).points();
+        let regions = points[0].network.round_trips.as_ref().expect("regions");
+        assert_eq!(regions.to_string(), "2001:db8::1-192.0.2.1 30ms");
+    }
+}
+
+#[test]
 fn a_write_takes_the_way_to_the_leader_and_its_quorum() {
     let ran = run("", &["client_regions=all"]);
     assert_eq!(by_region(&ran, "p50"), [80, 160, 220]);

@@ -5,6 +5,8 @@ pub mod files;
 pub mod program;
 pub mod terminal;
 
+use std::net::IpAddr;
+
 use serde_json::Value as Json;
 
 /// Formats a number with separators, `1,234,567`, and small ones with a fraction: `0.25`, `1.5`.
@@ -183,12 +185,20 @@ pub(crate) fn table_cell(text: &str) -> String {
     text.replace('|', "\\|").replace('<', "&lt;").replace('*', "\\*")
 }
 
-/// Returns the letters and digits of a name, in lower case and without the accents of Latin-1.
+/// Returns the letters and digits of a name, in lower case and without the accents of Latin-1. An IP address keeps its
+/// separators, which tell 10.1.11.1 from 10.11.1.1.
 pub fn folded(name: &str) -> String {
     /// The letters from `à` to `ÿ` without their accents.
     const PLAIN: &str = "aaaaaaæceeeeiiiiðnooooo÷ouuuuyþy";
     let plain = |c: char| (c as usize).checked_sub('à' as usize).and_then(|at| PLAIN.chars().nth(at)).unwrap_or(c);
-    name.chars().filter(|c| c.is_alphanumeric()).flat_map(char::to_lowercase).map(plain).collect()
+    ip_address(name).unwrap_or_else(|| {
+        name.chars().filter(|c| c.is_alphanumeric()).flat_map(char::to_lowercase).map(plain).collect()
+    })
+}
+
+/// Returns the canonical form of an IPv4 or IPv6 address; `None` for any other text.
+pub(crate) fn ip_address(text: &str) -> Option<String> {
+    Some(text.trim().parse::<IpAddr>().ok()?.to_string())
 }
 
 /// Returns a word as a shell must get it.

@@ -9,7 +9,7 @@ use quorumbench_node::settings::quoting::brief;
 
 use crate::spec::parsing::error::nearest;
 use crate::spec::settings::regions::{Regions, Span, name_of};
-use crate::text::{folded, joined};
+use crate::text::{folded, ip_address, joined};
 
 mod cells;
 #[cfg(test)]
@@ -110,7 +110,7 @@ impl Matrix {
         let is_pair = |row: &Vec<Cell>| has_times(row) && row.len() > names[1].max(times[0]);
         let first = rows.iter().position(is_pair).ok_or(NO_TABLE)?;
         let head = rows[..first].iter().rfind(|row| row.len() > names[1]).unwrap_or(&rows[first]);
-        let ends = if let [a, b] = names[..] { vec![a, b] } else { titled(head, names, &ENDS) };
+        let ends = end_columns(head, &rows[first], names);
         let chosen = round_trip_columns(head, &times);
         let several = |columns: &[usize], what: &str| {
             let cells: Vec<_> = columns.iter().filter_map(|&column| head.get(column)).take(3).collect();
@@ -291,11 +291,22 @@ fn has_times(row: &[Cell]) -> bool {
 fn label(cell: &Cell) -> Option<String> {
     if cell.kind != CellKind::Text {
         return None;
+    } else if let Some(address) = ip_address(&cell.text) {
+        return Some(address);
     }
     let unit = titles::units(&cell.text).into_iter().find(|unit| unit.is_certain && unit.at > 0);
     let text = unit.map_or(&*cell.text, |unit| &cell.text[..unit.at]);
     let is_named = text.chars().filter(|&c| c != 'T' && c != 'Z').any(char::is_alphabetic);
     name_of(text).filter(|_| is_named || ["T", "Z"].contains(&text))
+}
+
+/// Narrows columns of names down to those of the two regions. Hosts that have both a name and an address go by the name.
+fn end_columns(head: &[Cell], row: &[Cell], columns: &[usize]) -> Vec<usize> {
+    let by_title = titled(head, columns, &ENDS);
+    let is_name = |&column: &usize| row.get(column).is_none_or(|cell| ip_address(&cell.text).is_none());
+    let names: Vec<usize> = columns.iter().copied().filter(is_name).collect();
+    let choices = [columns.to_vec(), titled(head, &names, &ENDS), by_title, names];
+    choices.into_iter().find(|ends| ends.len() == 2).unwrap_or_default()
 }
 
 /// Narrows columns of numbers down to those whose titles suggest a typical round trip.

@@ -8,7 +8,7 @@ use std::time::Duration;
 use quorumbench_node::settings::units::{self, DURATIONS, duration_text};
 use serde::{Deserialize, Serialize};
 
-use crate::text::folded;
+use crate::text::{folded, ip_address};
 
 /// Regions and the round-trip times between them, written `virginia-ireland 68ms, virginia-tokyo 145ms, ireland-tokyo
 /// 205ms`, or with a space between names that have hyphens. Unless the config places them, replicas are in the regions in
@@ -258,11 +258,13 @@ pub(in crate::spec) fn listed(names: &str) -> impl Iterator<Item = &str> {
     names.split('+')
 }
 
-/// Returns a name as a config has it, with hyphens for its spaces; `None` if it has other signs.
+/// Returns a name as a config has it, with hyphens for its spaces; `None` if it has other signs, and is no IP address.
 pub(in crate::spec) fn typed_name(text: &str) -> Option<String> {
     let name = text.split_whitespace().collect::<Vec<_>>().join("-");
     let fits = |c: char| c.is_alphanumeric() || c == '_' || c == '-';
-    ((1..=MAX_NAME).contains(&name.chars().count()) && name.chars().all(fits)).then_some(name)
+    ((1..=MAX_NAME).contains(&name.chars().count()) && name.chars().all(fits))
+        .then_some(name)
+        .or_else(|| ip_address(text))
 }
 
 /// Returns the name for a table's label: its one code such as `us-east-1`, or else its words.

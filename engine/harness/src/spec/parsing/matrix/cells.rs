@@ -6,6 +6,7 @@ use quorumbench_node::settings::quoting::brief;
 
 use super::titles::unit_ns;
 use crate::spec::settings::regions::without_exponent;
+use crate::text::ip_address;
 
 /// A cell with its place, both counted from 1.
 #[derive(Debug)]
@@ -76,10 +77,11 @@ impl Cell {
         let text = without_exponent(text).unwrap_or_else(|| text.into());
         let mut cell = Self { text, kind: CellKind::Text, line, column };
         let (number, unit) = cell.number_and_unit();
+        let is_time = number.contains(|c: char| c.is_ascii_digit()) && (unit.is_empty() || unit_ns(unit).is_some());
         let is_missing = MISSING.iter().any(|word| cell.text.eq_ignore_ascii_case(word));
         if is_missing || !cell.text.contains(char::is_alphanumeric) {
             cell.kind = CellKind::Blank;
-        } else if number.contains(|c: char| c.is_ascii_digit()) && (unit.is_empty() || unit_ns(unit).is_some()) {
+        } else if is_time && ip_address(&cell.text).is_none() {
             cell.kind = CellKind::Time;
         }
         cell

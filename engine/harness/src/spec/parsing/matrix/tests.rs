@@ -35,6 +35,31 @@ fn every_form_of_a_table_gives_the_same_round_trips() {
 }
 
 #[test]
+fn regions_may_be_ip_addresses() {
+    // The first two of each have the same digits.
+    for [a, b, c] in [["192.0.2.11", "192.0.21.1", "192.0.2.3"], ["2001:db8::1:1", "2001:db8::11", "::1"]] {
+        let expected = format!("{a}-{b} 68ms, {a}-{c} 145500us, {b}-{c} 205ms");
+        for text in [
+            format!("from,to,rtt\n{a},{b},68ms\n{a},{c},145.5ms\n{b},{c},205ms"),
+            format!("{a} {b} 68\n{a} {c} 145.5\n{b} {c} 205"),
+            format!("probe,src,dst,rtt,state\np,{a},{b},68,ok\np,{a},{c},145.5,ok\np,{b},{c},205,ok"),
+            format!(",{a},{b},{c}\n{a},0,68,145.5\n{b},68,0,205\n{c},145.5,205,0"),
+        ] {
+            let regions = Matrix::parse(&text).and_then(|it| it.pick(&[a, b, c].map(String::from), Span::RoundTrip));
+            assert_eq!(regions, Ok(Regions::parse(&expected).expect("pairs")), "{text}");
+        }
+    }
+}
+
+#[test]
+fn hosts_with_a_name_and_an_address_go_by_the_name() {
+    let rows = "a,192.0.2.1,b,192.0.2.2,68\na,192.0.2.1,c,192.0.2.3,145.5\nb,192.0.2.2,c,192.0.2.3,205";
+    for head in ["src,src_ip,dst,dst_ip,rtt", "host,ip,peer,ip,rtt"] {
+        assert_eq!(read(&format!("{head}\n{rows}")).as_deref(), Ok(PLAIN), "{head}");
+    }
+}
+
+#[test]
 fn a_unit_counts_anywhere_in_the_titles() {
     let columns = [
         "RTT µs",
