@@ -131,10 +131,10 @@ fn the_remedy_names_the_key_that_limits_batches() {
 fn the_bottleneck_is_found_in_any_group_and_the_remedy_names_the_key_in_effect() {
     let shards = format!("{LARGE}\ncluster.replicas = 6\ncluster.groups = 2\ncluster.copies = 3");
     let disks = "disks = [{ replica = 4, disk_bandwidth = '500KB' }, { replica = 5, disk_bandwidth = '500KB' }]";
-    Run::of(&format!("{shards}\n{disks}")).says("Raise disk_bandwidth in [[disks]]");
+    Run::of(&format!("{shards}\n{disks}")).says("(disk_bandwidth in [[disks]])");
     let links = [3, 4, 5].map(|from| format!("{{ from = {from}, to = 'replicas', bandwidth = '500KB' }}")).join(", ");
-    Run::of(&format!("{shards}\nlinks = [{links}]")).says("Raise its bandwidth in [[links]]");
-    Run::of(&format!("{LARGE}\ncost.command = '1ms'")).says("Lower cost.command, or raise cluster.cores.");
+    Run::of(&format!("{shards}\nlinks = [{links}]")).says("Use a faster link (bandwidth in [[links]])");
+    Run::of(&format!("{LARGE}\ncost.command = '1ms'")).says("Use faster cores (cost.command), or raise cluster.cores.");
 }
 
 #[test]

@@ -20,7 +20,7 @@ fn a_slow_sync_is_named_by_the_stages_and_the_bottleneck() {
     ran.has("/stages/commit/disk_ns", 59.9e6..60.1e6);
     ran.says("the commit's wait for disks 60.0 ms");
     ran.says("% of it in disk syncs");
-    ran.says("Raise load.outstanding, or lower cost.sync.");
+    ran.says("Raise load.outstanding, or use a disk that syncs faster (cost.sync).");
     assert!(ran.page.to_string().contains("commit: disk"));
 }
 

@@ -122,7 +122,7 @@ fn the_bottleneck_may_be_a_relay_or_the_leaders_receiving_side() {
     // The leader is alone in its region, so that one relay serves all others.
     let remote = ["relays=regions", "round_trips=a-b 1ms", "network.regions=a+b+b+b+b"];
     for (links, set, words) in [
-        ("", &["relays=off"][..], "Raise network.nic or cluster.groups, or set cluster.relays"),
+        ("", &["relays=off"][..], "Use a faster NIC (network.nic), or raise cluster.groups, or set cluster.relays"),
         ("", &["relays=tree:2"], "the leader's NIC: replica 0 sent"),
         ("", &remote, "a relay's NIC: replica 1 sent"),
         ("", &[&remote[..], &["kib=200us"]].concat(), "a relay's CPU: replica 1"),

@@ -347,8 +347,11 @@ fn a_replica_that_leads_all_groups_is_told_to_share_them() {
     let lines =
         "cluster.replicas = 5\ncluster.groups = 5\nload = { arrival = 'closed', payload = '4KiB', clients = 5 }\n";
     for (leader, remedy) in [
-        ("0", "Raise network.nic, or set cluster.leader to \"auto\", or set cluster.relays, or lower load.payload"),
-        ("'auto'", "Raise network.nic, or lower load.payload"),
+        (
+            "0",
+            "Use a faster NIC (network.nic), or set cluster.leader to \"auto\", or set cluster.relays, or lower load.payload",
+        ),
+        ("'auto'", "Use a faster NIC (network.nic), or lower load.payload"),
     ] {
         for line in run(&format!("{lines}cluster.leader = {leader}")).lines() {
             assert_eq!(line["limit"]["remedy"], remedy);

@@ -107,7 +107,7 @@ fn a_stall_after_a_burst_of_losses_names_the_bursts_and_not_an_idle_nic() {
     let lines = "cluster.relays = 'rotating:3'\nbatch.commands = 256\nload = { rate = 499, payload = '8KiB' }
         network = { delay = '250us', client_loss = 0.001, loss_burst = 4, nic = '100Mbit' }\nrun.seed = 37396";
     let ran = SimulatedRun::of_protocols(lines, &["protocol=raft", "warmup=1s", "duration=3s"]);
-    assert_eq!(ran.lines()[0]["limit"]["remedy"], "Lower network.loss_burst");
+    assert_eq!(ran.lines()[0]["limit"]["remedy"], "Use a more reliable link (network.loss_burst)");
 }
 
 #[test]

@@ -157,15 +157,20 @@ fn advice_works(case: &Case, rate: f64, duration_s: f64) -> Result<(), Stop> {
 
 /// Doubles or halves the first key that the remedy names.
 fn follow(case: &Case, line: &Json) -> Option<Case> {
-    let mut words = line["limit"]["remedy"].as_str()?.split([' ', ',']);
-    let factor = match words.next()? {
-        "Raise" => 2.0,
-        "Lower" => 0.5,
+    let (verb, rest) = line["limit"]["remedy"].as_str()?.split_once(' ')?;
+    let first_advice = rest.split(',').next()?;
+    let (name, factor) = match verb {
+        "Raise" => (first_advice.split(' ').next()?, 2.0),
+        "Lower" => (first_advice.split(' ').next()?, 0.5),
+        // Better hardware has its key in brackets: a bandwidth, or else a cost.
+        "Use" => {
+            let name = first_advice.split(['(', ')']).nth(1)?;
+            (name, if name.ends_with("nic") || name.ends_with("bandwidth") { 2.0 } else { 0.5 })
+        }
         // The simulation has no BBR. Its effect is that random losses no longer shrink the congestion window.
         "Try" => return Some(case.without_losses()),
         _ => return None,
     };
-    let name = words.next()?;
     let key = Spec::keys().iter().find(|key| key.full_label() == name)?;
     let value = [&line["chosen"], &line["axes"]].into_iter().find_map(|values| values.get(key.coordinate))?;
     let value = value.as_str().map_or_else(|| value.to_string(), str::to_owned);

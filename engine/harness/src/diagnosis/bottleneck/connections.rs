@@ -64,7 +64,7 @@ impl Evidence<'_> {
         let has_queue = may_queue && round_trip_ns > MIN_QUEUED * connection.min_round_trip_ns;
         if has_queue && connection.receiver_limited < MIN_LIMITED {
             let cause = format!("a queue on its path made that {}", time_text(round_trip_ns));
-            let remedy = if is_emulated { "Raise network.bandwidth" } else { "Use a faster NIC or link" };
+            let remedy = if is_emulated { "Use a faster link (network.bandwidth)" } else { "Use a faster NIC or link" };
             return ("the network's bandwidth", cause, remedy.into());
         }
         if connection.receiver_limited >= MIN_LIMITED {
@@ -157,7 +157,12 @@ impl Evidence<'_> {
             "commands stalled for {}, and each lost retransmission doubles a connection's timeout",
             time_text(stall_ns as f64)
         );
-        Some(Bottleneck::new(Resource::Connection, "bursts of packet loss", evidence, "Lower network.loss_burst"))
+        Some(Bottleneck::new(
+            Resource::Connection,
+            "bursts of packet loss",
+            evidence,
+            "Use a more reliable link (network.loss_burst)",
+        ))
     }
 
     fn remedy_for_loss(&self) -> &'static str {

@@ -229,9 +229,9 @@ impl Evidence<'_> {
         let is_writing = point.cost.disk_bandwidth.is_some() && disk_ns > 4.0 * point.cost.sync.as_nanos() as f64;
         let remedy = match () {
             () if !point.is_virtual() => ", or set storage.path to a disk that syncs faster",
-            () if !point.disks.is_empty() => ", or make the disks of [cost] and [[disks]] faster",
-            () if is_writing => ", or raise cost.disk_bandwidth",
-            () => ", or lower cost.sync",
+            () if !point.disks.is_empty() => ", or use faster disks ([cost] and [[disks]])",
+            () if is_writing => ", or use a faster disk (cost.disk_bandwidth)",
+            () => ", or use a disk that syncs faster (cost.sync)",
         };
         // Commands also wait for a replica that is blocked in an earlier sync, which no stage tells apart.
         let at_least = if point.get::<bool>(&BLOCKING) { "at least " } else { "" };

@@ -167,11 +167,16 @@ impl Evidence<'_> {
         let evidence =
             format!("the link {} ran at {} of its bandwidth of {bandwidth}/s", self.ends(from, to), percent(share));
         let is_usual = self.point.way(from, to).bandwidth == self.point.network.usual.bandwidth;
-        let key = if is_usual { "network.bandwidth" } else { "its bandwidth in [[links]]" };
+        let key = if is_usual { "network.bandwidth" } else { "bandwidth in [[links]]" };
         let name = if has_client { "a client's link" } else { "a link between replicas" };
         Some(Used {
             share,
-            limit: Bottleneck::new(Resource::Link, name, evidence, &self.or_fewer_bytes(&format!("Raise {key}"))),
+            limit: Bottleneck::new(
+                Resource::Link,
+                name,
+                evidence,
+                &self.or_fewer_bytes(&format!("Use a faster link ({key})")),
+            ),
         })
     }
 

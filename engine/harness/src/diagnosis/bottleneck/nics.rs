@@ -57,20 +57,20 @@ impl Evidence<'_> {
         let mean_share = replicas.iter().map(|node| share(node, Direction::Sent)).sum::<f64>() / replicas.len() as f64;
         let is_spread = point.cluster.groups > 1 && share(node, Direction::Sent) < MIN_IMBALANCE * mean_share;
         if !replicates || copies < 1.5 || is_spread {
-            return "Raise network.nic".into();
+            return FASTER_NIC.into();
         }
         let leaders = match point.cluster.leader {
-            _ if point.cluster.groups == 1 => " or cluster.groups",
+            _ if point.cluster.groups == 1 => ", or raise cluster.groups",
             FirstLeader::Auto => "",
             _ => ", or set cluster.leader to \"auto\"",
         };
         let relays = match point.relays() {
-            Some(Topology::Thrifty | Topology::Regions) => ", or set cluster.relays to \"chain\"",
+            Some(Topology::Thrifty | Topology::Regions) => ", or change cluster.relays to \"chain\"",
             Some(_) => ", or choose cluster.relays with a smaller fan-out",
             None if point.cluster.protocol.takes_relays() => ", or set cluster.relays",
             None => "",
         };
-        format!("Raise network.nic{leaders}{relays}")
+        format!("{FASTER_NIC}{leaders}{relays}")
     }
 
     fn fullest_nic(&self, nics: impl Iterator<Item = (usize, Direction)>) -> Option<Used> {
@@ -83,7 +83,7 @@ impl Evidence<'_> {
                 (format!("{} NIC", self.owner(id)), id, self.remedy_for_leader(id))
             }
             NodeRole::Client => ("a client's NIC".into(), id - self.point.replica_nodes(), "Raise load.clients".into()),
-            _ => (format!("{} NIC", self.owner(id)), id, "Raise network.nic".into()),
+            _ => (format!("{} NIC", self.owner(id)), id, FASTER_NIC.into()),
         };
         let node = if nodes[id].role == NodeRole::Client { node } else { self.point.server_of(node) };
         let kind = if nodes[id].role == NodeRole::Client { "client" } else { "replica" };
@@ -104,6 +104,7 @@ fn share(node: &NodeUse, direction: Direction) -> f64 {
     if direction == Direction::Sent { node.nic_sent } else { node.nic_received }.unwrap_or_default()
 }
 
+const FASTER_NIC: &str = "Use a faster NIC (network.nic)";
 /// The difference in utilisation up to which two NICs are equally full.
 const MAX_TIE: f64 = 0.02;
 /// The multiple of the replicas' mean utilisation from which one of several leaders carries more than its share.

@@ -24,10 +24,10 @@ impl Evidence<'_> {
             let bandwidth = bytes_text(self.point.disk_of(id).bandwidth? as f64);
             let evidence = format!("it was writing at its full {bandwidth}/s for {} of the time", percent(share));
             if self.point.disk_of(id).bandwidth == self.point.cost.disk_bandwidth {
-                return Some(used(evidence, "Raise cost.disk_bandwidth"));
+                return Some(used(evidence, "Use a faster disk (cost.disk_bandwidth)"));
             }
             let id = self.point.server_of(id);
-            return Some(used(evidence, &format!("Raise disk_bandwidth in [[disks]], such as that of replica {id}")));
+            return Some(used(evidence, &format!("Use a faster disk for replica {id} (disk_bandwidth in [[disks]])")));
         }
         let outcome = &self.measured.outcome;
         let bytes = outcome.replicas.counters.file_bytes as f64 / outcome.log_writes.len().max(1) as f64;
@@ -68,7 +68,8 @@ impl Evidence<'_> {
             if commands.is_finite() { format!(", with {} per batch", commands_text(commands)) } else { String::new() };
         let costliest =
             if self.point.is_virtual() { Some(self.measured.work[id].0.costliest(self.point)) } else { None };
-        let faster = costliest.map_or_else(|| "Use faster cores".into(), |key| format!("Lower {}", key.full()));
+        let faster =
+            costliest.map_or_else(|| "Use faster cores".into(), |key| format!("Use faster cores ({})", key.full()));
         let is_per_batch =
             costliest.is_none() || self.measured.work[id].0.share_per_command(self.point) < MAX_PER_COMMAND;
         let batch_key = self.batch_key().filter(|_| is_per_batch && commands < MAX_SMALL_BATCH);

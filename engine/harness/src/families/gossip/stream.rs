@@ -253,12 +253,12 @@ fn utilisations(broadcast: &Broadcast<'_>, counts: &StreamCounts) -> Vec<(f64, B
         let share = per_node_and_second(broadcast, counts.nic_ns) * nodes / 1e9;
         let used = if broadcast.is_mesh() { "sent or received" } else { "sent" };
         let evidence = |share| format!("the busiest node {used} {share} of its {}/s", bytes_text(nic as f64));
-        add(share, Resource::Nic, "the nodes' NICs", &evidence, format!("Raise network.nic, or {fewer}"));
+        add(share, Resource::Nic, "the nodes' NICs", &evidence, format!("Use faster NICs (network.nic), or {fewer}"));
     }
     if let Some(link) = point.network.usual.bandwidth {
         let share = per_node_and_second(broadcast, counts.window_bytes) / broadcast.peers() as f64 / link as f64;
         let evidence = |share| format!("a link carried {share} of its {}/s", bytes_text(link as f64));
-        add(share, Resource::Link, "the links", &evidence, format!("Raise network.bandwidth, or {fewer}"));
+        add(share, Resource::Link, "the links", &evidence, format!("Use faster links (network.bandwidth), or {fewer}"));
     }
     if broadcast.max_message.is_some() {
         let room = broadcast.updates_per_message();
@@ -275,9 +275,11 @@ fn utilisations(broadcast: &Broadcast<'_>, counts: &StreamCounts) -> Vec<(f64, B
     }
     let evidence = |share| format!("a node used {share} of a core");
     let remedy = match () {
-        () if broadcast.message_cpu.is_zero() => "Lower gossip.validation or gossip.signing",
-        () if broadcast.eager.is_some() => "Lower gossip.message_cpu or gossip.validation, or send fewer copies",
-        () => "Lower gossip.message_cpu or gossip.fanout, or put more updates into a message",
+        () if broadcast.message_cpu.is_zero() => "Use faster cores (gossip.validation, gossip.signing)",
+        () if broadcast.eager.is_some() => {
+            "Use faster cores (gossip.message_cpu, gossip.validation), or send fewer copies"
+        }
+        () => "Use faster cores (gossip.message_cpu), lower gossip.fanout, or put more updates into a message",
     };
     add(cpu_share(broadcast, counts), Resource::Cpu, "the nodes' CPUs", &evidence, remedy.into());
     all
