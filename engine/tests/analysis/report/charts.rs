@@ -57,6 +57,23 @@ fn an_overloaded_point_is_marked_and_does_not_stretch_the_axis() {
 }
 
 #[test]
+fn curves_that_leave_the_axis_far_apart_have_a_label_each() {
+    let ran = briefly(
+        "cluster.replicas = [3, 9]\nnetwork.nic = '100Mbit'\nload = { rate = [100, 200, 3000], payload = '4KiB' }",
+    );
+    let report = report(&[&ran.finished.dir]);
+    let chart = &section(&report, "latency").figures[0].charts[0];
+    let svg = image(&report, "latency-1-1");
+    assert_eq!(chart.series.len(), 2);
+    for last in chart.series.iter().filter_map(|series| series.dots.last()) {
+        assert!(
+            last.y > chart.y.max && svg.contains(&format!(">{}<", ReportUnit::Nanoseconds.text(last.y))),
+            "{last:?}"
+        );
+    }
+}
+
+#[test]
 fn a_wild_repetition_is_marked_and_does_not_stretch_the_axis() {
     let ran = briefly("load.rate = [200, 400]");
     edit_points(&ran.finished.dir, |index, line| {

@@ -37,7 +37,7 @@ function drawLegend(sheet, keys) {
   let left = sheet.width;
   for (const key of keys) {
     const name = fit(key.name, PLAIN, sheet.width - SWATCH_WIDTH - 3 * MARGIN);
-    const length = SWATCH_WIDTH + textWidth(name, PLAIN) + 18;
+    const length = SWATCH_WIDTH + savedWidth(name, PLAIN) + 18;
     if (left + length > sheet.width) {
       left = MARGIN;
       sheet.bottom += 18;
@@ -69,7 +69,7 @@ function barsImage(bars) {
   const MAX_NAME_WIDTH = 280;
   const sheet = new Sheet(640);
   const names = bars.legend.map(({ name }) => fit(name, PLAIN, MAX_NAME_WIDTH));
-  const left = 2 * MARGIN + Math.max(...names.map((name) => textWidth(name, PLAIN)));
+  const left = 2 * MARGIN + Math.max(...names.map((name) => savedWidth(name, PLAIN)));
   const slo = layout.slos[bars.id];
   sheet.paragraph(bars.title, TITLE);
   for (const group of bars.groups) {

@@ -6,6 +6,8 @@ const HEADROOM = 14;
 const DIGIT_WIDTH = 7;
 const LANE_HEIGHT = 13;
 const MAX_LANES = 8;
+/** Room for the label of one value. Values beyond the axis that are closer share a label with their range. */
+const VALUE_WIDTH = 56;
 /** Area that a marker gains for each that covers it, as a multiple of its own. */
 const GROWTH = 1.4;
 const MAX_DENSE_MARKERS = 6;
@@ -45,9 +47,15 @@ class Plane {
   placeLabels() {
     const wanted = this.marks.filter((mark) => !mark.repetition).map((mark) => ({ ...mark, isEvent: true }));
     const beyond = this.series.flatMap(({ dots }) => dots.filter(isOverloaded)).filter((dot) => dot.y > this.y.max && this.shows(dot));
-    if (beyond.length) {
-      const [left, right] = bounds(beyond.map((dot) => this.x.share(dot.x)));
-      const ends = bounds(beyond.map((dot) => dot.y)).map((y) => text(this.y.unit, y));
+    const clusters = [];
+    for (const dot of beyond.sort((one, other) => one.x - other.x)) {
+      const last = clusters.at(-1)?.at(-1);
+      if (last && (this.x.share(dot.x) - this.x.share(last.x)) * this.width < VALUE_WIDTH) clusters.at(-1).push(dot);
+      else clusters.push([dot]);
+    }
+    for (const close of clusters) {
+      const [left, right] = bounds(close.map((dot) => this.x.share(dot.x)));
+      const ends = bounds(close.map((dot) => dot.y)).map((y) => text(this.y.unit, y));
       wanted.push({ x: this.x.valueAt((left + right) / 2), text: distinct(ends).join(" to ") });
     }
     const labels = [];

@@ -22,6 +22,9 @@ function textWidth(words, font) {
   return ruler.measureText(words).width;
 }
 
+/** Returns the room for a text in a saved image. Its reader may have DejaVu Sans, which is wider than Arial. */
+const savedWidth = (words, font) => 1.2 * textWidth(words, font);
+
 /** Cuts a text to a width. */
 function fit(words, font, room) {
   if (textWidth(words, font) <= room) return words;

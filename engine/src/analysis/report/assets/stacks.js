@@ -40,11 +40,11 @@ function stacksImage(bars) {
   for (const key of usedKeys(bars)) {
     sheet.rectangle([left, sheet.bottom + 6], [left + 10, sheet.bottom + 16], area(key));
     sheet.text([left + 14, sheet.bottom + 15], key.name, PLAIN);
-    left += 28 + textWidth(key.name, PLAIN);
+    left += 28 + savedWidth(key.name, PLAIN);
   }
   sheet.bottom += 22;
   const names = bars.groups.map(({ name }) => fit(name, PLAIN, 280));
-  const start = 2 * MARGIN + Math.max(...names.map((name) => textWidth(name, PLAIN)));
+  const start = 2 * MARGIN + Math.max(...names.map((name) => savedWidth(name, PLAIN)));
   bars.groups.forEach((group, at) => {
     const [middle, sum] = [sheet.bottom + 11, stackSum(group)];
     sheet.text([MARGIN, middle + 4], names[at], PLAIN);

@@ -20,6 +20,8 @@ pub(super) struct Label {
 
 pub(super) const LANE_HEIGHT: f64 = 13.0;
 const MAX_LANES: usize = 8;
+/// Room for the label of one value. Values beyond the axis that are closer share a label with their range.
+const VALUE_WIDTH: f64 = 56.0;
 
 /// Returns the labels above a panel, each in the lowest lane that has room. Neighbours with one text share a label.
 pub(super) fn above(chart: &Chart, width: f64) -> Vec<Label> {
@@ -30,9 +32,11 @@ pub(super) fn above(chart: &Chart, width: f64) -> Vec<Label> {
     }
     let dots = chart.series.iter().flat_map(|series| &series.dots);
     let beyond = dots.filter(|dot| dot.y > chart.y.max && dot.is_overloaded());
-    if beyond.clone().next().is_some() {
-        let [left, right] = bounds(beyond.clone().map(|dot| chart.x.share(dot.x) * width));
-        let ends = bounds(beyond.map(|dot| dot.y)).map(|y| chart.y.unit.text(y));
+    let mut beyond: Vec<(f64, f64)> = beyond.map(|dot| (chart.x.share(dot.x) * width, dot.y)).collect();
+    beyond.shared_sort_by(|a, b| a.0.total_cmp(&b.0));
+    for close in beyond.chunk_by(|left, right| right.0 - left.0 < VALUE_WIDTH) {
+        let [left, right] = bounds(close.iter().map(|&(x, _)| x));
+        let ends = bounds(close.iter().map(|&(_, y)| y)).map(|y| chart.y.unit.text(y));
         wanted.push((left.midpoint(right), None, distinct(ends).join(" to ")));
     }
     // From the right, so that an earlier label passes over the lines of later events.

@@ -140,7 +140,8 @@ impl Pen {
 }
 
 impl Font {
-    /// Estimates the width of a text, since the reader's program chooses the font.
+    /// Estimates the width of a text, since the reader's program chooses the font. The widths are those of `DejaVu Sans`, the usual
+    /// and wider substitute for Arial.
     pub(super) fn width(self, text: &str) -> f64 {
         text.chars().map(|letter| self.advance(letter)).sum()
     }
@@ -160,12 +161,17 @@ impl Font {
 
     fn advance(self, letter: char) -> f64 {
         let share = match letter {
-            ' ' | ',' | '.' | ':' | '(' | ')' | '-' | '/' | 'f' | 'i' | 'j' | 'l' | 'r' | 't' => 0.32,
-            'm' | 'w' | '%' | 'A'..='Z' => 0.85,
-            _ if letter.is_ascii() => 0.57,
+            'i' | 'j' | 'l' => 0.28,
+            ' ' | ',' | '.' | ':' | '/' | 'I' | 'J' => 0.33,
+            '(' | ')' | '-' | 'f' | 'r' | 't' => 0.39,
+            'c' | 's' | 'z' | '_' => 0.54,
+            'm' | 'M' | 'W' | '%' | '@' => 0.97,
+            'w' | '=' | '+' | '<' | '>' | '~' | '#' | '&' => 0.84,
+            'A'..='Z' => 0.75,
+            _ if letter.is_ascii() => 0.63,
             _ => 1.0,
         };
-        share * self.size * if self.is_bold { 1.07 } else { 1.0 }
+        share * self.size * if self.is_bold { 1.14 } else { 1.0 }
     }
 }
 
@@ -196,3 +202,18 @@ pub(super) const SLO_FONT: Font = Font { colour: SLO_PEN.stroke, ..SMALL };
 pub(super) const MARGIN: f64 = 12.0;
 /// Most lines of a paragraph.
 const MAX_LINES: usize = 4;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_text_has_room_in_dejavu_sans() {
+        for (text, pixels) in [
+            ("protocol=multipaxos, replicas=5, transport=tokio-tcp", 323.1),
+            ("batch.commands=1024 batch.window=64 (recommended)", 356.9),
+        ] {
+            assert!((pixels - 1.0..1.1 * pixels).contains(&PLAIN.width(text)), "{text}: {}", PLAIN.width(text));
+        }
+    }
+}
