@@ -1,5 +1,6 @@
 //! Page of a search: its outcome, what was tried, and how far each candidate came.
 
+use quorumbench_harness::figures::Figure;
 use quorumbench_harness::sorting::SharedSort;
 use quorumbench_harness::text::thousands;
 
@@ -164,19 +165,36 @@ impl Searched<'_> {
         if series.iter().any(|series| series.key == finalists.len()) {
             legend.push(LegendEntry::others("other candidates"));
         }
-        let [goal, delay] = self.space.figures();
+        let [goal, _] = self.space.figures();
+        let drawn = self.drawn_figure();
         let dots = || series.iter().flat_map(|series| &series.dots);
         let x = Axis::around(&goal.title(), ReportUnit::of(goal), dots().map(|dot| dot.x));
         let heights = dots().map(|dot| dot.y).chain(self.drawn_limit().map(|limit| limit.value));
-        let y = Axis::around(&delay.title(), ReportUnit::of(delay), heights);
-        let title = format!("{} over {}", delay.title(), goal.title());
+        let y = Axis::around(&drawn.title(), ReportUnit::of(drawn), heights);
+        let title = format!("{} over {}", drawn.title(), goal.title());
         let chart = (!series.is_empty()).then(|| (Chart { title, x, y, series, marks: Vec::new() }, Vec::new()));
         Charts { title: String::new(), coordinates: Vec::new(), priority: 0, legend, drawn: Vec::from_iter(chart) }
     }
 
+    /// Returns the metric of the vertical axis.
+    fn drawn_figure(&self) -> Figure {
+        self.deciding_figure().unwrap_or_else(|| self.space.figures()[1])
+    }
+
+    /// Returns the SLO's first metric if the search lowers a key, because only the SLO then decides how low it can go.
+    fn deciding_figure(&self) -> Option<Figure> {
+        if matches!(self.space.objective.aim, Aim::Key(_)) { self.plan.slo.figures().next() } else { None }
+    }
+
     /// Returns the condition of the SLO on the metric of the vertical axis.
     fn drawn_limit(&self) -> Option<Limit> {
-        self.plan.slo.limits().into_iter().find(|limit| limit.figure == self.space.figures()[1])
+        self.plan.slo.limits().into_iter().find(|limit| limit.figure == self.drawn_figure())
+    }
+
+    /// Returns the place of a step's run on both axes.
+    fn place(&self, step: &Step) -> (f64, f64) {
+        let (value, delay) = self.space.objective.value_and_delay(&step.seen);
+        (value, self.deciding_figure().map_or(delay, |figure| step.seen.figure(figure.name)))
     }
 
     /// Returns a dot for each load of a candidate, from the lightest to the heaviest.
@@ -188,13 +206,12 @@ impl Searched<'_> {
         let dot = |(_, mut steps): (u64, Vec<&&Step>)| {
             let longest = steps.iter().map(|step| length(step)).fold(0.0, f64::max);
             steps.retain(|step| length(step) >= longest);
-            let (values, delays): (Vec<f64>, Vec<f64>) =
-                steps.iter().map(|step| self.space.objective.value_and_delay(&step.seen)).unzip();
+            let (values, heights): (Vec<f64>, Vec<f64>) = steps.iter().map(|step| self.place(step)).unzip();
             let missed = steps.iter().filter(|step| step.verdict != SloVerdict::Held).count();
             let doubts = Vec::from_iter((2 * missed >= steps.len()).then(|| "misses_the_SLO".to_owned()));
             let dot = Dot {
                 x: median(&values),
-                y: median(&delays),
+                y: median(&heights),
                 label: steps[0].trial.settings.text(),
                 doubts,
                 ..Dot::default()

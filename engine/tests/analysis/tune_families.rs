@@ -97,6 +97,18 @@ fn a_config_without_keys_to_tune_gets_its_highest_rate() {
     assert!(said.contains("SLO p99<50ms is met Throughput ") && said.contains("/s is sustained"), "{said}");
 }
 
+#[test]
+fn the_page_of_a_search_for_the_least_fanout_plots_the_metric_of_the_slo() {
+    let desk = Desk::new(
+        "name = 'x'
+        cluster = { protocol = 'gossip', transport = 'population', nodes = 30 }
+        gossip = { style = 'rumor', exchange = 'push', interest = 'blind', stop = 'counter', k = 1, trials = 20 }",
+    );
+    assert_eq!(desk.run(&["tune", "x.toml", "--goal", "min-fanout", "--slo", "residue<10%", "--quiet"]).code, Some(0));
+    let page = desk.stored("report.html");
+    assert!(page.contains("residue over fanout") && page.contains("SLO: residue"));
+}
+
 /// With fan-out f, all of n nodes hear a rumor with the chance exp(-n exp(-f)) (Kermarrec et al. 2003): for 100 nodes, 96.7 % with
 /// 8, and 99.8 % with 11. Partners differ, which lowers f a little.
 #[test]
