@@ -49,7 +49,7 @@ pub(super) fn columns(table: &Table, rows: &[Row<'_>], asked: &[Figure], max_ran
     let has = |figure: Figure| rows.iter().any(|row| row.estimate(figure).is_some());
     let is_first = table.figures.first() == COMMANDS.tables[0].figures.first();
     let counters = Figure::of_counters(rows.iter().filter(|_| is_first).flat_map(|row| &row.point.lines));
-    let figures = table.figures.iter().copied().chain(counters);
+    let figures = Figure::with_percentiles(table.figures, asked).into_iter().chain(counters);
     figures.filter(|&figure| (figure.rank <= max_rank || asked.contains(&figure)) && has(figure)).collect()
 }
 

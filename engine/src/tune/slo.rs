@@ -363,7 +363,7 @@ mod tests {
         refused("", Goal::MinTraffic, "rounds-p99<12");
         refused("p99<5", Goal::MaxThroughput, "a time needs a unit: ns, us, ms");
         refused("p99<5x", Goal::MaxThroughput, "units are ns, us, ms, s, m");
-        refused("p9.99<5ms", Goal::MaxThroughput, "did you mean `p99.9`?");
+        refused("p999<5ms", Goal::MaxThroughput, "did you mean `p99.9`?");
         refused("residu<1", Goal::MinTraffic, "did you mean `residue`?");
         refused("latency<5ms", Goal::MaxThroughput, "`quorumbench list metrics` lists all metrics");
         refused("p99<5ms", Goal::MinTraffic, "needs the goal max-throughput");

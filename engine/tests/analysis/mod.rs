@@ -14,6 +14,7 @@ mod growth;
 mod named_bottlenecks;
 mod nearest;
 mod oracle;
+mod percentiles;
 mod problems;
 mod ranking;
 mod report;

@@ -6,6 +6,7 @@ use parking_lot::Mutex;
 use serde_json::Value as Json;
 
 use super::counters::{self, COUNTERS, CounterFigure};
+use super::percentiles::{percentile_at, quantile, split_place};
 use super::void;
 use crate::text::{NONE, bytes_text, folded, rate_text, share_text, thousands, three_digits, time_text};
 
@@ -414,9 +415,9 @@ impl Figure {
     /// Returns the quantile, if the figure is a percentile of response times.
     #[doc(hidden)]
     pub fn quantile(self) -> Option<f64> {
-        let is_of_commands = |before: &str| before.is_empty() || before.contains("/each/");
-        let (_, key) = self.place.split_once("/response_ns/p").filter(|(before, _)| is_of_commands(before))?;
-        format!("0.{}", key.replace('_', "")).parse().ok()
+        let (times, percent) = split_place(self.place)?;
+        let part = times.strip_suffix("/response_ns")?;
+        (part.is_empty() || part.contains("/each/")).then(|| quantile(percent))
     }
 
     /// Returns the number of commands that a response time in this line is of.
@@ -445,7 +446,8 @@ impl Figure {
     #[doc(hidden)]
     pub fn is_tail(self) -> bool {
         let last = self.place.rsplit('/').next().unwrap_or_default();
-        self.scale == Scale::Time && (last.starts_with("p9") || ["max", "mean"].contains(&last))
+        let is_high = split_place(self.place).is_some_and(|(_, percent)| percent >= 90.0);
+        self.scale == Scale::Time && (is_high || ["max", "mean", "p99_back_ns"].contains(&last))
     }
 
     #[doc(hidden)]
@@ -509,7 +511,7 @@ impl Figure {
     }
 
     fn at(self, line: &Json, place: &str) -> Option<f64> {
-        let stored = line.pointer(place)?;
+        let Some(stored) = line.pointer(place) else { return percentile_at(line, place).map(|ns| ns as f64) };
         let value = stored.as_f64().or(stored.as_bool().map(f64::from))?;
         Some(if self.scale == Scale::Percent { value / 100.0 } else { value })
     }
@@ -519,12 +521,13 @@ impl Figure {
         let parent = place.rsplit_once('/').map_or("", |(parent, _)| parent);
         let is_null = |place: &str| line.pointer(place).is_some_and(Json::is_null);
         let is_of_trials = place.ends_with("/mean") && is_null(parent);
-        !self.more_is_better && (is_null(place) || is_of_trials) && void(line).is_some()
+        let is_of_histogram = split_place(place).is_some() && is_null(&format!("{parent}/p99"));
+        !self.more_is_better && (is_null(place) || is_of_trials || is_of_histogram) && void(line).is_some()
     }
 }
 
 /// Returns a text that lives as long as the program. Each is kept once.
-fn interned(text: String) -> &'static str {
+pub(super) fn interned(text: String) -> &'static str {
     static ALL: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
     let mut all = ALL.lock();
     all.get(text.as_str()).copied().unwrap_or_else(|| {

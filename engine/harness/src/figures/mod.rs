@@ -13,6 +13,7 @@ mod counters;
 mod figure;
 mod kind;
 mod operations;
+mod percentiles;
 
 pub use commands::COMMANDS;
 pub use commands::POINT_SCHEMA;
@@ -22,6 +23,7 @@ pub use figure::{Combine, IN_REPORTS, Scale, less, more};
 pub use figure::{Figure, Unit};
 pub(crate) use kind::{Curve, Growth};
 pub use kind::{Needs, ResultKind, Table, TradeOff};
+pub(crate) use percentiles::{percentile_at, percentile_help};
 
 /// All kinds of results, in the order of their tables.
 pub const RESULT_KINDS: &[&ResultKind] = flattened!(&ResultKind, [&[&COMMANDS], registry::RESULT_KINDS]);
@@ -48,7 +50,8 @@ impl ResultKind {
     /// Returns whether lines of this kind can have a figure. Those of regions and counters are in no table.
     pub fn has(&self, figure: Figure) -> bool {
         let is_open = figure.region().is_some() || figure.is_of_counter();
-        is_open && self.key == COMMANDS.key || self.figures().any(|each| each == figure)
+        let listed = figure.listed();
+        is_open && self.key == COMMANDS.key || self.figures().any(|each| each == listed)
     }
 }
 
@@ -69,7 +72,8 @@ impl Figure {
     };
 
     /// Returns the figure with this name, or with this head of a column. Letter case is free, and `_` counts as `-`.
-    /// `p99@tokyo` is that of the clients in one region, and `count.NAME` that of a protocol's own counter.
+    /// `p99@tokyo` is that of the clients in one region, and `count.NAME` that of a protocol's own counter. Latencies
+    /// have any percentile, such as `p95`.
     pub fn named(name: &str) -> Option<Self> {
         if let Some((name, region)) = name.split_once('@') {
             return Self::named(name)?.in_region(region.trim());
@@ -79,6 +83,7 @@ impl Figure {
         Self::all()
             .find(|figure| figure.name == name || name.contains('/') && figure.title() == name)
             .or_else(|| Self::of_counter(name))
+            .or_else(|| Self::of_percentile(name))
     }
 
     /// Returns the figure with a name that the program itself has written.
@@ -120,7 +125,8 @@ impl Figure {
             return vec![Needs::Commands];
         }
         let tables = RESULT_KINDS.iter().copied().flat_map(|kind| kind.tables);
-        tables.filter(|table| table.figures.contains(&self)).map(|table| table.needs).collect()
+        let listed = self.listed();
+        tables.filter(|table| table.figures.contains(&listed)).map(|table| table.needs).collect()
     }
 }
 
@@ -164,6 +170,7 @@ pub fn list() -> String {
     }
     text + "* is compared by default. With several faults, the worst one counts.\nRepetitions are combined by their \
             median; answers use the trimmed geometric mean if there are ten or more.\n"
+        + PERCENTILES
         + &aliases()
 }
 
@@ -176,7 +183,7 @@ fn aliases() -> String {
 
 /// Returns the reference of figures as a page in Markdown.
 pub fn page() -> String {
-    let mut text = format!("{INTRODUCTION}\n{}\n", aliases());
+    let mut text = format!("{INTRODUCTION}\n{PERCENTILES}\n{}\n", aliases());
     let tables: Vec<&Table> = RESULT_KINDS.iter().copied().flat_map(|kind| kind.tables).collect();
     for alike in tables.chunk_by(|a, b| a.needs == b.needs) {
         let _ = writeln!(text, "\n## With {}\n", alike[0].needs.text());
@@ -211,6 +218,11 @@ faults, the worst one counts. Of two places, the larger value counts.
 With clients in several [regions](../measure/regions.md), a latency or `errors` of one region is
 named as in `p99@tokyo`. A [protocol's own counter](../systems/own-protocol.md#counters) gives `count.NAME`, its increase in the
 window over all replicas, and `per-command.NAME`.
+";
+
+const PERCENTILES: &str = "\
+A latency has any percentile above 0 and below 100, computed from its stored histogram: `p95`, `p99.5`, `read-p75`, \
+`p95@tokyo`, `worst-region-p95` or `log-write-p95`. Older runs have no histograms of regions.
 ";
 
 /// Returns a figure by its index in all tables.

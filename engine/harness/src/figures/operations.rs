@@ -57,7 +57,7 @@ impl Figure {
     /// Returns this latency of one kind of operation; `None` for any other figure.
     #[doc(hidden)]
     pub fn of_operation(self, kind: &str) -> Option<Self> {
-        FIGURES.iter().copied().find(|figure| figure.name.split_once('-') == Some((kind, self.name)))
+        Self::named(&format!("{kind}-{}", self.name)).filter(|figure| figure.operation() == Some((kind, self.name)))
     }
 
     /// Returns the kind of operation that this is a latency of, and the same latency of all operations.

@@ -22,9 +22,9 @@ pub mod store;
 mod stored;
 mod trials;
 
+pub use crate::text::histograms::{decode_histogram, encode_histogram};
 pub use bottleneck::{Bottleneck, Resource};
 pub use counters::OwnCount;
-pub use encode::{decode_histogram, encode_histogram};
 pub use encode::{log_head, log_line};
 pub use latest::{RESULTS, latest_runs};
 pub use line::{FamilyParts, PointLine};

@@ -6,7 +6,7 @@ use hdrhistogram::Histogram;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::Percentiles;
+use super::{Percentiles, encode_histogram};
 use crate::cluster::RegionTimes;
 use crate::sorting::InsertAll;
 use crate::text::folded;
@@ -36,6 +36,9 @@ pub struct RegionLine {
     /// Commands that were never answered. Their times count until they were given up.
     errors: u64,
     response_ns: Percentiles,
+    /// The response times, encoded like the line's `histograms`; absent in older results.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    histogram: Option<String>,
 }
 
 impl ByRegion {
@@ -46,7 +49,9 @@ impl ByRegion {
         };
         let line = |RegionTimes { name, clients, errors, response }: &RegionTimes| {
             let response_ns = Percentiles::from(response);
-            (folded(name), RegionLine { name: name.clone(), clients: clients.clone(), errors: *errors, response_ns })
+            let histogram = Some(encode_histogram(response));
+            let clients = clients.clone();
+            (folded(name), RegionLine { name: name.clone(), clients, errors: *errors, response_ns, histogram })
         };
         let each = regions.iter().map(line).insert_all();
         (regions.len() > 1).then(|| Self { worst: Worst { p50: worst(0.5), p99: worst(0.99) }, each })

@@ -2,6 +2,7 @@
 
 pub mod console;
 pub mod files;
+pub(crate) mod histograms;
 pub mod program;
 pub mod terminal;
 

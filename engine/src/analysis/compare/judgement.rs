@@ -109,7 +109,8 @@ fn usual_metrics(runs: &[StoredRun; 2]) -> Vec<Metric> {
         runs.iter().flat_map(|run| run.points.keys()).all(|at| at.get(WORLD).is_some_and(|it| it == "virtual"));
     let is_priced = is_simulated && !differences(runs.each_ref()).is_empty();
     let is_usual = |metric: Metric| metric.by_default && !(is_priced && metric.name == "cpu");
-    Metric::all()
+    Metric::with_percentiles(&Metric::ALL, &asked)
+        .into_iter()
         .filter(|&metric| is_usual(metric) || asked.contains(&metric) || is_loss_or_violation(metric, runs))
         .collect()
 }

@@ -25,7 +25,7 @@ pub(super) struct Precedence {
 impl Precedence {
     /// Returns the index of the answer's first figure that a table has; tables without any come last.
     fn rank(&self, table: &figures::Table) -> usize {
-        self.answered.iter().position(|figure| table.figures.contains(figure)).unwrap_or(usize::MAX)
+        self.answered.iter().position(|figure| table.figures.contains(&figure.listed())).unwrap_or(usize::MAX)
     }
 }
 

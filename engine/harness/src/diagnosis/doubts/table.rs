@@ -14,7 +14,7 @@ use crate::diagnosis::warnings::{
     BUSY_MACHINE, GENERATOR_LIMITED, NO_MAJORITY, OVERLOADED, UNANSWERED, commands_beyond, is_mostly_lag,
 };
 use crate::fault_kinds::{FaultEffect, FaultInfo};
-use crate::figures::{Figure, void};
+use crate::figures::{Figure, percentile_at, void};
 use crate::registry;
 use crate::results::{Bottleneck, FaultLine, PointRecord, PointWarning, Resource};
 use crate::text::rate_text;
@@ -227,7 +227,8 @@ fn late_generator(line: &Json) -> Option<Found> {
 
 fn is_late(line: &Json, figure: Figure) -> bool {
     let is_lag = |key: &str| {
-        is_mostly_lag(figure.of(line).unwrap_or(0.0) as u64, line["send_lag_ns"][key].as_u64().unwrap_or(0))
+        let lag_ns = percentile_at(line, &format!("/send_lag_ns/{key}"));
+        is_mostly_lag(figure.of(line).unwrap_or(0.0) as u64, lag_ns.unwrap_or(0))
     };
     let overall = figure.operation().map_or(figure, |(_, overall)| Figure::known(overall));
     line["axes"]["arrival"] == "closed" || overall.percentile().is_some_and(is_lag)

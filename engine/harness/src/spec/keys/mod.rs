@@ -503,7 +503,9 @@ fn built_in() -> Vec<&'static Key> {
 /// Returns whether `name` means something else among a point's coordinates, in an override, or as a column.
 fn is_coordinate(name: &str, keys: &[&Key]) -> bool {
     let is_key = keys.iter().any(|key| key.coordinate == name || key.section == name);
-    is_key || OTHER_COORDINATES.contains(&name) || is_top_level(name) || Figure::named(name).is_some()
+    // A protocol may have a setting such as `p1`, although that is also a percentile.
+    let is_figure = Figure::named(name).is_some_and(|figure| figure.listed() == figure);
+    is_key || OTHER_COORDINATES.contains(&name) || is_top_level(name) || is_figure
 }
 
 /// Coordinates that faults and results add, the keys of a question, and the columns of tables and exports.

@@ -26,7 +26,8 @@ pub fn config_schema() -> Json {
     root["properties"]["tune"] = with(tuned, "description", keys::TUNE.doc);
     let mut figures: Vec<&str> = Figure::all().map(|figure| figure.name).collect();
     figures.extend(Figure::all().filter(|figure| figure.label() != figure.name).map(Figure::label));
-    let figures = json!({"anyOf": [{"enum": figures}, {"type": "string", "pattern": "@|^(count|per-command)[.]"}]});
+    let pattern = "@|^(count|per-command)[.]|(^|-)p[0-9]{1,2}([.][0-9]+)?$";
+    let figures = json!({"anyOf": [{"enum": figures}, {"type": "string", "pattern": pattern}]});
     let text = json!({"type": "string"});
     for (key, item) in
         [(&keys::FIGURES, figures), (&keys::BY, text.clone()), (&keys::REFERENCE, text.clone()), (&keys::SLO, text)]

@@ -5,7 +5,7 @@ use quorumbench_node::settings::units::duration_ns;
 use serde_json::{Map, Value as Json};
 use toml::de::{DeTable, DeValue};
 
-use crate::figures::Figure;
+use crate::figures::{Figure, percentile_help};
 use crate::sorting::InsertAll;
 use crate::spec::keys::value::Value;
 use crate::spec::parsing::document::own_name;
@@ -163,6 +163,9 @@ fn twice(name: &str) -> Complaint {
 
 /// Suggests a figure for an unknown name.
 pub fn figure_help(name: &str) -> String {
+    if let Some(help) = percentile_help(name) {
+        return help;
+    }
     let near = nearest(name, Figure::all().map(|figure| figure.name).chain(["downtime"]))
         .map(|near| format!("did you mean `{near}`? "));
     let near = if name.to_lowercase().contains("latency") {

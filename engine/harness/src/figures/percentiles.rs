@@ -1,0 +1,219 @@
+//! Percentiles that no table lists, such as `p95`. Each is derived from the p99 of the same times, and its value is computed from
+//! their stored histogram.
+
+use std::collections::BTreeMap;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+
+use parking_lot::Mutex;
+use serde_json::Value as Json;
+
+use super::figure::{Figure, ON_REQUEST, interned};
+use crate::text::histograms::decode_histogram;
+
+impl Figure {
+    /// Returns the figure for a name such as `p95` or `read-p99.5`; `None` if results have no histogram for it.
+    pub(super) fn of_percentile(name: &str) -> Option<Self> {
+        let (prefix, percent) = split_name(name).filter(|&(_, percent)| is_valid(percent))?;
+        let name = format!("{prefix}p{percent}");
+        if let Some(listed) = Self::all().find(|figure| figure.name == name) {
+            return Some(listed);
+        }
+        let p99 = Self::all().find(|figure| figure.name.strip_suffix("p99") == Some(prefix))?;
+        let times = p99.place.strip_suffix("/p99").filter(|&times| times == WORST || histogram_of(times).is_some())?;
+        let mut figure = p99.rank(ON_REQUEST);
+        figure.definition =
+            interned(p99.definition.replace("99th percentile", "p99").replace("99", &percent.to_string()));
+        figure.name = interned(name);
+        figure.place = interned(format!("{times}/p{percent}").replace('.', "_"));
+        figure.by_default = false;
+        Some(figure)
+    }
+
+    /// Returns the figure that stands for this one in the tables: itself, or the p99 from which it is derived.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn listed(self) -> Self {
+        match split_place(self.place) {
+            Some((times, _)) if Self::all().all(|figure| figure != self) => {
+                Self::all().find(|figure| figure.place.strip_suffix("/p99") == Some(times)).unwrap_or(self)
+            }
+            _ => self,
+        }
+    }
+
+    /// Returns the figures, with each derived percentile of `asked` in order among the others of the same times.
+    #[doc(hidden)]
+    pub fn with_percentiles(figures: &[Self], asked: &[Self]) -> Vec<Self> {
+        let mut all = figures.to_vec();
+        for &figure in asked {
+            let Some((times, percent)) = split_place(figure.place) else { continue };
+            let Some(p99) = all.iter().position(|each| *each == figure.listed()) else { continue };
+            let percent_of = |other: &Self| split_place(other.place).filter(|it| it.0 == times).map(|it| it.1);
+            let higher = all.iter().position(|other| percent_of(other) > Some(percent));
+            let last = all.iter().rposition(|other| percent_of(other).is_some()).unwrap_or(p99);
+            if !all.contains(&figure) {
+                all.insert(higher.unwrap_or(last + 1), figure);
+            }
+        }
+        all
+    }
+}
+
+/// Explains why a name that ends with a percentile is no metric; `None` for a misspelt name.
+pub(crate) fn percentile_help(name: &str) -> Option<String> {
+    let name = name.split('@').next()?.trim().to_lowercase().replace('_', "-");
+    let (prefix, percent) = split_name(&name)?;
+    let p99 = Figure::named(&format!("{prefix}p99"))?;
+    if Figure::named(&format!("{prefix}p95")).is_none() {
+        return Some(format!("results store `{}`, but no histogram to compute other percentiles from", p99.name));
+    }
+    match percent.to_string().strip_prefix("99") {
+        _ if is_valid(percent) => None,
+        Some(decimals) if percent.fract() == 0.0 => Some(format!("did you mean `{prefix}p99.{decimals}`?")),
+        _ => Some("a percentile is above 0 and below 100, as in `p95`, and the highest latency is `max`".into()),
+    }
+}
+
+/// Returns the percentile at a place such as `/response_ns/p95`: the stored one, or else that of the histogram.
+pub(crate) fn percentile_at(line: &Json, place: &str) -> Option<u64> {
+    if let Some(stored) = line.pointer(place) {
+        return stored.as_u64();
+    }
+    let (times, percent) = split_place(place)?;
+    if times == WORST {
+        let key = &place[WORST.len()..];
+        let regions = line["regions"]["each"].as_object()?.keys();
+        return regions.filter_map(|name| percentile_at(line, &format!("/regions/each/{name}/response_ns{key}"))).max();
+    }
+    // A histogram of commands that were all given up only tells how long the run was. Such times have no p99.
+    line.pointer(times)?["p99"].as_u64()?;
+    // The only kind of operation has no histogram of its own.
+    let is_only_kind = times.starts_with("/operations/") && line["operations"]["mixed"] == false;
+    let histogram = histogram_of(if is_only_kind { "/response_ns" } else { times })?;
+    value_at(line.pointer(&histogram)?.as_str()?, quantile(percent))
+}
+
+/// Splits a place such as `/response_ns/p99_9` into that of the times and the percent.
+pub(super) fn split_place(place: &str) -> Option<(&str, f64)> {
+    let (times, key) = place.rsplit_once('/')?;
+    Some((times, percent(&key.strip_prefix('p')?.replace('_', "."))?))
+}
+
+/// Moves the decimal point, since a division would not give the quantile of a stored percentile to the last bit.
+pub(super) fn quantile(percent: f64) -> f64 {
+    format!("{percent}e-2").parse().unwrap_or(f64::NAN)
+}
+
+/// Splits a name such as `read-p95` into `read-` and the percent.
+fn split_name(name: &str) -> Option<(&str, f64)> {
+    let (prefix, digits) = name.rsplit_once('p')?;
+    Some((prefix, percent(digits)?))
+}
+
+fn percent(digits: &str) -> Option<f64> {
+    if digits.chars().all(|c| c.is_ascii_digit() || c == '.') { digits.parse().ok() } else { None }
+}
+
+fn is_valid(percent: f64) -> bool {
+    percent > 0.0 && percent < 100.0
+}
+
+/// Returns the place of the histogram of some times.
+fn histogram_of(times: &str) -> Option<String> {
+    match times {
+        "/response_ns" => Some("/histograms/response".into()),
+        "/send_lag_ns" => Some("/histograms/send_lag".into()),
+        "/storage/write_ns" => Some("/storage/write_histogram".into()),
+        _ => Some(format!("{}/histogram", times.strip_suffix("/response_ns")?)),
+    }
+}
+
+/// Returns a quantile of an encoded histogram. Results are cached, because an answer asks for each value many times.
+fn value_at(encoded: &str, quantile: f64) -> Option<u64> {
+    static CACHE: Mutex<BTreeMap<u64, Option<u64>>> = Mutex::new(BTreeMap::new());
+    let key = BuildHasherDefault::<DefaultHasher>::new().hash_one((encoded, quantile.to_bits()));
+    *CACHE.lock().entry(key).or_insert_with(|| Some(decode_histogram(encoded)?.value_at_quantile(quantile)))
+}
+
+/// The place of the highest percentiles of any region.
+const WORST: &str = "/regions/worst";
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::text::histograms::encode_histogram;
+
+    /// Returns a histogram of the 1,000 times after `start`.
+    fn times(start: u64) -> String {
+        let mut histogram = quorumbench_node::measure::histogram();
+        (1..=1000).for_each(|value| histogram.record(start + value).expect("in range"));
+        encode_histogram(&histogram)
+    }
+
+    #[test]
+    fn a_percentile_is_computed_from_the_histogram_of_its_own_times() {
+        let part = |start| json!({"response_ns": {"p99": 1}, "histogram": times(start)});
+        let line = json!({
+            "response_ns": {"p99": 1},
+            "histograms": {"response": times(0)},
+            "operations": {"mixed": true, "each": {"read": part(100)}},
+            "regions": {"each": {"a": part(300), "b": part(200), "old": {"response_ns": {"p99": 1}}}},
+            "storage": {"write_ns": {"p99": 1}, "write_histogram": times(400)},
+        });
+        for (name, value) in [
+            ("p95", Some(950.0)),
+            ("p5", Some(50.0)),
+            ("p99.5", Some(995.0)),
+            ("p99.0", Some(1.0)),
+            ("read-p75", Some(850.0)),
+            ("p75@b", Some(950.0)),
+            ("worst-region-p75", Some(1050.0)),
+            ("log-write-p75", Some(1150.0)),
+            ("write-p75", None),
+            ("p75@old", None),
+        ] {
+            assert_eq!(Figure::known(name).of(&line), value, "{name}");
+        }
+    }
+
+    #[test]
+    fn the_only_kind_of_operation_has_the_percentiles_of_all_commands() {
+        let operations = json!({"mixed": false, "each": {"write": {"response_ns": {"p99": 1}}}});
+        let line = json!({"histograms": {"response": times(0)}, "operations": operations});
+        assert_eq!(["write-p95", "read-p95"].map(|name| Figure::known(name).of(&line)), [Some(950.0), None]);
+    }
+
+    #[test]
+    fn without_a_response_every_percentile_is_the_worst() {
+        let line = json!({"completed_per_s": 0, "response_ns": {"p99": null}, "histograms": {"response": times(0)}});
+        assert_eq!(Figure::known("p95").rank_value(&line), Some(f64::INFINITY));
+    }
+
+    #[test]
+    fn a_percentile_has_one_name_its_quantile_and_its_place_in_a_table() {
+        assert_eq!(Figure::known("P95.0").name, "p95");
+        let figures = ["p5", "p9.5", "read-p95", "p99.9"].map(Figure::known);
+        assert_eq!(figures.map(Figure::quantile), [0.05, 0.095, 0.95, 0.999].map(Some));
+        assert_eq!(figures.map(Figure::is_tail), [false, false, true, true]);
+        let table = ["p50", "p99", "max"].map(Figure::known);
+        let all = Figure::with_percentiles(&table, &["p99.5", "read-p95", "p95", "p99"].map(Figure::known));
+        assert_eq!(all, ["p50", "p95", "p99", "p99.5", "max"].map(Figure::known));
+    }
+
+    #[test]
+    fn an_impossible_percentile_is_refused_with_the_reason() {
+        for (name, reason) in [
+            ("p0", "above 0 and below 100"),
+            ("p100", "above 0 and below 100"),
+            ("read-p101", "above 0 and below 100"),
+            ("p999", "`p99.9`"),
+            ("staleness-p95", "no histogram"),
+        ] {
+            assert_eq!(Figure::named(name), None);
+            assert!(percentile_help(name).is_some_and(|help| help.contains(reason)), "{name}");
+        }
+        assert_eq!(["p", "p.", "p1e1", "p-5", "pnan"].map(Figure::named), [None; 5]);
+    }
+}
