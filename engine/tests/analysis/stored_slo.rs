@@ -47,6 +47,15 @@ fn a_missed_slo_leads_the_report_and_is_a_line_in_the_charts_of_its_metric() {
 }
 
 #[test]
+fn the_percentile_of_an_slo_gets_a_chart_over_throughput() {
+    let desk = Desk::new(DISKS);
+    let said = desk.run(&["run", "x.toml", "--quiet", "--slo", "p95<30ms", "--set", "rate=500,1000"]);
+    assert_eq!(said.code, Some(0), "{said:?}");
+    let charts = charts_with(&report_of(&desk), "SLO: p95 < 30.0 ms");
+    assert!(charts.contains(&"latency-1-3".into()), "{charts:?}");
+}
+
+#[test]
 fn beside_an_slo_the_line_on_a_bar_reaches_to_the_worst_repetition() {
     let desk = Desk::new(DISKS);
     let said =

@@ -40,7 +40,9 @@ pub(super) fn section(group: &Group, slo: &SloLines, layout: &mut PageLayout) ->
 fn plots(arrangement: &Arrangement<'_>, overloads: &Overloads<'_>, slo: &SloLines) -> Vec<Plot> {
     let has_staleness = arrangement.points().any(|point| point.value(Figure::known(MERGING[0])).is_some());
     let names = RESPONSE.iter().chain(MERGING.iter().filter(|_| has_staleness));
-    names.map(|name| plot(arrangement, Figure::known(name), overloads, slo)).collect()
+    let mut figures: Vec<Figure> = names.map(|name| Figure::known(name)).collect();
+    figures.extend(slo.percentiles().filter(|figure| !RESPONSE.contains(&figure.name)));
+    figures.into_iter().map(|figure| plot(arrangement, figure, overloads, slo)).collect()
 }
 
 fn plot(

@@ -31,6 +31,11 @@ impl SloLines {
         Self(shared.map(|limits| limits.limits().to_vec()).unwrap_or_default())
     }
 
+    /// Returns the percentiles of latency that have a limit.
+    pub(super) fn percentiles(&self) -> impl Iterator<Item = Figure> {
+        self.0.iter().map(|limit| limit.figure).filter(|figure| figure.percentile().is_some())
+    }
+
     pub(super) fn limits(&self, figure: Figure) -> bool {
         self.0.iter().any(|limit| limit.figure == figure)
     }
