@@ -11,7 +11,7 @@ take() { # NAME CONFIG [--set KEY=VALUE]...
     local name=$1 config=$2 kept=results/reference/$1
     shift 2
     mkdir -p "$out/$name" "$kept"
-    ${CARGO_TARGET_DIR:-target}/dist/quorumbench run "$config" --out "$out/$name" "$@" >"$out/$name/table.txt"
+    ${CARGO_TARGET_DIR:-target}/dist/quorumbench run "$config" --verbose --out "$out/$name" "$@" >"$out/$name/table.txt"
     rm -f "$kept"/*
     cp "$out/$name"/*/{manifest.json,points.jsonl,intervals.csv} "$kept"
     # Removes the local paths.

@@ -27,7 +27,7 @@ use super::objective::Aim;
 use super::page::Searched;
 use super::remarks::Remarks;
 use super::request::Request;
-use super::search::{Strategy, Workers, search_for};
+use super::search::{Neighbours, Strategy, Workers, search_for};
 use super::sizes::{self, SizeOutcome};
 use super::space::{Space, fair_cost};
 use super::{Plan, TuneConclusion, TuneOutcome, findings, text};
@@ -37,6 +37,7 @@ use crate::analysis::report::Report;
 use crate::analysis::report::cli::{report_in, store};
 use crate::run::cli::check_origin;
 use crate::run::hosts::{HostsArgs, settle_tcp};
+use crate::run::is_virtual;
 use crate::run::systems::{self, SystemArgs, mismatch};
 use crate::run::{RunError, commands_text, described, search_notes};
 
@@ -321,9 +322,11 @@ impl TuneArgs {
         }
         let measure = &|trial: &_, stop: &_| runner.run_ahead(trial, stop);
         let workers = Workers { threads: space.threads(), interrupted, measure };
+        let neighbours: &Neighbours<'_> = &|best, tried| space.neighbours(best, tried);
         let strategy = Strategy {
             has_independent_seeds: request.explores,
-            space: request.explores.then_some(space),
+            is_virtual: request.explores && space.spec.points().iter().all(is_virtual),
+            neighbours: request.explores.then_some(neighbours),
             workers: (request.explores && workers.threads > 1).then_some(workers),
         };
         // A search that was killed may have left some.

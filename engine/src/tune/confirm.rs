@@ -113,6 +113,11 @@ impl Descent {
         (!self.gave_up && seen.len() < repetitions).then_some(*load)
     }
 
+    /// Returns the number of runs at the latest load.
+    fn repetition(&self) -> usize {
+        self.levels.last().map_or(0, |(_, seen)| seen.len())
+    }
+
     fn take(&mut self, seen: Observation, verdict: SloVerdict, lowest_rate: f64) {
         let highest = self.finalist.ceiling.as_ref().and_then(|ceiling| ceiling.rate);
         let Some((load, runs)) = self.levels.last_mut() else { return };
@@ -162,8 +167,9 @@ pub(super) fn confirm(search: &mut Search<'_>, finalists: Vec<Contender>) -> Res
         is_back = !is_back;
         let next = |&index: &usize| Some((index, descents[index].next(plan.repetitions)?));
         let pass: Vec<(usize, TrialLoad)> = turns.iter().filter_map(next).collect();
-        let runs =
-            search.each(&pass, &|search, &(index, load)| run(search, &descents[index].finalist.settings, load))?;
+        let runs = search.each(&pass, &|search, &(index, load)| {
+            run(search, &descents[index].finalist.settings, load, descents[index].repetition())
+        })?;
         for (&(index, _), (seen, verdict)) in pass.iter().zip(runs) {
             descents[index].take(seen, verdict, plan.lowest_rate());
         }
@@ -174,9 +180,14 @@ pub(super) fn confirm(search: &mut Search<'_>, finalists: Vec<Contender>) -> Res
     Ok(contenders)
 }
 
-fn run(search: &mut Search<'_>, settings: &Settings, load: TrialLoad) -> Result<(Observation, SloVerdict), Stopped> {
+fn run(
+    search: &mut Search<'_>,
+    settings: &Settings,
+    load: TrialLoad,
+    repetition: usize,
+) -> Result<(Observation, SloVerdict), Stopped> {
     let seconds = if search.plan.goal == Goal::MinTraffic { 0.0 } else { search.plan.full };
-    search.run(SearchPhase::Confirming, settings, load, seconds)
+    search.run(SearchPhase::Confirming, settings, load, seconds, repetition)
 }
 
 /// Reads a figure. One that a run lacked is infinite, and null in JSON.
@@ -257,7 +268,7 @@ fn try_default(search: &mut Search<'_>, settings: &Settings, rate: f64) -> Resul
     let mut runs = Vec::new();
     let mut held = 0;
     while held <= lucky && held + repetitions - runs.len() > lucky {
-        let (seen, verdict) = run(search, settings, load)?;
+        let (seen, verdict) = run(search, settings, load, runs.len())?;
         held += usize::from(verdict == SloVerdict::Held);
         runs.push((seen, verdict));
     }

@@ -81,7 +81,7 @@ pub(super) fn neighbours(key: &Key, best: Option<&Value>, known: &[Value]) -> Ve
 }
 
 /// The ratio of two values between which no other is tried.
-const MIN_STEP: f64 = 1.2;
+const MIN_STEP: f64 = 1.06;
 
 fn size_of(value: &Value) -> Option<f64> {
     match *value {
@@ -92,10 +92,12 @@ fn size_of(value: &Value) -> Option<f64> {
     }
 }
 
-/// Returns the value of a key that is nearest to this size, in whole microseconds if it is a time; `None` if the key has none.
+/// Returns the value of a key that is nearest to this size, with three digits if it is a time; `None` if the key has none.
 fn of_size(key: &Key, size: f64) -> Option<Value> {
     let whole = size.round() as u64;
-    let time = Duration::from_micros(whole / 1000);
+    let micros = whole / 1000;
+    let unit = 10_u64.pow(micros.max(1).ilog10().saturating_sub(2));
+    let time = Duration::from_micros(micros / unit * unit);
     match key.values() {
         Kind::Count { min, max } if (min.max(1)..=max).contains(&whole) => Some(Value::Count(whole)),
         Kind::Size { min, max } if (min.max(1)..=max).contains(&whole) => Some(Value::Size(whole)),
@@ -167,7 +169,7 @@ mod tests {
         assert_eq!(beside(Some(8), &[1, 2, 4, 8]), "6 16 32 64");
         assert_eq!(beside(Some(32), &[8, 32, 64]), "16 48");
         assert_eq!(beside(Some(1), &[1, 2]), "");
-        assert_eq!(beside(Some(44), &[40, 44, 48]), "");
+        assert_eq!(beside(Some(64), &[62, 64, 66]), "");
         assert_eq!(beside(None, &[16, 32]), "8 4 2 64 128 256");
     }
 

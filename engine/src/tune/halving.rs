@@ -45,7 +45,7 @@ pub(super) fn by_rate(search: &mut Search<'_>, candidates: &[Settings]) -> Resul
     let plan = search.plan;
     let (mut seconds, mut tolerance) = (first(plan, search.objective, candidates.len()), COARSE.max(plan.tolerance));
     let mut left = search.each(candidates, &|search, settings| {
-        let (seen, _) = search.run(SearchPhase::Guessing, settings, TrialLoad::Closed, seconds)?;
+        let (seen, _) = search.run(SearchPhase::Guessing, settings, TrialLoad::Closed, seconds, 0)?;
         // A closed loop may be far off, so the ramp begins with a factor of two.
         Ok(Guess { settings: settings.clone(), rate: (OF_THE_PEAK * seen.throughput).max(1.0), error: 1.0 })
     })?;
@@ -61,7 +61,10 @@ pub(super) fn by_rate(search: &mut Search<'_>, candidates: &[Settings]) -> Resul
         })?;
         default = ranked.iter().map(|(_, guess)| guess).find(|it| it.settings == plan.default).cloned().or(default);
         ranked.shared_sort_by(|(a, _), (b, _)| b.total_cmp(a));
-        ranked.truncate(half(ranked.len()));
+        // A short run cannot rank candidates that are closer than its precision.
+        let is_coarse = search.is_virtual() && (seconds < plan.full || tolerance > plan.tolerance);
+        let close = ranked.iter().filter(|(rate, _)| is_coarse && rate * (1.0 + 2.0 * tolerance) > ranked[0].0).count();
+        ranked.truncate(half(ranked.len()).max(close.min(MAX_CLOSE)));
         left = ranked.into_iter().map(|(_, guess)| guess).collect();
         seconds = (2.0 * seconds).min(plan.full);
         tolerance = (tolerance / 2.0).max(plan.tolerance);
@@ -72,6 +75,8 @@ pub(super) fn by_rate(search: &mut Search<'_>, candidates: &[Settings]) -> Resul
 
 /// Share of a closed loop's peak at which an open loop begins.
 const OF_THE_PEAK: f64 = 0.9;
+/// Most candidates that stay because short runs cannot rank them.
+const MAX_CLOSE: usize = 12;
 /// Precision of the highest rates in the first runs, as a share.
 const COARSE: f64 = 0.25;
 
@@ -102,7 +107,7 @@ pub(super) fn by_value(search: &mut Search<'_>, candidates: &[Settings]) -> Resu
     while finalists.len() < FINALISTS && !left.is_empty() {
         let next: Vec<Settings> = left.drain(..left.len().min(FINALISTS - finalists.len())).collect();
         let runs =
-            search.each(&next, &|search, settings| search.run(SearchPhase::Searching, settings, load, seconds))?;
+            search.each(&next, &|search, settings| search.run(SearchPhase::Searching, settings, load, seconds, 0))?;
         for (settings, (seen, verdict)) in next.iter().zip(runs) {
             if verdict == SloVerdict::Held {
                 finalists.push(finalist(settings, Some(objective.value_and_delay(&seen).0)));
@@ -120,7 +125,7 @@ fn rank(search: &mut Search<'_>, candidates: &[Settings], length: f64) -> Result
     let slo = &search.plan.slo;
     let mut ranked = search.each(candidates, &|search, settings| {
         let (load, seconds) = search.objective.load(length);
-        let (seen, verdict) = search.run(SearchPhase::Halving, settings, load, seconds)?;
+        let (seen, verdict) = search.run(SearchPhase::Halving, settings, load, seconds, 0)?;
         let excess = if verdict == SloVerdict::Held { 0.0 } else { slo.excess(&seen).max(f64::MIN_POSITIVE) };
         Ok(((excess, search.objective.value_and_delay(&seen).0), settings.clone()))
     })?;

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::io::{self, IsTerminal as _};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -45,10 +46,15 @@ pub(super) struct Runner<'a> {
 
 #[derive(Debug, Default)]
 struct Known {
-    /// The trials that the journal or a worker has measured, by their seeds.
+    /// The trials that the journal or a worker has measured, by their [`digest`].
     results: BTreeMap<u64, (TuneTrial, Observation)>,
     /// The confidence bounds of the settings that have had enough trials. Their confirming runs need not repeat those.
     proofs: BTreeMap<Settings, BTreeMap<String, f64>>,
+}
+
+/// Returns a number that tells trials apart. Their seeds do not, because simulated candidates share those.
+fn digest(trial: &TuneTrial) -> u64 {
+    BuildHasherDefault::<DefaultHasher>::new().hash_one(format!("{trial:?}"))
 }
 
 /// Progress on standard error.
@@ -123,7 +129,7 @@ impl<'a> Runner<'a> {
     /// Keeps the result of a step, and its confidence bounds if it has any.
     pub(super) fn remember(&self, trial: &TuneTrial, seen: &Observation) {
         let mut known = self.known();
-        known.results.insert(trial.seed, (trial.clone(), seen.clone()));
+        known.results.insert(digest(trial), (trial.clone(), seen.clone()));
         let mut bounds = seen.figures.clone();
         bounds.retain(|name, _| name.starts_with(BOUND));
         if !bounds.is_empty() {
@@ -137,7 +143,7 @@ impl<'a> Runner<'a> {
             return None;
         }
         let seen = self.result(trial).or_else(|| self.run(trial, &self.folder_ahead(trial), stop).ok())?;
-        self.known().results.insert(trial.seed, (trial.clone(), seen.clone()));
+        self.known().results.insert(digest(trial), (trial.clone(), seen.clone()));
         Some(seen)
     }
 
@@ -147,12 +153,12 @@ impl<'a> Runner<'a> {
     }
 
     fn folder_ahead(&self, trial: &TuneTrial) -> PathBuf {
-        self.dir.join(AHEAD).join(trial.seed.to_string())
+        self.dir.join(AHEAD).join(digest(trial).to_string())
     }
 
     fn result(&self, trial: &TuneTrial) -> Option<Observation> {
         let known = self.known();
-        let (measured, seen) = known.results.get(&trial.seed)?;
+        let (measured, seen) = known.results.get(&digest(trial))?;
         (measured == trial).then(|| seen.clone())
     }
 

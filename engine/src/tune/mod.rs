@@ -45,6 +45,7 @@
 //! # Ok::<(), quorumbench::tune::SloError>(())
 //! ```
 
+mod axes;
 mod caps;
 pub mod cli;
 mod confirm;

@@ -46,7 +46,7 @@ impl Searched<'_> {
             space.objective.aim.words(),
             plan.slo.under()
         );
-        let subject = format!("{} runs of {} candidates", steps.len(), plan.candidates.len());
+        let subject = format!("{} runs of {} candidates", steps.len(), self.tried().len());
         let mut report = Report::new(title, subject, Vec::new(), Vec::new());
         report.set_findings(lines, &space.conditions());
         let text = if matches!(space.objective.aim, Aim::Key(_)) {
@@ -73,7 +73,9 @@ impl Searched<'_> {
             () if self.outcome.and_then(TuneOutcome::recommended).is_some_and(|best| best.settings == *settings) => {
                 format!("{} (recommended)", settings.text())
             }
-            () if *settings == self.plan.default => format!("{} (current)", settings.text()).trim_start().into(),
+            () if self.plan.has_default() && *settings == self.plan.default => {
+                format!("{} (current)", settings.text()).trim_start().into()
+            }
             () => settings.text(),
         }
     }

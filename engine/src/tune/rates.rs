@@ -70,7 +70,8 @@ impl Search<'_> {
         let majority = how.votes / 2 + 1;
         let (mut held, mut against) = (0, Vec::new());
         loop {
-            let (seen, verdict) = self.run(how.phase, settings, TrialLoad::Open { rate }, how.seconds)?;
+            let (seen, verdict) =
+                self.run(how.phase, settings, TrialLoad::Open { rate }, how.seconds, held + against.len())?;
             if self.plan.slo.allows_rate_of(&seen) {
                 held += 1;
                 if held == majority {

@@ -11,7 +11,6 @@ use super::objective::{Aim, Objective};
 use super::outcome::TuneOutcome;
 use super::rates::How;
 use super::slo::SloVerdict;
-use super::space::Space;
 use super::{Bench, Goal, Observation, SearchPhase, Settings, Slo, TrialLoad, TuneTrial};
 use crate::run::ahead::Ahead;
 
@@ -75,11 +74,15 @@ pub(super) fn search_for<B: Bench>(
 pub(super) struct Strategy<'a> {
     /// Set if the seeds of a candidate do not depend on how many runs the others took. Journals of older versions lack that.
     pub(super) has_independent_seeds: bool,
-    /// The space in which to look for further candidates.
-    pub(super) space: Option<&'a Space>,
+    /// Set if all runs are in virtual time. They are cheap, and all candidates can get the same arrivals.
+    pub(super) is_virtual: bool,
+    pub(super) neighbours: Option<&'a Neighbours<'a>>,
     /// Threads for simulated runs. They need independent seeds.
     pub(super) workers: Option<Workers<'a>>,
 }
+
+/// Returns further candidates beside the best settings, given those that were tried.
+pub(super) type Neighbours<'a> = dyn Fn(Option<&Settings>, &[Settings]) -> Vec<Settings> + 'a;
 
 /// Threads that run candidates before the bench is asked for their results.
 #[derive(Clone, Copy)]
@@ -126,15 +129,18 @@ pub(super) struct Finalist {
 }
 
 impl Search<'_> {
-    /// Measures one run, with a seed that no other run has.
+    /// Measures one run. `repetition` counts the runs of these settings under this load.
     pub(super) fn run(
         &mut self,
         phase: SearchPhase,
         settings: &Settings,
         load: TrialLoad,
         seconds: f64,
+        repetition: usize,
     ) -> Result<(Observation, SloVerdict), Stopped> {
-        let trial = TuneTrial { phase, settings: settings.clone(), load, seconds, seed: self.next_seed() };
+        // A config can only hold the lower half of all seeds.
+        let seed = self.next_prng(phase, repetition).next_u64() >> 1;
+        let trial = TuneTrial { phase, settings: settings.clone(), load, seconds, seed };
         let seen = (self.measure)(&trial).ok_or(Stopped)?;
         let verdict = self.plan.slo.verdict(&seen);
         if matches!(phase, SearchPhase::Searching | SearchPhase::Confirming) {
@@ -151,10 +157,10 @@ impl Search<'_> {
         let Some(workers) = self.strategy.workers else {
             return items.iter().map(|item| self.run_task(item, task)).collect();
         };
-        let (plan, objective, first) = (self.plan, self.objective, self.tasks);
+        let (plan, objective, first, is_virtual) = (self.plan, self.objective, self.tasks, self.is_virtual());
         let compute = |index: usize, stop: &AtomicBool, _: &mut dyn FnMut(())| {
             let measure = &mut |trial: &TuneTrial| (workers.measure)(trial, stop);
-            let (strategy, tasks) = (Strategy::default(), first + index as u64);
+            let (strategy, tasks) = (Strategy { is_virtual, ..Strategy::default() }, first + index as u64);
             let mut search =
                 Search { plan, objective, strategy, measure, tasks, runs_of_task: Some(0), whole: Vec::new() };
             // The bench meets the same error, and reports it.
@@ -170,6 +176,10 @@ impl Search<'_> {
         })
     }
 
+    pub(super) const fn is_virtual(&self) -> bool {
+        self.strategy.is_virtual
+    }
+
     fn run_task<I, T>(&mut self, item: &I, task: &Task<'_, I, T>) -> Result<T, Stopped> {
         self.runs_of_task = self.strategy.has_independent_seeds.then_some(0);
         let result = task(self, item);
@@ -179,7 +189,12 @@ impl Search<'_> {
         result
     }
 
-    fn next_seed(&mut self) -> u64 {
+    /// Returns the source of a run's seed. In virtual time, all candidates share the seeds of a phase, so that they differ by their
+    /// settings and not by chance. Elsewhere, each run has its own.
+    fn next_prng(&mut self, phase: SearchPhase, repetition: usize) -> Prng {
+        if self.is_virtual() {
+            return Prng::new(self.plan.seed).fork(phase as u64).fork(repetition as u64);
+        }
         let mut prng = Prng::new(self.plan.seed).fork(self.tasks);
         match &mut self.runs_of_task {
             Some(runs) => {
@@ -190,21 +205,20 @@ impl Search<'_> {
             }
             None => self.tasks += 1,
         }
-        // A config can only hold the lower half of all seeds.
-        prng.next_u64() >> 1
+        prng
     }
 
     fn outcome(&mut self) -> Result<TuneOutcome, Stopped> {
         let mut finalists = self.finalists(&self.plan.candidates)?;
-        if let Some(space) = self.strategy.space {
-            self.explore(space, &mut finalists)?;
+        if let Some(neighbours) = self.strategy.neighbours {
+            self.explore(neighbours, &mut finalists)?;
         }
         let contenders = confirm::confirm(self, finalists.into_iter().map(|each| each.contender).collect())?;
         Ok(TuneOutcome::new(self.plan, self.objective, contenders, &self.whole))
     }
 
-    /// Tries the neighbours of the best finalist, for as long as one of them is better.
-    fn explore(&mut self, space: &Space, finalists: &mut Vec<Finalist>) -> Result<(), Stopped> {
+    /// Tries the neighbours of the best finalist, for as long as one of them is better, or misses the SLO.
+    fn explore(&mut self, neighbours: &Neighbours<'_>, finalists: &mut Vec<Finalist>) -> Result<(), Stopped> {
         let objective = self.objective;
         let worth = |each: &Finalist| each.value.map_or(f64::NEG_INFINITY, |value| objective.worth(value));
         let best_of = |all: &[Finalist]| all.iter().map(worth).fold(f64::NEG_INFINITY, f64::max);
@@ -212,15 +226,19 @@ impl Search<'_> {
         for _ in 0..MAX_EXPLORATIONS {
             let before = best_of(finalists);
             let best = finalists.iter().find(|each| each.value.is_some() && worth(each) >= before);
-            let candidates = space.neighbours(best.map(|best| &best.contender.settings), &tried);
+            let candidates = neighbours(best.map(|best| &best.contender.settings), &tried);
             let found = self.finalists(&candidates)?;
             let after = best_of(&found);
             // The margin keeps noise from replacing a round value by the one beside it.
             let is_better = after.is_finite() && after - before > after.abs() * self.plan.tolerance / 2.0;
-            if !is_better {
+            // Between the best value and one that misses the SLO, there may be a better one.
+            let has_bracket = best.is_some() && found.len() < candidates.len().min(FINALISTS);
+            tried.extend(candidates);
+            if !is_better && has_bracket {
+                continue;
+            } else if !is_better {
                 break;
             }
-            tried.extend(candidates);
             finalists.extend(found);
             finalists.shared_sort_by(|a, b| worth(b).total_cmp(&worth(a)));
             let others = finalists.split_off(FINALISTS.min(finalists.len()));
@@ -244,11 +262,20 @@ impl Search<'_> {
                 votes: 3,
                 stride: 1.0 + error,
             };
-            let ceiling = search.ceiling(settings, *rate, how)?;
+            let mut ceiling = search.ceiling(settings, *rate, how)?;
+            // Finalists whose rates are each off by the tolerance could hide a gain of twice that.
+            if let Some((low, high)) = ceiling.rate.zip(ceiling.beyond)
+                && search.is_virtual()
+                && !ceiling.is_generators()
+            {
+                let tolerance = plan.tolerance / 4.0;
+                ceiling =
+                    search.ceiling(settings, low.midpoint(high), How { tolerance, stride: 1.0 + tolerance, ..how })?;
+            }
             Ok(Finalist { value: ceiling.rate, contender: Contender::new(plan, settings.clone(), Some(ceiling)) })
         })
     }
 }
 
 /// Most times that a search goes on to new candidates. Each can move a key by a factor of eight.
-const MAX_EXPLORATIONS: usize = 8;
+const MAX_EXPLORATIONS: usize = 12;

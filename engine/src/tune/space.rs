@@ -7,11 +7,12 @@ use quorumbench_harness::figures::{Figure, RESULT_KINDS, ResultKind, Scale, Trad
 use quorumbench_harness::sorting::SharedSort;
 use quorumbench_harness::spec::keys::{CLIENTS, COMMANDS, RATE, WINDOW};
 use quorumbench_harness::spec::{
-    Arrival, FaultName, Key, Kind, Point, Spec, SpecError, Value, duration_text, protocols_with_trials, sets_key,
+    Arrival, FaultName, Key, Kind, Point, Spec, SpecError, Value, duration_text, protocols_with_trials,
 };
 
+use super::axes::{MAX_ORDERED, axis, thin, value_before_list};
 use super::caps::BatchLimits;
-use super::grid::{fine_grid, grid, is_explorable, neighbours, with_default_grid};
+use super::grid::{fine_grid, is_explorable, neighbours, with_default_grid};
 use super::objective::{Aim, Objective};
 use super::slo::Slo;
 use super::{Goal, Plan, SearchPhase, Settings, TrialLoad, TuneTrial};
@@ -64,11 +65,6 @@ pub(super) struct SpaceRules {
 const MAX_CANDIDATES: usize = 64;
 /// The same for simulated trials that trade time for bandwidth.
 const MAX_FINE_CANDIDATES: usize = 512;
-
-/// Most combinations in a search for the lowest value of a key.
-const MAX_ORDERED: usize = 4096;
-/// Highest value of that key that is tried, unless the config has a higher one.
-const MAX_LOWERED: u64 = 32;
 
 /// Key that has no effect on batches of one command.
 const LINGER: &str = "batch.linger";
@@ -475,60 +471,6 @@ fn own_rate(spec: &Spec, aim: Aim) -> Result<Option<f64>, String> {
     rate.map(Some).ok_or_else(|| {
         format!("the goal {aim} needs one rate of an open loop: give it by --set arrival=poisson --set rate=RATE")
     })
-}
-
-/// Returns the default of a key if it is tried, and the values to try: those that the config lists, or a grid around its single value.
-/// `own` is its default without a config. A key that `is_lowered` gets every whole number.
-fn axis(
-    key: &'static Key,
-    own: Option<Value>,
-    spec: &Spec,
-    is_lowered: bool,
-) -> Result<(Option<Value>, Vec<Value>), String> {
-    let listed = spec.values(key);
-    if let ([only], false) = (listed, spec.is_list(key)) {
-        let usual = own.filter(|_| key.default_value().as_ref() == Some(only)).unwrap_or_else(|| only.clone());
-        let grid = match key.kind {
-            Kind::Count { min, max } if is_lowered => {
-                let own = if let Value::Count(own) = usual { own } else { min };
-                (min.max(own.min(1))..=max.min(own.max(MAX_LOWERED))).take(MAX_ORDERED + 1).map(Value::Count).collect()
-            }
-            Kind::Quorum { .. } => quorum_sizes(&usual, spec.points()[0].voters() as u64),
-            _ => grid(key, &usual).map_err(|why| format!("{key} {why}"))?,
-        };
-        return Ok((Some(usual), grid));
-    }
-    // Without its list, the key would have its own default.
-    Ok((own.filter(|value| listed.contains(value)), listed.to_vec()))
-}
-
-/// Returns the single value that the config or an earlier override gives a key which has a list.
-fn value_before_list(key: &Key, text: &str, file: &str, overrides: &[String]) -> Option<Value> {
-    let mut earlier = (0..overrides.len()).rev().filter_map(|count| Spec::parse(text, file, &overrides[..count]).ok());
-    let spec = earlier.find(|spec| !spec.is_list(key))?;
-    let value = spec.values(key).first()?;
-    (sets_key(text, key) || key.default_value().as_ref() != Some(value)).then(|| value.clone())
-}
-
-/// Returns all sizes of a quorum, with `usual` in the place of its number.
-fn quorum_sizes(usual: &Value, voters: u64) -> Vec<Value> {
-    let size =
-        |size| if *usual == Value::Majority && size == voters / 2 + 1 { Value::Majority } else { Value::Count(size) };
-    (1..=voters).map(size).collect()
-}
-
-/// Drops every other value of the longest axes, until there are few enough combinations. Defaults stay, and so do all named
-/// values, because these have no order.
-fn thin(axes: &mut [(&'static Key, Vec<Value>, Value)], most: usize) {
-    while axes.iter().map(|(_, values, _)| values.len()).product::<usize>() > most {
-        let ordered = axes.iter_mut().filter(|(key, values, _)| {
-            !matches!(key.kind, Kind::Choice(_) | Kind::Switch) && !key.takes_words && values.len() > 2
-        });
-        // If several axes are the longest, `max_by_key` returns the last.
-        let Some((_, values, usual)) = ordered.max_by_key(|(_, values, _)| values.len()) else { return };
-        let parity = values.iter().position(|value| value == usual).unwrap_or(0) % 2;
-        *values = values.iter().skip(parity).step_by(2).cloned().collect();
-    }
 }
 
 #[cfg(test)]

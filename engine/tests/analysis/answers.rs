@@ -71,10 +71,8 @@ fn an_outage_is_blamed_on_the_fault_that_began_it_and_on_the_role_at_that_time()
         { at = '600ms', kind = 'kill', target = 2, for = '700ms' },
         { at = '900ms', kind = 'slow-link', target = 0, extra = '1ms' }]";
     let ran = SimulatedRun::of_cluster(faults, &[OPEN]);
-    assert!(
-        ran.answer[1].starts_with("Problems: Downtime of ")
-            && ran.answer[1].ends_with(" a replica died (fault 2 of 3).")
-    );
+    let outage = ran.answer.iter().find(|text| text.contains("roblems: Downtime of ")).expect("an outage");
+    assert!(outage.ends_with(" a replica died (fault 2 of 3)."), "{outage}");
     ran.never_says("the leader died");
     SimulatedRun::of_cluster(LEADER_DIES, &[OPEN]).says(" after the leader died.");
 }
@@ -113,11 +111,11 @@ fn a_window_that_is_left_to_the_program_is_named_on_its_axis() {
 fn overload_at_the_end_of_a_sweep_is_its_finding() {
     let ran = SimulatedRun::of_cluster("", &["rate=[100,1000]", "commands=1", "window=1", "delay=1ms", "duration=1s"]);
     // The window admits one command per round trip of 2 ms.
-    ran.begins("Max throughput: 49");
-    ran.says("Sustained: up to 100/s, with a p99 of ");
+    ran.says("Max throughput: 49");
+    ran.begins("Sustained: up to 100/s, with a p99 of ");
     ran.never_says("Overloaded");
     let capped = SimulatedRun::of_cluster("", &["rate=[100,1000]", "delay=10ms", "in_flight_limit=10", "duration=1s"]);
-    capped.begins("Max throughput: at least 100/s");
+    capped.says("Max throughput: at least 100/s");
     capped.says("max throughput is only a lower bound: load.in_flight_limit was the bottleneck");
 }
 
@@ -211,7 +209,7 @@ fn conditions_are_held_fixed_and_named() {
             "repetitions=4",
         ],
     );
-    ran.begins("p50: replicas=1: 100 us; replicas=3: 10.1 ms");
+    ran.says("p50: replicas=1: 100 us; replicas=3: 10.1 ms");
     ran.spans("replicas", ["1", "3"], 100.0..102.0);
     let five = json!({"delay": "5ms"});
     assert_eq!([&ran.document["findings"]["metrics"][0]["fixed"], &ran.largest("replicas")["at"]], [&five; 2]);
@@ -236,7 +234,7 @@ fn a_count_of_losses_is_a_sum_so_that_one_repetition_shows() {
         answer.starts_with("Problems: Transactions that committed at one participant and aborted at another: 1 "),
         "{answer}"
     );
-    let said = ran.desk.run(&["run", "--resume", ran.desk.only_run("results").to_str().expect("UTF-8")]);
+    let said = ran.desk.run(&["run", "-v", "--resume", ran.desk.only_run("results").to_str().expect("UTF-8")]);
     assert!(said.out.contains(" split\n") && said.out.contains("─\n     1\n"), "{}", said.out);
 }
 
@@ -291,7 +289,7 @@ fn a_median_is_marked_as_send_lag_only_if_half_of_its_repetitions_are() {
                 line["warnings"] = json!(["generator_limited: it was late"]);
             }
         });
-        let said = ran.desk.run(&["run", "--resume", ran.desk.only_run("results").to_str().expect("UTF-8")]);
+        let said = ran.desk.run(&["run", "-v", "--resume", ran.desk.only_run("results").to_str().expect("UTF-8")]);
         let marks = (said.out.contains(" ? mostly"), said.out.contains("generator_limited: it was late"));
         assert_eq!(marks, (is_marked, !is_marked), "{}", said.out);
     }
@@ -317,17 +315,14 @@ fn the_terminal_ends_with_the_answer_and_the_report() {
     let set = set_arguments(&["protocol=raft,multipaxos,zab", "rate=[50,100]", "election_timeout=150ms,200ms,300ms"]);
     let said = desk.run(&[&["run", "x.toml", "--quiet"], &set[..]].concat());
     let lines: Vec<&str> = said.out.lines().collect();
-    assert!(lines.len() > 48 && lines.iter().all(|line| line.chars().count() <= 80), "{}", said.out);
+    assert!(lines.iter().all(|line| line.chars().count() <= 80), "{}", said.out);
     let answer = answer_of(&desk.only_run("results"));
     let words = |text: String| text.split_whitespace().collect::<Vec<_>>().join(" ");
-    let paragraphs: Vec<&str> = said.out.split("\n\n").collect();
-    let [.., shown, paths] = paragraphs[..] else { panic!("{}", said.out) };
+    let (shown, paths) = said.out.rsplit_once("\n\n").expect("paragraphs");
     assert!(paths.starts_with("Results: ") && paths.contains("Report: "), "{}", said.out);
-    for label in ["Best", "What matters", "Basis"] {
-        let first = answer.iter().find_map(|text| text.strip_prefix(label)?.strip_prefix(": ")).expect("such a line");
-        let first = if label == "What matters" { first.replacen(": ", " ", 1) } else { first.to_owned() };
-        assert!(words(shown.into()).contains(&format!("{label} {first}")), "{first}: {shown}");
-    }
+    let best = answer[0].strip_prefix("Best: ").expect("the best settings");
+    assert!(words(shown.into()).starts_with(&format!("Best {best}")), "{best}: {shown}");
+    assert!(shown.lines().next_back().is_some_and(|last| last.starts_with("Basis ")), "{shown}");
 }
 
 #[test]
@@ -335,7 +330,7 @@ fn the_terminal_ends_with_the_answer_and_the_report() {
 fn an_slo_passes_or_fails_a_run() {
     let desk = Desk::new(&format!("{CLUSTER}load.rate = 200\n{LEADER_DIES}"));
     let run =
-        |slo: &str| desk.run(&["run", "x.toml", "--quiet", "--set", "election_timeout=150ms,600ms", "--slo", slo]);
+        |slo: &str| desk.run(&["run", "x.toml", "-q", "-v", "--set", "election_timeout=150ms,600ms", "--slo", slo]);
     let held = run("p50<1s, downtime<2s,errors<=0,throughput>100/s");
     assert!(held.code == Some(0) && held.out.contains("throughput>100/s is met\n"), "{held:?}");
     let missed = run("p50<1s,no-service<500ms");
@@ -373,8 +368,11 @@ fn a_fault_that_recovers_does_not_hide_one_that_never_does() {
 #[test]
 fn a_downtime_that_outlasts_the_run_is_a_lower_bound_in_the_table_and_the_slo() {
     let desk = Desk::new(&format!("{CLUSTER}load.rate = 200\n{FOLLOWERS_DIE}"));
-    let said = desk.run(&["run", "x.toml", "--quiet", "--slo", "downtime<1m"]);
-    assert!(said.code == Some(4) && said.out.contains('\u{2265}'), "{said:?}");
+    let said = desk.run(&["run", "x.toml", "--quiet", "--verbose", "--slo", "downtime<1m"]);
+    assert!(
+        said.code == Some(4) && said.out.contains('\u{2265}') && said.out.contains(" at least 1.00 s*"),
+        "{said:?}"
+    );
     let stored: Json = serde_json::from_str(&desk.stored("findings.json")).expect("findings");
     assert_eq!(stored["findings"]["slo"]["misses"][0]["is_lower_bound"], true, "{stored}");
     assert!(desk.stored("report.html").contains("or more"));
@@ -528,10 +526,14 @@ fn the_findings_are_stored_and_markdown_has_all_of_them() {
 
     let markdown = ran.desk.run(&["report", "--markdown"]).out;
     assert!(
-        markdown.contains("**SLO**\n\n- p50&lt;1s is met up to at least 400/s with raft and paxos\n"),
+        markdown.contains("**SLO**\n\n- p50&lt;1s is met\n- met up to at least 400/s with raft and paxos\n"),
         "{markdown}"
     );
-    assert_eq!(markdown.matches("| rate | raft | paxos |\n|--:|--:|--:|\n| 200 | ").count(), 2, "{markdown}");
+    assert_eq!(
+        markdown.matches("| rate | protocol | p50 | p99 |\n|--:|--:|--:|--:|\n| 200 | ").count(),
+        1,
+        "{markdown}"
+    );
     for effect in ran.answer.iter().filter_map(|text| text.strip_prefix("What matters: ")) {
         assert!(markdown.contains(&format!("- {effect}\n")), "{effect}: {markdown}");
     }

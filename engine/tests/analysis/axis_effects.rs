@@ -50,7 +50,9 @@ fn a_rate_far_beyond_a_disk_gives_only_a_lower_bound() {
         cost = { sync = '1ms', disk_bandwidth = '2MB' }
         load = { rate = [100, 1000], payload = '4KiB' }
         run = { warmup = '100ms', duration = '3s' }";
-    assert_eq!(findings(config, &[])["metrics"][0]["rows"][0]["values"][0]["is_lower_bound"], true);
+    let found = findings(config, &[]);
+    let max = found["metrics"].as_array().expect("metrics").iter().find(|it| it["metric"] == "max-throughput");
+    assert_eq!(max.expect("a max throughput")["rows"][0]["values"][0]["is_lower_bound"], true);
 }
 
 #[test]
@@ -130,6 +132,7 @@ fn a_condition_has_an_effect_and_never_wins() {
     nodes.spans("nodes", ["100", "10,000"], 1.7..2.1);
     for (ran, metric) in [(delays, "p50: "), (nodes, "Rounds: ")] {
         assert!(ran.best().is_null(), "{}", ran.best());
-        ran.begins(metric);
+        ran.begins("What matters: ");
+        ran.says(metric);
     }
 }

@@ -167,12 +167,9 @@ fn every_metric_of_the_question_has_its_values_in_the_terminal() {
     let desk = Desk::new(&format!("{CLUSTER}question.metrics = ['throughput', 'p99', 'wire-bytes']"));
     let set = set_arguments(&["protocol=raft,paxos", "rate=[200,400]", "duration=600ms"]);
     let said = desk.run(&[&["run", "x.toml", "--quiet"], &set[..]].concat()).out;
-    let answer = said.rsplit("\n\n").nth(1).expect("the paragraph before the paths");
-    let labels = answer.lines().map(|line| line[..line.len().min(16)].trim()).filter(|label| !label.is_empty());
-    assert_eq!(
-        labels.collect::<Vec<_>>(),
-        ["Best", "What matters", "Throughput", "p99", "Wire-bytes", "Bottleneck", "Not equal", "Basis"]
-    );
+    let head = ["rate", "protocol", "throughput", "p99", "wire-bytes"];
+    assert!(said.lines().any(|line| line.split_whitespace().eq(head)), "{said}");
+    assert_eq!(said.lines().filter(|line| line.contains(" us") && line.contains(" B")).count(), 4, "{said}");
 }
 
 #[test]
@@ -191,8 +188,11 @@ fn curves_are_ranked_within_the_slo_and_compared_at_equal_load() {
 fn markdown_has_a_row_for_each_curve_and_only_a_few_charts_are_saved() {
     let ran = SimulatedRun::of(CURVES, &[]);
     let markdown = ran.desk.run(&["report", "--markdown"]).out;
-    let (_, table) = markdown.split_once("**Curves**\n\n").expect("the table");
-    assert!(table.lines().count() == 4 && table.contains("| sustained |") && table.contains("| p99 at "), "{table}");
+    let table: Vec<&str> = markdown.lines().filter(|line| line.starts_with('|')).collect();
+    assert!(
+        table.len() == 4 && table[0].contains("| max throughput |") && table[0].contains("| p50 at "),
+        "{markdown}"
+    );
     assert_eq!(ran.desk.run(&["report", "--svg", "charts"]).code, Some(0));
     assert!(fs::read_dir(ran.desk.path("charts")).expect("charts").count() < 15);
 }
@@ -243,7 +243,11 @@ fn a_measured_run_names_its_check_and_has_no_figures_on_a_busy_machine() {
         String::from_utf8(output.stdout).expect("UTF-8")
     };
     let idle = whole(&resumed(0.05, &["--json"]))["findings"].take();
-    assert!(idle["too_busy"].is_null() && idle["basis"]["caveats"] == json!([{"caveat": "checked"}]), "{idle}");
+    assert!(
+        idle["too_busy"].is_null()
+            && idle["basis"]["caveats"] == json!([{"caveat": "no_faults"}, {"caveat": "checked"}]),
+        "{idle}"
+    );
     let busy = whole(&resumed(0.8, &["--json"]))["findings"].take();
     assert!(busy["too_busy"] == 0.8 && busy["best"] == json!([]) && busy["metrics"] == json!([]), "{busy}");
     let shown = resumed(0.8, &[]);

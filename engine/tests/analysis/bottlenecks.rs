@@ -171,7 +171,7 @@ fn a_curve_whose_max_throughput_only_a_probe_found_has_a_limit_too() {
 fn a_curve_names_the_limit_of_its_max_throughput() {
     let config = "name = 'x'\ncluster.transport = 'sim'\nnetwork.delay = '5ms'\nbatch = { window = 4, commands = 1 }
         cost.frame = ['1us', '1ms']\nload.rate = 'auto'\nrun = { warmup = '200ms', duration = '2s', repetitions = 1 }";
-    let said = Desk::new(config).run(&["run", "x.toml", "--quiet"]);
+    let said = Desk::new(config).run(&["run", "x.toml", "--quiet", "--verbose"]);
     for (frame, limit) in [("1us", "batch.window"), ("1ms", "the leader's CPU")] {
         assert!(said.out.lines().any(|row| row.contains(frame) && row.ends_with(limit)), "{}", said.out);
     }

@@ -40,7 +40,7 @@ fn assert_max_throughput(set: &[&str], steps: [f64; 2]) {
     assert!(steps.iter().any(|&step| curve["highest_rate"] == step) && curve["limit"] == "cluster", "{curve}");
     let [max_throughput, max] = ["highest_rate", "max_throughput"].map(|field| curve[field].as_f64().expect("a rate"));
     assert!((0.97..1.15).contains(&(max / max_throughput)), "{curve}");
-    assert!(answer[0].as_str().is_some_and(|first| first.starts_with("Max throughput: ")), "{answer}");
+    assert!(answer[1].as_str().is_some_and(|text| text.starts_with("Max throughput: ")), "{answer}");
     assert_eq!(document["findings"]["metrics"][0]["rows"][0]["values"][0]["is_lower_bound"], false, "{answer}");
 }
 
@@ -88,17 +88,13 @@ fn a_narrow_link_has_the_curve_of_pollaczek_and_khinchine() {
 fn each_curve_has_its_own_max_throughput_its_own_letter_and_one_row() {
     let desk = Desk::new(CONFIG);
     let said = run(&desk, &[], &["window=[1,4]"]);
-    let has_row = |max_throughput: &str| {
-        said.out.lines().filter(|line| line.starts_with(" raft ") && line.contains(max_throughput)).count() == 1
-    };
+    let has_row = |max_throughput: &str| said.out.lines().filter(|line| line.contains(max_throughput)).count() == 1;
     assert!(said.code == Some(0) && has_row(" 15,100/s ±") && has_row(" 60,800/s ±"), "{}", said.out);
-    for part in [" a ", " b\n", "a: window=1   b: window=4", "window=4 has the highest max throughput: 60,800/s ±2 %"]
-    {
+    for part in [" a ", " b\n", "a: window=1   b: window=4", "window=4 has the highest max throughput;"] {
         assert!(said.out.contains(part), "no {part:?} in {}", said.out);
     }
-    let answer = said.out.rsplit("\n\n").nth(1).expect("the paragraph before the paths").lines().count();
-    let lines = said.out.lines().count();
-    assert!(answer < 14 && lines - answer <= 29, "{}", said.out);
+    let answer = said.out.lines().skip_while(|line| !line.starts_with("Best")).count();
+    assert!(answer <= 18 && said.out.lines().count() <= 40, "{}", said.out);
     assert!(said.out.lines().all(|line| line.chars().count() <= 80), "{}", said.out);
     let findings = &whole(&desk.stored("findings.json"))["findings"];
     let ratio = findings["what_matters"][0]["effects"][0]["comparisons"][0]["ratios"][0].as_f64().expect("a ratio");
@@ -114,7 +110,7 @@ fn a_limit_of_the_client_is_never_told_as_the_protocols() {
     for (set, limit) in [(&["in_flight_limit=100"][..], "in_flight_limit"), (&slow_client, "generator")] {
         let document = document(&Desk::new(CONFIG), &[], set);
         assert_eq!(document["curves"][0]["limit"], limit);
-        assert!(document["answer"][0].to_string().contains("Max throughput: at least "), "{}", document["answer"]);
+        assert!(document["answer"][1].to_string().contains("Max throughput: at least "), "{}", document["answer"]);
     }
     assert_max_throughput(&["in_flight_limit=1000"], [50_000.0, 56_000.0]);
 }
@@ -165,7 +161,7 @@ fn an_slo_fails_a_searched_curve_only_if_no_rate_keeps_it_and_a_listed_one_at_an
         ("throughput>99000", "rate=auto", 4, "no rate of a curve meets it: throughput is 55,600/s at rate=56,000"),
         ("p99<50ms", "rate=[1000,90000]", 4, "met up to 1,000/s with raft"),
     ] {
-        let said = run(&desk, &["--slo", slo], &[rate]);
+        let said = run(&desk, &["--verbose", "--slo", slo], &[rate]);
         let text = said.out.split_whitespace().collect::<Vec<_>>().join(" ");
         assert!(said.code == Some(code) && text.contains(words), "{said:?}");
     }
@@ -205,7 +201,7 @@ fn a_curve_without_any_limit_ends_and_claims_none() {
     let free = ["protocol=echo", "delay=0", "client_delay=0", "turn=0", "frame=0", "kib=0"];
     let document = document(&Desk::new(CONFIG), &[], &free);
     assert!(document["curves"][0]["limit"].is_null(), "{}", document["curves"]);
-    assert!(document["answer"][0].to_string().contains("Max throughput: at least "), "{}", document["answer"]);
+    assert!(document["answer"][1].to_string().contains("Max throughput: at least "), "{}", document["answer"]);
 }
 
 #[test]

@@ -195,7 +195,8 @@ fn the_alternatives_to_stale_reads_are_leases_and_then_reads_that_need_no_clock(
 #[test]
 fn quorums_that_need_not_overlap_do_not_win_under_an_slo_that_allows_no_stale_read() {
     let found = findings(QUORUMS, &["slo=stale-reads<=0"]);
-    assert_eq!((&found["best"][0]["at"], &found["slo"]["misses"]), (&json!({"read": "2"}), &json!([])));
+    let [best, missing] = [&found["best"][0]["at"], &found["slo"]["misses"][0]["at"]];
+    assert_eq!([best, missing], [&json!({"read": "2"}), &json!({"read": "1"})]);
 }
 
 #[test]

@@ -106,7 +106,8 @@ fn grows_as_the_points(test: &str, config: impl Fn(usize) -> String) {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let mut command = Command::new("valgrind");
     command.args(["--tool=callgrind", "--callgrind-out-file=counts", "--collect-atstart=no"]);
-    command.args(["--toggle-collect=all::growth::counted_step", "--dump-after=all::growth::counted_step"]);
+    command
+        .args(["--toggle-collect", "--dump-after"].map(|option| format!("{option}={}::counted_step", module_path!())));
     command.arg(env::current_exe().expect("this test")).args([
         "--exact",
         &format!("analysis::growth::{test}"),

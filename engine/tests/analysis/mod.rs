@@ -20,6 +20,7 @@ mod ranking;
 mod report;
 #[cfg(feature = "browser")]
 mod report_browser;
+mod short_answers;
 mod slo_verdicts;
 mod stored_slo;
 mod tune;

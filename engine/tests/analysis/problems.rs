@@ -79,10 +79,10 @@ fn a_terminal_has_every_problem_and_the_labels_in_their_order() {
         "duration=1200ms",
     ];
     let said = desk.run(&[&["run", "x.toml", "--quiet"], &set_arguments(&set)[..]].concat());
-    let answer = said.out.rsplit("\n\n").nth(1).expect("the paragraph before the paths");
-    let labels: Vec<&str> =
-        answer.lines().map(|line| line[..line.len().min(16)].trim()).filter(|it| !it.is_empty()).collect();
-    assert_eq!(labels, ["Best", "What matters", "Problems", "Downtime", "p50", "p99", "Basis"], "{answer}");
+    let (answer, _) = said.out.rsplit_once("\n\n").expect("the paths");
+    let labelled = answer.lines().filter(|line| line.starts_with(|c: char| c.is_alphabetic() || c == '─'));
+    let labels: Vec<&str> = labelled.map(|line| line.split_once("  ").map_or("table", |(label, _)| label)).collect();
+    assert_eq!(labels, ["Best", "table", "Problems", "Caveats", "Basis"], "{answer}");
     let words = answer.split_whitespace().collect::<Vec<_>>().join(" ");
     let stored: Json = serde_json::from_str(&desk.stored("findings.json")).expect("findings");
     let problems = stored["findings"]["problems"].as_array().expect("problems");
@@ -138,5 +138,5 @@ fn a_wait_for_a_block_is_no_outage() {
 fn a_replica_that_stays_behind_is_named() {
     let link = "links = [{ from = 'replicas', to = 2, bandwidth = '100KB' }]";
     SimulatedRun::of_cluster(link, &["rate=200", "payload=1KB", "cluster.leader=0"])
-        .begins("Problems: Replica 2 fell behind");
+        .says("Problems: Replica 2 fell behind");
 }

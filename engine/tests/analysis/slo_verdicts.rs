@@ -97,7 +97,7 @@ fn a_share_of_stale_reads_just_below_its_limit_is_a_narrow_margin() {
 
 #[test]
 #[ignore = "long unless optimised"]
-fn a_saga_without_anomalies_meets_the_slo_only_by_luck() {
+fn a_saga_that_has_no_anomalies_only_by_luck_misses_the_slo() {
     let config = "name = 'x'
         cluster = { transport = 'sim', machine = 'bank', groups = 3 }
         transactions = { scheme = ['2pc', 'saga'], accounts = 300_000, audits = 0.05 }
@@ -105,8 +105,8 @@ fn a_saga_without_anomalies_meets_the_slo_only_by_luck() {
         run.duration = '2s'
         question.slo = 'anomalies<=0'";
     let found = findings(config, &[]);
-    assert_eq!(found["slo"]["misses"], json!([]));
-    assert_eq!(found["slo"]["lucky"][0]["scope"]["at"], json!([{"scheme": ["saga"]}]));
+    assert_eq!(found["slo"]["misses"][0]["cause"]["value"], 0.0);
+    assert_eq!(found["slo"]["misses"][0]["scope"]["at"], json!([{"scheme": ["saga"]}]));
     assert_eq!(found["best"][0]["is_only_eligible"], true);
 }
 

@@ -101,7 +101,11 @@ fn a_curve_leads_with_its_rate_within_the_slo_and_doubts_no_overload_that_it_pro
     assert_eq!(desk.run(&["run", "x.toml", "--quiet", "--slo", "p50<20ms"]).code, Some(0));
     let report = report_of(&desk);
     let document = report.document();
-    assert!(document.answer[0].starts_with("SLO: p50<20ms is met up to "), "{:?}", document.answer);
+    assert!(
+        document.answer[..2].join(" ").starts_with("SLO: p50<20ms is met SLO: met up to "),
+        "{:?}",
+        document.answer
+    );
     assert!(desk.stored("points.jsonl").contains("overloaded"));
     assert!(document.badges.iter().all(|badge| !badge.text.contains("doubtful")), "{:?}", document.badges);
     assert_eq!(document.sections[0].bars[0].title, "Max throughput");

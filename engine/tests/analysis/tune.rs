@@ -405,7 +405,7 @@ fn the_output_has_settings_to_paste() {
     let desk = Desk::new(VIRTUAL);
     let said = tune(&desk, &["--set", "batch.commands=2", "--set", "batch.window=1", "--set", "tune=[batch.commands]"]);
     assert_eq!((said.code, said.err.as_str()), (Some(0), ""), "{said:?}");
-    for part in ["(current)", "Pareto front", "\nRecommended     --set batch.commands=", "Results: results/"] {
+    for part in ["(current)", "Pareto front", "\nRecommended  --set batch.", "Results: results/"] {
         assert!(said.out.contains(part), "no {part:?} in {}", said.out);
     }
 }

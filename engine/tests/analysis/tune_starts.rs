@@ -47,8 +47,9 @@ impl Case {
     /// Returns the metric, or the time per command at the highest rate; `None` if the settings miss the SLO.
     fn cost(&self, desk: &Desk, sets: &[String]) -> Option<f64> {
         let Some(metric) = self.metric else {
-            let (_, found) =
-                json(desk, &["tune", "--goal", "max-throughput", "--slo", self.slo, "--tolerance", "1%"], sets);
+            // In a short window, chance moves the highest rate by more than the margin of this test.
+            let search = ["tune", "--goal", "max-throughput", "--slo", self.slo, "--tolerance", "1%"];
+            let (_, found) = json(desk, &search, &[sets, &["run.duration=8s".into()]].concat());
             return found["outcome"]["contenders"][0]["ceiling"]["rate"].as_f64().map(f64::recip);
         };
         let (code, run) = json(desk, &["run", "--metric", metric, "--slo", self.slo], sets);
@@ -94,7 +95,7 @@ cases! {
         "cluster.transport = 'sim'\nnetwork.delay = '1ms'\nload.rate = 1000\nSHORT",
         "batch.linger", Some("p99"), "errors<=0", ["100us", "5ms", "200ms"], "0us,10us,100us,1ms,10ms";
     a_load_needs_larger_batches_than_the_grid_has:
-        "cluster.transport = 'sim'\nnetwork.delay = '20ms'\nbatch.window = 1\nload.rate = 20_000\nSHORT",
+        "cluster.transport = 'sim'\nnetwork.delay = '20ms'\nbatch.window = 1\nload.rate = 20_000\nrun = { warmup = '200ms', duration = '5s' }",
         "batch.commands", Some("p50"), "p99<200ms", ["1", "64", "4096"], "64,256,512,768,1024,2048,4096";
     a_window_keeps_commands_from_waiting:
         "cluster.transport = 'sim'\nnetwork.delay = '25ms'\nbatch.commands = 1\nload.rate = 3000\nSHORT",

@@ -20,7 +20,7 @@ const DEAD: &str = "[[faults]]\nat = '0s'\nkind = 'kill'\n[[faults]]\nat = '0s'\
 /// Runs a config, with results in a separate folder.
 fn run(desk: &Desk, name: &str, config: &str) -> (Said, String) {
     fs::write(desk.path(name), config).expect("written");
-    let said = desk.run(&["run", name, "--quiet", "--out", &format!("{name}-out")]);
+    let said = desk.run(&["run", name, "--quiet", "--verbose", "--out", &format!("{name}-out")]);
     (said, desk.only_run(&format!("{name}-out")).display().to_string())
 }
 

@@ -245,7 +245,7 @@ fn without_a_terminal_there_are_no_control_characters() {
         let said = Said::from(desk.command(&arguments).env(colour.0, colour.1).output().expect("run"));
         assert_eq!(said.code, Some(0), "{said:?}");
         assert!(plain(&said.out) && plain(&said.err), "{said:?}");
-        assert!(said.out.contains("commands/s") && said.out.contains("Results: results/"), "{}", said.out);
+        assert!(said.out.contains(" p99") && said.out.contains("Results: results/"), "{}", said.out);
         assert_eq!(said.err.is_empty(), quiet, "{}", said.err);
     }
     let said = Said::from(desk.command(&["run", "nope.toml"]).env("NO_COLOR", "1").output().expect("run"));

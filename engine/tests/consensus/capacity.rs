@@ -96,9 +96,9 @@ fn a_dead_follower_takes_none_of_the_leaders_nic() {
 
 #[test]
 fn a_sweep_without_a_nic_says_what_it_leaves_out() {
-    run("", &[&["replicas=3,5", "rate=100"]]).says("another replica costs a sender no bandwidth; set network.nic");
+    run("", &[&["replicas=3,5", "rate=100"]]).says("sending more takes no time; set network.nic");
     let gossip = "name = 'x'\ncluster = { protocol = 'gossip', transport = 'sim', nodes = 50 }\ngossip.trials = 2";
-    SimulatedRun::of(gossip, &["fanout=1,2"]).says("a larger fan-out costs a sender no time");
+    SimulatedRun::of(gossip, &["fanout=1,2"]).says("sending more takes no time");
 }
 
 #[test]

@@ -82,7 +82,7 @@ fn nodes_share_threads_over_sockets_and_in_every_way_to_wait() {
 /// Runs a sweep on one core, with a thread for each node. Returns the output and the stored points.
 fn sweep(set: &[&str]) -> (Said, Vec<PointResult>) {
     let desk = Desk::new(&CONFIG.replace("threads = 'shared', ", ""));
-    let mut command = desk.command(&[&["run", "x.toml", "-q"], &support::set_arguments(set)[..]].concat());
+    let mut command = desk.command(&[&["run", "x.toml", "-q", "-v"], &support::set_arguments(set)[..]].concat());
     let (said, _) = on_cores(1, || Said::from(command.output().expect("the program")));
     assert_eq!(said.code, Some(0), "{said:?}");
     (said, support::points_on_disk(&desk.only_run("results")))

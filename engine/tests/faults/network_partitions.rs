@@ -55,9 +55,8 @@ fn consensus_stays_consistent_through_a_split_and_replicas_that_merge_stay_avail
 #[test]
 fn an_even_split_has_no_majority() {
     let story = Story::checked("split-brain", &[&VIRTUAL[..], &["protocol=raft", "replicas=4", "clients=2"]].concat());
-    story.opens_with(
-        "Problems: No majority: 2 of 4 voters were up after the network partition. Problems: Downtime of 2.",
-    );
+    story.opens_with("Problems: No majority: 2 of 4 voters were up after the network partition.");
+    story.says("Other problems: Downtime of 2.");
     assert_eq!(story.points[0].faults[0].minority(), Some(VotersUp { up: 2, of: 4 }));
     assert_eq!(split(&story, 0).small.clients, 1);
 }
@@ -134,9 +133,8 @@ fn a_client_that_gives_up_before_it_resends_finds_the_new_leader() {
 #[test]
 fn the_third_death_of_five_ends_the_service() {
     let story = Story::checked("lost-majority", &[&VIRTUAL[..], &["protocol=raft"]].concat());
-    story.opens_with(
-        "Problems: No majority: 2 of 5 voters were up after a replica died (fault 3 of 3). Problems: Downtime of ",
-    );
+    story.opens_with("Problems: No majority: 2 of 5 voters were up after a replica died (fault 3 of 3).");
+    story.says("Other problems: Downtime of ");
     story.says(", until the run ended, after a replica died (fault 3 of 3).");
     assert!(story.said.contains("3. kill: no majority") && !story.said.contains("overloaded"), "{}", story.said);
 }

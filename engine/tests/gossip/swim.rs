@@ -242,7 +242,7 @@ fn bundled_configs_answer_and_their_results_are_reported_exported_compared_and_r
         [("swim", "nodes=[8,12]", "What matters: nodes: "), ("swim-false-alarms", "nodes=6", "Best: ")]
     {
         let desk = Desk::new("");
-        let said = desk.run(&["run", config, "--quiet", "--set", set, "--set", "swim.trials=2"]);
+        let said = desk.run(&["run", config, "--quiet", "--verbose", "--set", set, "--set", "swim.trials=2"]);
         assert!(said.code == Some(0) && said.out.contains("Failure detection"), "{said:?}");
         let run = desk.only_run("results");
         let page = inside(&fs::read_to_string(run.join("report.html")).expect("a report"));

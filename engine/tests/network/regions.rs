@@ -104,7 +104,7 @@ fn a_split_keeps_a_regions_clients_with_its_replicas() {
 #[test]
 fn a_limit_can_name_a_region() {
     let desk = Desk::new(&format!("{CLUSTER}{FAR}network.client_regions = 'all'"));
-    let slo = |limits| desk.run(&["run", "x.toml", "--quiet", "--slo", limits]);
+    let slo = |limits| desk.run(&["run", "x.toml", "--quiet", "--verbose", "--slo", limits]);
     assert_eq!(slo("p50<200ms,p90@A<100ms,worst-region-p99<300ms").code, Some(0));
     let missed = slo("p50@c<200ms");
     assert!(missed.code == Some(4) && missed.out.contains("p50@c is 220 ms"), "{missed:?}");

@@ -65,7 +65,7 @@ fn its_runs_are_runs_like_others() {
         let mut command = desk.command(&["measure", "--quiet", "--repetitions", "2", "--name", "kv", "./bench"]);
         let said = command.env("QUORUMBENCH_MEASURED_COMMIT", commit).output().expect("it runs");
         assert!(
-            said.status.success() && String::from_utf8_lossy(&said.stdout).contains("\nThroughput      20,000/s\n"),
+            said.status.success() && String::from_utf8_lossy(&said.stdout).contains(" 20,000/s  100 us "),
             "{said:?}"
         );
     }

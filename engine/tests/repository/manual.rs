@@ -13,7 +13,7 @@
 //! | marker | effect |
 //! |---|---|
 //! | `<!-- output -->` | The next block is the standard output of the last command of the preceding `sh` block. |
-//! | `<!-- output: answer -->` | The same, but only the answer, which is the paragraph with the line `Basis`. |
+//! | `<!-- output: answer -->` | The same, but only the answer, which is all that follows the plot. |
 //! | `<!-- output: table -->` | The same, but only the first paragraph with a table. |
 //! | `<!-- output: from "A" before "B" -->` | From the first line that begins with A, up to the next that begins with B. |
 //! | `<!-- chart: latency-1-1 -->` | The next image, which lies in `docs/charts/`, is this chart of that command's report. |
@@ -180,10 +180,10 @@ impl Shell {
 
 /// Returns the lines of `output` that a marker selects with `part`, such as `answer before "Basis"`.
 fn excerpt(output: &str, part: &str) -> Vec<String> {
-    let mut paragraphs = output.split("\n\n");
+    let after_plot = |(_, rest)| str::split_once(rest, "\n\n").map_or(rest, |(_, answer)| answer);
     let text = match part.split(' ').next().unwrap_or_default() {
-        "answer" => paragraphs.find(|text| text.contains("\nBasis ")),
-        "table" => paragraphs.find(|text| text.contains("\n───")),
+        "answer" => Some(output.rsplit_once('└').map_or(output, after_plot)),
+        "table" => output.split("\n\n").find(|text| text.contains("\n───")),
         "" | "from" | "before" => Some(output),
         word => panic!("`{word}` selects no part of an output"),
     };

@@ -214,7 +214,7 @@ fn the_command_line_tells_convergence() {
         let texts = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).expect("UTF-8"));
         (output.status.code(), texts)
     };
-    let (code, [table, progress]) = run(&[]);
+    let (code, [table, progress]) = run(&["--verbose"]);
     assert_eq!(code, Some(0), "{progress}");
     assert!(table.contains("bytes per") && table.contains("heal rounds") && table.contains("join rounds"), "{table}");
     assert!(progress.contains("crdt_sync=op") && progress.contains("bytes per update"), "{progress}");

@@ -204,7 +204,8 @@ fn processes_answer_over_tcp_and_report_staleness() {
 fn the_bundled_config_shows_staleness_beside_raft_and_only_raft_is_checked() {
     let desk = Desk::new("");
     let set = ["transport=sim", "rate=[500,1000]", "run.warmup=10ms", "run.duration=300ms"].map(|set| ["--set", set]);
-    let said = desk.run(&[&["run", "replicas-that-merge", "--quiet", "--check"], set.as_flattened()].concat());
+    let said =
+        desk.run(&[&["run", "replicas-that-merge", "--quiet", "--verbose", "--check"], set.as_flattened()].concat());
     assert!(said.out.contains(" Not checked: ") && said.out.contains(" lowest p50"), "{said:?}");
     assert!(said.out.contains(" staleness ") && said.out.contains(" wire bytes"), "{said:?}");
     let run = desk.only_run("results");

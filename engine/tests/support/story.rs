@@ -8,7 +8,7 @@ use super::reported::answer_of;
 
 /// The output and the stored points of a run that succeeded.
 pub struct Story {
-    /// The standard output, with one space between words.
+    /// The standard output of `--verbose`, with one space between words.
     pub said: String,
     /// The statements of the answer, each after its label, as one text.
     pub answer: String,
@@ -59,7 +59,7 @@ impl Story {
 
     fn run(desk: &Desk, arguments: &[&str], set: &[&str]) -> Self {
         let set = super::set_arguments(set);
-        let said = desk.run(&[&["run", "--quiet"], arguments, &set].concat());
+        let said = desk.run(&[&["run", "--quiet", "--verbose"], arguments, &set].concat());
         assert_eq!(said.code, Some(0), "{said:?}");
         let run = desk.only_run("results");
         let answer = answer_of(&run).join(" ");

@@ -321,7 +321,7 @@ fn the_load_of_kubernetes_is_one_transaction_a_write_and_one_event_for_each_watc
         "until_answered=500",
     ]));
     let ran = Ran::of(&cluster.desk, command.stdout(Stdio::piped()), || ());
-    assert!(ran.warning("events_missing").is_none() && ran.said.out.contains("watch p99"), "{:?}", ran.said);
+    assert!(ran.warning("events_missing").is_none() && ran.said.out.contains("watch-p99"), "{:?}", ran.said);
     let (mut socket, mut page) = (TcpStream::connect(cluster.address(0)).expect("it listens"), String::new());
     socket.write_all(b"GET /metrics HTTP/1.0\r\n\r\n").and_then(|()| socket.read_to_string(&mut page)).expect("a page");
     let counter = |start: &str| -> f64 {

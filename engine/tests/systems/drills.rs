@@ -82,7 +82,7 @@ fn an_slo_judges_a_wait_that_is_usual_for_its_cluster() {
     let desk = Desk::new(CONFIG);
     let endpoints = format!("etcd.endpoints={}", mock_etcd::start(Flaw::Slow));
     let set = set_arguments(&[&endpoints, "rate=3", "until_answered=3"]);
-    let said = desk.run(&[&["run", "x.toml", "--quiet", "--slo", "downtime<150ms"], &set[..]].concat());
+    let said = desk.run(&[&["run", "x.toml", "--quiet", "--verbose", "--slo", "downtime<150ms"], &set[..]].concat());
     assert!(said.code == Some(4) && said.out.contains("By member:"), "{said:?}");
     let line = whole(&desk.stored("points.jsonl"));
     assert!(number(&line, "/longest_wait/length_ns") >= mock_etcd::SLOW_WRITE.as_nanos() as f64, "{line}");

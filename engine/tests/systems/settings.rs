@@ -47,7 +47,7 @@ fn assert_refused(set: &[&str], part: &str) {
 }
 
 fn run(desk: &Desk, set: &[&str]) -> Said {
-    desk.run(&[&["run", "x.toml", "--quiet"][..], &set_arguments(set)].concat())
+    desk.run(&[&["run", "x.toml", "--quiet", "--verbose"][..], &set_arguments(set)].concat())
 }
 
 /// A run of one server, which tests copy as if a system had been measured.

@@ -347,7 +347,7 @@ fn coordinator_dies_answers_with_the_stored_doubts_and_waits() {
     assert!((1.0..1.3).contains(&doubt_s), "a little more than `recheck`: {doubt_s}");
     assert!(story.said.contains(&format!(" {doubt_s:.2} s")), "{}", story.said);
     let [two_phase, three_phase, implicit] = ["2pc", "3pc", "implicit"].map(|scheme| of(scheme).counts.blocked);
-    let waits = format!("blocked {two_phase}* {three_phase}* {implicit}* ");
-    assert!(two_phase > 0 && implicit > 0 && story.said.contains(&waits), "{}", story.said);
+    let rows = [format!(" 2pc {two_phase}* "), format!(" 3pc {three_phase}* "), format!(" implicit {implicit}* ")];
+    assert!(two_phase > 0 && implicit > 0 && rows.iter().all(|row| story.said.contains(row)), "{}", story.said);
     story.opens_with("Best: scheme=3pc ");
 }

@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 use serde_json::Value as Json;
 
 use super::counters::{self, COUNTERS, CounterFigure};
-use super::percentiles::{percentile_at, quantile, split_place};
+use super::quantiles::{percentile_at, quantile, split_place};
 use super::void;
 use crate::text::{NONE, bytes_text, folded, rate_text, share_text, thousands, three_digits, time_text};
 

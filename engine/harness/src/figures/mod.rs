@@ -13,7 +13,8 @@ mod counters;
 mod figure;
 mod kind;
 mod operations;
-mod percentiles;
+pub(crate) mod percentiles;
+mod quantiles;
 
 pub use commands::COMMANDS;
 pub use commands::POINT_SCHEMA;
@@ -23,7 +24,7 @@ pub use figure::{Combine, IN_REPORTS, Scale, less, more};
 pub use figure::{Figure, Unit};
 pub(crate) use kind::{Curve, Growth};
 pub use kind::{Needs, ResultKind, Table, TradeOff};
-pub(crate) use percentiles::{percentile_at, percentile_help};
+pub(crate) use quantiles::percentile_at;
 
 /// All kinds of results, in the order of their tables.
 pub const RESULT_KINDS: &[&ResultKind] = flattened!(&ResultKind, [&[&COMMANDS], registry::RESULT_KINDS]);

@@ -97,6 +97,11 @@ impl Column {
         if self.title.len() > MAX_TITLE { self.folded_to(MIN_FOLD) } else { visible(&self.title) }
     }
 
+    /// The same, but a key's name stays whole.
+    fn whole_title(&self) -> String {
+        if self.title.contains(' ') { self.title() } else { visible(&self.title) }
+    }
+
     /// The title, wrapped after `_`, `/` and spaces if it is wider than the cells and than `least`.
     fn folded_to(&self, least: usize) -> String {
         let widest = self.cells.iter().map(|cell| cell.chars().count()).fold(least, usize::max);
@@ -134,7 +139,9 @@ pub fn fitted(mut columns: Vec<Column>, width: usize) -> (String, Vec<usize>) {
         let last = last.or_else(|| figures().skip(1).last().filter(|_| lack_room).map(|(at, _)| at));
         let fits = width_of(&table) <= width;
         let Some(last) = last.filter(|_| !fits) else {
-            let mut text = if fits { table.trim_fmt() } else { squeezed(&columns, width) };
+            let mut tables = [drawn(&columns, Column::whole_title), table].into_iter();
+            let fitting = tables.find(|table| width_of(table) <= width);
+            let mut text = fitting.map_or_else(|| squeezed(&columns, width), |table| table.trim_fmt());
             if !left_out.is_empty() {
                 left_out.reverse();
                 left_out.dedup();
@@ -280,6 +287,7 @@ mod tests {
         ];
         let title = table(columns.clone(), 40);
         assert!(title.contains(" avoid_") && title.contains(" propagation"), "{title}");
+        assert!(table(columns.clone(), 60).contains("avoid_back_propagation"));
         for width in [20, 30, 40] {
             let table = table(columns.clone(), width);
             assert!(table.lines().all(|line| line.chars().count() <= width), "{table}");

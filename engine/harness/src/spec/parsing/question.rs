@@ -5,7 +5,8 @@ use quorumbench_node::settings::units::duration_ns;
 use serde_json::{Map, Value as Json};
 use toml::de::{DeTable, DeValue};
 
-use crate::figures::{Figure, percentile_help};
+use crate::figures::Figure;
+use crate::figures::percentiles::percentile_help;
 use crate::sorting::InsertAll;
 use crate::spec::keys::value::Value;
 use crate::spec::parsing::document::own_name;

@@ -104,11 +104,11 @@ fn leaders(best: &Best, findings: &Findings) -> String {
     verdict + &next.unwrap_or_default()
 }
 
-/// Words the best of the other settings. Its ratio is to the first of the leaders alone.
+/// Words the best of the other settings. Beside several leaders it has no ratio, which would be true of only one.
 fn runner_up(best: &Best, Candidate { at, ratio, verdict, .. }: &Candidate) -> String {
     let figure = best.metric.0;
-    let than = if best.leaders().len() > 1 { format!(" than {}", best.at) } else { String::new() };
-    let size = ratio.filter(|_| has_telling_ratios(figure)).map(|ratio| format!(", {}{than}", size(ratio)));
+    let has_ratio = has_telling_ratios(figure) && best.leaders().len() == 1;
+    let size = if has_ratio { ratio.map(|ratio| format!(", {}", size(ratio))) } else { None };
     let doubt = if verdict.differs() || figure.combine == Combine::Sum { "" } else { ", but that may be noise" };
     format!("; next is {at}{}{doubt}", size.unwrap_or_default())
 }

@@ -48,7 +48,7 @@ pub(super) fn lines(findings: &Findings) -> Vec<Line> {
     lines.extend(findings.drill.iter().map(Drill::untested_line));
     let [caveats, basis] = basis(findings);
     lines.extend([Line::new("Caveats", caveats), Line::new("Basis", basis)]);
-    lines.retain(|line| !line.entries.is_empty());
+    lines.retain(|line| !line.entries.is_empty() || !line.table.is_empty());
     lines
 }
 
@@ -154,7 +154,10 @@ fn slo(slo: &Slo, findings: &Findings) -> Vec<Entry> {
     entries.extend(remarks.flat_map(|remark| &remark.texts).map(Entry::main));
     for miss in &slo.misses {
         let is_plain = matches!(miss.cause, Cause::Value { .. }) && miss.scope.is_some() && !miss.is_without_fault;
-        let is_in_table = miss.repetitions == 1 && miss.metric.is_some_and(|metric| findings.shows(metric.0.name));
+        // With several conditions, the table does not tell which one is missed.
+        let is_in_table = !slo.conditions.contains(',')
+            && miss.repetitions == 1
+            && miss.metric.is_some_and(|metric| findings.shows(metric.0.name));
         // If the best settings meet the SLO, the misses of the others decide nothing.
         let is_detail = is_plain && (is_in_table || slo.met_at.is_some() && !findings.best.is_empty());
         entries.push(Entry::new(if is_detail { Role::Detail } else { Role::Item }, miss_item(miss, slo)));

@@ -33,7 +33,8 @@ pub(super) fn lines(findings: &Findings) -> Vec<Line> {
 fn as_text(values: &Values, role: Role) -> Line {
     let key = |row: &ValueRow| if values.rows.len() > 1 { row.at.to_string() } else { String::new() };
     let rows = values.rows.iter().map(|row| Entry::new(role, row_text(values, row)).about(&key(row)));
-    Line::new(&capitalized(&title(values)), rows.chain(notes(values).map(|note| Entry::new(role, note))))
+    let notes = notes(&[values]).into_iter().chain(definition(values.metric.0).map(str::to_owned));
+    Line::new(&capitalized(&title(values)), rows.chain(notes.map(|note| Entry::new(role, note))))
 }
 
 fn title(values: &Values) -> String {
@@ -41,14 +42,26 @@ fn title(values: &Values) -> String {
 }
 
 /// Returns the settings that all rows share, and the meaning of the mark on their values.
-fn notes(values: &Values) -> impl Iterator<Item = String> {
-    let mut fixed = values.fixed.clone();
-    if let [row] = &values.rows[..] {
-        fixed.0.extend(row.at.0.iter().cloned());
-    }
-    let doubts = distinct(values.rows.iter().flat_map(|row| &row.values).flat_map(|value| &value.doubts));
-    let fixed = (!fixed.is_empty()).then(|| format!("at {fixed}"));
-    fixed.into_iter().chain((!doubts.is_empty()).then(|| format!("* {}", joined(&doubts, "or"))))
+fn notes(metrics: &[&Values]) -> Vec<String> {
+    let shared = |values: &&Values| {
+        let mut fixed = values.fixed.clone();
+        if let [row] = &values.rows[..] {
+            fixed.0.extend(row.at.0.iter().cloned());
+        }
+        (!fixed.is_empty()).then(|| format!("at {fixed}"))
+    };
+    let mut notes = distinct(metrics.iter().filter_map(shared));
+    let values = metrics.iter().flat_map(|values| &values.rows).flat_map(|row| &row.values);
+    let doubts = distinct(values.flat_map(|value| &value.doubts));
+    notes.extend((!doubts.is_empty()).then(|| format!("* {}", joined(&doubts, "or"))));
+    notes
+}
+
+/// Returns the definition of a metric that not everyone knows.
+fn definition(figure: Figure) -> Option<&'static str> {
+    let is_plain = figure.percentile().is_some()
+        || ["throughput", "no-service", "mean", MAX_THROUGHPUT.name, SLO_RATE.name].contains(&figure.name);
+    (!is_plain).then_some(figure.definition)
 }
 
 /// Returns the axes that name the rows of a table, and last the compared ones together.
@@ -89,13 +102,15 @@ fn table(metrics: &[&Values], findings: &Findings) -> Line {
         table.push(row);
     }
     table.iter_mut().flatten().for_each(|text| *text = visible(text));
-    let mut notes = distinct(metrics.iter().flat_map(|values| notes(values)));
+    let mut notes = notes(metrics);
     let is_repeated = findings.basis.repetitions.is_some_and(|[_, most]| most > 1);
-    let sums = metrics.iter().filter(|it| is_repeated && it.metric.0.combine == Combine::Sum);
-    notes.extend(sums.map(|it| format!("{}: the sum of all repetitions", name(it.metric.0))));
-    let definitions = distinct(metrics.iter().map(|it| format!("{}: {}", name(it.metric.0), it.metric.0.definition)));
-    let entries = notes.iter().map(Entry::main).chain(definitions.iter().map(|text| Entry::new(Role::Detail, text)));
-    Line { table, key_columns, ..Line::new("Results", entries) }
+    let explained = |values: &&Values| {
+        let figure = values.metric.0;
+        let sum = if is_repeated && figure.combine == Combine::Sum { "; the sum of all repetitions" } else { "" };
+        Some(format!("{}: {}{sum}", name(figure), definition(figure)?))
+    };
+    notes.extend(distinct(metrics.iter().filter_map(explained)));
+    Line { table, key_columns, ..Line::new("Results", notes.iter().map(Entry::main)) }
 }
 
 /// Returns the name of a metric in a sentence.
