@@ -237,8 +237,8 @@ fn against_the_default(search: &mut Search<'_>, contenders: &mut [Contender]) ->
     let samples: Vec<_> =
         challengers.iter().map(|(_, level)| (metric, base.values.as_slice(), level.values.as_slice())).collect();
     let judged = judge(Design::Samples, &samples, plan.least_gain(search.objective));
-    // If a rate is too high for the default, so is every higher one.
-    let mut is_beyond = false;
+    // If a rate is too high for the default, so is every higher one. In virtual time, it had the same seeds, and so the same luck.
+    let mut is_beyond = search.is_virtual();
     for ((index, level), judged) in challengers.iter().zip(judged) {
         let mut versus = Versus::of(difference(plan, search.objective, [&base, level]), judged.p, search.objective);
         // The rank test decides on further runs, because the journal of an older search has just those.

@@ -236,7 +236,8 @@ impl Search<'_> {
             tried.extend(candidates);
             if !is_better && has_bracket {
                 continue;
-            } else if !is_better {
+            }
+            if !is_better {
                 break;
             }
             finalists.extend(found);

@@ -186,10 +186,20 @@ impl Space {
         for key in &self.explored {
             let value_in = |settings: &Settings| self.value_in(settings, key);
             let once = grouped(tried, |settings| settings.get(&key.full()));
-            let known: Vec<Value> = once.iter().filter_map(|(_, alike)| value_in(alike[0])).collect();
-            let values = neighbours(key, best.and_then(value_in).as_ref(), &known);
-            let all = values.iter().map(|value| centre.with(key.full(), value.to_string()));
-            candidates.extend(all.filter(|settings| self.fits(settings)));
+            let mut known: Vec<Value> = once.iter().filter_map(|(_, alike)| value_in(alike[0])).collect();
+            let best = best.and_then(value_in);
+            let with = |value: &Value| centre.with(key.full(), value.to_string());
+            // A value that the config forbids ends the doublings, and those between it and the best come next.
+            loop {
+                let (allowed, forbidden): (Vec<Value>, Vec<Value>) =
+                    neighbours(key, best.as_ref(), &known).into_iter().partition(|value| self.fits(&with(value)));
+                let new: Vec<Settings> = allowed.iter().map(with).filter(|it| !candidates.contains(it)).collect();
+                candidates.extend(new);
+                if forbidden.is_empty() || best.is_none() {
+                    break;
+                }
+                known.extend(forbidden);
+            }
         }
         self.settle(&mut candidates);
         candidates.retain(|settings| !tried.contains(settings));

@@ -136,6 +136,18 @@ fn a_tie_break_names_the_winner_of_a_sweep() {
 
 #[test]
 #[ignore = "long"]
+fn a_tie_break_never_crowns_a_curve_that_misses_a_rate_which_another_meets() {
+    let found = findings(
+        "cluster.transport = 'sim'\nnetwork = { delay = '1ms', nic = '50Mbit' }\ncost.sync = '2ms'
+        batch = { commands = [16, 1000], window = 2 }\nload = { rate = 'auto', payload = '512B' }
+        run = { warmup = '100ms', duration = '500ms', repetitions = 5 }\nquestion.slo = 'p99<15ms'",
+    );
+    let rate = |curve: usize| found["slo"]["curves"][curve]["rate"].as_f64().expect("a rate");
+    assert!(rate(0) > rate(1) && found["best"][0]["at"]["commands"] == "16", "{found}");
+}
+
+#[test]
+#[ignore = "long"]
 fn interrupted_curves_get_no_verdict() {
     let desk = desk(
         "cluster = { transport = 'sim', protocol = ['raft', 'multipaxos', 'zab'], replicas = [3, 5] }

@@ -111,6 +111,18 @@ cases! {
 
 #[test]
 #[ignore = "long"]
+fn a_search_comes_close_to_a_value_that_the_config_forbids() {
+    let desk = Desk::new(
+        "name = 'x'\ntune = ['election_timeout']\nload.rate = 200\nfaults = [{ at = '100ms', kind = 'kill' }]
+        cluster = { transport = 'sim', protocol = 'zab', heartbeat = '100ms', election_timeout = '1500ms' }\nrun.duration = '4s'",
+    );
+    let (_, found) = json(&desk, &["tune", "--goal", "min-downtime"], &[]);
+    let timeout = found["recommendation"].as_str().and_then(|text| text.rsplit_once('=')?.1.strip_suffix("ms"));
+    assert!(timeout.and_then(|ms| ms.parse::<u32>().ok()).is_some_and(|ms| ms < 150), "{}", found["recommendation"]);
+}
+
+#[test]
+#[ignore = "long"]
 fn one_core_takes_the_same_steps_as_all_cores() {
     let desk = Desk::new(&format!(
         "name = 'x'\ntune = ['batch.commands']\ncluster.transport = 'sim'\nbatch = {{ commands = 1, window = 1 }}

@@ -102,12 +102,12 @@ impl Column {
         if self.title.contains(' ') { self.title() } else { visible(&self.title) }
     }
 
-    /// The title, wrapped after `_`, `/` and spaces if it is wider than the cells and than `least`.
+    /// The title, wrapped after `_` and spaces if it is wider than the cells and than `least`.
     fn folded_to(&self, least: usize) -> String {
         let widest = self.cells.iter().map(|cell| cell.chars().count()).fold(least, usize::max);
         let mut title = String::new();
         let mut used = 0;
-        for part in visible(&self.title).split_inclusive(['_', '/', ' ']) {
+        for part in visible(&self.title).split_inclusive(['_', ' ']) {
             let length = part.trim_end().chars().count();
             if used > 0 && used + length > widest {
                 title = format!("{}\n", title.trim_end());

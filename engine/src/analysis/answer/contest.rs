@@ -105,7 +105,13 @@ impl<'a> Contest<'a> {
             let mut leaders = level.clone();
             let (mut order, mut gaps) = (Vec::new(), Vec::new());
             for outcome in outcomes {
-                let tied = outcome.ranking.ranked.iter().filter(|cell| level.contains(&self.place(cell)));
+                // A candidate that failed at a rate which another one sustained may be close to it, but does not beat it.
+                let is_behind = |value: Value| value.is_bracket && value.value < outcome.first().found().value;
+                let tied = outcome
+                    .ranking
+                    .ranked
+                    .iter()
+                    .filter(|cell| level.contains(&self.place(cell)) && !is_behind(cell.found()));
                 let row = Row::of(tied.map(|cell| cells.of_point(cell.point).cloned()).collect::<Option<_>>()?);
                 let ranking = Ranking::of_valid(cells, &row);
                 // A candidate that only noise keeps among the best must not outlast one with a better value.

@@ -10,7 +10,7 @@ use crate::analysis::evidence::{Difference, Evidence};
 
 pub(super) fn remark(choice: &Choice<'_>) -> Remark {
     let misses = find(choice);
-    Remark::new(misses.iter().map(|miss| text(miss, &choice.scope_suffix()))).with_field("narrow_misses", misses)
+    Remark::new(misses.iter().map(text)).with_field("narrow_misses", misses)
 }
 
 /// Groups the candidates by that metric, which is the `doubt`.
@@ -32,13 +32,18 @@ fn find(choice: &Choice<'_>) -> Vec<RuledOut> {
             }
         }
     }
-    RuledOut::by_doubt(cases.iter().map(|(doubt, name)| (*doubt, name.as_str())).collect())
+    // A candidate that is clearly worse under some of the conditions is not as good.
+    let ruled_out = || choice.outcomes.iter().flat_map(|outcome| &outcome.ranking.ruled_out);
+    let times_out = |name: &str| ruled_out().filter(|(cell, _)| choice.contest.place(cell).to_string() == name).count();
+    let is_always_narrow = |name: &str| cases.iter().filter(|case| case.1 == name).count() == times_out(name);
+    let cases = cases.iter().filter(|(_, name)| is_always_narrow(name));
+    RuledOut::by_doubt(cases.map(|(doubt, name)| (*doubt, name.as_str())).collect())
 }
 
-fn text(RuledOut { names, doubt }: &RuledOut, scope: &str) -> String {
+fn text(RuledOut { names, doubt }: &RuledOut) -> String {
     let names = some_of(names);
     format!(
-        "{names} missed the SLO{scope}, but may be as good: the difference in {doubt} is within the noise, so the best may miss it in another run too"
+        "{names} missed the SLO, but may be as good: the difference in {doubt} is within the noise, so the best may miss it in another run too"
     )
 }
 

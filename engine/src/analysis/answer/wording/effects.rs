@@ -84,9 +84,10 @@ fn leaders(best: &Best, findings: &Findings) -> String {
     let excludes_some = findings.slo.as_ref().is_some_and(|slo| slo.met_at.is_some());
     let within_slo = if excludes_some && figure.name != SLO_RATE.name { " within the SLO" } else { "" };
     let (names, goal) = (alternatives(&all), format!("the {} {metric}{within_slo}{everywhere}", best_end(figure)));
+    let share = if best.undecided.is_empty() { "share" } else { "may have" };
     if let Some(TieBreak { metric: Metric(second), best, .. }) = &best.tie_break {
         let (winners, end, second) = (alternatives(&Vec::from_iter(best)), best_end(*second), name(*second));
-        return format!("{winners} has the {end} {second} of the {} settings that share {goal}", all.len());
+        return format!("{winners} has the {end} {second} of the {} settings that {share} {goal}", all.len());
     }
     let verdict = match () {
         () if all.len() == 1 => format!("{names} has {goal}"),
@@ -191,8 +192,10 @@ fn place(at: &Place) -> String {
 }
 
 pub(in crate::analysis::answer) fn some_of(names: &[String]) -> String {
+    let separator = if names.iter().any(|name| name.contains(", ")) { "; " } else { ", " };
     match names.split_at_checked(MAX_NAMES) {
-        Some((first, more @ [_, _, ..])) => format!("{} and {} more", first.join(", "), more.len()),
+        Some((first, more @ [_, _, ..])) => format!("{} and {} more", first.join(separator), more.len()),
+        _ if names.len() > 2 && separator == "; " => names.join(separator),
         _ => joined(names, "and"),
     }
 }

@@ -46,6 +46,10 @@ pub(super) fn lines(findings: &Findings) -> Vec<Line> {
     lines.push(Line::new("Bottleneck", findings.bottlenecks.iter().enumerate().map(bottleneck)));
     lines.push(Line::new("Not equal", findings.not_equal.iter().map(inequality)));
     lines.extend(findings.drill.iter().map(Drill::untested_line));
+    if findings.too_busy.is_some() && findings.is_verified {
+        // The text that otherwise says so is left out with the figures.
+        lines.push(Line::new("Check", [Entry::main("all runs passed --check")]));
+    }
     let [caveats, basis] = basis(findings);
     lines.extend([Line::new("Caveats", caveats), Line::new("Basis", basis)]);
     lines.retain(|line| !line.entries.is_empty() || !line.table.is_empty());
@@ -92,8 +96,6 @@ fn problems(findings: &Findings) -> [Vec<Entry>; 2] {
              idle{simulate}. {IGNORE_BUSY}=1 shows the figures anyway.",
             100.0 * share
         )));
-        // The line that otherwise says so is left out.
-        grave.extend(findings.is_verified.then(|| Entry::main("All runs passed --check.")));
     }
     let absent: Vec<String> = findings.not_measured.iter().map(|metric| metric.0.as_absent()).collect();
     if !absent.is_empty() {

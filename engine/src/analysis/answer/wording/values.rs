@@ -18,7 +18,7 @@ use crate::analysis::points::setting_text;
 /// first table is no detail. Metrics whose rows are other things, such as regions, have another.
 pub(super) fn lines(findings: &Findings) -> Vec<Line> {
     let (mut lines, mut texts) = (Vec::new(), Vec::new());
-    for (_, alike) in grouped(&findings.metrics, key_titles) {
+    for (_, alike) in grouped(&findings.metrics, |values| key_titles(values)) {
         let is_aside = |values: &Values| values.is_main && values.rows.len() == 1;
         let is_inline = !lines.is_empty() && alike.iter().all(|values| is_aside(values));
         texts.extend(alike.iter().map(|values| as_text(values, if is_inline { Role::Main } else { Role::Row })));
@@ -43,9 +43,10 @@ fn title(values: &Values) -> String {
 
 /// Returns the settings that all rows share, and the meaning of the mark on their values.
 fn notes(metrics: &[&Values]) -> Vec<String> {
+    let has_one_row = metrics.iter().all(|values| values.rows.len() == 1);
     let shared = |values: &&Values| {
         let mut fixed = values.fixed.clone();
-        if let [row] = &values.rows[..] {
+        if let ([row], true) = (&values.rows[..], has_one_row) {
             fixed.0.extend(row.at.0.iter().cloned());
         }
         (!fixed.is_empty()).then(|| format!("at {fixed}"))
@@ -65,13 +66,13 @@ fn definition(figure: Figure) -> Option<&'static str> {
 }
 
 /// Returns the axes that name the rows of a table, and last the compared ones together.
-fn key_titles(values: &&Values) -> (Vec<String>, String) {
+fn key_titles(values: &Values) -> (Vec<String>, String) {
     let axes = distinct(values.rows.iter().flat_map(|row| &row.at.0).map(|(axis, _)| axis));
     (axes, listed(&values.by, |axis| axis_text(axis).to_owned(), "+"))
 }
 
 fn table(metrics: &[&Values], findings: &Findings) -> Line {
-    let (axes, by) = key_titles(&metrics[0]);
+    let (axes, by) = key_titles(metrics[0]);
     let mut head: Vec<String> = axes.iter().map(|axis| axis_text(axis).to_owned()).collect();
     head.extend((!by.is_empty()).then(|| by.clone()));
     let key_columns = head.len();
