@@ -117,8 +117,9 @@ fn a_search_comes_close_to_a_value_that_the_config_forbids() {
         cluster = { transport = 'sim', protocol = 'zab', heartbeat = '100ms', election_timeout = '1500ms' }\nrun.duration = '4s'",
     );
     let (_, found) = json(&desk, &["tune", "--goal", "min-downtime"], &[]);
+    // The timeout must exceed two heartbeats. Halvings alone end at 375 ms.
     let timeout = found["recommendation"].as_str().and_then(|text| text.rsplit_once('=')?.1.strip_suffix("ms"));
-    assert!(timeout.and_then(|ms| ms.parse::<u32>().ok()).is_some_and(|ms| ms < 150), "{}", found["recommendation"]);
+    assert!(timeout.and_then(|ms| ms.parse::<u32>().ok()).is_some_and(|ms| ms < 230), "{}", found["recommendation"]);
 }
 
 #[test]
@@ -131,7 +132,7 @@ fn one_core_takes_the_same_steps_as_all_cores() {
     let search = ["tune", "x.toml", "--goal", "max-throughput", "--slo", "p99<50ms", "--quiet", "--out"];
     assert_eq!(desk.run(&[&search[..], &["all"]].concat()).code, Some(0));
     let allowed = rustix::thread::sched_getaffinity(None).expect("the cores of this test");
-    let core = (0..).find(|&core| allowed.is_set(core)).expect("a core").to_string();
+    let core = (0..rustix::thread::CpuSet::MAX_CPU).find(|&core| allowed.is_set(core)).expect("a core").to_string();
     let mut pinned = Command::new("taskset");
     pinned.args(["--cpu-list", &core, PROGRAM]).args(search).arg("one").current_dir(&desk.folder);
     assert!(pinned.output().expect("taskset").status.success());
