@@ -81,7 +81,7 @@ fn a_run_finds_the_protocols_highest_rate() {
     let sets = "--set protocol=tiny --set transport=sim --set commands=64 --set delay=2100us --set window=4";
     // Responses come in bursts, 4.21 ms apart, and the window has twenty of them.
     let (code, text) = run(&format!("run --quiet --set repetitions=1 --set duration=84200us {sets}"));
-    assert!(code == 0 && text.contains("\nMax throughput  60,"), "{text}");
+    assert!(code == 0 && text.contains("─\n 60,"), "{text}");
 }
 
 #[test]
@@ -108,7 +108,8 @@ fn its_counters_are_metrics() {
         run = { warmup = "100ms", duration = "1s" }
     "#;
     fs::write(folder.path().join("it.toml"), config).expect("written");
-    let (code, text) = run_in(folder.path(), "run it.toml --out a --slo count.elections<=0,per-command.records<=3.01");
+    let (code, text) =
+        run_in(folder.path(), "run it.toml -v --out a --slo count.elections<=0,per-command.records<=3.01");
     assert!(code == 0 && text.contains("count.records"), "{text}");
     assert_eq!(run_in(folder.path(), "run it.toml --out b --slo per-command.records<2.99").0, 4);
     let (_, csv) = run_in(folder.path(), "export a --format csv --metric count.records");

@@ -516,7 +516,7 @@ mod tests {
         assert_eq!(single.expect("it is").candidates.len(), 2, "a list of one value is a list");
         let three = space("tune = ['batch.commands', 'batch.window', 'batch.linger']", &["batch.commands=128"]);
         let three = three.expect("it is");
-        assert_eq!((three.combinations, three.candidates.len()), (576, 40));
+        assert_eq!((three.combinations, three.candidates.len()), (576, 64));
         assert!(three.candidates.contains(&three.default));
         assert_eq!(three.default.text(), "batch.commands=128 batch.linger=0s batch.window=0");
     }

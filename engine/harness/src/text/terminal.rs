@@ -193,7 +193,7 @@ fn squeezed(columns: &[Column], width: usize) -> String {
     // A row without any name only separates others.
     let rows: Vec<usize> = (0..rows).filter(|&row| columns.iter().any(|it| !it.cells[row].is_empty())).collect();
     let block = |alike: &[usize]| {
-        format!("{}:\n{}", wrap(&heading(alike[0]), width, "  "), draw(alike[0]..alike[alike.len() - 1] + 1))
+        format!("{}\n{}", wrap(&(heading(alike[0]) + ":"), width, "  "), draw(alike[0]..alike[alike.len() - 1] + 1))
     };
     rows.chunk_by(|&one, &next| heading(one) == heading(next)).map(block).collect::<Vec<_>>().join("\n")
 }
@@ -288,7 +288,8 @@ mod tests {
         let title = table(columns.clone(), 40);
         assert!(title.contains(" avoid_") && title.contains(" propagation"), "{title}");
         assert!(table(columns.clone(), 60).contains("avoid_back_propagation"));
-        for width in [20, 30, 40] {
+        // Fewer columns could not hold the longest name, which is never broken.
+        for width in [28, 30, 40] {
             let table = table(columns.clone(), width);
             assert!(table.lines().all(|line| line.chars().count() <= width), "{table}");
         }
