@@ -236,7 +236,7 @@ fn obstacle_among(cell: &Cell<'_>, candidates: &[&Cell<'_>]) -> Option<Obstacle>
         own
     } else if is_cut_off(&cell) && !candidates.iter().all(is_cut_off) {
         Some(Obstacle::new(ObstacleKind::Failure, "down on the small side"))
-    } else if candidates.iter().any(|other| is_steadier(other, cell)) {
+    } else if problems::has(cell.point, "deposed") && candidates.iter().any(|other| is_steadier(other, cell)) {
         Some(Obstacle::new(ObstacleKind::Doubt, "healthy leaders were deposed in some runs"))
     } else {
         let doubt = cell.handicap(candidates, is_doubtful);
@@ -244,10 +244,10 @@ fn obstacle_among(cell: &Cell<'_>, candidates: &[&Cell<'_>]) -> Option<Obstacle>
     }
 }
 
-/// Returns true if a longer election timeout kept the healthy leaders that another cell lost.
+/// Returns true if a cell has a longer election timeout than another, and has kept its healthy leaders.
 fn is_steadier(cell: &Cell<'_>, other: &Cell<'_>) -> bool {
     let [own_ns, other_ns] = [cell, other].map(|it| amount(it.point.axis("election_timeout")));
-    own_ns > other_ns && problems::has(other.point, "deposed") && !problems::has(cell.point, "deposed")
+    own_ns > other_ns && !problems::has(cell.point, "deposed")
 }
 
 fn is_doubtful(kind: &WarningKind) -> bool {
