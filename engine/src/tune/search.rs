@@ -124,7 +124,7 @@ pub(super) type Task<'a, I, T> = dyn Fn(&mut Search<'_>, &I) -> Result<T, Stoppe
 /// A candidate that has come through the halving.
 pub(super) struct Finalist {
     pub(super) contender: Contender,
-    /// Its highest rate, or its value under a fixed load; `None` if it misses the SLO.
+    /// The highest rate, or the value under a fixed load; `None` if the candidate misses the SLO.
     pub(super) value: Option<f64>,
 }
 
