@@ -7,6 +7,36 @@ Starts three members on loopback with this election timeout. In each trial, stra
 while one key is written. Needs etcd, strace, and the permission to trace a sibling process, which root has.
 """
 
+# The share of trials in which three replicas lost their leader, for etcd and then for simulated `raft`:
+#
+#     slow disks   sync, in timeouts   timeout 500 ms   1 s            2 s
+#     leader       0.8                 0 %, 0 %         0 %, 0 %       0 %, 0 %
+#                  1.0                 15 %, 2 %        5 %, 0 %       0 %, 0 %
+#                  1.2                 30 %, 30 %       25 %, 30 %     50 %, 30 %
+#                  1.5                 90 %, 70 %       80 %, 70 %     80 %, 70 %
+#                  2.0                 100 %, 100 %     100 %, 100 %   100 %, 100 %
+#     followers    0.8                 0 %, 0 %         0 %, 0 %       0 %, 0 %
+#                  1.5                 50 %, 100 %      65 %, 100 %    50 %, 100 %
+#                  2.5                 100 %, 100 %     100 %, 100 %   95 %, 100 %
+#     all          2.5                 0 %, 0 %         5 %, 0 %       0 %, 0 %
+#
+# etcd loses a slow leader slightly sooner, because its timeouts are whole ticks. It tolerates slow followers for
+# longer, because its leader checks for a quorum once in each timeout, and ours at every heartbeat.
+#
+# etcd's figures are from 20 trials each, so one near 50 % is uncertain by 22 points. They were measured with etcd
+# 3.4.23, pre-vote and heartbeats of 100 ms, on two shared cores of an AMD EPYC that other programs kept busy. The
+# simulated figures are the `elections` in 50 seeds of this config, with `target`, `extra` and `election_timeout` set
+# for each cell:
+#
+#     name = "one-slow-sync"
+#     question.metrics = ["elections"]
+#     cluster = { transport = "sim", election_timeout = "1s", heartbeat = "100ms", commit_notice = "immediate" }
+#     storage.blocking = true
+#     cost.sync = "1ms"
+#     load = { arrival = "constant", rate = 10 }
+#     run = { warmup = "0s", duration = "10s", repetitions = 50 }
+#     faults = [{ at = "100ms", kind = "slow-disk", target = 0, extra = "1500ms", for = "100ms" }]
+
 import contextlib
 import json
 import random

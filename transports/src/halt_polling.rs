@@ -148,6 +148,8 @@ impl HaltPolling {
     ///
     /// Under an open loop, the client and the leader always have input. Followers on their cores would run only when the kernel
     /// preempts these, after a millisecond or more.
+    ///
+    /// With `block`, which does not yield between turns, the followers' wait adds about half a millisecond to p50.
     pub(crate) fn is_yield_due(&mut self, now: Nanos) -> bool {
         let is_due = now.saturating_since(self.yielded_at) > MAX_UNYIELDED_NS;
         if is_due {

@@ -5,6 +5,9 @@
 //! which still sees a fast and reliable link. Whole frames may be lost or reordered if the protocol tolerates that.
 //!
 //! [`Faulty`] adds temporary faults on top.
+//!
+//! A link's bandwidth applies to frames with their 64-byte headers, and ignores the overhead of the transport beneath.
+//! A paused node does not send the frames that it holds, and a killed node loses them.
 
 mod faulty;
 mod jitter;

@@ -2,6 +2,10 @@
 //!
 //! Packets are not copied, and none needs an allocation: each is read into a slot of a fixed buffer, waits there until it is
 //! due, and is written from there.
+//!
+//! A packet's delay starts when it is read. The mover's CPU time is not part of the CPU time per command. The devices
+//! have no segmentation offload, so the mover handles each packet: that took 5.4 us on two virtual cores of an AMD
+//! EPYC.
 
 use std::io;
 use std::net::Ipv4Addr;

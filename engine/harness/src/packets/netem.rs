@@ -2,6 +2,10 @@
 //! outgoing packets.
 //!
 //! Configurations that `netem` cannot emulate exactly are refused: see `spec::netem`.
+//!
+//! Packet counts include the warm-up, and the precision of the delays is not measured. The queue of `netem` is limited
+//! in packets rather than bytes, so `tun` suits many small packets better. When that queue is full, TCP waits instead
+//! of losing packets. `.ci/nightly netem` runs the tests of accuracy on a machine that has `netem`.
 
 use std::io;
 

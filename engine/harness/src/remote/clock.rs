@@ -1,4 +1,8 @@
 //! Offsets between the clocks of hosts, estimated from messages that go there and back.
+//!
+//! A result stores the remaining error as `hosts.clock_error_ns`, and `--check` allows for it. The time of a fault is
+//! the moment at which its host receives the order. A `restart` takes one more round trip, because the conductor waits
+//! until the kill is confirmed.
 
 use quorumbench_protocols::Nanos;
 use quorumbench_transports::Clock;

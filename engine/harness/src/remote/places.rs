@@ -2,6 +2,9 @@
 //!
 //! Points that are compared must not differ in the way from a client to its replica. So the hosts get their roles once, for
 //! all points of a run, and no first leader runs beside a client unless there is only one host.
+//!
+//! The clients of a system, such as etcd, stay on the conductor's machine. A result's `hosts.clients` is then `here`,
+//! unless that machine is one of the listed hosts.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;

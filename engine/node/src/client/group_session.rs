@@ -226,6 +226,9 @@ impl GroupSession {
 
     /// The distance between batches while the oldest waits unusually long. It grows with the wait, so that an outage leaves few
     /// and large batches, which the next leader commits in a few rounds. Reads that are still served are not held up.
+    ///
+    /// A wait is unusual once it is 25 ms longer than two round trips, and 25 ms longer than twice the shortest commit.
+    /// The distance is then a sixteenth of the wait.
     fn outage_distance_ns(&self, shared: &Shared) -> u64 {
         let waited_ns = self.flights.oldest().map_or(0, |(flight, _)| self.left_at.saturating_since(flight.sent));
         // A leader whose commits are always slow, as on a slow disk, has no outage.

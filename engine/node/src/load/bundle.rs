@@ -2,6 +2,8 @@
 //!
 //! A bundle has a [`BatchHead`] that no client can send, the length of each batch, and then the batches as their clients wrote
 //! them. Each batch keeps its own head, so sessions and responses work as they do for a batch that has a slot to itself.
+//!
+//! Each request thus adds 28 bytes to its slot: its head and its length.
 
 use bytes::{BufMut, Bytes, BytesMut};
 use quorumbench_protocols::Payload;

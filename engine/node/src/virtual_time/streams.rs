@@ -210,6 +210,8 @@ impl<T> Streams<T> {
     }
 
     /// Returns the time for which a node's NIC has sent so far, and received.
+    ///
+    /// The cores of a replica share its NIC, so each reports the time of the whole NIC.
     pub fn nic_ns(&self, node: usize) -> [u64; 2] {
         self.ports.get(self.nic_owners[node]).map_or([0; 2], |ports| ports.each_ref().map(|port| port.busy_ns))
     }

@@ -319,6 +319,9 @@ impl FaultPlan {
         Ok(())
     }
 
+    /// Begins a network partition. If the fault names several replicas or a region, exactly those are cut off, and a
+    /// region keeps its own clients. Otherwise the voters after the target join it until its side has `replicas`
+    /// members, by default the largest minority.
     fn split(&mut self, index: usize, target: NodeId, replicas: Option<u32>, cluster: &mut dyn FaultTarget) {
         let voters = self.point.first_cores(self.roster.voters);
         let count = replicas.map_or(((voters.len() - 1) / 2).max(1), |count| count as usize);
@@ -348,6 +351,9 @@ impl FaultPlan {
     }
 
     /// Tells all replicas the new voters, so that whichever leads works towards them.
+    ///
+    /// The replicas that leave are those that the fault lists, or else its target and the voters after it, even if they
+    /// are down. Those that join have the next free ids, which `[[links]]` can name.
     fn begin_change(
         &mut self,
         now: Nanos,
@@ -421,6 +427,8 @@ impl FaultPlan {
     }
 
     /// Returns whether a fault of several replicas names one that is down, and will restart.
+    ///
+    /// The fault waits for such a replica, and skips those that will never restart.
     fn awaits_restart(&self, index: usize) -> bool {
         let Target::Several(nodes) = self.faults[index].target else { return false };
         let is_of_replicas = self.faults[index].kind.info().takes_target();

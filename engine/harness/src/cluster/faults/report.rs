@@ -195,6 +195,9 @@ impl FaultReport {
     }
 
     /// Counts the commands whose outcome was unknown, and those that were sent again.
+    ///
+    /// If several faults start together, these commands count towards the last one, because the scopes of the others
+    /// are empty.
     fn see_clients(&mut self, scope: Scope, window: Window, timeline: &Timeline) {
         // Commands are given up only after the end of the window.
         let until = if scope.is_last { Nanos::NEVER } else { window.from + scope.end };

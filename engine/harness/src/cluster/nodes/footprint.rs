@@ -81,6 +81,9 @@ const MAX_CLOSED_RATE: f64 = 4e6;
 const MAX_WRITES_PER_S: f64 = 10_000.0;
 const MAX_BLOCK_BYTES: f64 = 4096.0;
 /// The most memory that all replicas take beforehand. A virtual machine can need three seconds to provide it.
+///
+/// Taking memory early keeps page faults out of the results: one for a huge page can take 5 ms on a virtual machine. A
+/// restarted replica allocates its memory on demand.
 const MAX_BYTES: usize = 1 << 30;
 /// The most memory that a key takes besides its bytes and its value.
 const BYTES_PER_KEY: usize = 48;

@@ -212,6 +212,8 @@ fn longest_datagram(point: &Point) -> usize {
 const IP_AND_UDP: usize = 20 + 8;
 
 /// Limits of a link's send queue, whatever the config allows to be in flight. Beyond them a link drops frames.
+///
+/// A link buffers 32 MiB, or up to 1 GiB if the config allows that much data in flight.
 const MAX_LINK_BYTES: usize = 1 << 30;
 const MAX_LINK_FRAMES: usize = 1 << 18;
 

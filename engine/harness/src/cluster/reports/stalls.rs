@@ -1,4 +1,6 @@
 //! Finds the times at which a replica's state machine, a snapshot, its log or its protocol held it up, and long turns of clients.
+//!
+//! In a simulation, only writing a snapshot causes a stall, and only with `cost.disk_bandwidth`.
 
 use quorumbench_node::measure::Window;
 use quorumbench_node::replica::node::TurnWork;

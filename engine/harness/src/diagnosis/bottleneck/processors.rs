@@ -87,6 +87,8 @@ impl Evidence<'_> {
     }
 
     /// Returns whether the other cores of a node's replica have much less to do, so that further ones would be idle too.
+    ///
+    /// The advice for a saturated CPU names `cluster.cores` only if this is false, and the config allows more cores.
     fn has_idle_siblings(&self, id: usize) -> bool {
         let busy = |id: usize| self.measured.nodes.each[id].busy.unwrap_or_default();
         let all: f64 = (0..self.point.cores()).map(|core| busy(self.point.node_on(core, id))).sum();

@@ -23,6 +23,9 @@ impl Point {
     }
 
     /// Chooses a closed loop's load if the config leaves it open. Far more would only queue, and leave the CPU caches.
+    ///
+    /// Each core gets the largest power of two of full batches that fit into 768 KiB, but at least 32 batches. That is
+    /// 4,096 commands of 16 bytes with one per batch, and 32,768 with 64 per batch.
     pub(in crate::spec) fn settle_outstanding(&mut self) {
         if self.chosen_outstanding().is_none() {
             return;

@@ -2,6 +2,8 @@
 //!
 //! A large window never makes requests wait, so each would get a slot, and the slots would queue for the NIC or the disk. A slot
 //! that is not full therefore keeps a distance from the last one. That distance grows with the commit time, and so with the queue.
+//!
+//! Clients send each command as a request of its own, even in a closed loop or under overload.
 
 use std::collections::VecDeque;
 use std::time::Duration;

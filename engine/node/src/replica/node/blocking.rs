@@ -6,6 +6,9 @@
 //!
 //! etcd counts time in ticks of that loop, and Go's ticker keeps one tick for a receiver that is busy. So the protocol's clock
 //! stops after one tick of a sync. A replica therefore never suspects its peers because of its own slow disk.
+//!
+//! A sync that stalls all replicas at once thus causes no election. Followers wait just as the leader does. Unlike
+//! etcd, a replica also waits while it writes a snapshot, and serves no stale reads during a wait.
 
 use std::time::Duration;
 

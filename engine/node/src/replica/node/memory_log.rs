@@ -1,4 +1,7 @@
 //! A node's records in memory, for a replica that is to restart without a log on a disk.
+//!
+//! The records stay in memory until the next snapshot. All slots therefore count towards the thresholds for a snapshot,
+//! whatever `cluster.snapshot_basis` says.
 
 use quorumbench_protocols::chunked::ChunkedQueue;
 use quorumbench_protocols::{Lsn, Record};

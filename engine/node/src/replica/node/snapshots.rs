@@ -37,6 +37,9 @@ impl SnapshotPolicy {
 
 /// The multiple of the last snapshot's size that a log may reach. Snapshots then take a fifth of the disk's bandwidth (Ongaro's
 /// thesis, section 5.1.2).
+///
+/// A replica then needs a disk of eight times its state, for the log, spare segments, and two snapshots while a new one
+/// is written.
 const SNAPSHOT_GROWTH: u64 = 4;
 
 impl<P: Protocol, M: Machine> Node<P, M> {

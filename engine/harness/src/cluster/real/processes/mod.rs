@@ -6,6 +6,10 @@
 //!
 //! A child that ends closes its socket, whatever the cause, and the next [`check`](Cluster::check) names it. The kernel
 //! kills all children if this process ends.
+//!
+//! Faults reach a process as signals: `kill` sends SIGKILL, and `pause` sends SIGSTOP. `power-off` sends SIGSTOP, which
+//! leaves the connections open, and SIGKILL just before the restart. It therefore loses no data that has reached the
+//! kernel.
 
 use std::borrow::Cow;
 use std::net::SocketAddr;
