@@ -48,6 +48,9 @@ impl Program {
 
     /// Adds a protocol under a name for `cluster.protocol`, with one line on its purpose for `list`. The simulator judges it by
     /// what it delivers.
+    ///
+    /// The name must begin with a lowercase letter, and have at most 32 lowercase letters, digits, `-` and `_`. It must
+    /// differ from the names of config tables, and from those of other protocols by more than `-` and `_`.
     pub fn protocol<P: Protocol + Send + 'static>(mut self, name: &'static str, purpose: &'static str) -> Self {
         self.simulators.push((name, Simulator::opaque::<P>()));
         self.with(&ProtocolInfo::of::<P>(name, purpose).guest())
@@ -69,6 +72,9 @@ impl Program {
     /// [`Protocol::configure`] receives the value, and a system finds it in its settings.
     ///
     /// The form of the default decides the type: `true`, `4`, `0.5`, `10ms`, `64KiB`, or a word.
+    ///
+    /// `--set tiny.ahead=8` always works, and `--set ahead=8` unless another key that affects the run has that name. If
+    /// a built-in key or metric has the name, results prefix it with the protocol's: `window` becomes `tiny_window`.
     pub fn setting(mut self, name: &'static str, default: &'static str, doc: &'static str) -> Self {
         let added = self.add_setting(OwnSetting::new(name, SettingForm::Axis, default, doc));
         self.mistake = self.mistake.or(added.err().map(|why| format!("the setting {name:?} {why}")));

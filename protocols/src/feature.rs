@@ -3,6 +3,10 @@
 crate::names! {
     /// An optional part of the contract, which a protocol lists in [`Protocol::FEATURES`](crate::Protocol::FEATURES). A config
     /// that needs one is refused for a protocol without it, and the simulator uses only those that are listed.
+    ///
+    /// With `CommitNotice`, a protocol reads `Settings::commit_notice`. With `OnDisconnect`, a follower starts an
+    /// election in `Protocol::connection` if `Settings::elects_on_disconnect` is true. With `FastLinks`, the simulator
+    /// skips the property *recovery under one leader*.
     #[non_exhaustive]
     Feature {
         IndexReads = "index-reads": "the leader serves reads after a majority has confirmed its leadership",

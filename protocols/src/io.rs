@@ -44,6 +44,10 @@ use crate::wire::{Frame, Head, Lsn, Malformed, Nanos, NodeId, Payload, PeerSet, 
 pub trait Protocol: Sized {
     /// Every node takes clients' batches at any time, because the protocol has no leader. Each node then delivers and
     /// answers the batches that were submitted to it.
+    ///
+    /// Unless it crashes, a node must get every batch that it accepted into some slot. A batch may be in two slots.
+    /// Before a node delivers a slot, it must know that a majority has a record of the batch. Reads must go through the
+    /// log or be stale. Clients are spread over `cluster.proposers` nodes, and switch when theirs stops responding.
     const LEADERLESS: bool = false;
 
     /// The kind of the record that holds a snapshot; a journal that was cut begins with one. `None` for a protocol that
@@ -142,7 +146,7 @@ pub trait Protocol: Sized {
     /// [`step_batch`](Self::step_batch) for each. The driver steps the batches that are left.
     ///
     /// The driver may call it after it has stepped a batch, if several more wait. Take no more than there is
-    /// [`room`](Self::room) for, which may be none.
+    /// [`room`](Self::room) for, which may be none. With `batch.formed_by = "leader"` it is never called.
     fn step_batches(&mut self, _now: Nanos, _batches: &mut VecDeque<Payload>, _out: &mut Outbox) {}
 
     /// The time to step [`Input::Timeout`] if nothing else comes. It is read anew after each turn, so there is no timer
@@ -192,6 +196,9 @@ pub trait Protocol: Sized {
 
     /// Counts of the protocol's own events since this node was created, each with its name. The increase of each in the measured
     /// window, over all replicas, becomes the metrics `count.NAME` and `per-command.NAME`.
+    ///
+    /// Counts must never decrease. The metrics work wherever a metric is named, and lower counts as better. The counts
+    /// of a killed replica are lost.
     fn counters(&self) -> Vec<(&'static str, u64)> {
         Vec::new()
     }

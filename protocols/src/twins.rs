@@ -3,6 +3,9 @@
 //!
 //! Both copies hear everything, and each speaks to its own half of the peers. The second gets only every other batch, so the
 //! halves are told different things. It has no disk and no clients.
+//!
+//! The first copy speaks to the first half of the peers, rounded up. Twins can break a protocol with a leader only
+//! while their replica leads, and only if it forms a quorum with each half.
 
 use std::ops::Range;
 

@@ -492,7 +492,8 @@ impl<P: CheckedProtocol> World<P> {
     }
 
     /// Returns the ways in which a node may stay broken. A guest meets only those that the seed drew and that its features
-    /// allow, so that `--without` and shrinking cover them.
+    /// allow, so that `--without` and shrinking cover them. A node of a built-in protocol may stay down even with
+    /// `--without crash`, and then counts as a `crash`.
     fn lasting_faults(&self) -> Vec<Lasting> {
         use Lasting::{Bridged, Crashed, Deaf, Frozen, Mute, Paused};
         if self.replicas[0].guest.is_none() {

@@ -22,6 +22,9 @@ pub fn lacks(point: &Point) -> Option<String> {
 }
 
 /// Refuses a point that cannot run here, and a protocol that breaks a rule of the contract at once. Notes other failures.
+///
+/// `run` and `tune` call this before they measure, and exit with code 2 if rule 2, 4, 5 or 8 is broken. The simulation
+/// has one consensus group, so only `sim` detects a header with a wrong `group`.
 pub fn try_out(points: &[Point]) -> Result<(), String> {
     points.iter().find_map(lacks).map_or(Ok(()), Err)?;
     let mut tried = Vec::new();

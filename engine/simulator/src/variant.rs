@@ -1,7 +1,8 @@
 //! Variants: a further world of a seed, which has several consensus groups, or the bursts of a cluster under load.
 //!
 //! A seed's first world has one group, and a turn for each frame. Its variant draws the same faults, and is checked for the same
-//! properties in each group.
+//! properties in each group. It lasts half as long. Faults that aim at a leader take that of the first group. A
+//! protocol with its own referee, such as Tendermint, has no variants.
 
 use std::fmt;
 
@@ -31,6 +32,7 @@ impl Variant {
     pub(super) const PLAIN: Self = Self { groups: 1, has_bursts: false, has_disk: true, only_counts: false };
 
     /// Draws groups for one seed in four, and bursts for one in four. Returns `None` for a seed with neither.
+    /// A third of the seeds with bursts have no disk, and half of them only count commands.
     pub(super) fn draw(seed: u64) -> Option<Self> {
         let mut prng = Prng::new(seed).fork(1).fork(28);
         let groups = if prng.below(4) == 0 { pick(&mut prng, &[2, 2, 3, 4]) } else { 1 };

@@ -1,4 +1,9 @@
 //! `cluster.relays` in virtual time: its arithmetic, its faults and its bottlenecks.
+//!
+//! Max throughput is the NIC bandwidth divided by the bytes that the leader sends per command, so topologies with the
+//! same number of copies tie. With one copy, the leader's inbound bandwidth saturates first, because it receives all
+//! acknowledgements as well as the commands. At low load, ZAB's latency is up to 3 % above Raft's, because each COMMIT
+//! needs its own envelope.
 
 use crate::support::simulated_run::SimulatedRun;
 

@@ -126,7 +126,9 @@ impl Trial<'_> {
         Ok(())
     }
 
-    /// Requires times within a factor of 1.5, apart from the differences that `docs/protocols/consensus.md` lists.
+    /// Requires downtime and catch-up times within a factor of 1.5, apart from differences that follow from the papers:
+    /// the fixed timeout and the synchronization of ZAB (sections IV.A to IV.C), and Raft's volatile commit index and
+    /// its appends that wait for the follower's disk (figure 2). The comments below give the effect of each.
     fn require_equal_times(&self, run: &Run) -> Result<(), Stop> {
         let point = run.point();
         let has_election = has_election(self.case, &point);

@@ -94,6 +94,12 @@ pub(super) fn open_loop(case: &Case, peak: Peak) -> Result<(), Stop> {
     max_throughput(case, 2.0).or_else(|stop| stop.or_retry(|| max_throughput(case, 20.0)))
 }
 
+/// Requires the throughputs of Raft, Multi-Paxos and ZAB to be within 15 %, apart from ZAB's COMMITs and snapshots.
+///
+/// A slot is dropped from the log once all replicas have it. Multi-Paxos first records that it is decided (*Paxos Made
+/// Live*, section 5.5), and ZAB tells its followers with a later COMMIT, so a log keeps up to twice the commands in
+/// flight. If these come near `cluster.snapshot_bytes`, one protocol may write more snapshots than another, which can
+/// halve its throughput on a saturated disk.
 fn require_equal_throughput(run: &Run) -> Result<(), Stop> {
     let [raft, multipaxos, zab] = PROTOCOLS.map(|protocol| run.mean_of(protocol, requests_per_s));
     // ZAB sends its COMMITs as messages of their own, which matters where a CPU pays for each, or each may be lost.
@@ -118,6 +124,9 @@ fn require_equal_throughput(run: &Run) -> Result<(), Stop> {
 }
 
 /// Follows the advice of `partly_relayed`, and compares again. Returns `stop` if no point has that warning.
+///
+/// A follower that has fallen out of the relay routes returns sooner with Multi-Paxos, because an acceptor takes slots
+/// in any order. Where several groups share a saturated link, the direct copies of Raft and ZAB can double throughput.
 fn require_equal_throughput_on_routes(case: &Case, run: &Run, stop: Stop) -> Result<(), Stop> {
     if run.lines().iter().all(|line| warning(line, "partly_relayed").is_none()) {
         return Err(stop);

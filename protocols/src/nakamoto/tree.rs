@@ -209,5 +209,5 @@ impl Tree {
     }
 }
 
-/// The most delivered blocks that a fork can revert.
+/// The most delivered blocks that a fork can revert. A deeper fork is never resolved.
 const MAX_DEPTH: u64 = 1 << 14;

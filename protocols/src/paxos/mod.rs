@@ -16,7 +16,7 @@
 //! that has accepted it and hears nothing more for a while proposes it again.
 //!
 //! Observers ([`Config::observers`]) are only learners (section 2.3). They see neither phase, and get each chosen value from its
-//! proposer in one message.
+//! proposer in one message, whereas an acceptor costs five messages per slot.
 
 mod acceptor;
 mod ballot;

@@ -192,7 +192,8 @@ impl<C: Cryptography> Tendermint<C> {
         true
     }
 
-    /// Lines 21, 34, 35, 47 and 48.
+    /// Sets the propose, prevote and precommit timeouts (lines 21, 34, 35, 47 and 48). Each lasts one election timeout
+    /// in the first round, two in the second, and so on.
     fn set_timeouts(&mut self, now: Nanos) {
         let Height { round, step, .. } = self.height;
         let has_quorum = |kind| self.stakes.is_quorum(self.height.voters(round, kind));

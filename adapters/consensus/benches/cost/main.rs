@@ -3,6 +3,10 @@
 //! Every message is encoded and decoded. In each turn the leader takes the answers to its last turn and new batches, and then the
 //! followers take what it sent. The contestants alternate in short samples, so that a busy machine slows all alike.
 //! `docs/systems/libraries.md` has the results.
+//!
+//! The difference between a library's `adapter` and `bare` rows is the adapter's own work, and the copy of each frame
+//! with its header of 64 bytes. The built-in Raft pays for that copy too. The libraries put all entries of a turn into
+//! one message, whereas the built-in Raft sends a frame for each.
 
 mod omnipaxos;
 mod openraft;

@@ -15,6 +15,7 @@
 //! - A candidate can keep a promise's snapshot and forget its decided index, if that peer asks to be prepared again.
 //!   The adapter drops such requests until the candidate leads.
 //! - A snapshot holds the state machine's last snapshot, and the batches after it.
+//! - Messages are serialized with postcard, which copies each batch at both ends.
 
 mod entry;
 mod session;

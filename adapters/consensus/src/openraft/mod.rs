@@ -14,6 +14,8 @@
 //!   others can elect one.
 //! - A stream of appends waits half an election timeout for a reply, longer than the library suggests, so that it
 //!   outlasts a retransmission.
+//! - A restarted leader must be elected again (`enable_leader_restore` is off).
+//! - The waits before an election grow if the heartbeat is a third of the election timeout or more.
 
 use std::fmt;
 use std::sync::Arc;

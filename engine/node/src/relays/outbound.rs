@@ -480,8 +480,10 @@ impl Follower {
 }
 
 const CHECKS_PER_REPORT: u64 = 3;
-/// The election timeouts for which a follower stays demoted, or bypassed for a broken link, and how often the latter double.
+/// The election timeouts for which a follower stays demoted, or both ends of a broken link stay bypassed.
 const PROBATION_TIMEOUTS: u64 = 2;
+/// How often further failures of a link double that wait, which therefore reaches 128 election timeouts.
 const MAX_DOUBLINGS: u32 = 6;
 /// The election timeouts for which frames may wait behind those of other consensus groups, or a report behind a sync.
+/// With several groups, a link that drops frames for less than half a timeout can stall a follower for this long.
 const MAX_QUEUE_TIMEOUTS: u64 = 30;

@@ -5,14 +5,14 @@ use std::fmt;
 /// The shape of the routes from a leader to its followers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Topology {
-    /// Each node sends at most this many copies.
+    /// Each node sends at most this many copies. If that covers all of the leader's followers, nothing is relayed.
     Tree(usize),
     /// A tree with a fan-out of one, as in `ChainPaxos` (Fouto, Preguiça & Leitão, USENIX ATC 2022).
     Chain,
     /// A tree whose first level completes the leader's quorum.
     Thrifty,
     /// This many relay groups, whose members take turns to serve the rest, as in `PigPaxos` (Charapko, Ailijiang & Demirbas,
-    /// SIGMOD 2021).
+    /// SIGMOD 2021). A relay sends all copies of a batch itself, so latency grows with the batch size.
     Rotating(usize),
     /// One relay in each region but the leader's.
     Regions,

@@ -252,6 +252,9 @@ fn fresh_share(write: Fit, others: Fit, after_ms: f64) -> f64 {
 
 /// The fits and figures are those of Bailis, Venkataraman, Franklin, Hellerstein and Stoica, *Probabilistically Bounded
 /// Staleness for Practical Partial Quorums*, VLDB 2012.
+///
+/// With N = 3 and R = W = 1, a read right after a write sees that write in 97.4 % of the cases for `LinkedIn`'s SSDs,
+/// 43.4 % for its disks, and 88.7 % for Yammer. The paper reports 97.4, 43.9 and 89.3 %.
 #[test]
 #[ignore = "long"]
 fn staleness_is_that_of_bailis_et_al() {

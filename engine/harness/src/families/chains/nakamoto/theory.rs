@@ -57,6 +57,9 @@ impl ForksTheory {
 }
 
 /// Eyal & Sirer, *Majority is not Enough*, FC 2014, equation 8.
+///
+/// `alpha` is the attacker's share of the mining power, and `gamma` the share of honest miners that extend its block in
+/// a tie. `gamma` is 0 if all delays are equal, and (n - 2)/(n - 1) if the attacker's links have no delay.
 pub(super) fn selfish_share(alpha: f64, gamma: f64) -> f64 {
     let won = alpha * (1.0 - alpha).powi(2) * (4.0 * alpha + gamma * (1.0 - 2.0 * alpha)) - alpha.powi(3);
     won / (1.0 - alpha * (1.0 + (2.0 - alpha) * alpha))
@@ -64,6 +67,9 @@ pub(super) fn selfish_share(alpha: f64, gamma: f64) -> f64 {
 
 /// Rosenfeld, *Analysis of hashrate-based double-spending*, 2014, equation 1. It equals the regularized beta function
 /// `I(4q(1 - q); z, 1/2)`, and is twice the chance that the Byzantine miner mines z blocks before the others do.
+///
+/// Nakamoto's paper uses an approximation, which gives 13.2 % instead of 15.6 % for q = 0.3 and z = 6. A risk below
+/// 0.1 % needs 6 confirmations at q = 0.1 and 32 at q = 0.3, where Nakamoto's table has 5 and 24.
 pub(super) fn double_spend(power: f64, confirmations: u32) -> f64 {
     let z = f64::from(confirmations);
     let logarithm = |others: f64| {
