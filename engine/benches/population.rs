@@ -15,6 +15,8 @@
 //! In the `late` variants messages take a random time, and each arrival is another event. Measured: 250 million events per
 //! second for `bare wheel`, 142 million for push anti-entropy, and 145 million for its `late` variant. A message is cheaper
 //! than a turn, which ends a cycle, draws a partner and schedules the next turn.
+//!
+//! `connection_limit` and `acts = "same-cycle"` make a population ten to twenty times slower.
 
 use std::hint::black_box;
 use std::time::Duration;

@@ -47,7 +47,10 @@ fn agrees(what: &str, measured: &Spread, printed: &str) {
     assert!((measured.mean - paper).abs() <= unit + open, "{what}: {} \u{b1}{open}, printed {printed}", measured.mean);
 }
 
-/// Compares a table with a paper. Empty cells are skipped; `docs/protocols/gossip.md` explains the differences.
+/// Compares a table with a paper. Empty cells are skipped.
+///
+/// `t_ave` is not compared, because it matches only table 3: the paper's table 1 has 11.0 to 12.8 rounds, where
+/// `quorumbench run gossip-demers` gets 9.8 to 10.1.
 fn is_table(gossip: &str, trials: usize, rows: &[[&str; 3]]) {
     let ks: Vec<_> = (1..=rows.len()).collect();
     let measured = epidemics("1000", &format!("{gossip}, k = {ks:?}, trials = {trials}"));

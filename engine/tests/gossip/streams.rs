@@ -138,7 +138,26 @@ fn the_recommendation_for_each_size_says_how_many_nodes_it_misses() {
     assert_eq!(search["answer"].to_string().matches("never got the update").count(), 2, "{search}");
 }
 
-/// Real TCP takes 0.85 and 8.5 s with CUBIC, through `tc` at 100 Mbit/s.
+/// Compares the median time for a copy of 1 MB at 100 Mbit/s with that of real TCP.
+///
+/// | sender | to 10 peers | to 100 peers |
+/// |---|--:|--:|
+/// | simulated, `concurrent` | 0.83 s | 8.3 s |
+/// | `sequential`, calculated | 0.47 s | 4.3 s |
+/// | real TCP with CUBIC | 0.85 s | 8.5 s |
+/// | real TCP with BBR | 0.61 to 0.76 s | 6.5 to 7.7 s |
+///
+/// The first command gives the simulated time for 10 peers. The real connections went through loopback with an MTU of
+/// 1,500 B, limited by the second.
+///
+/// ```sh
+/// quorumbench run gossip-blocks --set nodes=11 --set origin_fanout=10 --set view_size=4 --set delay=0s \
+///   --metric time-to-half
+/// tc qdisc add dev lo root tbf rate 100mbit burst 32k latency 50ms
+/// ```
+///
+/// BBR shares the link less evenly, so its median is earlier, while its last copy is as late. With `sequential`, the
+/// first peer has its copy after 85 ms however many others wait.
 #[test]
 fn the_copies_of_a_block_share_the_nic() {
     for (peers, expected_s) in [(10, 0.85), (100, 8.5)] {
@@ -166,7 +185,21 @@ fn compare_names_the_order_of_copies_if_an_older_run_has_large_ones() {
     }
 }
 
-/// Farooq measured 18 to 21 % and an unchanged time; `docs/protocols/gossip-streams.md` has the source.
+/// Compares with Muhammad Umar Farooq's measurement of nim-libp2p in the Shadow simulator (*Libp2p `GossipSub`
+/// IDONTWANT Message Performance Impact*, Vac Research, 2024). He had 2,000 nodes of degree 8, 50 to 150 Mbit/s, and
+/// delays of 40 to 130 ms. This run uses the means:
+///
+/// ```sh
+/// quorumbench run gossip-blocks --set nodes=2000 --set view_size=8 --set delay=85ms --set gossip.payload=500kB,1MB
+/// ```
+///
+/// | message | bytes saved, published | bytes saved here | change of the time, in both |
+/// |---|--:|--:|---|
+/// | 500 kB | 18 to 21 % | 20 % | hardly any |
+/// | 1 MB | 12 to 20 % | 25 % | hardly any |
+///
+/// Farooq attributes his smaller saving at 1 MB to IWANT requests for messages that are still arriving, and to copies
+/// that are already under way. Only the latter are modelled.
 #[test]
 #[ignore = "long"]
 fn idontwant_saves_a_fifth_of_the_bytes_as_published() {
@@ -265,6 +298,11 @@ fn eager_push_takes_a_delay_and_a_validation_for_each_hop() {
     assert_near(line, "/timed/bytes/mean", 3.0 * (64.0 + 16.0 + 64.0) * number(line, "/epidemic/coverage/mean"), 1e-9);
 }
 
+/// The setting has a delay of 100 ms and 38 Mbit/s of upload bandwidth. For 10, 100 and 500 kB, the published means are
+/// 508 ms, 829 ms and 1.77 s, and the published 95th percentiles are 627 ms, 1.03 s and 2.22 s.
+///
+/// In Waku's raw data, TCP's slow start made the first message of 500 kB take 6.6 s. Slow start is not modelled here,
+/// and the published times exclude that message.
 #[test]
 #[ignore = "long"]
 fn a_mesh_has_the_mean_arrival_times_that_waku_has_published() {

@@ -132,6 +132,22 @@ fn the_config_serf_predicts_the_times_of_serf_within_a_quarter() {
     }
 }
 
+/// After many crashes at once, each suspicion waits for other nodes to confirm it. The periodic exchange of member
+/// lists adds confirmations, so the age of the cluster matters.
+///
+/// The table has mean seconds after 8 crashes among 16 agents. Those of Serf 0.9.4 are from 12 and 21 trials on two
+/// cores of an AMD EPYC.
+///
+/// ```sh
+/// scripts/measurements/serf.py 16 TRIALS 8 AGE
+/// quorumbench run serf --set nodes=16 --set crashes=8 --set periods_before=6,60 --set periods_after=60 \
+///   --set trials=300
+/// ```
+///
+/// | age | first detection: Serf | simulated | declared dead: Serf | simulated | all know: Serf | simulated |
+/// |--:|--:|--:|--:|--:|--:|--:|
+/// | 6 s | 4.3 ± 0.6 | 3.84 | 11.3 ± 0.4 | 11.15 | 12.2 ± 0.4 | 11.88 |
+/// | 60 s | 3.9 ± 0.3 | 3.87 | 9.3 ± 0.4 | 9.21 | 9.7 ± 0.5 | 9.69 |
 #[test]
 #[ignore = "long unless optimised"]
 fn the_config_serf_predicts_one_crash_and_many_at_once_within_15_percent() {

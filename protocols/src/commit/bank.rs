@@ -53,6 +53,8 @@ struct Branch {
 }
 
 /// The records of one owner's transactions, by number, until the owner has settled them.
+///
+/// While one transaction cannot settle, the outcomes of all later ones of that owner are kept too.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 struct Owner {

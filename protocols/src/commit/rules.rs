@@ -135,6 +135,21 @@ impl Rules {
     }
 
     /// Returns whether the application works first and prepares later.
+    ///
+    /// The steps are then those of X/Open's XA and TX interfaces:
+    ///
+    /// | verb | here | branch afterwards |
+    /// |---|---|---|
+    /// | `tx_begin`, `xa_start`, `xa_end` | the branch does its work | idle |
+    /// | `tx_commit`, `xa_prepare` | branches vote, and the decision is recorded | prepared; gone if `XA_RDONLY` |
+    /// | `xa_commit` | the branch commits; a single branch does so in one phase | gone |
+    /// | `tx_rollback`, `xa_rollback` | the branch aborts | gone |
+    /// | `xa_recover` | a client asks for the undecided branches | unchanged |
+    ///
+    /// `tx_open` and `xa_open` begin a client's sessions, and `tx_close` and `xa_close` end them.
+    /// `tx_set_transaction_timeout` is the key `vote_timeout`, `tx_set_commit_return` is always
+    /// `TX_COMMIT_DECISION_LOGGED`, and `tx_info` gives the outcome that the coordinator knows. There is no
+    /// `xa_forget`, `xa_complete` or `tx_set_transaction_control`.
     pub fn is_xa(self) -> bool {
         self.scheme == Scheme::TwoPhase && self.work == Work::Before
     }

@@ -77,6 +77,9 @@ pub trait Lattice: Encoded + Clone + Debug + Default + Eq {
     fn decompose(&self) -> Vec<Self>;
 
     /// Number of entries in the encoded state. An entry holds one part, or several that are encoded together.
+    ///
+    /// Metrics call an entry an *element*: one replica's count, one key of a map, one member of a set with its dot, or
+    /// one range of removed dots.
     fn elements(&self) -> u64;
 
     /// Returns whether this is the state below all others.

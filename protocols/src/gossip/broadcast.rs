@@ -153,6 +153,9 @@ impl Broadcaster {
     }
 
     /// Sends IDONTWANT for a new update to all peers but its sender, if the rules ask for that.
+    ///
+    /// An announcement is a header of 64 B, which overtakes waiting copies. For small updates it can cost more than it
+    /// saves, which is why real clients use it only above a size.
     pub fn announce(&mut self, rules: &BroadcastRules, update: &BroadcastUpdate, out: &mut Outbox) {
         let Some(from) = update.from.filter(|_| rules.idontwant) else { return };
         self.unwanted.entry(update.number).or_default();
@@ -209,6 +212,9 @@ impl Broadcaster {
     }
 
     /// Sends as much of the backlog as fits into a message, to new partners.
+    ///
+    /// Updates that were sent least often go first. In a tie the oldest goes first, whereas memberlist prefers the
+    /// newest.
     pub fn round(&mut self, rules: &BroadcastRules, out: &mut Outbox) {
         self.choose_partners(rules, rules.fanout, None);
         let max_body = rules.max_message.map_or(Self::MAX_USUAL_BODY, |bytes| bytes.saturating_sub(Head::BYTES));

@@ -2,6 +2,8 @@
 //!
 //! Demers et al. 1987, section 3, and Kempe, Kleinberg, Demers, *Spatial Gossip and Resource Location Protocols* (STOC
 //! 2001): a node chooses one at a distance d with a probability proportional to d^-a.
+//!
+//! Up to a = 1 on a ring, or a = 2 on a grid, an epidemic is hardly slower than with a uniform choice.
 
 use crate::prng::Prng;
 

@@ -26,7 +26,8 @@ impl Swim {
         if self.has_joined { gossip_at.min(self.sync.next_at).min(self.reconnect.next_at) } else { Nanos::NEVER }
     }
 
-    /// Asks a random founder for its list, which tells it of this node.
+    /// Asks a random founder for its list, which tells it of this node. A newcomer does so in each period, until a
+    /// founder responds.
     pub(super) fn join(&mut self, out: &mut Outbox) {
         let founders = self.config.nodes - self.extensions.newcomers;
         let contact = NodeId(self.prng.below(founders.into()) as u32);

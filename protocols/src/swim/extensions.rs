@@ -21,6 +21,10 @@ pub struct SwimExtensions {
     /// True for three details of memberlist. A nack follows only after a whole [`ack_timeout`](super::SwimConfig::ack_timeout),
     /// even if that is too late for the prober. No suspect is asked for an indirect ping, or for its list. The first exchange
     /// of lists comes an interval later: one to two intervals after the start.
+    ///
+    /// A config turns this on by setting both `scaling = "memberlist"` and `lifeguard`. With Serf's `lan` profile the
+    /// nack does arrive too late, so a healthy node whose probe fails concludes that it is slow itself, and probes less
+    /// often.
     pub follows_memberlist: bool,
     /// True if a member refutes its death like a suspicion, instead of leaving.
     pub rejoin: bool,

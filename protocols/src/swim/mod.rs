@@ -82,6 +82,8 @@ pub struct SwimConfig {
     /// Periods between suspecting a member and declaring it dead; 0 declares it dead at once (section 3.1).
     pub suspicion: u64,
     /// Most updates on one message.
+    ///
+    /// If that is too few for refutations to spread, live nodes are declared dead.
     pub piggyback: usize,
     /// Messages on which a node sends each update: λ log n in the paper.
     pub transmissions: u32,

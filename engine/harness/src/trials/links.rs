@@ -65,6 +65,8 @@ pub(crate) struct Passed {
 }
 
 /// Most frames that a host holds, and most bytes of those whose bodies are not shared. Frames beyond that are dropped.
+///
+/// A measurement of gossip fails if that happens, or if the send queue of a real transport overflows.
 pub(crate) const MAX_FRAMES: usize = 1 << 22;
 const MAX_BYTES: u64 = 256 << 20;
 

@@ -1,6 +1,11 @@
 //! The NICs of simulated nodes. A node's connections take turns, so that large frames share its bandwidth, as they do over TCP.
 //!
 //! A large frame travels in pieces, one in each turn of its connection. A small one is a single burst of packets.
+//!
+//! Frames of up to ten packets (14 kB) therefore always leave one after another, and on a slow NIC times rise in a step
+//! at that size. Copies of a larger frame are all complete only when the last is, so a hop of a mesh takes the delay
+//! plus the time to send to all peers but one. Flood publishing has the same price: 100 copies of 1 MB take over 8 s at
+//! 100 Mbit/s.
 
 use std::collections::VecDeque;
 

@@ -19,6 +19,8 @@ use crate::replica::session::{Seen, Sessions};
 use crate::settings::MachineName;
 
 /// A replica of a last-writer-wins map. It is driven like a [`Node`](super::node::Node), by the same clients.
+///
+/// A client stays with one replica for as long as that replica responds.
 #[derive(Debug)]
 pub struct Store {
     /// Frames received since the last turn, which empties the list.

@@ -1,5 +1,8 @@
 //! The branches of TCC. A try reserves its debits, and others may use the rest of each account (O'Neil, *The Escrow
 //! Transactional Method*, TODS 1986).
+//!
+//! The exhaustive search covers TCC's known pitfalls: a cancel without a try (an empty rollback), a try that arrives
+//! after its cancel, and a duplicate confirm.
 
 use super::{ABORTED, Bank, COMMITTED};
 use crate::commit::message::{Access, Outcome, Part, Reply, Scope, TxnId};

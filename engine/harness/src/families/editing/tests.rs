@@ -70,6 +70,8 @@ fn every_planted_bug_is_found() {
     }
 }
 
+/// If two authors each type a word at the same position, all editors keep both words intact. If they type backwards,
+/// two editors interleave the letters (Weidner & Kleppmann, *The Art of the Fugue*, 2023).
 #[test]
 fn words_that_are_typed_backward_interleave_only_in_rga_and_automerge() {
     for (name, adapter) in editors() {

@@ -1,4 +1,8 @@
 //! Reads a sequential trace in the format of Joseph Gentle's *editing-traces*.
+//!
+//! A trace is JSON in UTF-8, optionally gzipped, with the fields `endContent` and `txns`. Each element of `txns` has a
+//! list of `patches`, and each patch is an array of a position, the number of characters deleted, and the text
+//! inserted. A trace that does not produce its `endContent` is rejected before the run.
 
 use std::collections::BTreeMap;
 use std::io::Read as _;

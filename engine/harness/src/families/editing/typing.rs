@@ -2,6 +2,9 @@
 //!
 //! A replica types only after its own marker. The right text is therefore known under any network: each section is the
 //! result of as many of its author's edits as were merged.
+//!
+//! A replica applies an edit, responds, and sends the editor's update to the other replicas. Local edits wait while
+//! remote updates are merged.
 
 use std::collections::BTreeMap;
 use std::ops::Range;

@@ -83,6 +83,10 @@ impl<'a> Broadcast<'a> {
     }
 
     /// Returns the updates a second at which the first resource of the config is full; `None` if it limits none.
+    ///
+    /// For example, an update of 1 kB takes 1,170 B on the wire, so at a fan-out of 5, a NIC of 10 Mbit/s carries
+    /// 1,250,000 / (5 × 1,170) = 214 updates per second. Nodes that an update misses do not forward it, so the real
+    /// maximum can be higher: a fan-out of 2 misses a fifth of the nodes, and carries a quarter more.
     pub(super) fn capacity(&self) -> Option<f64> {
         let gossip = &self.point.gossip;
         let per_message = self.updates_per_message() as f64;

@@ -187,6 +187,8 @@ const NEWCOMERS: &[Figure] = &[
 
 const REAL: &str = "a real transport";
 
+/// Numbers of rounds are not comparable between different intervals. The summary then shows `time` instead, and
+/// `compare` skips them.
 const fn rounds(name: &'static str, place: &'static str, definition: &'static str) -> Figure {
     less(name, place, Number, definition).in_units_of("interval")
 }

@@ -318,6 +318,8 @@ fn of_workers(counts: &StreamCounts, own: &StreamLine) -> Bottleneck {
 const BUSY: f64 = 0.8;
 const FULL: f64 = 0.7;
 /// The share of its fullest resource below which a simulated rate is sustained.
+///
+/// This holds even if a burst of updates leaves a queue at the end of the window.
 const MAX_SAFE_LOAD: f64 = 0.98;
 /// The share of the due updates that a sustained rate completes.
 const SUSTAINED: f64 = 0.99;

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::spec::settings::names::names;
 
-/// A replicated data type and its synchronisation. `docs/protocols/crdt.md` has the rules.
+/// A replicated data type and its synchronisation.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Crdt {
     /// Replicated data type.

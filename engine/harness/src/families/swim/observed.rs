@@ -57,6 +57,7 @@ pub struct Survivor {
     /// Time since which it holds each crashed node to be dead, by id; [`Nanos::NEVER`] if it does not.
     pub knows_since: Vec<Nanos>,
     /// Time since which it has all founders in its list that did not crash; [`Nanos::NEVER`] if it has not.
+    /// `reunion-time` follows from this, and is 0 if no node was declared dead.
     pub has_founders_since: Nanos,
     /// The same for the newcomers.
     pub has_newcomers_since: Nanos,
@@ -96,7 +97,8 @@ impl Observed {
         }
     }
 
-    /// Returns the members that were declared dead while they were running, and within reach.
+    /// Returns the members that were declared dead while they were running, and within reach. A partition can cause
+    /// such deaths after it has healed, when old suspicions reach the other side.
     pub fn false_deaths(&self) -> impl Iterator<Item = NodeId> {
         self.declared_nearby.iter().filter(|&(&member, &at)| self.ran_until(member, at)).map(|(&member, _)| member)
     }

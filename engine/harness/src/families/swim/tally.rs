@@ -176,6 +176,8 @@ impl<'a> Tally<'a> {
 
 /// Returns the mean number of periods until some running node has pinged a crashed one, if all choose at random and in step
 /// (section 3.1). With many nodes it approaches e/(e-1) = 1.58.
+///
+/// Real nodes do not begin their periods at the same moment, and take longer; `clocks = "asynchronous"` models that.
 fn theory(point: &Point) -> Option<f64> {
     let nodes = point.cluster.nodes as f64;
     let spared = (1.0 - 1.0 / (nodes - 1.0)).powf(nodes - point.swim.crashes as f64);

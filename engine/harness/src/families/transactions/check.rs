@@ -2,6 +2,9 @@
 //!
 //! A coordinator's commands depend on votes, so they cannot be drawn again from a seed: clients write them into a
 //! transcript. Each group's log is replayed from it, and the calls and replies make up a [`History`].
+//!
+//! Events in different logs cannot be ordered, so only the final state is checked. The exhaustive search in
+//! `protocols/tests/commit_search` checks every state.
 
 use std::collections::BTreeMap;
 

@@ -97,6 +97,9 @@ impl TransactionResult {
 
 impl TransactionTheory {
     /// Returns the predictions for a point. `measured_branches` held locks on average.
+    ///
+    /// The measured share of refusals can be higher for two reasons. Calls that wait for room in `batch.window` hold
+    /// their other locks longer, and retries take locks too, especially if `retry` is short.
     fn of(point: &Point, measured_branches: f64) -> Option<Self> {
         let settings = point.transactions;
         if settings.audits + settings.rollback + settings.cross.fract() > 0.0 || point.get::<u16>(&READ_ONLY) > 0 {

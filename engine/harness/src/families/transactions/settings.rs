@@ -9,7 +9,7 @@ use super::keys::{FAILING_STEP, FAILURES, HANDOVER, MARKS, RECONCILE, RELAY, SER
 use crate::spec::Point;
 use crate::spec::settings::names::choices;
 
-/// Transactions over the consensus groups, with the machine `bank`. `docs/protocols/transactions.md` has the rules.
+/// Transactions over the consensus groups, with the machine `bank`.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Transactions {
     /// The scheme and its variants.
@@ -32,7 +32,7 @@ pub struct Transactions {
     pub retry: Duration,
 }
 
-/// The order, duration and failures of the calls of a transaction. `docs/protocols/sagas.md` has the rules.
+/// The order, duration and failures of the calls of a transaction.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct CallSettings {
     pub(super) sequencing: Sequencing,
@@ -69,7 +69,8 @@ impl CallSettings {
         }
     }
 
-    /// Returns the pause after a call has failed so many times, at least once.
+    /// Returns the pause after a call has failed so many times, at least once. It starts at `retry`, and doubles up to
+    /// one minute.
     pub(super) fn pause(&self, failures: u32) -> Duration {
         self.retry.saturating_mul(2_u32.saturating_pow(failures - 1)).min(MAX_PAUSE)
     }

@@ -115,6 +115,8 @@ impl<'a> Mix<'a> {
         Self { point, transfer: Transfer::of(point), window, crossing, rate }
     }
 
+    /// Each call that can fail is repeated `failures / (1 - failures)` times, less the retries that `notify` gives up.
+    /// A share of `failures` to the power of `tries` of these calls runs out of attempts.
     fn theory(&self) -> SettlementTheory {
         let settings = self.point.transactions;
         let scheme = settings.rules.scheme;
@@ -179,6 +181,9 @@ impl<'a> Mix<'a> {
 
     /// Returns the share of notifications that are lost because their receiver is away. `None` unless every fault pauses or cuts
     /// off one participant for a while.
+    ///
+    /// An outage of length D loses the notifications that its participant would receive in `D - resend - P`, where P is
+    /// the total backoff time.
     fn lost_in_outages(&self) -> Option<f64> {
         let lost = |&Fault { at, kind, target, lasts }: &Fault| {
             let Target::Id(replica) = target else { return None };

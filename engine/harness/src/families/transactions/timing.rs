@@ -86,6 +86,13 @@ impl<'a> Transfer<'a> {
     }
 
     /// Returns the way of a transfer that commits.
+    ///
+    /// - `step` lengthens each round in which a participant works, but not confirms, cancels or compensations.
+    /// - With n participants, `serial` adds n - 1 rounds to `none`, `2pc` and `tcc`, and `marks` adds n - 1 rounds and
+    ///   as many records to a saga.
+    /// - A transfer within one participant takes one round, or two with XA.
+    /// - In schemes without locks, audits also take one round. They never roll back, nor do transfers within one
+    ///   participant.
     pub(super) fn committed(&self, Trips { question, round }: Trips) -> Timing {
         let Self { calls: CallSettings { sequencing, step, relay, .. }, participants, costs, .. } = *self;
         let rules = self.point.transactions.rules;
@@ -122,6 +129,18 @@ impl<'a> Transfer<'a> {
 
     /// Returns the way of a transfer that the application rolls back; `None` if the scheme has no such way. A local transaction
     /// that fails takes no time to work.
+    ///
+    /// With n participants, a round of T and a one-way delay of d:
+    ///
+    /// | scheme | what fails | response after | log records |
+    /// |---|---|---|---|
+    /// | XA, `tcc` | the application gives up after all participants have worked | T | 2n |
+    /// | `3pc` | the work of the last branch, in `PreCommit` | 2d + T | 2n - 1 |
+    /// | `saga` | step k; the k - 1 earlier steps are compensated | 2kT | 2k + 1 |
+    /// | `outbox`, `notify` | the payer's local transaction, so no message is written | T | 2 |
+    /// | `half-message` | the payer's local transaction, so the broker discards the message | 2T | 4 |
+    ///
+    /// With `handover`, each compensation also waits for the relay, and for a log record at the broker.
     pub(super) fn rolled_back(&self, trips: Trips) -> Option<Timing> {
         let Trips { question, round } = trips;
         let committed = self.committed(trips);

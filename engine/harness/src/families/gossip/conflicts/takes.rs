@@ -44,6 +44,8 @@ impl Gossip {
     }
 
     /// The last cycle of an epidemic among this many nodes, for rules under which it might never end.
+    ///
+    /// Trials with crashes end there. Over emulated links the limit is higher.
     pub(crate) fn last_cycle(nodes: usize) -> u64 {
         10 * u64::from(nodes.ilog2() + 1)
     }

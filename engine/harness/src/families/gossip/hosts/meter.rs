@@ -61,6 +61,8 @@ pub(super) enum Meter {
 pub(super) struct TrialMeter {
     start: Nanos,
     /// The length of the parts of a round in which arrivals are counted; `None` if they are counted by their hops.
+    ///
+    /// Eager push has no rounds, so its metric `rounds` counts hops.
     part_ns: Option<u64>,
     updates: Vec<EpidemicTrial>,
     timings: Timings,

@@ -17,6 +17,9 @@ use crate::trials::hosts::{Handler, HostOutput, Hosted, Plan};
 pub(crate) struct Progress {
     gossip: Gossip,
     /// An update counts as lost once all hosts have run for longer than this without its arrival.
+    ///
+    /// This is at least one round. Stalls of a host do not count, but rounds follow the wall clock, so with `crash` a
+    /// long stall can use up all rounds of a trial.
     patience_ns: u64,
     /// Frames under way at the last checkpoint.
     under_way: u64,

@@ -1,5 +1,8 @@
 //! Direct mail: the origin sends the update to every other node, once (Demers et al. 1987, section 1.2). Nobody repairs a message
 //! that is lost, or a node that was down.
+//!
+//! With `join`, a trial lasts as many rounds R as one of anti-entropy. After that, only a share `(1 - crash)^R` of the
+//! nodes still has the update.
 
 use quorumbench_protocols::Prng;
 

@@ -1,9 +1,9 @@
 //! Epidemics over a population: gossip's rules applied to bitsets and arrays, for millions of nodes in memory.
 //!
-//! The protocols are those of Demers et al., *Epidemic Algorithms for Replicated Database Maintenance* (PODC 1987): direct
-//! mail (section 1.2), anti-entropy (1.3) and rumor mongering (1.4); the median-counter algorithm of Karp et al. (FOCS
-//! 2000); and Plumtree, of Leitão et al. (SRDS 2007). `docs/protocols/gossip.md` states the exact rules. Time is counted in rounds
-//! only, so the results are the same on any machine.
+//! The protocols are those of Demers et al., *Epidemic Algorithms for Replicated Database Maintenance* (PODC 1987):
+//! direct mail (section 1.2), anti-entropy (1.3) and rumor mongering (1.4); the median-counter algorithm of Karp et al.
+//! (FOCS 2000); and Plumtree, of Leitão et al. (SRDS 2007). By default each node acts once per round, on what it knew
+//! when the round began. Time is counted in rounds only, so the results are the same on any machine.
 //!
 //! ```
 //! # use quorumbench_harness as quorumbench;

@@ -107,6 +107,8 @@ impl Partners {
 }
 
 /// Nodes that still accept contacts in this cycle.
+///
+/// A contact that `connection_limit` rejects carries neither updates nor feedback.
 #[derive(Clone, Debug)]
 struct Desks {
     limit: u16,

@@ -15,6 +15,9 @@ pub(super) struct Spread<'a> {
     pub(super) gossip: &'a Gossip,
     pub(super) nodes: usize,
     /// Updates that spread at the same time, over the same contacts.
+    ///
+    /// A node loses interest in each separately. Traffic, bytes and residue are reported per update, while `time` and
+    /// `reached-all` cover all updates.
     pub(super) updates: Vec<Update>,
     pub(super) partners: Partners,
     /// Nodes in random order, for rules where partners refuse or nodes act at once: no node is always the first.

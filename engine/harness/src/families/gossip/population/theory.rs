@@ -1,4 +1,8 @@
 //! Results that the literature predicts.
+//!
+//! Demers et al. write `t_last` for the metric `rounds`, `t_ave` for `rounds-mean`, s for `residue` and m for
+//! `traffic`. The formulas for rounds hold up to a constant. The residue predicted for a coin is also shown for a
+//! counter, whose actual residue is lower.
 
 use crate::results::Theory;
 use crate::spec::{Acts, Exchange, Gossip, Interest, PartnerChoice, Rounds, Stop, Style, Toss, View};

@@ -117,6 +117,9 @@ impl TrialTimes {
     }
 
     /// Derives the times and bytes that nodes would have had from the counts of a population.
+    ///
+    /// Times count from the start of the first round, and nodes send during the first half of each round. `time` is
+    /// therefore about half an interval less than `rounds` times `interval`.
     pub(super) fn derived(nodes: usize, gossip: &Gossip, trial: &EpidemicTrial) -> Self {
         let part_ns = gossip.interval.as_nanos() as f64 / trial.parts as f64;
         // Nodes take their turns in the first half of a synchronous round. Direct mail has only the origin's turn.

@@ -131,6 +131,8 @@ impl Kept {
     }
 
     /// Returns the share of the nodes up at the end that do not know the update; 1 if no node is up.
+    ///
+    /// Traffic, in contrast, is divided by all nodes, including those that are down.
     fn residue(&self) -> f64 {
         // On real transports, a host that stalled may have counted one more crash than another.
         let missed = self.alive.saturating_sub(self.reached);

@@ -3,6 +3,8 @@
 //!
 //! Each node has a small, symmetric **active view** of the nodes that it talks to, and a larger **passive view**, from which
 //! it replaces active peers that are gone.
+//!
+//! The overlay is built anew for each trial, and its messages are not counted.
 
 use quorumbench_protocols::Prng;
 

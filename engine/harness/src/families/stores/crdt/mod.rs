@@ -1,7 +1,8 @@
 //! Convergence of replicas that are updated separately: data types and databases in virtual rounds.
 //!
-//! The replicas are those of [`quorumbench_protocols::reconcile`], and their messages are real bytes; `docs/protocols/crdt.md` has the
-//! rules. Rounds are the only clock, so results follow from the seed and are the same on any machine.
+//! The replicas are those of [`quorumbench_protocols::reconcile`], and their messages are real bytes. In each round,
+//! randomly chosen replicas are updated, and every replica synchronizes once. Rounds are the only clock, so results
+//! follow from the seed and are the same on any machine.
 //!
 //! ```
 //! # use quorumbench_harness as quorumbench;

@@ -42,7 +42,7 @@ pub(super) struct Sent {
     pub(super) news: u64,
 }
 
-/// Most rounds by which a message is delayed.
+/// A duplicated or reordered message arrives from one to this many rounds late.
 const LATEST: u64 = 4;
 
 /// The replica to watch if there is none.

@@ -30,6 +30,9 @@ pub(super) struct Coordinators {
     pub(super) window: Option<Window>,
     is_traced: bool,
     /// The age from which other clients may work on a transaction too; `u64::MAX` without any.
+    ///
+    /// Each of them has its own `tries` attempts. The metric `repeated` counts the retries of all clients, whereas the
+    /// other metrics count each call once.
     shared_from_ns: u64,
     settings: Transactions,
     calls: CallSettings,

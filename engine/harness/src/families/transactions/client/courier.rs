@@ -1,6 +1,12 @@
 //! The delays between coordinators and participants: the work of a step, the polling of a relay, and calls that fail.
 //!
 //! A session sends a batch until it is answered, and so loses nothing. A call therefore fails before it is sent.
+//!
+//! Only a delivery of a message, a confirm or a cancel can fail: at random with the probability `failures`, and always
+//! if its participant has not responded for `load.resend`. Saga steps and TCC's tries wait for their response instead.
+//!
+//! After `tries` attempts, `notify` gives up, and `tcc` counts the call as `manual` but keeps retrying it. `outbox` and
+//! `half-message` retry for ever. A TCC user whose tries timed out waits for the cancels, and so for their backoff.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;

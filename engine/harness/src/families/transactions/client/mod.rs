@@ -3,6 +3,8 @@
 //!
 //! Participants have no clock, so clients drive recovery: each asks all groups for old undecided transactions, and completes
 //! them. After the window it goes on until no group has an undecided transaction.
+//!
+//! The log records of these polls do not count in the metric `records`.
 
 use std::collections::BTreeSet;
 

@@ -10,6 +10,9 @@ use crate::spec::{Point, Transactions};
 ///
 /// Customer `c` has the accounts `2c` and `2c + 1` in every group. In a load with audits, money only moves between the
 /// accounts of one customer, so that their sum is constant. Otherwise each branch draws its customer anew.
+///
+/// The baseline `none` shows wrong sums only with several clients and `jitter`. Otherwise all participants see the
+/// calls in the same order. In schemes that write a row, all payees of a transfer have the same account number.
 #[derive(Debug)]
 pub(super) struct Transfers {
     settings: Transactions,
