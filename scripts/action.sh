@@ -226,6 +226,9 @@ has_failed() {
     grep -qs '^  "error": ' "$out"/*/"$1"/manifest.json
 }
 
+# Measures this commit in turn with the reference. If that cannot be built or run, the job ends with exit code 1,
+# whatever `history` says. A system is measured with the repetitions of its config. A night on which it stops
+# replicating or syncing has no result, and fails until that commit is accepted.
 measure_with_reference() {
     local reference folder=$base
     reference=$(reference_commit "${accepting[@]}" || reference_commit || echo "$commit")
@@ -257,6 +260,7 @@ store_run() {
     cp -r "${runs[0]}" results/
 }
 
+# Judges the newest run. Only `--fail-on inconclusive` fails a night for a missing point.
 judge() {
     local summary gate=(--fail-on "$fail_on") runs=("$tree/$NAME"/*/)
     terms+=("${accepting[@]}")
@@ -276,6 +280,8 @@ judge() {
     cp results/history.html "$tree/$NAME"
 }
 
+# Measures, judges and stores one night.
+# The runs are kept on a branch, because GitHub removes an idle cache in 7 days.
 nightly() {
     refuse BASE
     : "${BRANCH:=results}" "${NAME:=bench}"

@@ -54,6 +54,9 @@ impl Estimate {
 
     /// Replaces the median of ten values or more by their trimmed geometric mean. That needs a third fewer rounds for the same
     /// precision, and does not jump between the two speeds that a virtual machine may have.
+    ///
+    /// The mean is that of the middle 80 %. Answers, tables and charts use it, but `compare`, `history` and `export`
+    /// always use medians.
     pub(super) fn trimmed(self, figure: Figure) -> Self {
         let [least, most] = bounds(self.values.iter().copied());
         if figure.combine != Combine::Median || self.values.len() < MIN_ROUNDS || least >= most {

@@ -3,6 +3,9 @@
 //! Two values differ if they are more than 5 % apart, and the interval of their ratio excludes 1. That interval is the narrower of
 //! Student's and the range of the ratios between single repetitions. Student's interval is useless for a few repetitions, and the
 //! range for many. The range is also what keeps a verdict: repetitions that agree cannot move it across 1.
+//!
+//! Student's interval pairs the repetitions of a round in simulated runs, and in measured runs of ten or more rounds.
+//! The range pairs only simulated repetitions without an election; all others must be apart by one of the `MARGINS`.
 
 use std::collections::BTreeMap;
 

@@ -144,6 +144,10 @@ impl Limit {
 
     /// Returns why a point misses the limit: in its worst repetition, or in the sum of a count. The SLO has limits on the `limited`
     /// figures.
+    ///
+    /// A limit is also missed if a repetition lacks the metric, or if its value never ended, as a downtime may. Metrics
+    /// that take the worst repetition, such as `longest-doubt` and `backlog`, need a value in only one. A percentile
+    /// needs one sample above it, so p99 needs 100 commands.
     fn missed_by(&self, point: &Point, limited: &[Figure]) -> Option<Cause> {
         let figure = self.figure;
         let values: Vec<f64> = point.lines.iter().filter_map(|line| figure.limited_value(line)).collect();
@@ -190,6 +194,8 @@ impl Limit {
 }
 
 /// Refuses a config that lacks the protocol or setting that a figure needs.
+///
+/// For example, `downtime` needs faults, and `lost` needs `--check`, except with leaderless stores.
 pub(crate) fn check_needs(figure: Figure, spec: &Spec) -> Result<(), String> {
     let needs = figure.needs();
     if needs.iter().any(|&needs| spec.has(needs)) {

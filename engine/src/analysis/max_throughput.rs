@@ -27,6 +27,10 @@ pub(super) const SLO_RATE: Figure = more("slo-rate", "/slo_rate", Scale::PerSeco
 
 impl<'a> Curve<'a> {
     /// Returns the max throughput; `None` if no rate was sustained. It has no interval if it is only a lower bound.
+    ///
+    /// If the overloaded windows complete less than the highest sustained rate, that rate is the value, and the
+    /// interval reaches down to what they completed. With ten overloaded windows or more, such a rate needs ten of its
+    /// own to count.
     pub(super) fn max_throughput(&self) -> Option<Estimate> {
         let highest = self.highest_sustained()?.rate;
         if self.limit() != Some(Shortfall::Cluster) {
@@ -264,6 +268,8 @@ pub(super) fn share_overloads(curves: &mut [Curve<'_>]) {
 }
 
 /// Returns true if so many windows sustain a step that their rate, and not the cluster, bounds the trimmed mean.
+///
+/// That is more than a fifth of them. A higher rate then takes over.
 fn is_often_sustained(step: &Step<'_>) -> bool {
     5 * step.results().filter(|result| result.shortfall().is_none()).count() > step.results().count()
 }

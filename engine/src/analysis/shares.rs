@@ -9,6 +9,8 @@ use super::ratios::student;
 ///
 /// Trials are added until the interval lies on one side of a limit. Each look is a further chance to err, and at this level ten
 /// of them together call a missed limit met in at most 5 % of all cases.
+///
+/// Proving a share of 99.9 % takes at least 6,600 trials.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ShareEstimate {
     pub(crate) value: f64,

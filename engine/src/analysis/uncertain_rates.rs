@@ -1,6 +1,9 @@
 //! The rates at which the lines of measured curves are least certain, and so get further rounds.
 //!
 //! All curves that sustain a rate get its rounds together. A change in the machine's speed then moves their lines alike.
+//!
+//! Each round after the tenth measures the two least certain rates. A rate is done when it has ten rounds, its p50 is
+//! known to within `run.precision`, and its p99 to within four times that.
 
 use quorumbench_harness::figures::Figure;
 use quorumbench_harness::results::StoredRun;

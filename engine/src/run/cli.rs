@@ -345,6 +345,8 @@ impl RunArgs {
     }
 
     /// Returns true if `--interleave` compares only counts, for which one repetition is enough.
+    ///
+    /// `--set` can still ask for more.
     fn compares_only_counts(&self) -> bool {
         self.base().is_some() && !self.compared.is_empty() && self.compared.iter().all(|metric| metric.is_counted())
     }

@@ -6,6 +6,13 @@
 //!
 //! In real time, the highest sustained rate moves from one window to the next. A curve then also gets a rate that overloads it in all of them, so that
 //! their throughput estimates its max throughput. Where that takes many rounds, the steps next to the highest sustained rate are left out.
+//!
+//! In virtual time, the overloaded rate is one step above the highest sustained rate. It is raised if the cluster
+//! completes more there than the previous step offered, or if only the probe failed at that rate.
+//!
+//! `--dry-run` and `--point` count whole curves. `--resume` keeps the rates that were chosen, but restarts an
+//! unfinished search. With `--interleave`, the new build chooses the rates for both, so the base need not support
+//! `auto`.
 
 use std::sync::atomic::AtomicBool;
 

@@ -2,6 +2,14 @@
 //!
 //! A node in real time polls, and its batches depend on the machine's speed. In virtual time it takes the same turns on every
 //! machine. The run has a process of its own, so that its allocator is in the same state each time.
+//!
+//! All turns of the nodes count: protocol, log in memory, sessions, state machine and allocator. Transports, the
+//! kernel, the writing of logs and faults are left out, so points that differ only in them have equal counts. So are
+//! snapshots, unless `cluster.snapshot_slots` is reached. The coordinators of transactions count as clients. `gossip`,
+//! `swim`, `crdt` and `database` have no commands, and so no counts.
+//!
+//! To count transports too, run a closed loop with `threads=shared` under `taskset -c 0 valgrind --tool=callgrind`. On
+//! a single thread, no idle polling inflates the count.
 
 use std::io;
 use std::path::Path;
@@ -28,6 +36,8 @@ use crate::spec::{CounterName, Durability, Point, Run, TransportName};
 /// Subcommand of the process that counts.
 const COUNT: &str = "count";
 /// Answers after which the load ends, unless `run.until_answered` is set.
+///
+/// The load ends after `run.duration` at the latest.
 const COMMANDS: u64 = 20_000;
 /// Time of a sync in place of a real disk, so that replicas make records and wait for them.
 const SYNC: Duration = Duration::from_micros(100);

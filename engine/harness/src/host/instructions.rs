@@ -137,6 +137,8 @@ impl HardwareCounter {
 }
 
 /// A run of a program and its children under Callgrind, with a folder for their profiles that is removed afterwards.
+///
+/// A child that gets `SIGKILL` or is left running has no count, which is an error.
 #[derive(Debug)]
 pub struct Callgrind {
     folder: PathBuf,

@@ -23,6 +23,8 @@ pub enum Shortfall {
 impl PointRecord {
     /// Returns why an open loop did not sustain its rate; `None` if it did. A rate is sustained if every command completes, and
     /// the cluster [does not fall behind](Self::is_behind).
+    ///
+    /// The warning `overloaded`, rankings, curves and `tune` all use this definition.
     #[doc(hidden)]
     pub fn shortfall(&self) -> Option<Shortfall> {
         let is_behind = self.is_behind();
@@ -110,6 +112,9 @@ impl PointRecord {
 /// and more were in flight at its end than chance explains. Like batches that arrive at random, the commands in flight vary
 /// by the root of the mean number of batches, times their size. Near its capacity a queue is longer at times and gets short
 /// again; a queue that only grows is longest at the end.
+///
+/// With Poisson arrivals, the backlog must also exceed the square root of the number of commands, or three times that
+/// root if it arose only late in the window.
 fn falls_behind(point: &PointRecord) -> bool {
     let (sent, answered) = (point.taken() as f64, point.completed_per_s * point.window_ns as f64 / 1e9);
     // Little's law.

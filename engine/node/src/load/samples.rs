@@ -3,6 +3,8 @@
 //! A batch is sampled if its hash is below a limit. A node that has too many samples halves its limit, so the batches of one node
 //! are always among those of the other. The hash multiplies by the golden ratio, which spreads samples evenly over the sequence
 //! and falls in step with no period (Knuth, *The Art of Computer Programming*, volume 3, section 6.4).
+//!
+//! A node samples at most 2,000 batches per second, and 16,384 in total.
 
 use quorumbench_protocols::Nanos;
 use serde::{Deserialize, Serialize};

@@ -112,6 +112,9 @@ impl<'a> Compared<'a> {
     }
 
     /// Returns the comparisons along the axis of the question, as `--json` has them.
+    ///
+    /// `ratio` is the value at `axes` over the value at `over`. `verdict` is `different`, `same`, `too_noisy` or
+    /// `lower_bound`, and `one_seed` marks a ratio of simulated points with a single repetition.
     pub(super) fn documents(&self) -> Vec<Json> {
         let mut documents = Vec::new();
         for cells in self.studies.iter().flat_map(Study::asked) {

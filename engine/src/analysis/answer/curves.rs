@@ -1,4 +1,8 @@
 //! The answer to a sweep of rates: the max throughput of each curve.
+//!
+//! Curves are ranked by max throughput, or with an SLO by the highest rate that meets it. If the question or the SLO
+//! has a metric of latency, they are also compared at equal load. Simulated curves without a question get that
+//! comparison if it has another winner, or breaks a tie.
 
 use std::collections::BTreeMap;
 
@@ -140,6 +144,9 @@ impl<'a> Curves<'a> {
         })
     }
 
+    /// Returns the curves as `--json` has them. `highest_rate` is the highest sustained rate, and `highest_p99_ns` the
+    /// p99 there. `limit` says why the next rate was not sustained. `p99_doubles_from` is the rate at which p99 has
+    /// doubled, which stands in for the knee if batches grow with the load.
     pub(super) fn documents(&self) -> impl Iterator<Item = Json> {
         let [p50, p99] = ["p50", "p99"].map(Figure::known);
         self.all.iter().map(move |curve| {
@@ -207,6 +214,9 @@ fn slo_rate_cell<'a>(curve: &Curve<'_>, max: Cell<'a>, limits: &Limits) -> Cell<
 
 /// Finds a simulated curve that meets the SLO at this `rate`, but not below it: a failing warning made it miss the SLO at a lower
 /// rate, or it misses the SLO at several light loads.
+///
+/// Such a curve is ruled out. Light loads are the rates below half of `rate`, at which a long `batch.linger` misses an
+/// SLO.
 fn failure_below(curve: &Curve<'_>, rate: f64, limits: &Limits) -> Option<Obstacle> {
     let mut light_misses = 0;
     for step in curve.steps.iter().filter(|step| step.rate < rate && step.holds() && step.point().is_simulated()) {

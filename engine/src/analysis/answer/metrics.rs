@@ -31,6 +31,16 @@ const OF_COSTS: [(&str, &str); 1] = [("linger", "cpu")];
 impl Layout<'_> {
     /// Returns the figures of the question that some point has, or else those of the SLO and the family's main ones that are not all
     /// zero.
+    ///
+    /// Without a question, the first three of these are taken, and then the fractions of the SLO:
+    ///
+    /// 1. `elections`, if the election timeout varies and there is no fault.
+    /// 2. The metrics that measure a problem of the run, from `MEASURES`.
+    /// 3. The times and rates of the SLO.
+    /// 4. Except in a closed loop, the metrics that a varying axis affects, from `OF_AXES`.
+    /// 5. The family's main metrics. p99 replaces downtime if faults only slow a replica down, and the mean replaces a
+    ///    p50 that falls between the latencies of two regions.
+    /// 6. `cpu`, if `batch.linger` varies.
     pub(super) fn figures(&self, question: &Question, limits: Option<&Limits>) -> Vec<Figure> {
         let points = self.points();
         let has = |figure: &Figure| points.iter().any(|point| point.estimate(*figure).is_some());

@@ -13,6 +13,16 @@ use crate::analysis::lists::median;
 use crate::analysis::points::{Point, amount};
 
 /// Returns the gravest obstacle of a point that is ranked by this figure.
+///
+/// A point with an obstacle cannot be the best. The obstacles are:
+///
+/// - a safety violation that no condition of the SLO allows;
+/// - overload, elections without a fault, or an outage until the end of the run, in half of the repetitions;
+/// - a failing warning, or an availability that counts commands which only filled a queue;
+/// - a miss of the SLO, or without an SLO commands that timed out in a fault;
+/// - a lost quorum.
+///
+/// `ranking::obstacle_among` adds the obstacles that depend on the other candidates.
 pub(super) fn of(point: &Point, figure: Figure, limits: Option<&Limits>) -> Option<Obstacle> {
     let outage = lasting_outage(point);
     let flaw = || {
@@ -34,6 +44,9 @@ pub(super) fn of(point: &Point, figure: Figure, limits: Option<&Limits>) -> Opti
 
 /// Adds a point's miss of the SLO to its flaw, because different flaws have no common measure. The miss replaces an overload that
 /// stalls can explain.
+///
+/// A stall at the end of a short run can look like overload. A point without errors that misses the SLO and completes
+/// over 90 % of its load therefore counts as missing the SLO.
 fn with_miss(flaw: &Obstacle, point: &Point, limits: &Limits) -> Obstacle {
     let missed_conditions = missed_by_value(point, limits);
     let miss = if missed_conditions > 0 { missed_slo(point, limits) } else { None };

@@ -216,6 +216,13 @@ fn is_backoff(cell: &Cell<'_>, figure: Figure) -> bool {
 }
 
 /// Returns the obstacle of a cell: its own, or a doubt that not all other candidates share.
+///
+/// Compared with the other candidates, a cell is also ruled out if:
+///
+/// - it was down on the small side of a network partition, and another was not;
+/// - it lost a healthy leader in any repetition, and a longer election timeout lost none;
+/// - it has a failing or doubtful warning, errors or missed nodes, and another candidate that carries the load has less
+///   than half as much.
 fn obstacle_among(cell: &Cell<'_>, candidates: &[&Cell<'_>]) -> Option<Obstacle> {
     let is_cut_off = |cell: &&Cell<'_>| cell.extent == Some(Extent::LargeSide);
     let is_shared = |obstacle: &Obstacle| {

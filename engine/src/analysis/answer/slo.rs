@@ -45,6 +45,9 @@ pub(super) fn judge(limits: &Limits, groups: &[Group]) -> Slo {
 }
 
 /// Returns the verdict as the field `slo` of `--json` has it.
+///
+/// `held` is the verdict, `missed` describes each miss, and `kept` lists the points that meet the SLO if only some do.
+/// Each entry of `curves` has the `highest_rate` within the SLO, and `at_least` if that is only a lower bound.
 pub(super) fn document(limits: &Limits, slo: &Slo, groups: &[Group]) -> Json {
     let missed: Vec<String> = slo.misses.iter().map(miss_text).collect();
     let mut document = json!({"limits": slo.conditions, "held": missed.is_empty(), "missed": missed});

@@ -19,6 +19,10 @@ use crate::analysis::lists::{grouped, listed};
 use crate::analysis::runs;
 
 /// The version of `compare --json`.
+///
+/// Beside the verdicts, the document has `differences` for the settings in which the runs differ, and `systems` for
+/// each run's version and arguments. `detectable_change` is the smallest change that would be found four times out of
+/// five. `lower_bound` and `changed_default` mark the rows that these affect.
 pub const COMPARE_SCHEMA: &str = "quorumbench.compare/1";
 
 /// Compares two runs point by point: old, new, their ratio with its 95 % interval, and whether that is better or worse.

@@ -2,6 +2,13 @@
 //!
 //! A run in which others took the share s of the cores' time may be slower by 1 + s. If they took a smaller share t in
 //! the other run, that is multiplied by (1 - t) / (1 - s), where 1 - s and 1 - t count as at least 0.05.
+//!
+//! Shares count from 5 %, and allow tail latencies another 30 ms. Those are p90 and above, the mean and the maximum. If
+//! the round trip between virtual cores took at least 1.5 times as long in one run, that run may be slower by this
+//! ratio to the power of 0.7. Separate runs on a virtual machine may differ by 1.3, or 1.5 for tail latencies.
+//!
+//! The factors multiply. If other programs took half of a virtual machine's CPU time in both runs, p50 must rise by
+//! 1.05 x 1.5 x 1.3 = 2.05 times to count as worse. Instruction counts are not affected.
 
 use quorumbench_harness::figures::Figure as Metric;
 use serde_json::Value as Json;

@@ -1,5 +1,8 @@
 //! Failed commands of a system, or of a program that `measure` ran. Failing is quicker than succeeding, so a build with more failures
 //! is worse, whatever its other figures are.
+//!
+//! The share of failures is compared whatever `--metric` names. A repetition that completes no commands, or lacks a
+//! point, counts as 100 %.
 
 use std::collections::BTreeSet;
 

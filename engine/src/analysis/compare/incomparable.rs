@@ -1,4 +1,7 @@
 //! The reasons why two runs do not compare.
+//!
+//! A property of the machine that only one run recorded is ignored. Instruction counts compare between machines, but
+//! not between profiles or kinds of counter. A point with shared threads compares only with another such point.
 
 use quorumbench_harness::results::THREADS;
 

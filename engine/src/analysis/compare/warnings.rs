@@ -1,4 +1,7 @@
 //! The warnings of two builds: those that only the new one has, and those that leave a system's figures without a meaning.
+//!
+//! If only the new build has a warning that breaks safety, such as `unreplicated` or `unsynced`, all rows of that point
+//! are worse. If both builds of a system have a failing warning, no row of that point passes.
 
 use std::collections::BTreeMap;
 

@@ -28,6 +28,8 @@ impl<'a> History<'a> {
     /// The columns are those that all sound runs have. A run is not sound if it ended early, answered nothing at some
     /// point, or lacks figures that runs before and after it have. Such runs are left out unless they have all
     /// columns.
+    ///
+    /// A new point therefore becomes a column once all given runs have it.
     pub(super) fn of(runs: &'a [StoredRun], wanted: &[Figure]) -> Self {
         let labels = Labels::of(runs);
         let figures = |run: &StoredRun| -> Figures {

@@ -32,6 +32,8 @@ pub(crate) struct Criteria {
 
 impl Criteria {
     /// Returns the tolerated change of a series whose levels may differ by `margin` for no reason.
+    ///
+    /// For a curve's `highest-rate`, the default is two steps of the series of rates.
     pub(super) fn threshold(&self, metric: Metric, margin: f64) -> f64 {
         self.threshold.unwrap_or_else(|| match () {
             () if metric.is_counted() => COUNTED_THRESHOLD.max(margin),
@@ -82,6 +84,8 @@ impl<'a> Draft<'a> {
 
     /// Cuts the series where a change comes with another default, and is therefore none of the code. Each default that changed
     /// adds a note.
+    ///
+    /// A change counts as the default's if it comes within two runs of it.
     pub(super) fn cut_at_defaults(
         self,
         levels: &Levels,
@@ -162,6 +166,9 @@ impl<'a> Draft<'a> {
 
 /// Returns the index of a large, lasting step for the worse that comes before the noise is known. A first run that is worse than
 /// the rest may be an outlier, but a disturbance makes none far better.
+///
+/// With only one or two earlier runs, a step of 5x is found at once, one of 1.75x in its second run, and a smaller one
+/// once the series has eight runs.
 fn early_step(metric: Metric, values: &[f64]) -> Option<usize> {
     (1..values.len().min(MIN_STEADY)).find(|&at| {
         let (before, after) = values.split_at(at);

@@ -1,6 +1,10 @@
 //! Reads the history that github-action-benchmark keeps in `data.js`, or in a file of JSON.
 //!
 //! Each suite becomes an experiment, each entry a run, and each benchmark a point.
+//!
+//! The metric is `time`, `score` (higher is better) or `cost` (lower is better). For a time, lower is better with any
+//! tool. Otherwise the tool decides, or else the unit; for an unknown unit, lower is guessed to be better. Results of
+//! one name in one entry are repetitions if they are alike, as those of `go test -count` are.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -207,6 +211,8 @@ fn tell_apart(entries: &mut [Vec<Measurement>]) -> Vec<String> {
 }
 
 /// Returns false if one of the namesakes is far from their median in two entries in a row, or very far in one.
+///
+/// Far is over 10 %, and very far is five times. Such namesakes are told apart by their order, as in `Encode (1 of 2)`.
 fn are_repetitions(entries: &[Vec<&mut Measurement>]) -> bool {
     let mut before: Vec<f64> = Vec::new();
     for alike in entries {

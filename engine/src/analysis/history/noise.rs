@@ -138,6 +138,9 @@ struct Speeds {
 }
 
 /// Larger jumps need more evidence, because they hide larger regressions.
+///
+/// Jumps count as noise once the series has jumped and returned twice, or three times for jumps of 1.5x to 3x. The
+/// price is that a regression which resembles two reverted ones may go unnoticed.
 const SPEEDS: [Speeds; 2] = [
     Speeds { max_ratio: 1.5, min_returns: 2, max_period: 25 },
     Speeds { max_ratio: 3.0, min_returns: 3, max_period: 7 },

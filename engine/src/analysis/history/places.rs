@@ -1,4 +1,7 @@
 //! Assigns the points of many runs to series.
+//!
+//! Each kind of machine and each build profile has its own series, as does each setting of faults, links, warm-up and
+//! duration. A kernel upgrade continues a series, even if it adds CPU mitigations.
 
 use std::collections::{BTreeMap, BTreeSet};
 

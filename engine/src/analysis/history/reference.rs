@@ -1,4 +1,8 @@
 //! Series of ratios to a reference build that each run measures too, so that the machine's speed cancels out.
+//!
+//! All machines share such a series, labelled `host=any`. A run with ten or more pairs is worse at once if its ratio
+//! exceeds the threshold with 99.9 % confidence. Absolute values remain for points that the reference lacks, for a
+//! reference of another build profile, for searched curves, and if three or more runs each have a different base.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -59,6 +63,9 @@ impl Reference {
 
     /// Returns the best earlier run as a standard, if its pairs and those of a later run prove a loss that has lasted since.
     /// Such a gain needs no three runs to be a level.
+    ///
+    /// The 99.9 % intervals of both runs must be further apart than the threshold, or than 25 % if they ran on
+    /// different kinds of machine. The loss must also exceed the series' noise from run to run.
     pub(super) fn of_lost_gain(readings: &[Reading<'_>], accepted: Option<usize>, threshold: f64) -> Option<Self> {
         let metric = readings.last()?.metric;
         let (first, worst) = best_proven(readings, accepted)?;

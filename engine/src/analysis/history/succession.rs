@@ -83,6 +83,9 @@ impl Succession<'_> {
     }
 
     /// Judges a series by the one before it. Returns a note if it is worse, but its circumstances may explain that.
+    ///
+    /// The new series is worse if it starts five times worse than the one that it replaces. That does not apply if
+    /// faults, links, warm-up or duration changed, or if the same commit moved to another machine.
     fn inherit(&self, all: &mut [Tracked], old: usize, new: usize) -> Option<String> {
         let (before, first) = (self.drafts[old].last, self.drafts[new].readings[0]);
         let metric = first.metric;
@@ -116,6 +119,8 @@ impl Succession<'_> {
     }
 
     /// Returns whether a later run of another series shows that the regression of an ended one is gone.
+    ///
+    /// The point must either return to that machine's earlier level, or improve by as much as was lost.
     fn is_undone(&self, ended: &Draft<'_>, tracked: &Tracked, witness: &Draft<'_>) -> bool {
         let readings = &witness.readings;
         let later = readings.partition_point(|reading| reading.number <= ended.last.number);

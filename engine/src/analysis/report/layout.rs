@@ -12,6 +12,11 @@
 //!   file has all panels of one metric. Markers and dashes tell lines apart without colour.
 //! - A saved chart is on white, has a caption with its conditions, and a PNG has three times the size. In a saved CSV, a name that would begin a formula
 //!   gets an apostrophe.
+//!
+//! Charts also work by keyboard: the arrow keys show exact values, `+` and `-` zoom, and `0` undoes the zoom. A saved
+//! CSV has the visible lines, unrounded. Printing includes the chosen charts and rows, and unfolds every section. In
+//! the name of a saved chart, such as `latency-1-2.svg`, the first number is the combination of axes, and the second
+//! the metric.
 
 use std::collections::BTreeMap;
 
@@ -188,6 +193,8 @@ impl GroupLayout {
 
 /// Returns the number of points, or 0 if some line has only overloaded ones. An answer begins with the longest outage, so its
 /// milliseconds are added.
+///
+/// A section opens at the combination with the highest priority.
 fn priority(arrangement: &Arrangement<'_>) -> u64 {
     let effects = arrangement.points().flat_map(|point| point.results.iter().flat_map(|result| &result.effects));
     let longest_ns = effects.filter_map(|effect| effect.outage.as_ref()).map(|outage| outage.length_ns).max();

@@ -2,6 +2,9 @@
 //!
 //! Each point has a row. Rows with the same load share a scale, unless only one is overloaded. Events have up to eight
 //! rows of labels, and zooming in makes room for the rest.
+//!
+//! Steps last a second, or 50 ms around faults. Without faults, a long run is merged into at most 180 steps, each with
+//! the p99 of its worst second.
 
 use std::collections::BTreeMap;
 use std::fs::File;

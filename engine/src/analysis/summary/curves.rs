@@ -27,6 +27,7 @@ pub(super) fn plots(curves: &Curves<'_>, asked: &[Figure], width: usize) -> Vec<
     plots
 }
 
+/// Draws the curves, in colour unless `NO_COLOR` is set.
 fn all_plots(curves: &Curves<'_>, figure: Figure, width: usize) -> Vec<String> {
     let mut plots = Vec::new();
     for (shared, mut candidates) in curves.candidates() {

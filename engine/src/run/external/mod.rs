@@ -8,6 +8,9 @@
 //! ```json
 //! {"axes": {"clients": 64}, "window_ns": 1000000000, "response_ns": [211000, 187000, 1940000]}
 //! ```
+//!
+//! The axis `"arrival": "open"` marks a point as an open loop for reports. The metric `cpu` needs a program that prints
+//! only one point.
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};

@@ -5,6 +5,10 @@
 //! Clients and leaders time the same sample of batches, which is all of a light load. The sample divides the mean
 //! service time, which is known of all commands. The answer of a run of one point names the longest stage, and another
 //! if it leads in the slowest hundredth.
+//!
+//! A replica that restarts, or whose process is killed, loses its samples, so the batches that it led count as
+//! unattributed. Under overload, an abandoned command counts only the time that it had spent so far, which lowers the
+//! means of the later stages.
 
 use std::collections::BTreeMap;
 

@@ -144,6 +144,8 @@ impl Evidence<'_> {
     }
 
     /// Names the conflicts of a closed loop. Of all swaps on one version of a key only one succeeds, so more in flight gain little.
+    ///
+    /// The rule applies if 30 % of the swaps conflict.
     fn conflicts(&self) -> Option<Bottleneck> {
         let outcomes = self.measured.operations.as_ref()?.outcomes;
         let share = outcomes.conflicts as f64 / outcomes.swaps as f64;

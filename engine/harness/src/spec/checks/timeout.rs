@@ -41,6 +41,13 @@ enum Cause {
 
 impl Point {
     /// Finds a reason in the config why a timeout can expire although no replica has failed.
+    ///
+    /// The timeout must exceed each of these times, and the warning suggests twice the time that is needed:
+    ///
+    /// - `cluster.heartbeat` plus the CPU time of one slot with the largest value of `load.payload`. A library or a
+    ///   guest protocol also needs the time for all copies of that slot to pass the NICs and links.
+    /// - With `storage.blocking`, `cluster.heartbeat` plus the longest sync of the slowest simulated disk.
+    /// - With faults, an election: two median syncs of a simulated disk, and the round trip to a quorum.
     pub(crate) fn short_timeout(&self) -> Option<ShortTimeout> {
         // Only a fault leads to a further election, and the commands that have waited for its winner fill their batches.
         let has_faults = !self.faults().is_empty();

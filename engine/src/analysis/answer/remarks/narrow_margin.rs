@@ -1,4 +1,6 @@
 //! Points that meet a condition of the SLO, but might not in another repetition.
+//!
+//! Of a searched curve, only a simulated one is checked, at its highest rate within the SLO.
 
 use quorumbench_harness::figures::Combine;
 use quorumbench_harness::results::WORLD;
@@ -52,6 +54,11 @@ fn find(limits: &Limits, limit: &Limit, group: &Group) -> Option<NarrowMargin> {
 }
 
 /// Returns the worst value of a point that meets a limit, if one more repetition might miss it.
+///
+/// From three repetitions on, that means a chance of 5 % or more, by the prediction interval. A mean over trials is
+/// narrow if the threshold lies in its interval. With fewer than ten repetitions of a fault, the longest possible
+/// election timeout, which is twice the setting, must meet the limit too. Summed counts are not checked, and of
+/// fractions only a share of failures with three or more repetitions is.
 fn worst_if_narrow(limit: &Limit, point: &Point) -> Option<f64> {
     let figure = limit.figure;
     let values: Vec<f64> = point.lines.iter().filter_map(|line| figure.limited_value(line)).collect();

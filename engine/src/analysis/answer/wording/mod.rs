@@ -26,6 +26,10 @@ pub(super) use values::{name, with_unit};
 const MAX_SETTINGS: usize = 14;
 
 /// Returns the lines: the decision, the table, and then what qualifies them.
+///
+/// Problems come first only if they are grave: a safety violation, an invalid or unfinished run, a quorum that every
+/// point lost, or a busy machine. `Downtime` appears only if the faults caused none, and `Sustained` only for a single
+/// curve. `What matters` is a detail for `--verbose` if the answer has `Best` or `Sustained`. Empty lines are left out.
 pub(super) fn lines(findings: &Findings) -> Vec<Line> {
     let [grave, others] = problems(findings);
     let label_of_others = if grave.is_empty() { "Problems" } else { "Other problems" };

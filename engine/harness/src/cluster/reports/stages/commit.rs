@@ -7,6 +7,9 @@
 //! Samples do not tell whether the replicas wait at the same moments. The delay is shortest if their waits are independent, as
 //! with rare slow syncs, and longest if they coincide, as when equal disks sync in step. Between these bounds, the disks get what
 //! the round trips leave of the commit.
+//!
+//! If sync times vary widely and the network has queues too, the disks' part may include some of those queues, up to
+//! the disks' mean wait. The commit of the slowest 1 % is not divided.
 
 use quorumbench_node::replica::node::SyncWait;
 use quorumbench_protocols::Prng;
