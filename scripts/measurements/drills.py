@@ -35,6 +35,7 @@ BOUNDS = {
     "valkey": {"log": 2, "memory": 2},
     "consul": {"log": 8, "memory": 25},
 }
+# With the pools of `system-drill`. Behind one address, MongoDB gets twice as many, since each has its own monitor.
 MAX_CONNECTIONS = {"postgres": 10, "mongodb": 14, "valkey": 10, "consul": 18}
 # A Sentinel takes over half of this time to demote the old primary.
 RECOVERY_S = 20

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Compares the memory that a run announces with what etcd or ZooKeeper takes, for the table in docs/systems/etcd-and-zookeeper.md.
+"""Compares the memory that a run announces with what etcd or ZooKeeper takes.
 
     scripts/measurements/system-memory.py PROGRAM etcd ETCD
     scripts/measurements/system-memory.py PROGRAM zookeeper JAR
@@ -7,6 +7,20 @@
 Each row starts a fresh member on loopback, writes each key once, and reads for three seconds: at a modest rate, or with as many open
 requests as the run allows. It gives the growth of etcd's peak resident memory, or of ZooKeeper's heap after full collections.
 Ends with exit code 1 if an estimate is less than twice that.
+
+The table has MiB of growth, from one run each on two virtual cores of an Intel Xeon at 2 GHz, with G1 of OpenJDK 17.
+The last three rows read in a closed loop, so their estimates include open requests.
+
+| value | keys | etcd: estimate | 3.4.23 | 3.5.16 | 3.5.30 | ZooKeeper: estimate | 3.8.0 | 3.9.3 | 3.9.6 |
+|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|
+| 100 B | 30,000 | 175 | 65 | 60 | 64 | 31 | 14 | 13 | 13 |
+| 10 KiB | 2,000 | 205 | 97 | 78 | 93 | 79 | 34 | 30 | 30 |
+| 100 KiB | 300 | 295 | 117 | 109 | 109 | 300 | 117 | 88 | 88 |
+| 520 KiB | 60 | 305 | 130 | 121 | 119 | 600 | 240 | 180 | 180 |
+| 1,023 KiB | 60 | 600 | 231 | 233 | 240 | 600 | 240 | 180 | 180 |
+| 100 B | 2 | 128 | 41 | 32 | 22 | 128 | 0 | 0 | 0 |
+| 100 KiB | 2 | 130 | 25 | 21 | 24 | 130 | 1 | 1 | 1 |
+| 1,023 KiB | 2 | 148 | 44 | 36 | 41 | 148 | 8 | 6 | 7 |
 """
 
 import contextlib

@@ -1,4 +1,5 @@
-//! The manual's table of broken and honest stores. Each row runs a documented command, with its default load, on the mock.
+//! The manual's table of broken stores, and honest ones that must raise no alarm. Each row runs a documented command,
+//! with its default load, on the mock.
 
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -33,6 +34,17 @@ const BROKEN: &[Row] = &[
     Row { switches: "steady.mute", usual: ("http", 3), test: lost_writes_are_errors_and_no_outage },
 ];
 
+/// Correct stores with unusual behaviour.
+///
+/// | a store that | result |
+/// |---|---|
+/// | has workers in their own sessions, or a supervisor | faults reach all its processes |
+/// | has followers that get their vote late | each point waits until it replicates |
+/// | writes with `O_DSYNC` | no warning, and a note that its syncs were not tested |
+/// | is four times slower at first | it is measured once it is warm |
+/// | takes 2.5 s for a write | the run grows longer, and reports no overload |
+/// | has a listen backlog of five, or closes connections | no errors, and no wait for `load.resend` |
+/// | refuses commands through a failover of 20 s | 20 s of downtime, and no errors |
 #[rustfmt::skip]
 const HONEST: &[Row] = &[
     Row { switches: "steady.workers", usual: ("lines", 5), test: |store| drop(store.fails_over()) },

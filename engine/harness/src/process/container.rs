@@ -94,6 +94,10 @@ impl std::fmt::Display for Engine {
 
 impl Container<'_> {
     /// Returns the command that runs another in a new container, whose name ends with a unique number.
+    ///
+    /// The container runs as the user of the run, or as the description's `user` if the run is root's. It has the run's
+    /// hard limits on files and processes, and the label `quorumbench`. Docker's daemon starts containers outside of
+    /// the run's network namespaces and seccomp filter.
     pub(super) fn wrap(&self, command: &[OsString], number: u64) -> Vec<OsString> {
         let Self { image, user, folder, mark, owner, .. } = self;
         let mut options = vec![

@@ -228,6 +228,11 @@ impl Incident {
         self.length_ns() >= other.length_ns() && (is_inside || is_near)
     }
 
+    /// Returns whether the incident is a disturbance: an election, a lost member, or a stall.
+    ///
+    /// A stall of all commands counts from 100 ms, and that of a single member from half a second. Below a second, it
+    /// must also last ten times the median latency. An outage that begins just before the end of the run may be too
+    /// short to be told from a usual wait, and then counts with its length so far.
     fn is_fault(&self, usual_wait_ns: u64) -> bool {
         !self.sightings.is_empty()
             || self.length_ns() >= usual_wait_ns.max(MIN_STALL_NS)

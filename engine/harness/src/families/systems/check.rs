@@ -1,4 +1,7 @@
 //! The check of a system's history: lost writes, lost updates, stale reads, and linearizability.
+//!
+//! Systems do not recognize a request that is sent again, so each copy is an operation. A copy without a response may
+//! take effect at any later time. Values need at least 8 bytes to be told apart.
 #![expect(clippy::disallowed_methods, reason = "the check sorts all operations of a run")]
 
 use bytes::Bytes;

@@ -206,4 +206,5 @@ fn of_endpoints(point: &Point, info: SystemInfo) -> Result<(), SettingError> {
 
 const MAX_WATCHERS: usize = 256;
 const MAX_PREFIXES: u64 = 1000;
+/// The most keys in a system such as `ZooKeeper`, whose keys are all created before each point.
 const MAX_CREATED_KEYS: u64 = 1_000_000;

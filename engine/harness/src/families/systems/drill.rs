@@ -1,4 +1,9 @@
 //! The results that only a running cluster has: each member's service, each election, and each lost write.
+//!
+//! A drill that is interrupted or fails stores a partial result, unless it ends before its warm-up does. `--resume`
+//! keeps that result, and `report --json` has `"partial": true`. In a run with several points, an interrupted point
+//! without any fault is dropped, so that `--resume` measures it in full. An answer that cannot be printed, as after the
+//! loss of the terminal, gives exit code 1.
 
 use std::collections::BTreeMap;
 

@@ -42,6 +42,9 @@ pub(super) struct WatchFindings {
 
 /// Examines the events of each watcher, whose watches cover one of so many `prefixes` each. Only writes that were sent at a time
 /// that `is_measured` have a delay.
+///
+/// A delay counts from the client's first attempt to send the write, so it includes retries and downtime. If a watcher
+/// cannot keep its watch open at the end, its last events are unchecked, which is no violation.
 pub(super) fn examine(
     history: &[RecordedOperation],
     watchers: &[WatcherReport],

@@ -158,6 +158,8 @@ pub(crate) fn logged_writes(point: &Point, created_keys: u64, writes: u64) -> Lo
 /// Bytes that a member keeps in memory for a key, besides its value.
 pub(crate) const NODE_BYTES: u64 = 512;
 /// The most memory that open requests take in a member of a user's cluster, unless `max_open_bytes` is set.
+///
+/// If `max_open_bytes` is set, it also applies to members that the run starts.
 pub(crate) const USUAL_OPEN_BYTES: u64 = 128 << 20;
 /// The most that a run adds to a member of a user's cluster that tells no limit.
 pub(crate) const GUESSED_BYTES: u64 = 32 << 20;

@@ -1,6 +1,17 @@
 //! The disk space that writes take in a member's log and snapshots. Overwriting or removing a key frees none of it.
 
-/// The records that a member writes, as `docs/systems/etcd-and-zookeeper.md` measures them.
+/// The records that a member writes.
+///
+/// The estimate leaves out the 64 MB that etcd and `ZooKeeper` reserve for their next log file. Each of these runs
+/// wrote to one fresh member until the limit stopped it:
+///
+/// | system | load | limit | growth |
+/// |---|---|--:|--:|
+/// | etcd 3.4.23 | 100 B, closed loop | 4 MiB | 1.8 MiB |
+/// | etcd 3.4.23 | 100 B by compare-and-swap, one at a time | 4 MiB | 3.1 MiB |
+/// | etcd 3.4.23 | 100 KiB, ten keys | 100 MiB | 99.7 MiB |
+/// | `ZooKeeper` 3.8.0 | 4 KiB, ten keys | 100 MiB | 99 MiB |
+/// | `ZooKeeper` 3.8.0 | 256 B, beside 10 MB of other data, with `mntr` | 100 MiB | 61 MiB |
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LogModel {
     /// Bytes for a write, besides its key and its value.

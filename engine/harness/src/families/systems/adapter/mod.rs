@@ -31,6 +31,11 @@ pub(crate) mod tls;
 pub(crate) mod values;
 
 /// The adapter of a system.
+///
+/// A system with an adapter gets the keys `program`, `args`, `endpoints`, `max_bytes` and `max_open_bytes`, and the
+/// faults and the check of all systems. It does not get TLS, authentication, quotas, compare-and-swap, watchers, the
+/// fault `transfer`, the keys `prefix` and `routing`, or a limit on its log. The estimates of its memory are guesses.
+/// The member that `cluster.leader` names is started first, but need not win the election.
 pub trait System: Debug + Send + Sync + 'static {
     /// Finds the program of the members, before a run begins.
     ///

@@ -1,4 +1,7 @@
 //! Injects faults into started members, and checks that they took effect.
+//!
+//! `kill`, `restart` and `pause` are signals. With `power-off`, a member stops with its connections open, is killed
+//! before it restarts, and keeps the data that it had not synced.
 
 use std::io::{self, ErrorKind};
 use std::thread;

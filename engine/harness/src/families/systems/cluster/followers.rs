@@ -1,4 +1,7 @@
 //! The writes that each follower is known to have. A leader keeps later ones in memory for it, however often their keys are overwritten.
+//!
+//! If that queue would exceed the limit on memory, commands wait in the client until the follower catches up, or has
+//! been behind for 20 s. The run sees only followers among its endpoints, and assumes that `syncLimit` is below 20 s.
 
 use std::io::{self, ErrorKind};
 

@@ -110,6 +110,15 @@ impl Guard {
     }
 
     /// Takes a member's status, whose size includes `settled_bytes` of this point, and the limits that it `told` before the point.
+    ///
+    /// The tightest of these limits applies to the member's database:
+    ///
+    /// - Half of the quota, less the size in use. etcd reports both in its status, or at `/metrics` of the same port.
+    ///   The key `quota` supplies a missing quota, or lowers it.
+    /// - Half of the room between the database's file and the quota.
+    /// - 32 MiB, if the quota or the size of a running cluster is unknown and `max_bytes` is not set.
+    /// - `max_bytes`. If it is within the second limit, it replaces the first, so that a database that is over half
+    ///   full can be measured.
     pub(super) fn note(&self, endpoint: usize, status: &MemberStatus, told: &MemberStatus, settled_bytes: u64) {
         let quota = [status.quota_bytes, told.quota_bytes, self.setting("quota")].into_iter().flatten().min();
         let quota = quota.or(self.info.usual_quota.filter(|_| !self.is_attached));

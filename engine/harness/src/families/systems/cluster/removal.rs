@@ -86,6 +86,9 @@ impl SystemCluster {
 }
 
 /// Prints the command that removes all keys that a point may write, since a killed run cannot do that.
+///
+/// Unless a driver has a table to drop, that command reads each key that the run could have written. With the default
+/// `max_bytes`, this takes a minute or more.
 pub(super) fn announce(service: &Service, growth: Growth) {
     let Service { point, guard, .. } = service;
     let max_writes =

@@ -173,6 +173,9 @@ impl Service {
     }
 
     /// Counts memory of the history, and stops a point without an end before that fills this machine.
+    ///
+    /// With `--check` or watchers, the history takes about 100 bytes for each request. Besides the history, a drill
+    /// keeps 16 bytes for each millisecond and a small histogram for every 50 ms.
     pub(super) fn count_recorded(&self, bytes: usize) {
         if self.recorded_bytes.fetch_add(bytes as u64, Ordering::Relaxed) > self.max_recorded_bytes {
             self.fail(&io::Error::other(format!(
@@ -294,6 +297,9 @@ impl Service {
     }
 
     /// Looks a member's name up, unless that was done a moment ago. Only the pollers do so, because it would block a client.
+    ///
+    /// While a member does not respond, its name is resolved up to four times a second. A member that returns at
+    /// another address, as a Kubernetes pod does, therefore gets commands again.
     fn resolve(&self, member: usize, resolved_at: &mut Instant) {
         if resolved_at.elapsed() >= RESOLVE_PAUSE {
             self.addresses[member].resolve();

@@ -55,6 +55,8 @@ impl Drop for SharedClusters {
 }
 
 /// Returns whether a point needs nothing of a fresh cluster, and leaves nothing that would change the next one.
+///
+/// Points with faults, emulated links, hosts, `--check`, watchers, compare-and-swap or inserts get a fresh cluster.
 pub(super) fn is_allowed(point: &Point, setups: &[NodeSetup]) -> bool {
     IS_SHARING.get()
         && setups.iter().all(|setup| !setup.record.trace && !setup.record.timeline)

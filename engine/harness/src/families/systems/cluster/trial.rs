@@ -1,5 +1,14 @@
 //! The trial of a started system: before it is measured, a cluster of its own shows how long it needs to warm up, and whether faults
 //! reach it. That of a described system also shows whether it stores, replicates, syncs and reads as a replicated store must.
+//!
+//! Each cluster size, durability, read mode and value of the system's settings has its own trial, and so has each build
+//! of a gate. The trial of a described system has these steps:
+//!
+//! 1. Write a key, read it back, and read an absent key.
+//! 2. Pause a majority of the members for 300 ms, and send the leader a read and many writes.
+//! 3. If the durability is `fsync`, hold the syncs of all members for 300 ms, and send many writes.
+//! 4. Warm the cluster up.
+//! 5. Kill a member, and check that its port closes.
 
 use std::cell::RefCell;
 use std::fmt::Display;

@@ -30,6 +30,9 @@ pub(super) struct Goal {
 
 impl Goal {
     /// Returns the goal of a trial. It grows with `run.warmup`, so that a quick run stays quick.
+    ///
+    /// The planned time is 30 times `run.warmup`, but at most 15 s, or four times `run.warmup` if that is more. A
+    /// system that stays slow for longer looks settled. The estimate of a run's time leaves this warm-up out.
     pub(super) fn of_trial(run: Run) -> Self {
         let planned = (30 * run.warmup).min(USUAL_TIME.max(4 * run.warmup));
         Self { planned, per_s: f64::INFINITY, time: planned }
@@ -237,6 +240,8 @@ impl<'a> Load<'a> {
 
     /// Gives up the requests that have waited too long. If many later ones have succeeded, the system loses requests, and needs a
     /// timeout from now on.
+    ///
+    /// That timeout is ten times the slowest response, and at least half a second.
     fn give_up_lost(&mut self, connection: &mut MemberConnection) {
         let lost_after = &self.service.lost_after;
         let limit = lost_after.get().copied().unwrap_or(MAX_RESPONSE_TIME.max(4 * self.slowest));

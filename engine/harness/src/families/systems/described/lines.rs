@@ -1,4 +1,5 @@
-//! The wire protocol `lines`: one line for each request and each reply, matched by an id. `docs/systems/own-system.md` specifies it.
+//! The wire protocol `lines`: one line for each request and each reply, matched by an id.
+//! `docs/reference/lines.md` specifies it.
 
 use std::fmt::Write as _;
 use std::io;

@@ -23,6 +23,10 @@ pub(super) fn program(settings: &SystemSettings) -> Result<PathBuf, String> {
     })
 }
 
+/// Returns the command of a member. The member that `cluster.leader` names gets the leadership before the warm-up.
+///
+/// The folder of a `--wal-dir` in `args` must exist. Each member gets a subfolder of it, which is removed with the
+/// member's data. `args` cannot name further addresses; etcd serves `/metrics` on its port for clients.
 pub(super) fn command(settings: &SystemSettings, member: &MemberPlan<'_>) -> io::Result<Command> {
     let peer = |id: usize| format!("http://{}", member.cluster[id].peers[0]);
     let client = format!("http://{}", member.cluster[member.id].client);

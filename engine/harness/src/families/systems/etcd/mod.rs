@@ -50,6 +50,10 @@ pub(super) static INFO: ProtocolInfo = ProtocolInfo {
 };
 
 /// Resident memory. It includes the database's pages for the last writes, and the garbage by which Go lets a heap double.
+///
+/// The estimate assumes the default `--snapshot-count`, and leaves out the database's pages for older writes, which the
+/// kernel can evict. With values of 100 KiB, the limit on memory stopped a run when a member of etcd 3.4.23 had
+/// grown by 257 MiB.
 const MEMORY: MemoryModel = MemoryModel {
     key_bytes: 512,
     write: MemoryCost { bytes: 2048, copies: 4 },
@@ -62,6 +66,8 @@ const MEMORY: MemoryModel = MemoryModel {
 };
 
 /// A transaction names its key three times, and each commit may add a record of its own. A member's snapshots have no keys.
+///
+/// By default, etcd trims its log to five files of 64 MB after 100,000 writes. The limit does not rely on that.
 const LOG: LogModel = LogModel { record_bytes: 192, key_copies: 3, snapshots: None };
 
 const SETTINGS: [OwnSetting; 7] = [

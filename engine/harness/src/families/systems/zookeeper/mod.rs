@@ -51,6 +51,12 @@ pub(super) static INFO: ProtocolInfo = ProtocolInfo {
     )
 };
 
+/// The transaction log and the snapshots. Creating and removing a key are writes too, and each snapshot holds all data
+/// of the ensemble.
+///
+/// The size of that data comes from `mntr`; if `4lw.commands.whitelist` lacks `mntr`, each node counts as 1 KiB. The
+/// estimate assumes the default `snapCount`, and leaves out the snapshots that the user's own restarts and elections
+/// cause.
 const LOG: LogModel = LogModel {
     record_bytes: 112,
     key_copies: 1,

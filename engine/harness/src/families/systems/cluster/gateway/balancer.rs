@@ -1,4 +1,25 @@
 //! The choice of a member for each command, as a system's own client makes it.
+//!
+//! The routings are models of those clients:
+//!
+//! - A command waits at its member until it gets a response or an error, and is sent again 5 ms after an error.
+//!   `load.timeout` sets a deadline; `load.resend` and `reads.followers` have no effect.
+//! - A lost member is dialled again every 20 ms, without a backoff.
+//! - A session moves straight to a member that is up, and returns to its own member as soon as it can, so that each
+//!   member stays measured. The Java client tries one member after each sleep, so it can take longer.
+//!
+//! Members that the run starts, a user's systems without a driver, and points with `cluster.entry` have the routing
+//! `leader`, and so no balancer.
+//!
+//! The table compares the waits of a run with those of the real clients, in etcd 3.4.23 and `ZooKeeper` 3.8.0. The last
+//! two rows are from two virtual cores of an AMD EPYC.
+//!
+//! | fault | the run | the real client |
+//! |---|--:|---|
+//! | etcd, frozen follower | 16.0 s | `etcdctl check perf` closed its connection after 15 s |
+//! | `ZooKeeper`, frozen follower, granted timeout of 6 s | 4.4 s | 4.5 s for the Java client, in another try |
+//! | `ZooKeeper`, frozen follower | 3.02 s | 3.07 s for `zkCli.sh` |
+//! | `ZooKeeper`, killed leader | 1.92 s | 2.60 s for `zkCli.sh` |
 
 use std::collections::VecDeque;
 
