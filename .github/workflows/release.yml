@@ -1,3 +1,5 @@
+# When a maintainer pushes a tag vVERSION that matches Cargo.toml, this publishes the static archives for x86-64 and
+# ARM, with SHA256SUMS.
 name: release
 on:
   push:

@@ -265,6 +265,8 @@ class Floors(Interleaved):
 
     def rows(self) -> Rows:
         # The commands of a closed loop travel together, so the bare programs get them as two batches, or as four.
+        # In Raft, a command of 16 bytes takes 108 on each of its three connections: it has a frame's header of 64
+        # bytes, a batch's header of 24, and a length prefix of 4. So most of the bytes that QUIC encrypts are headers.
         payload = HEAD_BYTES + BATCH_HEAD_BYTES + 16
         rows = {f"Raft over `{name}`": row_of(f"commands=1 outstanding=4096 transport={name}") for name in ("uring", "quic")}
         for name in ("tcp log", "quic log"):
@@ -348,6 +350,8 @@ class Logs(Interleaved):
     def measure(payload: int, outstanding: int, snapshot_mib: int) -> Sample:
         sizes = f"snapshot_bytes={snapshot_mib}MiB segment={snapshot_mib // SEGMENTS}MiB"
         point = measure(*f"{SYNCED} {sizes} payload={payload}B outstanding={outstanding}".split())
+        # This counts only the commands. With small ones, the headers of records and their padding are another twelfth
+        # of a log. The bare writers get the same bytes per sync and the same file size as the logs.
         logged = bare_writers.LOGS * point["completed_per_s"] * (PREFIX_BYTES + payload)
         size = round(logged / point["storage"]["syncs_per_s"])
         with tempfile.TemporaryDirectory(dir=".") as folder:
@@ -375,11 +379,15 @@ TABLES = {
     "floors": Floors(),
     "null": Answer(base=RAFT, protocol=["echo", *CONSENSUS, "crdt-store"]),
     "threads": Answer(base={"threads": "own", "transport": "uring"}, threads=["own", "shared"], transport=["uring", "mem"]),
+    # On two cores, the leader and a follower apply their commands on the same core.
     "kv": Answer(KV, RAFT, protocol=[*CONSENSUS, "crdt-store"]),
     "kv-logs": Answer("machine=kv warmup=1200ms duration=2s", durability=["none", "fsync"], commands=[1, 64]),
     "25-replicas": Answer("replicas=25", protocol=CONSENSUS),
     "liars": Answer("replicas=4", protocol=["raft", "tendermint"], signatures=["none", "ed25519"]),
     "sizes": Sizes(),
+    # The kernel copies each byte twice a hop, and the leader makes half of these copies. Pinned to one core with a
+    # follower, the leader may wait while the other core is idle. So `pin = "auto"` leaves large values unpinned where
+    # nodes outnumber cores.
     "pinning": Answer("payload=1MiB commands=1 outstanding=32 warmup=300ms duration=400ms", pin=["off", "spread"]),
     "large-among-small": LargeAmongSmall(),
     "logs": Logs(),

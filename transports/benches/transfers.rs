@@ -4,6 +4,10 @@
 //! The rounds go through all transports in turn, so that what else the machine does falls on each alike,
 //! and the median round stands for a cell. `cargo bench --bench transfers -- transports=uring,quic
 //! payloads=0,1024 batches=128 rounds=15` measures some of it.
+//!
+//! Each cell has the CPU time per frame, for sender and receiver together, over loopback. The case `quic` uses
+//! datagrams of up to 32,700 bytes. `quic-1452` uses datagrams that fit into an Ethernet frame, which makes large
+//! payloads considerably more expensive.
 
 use std::fmt::Write;
 use std::time::Duration;

@@ -398,6 +398,7 @@ pub struct Options {
     /// Over `quic` it is 16 KiB at least and 64 KiB at most.
     pub gather_threshold: usize,
     /// Writes of at least this many bytes go out by zero-copy send, where the transport has it.
+    /// On loopback, the kernel copies the data even then.
     pub zero_copy_threshold: Option<usize>,
     /// Bytes that may wait for one peer before frames to it are dropped.
     pub link_bytes: usize,

@@ -1,4 +1,15 @@
 //! Candidates that the second limit of a batch would make equal.
+//!
+//! The default `batch.bytes` of 64 KiB holds only 31 commands of 2 KiB, so all higher values of `batch.commands` would
+//! be the same cluster. If one of the two keys is tuned, the other decides what the search does:
+//!
+//! - If it has its default, it is raised to the next power of two for each candidate that needs more. The current
+//!   setting stays as configured.
+//! - If it has another value, only one of the candidates that it makes equal is tried, and `Problems` names the key.
+//! - If it is tuned too, only one of each set of equal candidates is tried.
+//!
+//! A sweep with `run` measures all its points, and gives equal ones the warning `capped_setting`. That warning also
+//! covers values of `batch.commands` and `batch.window` beyond `load.outstanding` or `load.in_flight_limit`.
 
 use std::collections::BTreeSet;
 

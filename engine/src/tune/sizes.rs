@@ -1,4 +1,7 @@
 //! The outcomes of one search for each cluster size, side by side.
+//!
+//! Each search has a folder such as `nodes-500`, and an entry in `searches` of `--json`. The exit code is 4 if nothing
+//! meets the SLO at one of the sizes.
 
 use std::path::Path;
 

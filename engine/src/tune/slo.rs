@@ -154,6 +154,7 @@ impl Slo {
     }
 
     /// Returns whether a late generator is accepted.
+    /// The generator is late if its send lag is more than half of the latency.
     pub fn accepts_send_lag(&self) -> bool {
         self.accepts_send_lag
     }

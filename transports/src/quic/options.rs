@@ -103,6 +103,7 @@ impl Streams {
 
 impl Congestion {
     /// Returns quinn's controller, with an initial window of this many bytes.
+    /// quinn does not use the pacing rate of its BBR, which can therefore flood a link and lose half of its packets.
     fn controller(self, initial_window: u64) -> Arc<dyn ControllerFactory + Send + Sync> {
         match self {
             Self::Cubic => Arc::new(CubicConfig::default().initial_window(initial_window).clone()),
@@ -145,6 +146,7 @@ const INITIAL_DATAGRAMS: u64 = 64;
 const INITIAL_BYTES: u64 = 1 << 20;
 
 /// The number of later packets whose acknowledgement declares a packet lost (RFC 9002, section 6.1.1).
+/// Linux's TCP adapts its packet and time thresholds to the path, but quinn does not.
 pub(super) const PACKET_THRESHOLD: u32 = 3;
 
 /// The longest delay of an acknowledgement for less than a window.

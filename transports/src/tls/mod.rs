@@ -3,6 +3,7 @@
 //! The frames of a turn to one peer are encrypted together, heads included. Each record travels as the payload of a frame of
 //! the transport below, which costs 64 bytes more than TLS alone. Each end copies a byte once, and runs the cipher in place.
 //! That transport sends its hellos in the clear.
+//! A record holds up to 16 KiB, and TLS itself adds 22 bytes to it.
 //!
 //! A session lasts as long as its connection, and the end that has dialled is the client. A lost record would end the
 //! session, so frames for a full link are dropped before they are encrypted.

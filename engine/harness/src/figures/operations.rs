@@ -67,6 +67,7 @@ impl Figure {
     }
 
     /// Returns whether this is a latency of a kind of operation that a line's load does not have.
+    /// An SLO ignores a condition on such a latency.
     #[doc(hidden)]
     pub fn is_of_absent_operation(self, line: &Json) -> bool {
         let each = &line["operations"]["each"];

@@ -223,6 +223,9 @@ fn drawn(columns: &[Column], title: fn(&Column) -> String) -> Table {
 }
 
 /// Escapes control characters as Rust does, because paths may contain them.
+///
+/// `export` escapes them only when it writes to a terminal. The standard error of a measured program is passed through
+/// unchanged.
 pub fn visible(text: &str) -> String {
     text.chars().map(|c| if c.is_control() { c.escape_default().to_string() } else { c.to_string() }).collect()
 }

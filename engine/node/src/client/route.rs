@@ -114,6 +114,7 @@ impl Route {
     }
 
     /// Returns each replica in turn, for reads that any may answer.
+    /// A read that is retried also goes to the next replica.
     pub(super) fn next_reader(&mut self) -> NodeId {
         self.asked_last = self.next_replica(self.asked_last);
         self.asked_last

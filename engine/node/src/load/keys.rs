@@ -1,4 +1,7 @@
 //! Draws the keys of one client, among them those that it has inserted.
+//!
+//! `uniform`, `zipf` and `hotspot` never draw a key that was inserted during the run. With several consensus groups,
+//! the key determines the group.
 
 use quorumbench_protocols::Prng;
 

@@ -15,6 +15,8 @@ pub enum KvCommand<'a> {
 
 /// A compare-and-swap, which [`KvCommand`] has no variant for: an opcode, the key's length, the key, the expected version and the
 /// value. The version of a value is its first eight bytes, and 0 for an absent key.
+/// In etcd, the version is the key's `mod_revision` instead. In `ZooKeeper` it is the znode's version, and a conflict
+/// costs an additional read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(hidden)]
 pub struct Swap<'a> {

@@ -1,4 +1,8 @@
 //! The contents of a store before the load begins, like YCSB's load phase.
+//!
+//! A built-in replica fills its own state machine whenever it starts, without going through the log. A new replica
+//! therefore needs only the later writes, unless it is sent a snapshot. The sizes of the values do not depend on the
+//! seed. `compare` says if only one of two runs was preloaded.
 
 use bytes::BytesMut;
 use quorumbench_protocols::Payload;

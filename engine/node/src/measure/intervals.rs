@@ -1,4 +1,7 @@
 //! The seconds of a window, of one client or of all.
+//!
+//! A point keeps a histogram for each second, so its memory grows with its duration. With eight clients and 800
+//! commands per second in virtual time, a minute takes 39 MiB, and six hours take 106 MiB.
 
 use serde::{Deserialize, Serialize};
 

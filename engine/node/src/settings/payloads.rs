@@ -1,4 +1,7 @@
 //! Sizes of values, each with its share of the writes.
+//!
+//! Each write draws its size at random, even with the state machine `null`. `batch.bytes` is raised to fit the largest
+//! value.
 
 use std::fmt;
 

@@ -2,6 +2,7 @@
 //!
 //! With group commit, as in databases, only one sync runs at a time. Records written meanwhile wait and share the next one,
 //! so a busy disk makes more records durable with each sync rather than syncing more often. Without it, syncs overlap.
+//! On a busy disk with group commit, a record takes between one and two syncs to become durable.
 //!
 //! The simulator also keeps the records, for nodes that crash and restart (`journal`). Measured nodes never read them
 //! again.

@@ -8,6 +8,14 @@
 //! last step, the window stays open for twice `load.resend` and at least 2 s, and clients then wait as long again.
 //! Otherwise clients wait for their last answers as long as they would after the whole `run.duration`, unless
 //! `load.timeout` is set.
+//!
+//! After a fault, a step also waits until the replicas that it left behind have caught up. A fault that lets no command
+//! complete, such as a link that is slower than `load.timeout`, lasts until `run.duration` is over. No responses are
+//! awaited during a fault that leaves no quorum or hits a client, nor during any fault of a baseline, a leaderless
+//! store, or a cluster with `cluster.copies`.
+//!
+//! In real time, the window ends up to 45 ms after the last awaited response. A result's `window_ns` has the window's
+//! actual length.
 
 use quorumbench_node::measure::Window;
 use quorumbench_protocols::quorum::majority;

@@ -8,6 +8,7 @@ use crate::spec::{MachineName, Point};
 ///
 /// The allocator asks for huge pages, so a buffer takes its whole size even if its connection is silent, and connections grow as
 /// the square of the nodes. Only the tables of a state machine are faster for such pages.
+/// Those tables are a quarter slower without them.
 pub(crate) struct SmallPages(());
 
 impl SmallPages {

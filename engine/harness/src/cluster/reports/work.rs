@@ -55,6 +55,13 @@ impl Prices {
 
     /// Returns the time that a replica's turn spends at most on each kind of work: frames of peers, requests, slots and reads.
     /// It is long enough to hide the fixed costs of a turn, and short enough for heartbeats to leave in time.
+    ///
+    /// The time is 32 times a turn's fixed costs, about 0.2 ms by default, and at most an eighth of the election
+    /// timeout. Short turns let the leader and its followers work at the same time.
+    ///
+    /// For each batch, a leader pays `cost.slot` once, `cost.command` for each command, and `cost.frame` and `cost.kib`
+    /// once for each replica. Because of the fixed costs, max throughput is a few percent below what these costs allow.
+    /// To reach it, a closed loop needs enough batches in flight to cover the round trip, plus one.
     pub(crate) fn work_per_turn_ns(&self, point: &Point) -> u64 {
         self.work_with_peers_ns(point, (point.copies() - 1 + point.load.clients.min(MAX_CLIENTS_PER_TURN)) as u64)
     }
@@ -85,6 +92,7 @@ impl Prices {
 }
 
 /// Returns the time for one kind of work in a turn that still lets heartbeats leave in time.
+/// It also limits the sending of batches that have waited, and the sending to all peers together.
 pub(crate) fn max_work_ns(point: &Point) -> u64 {
     point.cluster.election_timeout.as_nanos() as u64 / 8
 }

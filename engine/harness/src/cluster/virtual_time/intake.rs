@@ -6,6 +6,8 @@
 //!
 //! A replica whose state machine falls behind takes requests only as fast as it completes them. Without that backpressure, an
 //! overloaded leader would spend its CPU on commands that it never gets to apply.
+//! The backpressure begins at a backlog of 50 ms, and is off if the leader sheds load. Clients pay no CPU time for a
+//! command.
 
 use std::collections::VecDeque;
 

@@ -1,4 +1,5 @@
 //! Check for cloud instances with limited CPU credits.
+//! The instance type is read from the firmware, where not every provider records it.
 
 use super::Finding;
 use crate::host::Root;

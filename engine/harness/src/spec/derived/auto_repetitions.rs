@@ -1,4 +1,11 @@
 //! `run.repetitions = "auto"`: a run adds rounds until its answer is precise enough, or its time is spent.
+//!
+//! The first ten rounds run whatever the budget is. There are at most 1,000 rounds, and none are added after a point
+//! has failed. All points in a row of the answer are repeated together, so that changes in the machine's speed affect
+//! them equally, and a comparison between two rows repeats both. A resumed run gets a fresh budget.
+//!
+//! Starting and stopping a cluster takes about 30 ms, and the cluster needs about 50 ms to reach full speed. These
+//! times limit how short a useful round can be.
 
 use std::time::Duration;
 

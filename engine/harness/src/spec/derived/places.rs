@@ -52,6 +52,9 @@ impl Point {
     }
 
     /// Returns a client's round trip to each of the first replicas; `None` if it prefers none of them.
+    ///
+    /// The round trips include the overrides in `[[links]]`. With `network.nearest = false`, no client prefers a
+    /// replica: in a leaderless protocol, client 0 then uses replica 0, client 1 uses replica 1, and so on.
     pub(crate) fn distances(&self, client: usize, replicas: usize) -> Option<Vec<Duration>> {
         if !self.has_links() || !self.get::<bool>(&NEAREST) {
             return None;

@@ -1,4 +1,7 @@
 //! The keys of a config that names a workload of YCSB: those that the workload decides, and the defaults that suit it.
+//!
+//! A workload decides `load.payload`, `keys`, `reads`, `inserts`, `cas` and `rmw`, and makes `kv` the default state
+//! machine. A record has `fieldcount` times `fieldlength` bytes.
 
 use crate::spec::checks::conflict::Conflict;
 use crate::spec::keys::key::{Draft, Key};

@@ -1,4 +1,8 @@
 //! Sync times from the output of fio, as text or JSON. Periodic reports are cumulative, so the last one counts.
+//!
+//! The times are fio's percentiles of syncs, plus the median time of a write if the job had `--direct` or `--sync`. The
+//! text output does not record those two flags. Only its syncs are used, and it is refused if its writes took longer
+//! than its syncs.
 
 use std::collections::BTreeMap;
 

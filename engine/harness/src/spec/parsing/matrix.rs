@@ -1,6 +1,15 @@
 //! Round trips from a table: a matrix with regions along both edges, or a row for each pair.
 //!
 //! Only the cells between the picked regions are read, since published tables have gaps. Errors complete "cannot read FILE: ".
+//!
+//! A file may have several tables, with text between them. An empty cell, `-`, `n/a` and 0 all mean that a pair was not
+//! measured. A region may be named by an IPv4 or IPv6 address. A label such as `US East (Virginia) us-east-1` names the
+//! region `us-east-1`.
+//!
+//! The unit of a bare number comes from a column titled `unit`, or else from a title such as `RTT µs` or `rtt_us_p50`,
+//! or else from a comment line that begins with `#`. The default is milliseconds. Numbers without any unit are refused
+//! if they are all below 1, or if one is above 1,500, because they are unlikely to be milliseconds. Ambiguous input is
+//! refused too: the title `Latency (US)`, or `1,234` if no other cell shows whether the comma is a decimal sign.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::time::Duration;
@@ -146,6 +155,10 @@ impl Matrix {
     }
 
     /// Returns the round trips between these regions: of two directions their mean.
+    ///
+    /// Two directions are an error if they differ by more than a factor of two and by more than 5 ms. One-way delays
+    /// are added instead. Without the prefix `one-way:`, a table is refused if its titles say `one-way`, `OWD` or
+    /// `RTT/2`.
     pub(in crate::spec) fn pick(&self, names: &[String], span: Span) -> Result<Regions, String> {
         let indices = names.iter().map(|name| self.find(name).ok_or_else(|| self.unknown(name)));
         let picked: HashMap<usize, usize> = indices.collect::<Result<Vec<_>, _>>()?.into_iter().zip(0..).collect();
@@ -310,6 +323,7 @@ fn end_columns(head: &[Cell], row: &[Cell], columns: &[usize]) -> Vec<usize> {
 }
 
 /// Narrows columns of numbers down to those whose titles suggest a typical round trip.
+/// A title with median, p50, mean or avg is preferred, and then one with rtt.
 fn round_trip_columns(head: &[Cell], columns: &[usize]) -> Vec<usize> {
     let preferences: [fn(&str) -> bool; 3] = [
         |title| !titles::names_other_quantity(title) && !["jitter", "loss"].iter().any(|word| title.contains(word)),

@@ -1,4 +1,7 @@
 //! Load shedding: a leader turns batches away beyond a limit, instead of queueing them.
+//!
+//! The leader rejects whole batches, so it does not preserve the order of a client's batches. Under a steady load above
+//! `shedding.max_rate`, the rejected fraction is `1 - max_rate / load`.
 
 use std::collections::VecDeque;
 use std::time::Duration;
