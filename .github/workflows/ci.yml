@@ -16,7 +16,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [lints, readme, long_a, long_b]
+        part: [lints, readme, stores, long_a, long_b]
     steps:
       - uses: actions/checkout@v5
       # A fixed version, because each release of Clippy has new lints.

@@ -147,7 +147,7 @@ fn each_test_is_selected_by_one_of_the_two_scripts() {
 fn the_jobs_together_have_the_checks_of_the_whole_gate() {
     let whole = output_of("bash", &[".ci/run", "--list"]);
     let jobs = checks_of_jobs();
-    let long_tests = whole.lines().find(|check| check.contains("--profile optimised")).expect("long tests");
+    let long_tests = whole.lines().find(|check| check.contains(" --skip ")).expect("long tests");
     let halves: Vec<_> = jobs.lines().filter_map(|check| check.strip_prefix(long_tests)).collect();
     let [names, skips] = halves[..] else { panic!("two halves: {halves:?}") };
     assert_eq!(skips, names.replace(' ', " --skip "), "one half skips exactly the other");

@@ -216,5 +216,6 @@ fn assert_no_alarm(line: &Json) {
     // A kill closes connections.
     let is_expected = |code: &str| code == "disturbed" && line["faults"][0].is_object();
     let alarms: Vec<_> = codes(line).into_iter().filter(|code| ALARMS.contains(code) && !is_expected(code)).collect();
-    assert!(alarms.is_empty() && line["errors"] == 0, "{alarms:?} in {line}");
+    let (errors, warnings) = (&line["errors"], &line["warnings"]);
+    assert!(alarms.is_empty() && *errors == 0, "{errors} errors and the alarms {alarms:?} in {warnings}\n{line}");
 }

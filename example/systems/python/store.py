@@ -47,7 +47,8 @@ async def main(host, port, election_ms, heartbeat_ms, peer, others):
     loop = asyncio.get_running_loop()
 
     async def serve(reader, writer):
-        async for line in reader:
+        # A client that closes its connection may cut its last request short.
+        while (line := await reader.readline()).endswith(b"\n"):
             number, *request = line.decode().split()
             # The library calls back on its own thread.
             handle(store, lambda text, number=number: loop.call_soon_threadsafe(writer.write, f"{number} {text}\n".encode()), *request)

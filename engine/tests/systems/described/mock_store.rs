@@ -353,8 +353,15 @@ fn shorten_backlog(listener: &TcpListener) {
 
 fn serve_lines(stream: TcpStream) -> io::Result<()> {
     let stream = Arc::new(stream);
-    for (number, line) in (1..).zip(BufReader::new(&*stream).lines()) {
-        let (line, stream) = (line?, Arc::clone(&stream));
+    let mut reader = BufReader::new(&*stream);
+    for number in 1_u64.. {
+        let mut line = String::new();
+        reader.read_line(&mut line)?;
+        // A client that closes its connection may cut its last request short.
+        if line.pop() != Some('\n') {
+            break;
+        }
+        let stream = Arc::clone(&stream);
         let handler = thread::spawn(move || {
             let words: Vec<&str> = line.split(' ').chain([""]).collect();
             let handle = if ARGUMENTS[0] == "driver" { drive } else { handle };
@@ -385,8 +392,9 @@ fn serve_http(mut stream: &TcpStream) -> io::Result<()> {
             (&mut reader).lines().map_while(Result::ok).take_while(|line| !line.is_empty()).collect();
         let Some(path) = head.first().and_then(|line| line.split(' ').nth(1)) else { break };
         let length = head.iter().find_map(|line| line.strip_prefix("Content-Length: ")?.parse().ok());
-        let mut value = String::new();
-        (&mut reader).take(length.unwrap_or(0)).read_to_string(&mut value)?;
+        let mut value = vec![0; length.unwrap_or(0)];
+        reader.read_exact(&mut value)?;
+        let value = String::from_utf8_lossy(&value);
         let (verb, key) = path[1..].split_once('/').unwrap_or((&path[1..], ""));
         let reply = match verb {
             "setup" => {
