@@ -323,11 +323,11 @@ impl TuneArgs {
         let measure = &|trial: &_, stop: &_| runner.run_ahead(trial, stop);
         let workers = Workers { threads: space.threads(), interrupted, measure };
         let neighbours: &Neighbours<'_> = &|best, tried| space.neighbours(best, tried);
+        let is_virtual = request.explores && space.spec.points().iter().all(is_virtual);
         let strategy = Strategy {
-            has_independent_seeds: request.explores,
-            is_virtual: request.explores && space.spec.points().iter().all(is_virtual),
+            is_virtual,
             neighbours: request.explores.then_some(neighbours),
-            workers: (request.explores && workers.threads > 1).then_some(workers),
+            workers: (is_virtual && workers.threads > 1).then_some(workers),
         };
         // A search that was killed may have left some.
         runner.remove_runs_ahead();

@@ -65,19 +65,17 @@ pub(super) fn search_for<B: Bench>(
 ) -> Result<TuneOutcome, B::Error> {
     let mut failure = None;
     let measure = &mut |trial: &TuneTrial| bench.measure(trial).map_err(|error| failure = Some(error)).ok();
-    let mut search = Search { plan, objective, strategy, measure, tasks: 0, runs_of_task: None, whole: Vec::new() };
+    let mut search = Search { plan, objective, strategy, measure, runs: 0, whole: Vec::new() };
     search.outcome().map_err(|Stopped| failure.expect("only an error of the bench stops a search"))
 }
 
 /// The abilities of a search that a [`Plan`] does not describe.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Strategy<'a> {
-    /// Set if the seeds of a candidate do not depend on how many runs the others took. Journals of older versions lack that.
-    pub(super) has_independent_seeds: bool,
     /// Set if all runs are in virtual time. They are cheap, and all candidates can get the same arrivals.
     pub(super) is_virtual: bool,
     pub(super) neighbours: Option<&'a Neighbours<'a>>,
-    /// Threads for simulated runs. They need independent seeds.
+    /// Threads for runs in virtual time, whose seeds do not depend on the order of the runs.
     pub(super) workers: Option<Workers<'a>>,
 }
 
@@ -111,9 +109,8 @@ pub(super) struct Search<'a> {
     pub(super) objective: Objective,
     strategy: Strategy<'a>,
     measure: &'a mut dyn FnMut(&TuneTrial) -> Option<Observation>,
-    /// The number of finished tasks. A run outside of [`each`](Self::each) is a task of its own.
-    tasks: u64,
-    runs_of_task: Option<u64>,
+    /// The number of runs so far.
+    runs: u64,
     /// Runs at full length.
     whole: Vec<Whole>,
 }
@@ -155,14 +152,13 @@ impl Search<'_> {
     /// is therefore the same with any number of threads.
     pub(super) fn each<I: Sync, T>(&mut self, items: &[I], task: &Task<'_, I, T>) -> Result<Vec<T>, Stopped> {
         let Some(workers) = self.strategy.workers else {
-            return items.iter().map(|item| self.run_task(item, task)).collect();
+            return items.iter().map(|item| task(self, item)).collect();
         };
-        let (plan, objective, first, is_virtual) = (self.plan, self.objective, self.tasks, self.is_virtual());
+        let (plan, objective) = (self.plan, self.objective);
         let compute = |index: usize, stop: &AtomicBool, _: &mut dyn FnMut(())| {
             let measure = &mut |trial: &TuneTrial| (workers.measure)(trial, stop);
-            let (strategy, tasks) = (Strategy { is_virtual, ..Strategy::default() }, first + index as u64);
-            let mut search =
-                Search { plan, objective, strategy, measure, tasks, runs_of_task: Some(0), whole: Vec::new() };
+            let strategy = Strategy { is_virtual: true, ..Strategy::default() };
+            let mut search = Search { plan, objective, strategy, measure, runs: 0, whole: Vec::new() };
             // The bench meets the same error, and reports it.
             let _ = task(&mut search, &items[index]);
         };
@@ -170,7 +166,7 @@ impl Search<'_> {
             let mut results = Vec::new();
             for (index, item) in items.iter().enumerate() {
                 ahead.take(index, workers.interrupted, &mut drop);
-                results.push(self.run_task(item, task)?);
+                results.push(task(self, item)?);
             }
             Ok(results)
         })
@@ -180,31 +176,14 @@ impl Search<'_> {
         self.strategy.is_virtual
     }
 
-    fn run_task<I, T>(&mut self, item: &I, task: &Task<'_, I, T>) -> Result<T, Stopped> {
-        self.runs_of_task = self.strategy.has_independent_seeds.then_some(0);
-        let result = task(self, item);
-        if self.runs_of_task.take().is_some() {
-            self.tasks += 1;
-        }
-        result
-    }
-
     /// Returns the source of a run's seed. In virtual time, all candidates share the seeds of a phase, so that they differ by their
     /// settings and not by chance. Elsewhere, each run has its own.
     fn next_prng(&mut self, phase: SearchPhase, repetition: usize) -> Prng {
         if self.is_virtual() {
             return Prng::new(self.plan.seed).fork(phase as u64).fork(repetition as u64);
         }
-        let mut prng = Prng::new(self.plan.seed).fork(self.tasks);
-        match &mut self.runs_of_task {
-            Some(runs) => {
-                if *runs > 0 {
-                    prng = prng.fork(*runs);
-                }
-                *runs += 1;
-            }
-            None => self.tasks += 1,
-        }
+        let prng = Prng::new(self.plan.seed).fork(self.runs);
+        self.runs += 1;
         prng
     }
 
