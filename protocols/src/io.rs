@@ -455,6 +455,8 @@ pub struct Outbox {
 
 impl Outbox {
     /// Queues one frame of `head` and `body` for all recipients in `to`.
+    ///
+    /// Frames can be lost, delayed or duplicated, and the first ones may be lost while the nodes connect.
     #[inline(always)]
     pub fn transmit(&mut self, to: Recipients, head: Head, body: Payload) {
         self.transmits.push(Transmit { to, head: Head { body_len: body.len() as u32, ..head }, body });

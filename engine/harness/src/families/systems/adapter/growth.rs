@@ -57,6 +57,8 @@ impl KeyLayout {
     }
 
     /// Replaces `path` by that of a key.
+    ///
+    /// Keys are spread evenly over the prefixes, so with uniform keys each prefix gets the same share of the writes.
     pub(crate) fn write_path(&self, key: u64, path: &mut String) {
         path.clone_from(&self.prefix);
         let _ = if self.folders > 1 { write!(path, "{}/{key}", key % self.folders) } else { write!(path, "{key}") };

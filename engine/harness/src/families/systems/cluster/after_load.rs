@@ -47,7 +47,8 @@ impl SystemCluster {
     /// Waits for a while until all deposed leaders have stepped down. A driver may stay connected to one, and would read the writes
     /// that it is about to discard.
     ///
-    /// If a deposed leader stays for over a minute, the driver may read from it, and so hide lost writes.
+    /// The wait lasts up to a minute. If a deposed leader is still there, this fails for a running cluster. With
+    /// started members it does not, so the driver may read from that leader, and hide lost writes.
     fn await_single_leader(&mut self) -> io::Result<()> {
         if self.service.settings.drivers.is_empty() {
             return Ok(());

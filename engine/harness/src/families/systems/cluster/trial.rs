@@ -5,7 +5,7 @@
 //! of a gate. The trial of a described system has these steps:
 //!
 //! 1. Write a key, read it back, and read an absent key.
-//! 2. Pause a majority of the members for 300 ms, and send the leader a read and many writes.
+//! 2. Pause enough followers for 300 ms that the leader has no majority, and send it a read and many writes.
 //! 3. If the durability is `fsync`, hold the syncs of all members for 300 ms, and send many writes.
 //! 4. Warm the cluster up.
 //! 5. Kill a member, and check that its port closes.
