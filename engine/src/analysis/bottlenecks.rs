@@ -1,6 +1,4 @@
 //! The stored bottlenecks and stages of points and curves.
-//!
-//! `tune` reports the bottleneck at the lowest rate that overloaded the recommended settings, or else in a closed loop.
 
 use quorumbench_harness::cluster::Stages;
 use quorumbench_harness::results::{Bottleneck, Resource};

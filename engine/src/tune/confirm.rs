@@ -2,8 +2,8 @@
 //!
 //! A finalist needs at least five runs, or ten with `run.repetitions = "auto"`. For goals other than throughput, each
 //! run has a new seed, and a majority must pass. A condition that allows no single case, such as `false-deaths<=0`,
-//! must be met in all of them. If the SLO has a condition on a probability, each finalist runs once, with as many
-//! trials as its confidence bound needs. Ties go to the lower p99 or the lower traffic.
+//! must be met in all of them. If the SLO has a condition on a probability, only one run of each finalist has as
+//! many trials as its confidence bound needs. Ties go to the lower p99 or the lower traffic.
 
 use quorumbench_harness::figures::Figure;
 use quorumbench_harness::sorting::SharedSort;

@@ -195,6 +195,8 @@ fn run_of(step: &Step, dir: &Path) -> Option<StoredRun> {
 }
 
 /// Returns what keeps a finalist from a higher rate, and the advice if that is a resource.
+///
+/// The bottleneck is that of the lowest rate that failed and names one, or else that of a closed loop.
 fn bottleneck(
     Contender { settings, ceiling, .. }: &Contender,
     steps: &[Step],

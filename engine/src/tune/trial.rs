@@ -115,7 +115,7 @@ pub struct TuneTrial {
     pub load: TrialLoad,
     /// Length in seconds; 0 for epidemics, which have no fixed length.
     pub seconds: f64,
-    /// Seed of the run. No two runs of a search share one.
+    /// Seed of the run. Simulated candidates share their seeds; otherwise each run has its own.
     pub seed: u64,
 }
 

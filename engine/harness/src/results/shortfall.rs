@@ -114,7 +114,7 @@ impl PointRecord {
 /// again; a queue that only grows is longest at the end.
 ///
 /// With Poisson arrivals, the backlog must also exceed the square root of the number of commands, or three times that
-/// root if it arose only late in the window.
+/// root if it arose only late in the window, if packets are lost, or if values have several sizes.
 fn falls_behind(point: &PointRecord) -> bool {
     let (sent, answered) = (point.taken() as f64, point.completed_per_s * point.window_ns as f64 / 1e9);
     // Little's law.

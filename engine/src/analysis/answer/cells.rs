@@ -113,6 +113,7 @@ impl<'a> Cells<'a> {
     }
 
     /// Returns true for times without service that are hardly longer than every command takes at some point.
+    /// That is below twice the highest p50. Without a question, settings are not ranked by such a downtime.
     pub(super) fn is_negligible(&self) -> bool {
         let [_, slowest] = bounds(self.all().filter_map(|cell| cell.point.value(Figure::known("p50"))));
         let is_short = |cell: &Cell<'_>| cell.obstacle.is_none() && cell.size() < 2.0 * slowest;
@@ -458,7 +459,8 @@ impl<'a> Layout<'a> {
     }
 }
 
-/// Returns true if these axes choose the leader. Otherwise chance does.
+/// Returns true if these axes choose the leader. Otherwise chance does, and points whose leaders are at different
+/// distances are not compared with each other.
 fn picks_leader(axes: &[&Varied]) -> bool {
     axes.iter().any(|axis| ["leader", "round_trips"].contains(&axis.name.as_str()))
 }

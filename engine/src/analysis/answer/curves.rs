@@ -2,7 +2,8 @@
 //!
 //! Curves are ranked by max throughput, or with an SLO by the highest rate that meets it. If the question or the SLO
 //! has a metric of latency, they are also compared at equal load. Simulated curves without a question get that
-//! comparison if it has another winner, or breaks a tie.
+//! comparison if it has another winner, or breaks a tie. Measured curves with `run.repetitions = "auto"` show their
+//! latencies at equal load without a verdict, because most rounds go to the max throughput.
 
 use std::collections::BTreeMap;
 

@@ -68,7 +68,8 @@ fn savings(metrics: &[Cells<'_>], deciding: usize, winners: &[&Point]) -> Vec<Sp
 /// Returns the worst value of an axis over its best, with a number that is higher for a larger effect. The other settings are those
 /// of a best point, and the conditions those with the largest effect.
 ///
-/// Fractions, counts such as `errors`, and lower bounds get no ratio. `no outage` counts as a downtime of zero.
+/// The answer states no ratio of fractions, of counts such as `errors`, or of lower bounds. `no outage` counts as a
+/// downtime of zero.
 fn largest(cells: &Cells<'_>, winners: &[&Point]) -> Option<(f64, Span)> {
     let winners: BTreeSet<&Coordinates> = winners.iter().map(|point| &point.at).collect();
     let mut rows = cells.stated();

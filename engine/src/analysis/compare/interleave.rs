@@ -2,7 +2,7 @@
 //!
 //! Both builds must support `--point` and every key of the config, except `[question]` and the keys for `auto`. Builds
 //! of different profiles are judged only by `compare --across-hosts`. Exit code 5 means that one build completed no
-//! commands; with several configs, the worst exit code is returned.
+//! commands, or failed its check. With several configs, the worst exit code is returned.
 //!
 //! Each measurement is also stored as a run of its own in `single-runs/`, and only the manifests there have the
 //! machine's counters.

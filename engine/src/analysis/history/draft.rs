@@ -167,7 +167,7 @@ impl<'a> Draft<'a> {
 /// Returns the index of a large, lasting step for the worse that comes before the noise is known. A first run that is worse than
 /// the rest may be an outlier, but a disturbance makes none far better.
 ///
-/// With only one or two earlier runs, a step of 5x is found at once, one of 1.75x in its second run, and a smaller one
+/// With only one or two earlier runs, a step of 5x is found at once, one of 1.75x in its second run, and one of 1.25x
 /// once the series has eight runs.
 fn early_step(metric: Metric, values: &[f64]) -> Option<usize> {
     (1..values.len().min(MIN_STEADY)).find(|&at| {

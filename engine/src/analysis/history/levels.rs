@@ -326,7 +326,8 @@ mod tests {
         }
     }
 
-    /// Each point has two metrics, with 3 % noise in all. The result is 0.6 false alarms per 100 nights.
+    /// Each point has two metrics with 3 % noise, and one night in 40 is up to twice as slow. The result is 0.6 false
+    /// alarms per 100 nights.
     #[test]
     #[ignore = "long"]
     fn thirty_points_have_at_most_one_false_alarm_in_a_hundred_nights() {

@@ -11,8 +11,8 @@
 //!
 //! After a fault, a step also waits until the replicas that it left behind have caught up. A fault that lets no command
 //! complete, such as a link that is slower than `load.timeout`, lasts until `run.duration` is over. No responses are
-//! awaited during a fault that leaves no quorum or hits a client, nor during any fault of a baseline, a leaderless
-//! store, or a cluster with `cluster.copies`.
+//! awaited during a fault that leaves no quorum or hits a client, nor during any fault of a protocol without
+//! votes. With `cluster.copies`, none are awaited while any group lacks its quorum.
 //!
 //! In real time, the window ends up to 45 ms after the last awaited response. A result's `window_ns` has the window's
 //! actual length.

@@ -1,4 +1,6 @@
 //! The highest throughput within an SLO that only some closed loops meet.
+//!
+//! The remark names the smallest `load.outstanding` that comes within 5 % of that throughput.
 
 use quorumbench_harness::figures::Figure;
 use quorumbench_harness::results::WORLD;
