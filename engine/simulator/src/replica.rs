@@ -115,6 +115,7 @@ impl<P: CheckedProtocol> Replica<P> {
             config,
             variant,
             guest: guest.cloned(),
+            // Seeds vary `cluster.commit_notice`, `cluster.on_disconnect` and `batch.formed_by`.
             settings: Settings::default()
                 .with_commit_notice(CommitNotice::ALL[scenario.seed as usize % CommitNotice::ALL.len()])
                 .with_election_on_disconnect(root.fork(26).below(3) == 0),

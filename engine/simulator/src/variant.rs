@@ -21,9 +21,11 @@ pub(super) struct Variant {
     pub(super) groups: u16,
     /// True if clients send many batches at once, and a replica's turn takes all frames that arrive close together.
     pub(super) has_bursts: bool,
-    /// False if records are merged and durable at once. No replica can restart then.
+    /// False if records are merged and durable at once. No replica can restart then, and replicas are judged by what
+    /// they deliver, and not by their records.
     pub(super) has_disk: bool,
     /// True if the state machine only counts commands, as `null` does. Only batches without results are applied together.
+    /// Each replica's count of commands is then checked instead of the clients' results.
     pub(super) only_counts: bool,
 }
 

@@ -64,7 +64,9 @@ impl Pool {
     }
 
     /// Returns the content of a block that follows these numbers of all origins. Each origin has an equal part of
-    /// `block_bytes`, which its last batch may exceed.
+    /// `block_bytes`, which its last batch may exceed, and at most one window of batches.
+    ///
+    /// The numbers are those of the parent block, so the undelivered batches of an abandoned branch are included again.
     pub(crate) fn batches_after(&self, numbers: &[u64], block_bytes: usize) -> Batches {
         let mut entries = Vec::new();
         for ((origin, waiting), &last) in (0..).map(NodeId).zip(&self.waiting).zip(numbers) {

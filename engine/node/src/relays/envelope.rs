@@ -32,7 +32,8 @@ pub struct Report {
 }
 
 impl Envelope {
-    /// Returns the bytes that an envelope adds to a frame.
+    /// Returns the bytes that an envelope adds to a frame: 64, plus 4 per recipient. The metrics `wire-bytes` and
+    /// `copied-bytes` include them.
     pub const fn bytes(recipients: usize) -> usize {
         Head::BYTES + recipients * size_of::<u32>()
     }

@@ -124,7 +124,8 @@ impl<'a> Broadcast<'a> {
 
     pub(super) fn phases(&self) -> StreamPhases {
         let cooldown = self.spreading_time();
-        // Before the first update has spread, the nodes do not have their full load.
+        // Before the first update has spread, the nodes do not have their full load. The load also goes on for that
+        // long after the window.
         StreamPhases { warmup: cooldown.max(self.point.get(&WARMUP)), window: self.point.get(&DURATION), cooldown }
     }
 }

@@ -10,7 +10,7 @@ use crate::spec::keys::value::FromValue;
 use crate::spec::settings::names::{choices, names};
 use crate::spec::{Choice, Rounds, Value};
 
-/// Rules by which an update spreads, described in `docs/protocols/gossip.md`.
+/// Rules by which an update spreads.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a key of the config")]
 pub struct Gossip {

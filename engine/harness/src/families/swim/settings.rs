@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::spec::Rounds;
 use crate::spec::settings::names::{choices, names};
 
-/// Rules and trials of failure detection, described in `docs/protocols/swim.md`.
+/// Rules and trials of failure detection.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Swim {
     /// Length of a period.

@@ -115,6 +115,8 @@ impl<'a> Mix<'a> {
         Self { point, transfer: Transfer::of(point), window, crossing, rate }
     }
 
+    /// Returns the predictions for this mix of transactions.
+    ///
     /// Each call that can fail is repeated `failures / (1 - failures)` times, less the retries that `notify` gives up.
     /// A share of `failures` to the power of `tries` of these calls runs out of attempts.
     fn theory(&self) -> SettlementTheory {

@@ -91,8 +91,8 @@ impl<'a> Transfer<'a> {
     /// - With n participants, `serial` adds n - 1 rounds to `none`, `2pc` and `tcc`, and `marks` adds n - 1 rounds and
     ///   as many records to a saga.
     /// - A transfer within one participant takes one round, or two with XA.
-    /// - In schemes without locks, audits also take one round. They never roll back, nor do transfers within one
-    ///   participant.
+    /// - In schemes without locks, audits also take one round, and neither they nor transfers within one participant
+    ///   ever roll back.
     pub(super) fn committed(&self, Trips { question, round }: Trips) -> Timing {
         let Self { calls: CallSettings { sequencing, step, relay, .. }, participants, costs, .. } = *self;
         let rules = self.point.transactions.rules;

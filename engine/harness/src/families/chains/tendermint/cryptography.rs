@@ -8,7 +8,7 @@ use ring::signature::{ED25519, Ed25519KeyPair, KeyPair as _, UnparsedPublicKey};
 
 use super::super::keys::Signatures;
 
-/// The keys that one validator knows.
+/// The keys that one validator knows. They are derived from the replicas' ids, so they are not secret.
 #[derive(Debug)]
 pub struct Keys {
     /// The own pair, and the public key of each replica; `None` without signatures.

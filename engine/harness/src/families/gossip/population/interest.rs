@@ -9,9 +9,10 @@ use crate::spec::{Acts, Gossip, Interest, Stop, Toss};
 ///
 /// Contacts are recorded during a cycle and take effect at its end, so the result does not depend on the order of the nodes.
 ///
-/// With feedback, a peer tells the sender whether it already had the rumor, and by default the sender stays interested
-/// if the rumor was new to at least one peer. A lost update counts as traffic, but produces no feedback. A node keeps
-/// sending until feedback arrives, so latency raises the traffic and lowers the residue.
+/// With feedback, a peer tells the sender whether it already had the rumor. A counter with `reset` keeps the sender
+/// interested if the rumor was new to at least one peer, whereas a coin is tossed for each useless push. A lost update
+/// counts as traffic, but produces no feedback. A node keeps sending until feedback arrives, so latency raises the
+/// traffic and lowers the residue.
 #[derive(Clone, Debug)]
 pub(super) struct Interests {
     /// Nodes that spread the rumor: as of the start of the cycle, unless nodes act at once.
