@@ -1,4 +1,4 @@
-//! Leaders that turn requests away, against the arithmetic of `docs/measure/overload.md`.
+//! Leaders that turn requests away, compared with the rates that their limits predict.
 
 use crate::support::desk::Desk;
 use crate::support::story::{Story, assert_near, number};

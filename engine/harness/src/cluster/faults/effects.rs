@@ -388,5 +388,6 @@ const MIN_SPAN_NS: u64 = 200_000_000;
 const MIN_CALM_NS: u64 = 1_000_000_000;
 /// The highest p99 that explains a wait. A higher one may come from a queue, which still drains steadily.
 ///
-/// To be unusual by its length alone, a wait of an open loop must exceed twice the p99 before the fault, or 100 ms.
+/// To be unusual by its length alone, a wait of an open loop must exceed twice the p99 before the fault or 100 ms,
+/// whichever is less.
 const MAX_USUAL_P99_NS: u64 = 50_000_000;

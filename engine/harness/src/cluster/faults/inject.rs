@@ -18,11 +18,11 @@ use crate::spec::FaultKind;
 /// Faults in progress on a replica, in real or virtual time.
 #[derive(Debug, Default)]
 pub(crate) struct ActiveFaults {
-    /// Takes no turns.
+    /// Takes no turns. Frames to it are queued.
     pub(crate) paused: bool,
     /// Set after a power-off. The replica is paused until it is told to die.
     pub(crate) is_off: bool,
-    /// Loses all frames, whatever the sides.
+    /// Loses all frames, whatever the sides. Its connections stay open.
     isolated: bool,
     /// Loses frames from and to the other side.
     sides: Option<Sides>,

@@ -90,7 +90,9 @@ impl LogPlace {
     }
 }
 
-/// With the default size, these last until the first snapshot frees some.
+/// The most segments that are filled with zeros before the load, so that a short run measures a log in steady use.
+/// With the default size, these last until the first snapshot frees some. Further segments are only allocated, as
+/// etcd's are, and their syncs can take 50 % longer.
 const MAX_PREPARED_SEGMENTS: u64 = 6;
 /// The time from a point's start after which no further segment is filled. The conductor waits three times as long.
 const MAX_PREPARING_NS: u64 = 5_000_000_000;

@@ -67,6 +67,7 @@ impl Prices {
     }
 
     /// Returns that time for a replica which exchanges frames with this number of peers.
+    /// The follower of a single group has only one peer, and so applies slots in shorter turns.
     pub(crate) fn work_with_peers_ns(&self, point: &Point, peers: u64) -> u64 {
         let fixed_ns = self.turn + peers * (self.send + 2 * self.frame);
         (WORK_PER_FIXED_COST * fixed_ns).max(MIN_WORK_NS).min(max_work_ns(point))

@@ -42,7 +42,7 @@ use member::{Actor, Member};
 
 /// Events between two calls of `progress` and checks for an interruption.
 const LOOK_STEPS: u64 = 1 << 16;
-/// A blocking sync of several groups takes up to one part in so many (4 %) longer than the config says, at random.
+/// The divisor for the random extra time of a blocking sync with several groups: it takes up to 4 % longer.
 const DRIFT_PARTS: u64 = 25;
 
 /// A cluster with its clients in virtual time.

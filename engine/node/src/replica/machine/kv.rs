@@ -17,6 +17,7 @@ use crate::load::kv::{RESULT_OVERHEAD, Status, Swap};
 /// A map from bytes to bytes. Keys and values are copied: a value of a few bytes must not pin the whole chunk it arrived in.
 ///
 /// A snapshot has the entries in the order of their keys: key length, value length, key, value.
+/// The two lengths add 8 bytes per key.
 #[derive(Debug)]
 pub struct Kv {
     table: Table,

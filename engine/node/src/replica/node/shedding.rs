@@ -1,7 +1,8 @@
 //! Load shedding: a leader turns batches away beyond a limit, instead of queueing them.
 //!
-//! The leader rejects whole batches, so it does not preserve the order of a client's batches. Under a steady load above
-//! `shedding.max_rate`, the rejected fraction is `1 - max_rate / load`.
+//! The leader rejects whole batches. It may accept a batch after rejecting an earlier one, and so does not preserve the
+//! order of a client's batches. Under a steady load above `shedding.max_rate`, the rejected fraction is
+//! `1 - max_rate / load`.
 
 use std::collections::VecDeque;
 use std::time::Duration;
