@@ -131,30 +131,30 @@ macro_rules! configs {
 }
 pub(crate) use configs;
 
-/// The configs that most people need, in the order of `quorumbench list`.
-const MOST_USED: [&str; 10] = [
-    "three-or-five",
-    "curves",
-    "failover",
-    "lose-a-zone",
-    "everywhere",
-    "durability",
-    "batch-sweep",
-    "capacity",
-    "system-curve",
-    "my-etcd",
+/// The configs that most people need, under the titles and in the order of `quorumbench list`.
+const MOST_USED: [(&str, &[&str]); 2] = [
+    (
+        "Bundled configs for planning a cluster, and their times on two cores",
+        &["three-or-five", "curves", "failover", "durability", "everywhere", "capacity"],
+    ),
+    (
+        "For your own system (--system FILE), or a product (--system NAME)",
+        &["system-curve", "system-failover", "system-gate", "system-drill"],
+    ),
 ];
 
 /// Returns the text that `quorumbench list` prints.
 pub fn overview() -> String {
-    let configs = MOST_USED.iter().filter_map(|name| BundledConfig::named(Path::new(name)));
-    let section = config_section("Bundled configs to start with, and their times on two cores", configs);
-    let systems = BundledSystem::names("and");
+    let mut text = String::new();
+    for (title, names) in MOST_USED {
+        text += &config_section(title, names.iter().filter_map(|name| BundledConfig::named(Path::new(name))));
+    }
     format!(
-        "{section}`quorumbench run NAME` runs a config, and `quorumbench list NAME` prints it.\n\
-         The bundled systems are {systems}: `run system-failover --system NAME` measures one, and `list NAME --copy FOLDER` copies it.\n\
-         `quorumbench list all` has all {} by subject, with gossip, CRDTs and transactions, and the protocols and transports.\n\
+        "{text}The products are {}.\n\
+         `quorumbench run NAME` runs a config, and `quorumbench list NAME` prints it.\n\
+         `quorumbench list all` has all {} configs, also for etcd, ZooKeeper, gossip, CRDTs and transactions.\n\
          There are also `list keys`, `list metrics` and `list warnings`. `list WORD` searches them all.",
+        BundledSystem::names("and"),
         CONFIGS.len()
     )
 }

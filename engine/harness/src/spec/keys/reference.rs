@@ -29,9 +29,12 @@ pub fn explanation(name: &str) -> Result<String, String> {
     Ok(text)
 }
 
-/// Lists all keys with their meanings, table by table.
+/// Lists the most used keys with their meanings, and then all keys, table by table.
 pub fn list() -> String {
-    let mut text = String::new();
+    let mut text = format!("{MOST_USED_TITLE}\n");
+    let width = most_used().map(|(key, _)| key.full_label().len()).max().unwrap_or_default();
+    most_used().for_each(|(key, _)| _ = writeln!(text, "  {:width$}  {}", key.full_label(), key.doc));
+    text.push('\n');
     for (section, keys) in tables() {
         let width = keys.iter().map(|key| key.label().len()).max().unwrap_or_default();
         let _ = writeln!(text, "{}", head(section));
@@ -62,7 +65,15 @@ pub fn page() -> String {
     let keys =
         crate::spec::parsing::document::ALIASES.map(|(section, alias, own)| format!("`{section}.{alias}` or `{own}`"));
     let kinds = crate::spec::parsing::scalar::ALIASES.map(|(alias, own)| format!("the fault `{alias}` or `{own}`"));
-    let mut text = format!("{INTRODUCTION}\nSome have two names: {}, {}.\n", keys.join(", "), kinds.join(", "));
+    let mut text =
+        format!("{INTRODUCTION}\n## {MOST_USED_TITLE}\n\n| key | default | example | meaning |\n|---|---|---|---|\n");
+    for (key, example) in most_used() {
+        let default = default(key);
+        let default = default.split("; for example").next().unwrap_or_default();
+        let link = format!("[`{}`](#{})", key.full_label(), key.section);
+        let _ = writeln!(text, "| {link} | {default} | `{example}` | {} |", table_cell(key.doc));
+    }
+    let _ = writeln!(text, "\n{DETAILS}\nSome have two names: {}, {}.", keys.join(", "), kinds.join(", "));
     for (section, keys) in tables() {
         let _ = writeln!(text, "\n## {}\n\n| key | default | values | meaning |\n|---|---|---|---|", head(section));
         for key in keys {
@@ -77,6 +88,11 @@ pub fn page() -> String {
 
 fn all() -> impl Iterator<Item = &'static Key> {
     keys::all().chain(LISTS.into_iter().flat_map(|list| list.keys).copied())
+}
+
+/// Returns the keys that most configs use, each with an example of its value.
+fn most_used() -> impl Iterator<Item = (&'static Key, &'static str)> {
+    MOST_USED.iter().filter_map(|&(name, example)| Some((all().find(|key| key.full_label() == name)?, example)))
 }
 
 /// Returns the keys of each table, in the order of a written-out config.
@@ -164,15 +180,76 @@ fn protocols(key: &Key, clauses: &[Vec<Rule>]) -> Option<String> {
     }
 }
 
+const MOST_USED_TITLE: &str = "The keys that most configs use";
+
+/// The full names of those keys, each with a value in TOML.
+const MOST_USED: [(&str, &str); 25] = [
+    ("cluster.protocol", r#"["raft", "zab"]"#),
+    ("cluster.replicas", "[3, 5]"),
+    ("cluster.transport", r#""sim""#),
+    ("cluster.machine", r#""kv""#),
+    ("cluster.election_timeout", r#""1s""#),
+    ("cluster.heartbeat", r#""100ms""#),
+    ("batch.commands", "[1, 8, 64]"),
+    ("batch.window", "16"),
+    ("storage.durability", r#""fsync""#),
+    ("network.delay", r#""500us""#),
+    ("network.nic", r#""1Gbit""#),
+    ("cost.sync", r#""1ms""#),
+    ("load.rate", "5000"),
+    ("load.arrival", r#""poisson""#),
+    ("load.payload", r#""1KiB""#),
+    ("load.reads", "0.9"),
+    ("load.keys", r#""zipf:100000:0.99""#),
+    ("run.warmup", r#""2s""#),
+    ("run.duration", r#""10s""#),
+    ("run.repetitions", "5"),
+    ("faults.kind", r#""kill""#),
+    ("faults.at", r#""1s""#),
+    ("faults.target", r#""leader""#),
+    ("faults.for", r#""3s""#),
+    ("question.metrics", r#"["downtime", "p99"]"#),
+];
+
 const INTRODUCTION: &str = "\
 # Keys
 
-`quorumbench list keys --markdown` prints this page, and `quorumbench list TABLE.KEY` explains one key.
-
-A list of values makes a key an axis, and [`run`](../measure/running.md) measures every combination. A key that is set and has no effect is an
-error. If `--set` takes its effect away, a note names it with its counterpart. Durations and sizes need a unit, as
+A config is a TOML file. The key `load.rate` is written as `rate` in the table `[load]`, or as `--set rate=5000` on the command line.
+A list of values makes a key an axis, and [`run`](../measure/running.md) measures every combination. Durations and sizes need a unit, as
 in `\"300ms\"` and `\"64KiB\"`. A share is `0.02` or `\"2%\"`.
 
-*Needs* names the settings without which a key has no effect. It leaves out [libraries](../systems/libraries.md) and [etcd and ZooKeeper](../systems/etcd-and-zookeeper.md), whose pages
-say which keys they take. Some values exclude each other besides; the error then names both keys.
+`quorumbench list TABLE.KEY` explains one key, and `quorumbench list keys --markdown` prints this page.
 ";
+
+const DETAILS: &str = "\
+The keys of `[network]` and `[cost]` describe the machines of a [simulation](../measure/virtual-time.md), which `transport = \"sim\"` selects.
+`storage.durability` applies only to real runs.
+
+## All keys
+
+It is an error to set a key that has no effect. If a `--set` makes a key of the file ineffective, the run only prints a note.
+
+*Needs* names the settings without which a key has no effect. It leaves out [libraries](../systems/libraries.md) and [etcd and ZooKeeper](../systems/etcd-and-zookeeper.md), whose pages
+say which keys they take. Some values also exclude each other; the error then names both keys.
+";
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::spec::Spec;
+
+    #[test]
+    fn the_most_used_keys_exist_and_their_examples_make_a_simulated_config() {
+        assert_eq!(most_used().count(), MOST_USED.len());
+        let (mut config, mut fault) = ("name = 'x'\n".to_owned(), "[[faults]]\n".to_owned());
+        // A simulation has no real disk.
+        for (name, example) in MOST_USED.into_iter().filter(|(name, _)| *name != "storage.durability") {
+            match name.strip_prefix("faults.") {
+                Some(name) => _ = writeln!(fault, "{name} = {example}"),
+                None => _ = writeln!(config, "{name} = {example}"),
+            }
+        }
+        let spec = Spec::parse(&(config + &fault), "x.toml", &[]).expect("a valid config");
+        assert_eq!(spec.points().len(), 12);
+    }
+}
