@@ -10,4 +10,5 @@ mod manual;
 mod packages;
 mod released;
 mod tidy;
+mod tutorial;
 mod type_names;
