@@ -5,8 +5,8 @@
 //!
 //! All turns of the nodes count: protocol, log in memory, sessions, state machine and allocator. Transports, the
 //! kernel, the writing of logs and faults are left out, so points that differ only in them have equal counts. So are
-//! snapshots, unless `cluster.snapshot_slots` is reached. The coordinators of transactions count as clients. `gossip`,
-//! `swim`, `crdt` and `database` have no commands, and so no counts.
+//! snapshots, unless `cluster.snapshot_slots` is reached. The coordinators of transactions count as clients. Protocols
+//! without commands, such as gossip and failure detection, have no counts.
 //!
 //! To count transports too, run a closed loop with `threads=shared` under `taskset -c 0 valgrind --tool=callgrind`. On
 //! a single thread, no idle polling inflates the count.

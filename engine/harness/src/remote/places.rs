@@ -6,8 +6,8 @@
 //! The clients of a system, such as etcd, stay on the conductor's machine. A result's `hosts.clients` is then `here`,
 //! unless that machine is one of the listed hosts.
 //!
-//! The workers of gossip and SWIM run on all hosts that are not reserved for clients. By default, each of these hosts
-//! runs as many workers as the smallest has cores, up to a total of 63.
+//! The workers of gossip and failure detection run on all hosts that are not reserved for clients. By default, each of
+//! these hosts runs as many workers as the smallest has cores, up to a total of 63.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;

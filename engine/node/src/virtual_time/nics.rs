@@ -2,7 +2,7 @@
 //!
 //! Connections with a backlog take turns, and one without goes first, as in Linux's `fq_codel` (RFC 8290, section 3). The
 //! receiver takes a packet while its sender still sends it, so an idle path pays for its bytes once.
-//! A NIC's queue drops nothing. Messages of gossip and SWIM never share a packet.
+//! A NIC's queue drops nothing. Messages of gossip and failure detection never share a packet.
 
 use std::collections::VecDeque;
 

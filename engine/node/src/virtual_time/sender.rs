@@ -4,8 +4,8 @@
 //! (RFC 6298) of at least 200 ms, and [`Cubic`].
 //!
 //! As in `netem`, `network.loss_burst` counts packets and not time, so a burst can also take the retransmissions. Each
-//! lost retransmission doubles the timeout, and a connection may stall for seconds. Gossip and SWIM do not use this
-//! model, and lose whole messages instead.
+//! lost retransmission doubles the timeout, and a connection may stall for seconds. Gossip and failure detection do
+//! not use this model, and lose whole messages instead.
 
 use std::collections::VecDeque;
 
