@@ -149,7 +149,7 @@ pub(in crate::spec) fn unknown_key(section: &str, name: &str, settings: Option<&
             Some((settings, rules)) => format!("{key} has no effect unless you set {}", remedy(key, &rules, settings)),
             None => format!("did you mean {key}?"),
         },
-        None if section.is_empty() => format!("sections are {}", keys::sections().join(", ")),
+        None if !keys::sections().contains(&section) => format!("sections are {}", keys::sections().join(", ")),
         None => keys_of(section, settings),
     };
     complaint.help(help)

@@ -106,4 +106,10 @@ mod tests {
         assert_eq!(help("", "batch.sits = 8"), "keys of [batch] are commands, bytes, linger, window, formed_by");
         assert_eq!(help("", "gossip.xyz = 8"), "no key of [gossip] has an effect in this config");
     }
+
+    #[test]
+    fn a_key_of_an_unknown_table_leads_to_the_tables() {
+        let message = crate::spec::keys::reference::explanation("cpu.idle").expect_err("no such key");
+        assert!(message.contains("; sections are cluster, "), "{message}");
+    }
 }
