@@ -288,7 +288,8 @@ pub(in crate::spec) fn notes(settings: &[Vec<Value>]) -> Vec<String> {
         };
         let decided = point_keys().iter().filter(|key| is_decided(key, system, settings));
         let keys: Vec<_> = decided.filter(is_set).map(ToString::to_string).collect();
-        (!keys.is_empty()).then(|| format!("{system} uses its own settings, and ignores the config's {}", joined(&keys, "and")))
+        (!keys.is_empty())
+            .then(|| format!("{system} uses its own settings, and ignores the config's {}", joined(&keys, "and")))
     };
     protocols(settings).filter_map(note).collect()
 }
