@@ -29,11 +29,11 @@
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::{env, fs, iter};
+use std::{env, fs};
 
 use tempfile::TempDir;
 
-const PROGRAM: &str = env!("CARGO_BIN_EXE_quorumbench");
+use crate::support::desk::path_with_program;
 
 #[test]
 #[ignore = "long"]
@@ -162,12 +162,9 @@ impl Shell {
     /// Runs a command, checks its exit code, and returns its standard output.
     fn run(&self, command: &str) -> String {
         let expected: i32 = command.split_once("# exit code ").map_or(0, |(_, code)| code.parse().expect("a number"));
-        let installed = Path::new(PROGRAM).parent().expect("the program's folder").to_owned();
-        let inherited = env::var_os("PATH").unwrap_or_default();
-        let path = env::join_paths(iter::once(installed).chain(env::split_paths(&inherited))).expect("a search path");
         let mut shell = Command::new("sh");
         shell.args(["-c", command]).current_dir(&self.folder);
-        shell.env_clear().env("PATH", path).env("COLUMNS", "80").env("LANG", "C.UTF-8");
+        shell.env_clear().env("PATH", path_with_program()).env("COLUMNS", "80").env("LANG", "C.UTF-8");
         // Other tests run beside this one.
         shell.env("QUORUMBENCH_IGNORE_BUSY", "1");
         let ended = shell.output().expect("a shell");

@@ -1,18 +1,18 @@
 //! Follows the second tutorial word for word, in one shell and an empty folder. `manual.rs` follows the first.
 //!
-//! This one measures real processes, so its figures differ from run to run. The test therefore compares exit codes, and the words
-//! that a marker names:
+//! The second tutorial measures real processes, so its figures differ from run to run. The test therefore compares exit codes, and
+//! the words that a marker names:
 //!
 //! - A block after a paragraph that ends with ``as `FILE`:`` is saved under that name.
 //! - Each line of an `sh` block must end with exit code 0, unless it has a comment such as `# exit code 3`.
 //! - `<!-- shows: TEXT -->` requires the text in the output of the last command, and in the block that quotes that output.
 
 use std::fmt::Write as _;
+use std::fs;
 use std::path::Path;
 use std::process::Command;
-use std::{env, fs, iter};
 
-use crate::support::desk::PROGRAM;
+use crate::support::desk::path_with_program;
 use crate::support::repository::root;
 
 #[test]
@@ -25,11 +25,8 @@ fn a_store_goes_from_its_description_to_a_gate_that_fails_a_bad_commit() {
 
     let start = folder.path().join("start");
     fs::create_dir(&start).expect("an empty folder");
-    let installed = Path::new(PROGRAM).parent().expect("the program's folder").to_owned();
-    let inherited = env::var_os("PATH").unwrap_or_default();
-    let path = env::join_paths(iter::once(installed).chain(env::split_paths(&inherited))).expect("a search path");
     let mut shell = Command::new("sh");
-    shell.args(["-c", &tutorial.script]).current_dir(start).env("PATH", path).env("COLUMNS", "80");
+    shell.args(["-c", &tutorial.script]).current_dir(start).env("PATH", path_with_program()).env("COLUMNS", "80");
     for role in ["AUTHOR", "COMMITTER"] {
         shell.env(format!("GIT_{role}_NAME"), "Reader").env(format!("GIT_{role}_EMAIL"), "reader@example.com");
     }

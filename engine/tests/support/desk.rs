@@ -1,12 +1,14 @@
 //! Runs the program as a script would: in its own folder, with signals, and with its output captured.
 
+use std::ffi::OsString;
 use std::fs::{self, File};
 use std::io::{self, PipeReader, PipeWriter, Read as _, Write as _};
 use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::OpenOptionsExt as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
+use std::{env, iter};
 
 pub use quorumbench_testing::PATIENCE;
 use quorumbench_testing::wait_until;
@@ -25,6 +27,13 @@ pub fn program() -> Command {
     command.env("QUORUMBENCH_IGNORE_BUSY", "1");
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
     command
+}
+
+/// Returns a value for `PATH` in which a shell finds the program first.
+pub fn path_with_program() -> OsString {
+    let installed = Path::new(PROGRAM).parent().expect("the program's folder").to_owned();
+    let inherited = env::var_os("PATH").unwrap_or_default();
+    env::join_paths(iter::once(installed).chain(env::split_paths(&inherited))).expect("a search path")
 }
 
 /// Returns the standard output, followed by the standard error.
