@@ -68,8 +68,7 @@ pub fn page() -> String {
     let mut text =
         format!("{INTRODUCTION}\n## {MOST_USED_TITLE}\n\n| key | default | example | meaning |\n|---|---|---|---|\n");
     for (key, example) in most_used() {
-        let default = default(key);
-        let default = default.split("; for example").next().unwrap_or_default();
+        let default = if is_only_example(key) { "not set".into() } else { default(key) };
         let link = format!("[`{}`](#{})", key.full_label(), key.section);
         let _ = writeln!(text, "| {link} | {default} | `{example}` | {} |", table_cell(key.doc));
     }
@@ -123,15 +122,24 @@ fn unknown(name: &str) -> String {
 }
 
 fn default(key: &Key) -> String {
-    let list = LISTS.into_iter().find(|list| list.name == key.section);
-    let is_among = |keys: &[&Key]| keys.iter().any(|each| each.name == key.name);
-    match (key.default, list) {
-        (None, _) => "required".into(),
-        (_, Some(list)) if is_among(list.required) => "required".into(),
-        (Some(example), Some(list)) if !is_among(list.assumed) => format!("not set; for example `{example}`"),
-        (Some(""), _) => "not set".into(),
-        (Some(default), _) => format!("`{default}`"),
+    let is_required = LISTS.into_iter().any(|list| list.name == key.section && is_among(key, list.required));
+    match key.default {
+        None => "required".into(),
+        Some(_) if is_required => "required".into(),
+        Some(example) if is_only_example(key) => format!("not set; for example `{example}`"),
+        Some("") => "not set".into(),
+        Some(default) => format!("`{default}`"),
     }
+}
+
+/// Returns whether a key is optional in the entries of a list such as `[[faults]]`, and its `default` is only an example.
+fn is_only_example(key: &Key) -> bool {
+    let list = LISTS.into_iter().find(|list| list.name == key.section);
+    list.is_some_and(|list| !is_among(key, list.required) && !is_among(key, list.assumed))
+}
+
+fn is_among(key: &Key, keys: &[&Key]) -> bool {
+    keys.iter().any(|each| each.name == key.name)
 }
 
 /// Describes a key's values, with their unit and range.
@@ -223,7 +231,7 @@ in `\"300ms\"` and `\"64KiB\"`. A share is `0.02` or `\"2%\"`.
 
 const DETAILS: &str = "\
 The keys of `[network]` and `[cost]` describe the machines of a [simulation](../measure/virtual-time.md), which `transport = \"sim\"` selects.
-`storage.durability` applies only to real runs.
+In a real run, some keys of `[network]` set up [emulated links](../measure/links.md). `storage.durability` applies only to real runs.
 
 ## All keys
 
