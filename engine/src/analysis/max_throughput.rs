@@ -269,7 +269,7 @@ pub(super) fn share_overloads(curves: &mut [Curve<'_>]) {
 
 /// Returns true if so many windows sustain a step that their rate, and not the cluster, bounds the trimmed mean.
 ///
-/// That is more than a fifth of them. A higher rate then takes over.
+/// The limit is a fifth of the windows. Beyond it, max throughput is measured at a higher rate.
 fn is_often_sustained(step: &Step<'_>) -> bool {
     5 * step.results().filter(|result| result.shortfall().is_none()).count() > step.results().count()
 }

@@ -35,8 +35,8 @@ pub(super) fn axis(
 }
 
 /// Returns the single value that the config or an earlier override gives a key which has a list.
-/// That value is the current setting, and is tried too. A list in the config itself has none, so the best finalist is
-/// recommended.
+/// The search treats this value as the current setting, and tries it too. If the list is in the config itself, there is
+/// no current setting, and the best finalist is recommended.
 pub(super) fn value_before_list(key: &Key, text: &str, file: &str, overrides: &[String]) -> Option<Value> {
     let mut earlier = (0..overrides.len()).rev().filter_map(|count| Spec::parse(text, file, &overrides[..count]).ok());
     let spec = earlier.find(|spec| !spec.is_list(key))?;

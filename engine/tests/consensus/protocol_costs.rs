@@ -35,8 +35,10 @@ fn protocols() -> impl Iterator<Item = ProtocolName> {
 
 /// Returns the formulas for a protocol.
 ///
-/// They leave out heartbeats, of which Raft has 2 (n - 1) messages per interval, and the up to (n - 1) / w messages per
-/// slot that `cluster.commit_notice = "immediate"` adds. Flexible quorums save no messages, since the leader still
+/// The formulas leave out heartbeats, which take 2 (n - 1) messages per interval in Raft. They also leave out the up to
+/// (n - 1) / w messages per slot that `cluster.commit_notice = "immediate"` adds.
+///
+/// Flexible quorums save no messages, since the leader still
 /// sends to all replicas. Multi-Paxos gains nothing from accepting slots out of order, because all transports keep a
 /// group's messages in order. An election adds two to four round trips to the downtime.
 fn arithmetic(protocol: ProtocolName) -> Arithmetic {

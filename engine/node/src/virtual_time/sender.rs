@@ -3,9 +3,9 @@
 //! The model follows Linux: selective acknowledgements, RACK and tail loss probes (RFC 8985), a retransmission timer
 //! (RFC 6298) of at least 200 ms, and [`Cubic`].
 //!
-//! As in `netem`, `network.loss_burst` counts packets and not time, so a burst can also take the retransmissions. Each
-//! lost retransmission doubles the timeout, and a connection may stall for seconds. Gossip and failure detection do
-//! not use this model, and lose whole messages instead.
+//! `network.loss_burst` counts packets and not time, as `netem` does, so a burst can also take the retransmissions.
+//! Each lost retransmission doubles the timeout, and a connection may stall for seconds. Gossip and failure detection
+//! do not use this model, and lose whole messages instead.
 
 use std::collections::VecDeque;
 

@@ -113,7 +113,7 @@ impl<'a> Cells<'a> {
     }
 
     /// Returns true for times without service that are hardly longer than every command takes at some point.
-    /// That is below twice the highest p50. Without a question, settings are not ranked by such a downtime.
+    /// The limit is twice the highest p50. Without a question, settings are not ranked by such a downtime.
     pub(super) fn is_negligible(&self) -> bool {
         let [_, slowest] = bounds(self.all().filter_map(|cell| cell.point.value(Figure::known("p50"))));
         let is_short = |cell: &Cell<'_>| cell.obstacle.is_none() && cell.size() < 2.0 * slowest;

@@ -216,8 +216,8 @@ fn slo_rate_cell<'a>(curve: &Curve<'_>, max: Cell<'a>, limits: &Limits) -> Cell<
 /// Finds a simulated curve that meets the SLO at this `rate`, but not below it: a failing warning made it miss the SLO at a lower
 /// rate, or it misses the SLO at several light loads.
 ///
-/// Such a curve is ruled out. Light loads are the rates below half of `rate`, at which a long `batch.linger` misses an
-/// SLO.
+/// The answer rules that curve out. Light loads are the rates below half of `rate`, at which a long `batch.linger` can
+/// miss an SLO.
 fn failure_below(curve: &Curve<'_>, rate: f64, limits: &Limits) -> Option<Obstacle> {
     let mut light_misses = 0;
     for step in curve.steps.iter().filter(|step| step.rate < rate && step.holds() && step.point().is_simulated()) {

@@ -2,7 +2,7 @@
 //!
 //! Threads that share a core spend up to a third of its time on switching between each other. Nodes are state machines, so one
 //! thread can run them all, and a switch is a function call.
-//! That helps only while few commands are outstanding.
+//! Sharing a thread helps only while few commands are outstanding.
 //!
 //! A thread polls for 200 us per node.
 

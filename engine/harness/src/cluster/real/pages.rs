@@ -7,8 +7,7 @@ use crate::spec::{MachineName, Point};
 /// Keeps this process and its new children from getting huge pages, until it is dropped.
 ///
 /// The allocator asks for huge pages, so a buffer takes its whole size even if its connection is silent, and connections grow as
-/// the square of the nodes. Only the tables of a state machine are faster for such pages.
-/// Those tables are a quarter slower without them.
+/// the square of the nodes. Only the tables of a state machine gain from huge pages, and are a quarter slower without them.
 pub(crate) struct SmallPages(());
 
 impl SmallPages {

@@ -231,7 +231,7 @@ pub(crate) fn nearest<'a>(word: &str, candidates: impl IntoIterator<Item = &'a s
 }
 
 /// Most mistakes that are reported at once.
-/// Of several faults that do not fit the cluster, only the first is reported.
+/// Faults that do not fit the cluster are an exception: only the first one is reported.
 const MAX_MISTAKES: usize = 10;
 
 /// Characters of a source line that an error shows.

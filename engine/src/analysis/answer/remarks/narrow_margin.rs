@@ -1,6 +1,6 @@
 //! Points that meet a condition of the SLO, but might not in another repetition.
 //!
-//! Of a searched curve, only a simulated one is checked, at its highest rate within the SLO.
+//! A searched curve is checked only if it is simulated, and only at its highest rate within the SLO.
 
 use quorumbench_harness::figures::Combine;
 use quorumbench_harness::results::WORLD;

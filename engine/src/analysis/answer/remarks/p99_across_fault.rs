@@ -1,6 +1,6 @@
 //! The p99 before and after a fault, if the latency of the best settings does not recover from it.
 //!
-//! That is a p99 which stays 30 % and 2 ms above its earlier value, as `stays_slow` finds it.
+//! Latency has not recovered if p99 stays 30 % and 2 ms above its earlier value, which `stays_slow` checks.
 
 use quorumbench_harness::results::PointRecord;
 use quorumbench_harness::sorting::SharedSort;

@@ -4,7 +4,7 @@ use quorumbench_node::load::command::randomize_filler;
 
 /// Replaces the filler of a value by random letters and digits that follow from its version. No wire protocol needs to escape those.
 ///
-/// Such a value compresses by at most a quarter.
+/// Compression shrinks the resulting value by at most a quarter.
 pub(crate) fn fill_with_letters(value: &mut [u8]) {
     randomize_filler(value);
     for byte in value.iter_mut().skip(VERSION_BYTES) {

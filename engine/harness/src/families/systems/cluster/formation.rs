@@ -22,7 +22,7 @@ use crate::threading::spawn_named;
 impl SystemCluster {
     /// Starts the members, unless they run already, and waits until they serve.
     ///
-    /// It fails if a member exits or daemonizes, if a command of `setup` still fails after a minute, if the cluster is
+    /// Fails if a member exits or daemonizes, if a command of `setup` still fails after a minute, if the cluster is
     /// not ready after a minute, or if every member claims to lead for ten seconds.
     pub(super) fn form(&mut self, goes_on: &mut dyn FnMut() -> bool) -> io::Result<()> {
         let first = self.service.settings.first_leader;

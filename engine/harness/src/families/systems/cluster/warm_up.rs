@@ -241,7 +241,7 @@ impl<'a> Load<'a> {
     /// Gives up the requests that have waited too long. If many later ones have succeeded, the system loses requests, and needs a
     /// timeout from now on.
     ///
-    /// That timeout is ten times the slowest response, and at least half a second.
+    /// The timeout is ten times the slowest response, and at least half a second.
     fn give_up_lost(&mut self, connection: &mut MemberConnection) {
         let lost_after = &self.service.lost_after;
         let limit = lost_after.get().copied().unwrap_or(MAX_RESPONSE_TIME.max(4 * self.slowest));

@@ -2,8 +2,8 @@
 //!
 //! A command waits for the member that it was last routed to, through all errors, until it succeeds or is routed to another.
 //!
-//! So a member that refuses commands at once causes no downtime. A killed follower of etcd causes hardly any, because
-//! clients leave a closed connection at once.
+//! A member causes no downtime if its clients turn to another one at once. A killed follower of etcd causes hardly any,
+//! because clients leave a closed connection at once.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
