@@ -15,7 +15,7 @@ inputs:
   base:
     description: The commit to compare with [default, the first parent; for a pull request the commit that it is merged into]
   options:
-    description: Options of `quorumbench measure`, `run` or `history`, separated by spaces [default for a program, --repetitions 20, or auto with a reference]
+    description: Options of `quorumbench measure`, `run` or `history`, separated by spaces [default for a program, --repetitions auto; for a pull request also --precision 10% --budget 5m; 20 repetitions without a reference]
   branch:
     description: Each night, the branch that keeps the results [default, results]
   name:

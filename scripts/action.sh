@@ -126,7 +126,7 @@ compare() {
     : "${BASE:=HEAD^1}"
     base_commit=$(git rev-parse --quiet --verify "$BASE^{commit}") ||
         fail "the checkout has no commit $BASE, which is the input 'base'; actions/checkout fetches all with fetch-depth: 0"
-    read_options "${PROGRAM:+--repetitions 20}"
+    read_options "${PROGRAM:+--repetitions auto --precision 10% --budget 5m}"
     build_this_commit
     build_base "$base_commit" "the base"
     code=0
@@ -137,7 +137,7 @@ compare() {
         "$QUORUMBENCH" measure --name bench --commit "$commit" --base-commit "$base_commit" "${options[@]}" \
             --base "$base/$PROGRAM" "./$PROGRAM" || code=$?
     fi
-    case $code in 0 | 3 | 6) "$QUORUMBENCH" compare --markdown "${terms[@]}" >>"$GITHUB_STEP_SUMMARY" || true ;; esac
+    case $code in 0 | 3 | 5 | 6) "$QUORUMBENCH" compare --markdown --fail-on "$fail_on" "${terms[@]}" >>"$GITHUB_STEP_SUMMARY" || true ;; esac
     exit "$code"
 }
 
@@ -208,7 +208,7 @@ read_accepted() {
 
 # Prints the commit that `history` with these options wants as the reference.
 reference_commit() {
-    "$QUORUMBENCH" history "$tree/$NAME" --json "$@" 2>/dev/null | grep -oE '"reference_commit":"[0-9a-f]{40,64}"' | cut -d'"' -f4
+    { "$QUORUMBENCH" history "$tree/$NAME" --json "$@" 2>/dev/null || true; } | grep -oE '"reference_commit":"[0-9a-f]{40,64}"' | cut -d'"' -f4
 }
 
 # Measures this commit into a new folder `out`, and sets `code`.
@@ -227,8 +227,7 @@ has_failed() {
 }
 
 # Measures this commit in turn with the reference. If that cannot be built or run, the job ends with exit code 1,
-# whatever `history` says. A system is measured with the repetitions of its config. A night on which it stops
-# replicating or syncing has no result, and fails until that commit is accepted.
+# whatever `history` says. A system is measured with the repetitions of its config.
 measure_with_reference() {
     local reference folder=$base
     reference=$(reference_commit "${accepting[@]}" || reference_commit || echo "$commit")
@@ -240,14 +239,14 @@ measure_with_reference() {
             measure --base "$folder/$PROGRAM" --base-commit "$reference" --partial --repetitions "${repetitions:-auto}" "${pairing[@]}"
         fi
         # `history` judges the pair, also if its builds have no point in common.
-        case $code in 2 | 3) [ -z "$(ls "$out")" ] || code=0 ;; esac
+        case $code in 2 | 3 | 6) [ -z "$(ls "$out")" ] || code=0 ;; esac
         ! has_failed new || fail "the benchmark of this commit, $commit, failed; see the job's log"
         has_failed base || return 0
         [ "$folder" != . ] || fail "the benchmark of this commit, $commit, failed; see the job's log"
     fi
     # Only a commit with a stored run can be accepted in place of a broken reference.
     measure
-    [ "$code" = 0 ] || return 0
+    case $code in 0 | 6) ;; *) return 0 ;; esac
     complain "the reference, $reference, cannot be measured; to replace it, give the action the input accept: \"$commit\""
     verdict=1
 }
@@ -260,14 +259,15 @@ store_run() {
     cp -r "${runs[0]}" results/
 }
 
-# Judges the newest run. Only `--fail-on inconclusive` fails a night for a missing point.
+# Judges the newest run.
 judge() {
-    local summary gate=(--fail-on "$fail_on") runs=("$tree/$NAME"/*/)
+    local summary judged=0 runs=("$tree/$NAME"/*/)
     terms+=("${accepting[@]}")
+    "$QUORUMBENCH" history "$tree/$NAME" --fail-on "$fail_on" "${terms[@]}" || judged=$?
     # A broken reference keeps its exit code, because without it a slower runner looks like a slower commit.
-    [ "$verdict" = 0 ] || gate=()
-    "$QUORUMBENCH" history "$tree/$NAME" "${gate[@]}" "${terms[@]}" || verdict=$?
-    if ! summary=$("$QUORUMBENCH" history "$tree/$NAME" --markdown "${terms[@]}" 2>&1); then
+    [ "$verdict" != 0 ] || verdict=$judged
+    summary=$("$QUORUMBENCH" history "$tree/$NAME" --markdown --fail-on "$fail_on" "${terms[@]}" 2>&1) || true
+    if [ "$judged" = 1 ] || [ "$judged" = 2 ]; then
         complain "${summary#error: }" 2>/dev/null
         terms=()
         summary=$("$QUORUMBENCH" history "$tree/$NAME" --markdown) || true
@@ -307,9 +307,9 @@ nightly() {
     else
         measure
     fi
-    # A run that misses its SLO or answers nothing is a result too.
+    # A run that misses its SLO, is invalid or is undecided is a result too.
     case $code in
-    0 | 4 | 5) ;;
+    0 | 4 | 5 | 6) ;;
     *) complain "the measurement failed; see the job's log, and check the inputs 'program', 'system', 'config' and 'options'" && exit "$code" ;;
     esac
     # Two runs may begin in the same second.
@@ -317,7 +317,8 @@ nightly() {
     store_run "$run"
     judge
     push_results "$run" "$NAME/history.html"
-    exit "$((verdict ? verdict : code))"
+    # A failed run counts for more than an undecided history.
+    exit "$((verdict && (verdict != 6 || !code) ? verdict : code))"
 }
 
 SUBMODULES_REMEDY="give actions/checkout 'submodules: recursive', and a 'token' that can read them"

@@ -2,7 +2,7 @@
 # Takes bundled systems through their trial and a checked failover, in an empty folder. They must listen only on loopback.
 #
 #   scripts/bundled-systems.sh postgres valkey    these systems, whose servers and libraries must be installed
-#   scripts/bundled-systems.sh --unsafe mongodb   also expects the warnings of an unsafe setting
+#   scripts/bundled-systems.sh --unsafe mongodb   also expects the warnings of an unsafe setting, and no service without the password
 #
 # QUORUMBENCH names the program.
 set -euo pipefail
@@ -40,6 +40,25 @@ listeners() {
     ss --listening --tcp --udp --numeric --processes | grep --fixed-strings --file=processes | awk '{ print $5 }'
 }
 
+# Succeeds once a member has asked a drill for its password. It ends the script if a drill needs none.
+refuses_strangers() {
+    local address drill drills=() user=none
+    [ "$1" != postgres ] || user=quorumbench
+    : >refusals
+    for address in $(listeners | sort --unique); do
+        env --unset=QUORUMBENCH_PASSWORD timeout 10 "$program" run system-drill --system "$1" --quiet --out stranger \
+            --set "$1.endpoints=$address" --set "$1.user=$user" --set duration=1s &>>refusals &
+        drills+=($!)
+    done
+    for drill in "${drills[@]}"; do
+        if wait "$drill"; then
+            kill "$run"
+            fail "$1 serves a client without its password"
+        fi
+    done
+    grep -qE 'QUORUMBENCH_PASSWORD|mongodb\.user' refusals
+}
+
 for name; do
     case $name in
         postgres) quicker=(--set ttl=20 --set loop_wait=2 --set retry_timeout=8) unsafe=(synchronous_commit=off:{unreplicated,unsynced}) ;;
@@ -60,6 +79,14 @@ for name; do
         fail "$name failed its trial, or elected no new leader"
     fi
     $tests_unsafe || continue
+    "$program" run steady.toml --system "$name" --quiet --out guarded --set rate=1 --set until_answered=300 &>/dev/null &
+    run=$!
+    until refuses_strangers "$name"; do
+        [ -d "/proc/$run" ] || fail "$name has asked no client for its password"
+        sleep 5
+    done
+    kill "$run"
+    wait "$run" || true
     if [ "$name" = valkey ]; then
         # The primary goes on without its replicas, and discards those writes once the partition is over.
         "$program" run system-faults --system valkey --check --quiet --out cut --set case=partition --set repetitions=1 \

@@ -7,7 +7,7 @@
 #   scripts/ci-regression.sh HEAD~1 instructions --metric instructions   by counts, which a busy machine does not change
 #
 # Leaves target/regression/comment.md, for a pull request, and report.html, for people, beside the runs. Exit codes are
-# those of `quorumbench compare`: 3 if anything is worse; with --fail-on inconclusive, 6 if anything is undecided.
+# those of `quorumbench compare`: 3 if anything is worse, and 6 if the comparison is undecided.
 #
 # To test the gate, measure a program whose replicas are slower:
 #   cargo build --release && cp target/release/quorumbench target/as-it-is

@@ -54,8 +54,8 @@ Examples:
   quorumbench doctor                             is this machine fit to measure?
   quorumbench sim --protocol raft --seeds 1000   is the protocol correct?
 
-Exit codes: 0 done, 1 it failed, 2 bad usage or config, 3 something got worse, 4 the SLO is missed,
-5 the run is invalid, 6 a comparison is inconclusive (with --fail-on inconclusive)";
+Exit codes: 0 passed, 1 it failed, 2 bad usage or config, 3 something got worse, 4 the SLO is missed,
+5 the run is invalid, 6 undecided: a check or a comparison gave no evidence";
 
 const COMPLETIONS_EXAMPLES: &str = "\
 Examples:

@@ -37,11 +37,11 @@ trap "kill \$!" EXIT
 script -qefc "\$(printf '%q ' "$program" "\${arguments[@]}" --metrics "\$port")" "$out/shown" >/dev/null
 WATCHED
 chmod +x "$out/watched"
-"$program" run "$@" --quiet --interleave "$out/watched" --out "$out/runs" >/dev/null || [ $? -eq 3 ]
+"$program" run "$@" --quiet --interleave "$out/watched" --out "$out/runs" >/dev/null || [[ $? == [36] ]]
 grep -q 'quorumbench_phase{.*phase="measuring"} 1' "$out/scraped" || { echo "nobody was answered" >&2; exit 1; }
 grep -q 'measuring.*/s, p99' "$out/shown" || { echo "nothing was shown" >&2; exit 1; }
 run=$(echo "$out"/runs/*-interleaved)
-"$program" compare "$run/new" "$run/base" --metric throughput --threshold 1% || [ $? -eq 3 ]
+"$program" compare "$run/new" "$run/base" --metric throughput --threshold 1% || [[ $? == [36] ]]
 # The 95 % interval of the ratio.
 low=$("$program" compare "$run/new" "$run/base" --metric throughput --threshold 99% --json |
     grep -o '"interval":\[[0-9.]*' | cut -d'[' -f2 | sort -g | head -1)

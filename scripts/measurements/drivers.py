@@ -61,6 +61,8 @@ def valkey_benchmark(members: list[str]) -> Figures:
 
     def fields(connections: int, requests: int) -> list[float]:
         options = ["-h", host, "-p", port, "-t", "set", "-d", "16", "-r", "10000", "--csv"]
+        # It reads no variable. The password is that of a cluster on loopback, which ends with this measurement.
+        options += ["-a", os.environ["PGPASSWORD"]]
         row = output("valkey-benchmark", *options, "-c", str(connections), "-n", str(requests)).splitlines()[1]
         return [float(field.strip('"')) for field in row.split(",")[1:]]
 
@@ -85,12 +87,15 @@ def through_driver(program: str, name: str) -> Figures:
 
 
 def members_of_driver(run: int) -> list[str] | None:
-    """Returns the members' addresses, from the command line of a run's driver."""
+    """Returns the members' addresses, from the command line of a run's driver, and gives its password to the tools."""
     for children in Path(f"/proc/{run}/task").glob("*/children"):
         for child in children.read_text().split():
             words = Path(f"/proc/{child}/cmdline").read_text().split("\0")
             for index, word in enumerate(words):
                 if word.endswith("_driver.py"):
+                    variables = Path(f"/proc/{child}/environ").read_text().split("\0")
+                    password = dict(each.partition("=")[::2] for each in variables)["QUORUMBENCH_PASSWORD"]
+                    os.environ["PGPASSWORD"] = password
                     return words[index + 2].split(",")
     return None
 

@@ -20,8 +20,8 @@ from pathlib import Path
 PROGRAM = Path(sys.argv[1] if len(sys.argv) > 1 else "target/release/quorumbench").resolve()
 # Factor by which caches and noise may raise the expected growth.
 ALLOWANCE = 2
-# The exit code of `compare` where the new run is worse: other seeds have other figures.
-WORSE = 3
+# The exit codes of a comparison that is worse or undecided: other seeds have other figures.
+WORSE, UNDECIDED = 3, 6
 VIRTUAL = """
 name = "growth"
 cluster = { protocol = "raft", transport = "sim" }
@@ -47,7 +47,7 @@ def measure(*arguments):
         child = subprocess.Popen([PROGRAM, *map(str, arguments)], stdout=said, stderr=said)
         _, status, usage = os.wait4(child.pid, 0)
     child.returncode = os.waitstatus_to_exitcode(status)
-    if child.returncode not in (0, WORSE):
+    if child.returncode not in (0, WORSE, UNDECIDED):
         sys.exit(f"{' '.join(map(str, arguments))}: exit code {child.returncode}\n{Path('said').read_text()[-2000:]}")
     return usage.ru_utime + usage.ru_stime, usage.ru_maxrss / 1024
 

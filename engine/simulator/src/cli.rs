@@ -369,8 +369,9 @@ fn pick(seed: u64, clusters: &[Checked]) -> &Checked {
     &clusters[(seed % clusters.len() as u64) as usize]
 }
 
-/// Creates a file, and its folder.
+/// Creates the file for a history, and its folder. It replaces only an earlier history.
 fn create(path: &Path) -> io::Result<File> {
+    quorumbench_harness::results::store::check_replaceable(path, &|file| file.starts_with(br#"{"client":"#))?;
     path.parent().map_or(Ok(()), fs::create_dir_all)?;
     File::create(path)
 }

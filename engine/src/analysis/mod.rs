@@ -26,9 +26,11 @@ pub mod report;
 mod roles;
 mod rows;
 mod runs;
+pub(crate) mod safety;
 mod shares;
 mod subjects;
 pub mod summary;
 pub(crate) mod uncertain_rates;
+pub(crate) mod verdict;
 
 pub(crate) use points::amount;

@@ -40,6 +40,8 @@ pub(super) struct Group {
 /// Axis that varies.
 #[derive(Debug)]
 pub(super) struct Varied {
+    /// True if its values only look like numbers, as versions do.
+    pub(super) is_text: bool,
     pub(super) name: String,
     /// Values: quantities by size, and names in the order of the config.
     pub(super) values: Vec<String>,
@@ -174,7 +176,7 @@ impl Varied {
     }
 
     pub(super) fn is_quantity(&self) -> bool {
-        self.values.iter().all(|value| amount(value).is_some())
+        !self.is_text && self.values.iter().all(|value| amount(value).is_some())
     }
 }
 
@@ -321,7 +323,11 @@ fn varied(points: &[Point], runs: &[StoredRun]) -> Vec<Varied> {
         if values.len() < 2 && configured.len() < 2 && name != LED_BY {
             continue;
         }
-        if values.iter().all(|value| amount(value).is_some()) {
+        // Only a config has types. A measured program may well print its numbers in quotes.
+        let of_configs = runs.iter().filter(|run| run.manifest.get("program").is_none());
+        let mut lines = of_configs.flat_map(|run| run.points.values().flatten());
+        let is_text = lines.any(|line| line["axes"][name].as_str().is_some_and(|text| text.parse::<f64>().is_ok()));
+        if !is_text && values.iter().all(|value| amount(value).is_some()) {
             // The bits of a positive number are ordered like the number.
             values.shared_sort_by_cached_key(|value| amount(value).map(f64::to_bits));
         } else {
@@ -330,7 +336,7 @@ fn varied(points: &[Point], runs: &[StoredRun]) -> Vec<Varied> {
         }
         let ranks = values.iter().cloned().zip(0..).collect();
         let is_condition = is_condition(name) && guest_settings(name, runs).next().is_none();
-        axes.push(Varied { name: name.to_owned(), values, is_condition, ranks });
+        axes.push(Varied { is_text, name: name.to_owned(), values, is_condition, ranks });
     }
     axes.shared_sort_by_key(|axis| order.iter().position(|name| *name == axis.name).unwrap_or(usize::MAX));
     axes

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use quorumbench_harness::results::{Coordinates, PointWarning, StoredRun};
+use quorumbench_harness::results::{Coordinates, StoredRun};
 use quorumbench_harness::sorting::{InsertAll, SharedSort};
 use quorumbench_harness::spec::Placement;
 use quorumbench_harness::spec::keys::value::AUTO;
@@ -107,13 +107,6 @@ impl<'a> Subject<'a> {
     fn axis(&self, key: &str) -> String {
         format!("{}_{key}", self.name)
     }
-}
-
-/// Returns true if a described system acknowledged a write without its followers, or without a sync, in the trial of any of these lines.
-pub(super) fn acknowledges_early<'a>(lines: impl IntoIterator<Item = &'a Json>) -> bool {
-    let has_warning =
-        |line| ["unreplicated", "unsynced"].iter().any(|code| PointWarning::text_in(line, code).is_some());
-    lines.into_iter().any(has_warning)
 }
 
 /// Returns a sentence for each system that a run has measured.

@@ -6,11 +6,11 @@ use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use quorumbench_harness::host;
 use quorumbench_harness::sorting::SharedSort;
 use quorumbench_harness::spec::{Point, Spec, duration_text, rounded, size_text};
 use quorumbench_harness::text::console::{CommandError, exit, note, print, say, stop_on_signals};
 use quorumbench_harness::text::terminal::visible;
+use quorumbench_harness::{cluster, host};
 
 use super::disk::{DiskCosts, HELD_OUT_BYTES};
 use super::fit::{Costs, NAMES, Sample, fit};
@@ -50,6 +50,7 @@ type Loop = [Vec<Sample>; 2];
 impl CalibrateArgs {
     pub(crate) fn execute(self) -> Result<u8, CommandError> {
         let specs = FITTED.iter().chain(&HELD_OUT).map(|&shape| self.spec(shape)).collect::<Result<Vec<_>, _>>()?;
+        cluster::set_program("/proc/self/exe");
         let (point, interrupted) = (specs[0].points().remove(0), stop_on_signals()?);
         let deadline = Instant::now() + MAX_TIME;
         self.tell("the disk");

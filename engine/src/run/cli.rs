@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::io::{self, IsTerminal};
 use std::net::{SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
-use std::process::ExitStatus;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::{Instant, SystemTime};
@@ -14,10 +13,11 @@ use quorumbench_harness::figures::Needs;
 use quorumbench_harness::host::doctor::Watch;
 use quorumbench_harness::host::measured_commit;
 use quorumbench_harness::remote::pass_to_children;
+use quorumbench_harness::results::{ReadError, StoredRun};
 use quorumbench_harness::spec::keys::RATE;
-use quorumbench_harness::spec::{CounterName, MachineName, Point, Spec};
+use quorumbench_harness::spec::{CounterName, Point, Spec};
 use quorumbench_harness::systems::WrittenKeys;
-use quorumbench_harness::text::console::{CommandError, exit, note, print, stop_on_signals, typed};
+use quorumbench_harness::text::console::{CommandError, exit, note, print, say, stop_on_signals, typed};
 use quorumbench_harness::text::terminal;
 use quorumbench_harness::{bundled, cluster, results, systems};
 use quorumbench_simulator::{lacks, try_out};
@@ -27,14 +27,15 @@ use super::output::{Form, draw, places_text, show};
 use super::plan::{details, summary};
 use super::sweep::{LOGS, Sweep, with_logs};
 use super::systems::SystemArgs;
-use super::{Experiment, Finished, StoppedRun, notes, rates};
-use crate::analysis::compare::cli::{FailOn, gate, metric, percent};
+use super::{Experiment, Finished, StoppedRun, check, notes, rates};
+use crate::analysis::compare::cli::{gate, metric, percent};
 use crate::analysis::compare::judgement::Request;
 use crate::analysis::compare::{
     Build, Design, InterleaveError, InterleaveFailure, Interleaving, Metric, SIDES, UntilKnown, end_with_conductor,
     interleave_rates, least_observations, store_failure,
 };
 use crate::analysis::limits::Limits;
+use crate::analysis::verdict::{FailOn, Failure, Verdict};
 use crate::progress::metrics::{self, Metrics};
 use crate::progress::{self, Progress};
 
@@ -82,7 +83,8 @@ pub(crate) struct RunArgs {
     #[arg(long, conflicts_with = "dry_run")]
     json: bool,
     /// Records what clients invoked and saw, and verifies after each point, with slot order as the witness, that it was
-    /// linearizable. Recording lowers max throughput. A violation ends the run: exit code 5
+    /// linearizable. Recording lowers max throughput. A violation ends the run with exit code 5, and a check without evidence gives
+    /// 6 [default: on for writes to a running cluster, or to an outside system with faults]
     #[arg(long)]
     check: bool,
     /// Keeps the logs of a started system's members for each point, in `member-logs` of the run's folder. Those of a point that
@@ -122,7 +124,7 @@ pub(crate) struct RunArgs {
     /// instructions]
     #[arg(long, value_name = "PERCENT", value_parser = percent, requires = BASE)]
     threshold: Option<f64>,
-    /// Which result of --interleave fails: `inconclusive` also fails, with exit code 6, if anything could not be decided
+    /// With `inconclusive`, any inconclusive or doubtful row leaves the comparison with a base undecided
     #[arg(long, value_name = "RESULT", default_value = "worse", requires = BASE)]
     fail_on: FailOn,
     /// Serves the current point's metrics to Prometheus at `/metrics` of ADDR; a port alone listens on localhost
@@ -152,7 +154,7 @@ Examples:
   quorumbench run peak --interleave ./quorumbench-of-main --metric instructions
   quorumbench run --resume results/20261120T101500Z-peak
   quorumbench run peak --hosts n1,n2,n3,n4
-  quorumbench run system-failover --system kv.toml --check
+  quorumbench run system-failover --system kv.toml
   quorumbench run system-drill --system kv.toml --set kv.endpoints=n1:7000
   quorumbench run --system kv.toml --base-system ../base/kv.toml
 
@@ -192,9 +194,9 @@ impl RunArgs {
         if let Some(conflict) = self.conflict(&specs) {
             return Err(CommandError::usage(conflict));
         }
+        cluster::set_program(THIS_PROGRAM);
         specs.iter().try_for_each(|spec| systems::check_needs(&spec.points())).map_err(CommandError::usage)?;
         specs.iter().try_for_each(|spec| try_out(&spec.points())).map_err(CommandError::usage)?;
-        cluster::set_program(THIS_PROGRAM);
         if let Some(keys) = self.remove_keys {
             systems::remove_keys(&specs[0].points()[0], keys).map_err(CommandError::failed)?;
             return Ok(print("The keys are removed.\n"));
@@ -222,27 +224,26 @@ impl RunArgs {
             note(&format!("metrics: http://{}/metrics", metrics.address()));
         }
         if let Some(dir) = &self.resume {
-            return self.resume(dir, metrics.as_ref(), &interrupted);
+            return Ok(self.resume(dir, metrics.as_ref(), &interrupted)?.exit_code());
         }
-        let rank = |code: u8| if code == exit::INCONCLUSIVE { 1 } else { code };
-        let mut worst = 0;
+        let mut worst = Verdict::Passed;
         for (spec, config) in specs.iter().zip(&self.configs) {
-            let (code, goes_on) = if let Some(base) = self.base() {
-                let code = self.run_in_turn(base, spec, config, &interrupted).unwrap_or_else(CommandError::report);
-                (code, ![exit::FAILED, exit::USAGE].contains(&code))
+            let (verdict, goes_on) = if let Some(base) = self.base() {
+                (self.run_in_turn(base, spec, config, &interrupted)?, true)
             } else {
-                let experiment = Experiment { spec, config, out: &self.out, command_line: typed(), check: self.check };
+                let check = self.check || check::is_implied(spec);
+                let experiment = Experiment { spec, config, out: &self.out, command_line: typed(), check };
                 let open = |progress: &mut Progress<'_>| Ok(super::begin(&experiment, &interrupted, progress)?);
                 let slo = self.slo(spec).map_err(CommandError::usage)?;
                 let finished = self.with_progress(slo.as_ref(), metrics.as_ref(), &interrupted, &open)?;
                 (show(&finished, spec, slo.as_ref(), self.form())?, !finished.ended_early())
             };
+            worst = worst.and(verdict);
             if !goes_on {
-                return Ok(code);
+                break;
             }
-            worst = std::cmp::max_by_key(worst, code, |&code| rank(code));
         }
-        Ok(worst)
+        Ok(worst.exit_code())
     }
 
     const fn form(&self) -> Form {
@@ -364,27 +365,10 @@ impl RunArgs {
     /// Names a flag that does not suit the configs.
     fn conflict(&self, specs: &[Spec]) -> Option<String> {
         let has_members = |point: Point| point.cluster.protocol.is_system() && !point.is_attached();
-        let has_no_check = |point: &Point| {
-            point.cluster.protocol.merges()
-                && !point.cluster.protocol.is_coordinated()
-                && point.cluster.machine != MachineName::Text
-        };
-        let only_merges = |spec: &Spec| spec.points().iter().all(has_no_check);
-        let lacking_bytes = |point: Point| {
-            Some(point.cluster.protocol.info().min_checked_value_bytes).filter(|&min| point.payloads().smallest() < min)
-        };
-        if self.check && specs.iter().flat_map(Spec::points).any(|point| !point.cluster.protocol.orders()) {
-            Some(
-                "--check verifies responses to commands, and gossip and replicas that reconcile have none: leave it out".into(),
-            )
-        } else if self.check && specs.iter().any(only_merges) {
-            Some("replicas that merge are not linearizable: leave --check out".into())
-        } else if self.check
-            && let Some(min) = specs.iter().flat_map(Spec::points).filter_map(lacking_bytes).max()
-        {
-            Some(format!(
-                "--check tells the writes to a system apart by their values: set `load.payload` to at least {min}B"
-            ))
+        // Keys can be removed whatever their values were.
+        let mut measured = specs.iter().filter(|_| self.remove_keys.is_none());
+        if let Some(conflict) = measured.find_map(|spec| check::conflict(spec, self.check)) {
+            Some(conflict)
         } else if self.keep_logs && self.resume.is_none() && !specs.iter().flat_map(Spec::points).any(has_members) {
             Some("--keep-logs keeps the logs of a system that the run starts, and it starts none: leave it out".into())
         } else {
@@ -392,8 +376,13 @@ impl RunArgs {
         }
     }
 
-    /// Resumes the run in the folder `dir`. Returns the exit code.
-    fn resume(&self, dir: &Path, metrics: Option<&Metrics>, interrupted: &Arc<AtomicBool>) -> Result<u8, CommandError> {
+    /// Resumes the run in the folder `dir`.
+    fn resume(
+        &self,
+        dir: &Path,
+        metrics: Option<&Metrics>,
+        interrupted: &Arc<AtomicBool>,
+    ) -> Result<Verdict, CommandError> {
         let run = StoppedRun::open(dir).map_err(CommandError::usage)?;
         let slo = self.slo(run.spec()).map_err(CommandError::usage)?;
         if let Some(finished) = run.finished().map_err(CommandError::usage)? {
@@ -437,14 +426,14 @@ impl RunArgs {
         Ok(finished)
     }
 
-    /// Interleaves this build with the base, one repetition of each at a time, and compares them. Returns the exit code.
+    /// Interleaves this build with the base, one repetition of each at a time, and compares them.
     fn run_in_turn(
         &self,
         base: &Path,
         spec: &Spec,
         config: &Path,
         interrupted: &AtomicBool,
-    ) -> Result<u8, CommandError> {
+    ) -> Result<Verdict, CommandError> {
         let (run, started) = (spec.run(), Instant::now());
         let programs = [base, Path::new(THIS_PROGRAM)];
         self.hosts.list().into_iter().for_each(pass_to_children);
@@ -496,27 +485,23 @@ impl RunArgs {
         let precisions = &|base: &_, new: &_| request.precisions(base, new);
         let until = spec.stopping_rule().map(|rule| UntilKnown { rule, precisions, began: started });
         let sides = interleave_rates(&plan, &builds, searched.is_some(), until, &out, interrupted, progress);
-        let sides = sides.map_err(|InterleaveFailure { error, side }| CommandError {
-            message: match (side, &error) {
-                (None, _) | (_, InterleaveError::Invalid { .. }) => error.to_string(),
-                (Some(side), InterleaveError::Failed { program, status }) if is_invalid(*status) => {
-                    format!("the {side} build of {} fails its check", program.display())
-                }
-                (Some(side), _) => build_failure(side, &error.to_string()),
-            } + &format!("\nthe finished points are in {}", out.display()),
-            code: match error {
-                InterleaveError::Failed { status, .. } if status.code() == Some(exit::USAGE.into()) => exit::USAGE,
-                InterleaveError::Failed { status, .. } if is_invalid(status) => exit::INVALID,
-                InterleaveError::NoRun { .. } => exit::USAGE,
-                InterleaveError::Invalid { .. } => exit::INVALID,
-                _ => exit::FAILED,
-            },
-        })?;
-        let code = gate(sides, &request, self.fail_on);
+        let stored =
+            || Ok::<_, ReadError>([StoredRun::read(&out.join(SIDES[0]))?, StoredRun::read(&out.join(SIDES[1]))?]);
+        if let Err(InterleaveFailure { error: InterleaveError::File { .. }, .. }) = &sides
+            && let Ok(runs) = stored()
+            && runs.iter().all(|run| !run.points.is_empty())
+        {
+            // The turns before a full disk are still a result.
+            let _ = gate(&runs, &request, self.fail_on);
+        }
+        if let Err(failure) = sides {
+            return conclude_early(failure, &out);
+        }
+        let verdict = gate(&stored()?, &request, self.fail_on);
         draw(&out, &request);
         print(&format!("Other metrics: quorumbench compare {} --metric ...\n", out.display()));
         print(&places_text(&out));
-        Ok(code)
+        verdict
     }
 
     /// Returns the base and the new build. A base whose description does not fit is stored in `out` as failed.
@@ -555,8 +540,25 @@ impl RunArgs {
     }
 }
 
-fn is_invalid(status: ExitStatus) -> bool {
-    status.code() == Some(exit::INVALID.into())
+/// Reports why an interleaving has ended early. An invalid build is a verdict, after which other configs are still measured.
+fn conclude_early(InterleaveFailure { error, side }: InterleaveFailure, out: &Path) -> Result<Verdict, CommandError> {
+    let exit_code = if let InterleaveError::Failed { status, .. } = &error { status.code() } else { None };
+    let reason = match (side, &error) {
+        (None, _) | (_, InterleaveError::Invalid { .. }) => error.to_string(),
+        (Some(side), InterleaveError::Failed { program, .. }) if exit_code == Some(exit::INVALID.into()) => {
+            format!("the {side} build of {} fails its check", program.display())
+        }
+        (Some(side), _) => build_failure(side, &error.to_string()),
+    };
+    let message = format!("{reason}\nthe finished points are in {}", out.display());
+    if matches!(error, InterleaveError::Invalid { .. }) || exit_code == Some(exit::INVALID.into()) {
+        say(&message);
+        Ok(Verdict::failed(Failure::Invalid, reason))
+    } else if matches!(error, InterleaveError::NoRun { .. }) || exit_code == Some(exit::USAGE.into()) {
+        Err(CommandError::usage(message))
+    } else {
+        Err(CommandError::failed(message))
+    }
 }
 
 fn build_failure(side: &str, why: &str) -> String {

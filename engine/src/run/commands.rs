@@ -6,7 +6,9 @@ use std::sync::atomic::AtomicBool;
 use quorumbench_harness::check::witness::{Claim, Trace, WitnessViolation};
 use quorumbench_harness::cluster::{self, Connections, DriveError, Extras, Measured, Phase};
 use quorumbench_harness::diagnosis::doubts::Repetition;
-use quorumbench_harness::diagnosis::warnings::{LIVELOCK, NOT_LINEARIZABLE, VIOLATED, Warning, warnings};
+use quorumbench_harness::diagnosis::warnings::{
+    LIVELOCK, NOT_LINEARIZABLE, NOTHING_PROMISED, UNCHECKED, VIOLATED, Warning, warnings,
+};
 use quorumbench_harness::host;
 use quorumbench_harness::host::instructions::Instructions;
 use quorumbench_harness::registry::{self, Findings};
@@ -264,6 +266,7 @@ fn examine(
             Ok(verified) => (sum.checked_commands, sum.excuses) = (Some(verified.commands), false),
             Err(violation) if sum.excuses => {
                 sum.checked_commands = Some(claim.answered);
+                sum.warnings.push(PointWarning::new(UNCHECKED, NOTHING_PROMISED));
                 // A family's own words come first: it knows which replicas are honest.
                 if !sum.warnings.iter().any(|warning| warning.code() == NOT_LINEARIZABLE) {
                     sum.warnings.push(PointWarning::new(NOT_LINEARIZABLE, violation.to_string()));

@@ -5,7 +5,7 @@ use quorumbench_harness::text::program;
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
 
-use super::systems::mismatch;
+use super::systems::{mismatch, stored};
 
 /// Adds the protocols from elsewhere that these points run to a manifest.
 pub(super) fn add_guests(manifest: &mut Json, points: &[Point]) {
@@ -28,7 +28,7 @@ pub(super) fn foreign(manifest: &Json) -> Option<String> {
     let protocols = manifest["protocols"].as_object().into_iter().flatten();
     let mut described =
         protocols.filter_map(|(name, about)| Some((name, DescriptionFile::deserialize(&about["description"]).ok()?)));
-    if let Some(why) = described.find_map(|(name, stored)| mismatch(name, &stored)) {
+    if let Some(why) = described.find_map(|(name, copy)| mismatch(name, &copy)) {
         return Some(why);
     }
     let (name, version) = versions(manifest).find(|(name, _)| ProtocolName::named(name).is_none())?;
@@ -59,7 +59,7 @@ fn described_guest(protocol: ProtocolName) -> Json {
         "features": info.features.iter().map(|feature| feature.name()).collect::<Vec<_>>(),
     });
     if let Some(file) = protocol.description_file() {
-        about["description"] = json!(file);
+        about["description"] = json!(stored(file));
     }
     about
 }

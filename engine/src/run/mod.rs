@@ -17,6 +17,7 @@ use serde_json::{Value as Json, json};
 
 pub(crate) mod ahead;
 mod allocator;
+pub(crate) mod check;
 pub(crate) mod cli;
 mod commands;
 pub(crate) mod external;

@@ -8,9 +8,9 @@ use quorumbench_harness::diagnosis::warnings::PARTIAL;
 use quorumbench_harness::figures::Figure;
 use quorumbench_harness::remote;
 use quorumbench_harness::results::searched::SEARCHED;
-use quorumbench_harness::results::{PointRecord, PointResult, RUN_SCHEMA, StoredRun, read_manifest};
+use quorumbench_harness::results::{PointRecord, RUN_SCHEMA, StoredRun, read_manifest};
 use quorumbench_harness::spec::Spec;
-use quorumbench_harness::text::console::{CommandError, exit, note, print, print_coloured, say};
+use quorumbench_harness::text::console::{CommandError, note, print, print_coloured, say};
 use quorumbench_harness::text::program;
 use quorumbench_harness::text::terminal::{self, wrap};
 use serde_json::{Value as Json, json};
@@ -22,7 +22,9 @@ use crate::analysis::limits::Limits;
 use crate::analysis::lines::{Entry, Line, as_texts, for_terminal};
 use crate::analysis::report::BadLine;
 use crate::analysis::report::cli::{report_in, write};
+use crate::analysis::safety::VIOLATION;
 use crate::analysis::summary::{Summary, plots_and_checks};
+use crate::analysis::verdict::{Failure, Verdict};
 
 /// The form in which the results of a run are printed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,11 +36,17 @@ pub(super) enum Form {
     Json,
 }
 
-/// Prints the results of a run, after what ended it early. Returns the exit code of the first failure.
-pub(super) fn show(finished: &Finished, spec: &Spec, limits: Option<&Limits>, form: Form) -> Result<u8, CommandError> {
+/// Prints the results of a run, after what ended it early. Returns its verdict.
+pub(super) fn show(
+    finished: &Finished,
+    spec: &Spec,
+    limits: Option<&Limits>,
+    form: Form,
+) -> Result<Verdict, CommandError> {
     let lines = finished.lines();
     let mut manifest = json!({"spec": spec.resolved(), "planned_points": finished.planned, "error": finished.error()});
     manifest["failed"] = json!(finished.failed);
+    manifest[VIOLATION] = json!(finished.violation());
     // Only the stored manifest has the machine, the rates that the run found, and the settings that a resumed run has dropped.
     if let Ok(stored) = read_manifest(&finished.dir) {
         [IGNORED, "host"].into_iter().for_each(|key| manifest[key] = stored[key].clone());
@@ -49,7 +57,9 @@ pub(super) fn show(finished: &Finished, spec: &Spec, limits: Option<&Limits>, fo
     super::guests::add_guests(&mut manifest, &spec.points());
     let run = StoredRun::of_lines(&finished.dir, manifest, lines.clone());
     let answer = Answer::of(&run, limits)?;
-    store_findings(&answer, &run);
+    if finished.unstored.is_none() {
+        store_findings(&answer, &run);
+    }
     let (printed, text) = if form == Form::Json {
         (print(&json_text(finished, &lines, &answer)), String::new())
     } else {
@@ -57,10 +67,9 @@ pub(super) fn show(finished: &Finished, spec: &Spec, limits: Option<&Limits>, fo
         (print_coloured(&figures), text + &places_text(&finished.dir))
     };
     // The answer comes last, and so stays on the screen.
-    let concluded = conclude(finished, answer.excused);
-    let answered = print(&text);
-    let missed = answer.misses_slo().then_some(exit::SLO_MISSED);
-    Ok([concluded, printed, answered].into_iter().find(|&code| code != 0).or(missed).unwrap_or_default())
+    let verdict = answer.findings.verdict;
+    report_failure(finished, &verdict);
+    Ok(verdict.and_printed(printed).and_printed(print(&text)))
 }
 
 /// Formats the plots and tables of a run, and its answer. `doubts` are about the machine.
@@ -133,7 +142,7 @@ fn how_to_open(is_set: impl Fn(&str) -> bool) -> &'static str {
 }
 
 fn json_text(finished: &Finished, lines: &[Json], answer: &Answer) -> String {
-    let document = json!({
+    let mut document = json!({
         "schema": RUN_SCHEMA,
         "run": finished.dir.display().to_string(),
         "answer": as_texts(&answer.lines()),
@@ -146,6 +155,7 @@ fn json_text(finished: &Finished, lines: &[Json], answer: &Answer) -> String {
         "failed": finished.failed,
         "doubts": finished.doubts,
     });
+    answer.findings.verdict.add_to(&mut document);
     format!("{document}\n")
 }
 
@@ -156,13 +166,15 @@ pub(super) fn draw(dir: &Path, request: &Request) {
     }
 }
 
-/// Reports failed points, an early end, or an invalid run. So many repetitions without any answer are `excused`.
-/// Returns the exit code.
-fn conclude(finished: &Finished, excused: usize) -> u8 {
+/// Reports failed points, an early end, or an invalid run on standard error.
+fn report_failure(finished: &Finished, verdict: &Verdict) {
     if let Some(failure) = &finished.failure {
         finished.causes().iter().for_each(|cause| say(cause));
         if finished.ended_early() {
             say(failure);
+        }
+        if finished.unstored.is_some() {
+            note("the last point is printed, but not stored");
         }
         let partial = finished.points.iter().filter(|point| PointRecord::from(*point).is_warned(PARTIAL)).count();
         let (done, planned, dir) = (finished.count() - partial, finished.planned, finished.dir.display());
@@ -185,20 +197,9 @@ fn conclude(finished: &Finished, excused: usize) -> u8 {
         } else {
             note(&format!("{done} of {planned} points are finished, and {dir} is gone"));
         }
-        return if is_violated { exit::INVALID } else { exit::FAILED };
+    } else if let Verdict::Failed(Failure::Invalid, reason) = verdict {
+        say(&format!("invalid: {reason}"));
     }
-    let void = finished.points.iter().filter(|point| point.completed_per_s == 0.0).count();
-    if void > excused {
-        let is_idle = |point: &&PointResult| point.commands == 0 && point.offered_per_s.is_some();
-        let why = if finished.points.iter().filter(is_idle).count() >= void {
-            "no command was due inside the window; raise load.rate or run.duration"
-        } else {
-            "no command completed inside the window"
-        };
-        say(&format!("invalid: in {} of {} runs {why}", void - excused, finished.planned));
-        return exit::INVALID;
-    }
-    0
 }
 
 #[cfg(test)]
@@ -234,8 +235,9 @@ mod tests {
         let failure = RunError::Unsafe { label: "rate=10".into(), breach: Box::new(breach) };
         let said = "invalid: rate=10: at most once is violated: batch 3 of client 4 (64 commands, slot 7) was applied again in slot 9";
         assert_eq!(failure.to_string(), said);
-        let finished = nothing(Some(failure));
-        assert_eq!(conclude(&finished, 0), exit::INVALID);
-        assert_eq!(conclude(&Finished { failure: Some(RunError::Interrupted), ..finished }, 0), exit::FAILED);
+        let spec = Spec::parse("name = 'x'", "x.toml", &[]).expect("a valid config");
+        let failure_of = |error| show(&nothing(Some(error)), &spec, None, Form::Json).expect("shown").failure();
+        assert_eq!(failure_of(failure), Some(Failure::Invalid));
+        assert_eq!(failure_of(RunError::Interrupted), Some(Failure::Incomplete));
     }
 }

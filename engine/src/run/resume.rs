@@ -1,13 +1,13 @@
 //! Resumes a run that ended before all of its points were measured.
 
 use std::collections::BTreeSet;
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 use std::time::{Instant, SystemTime};
 
 use quorumbench_harness::host::doctor::{doubts, findings_of};
 use quorumbench_harness::host::fingerprint::differences_to;
+use quorumbench_harness::host::scratch;
 use quorumbench_harness::results::searched::SEARCHED;
 use quorumbench_harness::results::{ReadError, RunDir, read_lines, read_manifest};
 use quorumbench_harness::runner::job::PointRun;
@@ -103,8 +103,9 @@ impl StoppedRun {
     pub(super) fn reopen(&self, observer: &mut dyn Observer) -> Result<Sweep<'_>, ResumeError> {
         let (mut dir, lines) = RunDir::reopen(&self.dir)?;
         let Restored { finished, plan, references } = self.restore(lines)?;
-        // Killed replicas may have left logs.
-        let _ = fs::remove_dir_all(self.dir.join(LOGS));
+        // A crash of the machine may have left logs and profiles.
+        scratch::remove_all_in(&self.dir.join(LOGS));
+        scratch::remove_all_in(&self.dir);
         let folder = PathBuf::from(self.manifest["folder"].as_str().unwrap_or_default());
         let points = points_in(&self.spec, &folder);
         let mut watch = watch(&points, &self.dir);

@@ -29,6 +29,7 @@ use crate::analysis::answer::precisions;
 use crate::analysis::gaps::{Wanted, gaps};
 use crate::analysis::limits::{Limit, Limits, wanted_trials};
 use crate::analysis::ratios::next_check;
+use crate::analysis::safety::VIOLATION;
 use crate::analysis::uncertain_rates::UncertainRates;
 use crate::progress::{Observer, Planned, SearchProgress};
 
@@ -310,9 +311,13 @@ impl Sweep<'_> {
         let round_trips = here.flat_map(|point| point.core_round_trip_ns);
         let (doctor, doubts) = watch.end(&points, references.disks.values(), round_trips);
         finished.doubts = doubts;
+        finished.unstored = dir.take_unstored();
         dir.note("doctor", doctor);
         if !finished.failed.is_empty() {
             dir.note("failed", json!(finished.failed));
+        }
+        if let Some(violation) = finished.violation() {
+            dir.note(VIOLATION, json!(violation));
         }
         dir.note("figures", described_figures(&finished.lines()));
         let ending = match &finished.failure {

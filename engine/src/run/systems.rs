@@ -50,8 +50,9 @@ impl SystemArgs {
         Ok(())
     }
 
+    /// Returns the descriptions as results store them.
     pub(crate) fn files(&self) -> Vec<(String, DescriptionFile)> {
-        self.files.clone()
+        self.files.iter().map(|(name, file)| (name.clone(), stored(file))).collect()
     }
 
     pub(crate) fn paths(&self) -> Vec<PathBuf> {
@@ -116,17 +117,22 @@ pub(crate) fn options() -> String {
     options
 }
 
-/// Says why a stored run cannot go on with the descriptions of `--system`; `None` if one has the `stored` text.
-pub(crate) fn mismatch(name: &str, stored: &DescriptionFile) -> Option<String> {
+/// Returns the copy of a description that results keep.
+pub(super) fn stored(file: &DescriptionFile) -> DescriptionFile {
+    DescriptionFile { path: file.path.clone(), text: systems::stored_description(&file.text) }
+}
+
+/// Says why a stored run cannot go on with the descriptions of `--system`; `None` if one matches the stored `copy`.
+pub(crate) fn mismatch(name: &str, copy: &DescriptionFile) -> Option<String> {
     match ProtocolName::named(name).and_then(ProtocolName::description_file) {
-        Some(file) if file.text == stored.text => None,
+        Some(file) if stored(file).text == stored(copy).text => None,
         Some(file) => Some(format!(
             "{} differs from the description of {name} that it was begun with; undo the change, or begin anew",
             file.path.display()
         )),
         None => Some(format!(
             "it measures the described system {name}; add --system {}",
-            shell_word(&stored.path.display().to_string())
+            shell_word(&copy.path.display().to_string())
         )),
     }
 }

@@ -13,7 +13,7 @@ use quorumbench_harness::sorting::InsertAll;
 use quorumbench_harness::spec::keys::{NODES, TRANSPORT};
 use quorumbench_harness::spec::{Point, Spec, Value, protocols_with_trials};
 use quorumbench_harness::systems::check_needs;
-use quorumbench_harness::text::console::{CommandError, exit, note, print, say, stop_on_signals, typed};
+use quorumbench_harness::text::console::{CommandError, note, print, say, stop_on_signals, typed};
 use quorumbench_harness::text::files::MAX_RECORD;
 use quorumbench_harness::text::{program, shortened};
 use quorumbench_harness::{bundled, cluster};
@@ -21,8 +21,8 @@ use quorumbench_simulator::try_out;
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
 
-use super::journal::{Journal, JournalError, read_steps};
-use super::measured::{Measured, Progress, Runner, TrialError};
+use super::journal::{Journal, JournalError, Step, read_steps};
+use super::measured::{Measured, Progress, Runner, TrialError, line};
 use super::objective::Aim;
 use super::page::Searched;
 use super::remarks::Remarks;
@@ -30,11 +30,13 @@ use super::request::Request;
 use super::search::{Neighbours, Strategy, Workers, search_for};
 use super::sizes::{self, SizeOutcome};
 use super::space::{Space, fair_cost};
-use super::{Plan, TuneConclusion, TuneOutcome, findings, text};
+use super::{Plan, TuneOutcome, findings, text};
 use crate::analysis::compare::cli::percent;
 use crate::analysis::lines::as_texts;
 use crate::analysis::report::Report;
 use crate::analysis::report::cli::{report_in, store};
+use crate::analysis::verdict::{Failure, Verdict};
+use crate::run::check;
 use crate::run::cli::check_origin;
 use crate::run::hosts::{HostsArgs, settle_tcp};
 use crate::run::is_virtual;
@@ -113,8 +115,9 @@ A key with a list of values is tried at these; any other at powers of two, and t
 Without keys in `tune`, max-throughput finds the highest rate of the config as it is. A list of cluster.nodes gets a
 search for each size.
 
-Exit codes: 0 done, with a recommendation or with the default as good as any; 1 it failed or was interrupted; 2 bad usage
-or config; 4 no candidate meets the SLO; 5 the load generator was the bottleneck, so the result is inconclusive";
+Exit codes: 0 passed, with a recommendation or with the default as good as any; 1 it failed or was interrupted; 2 bad usage
+or config; 4 no candidate meets the SLO; 5 a run violates safety, or the load generator was the bottleneck; 6 undecided:
+a check gave no evidence";
 
 /// The reason for which a search has ended early.
 type Stop = JournalError<TrialError>;
@@ -151,10 +154,13 @@ impl TuneArgs {
         if let (_, Some(left_out)) = self.hosts.fitting(spec.clone()).map_err(CommandError::usage)? {
             return Err(CommandError::usage(left_out));
         }
-        check_needs(&spec.points()).map_err(CommandError::usage)?;
-        try_out(&spec.points()).map_err(CommandError::usage)?;
+        if let Some(conflict) = check::conflict(spec, false) {
+            return Err(CommandError::usage(conflict));
+        }
         // Child processes run this very program, even if its file has been replaced since.
         cluster::set_program("/proc/self/exe");
+        check_needs(&spec.points()).map_err(CommandError::usage)?;
+        try_out(&spec.points()).map_err(CommandError::usage)?;
         let _hosts = self.hosts.connect(std::slice::from_ref(spec), None, self.quiet)?;
         let mut settled = [spec.clone()];
         if before.is_none() && settle_tcp(&mut settled) {
@@ -162,7 +168,7 @@ impl TuneArgs {
             (space, plan) = request.by_size()?.first().map_or(&request, |(_, first)| first).prepare()?;
         }
         let spec = &space.spec;
-        if let Some(Folder { path, document }) = &before {
+        if let Some(Folder { path, document, .. }) = &before {
             let differences = differences_to(document, &described(&spec.points()));
             check_origin(path, &differences, spec.points().iter().all(Point::is_simulated), "begin a new search")?;
         }
@@ -180,7 +186,7 @@ impl TuneArgs {
             self.complete_sizes(&request, &mut folder, &interrupted)?
         };
         match stopped {
-            Some(error) => folder.abandon(&error),
+            Some(error) => Ok(self.abandon(&mut folder, &space, &error).exit_code()),
             None => self.show(&request, &folder),
         }
     }
@@ -205,14 +211,18 @@ impl TuneArgs {
             let (space, plan) = request.prepare()?;
             let mut own = Folder::new(path, &request, &space, &plan);
             if let Some(error) = self.complete(&request, &mut own, interrupted)? {
+                folder.steps = own.steps;
                 return Ok(Some(error));
             }
+            folder.store_error = folder.store_error.take().or(own.store_error);
             let own = &own.document;
-            searches.push(json!({"nodes": nodes, "run": own["run"], "recommendation": own["recommendation"], "outcome": own["outcome"], "problems": own["problems"]}));
+            searches.push(json!({"nodes": nodes, "run": own["run"], "recommendation": own["recommendation"], "outcome": own["outcome"], "problems": own["problems"], "unchecked": own["unchecked"]}));
         }
         folder.document["searches"] = searches.into();
-        folder.document["answer"] = json!(as_texts(&sizes::lines(&folder.size_outcomes(request)?)));
-        folder.write("complete")?;
+        let sizes = folder.size_outcomes(request)?;
+        folder.document["answer"] = json!(as_texts(&sizes::lines(&sizes)));
+        sizes::verdict(&sizes).add_to(&mut folder.document);
+        folder.end("complete");
         Ok(None)
     }
 
@@ -226,7 +236,7 @@ impl TuneArgs {
         let (space, plan) = request.prepare()?;
         let _lock = folder.lock()?;
         folder.write("running")?;
-        let (outcome, remarks) = match self.search(&space, &plan, request, &folder.path, interrupted) {
+        let (outcome, remarks) = match self.search(&space, &plan, request, folder, interrupted) {
             Ok(found) => found,
             Err(error) => return Ok(Some(error)),
         };
@@ -236,9 +246,13 @@ impl TuneArgs {
         folder.document["remedy"] = json!(remarks.remedy);
         folder.document["problems"] = json!(remarks.problems);
         folder.document["range"] = json!(remarks.range);
+        folder.document["unchecked"] = json!(remarks.unchecked);
+        remarks.verdict(&outcome).add_to(&mut folder.document);
         folder.document["answer"] = json!(as_texts(&findings::lines(&outcome, &remarks, &space, &plan)));
-        folder.write("complete")?;
-        if let Err(failure) = page(&folder.path).and_then(|report| store(&report, &report_in(&folder.path))) {
+        folder.end("complete");
+        if folder.store_error.is_none()
+            && let Err(failure) = page(&folder.path).and_then(|report| store(&report, &report_in(&folder.path)))
+        {
             note(&format!("note: there is no report: {}", failure.message));
         }
         Ok(None)
@@ -251,7 +265,7 @@ impl TuneArgs {
             if let Some(why) = request.systems.iter().find_map(|(name, stored)| mismatch(name, stored)) {
                 return Err(CommandError::usage(format!("{}: {why}", dir.display())));
             }
-            return Ok((request, Some(Folder { path: dir.clone(), document })));
+            return Ok((request, Some(Folder::of(dir.clone(), document))));
         }
         let (Some(config), Some(goal)) = (&self.config, &self.goal) else {
             return Err(CommandError::usage("CONFIG and --goal are needed, or --resume DIR"));
@@ -308,14 +322,14 @@ impl TuneArgs {
         space: &Space,
         plan: &Plan,
         request: &Request,
-        dir: &Path,
+        Folder { path: dir, steps, .. }: &mut Folder,
         interrupted: &AtomicBool,
     ) -> Result<(TuneOutcome, Remarks), Stop> {
         let runner = &Runner::new(space, &plan.slo, &request.config, dir);
-        let bench = Measured { runner, next: 0, progress: Progress::new(self.quiet), interrupted };
+        let bench = Measured { runner, steps, progress: Progress::new(self.quiet), interrupted };
         let mut journal = Journal::open(&dir.join(STEPS), &plan.slo, bench)?;
         let done = journal.steps().len();
-        journal.bench().next = done;
+        *journal.bench().steps = journal.steps().to_vec();
         journal.steps().iter().for_each(|step| runner.remember(&step.trial, &step.seen));
         if done > 0 && !self.quiet {
             note(&format!("{done} runs are already finished"));
@@ -340,22 +354,58 @@ impl TuneArgs {
 
     /// Prints the outcome of a search. Returns the exit code.
     fn show(&self, request: &Request, folder: &Folder) -> Result<u8, CommandError> {
-        let Folder { path, document } = folder;
+        let Folder { path, document, store_error, .. } = folder;
         let sizes = folder.size_outcomes(request)?;
-        let (text, outcomes) = if sizes.is_empty() {
+        let (text, verdict) = if sizes.is_empty() {
             let (space, plan) = request.prepare()?;
             let outcome = folder.read(&document["outcome"])?;
-            (text::outcome(&outcome, &Remarks::stored(document), &space, &plan, path), vec![outcome])
+            let remarks = Remarks::stored(document);
+            (text::outcome(&outcome, &remarks, &space, &plan, path), remarks.verdict(&outcome))
         } else {
-            (sizes::text(&sizes, path), sizes.into_iter().map(|size| size.outcome).collect())
+            (sizes::text(&sizes, path), sizes::verdict(&sizes))
         };
+        let mut document = document.clone();
+        verdict.add_to(&mut document);
         let printed = print(&if self.json { format!("{document}\n") } else { text });
-        let codes = outcomes.iter().map(|outcome| match outcome.finding {
-            TuneConclusion::Found { .. } | TuneConclusion::NoBetter => printed,
-            TuneConclusion::NotFound { .. } => exit::SLO_MISSED,
-            TuneConclusion::GeneratorLimited { .. } => exit::INVALID,
-        });
-        Ok(codes.fold(printed, u8::max))
+        if let Some(error) = store_error {
+            return Err(CommandError::failed(format!("{error}\nthe outcome is printed, but not stored")));
+        }
+        Ok(verdict.and_printed(printed).exit_code())
+    }
+
+    /// Records and reports why the search ended early. If it could not be stored, prints its steps.
+    fn abandon(&self, folder: &mut Folder, space: &Space, error: &Stop) -> Verdict {
+        let is_violated = matches!(error, Stop::Bench(TrialError::Run(RunError::Unsafe { .. })));
+        let verdict =
+            Verdict::failed(if is_violated { Failure::Invalid } else { Failure::Incomplete }, error.to_string());
+        verdict.add_to(&mut folder.document);
+        let interrupted = matches!(error, Stop::Bench(TrialError::Run(RunError::Interrupted)));
+        folder.document["error"] = json!(error.to_string());
+        folder.end(if interrupted { "interrupted" } else { "failed" });
+        if let Stop::File { .. } | Stop::Bench(TrialError::Unstored { .. } | TrialError::Run(RunError::Store(_))) =
+            error
+        {
+            if self.json {
+                folder.document["steps"] = json!(folder.steps);
+                print(&format!("{}\n", folder.document));
+            } else {
+                print(&folder.steps.iter().map(|step| line(step, &space.figures()) + "\n").collect::<String>());
+            }
+        }
+        say(error);
+        if let Some(error) = &folder.store_error {
+            say(error);
+        }
+        // A journal that differs from the search would differ again after a resume.
+        if !matches!(error, JournalError::Differs { .. }) {
+            note(&format!(
+                "finished runs are kept; to continue: {} tune --resume {}{}",
+                program::command(),
+                folder.path.display(),
+                systems::options()
+            ));
+        }
+        verdict
     }
 }
 
@@ -370,9 +420,17 @@ fn announce(space: &Space) {
 struct Folder {
     path: PathBuf,
     document: Json,
+    /// The steps that this process has read or measured.
+    steps: Vec<Step>,
+    /// The reason why the end of the search is not stored.
+    store_error: Option<StoreError>,
 }
 
 impl Folder {
+    const fn of(path: PathBuf, document: Json) -> Self {
+        Self { path, document, steps: Vec::new(), store_error: None }
+    }
+
     fn new(path: PathBuf, request: &Request, space: &Space, plan: &Plan) -> Self {
         let (name, started) = (space.spec.name(), SystemTime::now());
         let axes: serde_json::Map<_, _> = space
@@ -393,7 +451,7 @@ impl Folder {
             "default": plan.default,
             "host": described(&space.spec.points()),
         });
-        Self { path, document }
+        Self::of(path, document)
     }
 
     fn is_complete(&self) -> bool {
@@ -441,22 +499,11 @@ impl Folder {
         }
     }
 
-    /// Records and reports why the search ended early. Returns the exit code.
-    fn abandon(&mut self, error: &Stop) -> Result<u8, CommandError> {
-        let interrupted = matches!(error, JournalError::Bench(TrialError::Run(RunError::Interrupted)));
-        self.document["error"] = json!(error.to_string());
-        self.write(if interrupted { "interrupted" } else { "failed" })?;
-        say(error);
-        // A journal that differs from the search would differ again after a resume.
-        if !matches!(error, JournalError::Differs { .. }) {
-            note(&format!(
-                "finished runs are kept; to continue: {} tune --resume {}{}",
-                program::command(),
-                self.path.display(),
-                systems::options()
-            ));
+    /// Stores the final state. An error is kept for later, since the outcome is printed all the same.
+    fn end(&mut self, state: &str) {
+        if let Err(error) = self.write(state) {
+            self.store_error = Some(error);
         }
-        Ok(exit::FAILED)
     }
 
     /// Replaces `tune.json` by the document with this state.
@@ -499,7 +546,7 @@ fn page(dir: &Path) -> Result<Report, CommandError> {
     // The page needs the keys of a description, and starts none of its commands. This fails if the search has added them already.
     request.systems.values().for_each(|file| drop(file.register()));
     if let Some(&(nodes, _)) = request.by_size()?.first() {
-        let first = Folder { path: dir.to_owned(), document }.of_size(nodes);
+        let first = Folder::of(dir.to_owned(), document).of_size(nodes);
         return Err(CommandError::usage(format!(
             "each cluster size has a report of its own, as in {}",
             first.display()

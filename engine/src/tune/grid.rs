@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quorumbench_harness::sorting::SharedSort;
 use quorumbench_harness::spec::keys::{SNAPSHOT_BYTES, SNAPSHOT_SLOTS};
-use quorumbench_harness::spec::{Key, Kind, MIN_AUTO_SNAPSHOT_BYTES, MIN_AUTO_SNAPSHOT_SLOTS, Value};
+use quorumbench_harness::spec::{Key, Kind, MIN_AUTO_SNAPSHOT_BYTES, MIN_AUTO_SNAPSHOT_SLOTS, Value, duration_ns};
 
 use crate::analysis::lists::bounds;
 
@@ -18,6 +18,14 @@ use crate::analysis::lists::bounds;
 pub fn grid(key: &Key, base: &Value) -> Result<Vec<Value>, String> {
     if let (Value::Auto, Some(least)) = (base, least_of_auto(key)) {
         return Ok([vec![Value::Auto], grid(key, &least)?].concat());
+    }
+    if let (Kind::Duration { .. }, Value::Label(text)) = (key.values(), base)
+        && let Ok(ns) = duration_ns(text)
+    {
+        // A description's duration keeps its spelling.
+        let same = Value::Duration(Duration::from_nanos(ns));
+        let spelt = |value| if value == same { base.clone() } else { value };
+        return Ok(grid(key, &same)?.into_iter().map(spelt).collect());
     }
     let values = match (key.values(), base) {
         (Kind::Count { min, max }, Value::Count(base)) => whole(*base, 1, min, max, Value::Count),
@@ -88,6 +96,7 @@ fn size_of(value: &Value) -> Option<f64> {
         Value::Count(size) | Value::Size(size) => Some(size as f64),
         Value::Duration(time) => Some(time.as_nanos() as f64),
         Value::Number(number) => Some(number),
+        Value::Label(ref text) => duration_ns(text).ok().map(|ns| ns as f64),
         _ => None,
     }
 }

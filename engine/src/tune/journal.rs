@@ -4,7 +4,7 @@ use std::fs::{File, OpenOptions};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
-use quorumbench_harness::text::files::{MAX_RECORD, open_regular};
+use quorumbench_harness::text::files::{MAX_RECORD, decode, open_regular};
 use serde::{Deserialize, Serialize};
 
 use super::slo::SloVerdict;
@@ -27,6 +27,12 @@ pub struct Step {
     pub run: String,
 }
 
+impl Step {
+    pub(super) fn new(step: usize, trial: &TuneTrial, seen: &Observation, slo: &Slo) -> Self {
+        Self { step, trial: trial.clone(), verdict: slo.verdict(seen), seen: seen.clone(), run: run_folder(step) }
+    }
+}
+
 /// Returns the folder of a step's run, relative to that of the search.
 pub(super) fn run_folder(step: usize) -> String {
     format!("runs/{step:04}")
@@ -35,7 +41,11 @@ pub(super) fn run_folder(step: usize) -> String {
 /// Reads the finished steps of a journal, which a search may still be writing.
 pub(super) fn read_steps(path: &Path) -> io::Result<Vec<Step>> {
     let lines: Vec<Vec<u8>> = MAX_RECORD.lines(open_regular(path)?).collect::<Result<_, _>>()?;
-    lines.iter().filter(|line| line.ends_with(b"\n")).map(|line| Ok(serde_json::from_slice(line)?)).collect()
+    lines.iter().filter(|line| line.ends_with(b"\n")).map(|line| parse(line)).collect()
+}
+
+fn parse(line: &[u8]) -> io::Result<Step> {
+    Ok(serde_json::from_str(&decode(line)?)?)
 }
 
 /// A bench that records its results. After an interruption, trials that it has already measured are answered from the
@@ -96,7 +106,7 @@ impl<'a, B: Bench> Journal<'a, B> {
             if !line.ends_with(b"\n") {
                 break;
             }
-            let step: Option<Step> = serde_json::from_slice(&line).ok().filter(|step: &Step| step.step == index);
+            let step = parse(&line).ok().filter(|step| step.step == index);
             steps.push(step.ok_or_else(|| JournalError::Differs { path: path.to_owned(), line: index + 1 })?);
             whole += line.len() as u64;
         }
@@ -134,8 +144,7 @@ impl<B: Bench> Bench for Journal<'_, B> {
             return (step.trial == *trial).then(|| step.seen.clone()).ok_or_else(differs);
         }
         let seen = self.bench.measure(trial).map_err(JournalError::Bench)?;
-        let verdict = self.slo.verdict(&seen);
-        let step = Step { step: index, trial: trial.clone(), verdict, seen: seen.clone(), run: run_folder(index) };
+        let step = Step::new(index, trial, &seen, self.slo);
         self.keep(&step).map_err(|source| JournalError::File { path: self.path.clone(), source })?;
         self.steps.push(step);
         Ok(seen)

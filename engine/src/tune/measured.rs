@@ -11,25 +11,27 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use quorumbench_harness::diagnosis::doubts::{Source, failing, named, warned};
 use quorumbench_harness::figures::{Figure, ResultKind};
-use quorumbench_harness::results::PointRecord;
+use quorumbench_harness::host::scratch;
+use quorumbench_harness::results::{PointRecord, StoreError};
 use quorumbench_harness::spec::SpecError;
 use quorumbench_harness::text::console::{note, shown, typed};
 use quorumbench_harness::text::{thousands, time_text};
 use serde_json::Value as Json;
 
-use super::journal::run_folder;
+use super::journal::{Step, run_folder};
 use super::objective::Aim;
 use super::slo::{BOUND, DEPOSED, FAILED, OWN_NAMES, PROOF_TRIALS, Slo, SloVerdict};
 use super::space::Space;
 use super::{Bench, Observation, SearchPhase, Settings, TrialLoad, TuneTrial};
+use crate::analysis::safety::acknowledges_early;
 use crate::run::{self, Experiment, NoObserver, RunError};
 
 /// Bench that stores its runs in the folder of a search.
 #[derive(Debug)]
 pub(super) struct Measured<'a> {
     pub(super) runner: &'a Runner<'a>,
-    /// Step of the next trial.
-    pub(super) next: usize,
+    /// The steps so far, including one that could not be stored.
+    pub(super) steps: &'a mut Vec<Step>,
     pub(super) progress: Progress,
     pub(super) interrupted: &'a AtomicBool,
 }
@@ -93,29 +95,38 @@ impl Progress {
 
 /// Reason why a trial has no result.
 #[derive(Debug, thiserror::Error)]
-#[error(transparent)]
 pub(super) enum TrialError {
+    #[error(transparent)]
     Spec(#[from] SpecError),
+    #[error(transparent)]
     Run(#[from] RunError),
+    /// The trial was measured, but its run could not be stored.
+    #[error("{source}")]
+    Unstored { seen: Box<Observation>, source: StoreError },
 }
 
 impl Bench for Measured<'_> {
     type Error = TrialError;
 
     fn measure(&mut self, trial: &TuneTrial) -> Result<Observation, TrialError> {
-        let Self { runner, next: step, .. } = *self;
+        let (runner, step) = (self.runner, self.steps.len());
         // A run of one short point may end without checking for an interruption.
         if self.interrupted.load(Ordering::Relaxed) {
             return Err(TrialError::Run(RunError::Interrupted));
         }
         let out = runner.dir.join(run_folder(step));
         let seen = match runner.result(trial) {
-            Some(seen) if fs::rename(runner.folder_ahead(trial), &out).is_ok() => seen,
-            _ => runner.run(trial, &out, self.interrupted)?,
+            Some(seen) if fs::rename(runner.folder_ahead(trial), &out).is_ok() => Ok(seen),
+            _ => runner.run(trial, &out, self.interrupted),
         };
+        if let Err(TrialError::Unstored { seen, .. }) = &seen {
+            self.steps.push(Step::new(step, trial, seen, runner.slo));
+        }
+        let seen = seen?;
         runner.remember(trial, &seen);
-        self.next += 1;
-        self.progress.show(trial.phase, &line(step, trial, &seen, &runner.space.figures(), &runner.slo.verdict(&seen)));
+        let step = Step::new(step, trial, &seen, runner.slo);
+        self.progress.show(trial.phase, &line(&step, &runner.space.figures()));
+        self.steps.push(step);
         Ok(seen)
     }
 }
@@ -142,6 +153,7 @@ impl<'a> Runner<'a> {
         if stop.load(Ordering::Relaxed) {
             return None;
         }
+        scratch::create(&self.dir.join(AHEAD)).ok()?;
         let seen = self.result(trial).or_else(|| self.run(trial, &self.folder_ahead(trial), stop).ok())?;
         self.known().results.insert(digest(trial), (trial.clone(), seen.clone()));
         Some(seen)
@@ -149,7 +161,7 @@ impl<'a> Runner<'a> {
 
     /// Removes the runs that have become no step, because the search has stopped.
     pub(super) fn remove_runs_ahead(&self) {
-        let _ = fs::remove_dir_all(self.dir.join(AHEAD));
+        self.dir.join(AHEAD).parent().into_iter().for_each(scratch::remove_all_in);
     }
 
     fn folder_ahead(&self, trial: &TuneTrial) -> PathBuf {
@@ -169,23 +181,27 @@ impl<'a> Runner<'a> {
     fn run(&self, trial: &TuneTrial, out: &Path, interrupted: &AtomicBool) -> Result<Observation, TrialError> {
         let spec = self.space.experiment(trial)?;
         // Only a check counts the writes that a log has lost.
-        let check = self.slo.names("lost");
+        let check = self.slo.names("lost") || run::check::is_implied(&spec);
         let experiment = Experiment { spec: &spec, config: self.config, out, command_line: typed(), check };
         let proof = self.known().proofs.get(&trial.settings).cloned();
         // Short runs only rank the candidates.
         let to_prove =
             if trial.phase == SearchPhase::Halving || proof.is_some() { Vec::new() } else { self.slo.limits() };
         let finished = run::run_to_prove(&experiment, to_prove.clone(), interrupted, &mut NoObserver)?;
-        if let Some(failure) = finished.failure {
-            return Err(TrialError::Run(failure));
-        }
-        let stored = finished.lines().into_iter().next().expect("a successful run has a point");
-        let mut seen = observed(
-            &stored,
-            finished.points.first().map(PointRecord::from).as_ref(),
-            self.slo,
-            self.space.objective.aim,
-        );
+        let stored = finished.lines().into_iter().next();
+        let store_error = match finished.failure {
+            Some(RunError::Store(error)) if stored.is_some() => Some(error),
+            // Settings that acknowledge writes early are expected to lose some. They miss the SLO, and others may meet it.
+            Some(RunError::Unsafe { .. }) if acknowledges_early(&stored) => None,
+            Some(failure) => return Err(TrialError::Run(failure)),
+            None => None,
+        };
+        let stored = stored.expect("a successful run has a point");
+        let point = match finished.unstored {
+            Some(line) => serde_json::from_value(line).ok(),
+            None => finished.points.first().map(PointRecord::from),
+        };
+        let mut seen = observed(&stored, point.as_ref(), self.slo, self.space.objective.aim);
         seen.figures.extend(proof.unwrap_or_default());
         for limit in &to_prove {
             if let Some(share) = limit.share_in(&stored) {
@@ -196,7 +212,10 @@ impl<'a> Runner<'a> {
         if let Aim::Key(key) = self.space.objective.aim {
             seen.figures.extend(trial.settings.number(key).map(|value| (key.coordinate.to_owned(), value)));
         }
-        Ok(seen)
+        match store_error {
+            Some(source) => Err(TrialError::Unstored { seen: Box::new(seen), source }),
+            None => Ok(seen),
+        }
     }
 }
 
@@ -204,7 +223,7 @@ impl<'a> Runner<'a> {
 const AHEAD: &str = "runs/ahead";
 
 /// Describes a finished step in one line of text.
-fn line(step: usize, trial: &TuneTrial, seen: &Observation, figures: &[Figure; 2], verdict: &SloVerdict) -> String {
+pub(super) fn line(Step { step, trial, verdict, seen, .. }: &Step, figures: &[Figure; 2]) -> String {
     let (phase, settings) = (trial.phase.name(), trial.settings.text());
     let found = match trial.load {
         TrialLoad::Closed => format!("peaks at {} commands/s", thousands(seen.throughput)),

@@ -10,10 +10,12 @@ use serde_json::Value as Json;
 
 use super::journal::Step;
 use super::objective::Objective;
-use super::{Contender, SearchPhase, Slo, TrialLoad, TuneOutcome};
+use super::{Contender, SearchPhase, Slo, TrialLoad, TuneConclusion, TuneOutcome};
 use crate::analysis::answer::Answer;
 use crate::analysis::evidence::MIN_DIFFERENCE;
 use crate::analysis::lists::{bounds, grouped};
+use crate::analysis::safety;
+use crate::analysis::verdict::{Failure, Verdict};
 use crate::tune::slo::{SloVerdict, failure};
 
 const REFUTED: &str = "In an earlier run of the search, these settings had a case that the SLO forbids. They passed the confirming \
@@ -30,6 +32,8 @@ pub(super) struct Remarks {
     pub(super) problems: Vec<String>,
     /// Under a fixed load of commands, the lowest and the highest value of all runs at full length.
     pub(super) range: Option<[f64; 2]>,
+    /// The reason why the check of the confirming runs gave no evidence.
+    pub(super) unchecked: Option<String>,
 }
 
 impl Remarks {
@@ -52,7 +56,24 @@ impl Remarks {
         found.extend(dropped(outcome, slo, objective, steps));
         found.extend(refuted_once(chosen, outcome, slo, objective, steps));
         let (limit, remedy) = bottleneck(chosen, steps, dir).unzip();
-        Self { limit, remedy: remedy.flatten(), problems: found, range: range(chosen, objective, steps) }
+        let safety = confirming_runs(chosen, steps, dir).map(|run| safety::of_run(&run)).unwrap_or_default();
+        let unchecked = safety.reason().map(str::to_owned);
+        Self { limit, remedy: remedy.flatten(), problems: found, range: range(chosen, objective, steps), unchecked }
+    }
+
+    /// Returns the verdict on the search that these remarks are about.
+    pub(super) fn verdict(&self, outcome: &TuneOutcome) -> Verdict {
+        match &outcome.finding {
+            TuneConclusion::NotFound { why } => {
+                Verdict::failed(Failure::SloMissed, format!("every candidate fails: {why}"))
+            }
+            TuneConclusion::GeneratorLimited { why } => {
+                Verdict::failed(Failure::Invalid, format!("the load generator was the bottleneck: {why}"))
+            }
+            TuneConclusion::Found { .. } | TuneConclusion::NoBetter => {
+                self.unchecked.clone().map_or(Verdict::Passed, Verdict::Undecided)
+            }
+        }
     }
 
     pub(super) fn stored(document: &Json) -> Self {
@@ -176,18 +197,23 @@ fn refuted_once(
     })
 }
 
-/// Returns the problems that an answer would name, if the confirming runs were the repetitions of one point.
+/// Returns the problems that an answer would name for the confirming runs.
 fn problems(chosen: &Contender, steps: &[Step], dir: &Path) -> Vec<String> {
+    let answer = confirming_runs(chosen, steps, dir).and_then(|run| Answer::of(&run, None).ok());
+    answer.map(|answer| answer.problems()).unwrap_or_default()
+}
+
+/// Returns the confirming runs as the repetitions of one point.
+fn confirming_runs(chosen: &Contender, steps: &[Step], dir: &Path) -> Option<StoredRun> {
     let rate = chosen.level().and_then(|level| level.rate);
     let is_confirming = |step: &&Step| {
         let is_at_rate = rate.is_none_or(|rate| step.trial.load == TrialLoad::Open { rate });
         step.trial.phase == SearchPhase::Confirming && step.trial.settings == chosen.settings && is_at_rate
     };
     let runs: Vec<StoredRun> = steps.iter().filter(is_confirming).filter_map(|step| run_of(step, dir)).collect();
-    let Some(first) = runs.first() else { return Vec::new() };
+    let first = runs.first()?;
     let lines = runs.iter().flat_map(|run| run.points.values().flatten().cloned());
-    let merged = StoredRun::of_lines(&first.path, first.manifest.clone(), lines);
-    Answer::of(&merged, None).map(|answer| answer.problems()).unwrap_or_default()
+    Some(StoredRun::of_lines(&first.path, first.manifest.clone(), lines))
 }
 
 fn run_of(step: &Step, dir: &Path) -> Option<StoredRun> {

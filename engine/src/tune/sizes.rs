@@ -15,6 +15,7 @@ use super::space::Space;
 use super::text::value_text;
 use super::{Contender, Plan, TuneOutcome, findings};
 use crate::analysis::lines::{Entry, Line, for_terminal};
+use crate::analysis::verdict::Verdict;
 
 /// The finished search for one size.
 pub(super) struct SizeOutcome {
@@ -65,6 +66,11 @@ pub(super) fn text(sizes: &[SizeOutcome], dir: &Path) -> String {
         for_terminal(&lines(sizes), width(), false),
         dir.display()
     )
+}
+
+/// Returns the gravest verdict of all sizes.
+pub(super) fn verdict(sizes: &[SizeOutcome]) -> Verdict {
+    sizes.iter().map(|size| size.remarks.verdict(&size.outcome)).collect()
 }
 
 /// Returns the recommendation for each size, or why there is none, with its problems and notes.

@@ -249,8 +249,9 @@ fn a_max_throughput_that_is_two_steps_lower_is_worse_and_rates_of_one_run_are_no
         edit_points(&dir, |_, line| line["axes"]["delay"] = "2ms".into());
         dir.to_string_lossy().into_owned()
     });
+    // The latencies have one repetition, so only a worse row decides the comparison.
     for (runs, code, verdict) in
-        [([&base, &one_step], 0, "same"), ([&base, &two_steps], 3, "worse"), ([&two_steps, &base], 0, "better")]
+        [([&base, &one_step], 6, "same"), ([&base, &two_steps], 3, "worse"), ([&two_steps, &base], 6, "better")]
     {
         let said = desk.run(&["compare", runs[0], runs[1], "--json"]);
         let row = &whole(&said.out)["rows"][0];

@@ -89,7 +89,8 @@ fn reactions(desk: &Desk, clean: &Path, code: &str, protocol: &str) -> Reactions
     let page = inside(&fs::read_to_string(planted.join("report.html")).expect("a report"));
     Reactions {
         leaders: leaders.map(|at| at["protocol"].as_str().expect("a name").to_owned()).collect(),
-        keeps_slo: resumed.code == Some(0),
+        // A check without evidence leaves the run undecided, although its SLO is met.
+        keeps_slo: resumed.code == Some(if code == "unchecked" { 6 } else { 0 }),
         marks: [
             page["badges"].to_string().contains("runs doubtful"),
             desk.run(&["compare", clean, run, "--metric", "p50"]).out.contains(&format!("the warnings {code}")),
@@ -118,7 +119,7 @@ fn what_was_not_measured_or_checked_does_not_pass() {
         assert!(code == Some(4) && said.contains(why), "{said}");
     }
     for config in ["cluster.protocol = 'nwr'", "cluster.machine = 'kv'\nload.reads = 1\nreads.mode = 'stale'"] {
-        let (_, said) = run(config, &["--check"]);
-        assert!(said.contains("Not checked: ") && !said.contains("linearizable"), "{said}");
+        let (code, said) = run(config, &["--check"]);
+        assert!(code == Some(6) && said.contains("Not checked: ") && !said.contains("linearizable"), "{said}");
     }
 }

@@ -195,7 +195,7 @@ fn a_special_file_is_not_replaced() {
     assert_eq!(said.code, Some(0), "{said:?}");
     assert!(fs::symlink_metadata(&pipe).is_ok_and(|there| !there.is_file()), "the pipe is there still");
     assert!(reader.join().expect("it ends").expect("text").starts_with("run,name,"));
-    fs::write(desk.path("page.html"), "before").expect("written");
+    fs::write(desk.path("page.html"), "").expect("written");
     std::os::unix::fs::symlink("page.html", desk.path("link.html")).expect("a link");
     assert_eq!(desk.run(&["report", &run, "--out", "link.html"]).code, Some(0));
     assert!(desk.path("link.html").is_symlink());

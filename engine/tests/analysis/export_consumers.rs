@@ -35,7 +35,7 @@ fn the_tools_themselves_understand_what_is_exported() {
     let run = desk.only_run("results");
     let path = run.display().to_string();
     let formats = [
-        ("hlog", "latency.hlog"),
+        ("hlog", "run.hlog"),
         ("csv", "run.csv"),
         ("prometheus", "metrics.prom"),
         ("bencher", "bencher.json"),

@@ -76,8 +76,8 @@ fn no_answer_is_worse_than_any() {
     for metric in ["p99", "cpu", "throughput"] {
         let note = "no command completed in 2 of 2 repetitions of the new run";
         judged(3, &base, &new, metric, &["worse: new has none", "1 worse, 0 better", note]);
-        judged(0, &new, &base, metric, &["better: base has none", "0 worse, 1 better"]);
-        judged(0, &new, &new, metric, &["0 worse, 0 better, 1 the same"]);
+        judged(6, &new, &base, metric, &["better: base has none", "0 worse, 1 better"]);
+        judged(6, &new, &new, metric, &["0 worse, 0 better, 1 the same"]);
     }
     let of_nothing = desk.run(&["compare", &new, &new, "--metric", "p99"]).out;
     assert!(!of_nothing.contains("gone undetected"), "no p99 can have changed: {of_nothing}");

@@ -489,5 +489,5 @@ fn tuning_is_part_of_the_fingerprint_and_older_runs_are_still_read() {
     assert!(said.code == Some(2) && said.err.contains("transparent_hugepages"), "{said:?}");
     rewrite(&|manifest| drop(manifest["host"].as_object_mut().expect("an object").remove("tuning")));
     let said = compare();
-    assert_eq!(said.code, Some(0), "they compare, and one repetition shows no change: {said:?}");
+    assert_eq!(said.code, Some(6), "they compare, and one repetition decides nothing: {said:?}");
 }

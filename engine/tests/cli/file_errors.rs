@@ -127,7 +127,7 @@ fn history_names_each_run_that_it_cannot_read() {
     for (said, names) in
         [(flat, &["flat/closed", "flat/pair/new", "flat/bare", "flat/latest"][..]), (jobs, &["jobs/b", "jobs/c"])]
     {
-        assert_eq!((said.code, said.out.matches("ignored").count()), (Some(0), names.len()), "{said:?}");
+        assert_eq!((said.code, said.out.matches("ignored").count()), (Some(6), names.len()), "{said:?}");
         assert!(names.iter().all(|name| said.out.contains(&format!("cannot read {name}"))), "{said:?}");
     }
 }

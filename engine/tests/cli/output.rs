@@ -159,7 +159,11 @@ fn a_mistake_is_usage_and_says_where() {
     fails(&none.run(&["run", "x.toml"]), 2, &["x.toml:3:12", "replicas", "1"]);
 
     let desk = Desk::new(&five_points());
-    fails(&desk.run(&["run", "x.toml", "--set", "batch.comands=3"]), 2, &["--set batch.comands=3", "`batch.commands`"]);
+    fails(
+        &desk.run(&["run", "x.toml", "--set", "batch.comands=3"]),
+        2,
+        &["--set batch.comands=...:1:1", "`batch.commands`"],
+    );
     fails(&desk.run(&["run", "x.toml", "--set", "transport=carrier-pigeon"]), 2, &["carrier-pigeon", "tokio-tcp"]);
     fails(&desk.run(&["run", "missing.toml"]), 2, &["missing.toml", "there is no such file"]);
     fails(&desk.run(&["run", "x.toml", "missing.toml"]), 2, &["missing.toml"]);

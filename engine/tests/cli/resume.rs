@@ -222,7 +222,7 @@ fn builds_that_were_measured_in_turn_are_not_resumed() {
     let desk = Desk::new(&real());
     let program = support::desk::PROGRAM;
     let said = desk.run(&["run", "x.toml", "--quiet", "--interleave", program, "--point", "1"]);
-    assert_eq!(said.code, Some(0), "{said:?}");
+    assert_eq!(said.code, Some(6), "so few pairs decide nothing: {said:?}");
     let run = desk.only_run("results");
     for folder in [run.clone(), run.join("new")] {
         fails(&resume(&desk, &folder, &[]), 2, &["cannot be resumed", "run --interleave again"]);
@@ -285,7 +285,7 @@ fn a_point_that_cannot_run_ends_nothing() {
     let name = run.to_string_lossy().into_owned();
     let compared = desk.run(&["compare", &name, &name]);
     assert!(
-        compared.code == Some(0) && compared.out.split_whitespace().collect::<Vec<_>>().join(" ").contains(cause),
+        compared.code == Some(6) && compared.out.split_whitespace().collect::<Vec<_>>().join(" ").contains(cause),
         "{compared:?}"
     );
     for arguments in [&["export", &name, "--format", "csv"][..], &["report", &name, "--out", "page.html"]] {

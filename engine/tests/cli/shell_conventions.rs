@@ -71,7 +71,7 @@ fn the_folder_of_out_stands_for_its_only_run() {
         assert_eq!(desk.run(&["run", "x.toml", "--quiet", "--out", out, "--set", seed]).code, Some(0));
     }
     let said = desk.run(&["compare", "a", "b"]);
-    assert!(said.code == Some(0) && said.out.contains("rounds"), "{said:?}");
+    assert!(said.code == Some(6) && said.out.contains("rounds"), "{said:?}");
 }
 
 #[test]

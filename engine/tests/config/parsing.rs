@@ -440,7 +440,7 @@ fn bundled_configs_are_valid_and_ask_a_question() {
         ("system-drill", 1, 61_000),
         ("system-failover", 1, 93_000),
         ("system-faults", 3, 103_500),
-        ("system-gate", 1, 25_000),
+        ("system-gate", 1, 600_000),
         ("systems", 12, 309_600),
         ("tcp-or-quic", 12, 68_400),
         ("three-or-five", 2, 800),

@@ -118,7 +118,7 @@ fn files_that_cannot_be_read() {
     assert_eq!(shown(&missing), "DIR/missing.toml:1:1: cannot read the config: No such file or directory (os error 2)");
 
     fs::write(folder.join("latin.toml"), b"name = 'x'\n# caf\xe9\n").expect("written");
-    let expected = "DIR/latin.toml:2:6: not valid UTF-8; TOML is UTF-8 throughout\n  |\n2 | # caf\u{fffd}\n  |      ^";
+    let expected = "DIR/latin.toml:1:1: cannot read the config: line 2 is not text in UTF-8; save it in that encoding";
     assert_eq!(shown(&load("latin.toml")), expected);
 
     assert!(shown(&load("")).contains("cannot read the config"), "a folder");

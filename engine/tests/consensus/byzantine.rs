@@ -73,7 +73,8 @@ fn twins_break_every_protocol_but_tendermint_below_a_third() {
         let is_borne = line["axes"]["weight"].as_u64().is_some_and(|weight| weight < 3);
         assert_eq!(line["agreement"]["disagreements"] == 0, is_borne, "{}", line["axes"]);
     }
-    story.opens_with("Problems: Not linearizable: agreement is violated: honest replicas disagree in ");
+    story.opens_with("Verdict: undecided: ");
+    story.says("Problems: Not linearizable: agreement is violated: honest replicas disagree in ");
     assert!(number(story.line("weight=2"), "/heights/double_votes") > 0.0);
 }
 

@@ -23,7 +23,7 @@ def stored(point, metric):
 
 
 # The log: every histogram of every point, to the last count.
-reader = HistogramLogReader(f"{folder}/latency.hlog", HdrHistogram(1, 3_600_000_000_000, 3))
+reader = HistogramLogReader(f"{folder}/run.hlog", HdrHistogram(1, 3_600_000_000_000, 3))
 read = []
 while (histogram := reader.get_next_interval_histogram()) is not None:
     read.append(histogram)

@@ -58,7 +58,7 @@ fn two_builds_take_turns_on_the_hosts() {
     let desk = Desk::new(CONFIG);
     let set = ["--set", "repetitions=2", "--hosts", "here,here,here"];
     let said = desk.run(&[&["run", "x.toml", "--interleave", PROGRAM], &set[..]].concat());
-    assert_eq!(said.code, Some(0), "two repetitions show no change: {said:?}");
+    assert_eq!(said.code, Some(6), "two repetitions decide nothing: {said:?}");
     for build in ["base", "new"] {
         let manifest = manifest(&desk.only_run("results").join(build));
         assert_eq!(manifest["spec"]["cluster"]["placement"], "hosts", "{build}");

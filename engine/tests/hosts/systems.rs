@@ -1,6 +1,7 @@
 //! Members of systems on hosts that have names, and are all this machine. The long tests need etcd and `ZooKeeper`.
 
 use std::fs;
+use std::net::TcpStream;
 use std::path::Path;
 use std::process::Command;
 
@@ -10,6 +11,7 @@ use serde_json::{Value as Json, json};
 
 use crate::support::alive::is_alive;
 use crate::support::desk::{Desk, PROGRAM, Said, end, fails, signal, whole};
+use crate::support::servers::free_address;
 use crate::support::set_arguments;
 use crate::support::story::number;
 
@@ -170,10 +172,41 @@ fn etcd_on_hosts_elects_catches_up_and_stays_linearizable_under_signals() {
     }
     let [all, members] = ["cpu", "replica_cpu"].map(|of| number(line, &format!("/cost/{of}_ns_per_command")));
     assert!(number(line, "/faults/0/catch_up_ns") > 0.0 && 0.0 < members && members < all, "{line}");
-    assert!(line["system"]["command"].to_string().contains("--listen-client-urls=http://127.41.0.1:"), "{line}");
+    assert!(line["system"]["command"].to_string().contains("--listen-client-urls=https://127.41.0.1:"), "{line}");
     // All hosts are this machine, and the last one stands for it.
     assert_eq!((&line["hosts"]["replicas"], &line["hosts"]["clients"]), (&json!(HOSTS), &json!(["c"])));
     assert!(is_warned(line, "client_beside_replica") || is_warned(line, "local_client"), "{line}");
+}
+
+#[test]
+#[ignore = "long"]
+fn members_on_hosts_let_in_no_other_run() {
+    if !is_installed() {
+        return;
+    }
+    for (system, scheme) in [("etcd", "https://"), ("zookeeper", "")] {
+        let (desk, stranger) = (desk(CONFIG), Desk::new(CONFIG));
+        let port = free_address().rsplit(':').next().expect("a port").to_owned();
+        let (protocol, address) = (format!("protocol={system}"), format!("127.41.0.1:{port}"));
+        let set = [&protocol, &format!("base_port={port}"), "replicas=1", "until_answered=1000000"];
+        let child = command(&desk, &set).spawn().expect("it starts");
+        let certificate = || {
+            let found = Command::new("find").arg(desk.path("a")).args(["-name", "certificate.pem"]).output();
+            Said::from(found.expect("it runs")).out
+        };
+        // The test of the links listens on the same port earlier.
+        wait_until("the member listens", || !certificate().is_empty() && TcpStream::connect(&address).is_ok());
+        let mut set = vec![protocol, format!("{system}.endpoints={scheme}{address}")];
+        if system == "etcd" {
+            // Anyone can get the certificate from the member.
+            set.push(format!("etcd.ca={}", certificate().trim()));
+        }
+        let set: Vec<&str> = set.iter().map(String::as_str).collect();
+        let said = stranger.run(&[&["run", "x.toml", "--quiet"][..], &set_arguments(&set)].concat());
+        signal(&child, Signal::INT);
+        end(child);
+        assert!(said.code == Some(1) && said.err.contains(&format!("{address}: ")), "{said:?}");
+    }
 }
 
 #[test]

@@ -14,7 +14,7 @@ const PROJECT: &str = r##"
 set -e
 export GIT_CONFIG_COUNT=3 GIT_CONFIG_KEY_0=protocol.file.allow GIT_CONFIG_VALUE_0=always GIT_CONFIG_KEY_1=user.name \
     GIT_CONFIG_VALUE_1=a GIT_CONFIG_KEY_2=user.email GIT_CONFIG_VALUE_2=a@localhost
-export RUNNER_TEMP=$PWD GITHUB_STEP_SUMMARY=$PWD/summary PROGRAM=bench OPTIONS='--repetitions 1'
+export RUNNER_TEMP=$PWD GITHUB_STEP_SUMMARY=$PWD/summary PROGRAM=bench OPTIONS='--repetitions 6 --metric p99'
 export BUILD='(echo "#!/bin/sh"; cat $(find . -name bench.in)) >bench; chmod +x bench'
 commit() {
     echo "echo '{\"window_ns\": 1000000000, \"response_ns\": [$1, $1, $1]}'" >bench.in
@@ -129,7 +129,6 @@ fn a_night_without_its_reference_fails_with_an_error_although_it_is_slower() {
 fn a_build_that_fails_now_and_then_is_blamed_and_never_offered_for_acceptance() {
     // Each build fails once if a file names it, and so passes a second measurement.
     let script = r#"
-        export OPTIONS='--repetitions 2'
         for build in old new; do
             commit 1000; echo "[ ! -e $RUNNER_TEMP/$build ] || { rm $RUNNER_TEMP/$build; . $RUNNER_TEMP/how; }" >>bench.in
             git commit --quiet -am $build; git push --quiet origin main
@@ -180,7 +179,7 @@ fn a_shallow_clone_stores_no_results_on_a_branch_of_code() {
 
 /// Turns the project into the mock store, with a description that `describe FLAW` commits.
 const SYSTEM: &str = r#"
-export PROGRAM= SYSTEM=kv/kv.toml CONFIG=gate.toml BUILD='[ -z "$SYSTEM" ]; ln -s "$MOCK" kv/mock'
+export OPTIONS='--repetitions 1' PROGRAM= SYSTEM=kv/kv.toml CONFIG=gate.toml BUILD='[ -z "$SYSTEM" ]; ln -s "$MOCK" kv/mock'
 mkdir kv; echo "name = 'gate'
 load = { arrival = 'closed', outstanding = 1 }
 run = { warmup = '10ms', duration = '3m', until_answered = 3 }" >gate.toml
@@ -215,17 +214,19 @@ fn a_pull_request_whose_system_stops_replicating_fails_and_has_a_summary() {
 
 #[test]
 #[ignore = "long"]
-fn nights_fail_from_a_system_that_stops_replicating_until_it_is_accepted() {
+fn nights_fail_from_a_system_that_stops_replicating_even_if_it_is_accepted() {
     let script = r#"
         describe slow; first=$(git rev-parse HEAD); night job
         describe unreplicated; second=$(git rev-parse HEAD); night job
-        grep -q "the input accept: \"$second" ../summary
+        [ "$(grep -c 'the input accept' ../summary)" = 0 ]
         ACCEPT=$second night job
         [ "$(stored_commits base)" = "$first $first $second" ]; [ "$(stored_commits new)" = "$first $second $second" ]
-        git clone --quiet --branch results ../remote ../stored; "$QUORUMBENCH" history ../stored/bench --metric p50 --json --accept $second >../history"#;
+        git clone --quiet --branch results ../remote ../stored; "$QUORUMBENCH" history ../stored/bench --metric p50 --json --accept $second >../history ||
+            echo -n $?"#;
     let desk = Desk::new("");
     let said = with_system(&desk, script);
-    assert_eq!((said.code, said.out.as_str()), (Some(0), "030"), "{said:?}");
+    // The first night is undecided, because it has one repetition.
+    assert_eq!((said.code, said.out.as_str()), (Some(0), "6355"), "{said:?}");
     // The default of a setting has changed, and the series of ratios goes on.
     let history = whole(&fs::read_to_string(desk.path("history")).expect("a history"));
     assert_eq!(history["series"][0]["ratios"].as_array().map(Vec::len), Some(3), "{history}");
@@ -241,7 +242,7 @@ fn a_night_blames_the_build_of_a_system_that_fails() {
         git mv kv/kv.toml kv/moved.toml; sed -i s/garbage/none/ kv/moved.toml; git commit --quiet -am moved; git push --quiet origin main
         SYSTEM=kv/moved.toml night job; grep -q "the reference, .* accept: \"$(git rev-parse HEAD)" ../summary"#;
     let said = with_system(&Desk::new(""), script);
-    assert_eq!((said.code, said.out.as_str()), (Some(0), "011"), "{said:?}");
+    assert_eq!((said.code, said.out.as_str()), (Some(0), "611"), "{said:?}");
 }
 
 #[test]

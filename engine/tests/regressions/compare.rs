@@ -238,7 +238,8 @@ fn a_slower_run_fails_the_gate() {
     assert_eq!(better.status.code(), Some(0), "{}", said(&better));
     assert!(said(&better).contains("0 worse, 1 better"), "{}", said(&better));
     assert_eq!(compare(&base, &slower, &["--threshold", "30%"]).status.code(), Some(0));
-    assert_eq!(compare(&base, &base, &[]).status.code(), Some(0));
+    let again = run_folder(at.path(), "again", "A", "real", &BEFORE);
+    assert_eq!(compare(&base, &again, &[]).status.code(), Some(0));
 }
 
 /// Sets the share of CPU time that other programs took during the first `disturbed` repetitions.
@@ -262,7 +263,7 @@ fn a_neighbour_is_no_regression() {
             &format!("other programs took {said_share} % of the cores in NEW: 1 of 1 rows are doubtful"),
             "worse (doubtful)",
             "0 worse, 0 better, 0 the same, 0 inconclusive, 1 doubtful",
-            "Nothing could be decided",
+            "Verdict: passed",
         ] {
             assert!(said(&output).contains(part), "{part}: {}", said(&output));
         }
@@ -516,7 +517,8 @@ fn results_that_an_editor_has_marked_are_read() {
         let text = fs::read_to_string(run.join(name)).expect("text");
         fs::write(run.join(name), format!("\u{feff}{text}")).expect("written");
     }
-    assert_eq!(compare(&run, &run, &[]).status.code(), Some(0));
+    let clean = run_folder(at.path(), "clean", "A", "real", &BEFORE);
+    assert_eq!(compare(&clean, &run, &[]).status.code(), Some(0));
 }
 
 #[test]
@@ -529,7 +531,8 @@ fn a_run_beside_its_copy_says_so() {
         fs::copy(run.join(name), copy.join(name)).expect("copied");
     }
     let note = "base and new are the same run";
-    assert!(said(&compare(&run, &copy, &[])).contains(note));
+    let output = compare(&run, &copy, &[]);
+    assert!(output.status.code() == Some(6) && said(&output).contains(note), "{}", said(&output));
     edit_points(&copy, |_, line| line["response_ns"]["p99"] = 99.into());
     assert!(!said(&compare(&run, &copy, &[])).contains(note));
 }
@@ -571,13 +574,13 @@ fn too_few_repetitions_are_said_to_be_too_few() {
     let base = run_folder(at.path(), "base", "A", "real", &BEFORE[..3]);
     let slower = run_folder(at.path(), "slower", "A", "real", &BEFORE.map(|time| time * 1.2)[..3]);
     let output = compare(&base, &slower, &["--metric", "p99"]);
-    assert_eq!(output.status.code(), Some(0), "{}", said(&output));
+    assert_eq!(output.status.code(), Some(6), "{}", said(&output));
     assert!(said(&output).contains("inconclusive: needs about"), "{}", said(&output));
-    assert!(said(&output).contains("Nothing could be decided"), "{}", said(&output));
+    assert!(said(&output).contains("Verdict: undecided"), "{}", said(&output));
     assert!(said(&output).contains("could have gone undetected: p99 of any size"), "{}", said(&output));
     let strict = ["--metric", "p99", "--fail-on", "inconclusive"];
     assert_eq!(compare(&base, &slower, &strict).status.code(), Some(6));
-    assert_eq!(compare(&base, &base, &["--metric", "throughput"]).status.code(), Some(0), "all alike is decided");
+    assert_eq!(compare(&base, &slower, &["--metric", "throughput"]).status.code(), Some(0), "all alike is decided");
 }
 
 /// The table of bench-configs/regression.toml, measured in turn 20 times. One of its 24 rows is a tenth slower.
@@ -627,11 +630,11 @@ fn interleaved_runs_are_judged_by_pairs() {
     let p99 = ["--metric", "p99", "--json"];
     let document = |output: &Output| serde_json::from_slice::<Json>(&output.stdout).expect("one document");
     let apart = compare(&base, &slower, &p99);
-    assert_eq!((apart.status.code(), &document(&apart)["test"]), (Some(0), &json!("mann-whitney")));
+    assert_eq!((apart.status.code(), &document(&apart)["test"]), (Some(6), &json!("mann-whitney")));
     let mark = |folder: &Path, turn: &str| edit_manifest(folder, |manifest| manifest["interleaved"] = turn.into());
     mark(&base, "one");
     mark(&slower, "another");
-    assert_eq!(compare(&base, &slower, &p99).status.code(), Some(0), "measured in turn, and not with each other");
+    assert_eq!(compare(&base, &slower, &p99).status.code(), Some(6), "measured in turn, and not with each other");
     mark(&slower, "one");
     let paired = compare(&base, &slower, &p99);
     assert_eq!((paired.status.code(), &document(&paired)["test"]), (Some(3), &json!("signed-rank")));

@@ -64,7 +64,7 @@ const CHANGES: [Change; 3] = [
 ];
 
 #[test]
-fn compare_names_a_changed_default_and_does_not_fail_on_it() {
+fn compare_names_a_changed_default_and_leaves_its_doubling_undecided() {
     let desk = measured(CONFIG);
     // Earlier releases did not record their defaults.
     edit_manifest(&night(&desk, 1, 1), |manifest| _ = manifest.as_object_mut().expect("an object").remove("defaults"));
@@ -74,7 +74,7 @@ fn compare_names_a_changed_default_and_does_not_fail_on_it() {
         change(&night(&desk, 2, 2));
         let said = compare(&desk);
         let document = whole(&said.out);
-        assert!(said.code == Some(0) && document["notes"].to_string().contains(words), "{said:?}");
+        assert!(said.code == Some(6) && document["notes"].to_string().contains(words), "{said:?}");
         assert!(document["inconclusive"] == true && document["rows"][0]["changed_default"] == true, "{said:?}");
     }
 }
@@ -167,8 +167,8 @@ fn history_names_a_changed_default_and_still_finds_a_later_change() {
 }
 
 #[test]
-fn a_changed_default_does_not_fail_a_short_history() {
-    for (change, code) in [(change_default_resend as fn(&Path), 0), (|_| (), 3)] {
+fn a_changed_default_leaves_a_short_history_undecided() {
+    for (change, code) in [(change_default_resend as fn(&Path), 6), (|_| (), 3)] {
         let desk = measured(CONFIG);
         night(&desk, 1, 1);
         night(&desk, 2, 1);

@@ -30,13 +30,13 @@ fn doubt_raises_the_threshold_only_by_what_the_disturbance_explains() {
         ("throughput", 1.3, [0.0, 0.0], 0),
         ("p50", 1.4, [0.001, 0.001], 3),
         ("p50", 10.0, [0.96, 0.96], 3),
-        ("p50", 2.0, [0.96, 0.96], 0),
-        ("p50", 3.0, [0.0, 0.5], 0),
+        ("p50", 2.0, [0.96, 0.96], 6),
+        ("p50", 3.0, [0.0, 0.5], 6),
         ("p50", 10.0, [0.0, 0.5], 3),
         // A neighbour of the base cannot make the new run slower.
         ("p50", 1.5, [0.5, 0.0], 3),
         // Waiting once for a core explains a tail of milliseconds.
-        ("p99", 20.0, [0.0, 0.1], 0),
+        ("p99", 20.0, [0.0, 0.1], 6),
         ("p99", 200.0, [0.0, 0.1], 3),
     ];
     for (metric, slower, [in_base, in_new], code) in cases {
@@ -44,7 +44,7 @@ fn doubt_raises_the_threshold_only_by_what_the_disturbance_explains() {
         let output = compare(&base, &new, &["--metric", metric]);
         let said = said(&output);
         assert_eq!(output.status.code(), Some(code), "{metric} {slower} {in_base} {in_new}: {said}");
-        assert_eq!(said.contains("worse (doubtful)"), code == 0, "{said}");
+        assert_eq!(said.contains("worse (doubtful)"), code != 3, "{said}");
         let reversed = compare(&new, &base, &["--metric", metric, "--fail-on", "inconclusive"]);
         assert_eq!(reversed.status.code(), Some(if code == 3 { 0 } else { 6 }), "a gain is judged alike");
     }
@@ -78,7 +78,7 @@ fn threads_that_an_older_release_shared_are_no_change_of_speed() {
     assert_eq!(refused.status.code(), Some(2));
     assert!(said(&refused).contains("threads is shared in base and own in new"), "{}", said(&refused));
     let series = history(at.path())["series"].as_array().expect("series").clone();
-    assert!(series.len() == 4 && series.iter().all(|series| series["changes"] == json!([])), "{series:?}");
+    assert!(series.len() == 8 && series.iter().all(|series| series["changes"] == json!([])), "{series:?}");
     let shared = with_threads(at.path(), 17, Some("shared"), 2.0);
     assert_eq!(compare(&older[0], &shared, &[]).status.code(), Some(3));
 }
@@ -121,7 +121,7 @@ fn counts_of_different_sources_never_compare() {
     assert_eq!(output.status.code(), Some(2));
     assert!(said(&output).contains("cannot be compared with counts by hardware on x86_64"), "{}", said(&output));
     let output = compare(&base, &new, &["--across-hosts", "--partial"]);
-    assert!(output.status.code() == Some(0) && !said(&output).contains("leader-instructions"), "{}", said(&output));
+    assert!(output.status.code() == Some(6) && !said(&output).contains("leader-instructions"), "{}", said(&output));
 }
 
 #[test]
@@ -172,8 +172,10 @@ fn builds_of_different_profiles_do_not_compare_and_one_without_a_profile_does() 
         let output = compare(&dist, &release, &["--metric", metric]);
         assert_eq!(output.status.code(), Some(code), "{world} {metric}");
         assert_eq!(said(&output).contains("cargo_profile: dist and release"), code == 2, "{}", said(&output));
-        assert_eq!(compare(&dist, &release, &["--metric", metric, "--across-hosts"]).status.code(), Some(0));
-        assert_eq!(compare(&older, &release, &["--metric", metric]).status.code(), Some(0));
+        // A single measured time decides nothing.
+        let compared = Some(if (world, metric) == ("real", "p99") { 6 } else { 0 });
+        assert_eq!(compare(&dist, &release, &["--metric", metric, "--across-hosts"]).status.code(), compared);
+        assert_eq!(compare(&older, &release, &["--metric", metric]).status.code(), compared);
     }
 }
 

@@ -66,7 +66,7 @@ fn a_night_that_made_it_slower_is_named() {
     twelve_nights(at.path());
     fs::create_dir(at.path().join("something else")).expect("a folder");
     let output = history(at.path(), &["--metric", "p99"]);
-    assert!(output.status.success(), "{}", all_text(&output));
+    assert_eq!(output.status.code(), Some(3), "{}", all_text(&output));
     let text = all_text(&output);
     assert!(text.contains("nightly outstanding=1  p99\n"), "{text}");
     assert!(
@@ -75,7 +75,7 @@ fn a_night_that_made_it_slower_is_named() {
         ),
         "{text}"
     );
-    assert!(text.contains('|') && text.ends_with("1 of 2 series changed\n"), "{text}");
+    assert!(text.contains('|') && text.contains("\n1 of 2 series changed\n"), "{text}");
     let document: Json =
         serde_json::from_slice(&history(at.path(), &["--metric", "p99", "--json"]).stdout).expect("JSON");
     let slower =
@@ -83,6 +83,50 @@ fn a_night_that_made_it_slower_is_named() {
     let slower = slower.expect("it is there");
     assert_eq!(slower["values"].as_array().map(Vec::len), Some(12));
     assert_eq!((&slower["changes"][0]["commit"], &slower["changes"][0]["better"]), (&json!("c7"), &json!(false)));
+}
+
+#[test]
+fn a_night_judges_the_metrics_of_a_pull_request() {
+    let at = tempfile::tempdir().expect("a folder");
+    steady_nights(at.path(), 0..8, 100.0);
+    assert_eq!(history(at.path(), &[]).status.code(), Some(0));
+    edit_points(at.path(), 5..8, |line| line["response_ns"]["p50"] = 750.into());
+    assert_eq!(history(at.path(), &[]).status.code(), Some(3));
+}
+
+#[test]
+fn a_busy_night_hides_no_errors() {
+    let at = tempfile::tempdir().expect("a folder");
+    steady_nights(at.path(), 0..8, 100.0);
+    edit_points(at.path(), 0..8, |line| line["errors"] = 10.into());
+    edit_points(at.path(), 6..8, |line| {
+        line["errors"] = 15.into();
+        line["warnings"] = json!(["busy_machine: others took 48 %"]);
+    });
+    assert_eq!(history(at.path(), &[]).status.code(), Some(3));
+}
+
+#[test]
+fn nights_without_a_completed_command_never_pass() {
+    let at = tempfile::tempdir().expect("a folder");
+    steady_nights(at.path(), 0..5, 100.0);
+    edit_points(at.path(), 0..5, |line| line["completed_per_s"] = 0.0.into());
+    assert_eq!(history(at.path(), &[]).status.code(), Some(6));
+    edit_manifests(at.path(), 0..5, |manifest| manifest["program"] = "bench".into());
+    assert_eq!(history(at.path(), &[]).status.code(), Some(5));
+}
+
+#[test]
+fn the_errors_of_a_program_are_judged_by_their_share() {
+    let at = tempfile::tempdir().expect("a folder");
+    for night in 0..8 {
+        run_folder(at.path(), night, "A", &vec![100.0; if night < 5 { 2 } else { 20 }]);
+    }
+    edit_manifests(at.path(), 0..8, |manifest| manifest["program"] = "bench".into());
+    edit_points(at.path(), 0..8, |line| (line["commands"], line["errors"]) = (1000.into(), 5.into()));
+    assert_eq!(history(at.path(), &[]).status.code(), Some(0));
+    edit_points(at.path(), 5..8, |line| line["errors"] = 10.into());
+    assert_eq!(history(at.path(), &[]).status.code(), Some(3));
 }
 
 /// Edits the manifests of these nights.
@@ -149,7 +193,7 @@ fn a_changed_experiment_begins_a_series_and_blames_no_commit() {
     let fault = json!([{"at": "100ms", "kind": "kill", "target": "leader"}]);
     edit_manifests(at.path(), 7..12, |manifest| manifest["spec"] = spec(fault.clone()));
     let text = all_text(&history(at.path(), &["--metric", "p99"]));
-    assert!(text.ends_with("0 of 4 series changed\n") && text.contains("faults=none/outstanding=1"), "{text}");
+    assert!(text.contains("\n0 of 4 series changed\n") && text.contains("faults=none/outstanding=1"), "{text}");
     assert!(text.contains("faults=[{at:100ms,kind:kill,target:leader}]/outstanding=1"), "{text}");
 }
 
@@ -176,7 +220,7 @@ fn doubtful_runs_are_marked_and_busy_machines_blame_no_commit() {
     edit_points(at.path(), [2], |line| line["warnings"] = json!(["overloaded: by a lot"]));
     edit_manifests(at.path(), [4], |manifest| manifest["state"] = "running".into());
     let text = all_text(&history(at.path(), &["--metric", "p99"]));
-    assert!(text.ends_with("0 of 2 series changed\n"), "{text}");
+    assert!(text.contains("\n0 of 2 series changed\n"), "{text}");
     for note in [
         "busy_machine in 5 of 12 runs: 2026-11-12T03:00:00Z, ",
         "overloaded in 1 of 12 runs: 2026-11-03T03:00:00Z\n",
@@ -187,11 +231,11 @@ fn doubtful_runs_are_marked_and_busy_machines_blame_no_commit() {
 }
 
 #[test]
-fn the_first_night_is_no_failure() {
+fn the_first_night_is_undecided() {
     let at = tempfile::tempdir().expect("a folder");
     run_folder(at.path(), 0, "A", &[100.0]);
     let output = history(at.path(), &["--metric", "p99"]);
-    assert_eq!(output.status.code(), Some(0), "{}", all_text(&output));
+    assert_eq!(output.status.code(), Some(6), "{}", all_text(&output));
     assert!(all_text(&output).contains("series with one run so far: 2"), "{}", all_text(&output));
 }
 
@@ -222,7 +266,7 @@ fn a_newer_program_goes_on_with_older_runs() {
         newer("manifest.json", "\"cpu\":", "\"tuning\":{\"smt\":\"on\"},\"cpu\":");
     }
     let text = all_text(&history(at.path(), &["--metric", "p99"]));
-    assert!(text.contains(" 12 runs") && text.ends_with("1 of 2 series changed\n"), "{text}");
+    assert!(text.contains(" 12 runs") && text.contains("\n1 of 2 series changed\n"), "{text}");
 }
 
 #[test]
@@ -237,7 +281,7 @@ fn unreadable_runs_are_reported() {
     twelve_nights(at.path());
     fs::write(at.path().join("run-3/points.jsonl"), "{").expect("written");
     let output = history(at.path(), &[]);
-    assert!(output.status.success() && all_text(&output).contains("note: ignored: "), "{}", all_text(&output));
+    assert!(output.status.code() == Some(3) && all_text(&output).contains("note: ignored: "), "{}", all_text(&output));
     assert_eq!(history(at.path(), &["--significance", "2"]).status.code(), Some(2));
 }
 
@@ -313,10 +357,10 @@ fn one_far_worse_run_fails_at_once_and_is_an_outlier_when_the_next_is_steady() {
     steady_nights(at.path(), 12..13, 10_000.0);
     let (code, text) = gate(at.path(), &["worse"]);
     assert!(code == 3 && text.contains("outstanding=1 p99 is worse, since commit c12: 101 ns to 10.0 us"), "{text}");
-    assert!(history(at.path(), &[]).status.success(), "only a gate fails");
+    assert_eq!(history(at.path(), &[]).status.code(), Some(3), "no option is needed");
     steady_nights(at.path(), 13..14, 100.0);
     let (code, text) = gate(at.path(), &["inconclusive"]);
-    assert!(code == 0 && text.ends_with("0 of 2 series changed\n"), "{text}");
+    assert!(code == 0 && text.contains("\n0 of 2 series changed\n"), "{text}");
 }
 
 #[test]
@@ -418,16 +462,16 @@ fn codes(nights: &str) -> String {
 
 #[test]
 fn a_regression_stays_open_on_other_machines_until_one_shows_it_undone() {
-    assert_eq!(codes("A100 A101 A100 A101 A300 B420 C200 B421 B140 C67"), "0000333300");
-    assert_eq!(codes("B140 A100 A101 A100 A101 A300 B140"), "0000030");
-    assert_eq!(codes("A100 A101 A100 B9000 C8000 C80"), "000330");
+    assert_eq!(codes("A100 A101 A100 A101 A300 B420 C200 B421 B140 C67"), "6660333366");
+    assert_eq!(codes("B140 A100 A101 A100 A101 A300 B140"), "6666036");
+    assert_eq!(codes("A100 A101 A100 B9000 C8000 C80"), "666336");
 }
 
 #[test]
 fn a_large_step_among_the_first_runs_fails() {
-    assert_eq!(codes("A100 A1000 A1010 A990 A1000 A100"), "033330");
-    assert_eq!(codes("A100 A101 A200 A201 A202"), "00033");
-    assert_eq!(codes("A1000 A100 A101 A100"), "0000");
+    assert_eq!(codes("A100 A1000 A1010 A990 A1000 A100"), "633330");
+    assert_eq!(codes("A100 A101 A200 A201 A202"), "66633");
+    assert_eq!(codes("A1000 A100 A101 A100"), "6660");
 }
 
 #[test]
@@ -514,13 +558,13 @@ fn the_data_of_github_action_benchmark_is_a_history_in_any_unit() {
 #[test]
 fn slow_nights_close_no_regression() {
     let nights = "A100 A101 A100 A101 A100 A101 A115 A116 A115 A160 A116 A115 A161 A115 A116 A115";
-    assert_eq!(codes(nights), "0000000333333333");
+    assert_eq!(codes(nights), "6660000333333333");
 }
 
 #[test]
 fn a_further_loss_that_ends_on_another_machine_closes_no_regression() {
-    assert_eq!(codes("A100 A101 A100 A101 A100 A200 A201 B200 B400 B401 B400 B200 B201 B200 B100"), "000003333333330");
-    assert_eq!(codes("A100 A101 A100 A101 A200 B200 B201 B200 B400 B201 B200 B201"), "000033333333");
+    assert_eq!(codes("A100 A101 A100 A101 A100 A200 A201 B200 B400 B401 B400 B200 B201 B200 B100"), "666003333333330");
+    assert_eq!(codes("A100 A101 A100 A101 A200 B200 B201 B200 B400 B201 B200 B201"), "666033333333");
 }
 
 /// Creates an interleaved run for each value, whose reference is the first. Returns their folders.

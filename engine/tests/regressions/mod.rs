@@ -8,3 +8,4 @@ mod gate;
 mod history;
 mod instructions;
 mod interleave;
+mod verdicts;

@@ -156,7 +156,9 @@ impl Shell {
         let Some(path) = charts.iter().find(|path| stem(path) == name) else {
             panic!("there is no chart `{name}` among {:?}", charts.iter().map(|path| stem(path)).collect::<Vec<_>>());
         };
-        mask_times(fs::read_to_string(path).expect("a chart").trim_end()) + "\n"
+        let file = fs::read_to_string(path).expect("a chart");
+        let (svg, _signature) = file.trim_end().rsplit_once('\n').expect("several lines");
+        mask_times(svg) + "\n"
     }
 
     /// Runs a command, checks its exit code, and returns its standard output.

@@ -34,12 +34,13 @@ fn a_stored_run_can_be_drawn_exported_and_compared() {
     let desk = Desk::new("");
     for run in runs() {
         let run = run.to_str().expect("UTF-8");
-        for command in
-            [&["report", run, "--out", "r.html"][..], &["export", run, "--format", "csv"], &["compare", run, run]]
-        {
-            let said = desk.run(command);
+        for command in [["report", run, "--out", "r.html"], ["export", run, "--format", "csv"]] {
+            let said = desk.run(&command);
             assert_eq!(said.code, Some(0), "{command:?}: {said:?}");
         }
+        // A run is no evidence about itself, and some of these violate safety.
+        let said = desk.run(&["compare", run, run]);
+        assert!(matches!(said.code, Some(5 | 6)) && said.out.contains("\n0 worse, 0 better"), "{run}: {said:?}");
     }
 }
 

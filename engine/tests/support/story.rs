@@ -60,7 +60,8 @@ impl Story {
     fn run(desk: &Desk, arguments: &[&str], set: &[&str]) -> Self {
         let set = super::set_arguments(set);
         let said = desk.run(&[&["run", "--quiet", "--verbose"], arguments, &set].concat());
-        assert_eq!(said.code, Some(0), "{said:?}");
+        let is_undecided = said.code == Some(6) && desk.stored("points.jsonl").contains("\"unchecked: ");
+        assert!(said.code == Some(0) || is_undecided, "{said:?}");
         let run = desk.only_run("results");
         let answer = answer_of(&run).join(" ");
         let points = super::points_on_disk(&run);

@@ -159,7 +159,7 @@ fn a_path_may_follow_only_the_last_endpoint() {
 #[test]
 fn a_password_among_the_endpoints_is_refused_and_not_repeated() {
     let error = Spec::parse(CONFIG, "x.toml", &["etcd.endpoints=http://me:a-secret@a:1".into()]).expect_err("a login");
-    assert!(error.to_string().contains("me:********@a") && !error.to_string().contains("a-secret"), "{error}");
+    assert!(error.to_string().contains("etcd.endpoints=...") && !error.to_string().contains("a-secret"), "{error}");
 }
 
 #[test]
@@ -182,6 +182,7 @@ fn a_variable_alone_sends_no_load_and_the_word_env_needs_it() {
         said.out.contains("http://a:1") && said.out.contains("me@here") && !format!("{said:?}").contains("a-secret"),
         "{said:?}"
     );
+    assert!(said.err.contains("etcd.plaintext_password=true"), "{said:?}");
     fails(&dry_run(&["etcd.endpoints=env"], ""), 2, &["ETCDCTL_ENDPOINTS is not set"]);
 }
 

@@ -21,10 +21,12 @@ mod disks;
 mod evidence;
 mod footprint;
 mod formation;
+mod logins;
 mod mock_cluster;
 #[expect(dead_code, reason = "it is a program of its own, and a module only for the lints")]
 mod mock_store;
 mod running;
+mod text;
 
 const CONFIG: &str = "name = 'x'
 load = { rate = 200, reads = 0.5, keys = 'uniform:5', in_flight_limit = 8 }

@@ -9,6 +9,7 @@ use crate::support::desk::{Desk, Said, fails, whole};
 use crate::support::manifest;
 use crate::systems::described::MOCK;
 
+/// A config with one repetition, which leaves a comparison undecided unless a warning decides it.
 const CONFIG: &str = "name = 'x'
 cluster = { election_timeout = '100ms', heartbeat = '10ms' }
 load = { arrival = 'closed', outstanding = 1 }
@@ -57,9 +58,9 @@ fn a_setting_with_another_default_is_named_and_the_points_compare() {
     for (base, value) in [(BATCH_1, "1"), ("", "none")] {
         let desk = desk(["none", base], ["none", BATCH_64]);
         let said = gate(&desk);
-        assert!(said.code == Some(0) && said.out.contains(&format!("my-kv.max_batch is {value} in base")), "{said:?}");
+        assert!(said.code == Some(6) && said.out.contains(&format!("my-kv.max_batch is {value} in base")), "{said:?}");
         assert!(!said.out.contains("default"), "no default of quorumbench excuses a change: {said:?}");
-        let comparison = compared(&desk, &[], 0);
+        let comparison = compared(&desk, &[], 6);
         assert_eq!(comparison["rows"].as_array().map(Vec::len), Some(1), "{comparison}");
         assert_eq!(comparison["base"]["commit"], "", "only --base-commit names it");
         assert_eq!(comparison["new"]["commit"], "", "nor is the new build's that of quorumbench");
@@ -74,9 +75,9 @@ fn separate_runs_compare_across_defaults_but_not_across_settings_of_the_config()
     let desk = desk(["none", BATCH_1], ["none", BATCH_64]);
     run_alone(&desk, "base.toml", "base", &[]);
     run_alone(&desk, "new.toml", "new", &[]);
-    assert_eq!(compared(&desk, &["base", "new"], 0)["differences"][1]["name"], "my-kv.max_batch");
+    assert_eq!(compared(&desk, &["base", "new"], 6)["differences"][1]["name"], "my-kv.max_batch");
     run_alone(&desk, "new.toml", "set", &["--set", "max_batch=1"]);
-    assert_eq!(compared(&desk, &["base", "set"], 0)["differences"].as_array().map(Vec::len), Some(1));
+    assert_eq!(compared(&desk, &["base", "set"], 6)["differences"].as_array().map(Vec::len), Some(1));
     fails(&compare(&desk, &["new", "set"]), 2, &["--across-settings"]);
 }
 
@@ -89,7 +90,7 @@ fn a_build_that_stops_replicating_is_worse_however_fast() {
     run_alone(&desk, "base.toml", "honest", &[]);
     run_alone(&desk, "new.toml", "cheating", &[]);
     assert_eq!(compared(&desk, &["honest", "cheating"], 3)["rows"][0]["verdict"], "worse");
-    let both = compared(&desk, &["cheating", "cheating"], 0);
+    let both = compared(&desk, &["cheating", "cheating"], 5);
     assert_eq!(both["rows"][0]["verdict"], "inconclusive");
     assert!(both["notes"].to_string().contains("both builds have the warning unreplicated"), "{both}");
 }

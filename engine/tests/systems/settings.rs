@@ -198,7 +198,7 @@ fn a_gate_compares_across_an_upgrade_and_names_what_changed() {
     sample.store("base", &[], &["3.4.23"]);
     sample.store("new", &["etcd.program=new/etcd", "etcd.args=--unsafe-no-fsync"], &["3.5.30"]);
     let said = sample.desk.run(&["compare", "base", "new", "--fail-on", "worse"]);
-    assert_eq!(said.code, Some(0), "{said:?}");
+    assert_eq!(said.code, Some(6), "they compare, and one repetition decides nothing: {said:?}");
     assert!(said.out.starts_with("Base: 3 members of etcd 3.4.23, started here.\n"), "{said:?}");
     assert_has(&said.out, "the version of etcd is 3.4.23 in base and 3.5.30 in new");
     assert_has(&said.out, "etcd.args is auto in base and --unsafe-no-fsync in new");
@@ -321,6 +321,6 @@ fn a_password_in_the_key_user_is_refused_and_not_repeated() {
         [(format!("{config}\netcd.user = 'me:s3cret'"), None), (config.into(), Some("etcd.user=me:s3cret".into()))]
     {
         let error = Spec::parse(&text, "x.toml", set.as_slice()).expect_err("a colon").to_string();
-        assert!(error.contains("has a colon") && error.contains("me:***") && !error.contains("s3cret"), "{error}");
+        assert!(error.contains("has a colon") && !error.contains("me:") && !error.contains("s3cret"), "{error}");
     }
 }

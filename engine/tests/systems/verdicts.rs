@@ -182,8 +182,10 @@ impl Store {
 
     #[track_caller]
     fn fails_check(&self, cause: &str, set: &[&str]) {
-        let said = self.run(&["system-failover", "--check"], set);
+        let said = self.run(&["system-failover"], set);
         assert!(said.code == Some(5) && said.err.contains(cause), "{said:?}");
+        // The failover is still measured.
+        assert!(codes(&whole(&self.desk.stored("points.jsonl"))).contains(&"violated"), "{said:?}");
     }
 
     /// Checks that a run succeeds without an alarm, and returns its result.

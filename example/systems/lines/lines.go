@@ -3,14 +3,19 @@ package lines
 
 import (
 	"bufio"
+	"crypto/subtle"
 	"log"
 	"net"
+	"os"
 	"strings"
 )
 
 // A Handler answers one request, as in "ok VALUE" or "refused not the leader". It may block.
 // The key of the verb "status" is the id of a member.
 type Handler func(verb, key, value string) string
+
+// A driver gets both variables from the run, and a member neither.
+var token, keyPrefix = os.Getenv("QUORUMBENCH_DRIVER_TOKEN"), os.Getenv("QUORUMBENCH_KEY_PREFIX")
 
 // Serve handles all requests concurrently, and never returns.
 func Serve(address string, handle Handler) {
@@ -40,15 +45,24 @@ func serve(connection net.Conn, handle Handler) {
 			}
 		}
 	}()
+	isTrusted := token == ""
 	for reader := bufio.NewReader(connection); ; {
 		line, err := reader.ReadString('\n')
 		if err != nil {
 			return
 		}
+		words := append(strings.Fields(line), "", "", "", "")
+		isTrusted = isTrusted || subtle.ConstantTimeCompare([]byte(words[0]), []byte(token)) == 1
+		if !isTrusted {
+			return
+		}
 		go func() {
-			words := append(strings.Fields(line), "", "", "", "")
+			reply := "failed that is no key of this run"
+			if words[1] == "status" || strings.HasPrefix(words[2], keyPrefix) {
+				reply = handle(words[1], words[2], words[3])
+			}
 			select {
-			case replies <- words[0] + " " + handle(words[1], words[2], words[3]) + "\n":
+			case replies <- words[0] + " " + reply + "\n":
 			case <-closed:
 			}
 		}()

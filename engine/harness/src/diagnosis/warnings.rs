@@ -27,6 +27,8 @@ pub(super) const UNANSWERED: &str = "unanswered";
 pub const NOT_LINEARIZABLE: &str = "not_linearizable";
 #[doc(hidden)]
 pub const UNCHECKED: &str = "unchecked";
+/// The text of [`UNCHECKED`] beside a violation that the settings allow, which is no evidence that they keep anything else.
+pub const NOTHING_PROMISED: &str = "the settings promise no property to verify";
 
 /// Reason to doubt a result. Results store its `Display`: a code, a colon, and an explanation. Shares are between 0 and
 /// 1.

@@ -21,7 +21,6 @@ pub const COMMANDS: ResultKind = ResultKind {
     void,
     main: &["no-service", "change", "throughput", "p50", "staleness", "p99"],
     progress: &["throughput", "p50", "p99"],
-    history: &["throughput", "p99", "no-service", "instructions"],
     goal: "throughput",
     delay: "p99",
     tables: flattened!(Table, [FIRST_TABLES, registry::TABLES, FAULT_TABLES]),

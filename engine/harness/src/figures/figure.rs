@@ -442,6 +442,11 @@ impl Figure {
         self.place.starts_with("/instructions/")
     }
 
+    /// Returns true for counts of instructions, errors, losses or violations, which a busy machine never hides or excuses.
+    pub fn is_count(self) -> bool {
+        self.is_counted() || self.combine == Combine::Sum
+    }
+
     /// Returns true for times that a few slow commands decide.
     #[doc(hidden)]
     pub fn is_tail(self) -> bool {

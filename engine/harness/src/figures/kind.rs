@@ -23,8 +23,6 @@ pub struct ResultKind {
     pub main: &'static [&'static str],
     /// Figures that the progress of a run shows.
     pub progress: &'static [&'static str],
-    /// Figures that `history` draws by default.
-    pub history: &'static [&'static str],
     /// The figure that `tune` optimises.
     pub goal: &'static str,
     /// The figure that `tune` weighs against it.

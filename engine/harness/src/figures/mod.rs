@@ -268,7 +268,7 @@ mod tests {
     #[test]
     fn kinds_name_their_own_figures() {
         for kind in RESULT_KINDS {
-            for name in kind.main.iter().chain(kind.progress).chain(kind.history).chain([&kind.goal, &kind.delay]) {
+            for name in kind.main.iter().chain(kind.progress).chain([&kind.goal, &kind.delay]) {
                 assert!(kind.figures().any(|figure| figure.name == *name), "{name}");
             }
         }

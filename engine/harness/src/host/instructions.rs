@@ -141,6 +141,8 @@ impl HardwareCounter {
 /// A child that gets `SIGKILL` or is left running has no count, which is an error.
 #[derive(Debug)]
 pub struct Callgrind {
+    scratch: PathBuf,
+    /// The folder in `scratch` that has only Valgrind's files.
     folder: PathBuf,
     keeper: Option<DumpKeeper>,
 }
@@ -148,11 +150,11 @@ pub struct Callgrind {
 impl Callgrind {
     /// Makes an empty folder for profiles inside `parent`.
     pub fn new(parent: &Path) -> io::Result<Self> {
-        let folder = path::absolute(parent)?.join("callgrind");
-        // A run that was killed may have left one.
-        let _ = fs::remove_dir_all(&folder);
+        let scratch = path::absolute(parent)?.join(format!("callgrind-{}", super::random_name()));
+        super::scratch::create(&scratch)?;
+        let folder = scratch.join("profiles");
         fs::create_dir(&folder)?;
-        Ok(Self { folder, keeper: None })
+        Ok(Self { scratch, folder, keeper: None })
     }
 
     /// Also counts a process that replaces its program several times.
@@ -211,7 +213,7 @@ impl Drop for Callgrind {
         for log in paths.filter(|path| is_log(path)).flat_map(fs::read_to_string) {
             log.lines().for_each(note);
         }
-        let _ = fs::remove_dir_all(&self.folder);
+        let _ = fs::remove_dir_all(&self.scratch);
     }
 }
 

@@ -29,6 +29,7 @@ pub(crate) mod linked_folder;
 mod processor;
 mod quota;
 mod root;
+pub mod scratch;
 mod topology;
 mod tuning;
 

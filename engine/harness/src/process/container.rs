@@ -4,7 +4,7 @@
 //! [`ProcessTree`](super::tree::ProcessTree), so faults and CPU time work as for any other program. A fault through the engine would
 //! come tenths of a second late.
 
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -121,12 +121,29 @@ impl Container<'_> {
             options.push("--userns=keep-id".into());
         }
         for (name, value) in self.variables {
-            options.extend(value.iter().map(|value| format!("--env={}={}", name.display(), value.display())));
+            match value {
+                Some(value) if steers_engine(name) => {
+                    options.push(format!("--env={}={}", name.display(), value.display()));
+                }
+                Some(_) => options.push(format!("--env={}", name.display())),
+                None => {}
+            }
         }
         options.extend([format!("--entrypoint={}", command[0].display()), image.name.clone()]);
         let engine = [image.engine.0.clone().into(), "run".into()];
         engine.into_iter().chain(options.into_iter().map(OsString::from)).chain(command[1..].iter().cloned()).collect()
     }
+
+    /// Returns the variables that the engine passes on from its own environment, since all users can read its arguments.
+    pub(super) fn engine_variables(&self) -> Vec<(OsString, Option<OsString>)> {
+        self.variables.iter().filter(|(name, _)| !steers_engine(name)).cloned().collect()
+    }
+}
+
+/// Returns whether a variable tells the engine itself where its files or its daemon are.
+fn steers_engine(name: &OsStr) -> bool {
+    let name = name.to_string_lossy();
+    ENGINE_VARIABLES.contains(&&*name) || ["XDG_", "LD_", "CONTAINERS_"].iter().any(|prefix| name.starts_with(prefix))
 }
 
 /// Returns the hard limits of this process on files and processes. Podman lowers its own to the kernel's, and cannot raise them again.
@@ -148,5 +165,7 @@ fn name_prefix(owner: u64) -> String {
 /// The engines, in the order in which they are tried. Podman may also be installed under the name `docker`.
 pub(crate) const ENGINES: [&str; 2] = [PODMAN, "docker"];
 const PODMAN: &str = "podman";
+const ENGINE_VARIABLES: [&str; 7] =
+    ["HOME", "PATH", "TMPDIR", "DOCKER_CONFIG", "DOCKER_CONTEXT", "DOCKER_HOST", "CONTAINER_HOST"];
 /// The usual limit of both engines.
 const MAX_LIMIT: u64 = 1 << 20;

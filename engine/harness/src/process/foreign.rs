@@ -40,6 +40,8 @@ pub(crate) struct Launch {
     pub(crate) sidecar: Option<Vec<OsString>>,
     /// Changes to the environment; `None` removes a variable.
     pub(crate) variables: Vec<(OsString, Option<OsString>)>,
+    /// True if the program may see the passwords in the run's environment.
+    pub(crate) inherits_logins: bool,
     /// `None` for the user of the run.
     pub(crate) user: Option<User>,
     pub(crate) image: Option<Image>,
@@ -111,7 +113,7 @@ impl Sweeper {
         let leftovers = Leftovers { folder, marks: first_mark..first_mark + programs as u64, engine: None };
         let sweeper = Self { leftovers, containers: 0, process, outlet: Outlet::new(stream) };
         sweeper.outlet.send(&sweeper.leftovers)?;
-        fs::create_dir_all(sweeper.folder())?;
+        crate::host::scratch::create(sweeper.folder())?;
         Ok(sweeper)
     }
 
@@ -132,6 +134,11 @@ impl Sweeper {
         let (ours, theirs) = UnixStream::pair()?;
         let mut member = Command::new(std::path::absolute(child::program()?)?);
         member.args([MEMBER, &std::process::id().to_string(), "--"]).args(command);
+        if !launch.inherits_logins {
+            for name in LOGIN_VARIABLES {
+                member.env_remove(name);
+            }
+        }
         for (name, value) in variables {
             match value {
                 Some(value) => member.env(name, value),
@@ -181,6 +188,7 @@ impl Sweeper {
             before: launch.before.iter().map(&mut wrap).collect(),
             sidecar: launch.sidecar.as_ref().map(&mut wrap),
             command: wrap(&launch.command),
+            variables: container.engine_variables(),
             has_sync_delay: launch.has_sync_delay,
             ..Launch::default()
         })
@@ -297,6 +305,17 @@ fn make_writable(folder: &Path) {
     }
 }
 
+/// The variables with the login for a running cluster: the run's own, and those of the clients of the systems that it knows.
+const LOGIN_VARIABLES: [&str; 8] = [
+    "QUORUMBENCH_PASSWORD",
+    "ETCDCTL_USER",
+    "ETCDCTL_PASSWORD",
+    "PGPASSWORD",
+    "REDISCLI_AUTH",
+    "VALKEYCLI_AUTH",
+    "CONSUL_HTTP_TOKEN",
+    "CONSUL_HTTP_AUTH",
+];
 const MEMBER: &str = "member";
 const SWEEPER: &str = "sweeper";
 /// Far above any limit that somebody would set.

@@ -93,6 +93,8 @@ pub struct SystemInfo {
     pub(crate) has_watches: bool,
     /// True if a member can take more than `max_value_bytes`, and says so if it does not.
     pub(crate) tells_value_limit: bool,
+    /// True if its members on hosts demand the certificate of their cluster from clients and from each other.
+    pub(crate) has_mutual_tls: bool,
     /// Sessions that ask a member for its limits, and answer with a status.
     pub(crate) limit_questions: &'static [NewSession],
     /// The setting of a member that limits the connections from one address.
@@ -132,6 +134,7 @@ impl SystemInfo {
             log: None,
             has_watches: false,
             tells_value_limit: false,
+            has_mutual_tls: false,
             limit_questions: &[],
             connection_limit: None,
             connections_key: None,
@@ -228,8 +231,10 @@ pub(crate) const SYSTEM_SETTINGS: [OwnSetting; 5] = [
 /// The value of the key `user` without authentication.
 pub(crate) const NO_USER: &str = "none";
 
+pub(crate) const PLAINTEXT_PASSWORD: &str = "plaintext_password";
+
 /// The keys for a running cluster with TLS or authentication.
-pub(crate) const ACCESS_SETTINGS: [OwnSetting; 4] = [
+pub(crate) const ACCESS_SETTINGS: [OwnSetting; 5] = [
     OwnSetting::new(
         "ca",
         SettingForm::Path,
@@ -243,6 +248,12 @@ pub(crate) const ACCESS_SETTINGS: [OwnSetting; 4] = [
         SettingForm::Words,
         NO_USER,
         "the user to authenticate as, with the password in the variable QUORUMBENCH_PASSWORD",
+    ),
+    OwnSetting::new(
+        PLAINTEXT_PASSWORD,
+        SettingForm::Single,
+        "false",
+        "true to let the password cross the network in plain text, to endpoints without TLS",
     ),
 ];
 

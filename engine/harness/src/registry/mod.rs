@@ -14,7 +14,7 @@ mod names;
 
 pub use family::{Checked, Family, Findings};
 pub(crate) use family::{LinePart, Requirement, Trials};
-pub(crate) use info::{ACCESS_SETTINGS, CLIENT_SETTINGS, NO_USER, Role, SYSTEM_SETTINGS};
+pub(crate) use info::{ACCESS_SETTINGS, CLIENT_SETTINGS, NO_USER, PLAINTEXT_PASSWORD, Role, SYSTEM_SETTINGS};
 pub use info::{OwnSetting, ProtocolInfo, SettingForm, SystemInfo};
 pub(crate) use lists::flattened;
 pub use names::{check_name, check_protocol_name};

@@ -94,7 +94,7 @@ impl HostList {
     fn read(text: &str) -> Result<Self, String> {
         if Path::new(text).extension().is_some_and(|extension| extension.eq_ignore_ascii_case("toml")) {
             let content = MAX_CONFIG.read_to_string(Path::new(text)).map_err(|error| error.to_string())?;
-            Self::from_toml(content.trim_start_matches('\u{feff}'))
+            Self::from_toml(&content)
         } else if text.contains(['.', '/']) && Path::new(text).is_file() {
             Err("the name of a file of hosts ends in .toml".into())
         } else {

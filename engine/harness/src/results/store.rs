@@ -2,8 +2,8 @@
 
 use std::fmt::Write as _;
 use std::fs::{self, File, OpenOptions, TryLockError};
-use std::io::{self, IsTerminal as _, Seek, Write};
-use std::os::unix::fs::MetadataExt;
+use std::io::{self, IsTerminal as _, Read as _, Seek, Write};
+use std::os::unix::fs::{FileExt as _, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant, SystemTime};
@@ -14,7 +14,7 @@ use serde::Serialize;
 use serde_json::{Value as Json, json};
 
 use super::stored::{ReadError, read_lines, read_manifest};
-use super::{ConvergenceResult, DetectionResult, EpidemicResult, Percentiles, PointLine, TrialsLine, encode};
+use super::{ConvergenceResult, DetectionResult, EpidemicResult, Percentiles, PointLine, encode};
 use crate::spec::SpecError;
 use crate::text::files::MAX_RECORD;
 use crate::text::terminal::harmless;
@@ -35,7 +35,15 @@ pub struct RunDir {
     points: Appended,
     intervals: Appended,
     latency: Appended,
+    /// The last line that could not be appended.
+    unstored: Option<Json>,
 }
+
+const POINTS: &str = "points.jsonl";
+const INTERVALS: &str = "intervals.csv";
+const LATENCY: &str = "latency.hlog";
+/// The head of [`INTERVALS`].
+const COLUMNS: &[u8] = b"point,repetition,label,second,completed,count,mean_ns,p50_ns,p99_ns,p99_9_ns,max_ns\n";
 
 /// Final state of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,7 +79,7 @@ pub struct StoreError {
 
 fn remedy(error: &io::Error) -> &'static str {
     match error.kind() {
-        io::ErrorKind::StorageFull => "; the finished points are stored. Free some space, or use --out DIR",
+        io::ErrorKind::StorageFull => "; any earlier points are stored. Free some space, or use --out DIR",
         io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem => "; choose another place with --out DIR",
         io::ErrorKind::NotFound => "; was the run's folder removed?",
         _ => "",
@@ -83,14 +91,15 @@ impl RunDir {
     pub fn create(out: &Path, name: &str, started: SystemTime, manifest: Json) -> Result<Self, StoreError> {
         let path = stamped_folder(out, name, started)?;
         let mut dir = Self {
-            points: Appended::create(path.join("points.jsonl"))?,
-            intervals: Appended::create(path.join("intervals.csv"))?,
-            latency: Appended::create(path.join("latency.hlog"))?,
+            points: Appended::create(path.join(POINTS))?,
+            intervals: Appended::create(path.join(INTERVALS))?,
+            latency: Appended::create(path.join(LATENCY))?,
             path,
             started,
             opened: Instant::now(),
             before: Duration::ZERO,
             manifest,
+            unstored: None,
         };
         // Without file locks, other processes cannot be kept out; the run continues all the same.
         let _ = dir.points.file.try_lock();
@@ -103,15 +112,17 @@ impl RunDir {
     /// point that was being stored when the run ended are removed.
     #[doc(hidden)]
     pub fn reopen(path: &Path) -> Result<(Self, Vec<Json>), ResumeError> {
-        let mut points = Appended::reopen(path.join("points.jsonl"))?;
+        let mut points = Appended::reopen(path.join(POINTS))?;
         if let Err(TryLockError::WouldBlock) = points.file.try_lock() {
             return Err(ResumeError::Busy(path.to_owned()));
         }
         let stored = read_lines(&points.path)?;
-        let mut intervals = Appended::reopen(path.join("intervals.csv"))?;
-        let mut latency = Appended::reopen(path.join("latency.hlog"))?;
+        let mut intervals = Appended::reopen(path.join(INTERVALS))?;
+        let mut latency = Appended::reopen(path.join(LATENCY))?;
         let (intervals_len, rows) = finished_intervals(&intervals, stored.lines.len())?;
         let (latency_len, last_end) = finished_histograms(&latency, rows)?;
+        intervals.check_head(COLUMNS)?;
+        latency.check_head(b"#[Histogram log format version ")?;
         let mut manifest = read_manifest(path)?;
         points.cut_back(stored.len);
         intervals.cut_back(intervals_len);
@@ -123,7 +134,7 @@ impl RunDir {
         let started = started.unwrap_or_else(SystemTime::now);
         let before = started.elapsed().unwrap_or_default().max(last_end);
         let (path, opened) = (path.to_owned(), Instant::now());
-        let mut dir = Self { path, started, opened, before, manifest, points, intervals, latency };
+        let mut dir = Self { path, started, opened, before, manifest, points, intervals, latency, unstored: None };
         if stored.lacks_line_feed {
             dir.points.append(b"\n")?;
         }
@@ -134,8 +145,7 @@ impl RunDir {
     /// Writes the heads of `intervals.csv` and `latency.hlog` if they are empty.
     fn write_heads(&mut self) -> Result<(), StoreError> {
         if self.intervals.len == 0 {
-            let columns = b"point,repetition,label,second,completed,count,mean_ns,p50_ns,p99_ns,p99_9_ns,max_ns\n";
-            self.intervals.append(columns)?;
+            self.intervals.append(COLUMNS)?;
         }
         if self.latency.len == 0 {
             self.latency.append(&encode::log_head(self.started))?;
@@ -189,6 +199,7 @@ impl RunDir {
         if appended.is_err() {
             self.intervals.cut_back(intervals);
             self.latency.cut_back(latency);
+            self.unstored = Some(json!(stored));
         }
         appended
     }
@@ -200,22 +211,28 @@ impl RunDir {
 
     /// Appends the results of a gossip point, which have no intervals or response times.
     pub fn append_epidemic(&mut self, result: &EpidemicResult) -> Result<(), StoreError> {
-        self.points.append_line(result)
+        self.append_line(result)
     }
 
     /// Appends the results of a point whose replicas reconcile, which have no intervals or response times.
     pub fn append_convergence(&mut self, result: &ConvergenceResult) -> Result<(), StoreError> {
-        self.points.append_line(result)
+        self.append_line(result)
     }
 
     /// Appends the results of a point of failure detection, which have no intervals or response times.
     pub fn append_detection(&mut self, result: &DetectionResult) -> Result<(), StoreError> {
-        self.points.append_line(result)
+        self.append_line(result)
     }
 
-    /// Appends the results of a point with trials, with all that the stored line has besides them.
-    pub(crate) fn append_trials(&mut self, line: &TrialsLine<impl Serialize>) -> Result<(), StoreError> {
-        self.points.append_line(line)
+    /// Appends the line of a point without intervals or response times.
+    pub(crate) fn append_line(&mut self, line: &impl Serialize) -> Result<(), StoreError> {
+        self.points.append_line(line).inspect_err(|_| self.unstored = Some(json!(line)))
+    }
+
+    /// Takes the last line that could not be appended, so that it can still be printed.
+    #[doc(hidden)]
+    pub const fn take_unstored(&mut self) -> Option<Json> {
+        self.unstored.take()
     }
 
     /// Records the number of finished points in the manifest. If this fails, the points that [`append`](Self::append)
@@ -337,6 +354,20 @@ impl Appended {
         }
     }
 
+    /// Fails if a reopened file begins otherwise than a run begins it, as after a spreadsheet has saved it. A crash may have cut it
+    /// short.
+    fn check_head(&self, head: &[u8]) -> Result<(), ReadError> {
+        let mut found = vec![0; head.len()];
+        let len =
+            self.file.read_at(&mut found, 0).map_err(|source| ReadError::File { path: self.path.clone(), source })?;
+        if head.starts_with(&found[..len]) {
+            return Ok(());
+        }
+        let why =
+            "the run has not written this, and resuming would overwrite it; move it away, and leave an empty file";
+        Err(ReadError::Content { path: self.path.clone(), line: 1, why: why.into() })
+    }
+
     /// Reads the lines of a reopened file that end with a line feed.
     fn whole_lines(&self) -> impl Iterator<Item = Result<Vec<u8>, ReadError>> {
         let lines =
@@ -376,6 +407,26 @@ impl Appended {
         self.len = len;
     }
 }
+
+/// Fails unless writing to `path` destroys nothing of the user's. A file there, or behind a link, must be empty or have a content
+/// that `is_own` accepts, and must not hold the measurements of a run.
+pub fn check_replaceable(path: &Path, is_own: &dyn Fn(&[u8]) -> bool) -> io::Result<()> {
+    if !path.is_file() {
+        return Ok(());
+    }
+    let refused = |why: &str| Err(io::Error::new(io::ErrorKind::AlreadyExists, why));
+    let target = behind(path);
+    if [POINTS, INTERVALS, LATENCY].iter().any(|name| target.ends_with(name))
+        && target.with_file_name("manifest.json").exists()
+    {
+        return refused("it holds the measurements of a run");
+    }
+    let mut content = Vec::new();
+    File::open(path)?.take(MAX_RECORD.bytes()).read_to_end(&mut content)?;
+    if content.is_empty() || is_own(&content) { Ok(()) } else { refused(NOT_OWN) }
+}
+
+const NOT_OWN: &str = "it exists, and is no earlier output of this command, so it is not replaced";
 
 /// Replaces the file at `path`, or the target of a link, by `text` atomically. Pipes and devices are written into instead.
 pub fn replace(path: &Path, text: &[u8]) -> io::Result<()> {

@@ -10,7 +10,7 @@ use crate::figures::{POINT_SCHEMA, RESULT_KINDS};
 use crate::host::fingerprint::{KERNEL, differences, fingerprint_of};
 use crate::sorting::{InsertAll, SharedSort};
 use crate::spec::{Spec, ThreadsName};
-use crate::text::files::{MAX_RECORD, is_absent, open_regular};
+use crate::text::files::{MAX_RECORD, decode, is_absent, open_regular};
 use crate::text::{json_text, shortened};
 
 /// Stored run: its manifest, and its result lines by point.
@@ -54,16 +54,23 @@ impl StoredRun {
     /// [`ReadError`] if `path` is not the folder of a run, or of a version that this program does not know.
     pub fn read(path: &Path) -> Result<Self, ReadError> {
         let mut manifest = read_manifest(path)?;
-        let points_path = path.join("points.jsonl");
-        let StoredLines { lines, is_cut, .. } = read_lines(&points_path)?;
+        let StoredLines { lines, is_cut, .. } = read_lines(&path.join("points.jsonl"))?;
         if is_cut {
             let state = manifest.get("state").filter(|&state| state != "complete").cloned();
             manifest["state"] = state.unwrap_or_else(|| "cut short".into());
             manifest["error"] = "the last line of points.jsonl is truncated, and is ignored".into();
         }
+        Self::of_contents(path, manifest, lines)
+    }
+
+    /// Returns the run that [`read`](Self::read) finds in a folder with this manifest and these lines.
+    #[doc(hidden)]
+    pub fn of_contents(path: &Path, manifest: Json, lines: Vec<Json>) -> Result<Self, ReadError> {
+        let points_path = path.join("points.jsonl");
         let mut points: BTreeMap<_, Vec<Json>> = BTreeMap::new();
-        for (index, line) in lines.into_iter().enumerate() {
+        for (index, mut line) in lines.into_iter().enumerate() {
             let at = |why| content(&points_path, index + 1, why);
+            drop_figures_without_samples(&mut line);
             check_figures(&line).map_err(at)?;
             points.entry(coordinates(&line).map_err(at)?).or_default().push(line);
         }
@@ -345,9 +352,9 @@ pub fn named(axes: &Map<String, Json>) -> impl Iterator<Item = (String, String)>
 /// Reads the manifest of the run in the folder `run`.
 pub fn read_manifest(run: &Path) -> Result<Json, ReadError> {
     let path = run.join("manifest.json");
-    let text = open_regular(&path).and_then(|_| MAX_RECORD.read(&path));
+    let text = open_regular(&path).and_then(|_| MAX_RECORD.read_to_string(&path));
     let text = text.map_err(|source| ReadError::File { path: path.clone(), source })?;
-    let manifest = serde_json::from_slice(without_mark(&text)).map(Json::Object);
+    let manifest = serde_json::from_str(&text).map(Json::Object);
     manifest.map_err(|error| content(&path, error.line(), no_json(&error)))
 }
 
@@ -379,7 +386,8 @@ pub fn read_lines(path: &Path) -> Result<StoredLines, ReadError> {
             _ => unreadable(error),
         })?;
         let is_last = !text.ends_with(b"\n");
-        match serde_json::from_slice(without_mark(&text)) {
+        let line = decode(&text).map_err(|_| "this is not text in UTF-8".to_owned());
+        match line.and_then(|line| serde_json::from_str(&line).map_err(|error| no_json(&error))) {
             Ok(mut line) => {
                 drop_figures_without_samples(&mut line);
                 stored.lines.push(line);
@@ -387,7 +395,7 @@ pub fn read_lines(path: &Path) -> Result<StoredLines, ReadError> {
                 stored.lacks_line_feed = is_last;
             }
             Err(_) if is_last => stored.is_cut = true,
-            Err(error) => return Err(content(path, index + 1, no_json(&error))),
+            Err(why) => return Err(content(path, index + 1, why)),
         }
         // A run that is still measuring may append the rest of the line meanwhile.
         if is_last {
@@ -395,11 +403,6 @@ pub fn read_lines(path: &Path) -> Result<StoredLines, ReadError> {
         }
     }
     Ok(stored)
-}
-
-/// Removes the byte-order mark that some editors put at the beginning of a file.
-fn without_mark(text: &[u8]) -> &[u8] {
-    text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(text)
 }
 
 fn content(path: &Path, line: usize, why: String) -> ReadError {

@@ -33,6 +33,8 @@ pub struct Finished {
     pub failure: Option<RunError>,
     /// Points that could not be measured.
     pub failed: Vec<FailedPoint>,
+    /// Line of the point that was measured last, if it could not be stored. It is in none of the lists above.
+    pub unstored: Option<Json>,
 }
 
 /// Repetitions of a point that failed for the same cause.
@@ -57,9 +59,16 @@ impl Finished {
         self.points.len() + self.epidemics.len() + self.convergences.len() + self.detections.len()
     }
 
-    /// Returns the lines of `points.jsonl`. If they cannot be read, the results stand in, which lack the effects of faults.
+    /// Returns the lines of all measured points, stored or not.
     #[doc(hidden)]
     pub fn lines(&self) -> Vec<Json> {
+        let mut lines = self.stored_lines();
+        lines.extend(self.unstored.clone());
+        lines
+    }
+
+    /// Returns the lines of `points.jsonl`. If they cannot be read, the results stand in, which lack the effects of faults.
+    fn stored_lines(&self) -> Vec<Json> {
         if let Ok(stored) = read_lines(&self.dir.join("points.jsonl"))
             && stored.lines.len() == self.count()
         {
@@ -82,6 +91,12 @@ impl Finished {
     pub fn error(&self) -> Option<String> {
         let failure = self.failure.as_ref()?;
         Some(if failure.is_of_a_point() { self.causes().join("; ") } else { failure.to_string() })
+    }
+
+    /// Returns the violation that a check has found, after the label of its point.
+    pub fn violation(&self) -> Option<String> {
+        let Some(RunError::Unsafe { label, breach }) = &self.failure else { return None };
+        Some(format!("{}{breach}", prefix(label)))
     }
 
     /// Returns each cause of failures, after the labels of its points.

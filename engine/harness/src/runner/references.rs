@@ -5,12 +5,13 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use super::finished::RunError;
+use crate::cluster::nodes::log::LogFolder;
 use crate::diagnosis::doubts::warned;
 use crate::diagnosis::warnings::Warning;
 use crate::figures::Figure;
-use crate::host::at_home;
 use crate::host::disk::Disk;
 use crate::host::instructions::Instructions;
+use crate::host::{at_home, random_name};
 use crate::remote;
 use crate::results::{Floor, Percentiles, PointRecord};
 use crate::spec::{Durability, FirstLeader, Point, ProtocolName, Spec};
@@ -58,7 +59,8 @@ impl References {
         if !self.disks.contains_key(&key) {
             let disk = match hosts {
                 Some(hosts) => hosts.disk(point),
-                None => Disk::probe(&at_home(&folder), storage.direct, logs),
+                None => LogFolder::create(at_home(&folder).join(format!("probe-{}", random_name())))
+                    .and_then(|own| Disk::probe(&own.path, storage.direct, logs)),
             };
             self.disks.insert(key.clone(), disk.map_err(|source| RunError::Disk { folder, source })?);
         }

@@ -510,14 +510,7 @@ fn toml_texts(key: &Key, values: &[Value]) -> Vec<String> {
 }
 
 pub(crate) fn read_text(path: &Path) -> Result<String, SpecError> {
-    let file = path.display().to_string();
-    let bytes = MAX_CONFIG.read(path).map_err(|why| SpecError::unreadable(file.clone(), &why))?;
-    String::from_utf8(bytes).map_err(|bad| {
-        let place = bad.utf8_error().valid_up_to();
-        let text = String::from_utf8_lossy(bad.as_bytes());
-        let complaint = Complaint::new("not valid UTF-8").help("TOML is UTF-8 throughout");
-        Source { file, text: &text }.error(&(place..place + 1), None, complaint)
-    })
+    MAX_CONFIG.read_to_string(path).map_err(|why| SpecError::unreadable(path.display().to_string(), &why))
 }
 
 /// Returns whether the text of a config gives a key a value, even if that is its default.

@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
 
-use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
+use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM, SIGXFSZ};
 
 use super::terminal::{harmless, width, wrap};
 use super::without_middle;
@@ -24,7 +24,7 @@ pub mod exit {
     pub const REGRESSION: u8 = 3;
     pub const SLO_MISSED: u8 = 4;
     pub const INVALID: u8 = 5;
-    pub const INCONCLUSIVE: u8 = 6;
+    pub const UNDECIDED: u8 = 6;
 }
 
 /// Early end of a subcommand. `?` turns any error into one with [`exit::FAILED`].
@@ -118,6 +118,8 @@ fn listen_for_stops() -> io::Result<Arc<AtomicBool>> {
     let is_stopped = Arc::new(AtomicBool::new(false));
     let next_exits = Arc::new(AtomicBool::new(false));
     let (mut signals, sender) = UnixStream::pair()?;
+    // A write beyond `ulimit -f` then fails as on a full disk, and does not end the program before it has printed its results.
+    signal_hook::flag::register(SIGXFSZ, Arc::default())?;
     for signal in STOPS.into_iter().filter(|&signal| signal != SIGHUP || !hangup_is_ignored()) {
         // The shell and the kernel each report the loss of the terminal, and neither asks for haste.
         if signal != SIGHUP {

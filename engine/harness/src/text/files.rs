@@ -1,5 +1,6 @@
 //! Reads files within limits, so that a wrong one, such as a log or a device, is refused before it fills the memory.
 
+use std::borrow::Cow;
 use std::fs::{self, File};
 use std::io::{self, BufRead as _, BufReader, ErrorKind, Read};
 use std::os::unix::fs::FileTypeExt as _;
@@ -48,27 +49,9 @@ impl Limit {
         self.check(bytes.len() as u64).map(|()| bytes)
     }
 
-    /// Reads a whole file of UTF-8.
+    /// Reads a whole file as [`decode`] does, and ends its lines with line feeds.
     pub fn read_to_string(self, path: &Path) -> io::Result<String> {
-        let no_text = |_| io::Error::new(ErrorKind::InvalidData, "it is not valid UTF-8; save it in that encoding");
-        String::from_utf8(self.read(path)?).map_err(no_text)
-    }
-
-    /// Reads a whole text in UTF-8, UTF-16 or Latin-1, and ends its lines with line feeds.
-    pub fn read_any_encoding(self, path: &Path) -> io::Result<String> {
-        let bytes = self.read(path)?;
-        let utf16 = |unit: fn([u8; 2]) -> u16| {
-            String::from_utf16_lossy(&bytes.as_chunks().0.iter().copied().map(unit).collect::<Vec<_>>())
-        };
-        let text = match bytes[..] {
-            [b'P', b'K', 3, 4, ..] | [0xd0, 0xcf, 0x11, ..] | [0x1f, 0x8b, ..] => {
-                return Err(io::Error::new(ErrorKind::InvalidData, "it is a workbook or an archive; save it as text"));
-            }
-            [0xff, 0xfe, ..] | [1..=0xff, 0, ..] => utf16(u16::from_le_bytes),
-            [0xfe, 0xff, ..] | [0, 1..=0xff, ..] => utf16(u16::from_be_bytes),
-            _ => str::from_utf8(&bytes).map_or_else(|_| bytes.iter().copied().map(char::from).collect(), str::to_owned),
-        };
-        Ok(text.trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n"))
+        Ok(decode(&self.read(path)?)?.replace("\r\n", "\n").replace('\r', "\n"))
     }
 
     /// Returns the lines of a file of any length, each within the limit and with its line feed, if it has one.
@@ -102,6 +85,31 @@ impl Limit {
     }
 }
 
+/// Turns the bytes of any file into text. They are UTF-8, or what their byte-order mark says.
+pub fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, NotText> {
+    let (text, _, has_errors) = encoding_rs::UTF_8.decode(bytes);
+    let flaw = if has_errors { char::REPLACEMENT_CHARACTER } else { '\0' };
+    match text.find(flaw) {
+        Some(at) => Err(NotText { line: text[..at].matches('\n').count() + 1, lossy: text.into_owned() }),
+        None => Ok(text),
+    }
+}
+
+/// Bytes that are invalid in their encoding, or have a null character, which no text has.
+#[derive(Debug, thiserror::Error)]
+#[error("line {line} is not text in UTF-8; save it in that encoding")]
+pub struct NotText {
+    line: usize,
+    /// The text, with U+FFFD for each invalid sequence.
+    pub lossy: String,
+}
+
+impl From<NotText> for io::Error {
+    fn from(error: NotText) -> Self {
+        Self::new(ErrorKind::InvalidData, error.to_string())
+    }
+}
+
 /// Opens a file of stored results. A pipe in its place would wait for a writer for ever.
 pub fn open_regular(path: &Path) -> io::Result<File> {
     if fs::metadata(path)?.file_type().is_fifo() {
@@ -118,6 +126,19 @@ pub fn is_absent(path: &Path) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_mark_decides_the_encoding_and_nothing_is_guessed() {
+        let marked = "\u{feff}café";
+        let utf16 = |text: &str, bytes: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(bytes).collect::<Vec<_>>();
+        for bytes in ["café".into(), marked.into(), utf16(marked, u16::to_le_bytes), utf16(marked, u16::to_be_bytes)] {
+            assert_eq!(decode(&bytes).expect("text"), "café");
+        }
+        let stray = b"caf\xc3\xa9\n# 5 \xb5s".to_vec();
+        for (bytes, line) in [(stray, 2), (utf16("cafe", u16::to_le_bytes), 1), (b"PK\x03\x04\0".to_vec(), 1)] {
+            assert_eq!(decode(&bytes).map_err(|error| error.line), Err(line));
+        }
+    }
 
     #[test]
     fn what_may_be_stored_can_be_read_and_no_byte_more() {

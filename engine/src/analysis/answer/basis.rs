@@ -6,7 +6,6 @@ use quorumbench_harness::diagnosis::doubts::{Telling, warning_kinds};
 use quorumbench_harness::diagnosis::warnings::BUSY_MACHINE;
 use quorumbench_harness::figures::{Figure, ResultKind};
 use quorumbench_harness::results::{Coordinates, PointWarning, Resource, StoredRun, WORLD};
-use quorumbench_harness::spec::keys::value::AUTO;
 use quorumbench_harness::spec::{MAX_ROUNDS, ProtocolName};
 use serde_json::Value as Json;
 
@@ -194,10 +193,9 @@ fn ignored_conditions(group: &Group, points: &[&Point]) -> Vec<Inequality> {
 pub(super) fn too_busy(groups: &[Group], compared: &Compared<'_>) -> Option<f64> {
     let figure = compared.studies.first()?.asked()[0].figure;
     let group = groups.iter().find(|group| group.results().next().is_some())?;
-    let has_endpoints =
-        |point: &Point| point.at.iter().any(|(axis, value)| axis.ends_with("endpoints") && value != AUTO);
+    let has_endpoints = |point: &Point| !point.lines[0]["system"]["endpoints"][0].is_null();
     let is_cpu_bound = |point: &Point| point.is_closed() || point.value(Figure::known("p50")) < Some(MAX_CPU_BOUND_NS);
-    let is_sensitive = !figure.is_of_faults() && !figure.is_counted() && group.points.iter().any(is_cpu_bound);
+    let is_sensitive = !figure.is_of_faults() && !figure.is_count() && group.points.iter().any(is_cpu_bound);
     let is_exempt = group.points.iter().any(|point| point.is_simulated() || has_endpoints(point));
     let share = mean_interference(group);
     (is_sensitive && !is_exempt && share >= MAX_INTERFERENCE && env::var_os(IGNORE_BUSY).is_none()).then_some(share)

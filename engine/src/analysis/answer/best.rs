@@ -6,7 +6,7 @@ use quorumbench_harness::results::Coordinates;
 use quorumbench_harness::sorting::SharedSort;
 
 use super::contest::{Choice, Contest, Outcome, always_level};
-use super::findings::{Alternative, Best, Candidate, Metric, ObstacleKind, Value, Verdict};
+use super::findings::{Alternative, Best, Candidate, Metric, ObstacleKind, Relation, Value};
 use super::ranking::cost;
 use super::remarks::{self, passed_over};
 use crate::analysis::evidence::Evidence;
@@ -121,7 +121,7 @@ fn runner_up(contest: &Contest<'_>, outcome: &Outcome<'_>) -> Option<Candidate> 
         at: contest.place(cell),
         value: cell.found(),
         ratio: Some(difference.ratio).filter(|ratio| ratio.is_normal()),
-        verdict: Verdict::of(difference),
+        verdict: Relation::of(difference),
     })
 }
 

@@ -7,7 +7,7 @@ use quorumbench_harness::sorting::SharedSort;
 
 use super::cells::{Cell, Cells, Row};
 use super::comparisons::{Study, compared_pairs};
-use super::findings::{Axis, Best, Comparison, Effect, Leader, Metric, RuledOut, Span, Verdict};
+use super::findings::{Axis, Best, Comparison, Effect, Leader, Metric, Relation, RuledOut, Span};
 use super::ranking::{Ranking, sort_key, unlikeness};
 use crate::analysis::evidence::{Difference, Evidence};
 use crate::analysis::lists::{bounds, grouped};
@@ -22,7 +22,7 @@ pub(super) fn of(study: &Study<'_>, winners: &[&Point], best: &[Best]) -> Vec<Ax
         let effects: Vec<Effect> = metrics.iter().filter_map(effect).collect();
         let (size, largest) = largest(&metrics[deciding], winners).filter(|_| study.is_main).unzip();
         let is_level = largest.as_ref().is_some_and(|span| {
-            matches!(span.verdict, Some(Verdict::Same | Verdict::TooNoisy)) && span.failing.is_empty()
+            matches!(span.verdict, Some(Relation::Same | Relation::TooNoisy)) && span.failing.is_empty()
         });
         let elsewhere =
             if is_level { elsewhere(metrics, deciding, winners) } else { savings(metrics, deciding, winners) };
@@ -125,7 +125,7 @@ fn largest(cells: &Cells<'_>, winners: &[&Point]) -> Option<(f64, Span)> {
         worst: worst.map(Cell::found),
         ratio: difference.map(|it| it.ratio).filter(|ratio| ratio.is_normal()),
         interval: difference.and_then(|it| it.interval).filter(|ends| ends.iter().all(|end| end.is_normal())),
-        verdict: difference.map(Verdict::of),
+        verdict: difference.map(Relation::of),
         within: difference.map_or(0.0, |it| share_of(it.evidence)),
         is_of_one_repetition: difference.is_some_and(|it| it.is_of_one_repetition),
     };
@@ -197,7 +197,7 @@ fn effect(cells: &Cells<'_>) -> Option<Effect> {
             values: largest.1.map(Cell::found),
         }
     };
-    let alike = grouped(pairs, |(_, [over, own], it)| (over.name.clone(), own.name.clone(), Verdict::of(*it)));
+    let alike = grouped(pairs, |(_, [over, own], it)| (over.name.clone(), own.name.clone(), Relation::of(*it)));
     let comparisons: Vec<Comparison> = alike.into_iter().map(comparison).collect();
     let effect = Effect { metric: Metric(cells.figure), part: cells.layout.part.clone(), best, comparisons };
     (!rankings.is_empty()).then_some(effect)

@@ -13,15 +13,22 @@ use crate::analysis::evidence::{Difference, Evidence};
 use crate::analysis::limits::Cause;
 use crate::analysis::lists::{distinct, grouped};
 use crate::analysis::places::{Place, Scope};
+use crate::analysis::verdict::Verdict;
 
 /// The variable with which a run has its figures however busy the machine was.
 pub(super) const IGNORE_BUSY: &str = "QUORUMBENCH_IGNORE_BUSY";
 
 #[derive(Debug, Default, Serialize)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a property of its own")]
 pub(crate) struct Findings {
+    #[serde(flatten)]
+    pub(crate) verdict: Verdict,
     pub(super) unfinished: Option<Unfinished>,
     /// The share of the cores that other programs took, if that leaves no figure to believe.
     pub(super) too_busy: Option<f64>,
+    /// True for a run of `measure`, which has no config.
+    #[serde(skip)]
+    pub(super) is_of_program: bool,
     /// True if `--check` verified every repetition.
     pub(super) is_verified: bool,
     /// The best settings, once for each condition under which they differ. Empty if the points differ only in conditions.
@@ -55,11 +62,11 @@ impl Findings {
         self.metrics.iter().any(|values| values.metric.0.name == name)
     }
 
-    /// Removes all that a busy machine has distorted. An SLO that was met nevertheless is met, and a violation is one.
+    /// Removes the times and rates that a busy machine has distorted. Counts stay, and an SLO that was met nevertheless is met.
     pub(super) fn withhold_figures(&mut self) {
-        self.problems.retain(|problem| problem.is_grave);
+        self.problems.retain(|problem| problem.is_grave || problem.is_count);
         self.best.clear();
-        self.metrics.clear();
+        self.metrics.retain(|values| values.metric.0.is_count());
         self.knee = None;
         self.what_matters.clear();
         self.bottlenecks.clear();
@@ -97,6 +104,9 @@ pub(super) struct Problem {
     /// True if the SLO has a condition on it, and so the verdict.
     #[serde(skip)]
     pub(super) is_limited: bool,
+    /// True if a count of errors, losses or violations measures it.
+    #[serde(skip)]
+    pub(super) is_count: bool,
     /// The worst case, as its check or its warning describes it.
     pub(super) description: String,
     /// The measure by which it is the worst, such as nanoseconds of downtime; `None` if cases have no order.
@@ -353,7 +363,7 @@ pub(super) struct Candidate {
     pub(super) at: Place,
     pub(super) value: Value,
     pub(super) ratio: Option<f64>,
-    pub(super) verdict: Verdict,
+    pub(super) verdict: Relation,
 }
 
 /// The reason for which a point cannot be the best.
@@ -453,7 +463,7 @@ pub(super) struct Span {
     pub(super) tied: Vec<String>,
     /// `None` if all other values fail.
     pub(super) worst: Option<Value>,
-    pub(super) verdict: Option<Verdict>,
+    pub(super) verdict: Option<Relation>,
     /// `None` if a value is zero, or a lower bound.
     pub(super) ratio: Option<f64>,
     pub(super) interval: Option<[f64; 2]>,
@@ -464,7 +474,7 @@ pub(super) struct Span {
 
 impl Span {
     pub(super) fn has_effect(&self) -> bool {
-        !self.failing.is_empty() || !self.missing_slo.is_empty() || self.verdict.is_some_and(Verdict::differs)
+        !self.failing.is_empty() || !self.missing_slo.is_empty() || self.verdict.is_some_and(Relation::differs)
     }
 }
 
@@ -493,7 +503,7 @@ pub(super) struct Leader {
 pub(super) struct Comparison {
     pub(super) name: String,
     pub(super) over: String,
-    pub(super) verdict: Verdict,
+    pub(super) verdict: Relation,
     pub(super) scope: Scope,
     /// The lowest and the highest ratio; `None` if a value is zero, or a lower bound.
     pub(super) ratios: Option<[f64; 2]>,
@@ -508,7 +518,7 @@ pub(super) struct Comparison {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum Verdict {
+pub(super) enum Relation {
     Higher,
     Lower,
     Same,
@@ -517,7 +527,7 @@ pub(super) enum Verdict {
     Unknown,
 }
 
-impl Verdict {
+impl Relation {
     pub(super) fn of(difference: Difference) -> Self {
         match difference.evidence {
             Evidence::Differs if difference.ratio > 1.0 => Self::Higher,

@@ -37,6 +37,7 @@ mod remarks;
 mod sacrifices;
 mod slo;
 mod values;
+mod verdict;
 mod wording;
 
 pub(super) use cells::Cells;
@@ -64,9 +65,6 @@ pub(crate) struct Answer {
     pub(crate) curves: Vec<Json>,
     pub(crate) comparisons: Vec<Json>,
     pub(crate) slo: Option<Json>,
-    /// Repetitions that answered nothing, and leave the run valid: the run itself chose a rate past the max throughput, or they are so few of
-    /// many that they are trimmed.
-    pub(crate) excused: usize,
 }
 
 impl Answer {
@@ -111,9 +109,12 @@ impl Answer {
             best.extend(found.into_iter().chain(at_light_load));
         }
         let mut comparisons = if lacks_rates { Vec::new() } else { compared.documents() };
+        let excused = with_curves().map(|(group, curves)| excused(group, curves)).sum();
         let mut findings = Findings {
+            verdict: verdict::of(run, &groups, slo.as_ref(), excused),
             unfinished: problems::unfinished(run),
             too_busy: basis::too_busy(&groups, &compared),
+            is_of_program: run.manifest.get("program").is_some(),
             is_verified: groups.iter().flat_map(Group::results).all(|result| result.checked && result.is_verified())
                 && groups.iter().any(|group| group.results().next().is_some()),
             problems: with_curves().flat_map(|(group, curves)| problems::of(group, &curves.all, limits)).collect(),
@@ -141,7 +142,6 @@ impl Answer {
             curves: compared.curves.iter().flat_map(Curves::documents).collect(),
             comparisons,
             slo: slo_document,
-            excused: with_curves().map(|(group, curves)| excused(group, curves)).sum(),
         })
     }
 
@@ -158,13 +158,14 @@ impl Answer {
         self.findings.too_busy.is_some()
     }
 
-    pub(crate) fn misses_slo(&self) -> bool {
-        self.findings.slo.as_ref().is_some_and(|slo| !slo.misses.is_empty())
-    }
-
     /// Writes the findings into the folder of their run.
     pub(crate) fn store(&self, run: &StoredRun) -> std::io::Result<()> {
-        replace_record(&run.path.join("findings.json"), &json!({"schema": FINDINGS_SCHEMA, "findings": self.findings}))
+        let path = run.path.join("findings.json");
+        let is_own = |file: &[u8]| {
+            serde_json::from_slice::<serde_json::Value>(file).is_ok_and(|it| it["schema"] == FINDINGS_SCHEMA)
+        };
+        quorumbench_harness::results::store::check_replaceable(&path, &is_own)?;
+        replace_record(&path, &json!({"schema": FINDINGS_SCHEMA, "findings": self.findings}))
     }
 }
 
@@ -216,7 +217,8 @@ pub(super) fn question_of(run: &StoredRun) -> Question {
     question
 }
 
-/// Returns the number of repetitions that answered nothing, and leave the run valid.
+/// Returns the number of repetitions that answered nothing, and leave the run valid: the run itself chose a rate past the max
+/// throughput, or they are so few of many that they are trimmed.
 fn excused(group: &Group, curves: &Curves<'_>) -> usize {
     let provoked = provoked_overloads(&curves.all);
     let excused = group.points.iter().filter(|point| provoked.contains(&point.at) || point.trims_void_repetitions());

@@ -33,6 +33,7 @@ pub(super) fn of(group: &Group, curves: &[Curve<'_>], limits: Option<&Limits>) -
             is_grave: kind.breaks_safety || GRAVE_EVERYWHERE.contains(&kind.code) && cases.len() == group.points.len(),
             is_of_baselines: has_candidates && cases.iter().all(|(point, _)| point.floor_axis().is_some()),
             is_limited: limits.into_iter().flat_map(Limits::figures).any(|it| kind.measured_by.contains(&it.name)),
+            is_count: kind.measured_by.iter().any(|name| Figure::known(name).is_count()),
             description: format!("{head}{}", worst.text),
             size: worst.size,
             worst_at: Place::of(&point.at, &axes),

@@ -3,13 +3,14 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use clap::{Args, ValueEnum};
+use clap::Args;
 use quorumbench_harness::results::{Coordinates, RESULTS, SIDES, StoredRun, latest_runs, runs_in};
 use quorumbench_harness::spec::figure_help;
-use quorumbench_harness::text::console::{CommandError, exit, note, print};
+use quorumbench_harness::text::console::{CommandError, note, print};
 use quorumbench_harness::text::terminal::{self, Column, visible, width, wrap};
 use serde_json::json;
 
+use super::gate::of_inconclusive_rows;
 use super::judgement::{AcrossSettings, Judgement, Request};
 use super::markdown::markdown;
 use super::settings::Difference;
@@ -17,6 +18,7 @@ use super::words::{FIGURES, axes, by_importance, commits, figures_of, needs, rat
 use super::{CHANGED_DEFAULT, Comparison, ComparisonRow, ComparisonVerdict, Design, Metric};
 use crate::analysis::lists::{grouped, listed};
 use crate::analysis::runs;
+use crate::analysis::verdict::{FailOn, Verdict};
 
 /// The version of `compare --json`.
 ///
@@ -59,16 +61,9 @@ pub(crate) struct CompareArgs {
     /// Compares what both runs have, even if the new one lacks points or metrics of the base
     #[arg(long)]
     partial: bool,
-    /// Which result fails: `inconclusive` also fails, with exit code 6, if anything could not be decided [default: worse]
+    /// With `inconclusive`, any inconclusive or doubtful row leaves the comparison undecided [default: worse]
     #[arg(long, value_name = "RESULT")]
     fail_on: Option<FailOn>,
-}
-
-/// The mildest result of a comparison that ends with an exit code of its own.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum FailOn {
-    Worse,
-    Inconclusive,
 }
 
 const EXAMPLES: &str = "\
@@ -87,13 +82,12 @@ with the signed-rank test in place of Mann and Whitney's. A disturbance of the m
 can explain; rows within that are doubtful. Counts of instructions need no repetitions, and `--metric instructions`
 compares those of each role too.
 
-Exit codes: 0 nothing is worse, 1 a run cannot be read, 2 the runs do not compare, 3 something is worse, 6 something
-is inconclusive or doubtful (with --fail-on inconclusive)";
+Exit codes: 0 passed, 1 a run cannot be read, 2 the runs do not compare, 3 something is worse, 5 a run violates safety,
+6 undecided: a row cannot rule out a value twice as bad, or a check gave no evidence";
 
-/// Prints the comparison of two folders, and returns the exit code.
-pub(crate) fn gate([base, new]: [PathBuf; 2], request: &Request, fail_on: FailOn) -> u8 {
-    let compared = || conclude(&StoredRun::read(&base)?, &StoredRun::read(&new)?, request, fail_on, text);
-    compared().unwrap_or_else(CommandError::report)
+/// Prints the comparison of two runs, and returns its verdict.
+pub(crate) fn gate([base, new]: &[StoredRun; 2], request: &Request, fail_on: FailOn) -> Result<Verdict, CommandError> {
+    conclude(base, new, request, fail_on, text)
 }
 
 impl CompareArgs {
@@ -125,25 +119,25 @@ impl CompareArgs {
             (_, true) => markdown,
             _ => text,
         };
-        let fail_on = self.fail_on.unwrap_or(FailOn::Worse);
-        conclude(&StoredRun::read(base)?, &StoredRun::read(new)?, &request, fail_on, format)
+        let fail_on = self.fail_on.unwrap_or_default();
+        Ok(conclude(&StoredRun::read(base)?, &StoredRun::read(new)?, &request, fail_on, format)?.exit_code())
     }
 }
 
-/// Prints a comparison in a format, and returns the exit code.
+/// Prints a comparison in a format, and returns its verdict.
 fn conclude(
     base: &StoredRun,
     new: &StoredRun,
     request: &Request,
     fail_on: FailOn,
     format: fn(&Judgement, &StoredRun, &StoredRun) -> String,
-) -> Result<u8, CommandError> {
-    let judgement = request.judge(base, new).map_err(CommandError::usage)?;
-    Ok(match print(&format(&judgement, base, new)) {
-        0 if judgement.comparison.has_regressed() => exit::REGRESSION,
-        0 if fail_on == FailOn::Inconclusive && judgement.comparison.is_inconclusive() => exit::INCONCLUSIVE,
-        code => code,
-    })
+) -> Result<Verdict, CommandError> {
+    let mut judgement = request.judge(base, new).map_err(CommandError::usage)?;
+    if fail_on == FailOn::Inconclusive {
+        judgement.verdict = judgement.verdict.and(of_inconclusive_rows(&judgement.comparison));
+    }
+    let printed = print(&format(&judgement, base, new));
+    Ok(judgement.verdict.and_printed(printed))
 }
 
 /// Returns the newest run in a folder after its base, or else the one before it with the same name, and says which they are.
@@ -193,7 +187,7 @@ fn text(judgement: &Judgement, base: &StoredRun, new: &StoredRun) -> String {
     let head: String = judgement.subjects.iter().cloned().chain(judgement.difference_texts()).map(wrapped).collect();
     let lines: String =
         lines.into_iter().map(wrapped).chain(commits(base, new).map(|line| visible(&line) + "\n")).collect();
-    format!("{head}\n{}\n\n{lines}", tables(comparison, width))
+    format!("{head}\n{}\n\n{lines}{}", tables(comparison, width), wrapped(format!("Verdict: {}", judgement.verdict)))
 }
 
 /// Formats one table, or one for each point if the axes leave no room for the figures.
@@ -224,7 +218,7 @@ fn columns(rows: &[&ComparisonRow], axes: &[&String]) -> Vec<Column> {
 }
 
 fn json_text(
-    Judgement { comparison, differences, subjects, .. }: &Judgement,
+    Judgement { comparison, verdict, differences, subjects, .. }: &Judgement,
     base: &StoredRun,
     new: &StoredRun,
 ) -> String {
@@ -256,7 +250,7 @@ fn json_text(
     });
     let side = |run: &StoredRun| json!({"run": run.path.display().to_string(), "commit": run.commit});
     let notes: Vec<String> = differences.iter().map(Difference::note).chain(comparison.notes.clone()).collect();
-    let document = json!({
+    let mut document = json!({
         "schema": COMPARE_SCHEMA,
         "base": side(base),
         "new": side(new),
@@ -271,6 +265,7 @@ fn json_text(
         "regressed": comparison.has_regressed(),
         "inconclusive": comparison.is_inconclusive(),
     });
+    verdict.add_to(&mut document);
     format!("{document}\n")
 }
 

@@ -8,7 +8,7 @@
 //! ratio to the power of 0.7. Separate runs on a virtual machine may differ by 1.3, or 1.5 for tail latencies.
 //!
 //! The factors multiply. If other programs took half of a virtual machine's CPU time in both runs, p50 must rise by
-//! 1.05 x 1.5 x 1.3 = 2.05 times to count as worse. Instruction counts are not affected.
+//! 1.05 x 1.5 x 1.3 = 2.05 times to count as worse. Counts of instructions, errors and losses are not affected.
 
 use quorumbench_harness::figures::Figure as Metric;
 use serde_json::Value as Json;
@@ -110,6 +110,17 @@ impl Disturbance {
             DisturbanceKind::CoreDistance => (own / other).max(1.0).powf(DISTANCE_EXPONENT),
             DisturbanceKind::Drift => 1.0 + if metric.is_tail() { TAIL_DRIFT } else { DRIFT },
         }
+    }
+
+    /// Returns the factor by which this may have slowed the base more than the new run, and so hides a regression.
+    pub(super) fn handicap_of_base(&self) -> f64 {
+        let [base, new] = self.sides;
+        let factor = match self.kind {
+            DisturbanceKind::OtherPrograms | DisturbanceKind::Steal => (1.0 + base) / (1.0 + new),
+            DisturbanceKind::CoreDistance => (base / new).powf(DISTANCE_EXPONENT),
+            DisturbanceKind::Drift => 1.0,
+        };
+        factor.max(1.0)
     }
 
     /// Returns true if a command on one side may have waited for a core.

@@ -43,7 +43,7 @@ pub(super) fn row(
         return None;
     }
     let repetitions = [base.len(), new.len() + lost];
-    let mut judged = judge(design, &[(metric(), &base, &new)], terms.threshold)[0];
+    let mut judged = judge(design, &[(share_metric(), &base, &new)], terms.threshold)[0];
     judged.base = base.iter().sum::<f64>() / repetitions[0] as f64;
     judged.new = (new.iter().sum::<f64>() + lost as f64) / repetitions[1] as f64;
     judged.ratio = ratio(judged.base, judged.new);
@@ -53,7 +53,7 @@ pub(super) fn row(
         judged.verdict = ComparisonVerdict::Worse;
     }
     let (warned, disturbances) = Default::default();
-    Some(ComparisonRow { point, metric: metric(), repetitions, judged, doubtful: false, warned, disturbances })
+    Some(ComparisonRow { point, metric: share_metric(), repetitions, judged, doubtful: false, warned, disturbances })
 }
 
 /// Puts the rows of failures in place of the counts of errors. If any rose, it removes all rows that look better, and returns
@@ -62,7 +62,7 @@ pub(super) fn merge(failed: Vec<ComparisonRow>, rows: &mut Vec<ComparisonRow>) -
     let risen = failed.iter().map(|row| row.judged).filter(|judged| judged.verdict == ComparisonVerdict::Worse);
     let worst = risen.max_by(|one, other| one.new.total_cmp(&other.new));
     let points: BTreeSet<&Coordinates> = failed.iter().map(|row| &row.point).collect();
-    rows.retain(|row| row.metric != metric() || !points.contains(&row.point));
+    rows.retain(|row| row.metric != share_metric() || !points.contains(&row.point));
     rows.extend(failed);
     let [base, new] = [worst?.base, worst?.new].map(share_text);
     rows.retain(|row| row.judged.verdict != ComparisonVerdict::Better);
@@ -80,7 +80,8 @@ pub(crate) fn failed_share(line: &Json) -> Option<f64> {
     Some(failed / line["commands"].as_f64()?.max(1.0))
 }
 
-fn metric() -> Metric {
+/// Returns the metric `errors` as a share of the commands.
+pub(crate) fn share_metric() -> Metric {
     let mut errors = Metric::known("errors");
     errors.scale = Scale::Share;
     errors

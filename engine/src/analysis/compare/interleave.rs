@@ -1,8 +1,8 @@
 //! Interleaves the measurements of two builds, for machines whose speed changes over time.
 //!
 //! Both builds must support `--point` and every key of the config, except `[question]` and the keys for `auto`. Builds
-//! of different profiles are judged only by `compare --across-hosts`. Exit code 5 means that one build completed no
-//! commands, or failed its check. With several configs, the worst exit code is returned.
+//! of different profiles are judged only by `compare --across-hosts`. A build that completes no commands, or
+//! fails its check, ends the interleaving.
 //!
 //! Each measurement is also stored as a run of its own in `single-runs/`, and only the manifests there have the
 //! machine's counters.
@@ -18,16 +18,17 @@ use std::time::{Duration, Instant};
 use std::{env, thread};
 
 use quorumbench_harness::bundled;
+use quorumbench_harness::figures::void;
 use quorumbench_harness::host::{MEASURED_COMMIT, measured_commit};
 use quorumbench_harness::remote::passed_to_children;
-use quorumbench_harness::results::{Ending, StoredRun, read_manifest, shared_unasked};
+use quorumbench_harness::results::{Ending, StoredRun, shared_unasked};
 use quorumbench_harness::runner::observer::is_same_cause;
 use quorumbench_harness::spec::{
     Point, Spec, is_of_question, is_of_repetitions, sets_auto_load, without_auto_load, without_question,
     without_repetitions,
 };
 use quorumbench_harness::systems::TRIALS_FILE;
-use quorumbench_harness::text::console::exit::{INVALID, USAGE};
+use quorumbench_harness::text::console::exit::{INVALID, UNDECIDED, USAGE};
 use quorumbench_harness::text::console::note;
 use rustix::fs::{StatVfsMountFlags, getxattr, statvfs};
 use rustix::io::Errno;
@@ -177,7 +178,10 @@ fn measure(
     // Both builds read this copy: the file may change meanwhile, and the base may not know the same bundled configs.
     let config = out.join(plan.config.file_name().unwrap_or_default()).with_extension("toml");
     let text = bundled::read(plan.config).map_err(|error| failure(plan.config, io::Error::other(error)))?;
-    fs::create_dir_all(out).and_then(|()| fs::write(&config, &*text)).map_err(|source| failure(&config, source))?;
+    let written = fs::create_dir_all(out).and_then(|()| File::create_new(&config));
+    written
+        .and_then(|mut file| io::Write::write_all(&mut file, text.as_bytes()))
+        .map_err(|source| failure(&config, source))?;
     let [base, new] = [0, 1].map(|side| Kept::of(plan.programs[side], &out.join(format!("{}-program", SIDES[side]))));
     let programs = [base?, new?];
     // The question changes no measurement. The base may not know it, nor `auto`, which overrides replace.
@@ -281,16 +285,19 @@ fn measure_once(
         return Err(InterleaveError::Interrupted);
     }
     let run = run_under(scratch).map_err(|source| failure(scratch, source))?;
-    // A violation has the same exit code, and is stored as the run's error.
-    let has_error = |run: &PathBuf| read_manifest(run).is_ok_and(|manifest| manifest["error"].is_string());
-    let has_answered_nothing = status.code() == Some(INVALID.into()) && !run.as_ref().is_some_and(has_error);
-    if has_answered_nothing && !may_answer_nothing {
+    if status.success() {
+        return run.ok_or(InterleaveError::NoRun { program });
+    }
+    // The comparison judges a run that is complete, but invalid or undecided. A violation under a check is the run's error.
+    let is_verdict = [INVALID, UNDECIDED].map(|code| Some(code.into())).contains(&status.code());
+    let stored = run.filter(|_| is_verdict).and_then(|run| StoredRun::read(&run).ok());
+    let Some(stored) = stored.filter(|run| run.manifest["error"].is_null()) else {
+        return Err(InterleaveError::Failed { program, status });
+    };
+    if !may_answer_nothing && stored.points.values().flatten().any(|line| void(line).is_some()) {
         return Err(InterleaveError::Invalid { side: SIDES[side] });
     }
-    if !status.success() && !has_answered_nothing {
-        return Err(InterleaveError::Failed { program, status });
-    }
-    run.ok_or(InterleaveError::NoRun { program })
+    Ok(stored.path)
 }
 
 /// Returns true if the nodes of a stored run shared threads without being asked to.
@@ -320,7 +327,8 @@ impl Kept {
             return Ok(stays);
         }
         let path = folder.join(program.file_name().unwrap_or_default());
-        let copied = fs::create_dir_all(folder).and_then(|()| fs::copy(program, &path));
+        fs::create_dir(folder).map_err(|source| failure(folder, source))?;
+        let copied = fs::copy(program, &path);
         let kept = Self { path, folder: Some(folder.to_owned()) };
         copied.map_err(|source| failure(&kept.path, source))?;
         Ok(kept)

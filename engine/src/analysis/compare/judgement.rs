@@ -1,13 +1,16 @@
 //! Compares two runs as a command asks: with the usual metrics, and across a change of settings.
 
+use std::collections::BTreeSet;
+
 use quorumbench_harness::figures::Combine;
 use quorumbench_harness::results::{Coordinates, StoredRun, WORLD};
 use quorumbench_harness::spec::Question;
 
 use super::settings::{Difference, differences, set_aside};
-use super::{COUNTED_THRESHOLD, Comparison, Incomparable, Metric, THRESHOLD, Terms};
+use super::{COUNTED_THRESHOLD, Comparison, Incomparable, Metric, THRESHOLD, Terms, gate};
 use crate::analysis::ratios::precision_of;
 use crate::analysis::subjects::{self, ProgramNames};
+use crate::analysis::verdict::Verdict;
 
 /// Options of a comparison.
 #[derive(Clone, Debug, Default)]
@@ -34,6 +37,7 @@ pub(crate) enum AcrossSettings {
 #[derive(Clone, Debug)]
 pub(crate) struct Judgement {
     pub(crate) comparison: Comparison,
+    pub(crate) verdict: Verdict,
     pub(crate) differences: Vec<Difference>,
     /// Sentences on the systems that the runs measured.
     pub(crate) subjects: Vec<String>,
@@ -41,18 +45,27 @@ pub(crate) struct Judgement {
 }
 
 impl Request {
-    /// Returns the place and the precision of each ratio that has one. Runs that do not compare have none.
+    /// Returns the place and the precision of each ratio that has one. Runs that do not compare have none. A ratio that may still be a
+    /// doubling counts as imprecise, however narrow its interval is.
     pub(crate) fn precisions(&self, base: &StoredRun, new: &StoredRun) -> Vec<(Coordinates, f64)> {
-        let rows = self.judge(base, new).map(|judgement| judgement.comparison.rows).unwrap_or_default();
-        rows.into_iter().filter_map(|row| Some((row.point, precision_of(row.judged.interval)?))).collect()
+        let Ok(Judgement { comparison, .. }) = self.judge(base, new) else { return Vec::new() };
+        let mut precisions = Vec::new();
+        for row in comparison.rows {
+            let least = if row.needs_repetitions(comparison.design) { UNDECIDED_PRECISION } else { 0.0 };
+            precisions.extend(precision_of(row.judged.interval).map(|precision| (row.point, precision.max(least))));
+        }
+        precisions
     }
 
     pub(crate) fn judge(&self, base: &StoredRun, new: &StoredRun) -> Result<Judgement, String> {
         let given = [base.clone(), new.clone()];
-        let metrics = if self.metrics.is_empty() { usual_metrics(&given) } else { Metric::with_roles(&self.metrics) };
+        let differences = differences([base, new]);
+        let mut metrics = Metric::with_roles(&self.metrics);
+        if metrics.is_empty() {
+            metrics = usual_metrics(&given, !differences.is_empty());
+        }
         let threshold = self.threshold.unwrap_or(THRESHOLD);
         let terms = Terms { metrics, threshold, across_hosts: self.across_hosts, partial: self.partial };
-        let differences = differences([base, new]);
         let mut matched = given.clone();
         let apart = set_aside(&mut matched);
         let is_allowed = match self.across_settings {
@@ -65,6 +78,7 @@ impl Request {
         let is_one_program = !differences.is_empty() && base.manifest["host"]["build"] == new.manifest["host"]["build"];
         match Comparison::under(base, new, &terms, self.threshold.unwrap_or(COUNTED_THRESHOLD), is_one_program) {
             Ok(comparison) => Ok(Judgement {
+                verdict: gate::verdict(&comparison, &given, self.partial),
                 comparison,
                 differences,
                 subjects: subjects_of(&given),
@@ -92,6 +106,9 @@ impl Judgement {
     }
 }
 
+/// Just above the coarsest `run.precision`.
+const UNDECIDED_PRECISION: f64 = 0.51;
+
 /// Names the systems of both runs, or of each if they differ.
 fn subjects_of(runs: &[StoredRun; 2]) -> Vec<String> {
     let [base, new] = runs.each_ref().map(subjects::sentences);
@@ -101,13 +118,15 @@ fn subjects_of(runs: &[StoredRun; 2]) -> Vec<String> {
     base.iter().map(|text| format!("Base: {text}")).chain(new.iter().map(|text| format!("New: {text}"))).collect()
 }
 
-/// Returns the figures that are compared by default, that the new run's question asks for, or that count losses or violations.
-fn usual_metrics(runs: &[StoredRun; 2]) -> Vec<Metric> {
-    let asked = Question::in_resolved(&runs[1].manifest["spec"]).figures;
+/// Returns the metrics that `compare` and `history` judge by default: the marked ones, those that the question of an experiment's
+/// newest run asks for, and counts of losses or violations. `runs` are sorted from the oldest to the newest.
+pub(crate) fn usual_metrics(runs: &[StoredRun], have_other_settings: bool) -> Vec<Metric> {
+    let mut names = BTreeSet::new();
+    let newest = runs.iter().rev().filter(|run| names.insert(run.name()));
+    let asked: Vec<Metric> = newest.flat_map(|run| Question::in_resolved(&run.manifest["spec"]).figures).collect();
     // Simulated CPU time only prices the turns and frames that other settings bring about, and shorter waits take more turns.
-    let is_simulated =
-        runs.iter().flat_map(|run| run.points.keys()).all(|at| at.get(WORLD).is_some_and(|it| it == "virtual"));
-    let is_priced = is_simulated && !differences(runs.each_ref()).is_empty();
+    let is_priced = have_other_settings
+        && runs.iter().flat_map(|run| run.points.keys()).all(|at| at.get(WORLD).is_some_and(|it| it == "virtual"));
     let is_usual = |metric: Metric| metric.by_default && !(is_priced && metric.name == "cpu");
     Metric::with_percentiles(&Metric::ALL, &asked)
         .into_iter()
@@ -116,7 +135,7 @@ fn usual_metrics(runs: &[StoredRun; 2]) -> Vec<Metric> {
 }
 
 /// Returns true for a count of losses or violations that is above zero in some run.
-pub(crate) fn is_loss_or_violation(metric: Metric, runs: &[StoredRun]) -> bool {
+fn is_loss_or_violation(metric: Metric, runs: &[StoredRun]) -> bool {
     let mut lines = runs.iter().flat_map(|run| run.points.values().flatten());
     metric.combine == Combine::Sum && !metric.more_is_better && lines.any(|line| metric.of(line) > Some(0.0))
 }

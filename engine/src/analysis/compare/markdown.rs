@@ -13,7 +13,7 @@ pub(super) fn markdown(judgement: &Judgement, base: &StoredRun, new: &StoredRun)
     let comparison = &judgement.for_people();
     let head = judgement.subjects.iter().cloned().chain(judgement.difference_texts());
     let mut text: String = head.map(|line| escaped(&line) + "\n\n").collect();
-    let _ = writeln!(text, "### {}\n", sentence(comparison));
+    let _ = writeln!(text, "### {}\n\nVerdict: {}\n", sentence(comparison), escaped(&judgement.verdict.to_string()));
     let axes = axes(comparison);
     let titles = ["metric"].into_iter().chain(FIGURES).chain(["verdict"]);
     let head: Vec<String> = axes.iter().map(|axis| escaped(axis)).chain(titles.map(str::to_owned)).collect();

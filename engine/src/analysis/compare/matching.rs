@@ -44,7 +44,7 @@ impl Sample<'_> {
     pub(super) fn disturbances(&self, judged: &Judged, design: Design, drifts: bool) -> Vec<Disturbance> {
         let sides = [judged.base, judged.new];
         // A disturbance cannot explain that only one side answered nothing.
-        if self.metric.is_counted() || self.metric.is_void(sides[0]) != self.metric.is_void(sides[1]) {
+        if self.metric.is_count() || self.metric.is_void(sides[0]) != self.metric.is_void(sides[1]) {
             return Vec::new();
         }
         let found = DisturbanceKind::ALL.into_iter().filter_map(|kind| Disturbance::find(kind, self.pair, design));
@@ -128,7 +128,7 @@ impl<'a> Pair<'a> {
     }
 
     /// Returns true if the point was measured on a wall clock.
-    fn is_real(&self) -> bool {
+    pub(super) fn is_real(&self) -> bool {
         self.point.get(WORLD).is_some_and(|world| world == "real")
     }
 }
@@ -284,9 +284,6 @@ pub(super) fn circumstances(base: &StoredRun, new: &StoredRun) -> Vec<String> {
             let why = why.map_or_else(String::new, |why| format!(" ({why})"));
             notes.push(format!("the {name} run is not complete: {state}{why}"));
         }
-    }
-    if base.is_copy_of(new) && !(base.manifest.get(INTERLEAVED).is_some() && base.is_simulated()) {
-        notes.push("base and new are the same run: this says nothing about a change".into());
     }
     if let (Some(of_base), Some(of_new)) = (base.kernel(), new.kernel())
         && of_base != of_new

@@ -26,6 +26,7 @@
 
 use std::collections::BTreeSet;
 
+use quorumbench_harness::figures::Scale;
 use quorumbench_harness::results::searched::SEARCHED;
 use quorumbench_harness::results::{Coordinates, StoredRun, WORLD};
 use quorumbench_harness::sorting::SharedSort;
@@ -40,6 +41,7 @@ pub mod cli;
 mod curves;
 mod disturbance;
 mod failures;
+pub(crate) mod gate;
 mod incomparable;
 mod interleave;
 pub(crate) mod judgement;
@@ -54,7 +56,7 @@ pub(super) mod words;
 
 use curves::{CurvePair, at_shared_rates};
 pub use disturbance::{Disturbance, DisturbanceKind};
-pub(crate) use failures::{CRASHED, failed_share};
+pub(crate) use failures::{CRASHED, failed_share, share_metric};
 pub use incomparable::Incomparable;
 pub(crate) use interleave::{Build, INTERLEAVED, InterleaveFailure, UntilKnown, interleave_rates, store_failure, wait};
 pub use interleave::{InterleaveError, Interleaving, SIDES, end_with_conductor, interleave};
@@ -312,7 +314,12 @@ impl Matched<'_> {
         self.samples.iter().map(next).map(|judged| judged.expect("every row has a judgement")).collect()
     }
 
-    fn row(&self, sample: &Sample<'_>, judged: Judged, disturbances: Vec<Disturbance>) -> ComparisonRow {
+    fn row(&self, sample: &Sample<'_>, mut judged: Judged, disturbances: Vec<Disturbance>) -> ComparisonRow {
+        // Two measured times can fall into one bucket of a histogram by chance.
+        let is_one_time = sample.pair.is_real() && sample.metric.scale == Scale::Time && sample.new.len() == 1;
+        if is_one_time && judged.verdict == ComparisonVerdict::Same {
+            judged.verdict = ComparisonVerdict::Inconclusive { needs: least_observations(self.design, 1) };
+        }
         let warned = sample.pair.warned(sample.metric);
         let mut row = ComparisonRow {
             point: only(sample.pair.point, &self.shown),
@@ -362,9 +369,7 @@ fn disturbed(rows: &[ComparisonRow], design: Design) -> Vec<String> {
         let all: Vec<Disturbance> = all.copied().collect();
         let together = Disturbance::together(&all)?;
         let (doubtful, of) = (all.len(), rows.len());
-        Some(format!(
-            "{together}: {doubtful} of {of} rows are doubtful, and do not fail the comparison; {remedy} to decide them"
-        ))
+        Some(format!("{together}: {doubtful} of {of} rows are doubtful; {remedy} to decide them"))
     };
     DisturbanceKind::ALL.into_iter().filter_map(say).collect()
 }

@@ -7,6 +7,7 @@ use quorumbench_harness::results::searched::SEARCHED;
 use quorumbench_harness::results::{Coordinates, StoredRun, THREADS, WORLD};
 use quorumbench_harness::sorting::InsertAll;
 use quorumbench_harness::spec::{Key, Spec};
+use quorumbench_harness::systems::stored_description;
 use quorumbench_harness::text::{json_text, shortened};
 use serde::Serialize;
 use serde_json::Value as Json;
@@ -61,6 +62,8 @@ pub(crate) fn differences(runs: [&StoredRun; 2]) -> Vec<Difference> {
         let versions = pair.map(|subject| subject.versions().unwrap_or_else(|| "unknown".into()));
         add(format!("the version of {}", pair[0].name), versions);
         if let [Some(base), Some(new)] = pair.map(Subject::description) {
+            // An older manifest has the whole description, with its logins.
+            let [base, new] = &[base, new].map(stored_description);
             add(format!("the description of {}", pair[0].name), [lines_not_in(base, new), lines_not_in(new, base)]);
         }
     }
@@ -90,10 +93,10 @@ pub(crate) fn differences(runs: [&StoredRun; 2]) -> Vec<Difference> {
 /// The value of a description that has no line of its own.
 const NO_LINES: &str = "without that";
 
-/// Quotes the lines of a description that another lacks, without comments.
+/// Quotes the lines of a description that another lacks.
 fn lines_not_in(description: &str, other: &str) -> String {
     let others: BTreeSet<&str> = other.lines().map(str::trim).collect();
-    let is_own = |line: &&str| !line.is_empty() && !line.starts_with('#') && !others.contains(line);
+    let is_own = |line: &&str| !line.is_empty() && !others.contains(line);
     let own: Vec<&str> = description.lines().map(str::trim).filter(is_own).collect();
     if own.is_empty() { NO_LINES.into() } else { format!("`{}`", own.join("; ")) }
 }

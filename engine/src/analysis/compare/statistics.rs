@@ -148,7 +148,7 @@ impl Design {
     ///
     /// # Panics
     /// If either sample is empty.
-    pub(super) fn ratio(self, base: &[f64], new: &[f64]) -> (f64, [f64; 2]) {
+    pub(crate) fn ratio(self, base: &[f64], new: &[f64]) -> (f64, [f64; 2]) {
         if base.len().min(new.len()) < 2 {
             return (ratio(median(base), median(new)), [0.0, f64::INFINITY]);
         }

@@ -6,8 +6,6 @@
 use std::collections::BTreeMap;
 
 use quorumbench_harness::diagnosis::doubts::{WarningKind, WarningSeverity, warning_kinds};
-use quorumbench_harness::diagnosis::warnings::BUSY_MACHINE;
-use quorumbench_harness::results::PointWarning;
 use serde_json::Value as Json;
 
 use super::matching::Sample;
@@ -17,11 +15,11 @@ use super::{CHANGED_DEFAULT, ComparisonRow, ComparisonVerdict};
 /// are meant to overload if they `are_searched`.
 pub(super) fn apply(rows: &mut [ComparisonRow], samples: &[Sample<'_>], are_searched: bool) -> Vec<String> {
     let mut notes = Vec::new();
-    // Disturbances of the machine have their own notes.
-    let is_of_build = |kind: &&WarningKind| !kind.is_noise && kind.code != BUSY_MACHINE;
+    // Disturbances of the machine have their own notes. A violation that is a count has a row, but a few cases move no median.
+    let is_of_build = |kind: &&WarningKind| kind.breaks_safety || kind.is_stored() && !kind.is_noise;
     for kind in warning_kinds().filter(is_of_build) {
         // The first text and the number of rows, for each effect.
-        let mut found: BTreeMap<Effect, (&str, usize)> = BTreeMap::new();
+        let mut found: BTreeMap<Effect, (String, usize)> = BTreeMap::new();
         for (row, Sample { pair, .. }) in rows.iter_mut().zip(samples) {
             let Some(text) = text_in(pair.new, kind) else { continue };
             let is_expected = are_searched && kind.is_of_overload;
@@ -35,13 +33,13 @@ pub(super) fn apply(rows: &mut [ComparisonRow], samples: &[Sample<'_>], are_sear
             effect.apply(row);
             found.entry(effect).or_insert((text, 0)).1 += 1;
         }
-        notes.extend(found.into_iter().map(|(effect, (text, count))| effect.note(kind.code, text, count, rows.len())));
+        notes.extend(found.into_iter().map(|(effect, (text, count))| effect.note(kind.code, &text, count, rows.len())));
     }
     notes
 }
 
-fn text_in<'a>(lines: &'a [Json], kind: &WarningKind) -> Option<&'a str> {
-    lines.iter().find_map(|line| PointWarning::text_in(line, kind.code))
+fn text_in(lines: &[Json], kind: &WarningKind) -> Option<String> {
+    lines.iter().find_map(|line| kind.find(line)).map(|found| found.text)
 }
 
 /// The effect of a new build's warning on the rows of its point.
@@ -63,7 +61,7 @@ impl Effect {
                 row.disturbances.clear();
                 row.warned.remove(CHANGED_DEFAULT);
             }
-            Self::Undecided if matches!(row.judged.verdict, ComparisonVerdict::Same | ComparisonVerdict::Better) => {
+            Self::Undecided if row.verdict() != Some(ComparisonVerdict::Worse) => {
                 row.judged.verdict = ComparisonVerdict::Inconclusive { needs: 0 };
             }
             Self::Undecided | Self::New => {}

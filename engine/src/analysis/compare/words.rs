@@ -6,8 +6,9 @@ use quorumbench_harness::results::StoredRun;
 use quorumbench_harness::sorting::SharedSort;
 use quorumbench_harness::text::NONE;
 
-use super::{Comparison, ComparisonRow, ComparisonVerdict, lower_bounds};
+use super::{Comparison, ComparisonRow, ComparisonVerdict, Design, lower_bounds};
 use crate::analysis::lists::grouped;
+use crate::analysis::verdict::DOUBLING;
 
 /// Returns a line with the repetitions that would decide the inconclusive rows.
 pub(crate) fn needs(comparison: &Comparison) -> Option<String> {
@@ -123,14 +124,17 @@ pub(crate) fn unseen(comparison: &Comparison) -> Option<String> {
         |row: &&ComparisonRow| !matches!(row.verdict(), Some(ComparisonVerdict::Better | ComparisonVerdict::Worse));
     let metrics = grouped(comparison.rows.iter().filter(has_values).filter(is_unchanged), |row| row.metric.label());
     let text = |(name, rows): &(&str, Vec<&ComparisonRow>)| {
-        let detectable = rows.iter().map(|row| row.judged.detectable).fold(0.0, f64::max);
+        let detectable = rows.iter().map(|row| largest_unseen(row, comparison.design)).fold(0.0, f64::max);
         let size =
             if detectable.is_finite() { format!("{:.0} %", (detectable * 100.0).ceil()) } else { "of any size".into() };
         format!("{name} {size}")
     };
     let changes = metrics.iter().map(text).collect::<Vec<_>>().join(", ");
-    let undecided =
-        if comparison.rows.iter().any(ComparisonRow::is_decided) { "" } else { "Nothing could be decided. " };
-    let text = format!("{undecided}Changes smaller than these could have gone undetected: {changes}");
-    (!metrics.is_empty()).then_some(text)
+    (!metrics.is_empty()).then(|| format!("Changes smaller than these could have gone undetected: {changes}"))
+}
+
+/// Returns the row's detectable change, or a doubling if its interval rules that out although its test has too little power.
+fn largest_unseen(row: &ComparisonRow, design: Design) -> f64 {
+    let doubling = if row.metric.more_is_better { 1.0 - DOUBLING.recip() } else { DOUBLING - 1.0 };
+    if row.rules_out_doubling(design) { row.judged.detectable.min(doubling) } else { row.judged.detectable }
 }

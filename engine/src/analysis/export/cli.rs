@@ -4,15 +4,16 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use clap::Args;
+use clap::{Args, ValueEnum as _};
 use quorumbench_harness::figures::Figure;
+use quorumbench_harness::results::store::check_replaceable;
 use quorumbench_harness::results::{self, StoredRun, replace};
 use quorumbench_harness::sorting::SharedSort;
 use quorumbench_harness::text::console::{CommandError, note, print_data};
 
 use super::document::ExportFile;
 use super::tables::wide_of;
-use super::{Format, export_of, notes};
+use super::{EXPORT_SCHEMA, Format, export_of, notes};
 use crate::analysis::compare::cli::metric;
 
 /// Writes a run in the format of another tool.
@@ -130,9 +131,33 @@ fn one_experiment(runs: &[StoredRun]) -> Result<(), CommandError> {
     Err(CommandError::usage(format!("otava takes the runs of one experiment, but these belong to {names}")))
 }
 
-/// Writes a file atomically.
+/// Writes a file atomically. It replaces only an earlier export.
 fn write(path: &Path, document: &ExportFile) -> Result<(), CommandError> {
-    replace(path, document.text.as_bytes()).map_err(|error| cannot_write(path, &error))
+    let written = check_replaceable(path, &is_export).and_then(|()| replace(path, document.text.as_bytes()));
+    written.map_err(|error| cannot_write(path, &error))
+}
+
+fn is_export(file: &[u8]) -> bool {
+    let Ok(text) = str::from_utf8(file) else { return false };
+    Format::value_variants()
+        .iter()
+        .map(|&format| marks(format))
+        .any(|[start, part]| text.starts_with(start) && text.contains(part))
+}
+
+/// Returns how each export in a format begins, and another text that it has. Other tools' formats leave no room for a signature.
+const fn marks(format: Format) -> [&'static str; 2] {
+    match format {
+        Format::Hlog => ["#[Histogram log format version ", "/response,"],
+        Format::Hgrm => ["       Value     Percentile TotalCount ", "#[Buckets = "],
+        Format::Csv => ["run,name,commit,", ",repetition"],
+        Format::Json => [r#"{"runs":["#, EXPORT_SCHEMA],
+        Format::Benchstat => ["pkg: quorumbench/", "\nBenchmark"],
+        Format::Bencher => ["{\n  \"", "\": {\n      \"lower_value\": "],
+        Format::GithubAction => ["[\n  {\n    \"extra\": \"", " repetitions\",\n"],
+        Format::Otava => ["time,commit,branch,", "\n"],
+        Format::Prometheus => ["# HELP quorumbench_", "\n# TYPE quorumbench_"],
+    }
 }
 
 fn cannot_write(path: &Path, error: &std::io::Error) -> CommandError {

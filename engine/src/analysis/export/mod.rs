@@ -27,7 +27,7 @@ use quorumbench_harness::figures::Figure;
 use quorumbench_harness::results::StoredRun;
 use serde_json::{Value as Json, json};
 
-use crate::analysis::subjects::acknowledges_early;
+use crate::analysis::safety::acknowledges_early;
 
 mod benchstat;
 pub mod cli;

@@ -4,11 +4,10 @@ use std::io::{self, IsTerminal};
 use std::path::PathBuf;
 
 use clap::Args;
-use quorumbench_harness::figures::RESULT_KINDS;
 use quorumbench_harness::results::{RESULTS, StoredRun};
-use quorumbench_harness::text::console::{CommandError, exit, print};
+use quorumbench_harness::text::console::{CommandError, print};
+use quorumbench_harness::text::shortened;
 use quorumbench_harness::text::terminal::{self, visible, wrap};
-use quorumbench_harness::text::{joined, shortened};
 use serde_json::{Value as Json, json};
 
 use super::draft::Criteria;
@@ -16,14 +15,15 @@ use super::imported::{self, is_imported, read_runs};
 use super::markdown::markdown;
 use super::series::Series;
 use super::tracking::Tracking;
-use super::verdict::{Change, Tracked, Verdict};
+use super::verdict::{Change, SeriesVerdict, Tracked};
 use super::words::is_in_action;
 use crate::analysis::compare::Metric;
-use crate::analysis::compare::cli::{FailOn, metric, percent};
-use crate::analysis::compare::judgement::is_loss_or_violation;
+use crate::analysis::compare::cli::{metric, percent};
+use crate::analysis::compare::judgement::usual_metrics;
 use crate::analysis::compare::statistics::median;
 use crate::analysis::lists::{bounds, listed};
 use crate::analysis::runs;
+use crate::analysis::verdict::{FailOn, Verdict};
 
 /// The version of `history --json`.
 pub const HISTORY_SCHEMA: &str = "quorumbench.history/1";
@@ -35,16 +35,17 @@ pub(crate) struct HistoryArgs {
     /// Runs, folders that contain them, or a data.js of github-action-benchmark
     #[arg(value_name = "DIR", default_value = RESULTS)]
     folders: Vec<PathBuf>,
-    #[arg(long = "metric", value_name = "METRIC", value_parser = metric, help = metric_help())]
+    /// A metric to draw and judge; may be given several times [default: those that `compare` judges]
+    #[arg(long = "metric", value_name = "METRIC", value_parser = metric)]
     metrics: Vec<Metric>,
     /// Tolerated change [default: 5%, 1% for instructions, or twice the noise of a series if that is more]
     #[arg(long, value_name = "PERCENT", value_parser = percent)]
     threshold: Option<f64>,
     #[command(flatten)]
     options: TrackingArgs,
-    /// Which verdict on the newest run fails: `worse` with exit code 3; `inconclusive` also with 6 [default: none]
-    #[arg(long, value_name = "RESULT")]
-    fail_on: Option<FailOn>,
+    /// With `inconclusive`, the newest run is undecided unless every series is steady or worse
+    #[arg(long, value_name = "RESULT", default_value = "worse")]
+    fail_on: FailOn,
     /// Prints one JSON document instead
     #[arg(long, conflicts_with = "markdown")]
     json: bool,
@@ -70,8 +71,7 @@ pub(crate) struct TrackingArgs {
 const EXAMPLES: &str = "\
 Examples:
   quorumbench history results
-  quorumbench history results --fail-on worse
-  quorumbench history results --fail-on worse --accept 3f9c2e1
+  quorumbench history results --accept 3f9c2e1
   quorumbench history results --metric p99.9 --metric cpu --markdown
   quorumbench history results --json | jq '.series[].changes'
   quorumbench history dev/bench/data.js
@@ -82,27 +82,18 @@ levels and drifts, apart from outliers. The newest run is worse if its level is 
 so until the change is undone or accepted. Where repetitions agree on a count of instructions, each step of more than 1 %
 is a change.
 
-Exit codes: 0 done, 1 no run can be read, or with --fail-on the newest, 2 bad usage; with --fail-on, 3 the newest run is worse, 6 it is inconclusive";
-
-fn metric_help() -> String {
-    let defaults = RESULT_KINDS.iter().map(|kind| format!("{} for {}", joined(kind.history, "and"), kind.subject));
-    let defaults = defaults.collect::<Vec<_>>().join("; ");
-    format!(
-        "A metric to draw; may be given several times [default: {defaults}; and any counts of errors, losses or \
-         violations that a run has]"
-    )
-}
+Exit codes: 0 the newest run passed, 1 it cannot be read, 2 bad usage, 3 it is worse, 5 it violates safety, 6 it is undecided";
 
 impl HistoryArgs {
     pub(crate) fn execute(&self) -> Result<u8, CommandError> {
         let mut notes = Vec::new();
         let runs = read_runs(&self.folders, &mut notes)?;
-        if runs.is_empty() && (!self.json || self.fail_on.is_some()) {
+        if runs.is_empty() {
             let folders = listed(&self.folders, |folder| folder.display().to_string(), ", ");
             notes.insert(0, format!("there are no runs in {folders}: {}", runs::REMEDY));
             return Err(CommandError::failed(notes.join("\nnote: ")));
         }
-        if let Some(newest) = self.fail_on.and_then(|_| runs::unread_later(&self.folders, &runs)) {
+        if let Some(newest) = runs::unread_later(&self.folders, &runs) {
             notes.insert(0, format!("the newest run, {}, has no results to judge; measure again", newest.display()));
             return Err(CommandError::failed(notes.join("\nnote: ")));
         }
@@ -111,22 +102,20 @@ impl HistoryArgs {
         }
         let criteria = self.options.criteria(&runs, &self.metrics, self.threshold, self.across_hosts)?;
         let tracking = Tracking::of(runs, &criteria, notes);
-        if self.fail_on.is_some() && tracking.series.is_empty() && tracking.begun == 0 {
-            let metrics = listed(&criteria.metrics, |metric| metric.name.to_owned(), ", ");
+        if tracking.series.is_empty() && tracking.begun == 0 {
+            let metrics = listed(&self.metrics, |metric| metric.name.to_owned(), ", ");
+            let metrics = if metrics.is_empty() { "the default metrics" } else { &metrics };
             return Err(CommandError::usage(format!(
                 "the newest run has none of {metrics}: choose others by --metric"
             )));
         }
+        let verdict = tracking.verdict(self.fail_on);
         let text = match (self.json, self.markdown) {
-            (true, _) => format!("{}\n", document(&tracking)),
-            (_, true) => markdown(&tracking),
-            _ => text(&tracking),
+            (true, _) => format!("{}\n", document(&tracking, &verdict)),
+            (_, true) => markdown(&tracking, &verdict),
+            _ => text(&tracking, &verdict),
         };
-        Ok(match (print(&text), self.fail_on) {
-            (0, Some(_)) if tracking.has_regressed() => exit::REGRESSION,
-            (0, Some(FailOn::Inconclusive)) if tracking.is_inconclusive() => exit::INCONCLUSIVE,
-            (code, _) => code,
-        })
+        Ok(verdict.and_printed(print(&text)).exit_code())
     }
 }
 
@@ -145,10 +134,7 @@ impl TrackingArgs {
     ) -> Result<Criteria, CommandError> {
         let mut metrics = metrics.to_vec();
         if metrics.is_empty() {
-            metrics.extend(RESULT_KINDS.iter().flat_map(|kind| kind.history).filter_map(|name| Metric::named(name)));
-            let losses_and_violations: Vec<Metric> =
-                Metric::all().filter(|it| !metrics.contains(it) && is_loss_or_violation(*it, runs)).collect();
-            metrics.extend(losses_and_violations);
+            metrics = usual_metrics(runs, false);
             if runs.iter().any(is_imported) {
                 metrics.extend(imported::METRICS);
             }
@@ -188,7 +174,7 @@ fn number_of(runs: &[StoredRun], name: &str) -> Result<usize, CommandError> {
 const MIN_ABBREVIATION: usize = 7;
 
 /// Formats the history for a terminal.
-fn text(tracking: &Tracking) -> String {
+fn text(tracking: &Tracking, verdict: &Verdict) -> String {
     let mut lines = Vec::new();
     for tracked in &tracking.series {
         let series = &tracked.series;
@@ -213,6 +199,7 @@ fn text(tracking: &Tracking) -> String {
     lines.extend(tracking.findings().iter().map(|finding| format!("  {finding}")));
     let changed = tracking.series.iter().filter(|tracked| !tracked.changes.is_empty()).count();
     lines.push(format!("{changed} of {} series changed", tracking.series.len()));
+    lines.push(format!("Verdict: {verdict}"));
     let width = terminal::line_width(io::stdout().is_terminal());
     lines.iter().map(|line| wrap(&visible(line), width, "    ") + "\n").collect()
 }
@@ -233,7 +220,7 @@ fn spark(series: &Series) -> String {
 /// Approximate length of a drawn series in characters.
 const MAX_BARS: usize = 60;
 
-fn document(tracking: &Tracking) -> Json {
+fn document(tracking: &Tracking, verdict: &Verdict) -> Json {
     let series = |tracked: &Tracked| {
         let Series { name, point, metric, values, .. } = &tracked.series;
         let change = |&Change { at, until, from, to, is_better }: &Change| {
@@ -252,18 +239,20 @@ fn document(tracking: &Tracking) -> Json {
             "lower_bounds": (0..values.len()).filter(|&at| tracked.lower_bounds[at]).collect::<Vec<_>>(),
             "ended": tracked.has_ended,
             "blamed_commit": tracked.blamed().map(|at| &values[at].commit),
-            "verdict": tracked.verdict.map(Verdict::name),
-            "reference": if let Some(Verdict::Worse { reference }) = tracked.verdict { Some(reference) } else { None },
+            "verdict": tracked.verdict.map(SeriesVerdict::name),
+            "reference": if let Some(SeriesVerdict::Worse { reference }) = tracked.verdict { Some(reference) } else { None },
         })
     };
-    json!({
+    let mut document = json!({
         "schema": HISTORY_SCHEMA,
         "series": tracking.series.iter().map(series).collect::<Vec<_>>(),
         "notes": tracking.notes,
         "reference_commit": tracking.reference_commit,
         "regressed": tracking.has_regressed(),
         "inconclusive": tracking.is_inconclusive(),
-    })
+    });
+    verdict.add_to(&mut document);
+    document
 }
 
 fn chance(text: &str) -> Result<f64, String> {

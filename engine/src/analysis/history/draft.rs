@@ -11,11 +11,12 @@ use super::notes;
 use super::readings::Reading;
 use super::reference::{self, Reference};
 use super::series::Series;
-use super::verdict::{CERTAIN_RATIO, MIN_SETTLED, Tracked, Verdict, worsening};
+use super::verdict::{CERTAIN_RATIO, MIN_SETTLED, SeriesVerdict, Tracked, worsening};
 use crate::analysis::compare::{COUNTED_THRESHOLD, Metric, THRESHOLD};
 use crate::analysis::curves::TWO_STEPS;
 use crate::analysis::defaults::Defaults;
 use crate::analysis::max_throughput_of_runs::HIGHEST_RATE;
+use crate::analysis::verdict::DOUBLING;
 
 /// Metrics to track, and the strictness of the verdicts.
 #[derive(Clone, Debug)]
@@ -154,13 +155,27 @@ impl<'a> Draft<'a> {
         }
         let is_left_out = self.readings.last().is_some_and(|kept| kept.number != number);
         tracked.verdict = Some(match self.last.value.is_finite() {
-            false if criteria.accepted >= Some(number) => Verdict::NotWorse,
-            false => Verdict::NoResult,
-            true if is_left_out && !verdict.is_worse() => Verdict::Disturbed,
-            true if self.last.is_lower_bound && verdict == Verdict::NotWorse => Verdict::LowerBound,
+            false if criteria.accepted >= Some(number) => SeriesVerdict::NotWorse,
+            false => SeriesVerdict::NoResult,
+            true if is_left_out && !verdict.is_worse() => SeriesVerdict::Disturbed,
+            true if self.last.is_lower_bound && verdict == SeriesVerdict::NotWorse => SeriesVerdict::LowerBound,
             true => verdict,
         });
+        tracked.rules_out_doubling = criteria.accepted >= Some(number) || self.rules_out_doubling(&levels);
         tracked
+    }
+
+    /// Returns true if the last reading is less than twice as bad as its reference, or as its level with room for the noise. A
+    /// disturbed reading counts, because a busy machine only makes it worse.
+    fn rules_out_doubling(&self, levels: &Levels) -> bool {
+        let Reading { metric, value, number, pair, is_lower_bound, .. } = self.last;
+        let earlier = self.readings.partition_point(|reading| reading.number < number);
+        let level = levels.fitted[levels.fitted.len() - 1];
+        let is_shown_by_earlier_runs = earlier >= if levels.is_exact { 1 } else { MIN_STEADY }
+            && worsening(metric, level, value) * (1.0 + levels.margin) < DOUBLING;
+        !is_lower_bound
+            && !metric.is_void(value)
+            && (is_shown_by_earlier_runs || pair.is_some_and(|pair| pair.rules_out_doubling))
     }
 }
 

@@ -31,7 +31,7 @@ pub(crate) fn read_runs(paths: &[PathBuf], notes: &mut Vec<String>) -> Result<Ve
     let folders: Vec<PathBuf> = paths.iter().filter(|path| !path.is_file()).cloned().collect();
     let mut runs = runs::read(&folders, notes)?;
     for file in paths.iter().filter_map(|path| file_at(path)).collect::<BTreeSet<_>>() {
-        let text = MAX_HISTORY.read_any_encoding(&file).map_err(|error| error.to_string());
+        let text = MAX_HISTORY.read_to_string(&file).map_err(|error| error.to_string());
         let imported = text.and_then(|text| parse(&text, &file, notes));
         runs.extend(imported.map_err(|why| CommandError::failed(format!("cannot read {}: {why}", file.display())))?);
     }

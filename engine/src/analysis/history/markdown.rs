@@ -3,25 +3,26 @@
 use std::fmt::Write as _;
 
 use super::tracking::Tracking;
-use super::verdict::Verdict;
+use super::verdict::SeriesVerdict;
 use crate::analysis::markdown::escaped;
+use crate::analysis::verdict::Verdict;
 
 /// Formats the verdict, a table of the series that have changed or are in doubt, and the notes.
-pub(super) fn markdown(tracking: &Tracking) -> String {
-    let mut text = format!("### {}\n\n", tracking.headline());
+pub(super) fn markdown(tracking: &Tracking, verdict: &Verdict) -> String {
+    let mut text = format!("### {}\n\nVerdict: {}\n\n", tracking.headline(), escaped(&verdict.to_string()));
     for finding in tracking.findings() {
         let _ = writeln!(text, "- {}", escaped(&finding));
     }
     let mut rows = tracking.judged();
     rows.retain(|(tracked, verdict)| {
-        !tracked.changes.is_empty() || ![Verdict::NotWorse, Verdict::TooFewRuns].contains(verdict)
+        !tracked.changes.is_empty() || ![SeriesVerdict::NotWorse, SeriesVerdict::TooFewRuns].contains(verdict)
     });
     if !rows.is_empty() {
         text += "\n| series | metric | newest | verdict | change |\n|---|---|---:|---|---|\n";
     }
     for (tracked, verdict) in rows.iter().take(MAX_ROWS) {
         let series = &tracked.series;
-        let has_newest = !tracked.has_ended && *verdict != Verdict::NoResult;
+        let has_newest = !tracked.has_ended && *verdict != SeriesVerdict::NoResult;
         let cells = [
             series.place(),
             series.metric.label().into(),

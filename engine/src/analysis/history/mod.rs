@@ -30,7 +30,7 @@ pub(super) use draft::Criteria;
 pub(super) use series::percent_text;
 pub use series::{RunValue, Series, Shift};
 pub(super) use tracking::Tracking;
-pub(super) use verdict::{Change, Tracked, Verdict};
+pub(super) use verdict::{Change, SeriesVerdict, Tracked};
 
 // Former names.
 #[doc(hidden)]

@@ -11,14 +11,16 @@ use serde::Deserialize;
 use serde_json::Value as Json;
 
 use super::series::RunValue;
+use crate::analysis::compare::gate::worst_case;
 use crate::analysis::compare::lower_bounds::is_lower_bound;
 use crate::analysis::compare::statistics::{median, ratio};
-use crate::analysis::compare::{Metric, failed_share, gated_value, is_exact};
+use crate::analysis::compare::{Design, Metric, failed_share, gated_value, is_exact, share_metric};
 use crate::analysis::estimate::Estimate;
 use crate::analysis::lists::grouped;
 use crate::analysis::max_throughput_of_runs::{HIGHEST_RATE, MaxThroughputs};
 use crate::analysis::points::RATE;
-use crate::analysis::subjects::acknowledges_early;
+use crate::analysis::safety::acknowledges_early;
+use crate::analysis::verdict::DOUBLING;
 
 /// Returns the values of a metric in a run, each with its point. The throughput of a searched curve is its highest rate.
 pub(super) fn readings<'a>(
@@ -28,6 +30,7 @@ pub(super) fn readings<'a>(
     metric: Metric,
 ) -> Vec<(&'a Coordinates, Reading<'a>)> {
     let mut readings = Vec::new();
+    let metric = if is_share_of_failures(run, metric) { share_metric() } else { metric };
     let is_of_curves = metric.name == "throughput" && !max_throughputs.0.is_empty();
     for (curve, max_throughput) in max_throughputs.0.iter().filter(|_| is_of_curves) {
         readings.push((
@@ -46,6 +49,30 @@ pub(super) fn readings<'a>(
     }
     readings.iter_mut().for_each(|(_, reading)| reading.number = number);
     readings
+}
+
+/// Returns true for the errors of a measured program, which `compare` judges by their share too. Their sum would grow with the
+/// repetitions, and with the speed of the build.
+fn is_share_of_failures(run: &StoredRun, metric: Metric) -> bool {
+    metric == share_metric() && run.manifest.get("program").is_some()
+}
+
+/// Returns the value of each repetition, such that their sum or their median is that of the run.
+fn values_of<'a>(
+    run: &StoredRun,
+    metric: Metric,
+    lines: &[&'a Json],
+    value: fn(Metric, &Json) -> Option<f64>,
+) -> Vec<(&'a Json, f64)> {
+    let of_line = |&line: &&'a Json| {
+        let value = if is_share_of_failures(run, metric) {
+            failed_share(line)? / lines.len() as f64
+        } else {
+            value(metric, line)?
+        };
+        Some((line, value))
+    };
+    lines.iter().filter_map(of_line).collect()
 }
 
 /// Takes the value from each reading with early acknowledgements, in a series that once had none, unless that change was accepted. Such a run
@@ -106,6 +133,8 @@ pub(super) struct Pair<'a> {
     pub(super) bound: Option<f64>,
     /// The least favourable ratio at that confidence.
     pub(super) worst: Option<f64>,
+    /// True if the pairs rule out a doubling, as they must for `compare`.
+    pub(super) rules_out_doubling: bool,
 }
 
 impl<'a> Pair<'a> {
@@ -117,16 +146,22 @@ impl<'a> Pair<'a> {
         measured_in: Option<usize>,
     ) -> Option<Self> {
         let metric = reading.metric;
-        let by_repetition = |line: &Json| Some((line["repetition"].as_u64()?, metric.rank_value(line)?));
-        let old: BTreeMap<u64, f64> = reference.points.get(point)?.iter().filter_map(by_repetition).insert_all();
-        let new = reading.run.points.get(point)?.iter().filter_map(by_repetition);
+        let by_repetition = |run: &StoredRun| -> Option<BTreeMap<u64, f64>> {
+            let values = values_of(run, metric, &Vec::from_iter(run.points.get(point)?), Metric::rank_value);
+            Some(
+                values.into_iter().filter_map(|(line, value)| Some((line["repetition"].as_u64()?, value))).insert_all(),
+            )
+        };
+        let (old, new) = (by_repetition(reference)?, by_repetition(reading.run)?.into_iter());
         let (old, new): (Vec<f64>, Vec<f64>) =
             new.filter_map(|(repetition, new)| Some((*old.get(&repetition)?, new))).unzip();
         let mut ratios: Vec<f64> = old.iter().zip(&new).map(|(&old, &new)| ratio(old, new)).collect();
-        let base = Estimate::of(metric, old)?.value;
+        let base = Estimate::of(metric, old.clone())?.value;
         if !reading.is_timed() || metric.is_void(base) || is_lower_bound(reference, metric, &reference.points[point]) {
             return None;
         }
+        let (_, interval) = Design::Pairs.ratio(&old, &new);
+        let rules_out_doubling = worst_case(Design::Pairs, metric, old.len(), interval) < DOUBLING;
         let ratio = match metric.combine {
             Combine::Median => median(&ratios),
             Combine::Sum | Combine::Worst => ratio(base, Estimate::of(metric, new)?.value),
@@ -139,7 +174,7 @@ impl<'a> Pair<'a> {
         let rank = (spare > 0.0).then_some(((spare - 1.0) / 2.0) as usize);
         let bound = rank.map(|rank| ratios[rank]);
         let worst = rank.map(|rank| ratios[ratios.len() - 1 - rank]);
-        Some(Self { commit: &reference.commit, measured_in, base, ratio, bound, worst })
+        Some(Self { commit: &reference.commit, measured_in, base, ratio, bound, worst, rules_out_doubling })
     }
 }
 
@@ -148,7 +183,7 @@ const BOUND_DEVIATIONS: f64 = 3.09;
 
 impl<'a> Reading<'a> {
     fn new(run: &'a StoredRun, metric: Metric, lines: &[&'a Json], value: f64) -> Self {
-        let ratios = lines.iter().map(|line| disturbance(line).filter(|_| !metric.is_counted()));
+        let ratios = lines.iter().map(|line| disturbance(line).filter(|_| !metric.is_count()));
         let disturbance = ratios.reduce(|one, other| Some(one?.max(other?))).flatten();
         Self {
             run,
@@ -172,11 +207,12 @@ impl<'a> Reading<'a> {
             .then(|| Self { is_exact: is_exact(&values), ..Self::new(run, metric, lines, median(&values)) })
     }
 
-    /// Takes the repetitions that were not disturbed, if there are any.
+    /// Takes the repetitions that were not disturbed, if there are any. A count takes all.
     fn measured(run: &'a StoredRun, metric: Metric, lines: &'a [Json]) -> Option<Self> {
-        let quiet: Vec<&Json> = lines.iter().filter(|line| disturbance(line).is_none()).collect();
+        let quiet: Vec<&Json> = lines.iter().filter(|line| metric.is_count() || disturbance(line).is_none()).collect();
         let lines = if quiet.is_empty() { lines.iter().collect() } else { quiet };
-        let value = Estimate::of(metric, lines.iter().filter_map(|line| gated_value(metric, line)).collect())?.value;
+        let values = values_of(run, metric, &lines, gated_value).into_iter().map(|(_, value)| value);
+        let value = Estimate::of(metric, values.collect())?.value;
         Some(Self {
             is_lower_bound: is_lower_bound(run, metric, lines.iter().copied()),
             is_listed: lines.iter().any(|line| metric.rank_value(line).is_some()),

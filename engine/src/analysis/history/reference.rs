@@ -16,7 +16,7 @@ use super::imported::is_imported;
 use super::levels::MIN_STEADY;
 use super::notes::MORE_FAILED;
 use super::readings::Reading;
-use super::verdict::{Tracked, Verdict, is_worse, worsening};
+use super::verdict::{SeriesVerdict, Tracked, is_worse, worsening};
 use crate::analysis::compare::INTERLEAVED;
 use crate::analysis::compare::statistics::{median, ratio};
 use crate::analysis::lists::grouped;
@@ -106,16 +106,18 @@ impl Reference {
     }
 
     /// Refines the verdict from a series' levels. Unlike these, a reference needs no earlier runs.
-    pub(super) fn judge(self, tracked: &Tracked, verdict: Verdict, threshold: f64) -> Verdict {
+    pub(super) fn judge(self, tracked: &Tracked, verdict: SeriesVerdict, threshold: f64) -> SeriesVerdict {
         let runs = tracked.series.values[self.first..].iter().rev();
         let streak = runs.take_while(|run| is_worse(tracked.series.metric, run.value, self.value, threshold)).count();
         match verdict {
-            Verdict::Worse { reference } if !is_worse(tracked.series.metric, reference, self.value, threshold) => {
+            SeriesVerdict::Worse { reference }
+                if !is_worse(tracked.series.metric, reference, self.value, threshold) =>
+            {
                 verdict
             }
-            Verdict::Worse { .. } if !self.is_exceeded => verdict,
-            _ if self.is_exceeded || streak >= MIN_STEADY => Verdict::Worse { reference: self.value },
-            Verdict::TooFewRuns if streak == 0 => Verdict::NotWorse,
+            SeriesVerdict::Worse { .. } if !self.is_exceeded => verdict,
+            _ if self.is_exceeded || streak >= MIN_STEADY => SeriesVerdict::Worse { reference: self.value },
+            SeriesVerdict::TooFewRuns if streak == 0 => SeriesVerdict::NotWorse,
             _ => verdict,
         }
     }

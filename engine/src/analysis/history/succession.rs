@@ -10,7 +10,7 @@ use super::draft::{Criteria, Draft};
 use super::levels::MIN_STEADY;
 use super::places::{Places, without_host};
 use super::readings::Reading;
-use super::verdict::{CERTAIN_RATIO, Tracked, Verdict, is_worse, worsening};
+use super::verdict::{CERTAIN_RATIO, SeriesVerdict, Tracked, is_worse, worsening};
 use crate::analysis::compare::THRESHOLD;
 use crate::analysis::lists::{grouped, median};
 
@@ -37,7 +37,7 @@ impl Succession<'_> {
             let latest = siblings.iter().map(|&index| self.drafts[index].last.number).max();
             for &index in &siblings {
                 let (draft, tracked) = (&self.drafts[index], &mut all[index]);
-                if tracked.verdict == Some(Verdict::NoResult) {
+                if tracked.verdict == Some(SeriesVerdict::NoResult) {
                     tracked.absent_from = Some(draft.last.stored());
                 }
                 if is_as_new(draft.last.run, newest) {
@@ -45,11 +45,11 @@ impl Succession<'_> {
                 }
                 tracked.has_ended = true;
                 let mut witnesses = siblings.iter().chain(successors.get(&index));
-                let is_open = tracked.verdict.is_some_and(Verdict::is_worse)
+                let is_open = tracked.verdict.is_some_and(SeriesVerdict::is_worse)
                     && !witnesses.any(|&witness| self.is_undone(draft, tracked, &self.drafts[witness]));
                 if !is_open {
                     let is_missing = latest == Some(draft.last.number) && self.is_expected(draft);
-                    tracked.verdict = is_missing.then_some(Verdict::Missing);
+                    tracked.verdict = is_missing.then_some(SeriesVerdict::Missing);
                     tracked.absent_from = self.next_run(draft).map(|(_, run)| Reading { run, ..draft.last }.stored());
                 }
             }
@@ -104,7 +104,7 @@ impl Succession<'_> {
             && worsening(metric, reference, self.drafts[new].last.value) >= CERTAIN_RATIO.sqrt();
         let predecessor = all[old].series.place();
         if is_certain && !is_only_moved && self.have_same_conditions(before.number, first.number) {
-            all[new].verdict = Some(Verdict::Worse { reference });
+            all[new].verdict = Some(SeriesVerdict::Worse { reference });
             all[new].predecessor = Some(predecessor);
             return None;
         }
@@ -124,7 +124,7 @@ impl Succession<'_> {
     fn is_undone(&self, ended: &Draft<'_>, tracked: &Tracked, witness: &Draft<'_>) -> bool {
         let readings = &witness.readings;
         let later = readings.partition_point(|reading| reading.number <= ended.last.number);
-        let Some(Verdict::Worse { reference }) = tracked.verdict else { return later < readings.len() };
+        let Some(SeriesVerdict::Worse { reference }) = tracked.verdict else { return later < readings.len() };
         let metric = ended.last.metric;
         let began = tracked.culprits().first().map_or(0, |change| change.at);
         let last_good = ended.readings[began.saturating_sub(1)];

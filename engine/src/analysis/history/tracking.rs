@@ -12,23 +12,29 @@ use super::levels::{Levels, Samples, levels};
 use super::places::{Places, of_counts, of_ratios, other_profiles};
 use super::readings::{Pair, Reading, readings, void_early_acknowledgements};
 use super::succession::Succession;
-use super::verdict::{Tracked, Verdict};
+use super::verdict::{SeriesVerdict, Tracked};
 use super::{notes, reference};
 use crate::analysis::compare::{COUNTED_THRESHOLD, changed_settings, set_described_defaults_aside};
 use crate::analysis::defaults::Defaults;
 use crate::analysis::lists::grouped;
 use crate::analysis::max_throughput_of_runs::MaxThroughputs;
+use crate::analysis::safety;
+use crate::analysis::verdict::{FailOn, Failure, Verdict};
 
 /// The series of some runs.
 #[derive(Clone, Debug)]
 pub(crate) struct Tracking {
-    /// Sorted by experiment and point. Each has at least two values, is worse, or is missing.
+    /// Sorted by experiment and point. Each has at least two values or a reference, is worse, or is missing.
     pub(crate) series: Vec<Tracked>,
     /// Number of series that begin with a newest run.
     pub(crate) begun: usize,
     pub(crate) notes: Vec<String>,
     /// The commit that the next run should be measured against.
     pub(super) reference_commit: Option<String>,
+    /// The verdict on the safety of each experiment's newest run, and of its reference.
+    pub(super) safety: Verdict,
+    /// True if any series of the newest run has earlier runs or a reference to judge it by.
+    pub(super) has_evidence: bool,
 }
 
 impl Tracking {
@@ -42,6 +48,7 @@ impl Tracking {
         let defaults = Defaults::align(&mut runs);
         let bases = runs.split_off(runs.len() - numbers.len());
         let bases: BTreeMap<usize, StoredRun> = numbers.into_iter().zip(bases).insert_all();
+        let safety = safety_of_newest(&runs, &bases);
         let max_throughputs: Vec<MaxThroughputs> = runs.iter().map(MaxThroughputs::of).collect();
         runs.iter_mut()
             .zip(&max_throughputs)
@@ -76,8 +83,8 @@ impl Tracking {
             later_notes.extend(notes::other_profile(&experiments[name]));
             for tracked in judged {
                 let is_finding =
-                    tracked.verdict.is_some_and(|verdict| verdict.is_worse() || verdict == Verdict::Missing);
-                if tracked.series.values.len() > 1 || is_finding {
+                    tracked.verdict.is_some_and(|verdict| verdict.is_worse() || verdict == SeriesVerdict::Missing);
+                if tracked.series.values.len() > 1 || is_finding || tracked.has_evidence() {
                     series.push(tracked);
                 } else {
                     alone += 1;
@@ -94,11 +101,31 @@ impl Tracking {
         }
         notes.extend((alone > 0).then(|| format!("series with one run so far: {alone}")));
         notes.extend(later_notes);
-        Self { series, begun, notes, reference_commit: reference::next_commit(&runs, &bases, criteria.accepted) }
+        let newest = runs.last().map(StoredRun::name);
+        let has_evidence = series.iter().any(|each| Some(&*each.series.name) == newest && each.has_evidence());
+        let reference_commit = reference::next_commit(&runs, &bases, criteria.accepted);
+        Self { series, begun, notes, reference_commit, safety, has_evidence }
+    }
+
+    /// Judges the newest run as a whole. A series with too few runs is left out, as `compare` leaves out a point that the base lacks.
+    pub(crate) fn verdict(&self, fail_on: FailOn) -> Verdict {
+        if self.has_regressed() {
+            return Verdict::failed(Failure::Regression, "the newest run is worse");
+        }
+        let open = self.series.iter().filter(|each| each.lacks_evidence()).count();
+        self.safety.clone().and(if open > 0 {
+            Verdict::undecided(format!("in {open} series, the newest run cannot rule out a value twice as bad"))
+        } else if !self.has_evidence {
+            Verdict::undecided("the newest run needs three earlier runs of its kind, or a reference")
+        } else if fail_on == FailOn::Inconclusive && self.is_inconclusive() {
+            Verdict::undecided("--fail-on inconclusive needs every series to be steady")
+        } else {
+            Verdict::Passed
+        })
     }
 
     /// Returns the series of the newest runs with their verdicts, the most important first.
-    pub(crate) fn judged(&self) -> Vec<(&Tracked, Verdict)> {
+    pub(crate) fn judged(&self) -> Vec<(&Tracked, SeriesVerdict)> {
         let mut judged: Vec<_> = self.series.iter().filter_map(|each| Some((each, each.verdict?))).collect();
         judged.shared_sort_by_key(|(each, verdict)| {
             (!verdict.is_worse(), !verdict.is_inconclusive(), each.changes.is_empty())
@@ -107,13 +134,26 @@ impl Tracking {
     }
 
     pub(crate) fn has_regressed(&self) -> bool {
-        self.series.iter().filter_map(|each| each.verdict).any(Verdict::is_worse)
+        self.series.iter().filter_map(|each| each.verdict).any(SeriesVerdict::is_worse)
     }
 
     pub(crate) fn is_inconclusive(&self) -> bool {
         let judged = self.judged();
         self.begun > 0 || judged.is_empty() || judged.iter().any(|(_, verdict)| verdict.is_inconclusive())
     }
+}
+
+fn safety_of_newest(runs: &[StoredRun], bases: &BTreeMap<usize, StoredRun>) -> Verdict {
+    let mut names = BTreeSet::new();
+    let mut verdict = Verdict::Passed;
+    for (number, run) in runs.iter().enumerate().rev().filter(|(_, run)| names.insert(run.name())) {
+        let own = safety::of_build(run).and(safety::of_program(run));
+        verdict = verdict.and(own.of(&format!("the newest run of {}", run.name())));
+        if let Some(base) = bases.get(&number) {
+            verdict = verdict.and(safety::of_build(base).of(&format!("the reference of {}", run.name())));
+        }
+    }
+    verdict
 }
 
 /// Returns the series, sorted by experiment, point and metric.

@@ -13,7 +13,9 @@ pub(crate) struct Tracked {
     pub(crate) levels: Vec<f64>,
     pub(crate) changes: Vec<Change>,
     /// `None` if the series has ended, and is neither worse nor missing.
-    pub(crate) verdict: Option<Verdict>,
+    pub(crate) verdict: Option<SeriesVerdict>,
+    /// True if earlier runs or a reference show that the last value is less than twice as bad as before.
+    pub(super) rules_out_doubling: bool,
     /// True if the newest run of the experiment does not belong to the series.
     pub(crate) has_ended: bool,
     /// The run that lacks the series or its value.
@@ -40,7 +42,7 @@ pub(crate) struct Change {
 
 /// Verdict on the newest run.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) enum Verdict {
+pub(crate) enum SeriesVerdict {
     /// The level is worse than `reference`, the best steady level since the last accepted run.
     Worse {
         reference: f64,
@@ -59,7 +61,7 @@ pub(crate) enum Verdict {
     NotWorse,
 }
 
-impl Verdict {
+impl SeriesVerdict {
     pub(crate) const fn name(self) -> &'static str {
         match self {
             Self::Worse { .. } => "worse",
@@ -105,6 +107,7 @@ impl Tracked {
             levels: levels.fitted.clone(),
             changes,
             verdict: None,
+            rules_out_doubling: false,
             has_ended: false,
             absent_from: None,
             predecessor: None,
@@ -128,7 +131,7 @@ impl Tracked {
         accepted: Option<usize>,
         threshold: f64,
         has_early_step: bool,
-    ) -> Verdict {
+    ) -> SeriesVerdict {
         let metric = self.series.metric;
         let is_worse = |value: f64, than: f64| is_worse(metric, value, than, threshold);
         let fewest = if levels.is_exact { 1 } else { MIN_STEADY };
@@ -151,12 +154,26 @@ impl Tracked {
         let newest = self.series.values[last].value;
         let is_worse_than_first = !self.lower_bounds[0] && is_worse(self.levels[last], self.levels[0]);
         match references.map(|at| self.levels[at]).reduce(best).filter(|&best| is_worse(self.levels[last], best)) {
-            Some(reference) if levels.ends_far && !is_worse(newest, reference) => Verdict::Suspect,
-            Some(reference) => Verdict::Worse { reference },
-            _ if accepted == Some(last) => Verdict::NotWorse,
-            _ if last < fewest || accepted.is_none() && is_worse_than_first => Verdict::TooFewRuns,
-            _ if levels.ends_far && is_worse(newest, self.levels[last]) => Verdict::Suspect,
-            _ => Verdict::NotWorse,
+            Some(reference) if levels.ends_far && !is_worse(newest, reference) => SeriesVerdict::Suspect,
+            Some(reference) => SeriesVerdict::Worse { reference },
+            _ if accepted == Some(last) => SeriesVerdict::NotWorse,
+            _ if last < fewest || accepted.is_none() && is_worse_than_first => SeriesVerdict::TooFewRuns,
+            _ if levels.ends_far && is_worse(newest, self.levels[last]) => SeriesVerdict::Suspect,
+            _ => SeriesVerdict::NotWorse,
+        }
+    }
+
+    /// Returns true if the series has the newest run, and shows that it has not doubled.
+    pub(super) const fn has_evidence(&self) -> bool {
+        self.rules_out_doubling && !self.has_ended
+    }
+
+    /// Returns true if the series should show that the newest run has not doubled, and does not.
+    pub(super) const fn lacks_evidence(&self) -> bool {
+        match self.verdict {
+            Some(SeriesVerdict::Missing) => true,
+            Some(SeriesVerdict::TooFewRuns) | None => false,
+            Some(_) => !self.rules_out_doubling,
         }
     }
 
@@ -177,7 +194,7 @@ impl Tracked {
 
     /// Returns the index of the run that made the series worse.
     pub(crate) fn blamed(&self) -> Option<usize> {
-        if self.predecessor.is_some() && self.verdict.is_some_and(Verdict::is_worse) {
+        if self.predecessor.is_some() && self.verdict.is_some_and(SeriesVerdict::is_worse) {
             return Some(0);
         }
         self.culprit().map(|change| change.at)
@@ -186,7 +203,7 @@ impl Tracked {
     /// Sets the gains against the losses since the series last had its reference level. A gain reverts the latest loss of its
     /// size, or else reduces the latest losses.
     fn effects(&self) -> Vec<Effect<'_>> {
-        let Some(Verdict::Worse { reference }) = self.verdict else { return Vec::new() };
+        let Some(SeriesVerdict::Worse { reference }) = self.verdict else { return Vec::new() };
         let good = self.levels.iter().rposition(|&level| !is_worse(self.series.metric, level, reference, 0.0));
         let mut effects: Vec<Effect<'_>> = Vec::new();
         for change in self.changes.iter().filter(|change| Some(change.until.unwrap_or(change.at)) > good) {

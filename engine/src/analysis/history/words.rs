@@ -4,7 +4,7 @@ use quorumbench_harness::sorting::SharedSort;
 
 use super::series::{RunValue, Series, percent_text};
 use super::tracking::Tracking;
-use super::verdict::{Change, Tracked, Verdict};
+use super::verdict::{Change, SeriesVerdict, Tracked};
 use crate::analysis::compare::lower_bounds;
 use crate::analysis::lists::{grouped, listed};
 
@@ -13,20 +13,25 @@ impl Tracking {
     pub(crate) fn headline(&self) -> String {
         let judged = self.judged();
         let all = judged.len() + self.begun;
-        let count = |is: fn(Verdict) -> bool| judged.iter().filter(|(_, verdict)| is(*verdict)).count();
-        let worse = count(Verdict::is_worse);
-        let too_few = count(|verdict| verdict == Verdict::TooFewRuns) + self.begun;
+        let count = |is: fn(SeriesVerdict) -> bool| judged.iter().filter(|(_, verdict)| is(*verdict)).count();
+        let worse = count(SeriesVerdict::is_worse);
+        let too_few = count(|verdict| verdict == SeriesVerdict::TooFewRuns) + self.begun;
+        let unproven =
+            judged.iter().filter(|(each, verdict)| *verdict == SeriesVerdict::NotWorse && each.lacks_evidence());
         let undecided = [
-            (count(|verdict| verdict == Verdict::Suspect), "may be worse, which the next run will show"),
-            (count(|verdict| verdict == Verdict::Missing), "missing"),
-            (count(|verdict| verdict == Verdict::Disturbed), "not judged, because the machine was busy"),
-            (count(|verdict| verdict == Verdict::LowerBound), "not judged, with only a lower bound"),
+            (count(|verdict| verdict == SeriesVerdict::Suspect), "may be worse, which the next run will show"),
+            (count(|verdict| verdict == SeriesVerdict::Missing), "missing"),
+            (count(|verdict| verdict == SeriesVerdict::Disturbed), "not judged, because the machine was busy"),
+            (count(|verdict| verdict == SeriesVerdict::LowerBound), "not judged, with only a lower bound"),
+            (unproven.count(), "too noisy or too short to rule out a doubling"),
             (too_few, "not judged, with too few runs"),
         ];
         let undecided = undecided.iter().filter(|(count, _)| *count > 0);
         let undecided = listed(undecided, |(count, why)| format!("; {count} {why}"), "");
         match worse {
-            _ if too_few == all => "The newest run is not judged: it needs three earlier runs of its kind.".into(),
+            _ if too_few == all && !self.has_evidence => {
+                "The newest run is not judged: it needs three earlier runs of its kind.".into()
+            }
             0 => format!("The newest run has no regression in {all} series{undecided}."),
             _ => format!("The newest run is worse in {worse} of {all} series{undecided}."),
         }
@@ -41,7 +46,10 @@ impl Tracking {
             lines.push(format!("The same applies to {more} more series."));
         }
         let latest = judged.iter().filter_map(|(tracked, _)| tracked.run_to_accept()).max_by_key(|run| &run.started);
-        lines.extend(latest.map(|run| format!("If that is intended, {}", how_to_accept(self.name_of(run)))));
+        // A safety violation cannot be accepted.
+        if self.safety.failure().is_none() {
+            lines.extend(latest.map(|run| format!("If that is intended, {}", how_to_accept(self.name_of(run)))));
+        }
         lines
     }
 
@@ -80,25 +88,25 @@ impl Tracked {
     fn run_to_accept(&self) -> Option<&RunValue> {
         let values = &self.series.values;
         match self.verdict? {
-            Verdict::Worse { .. } => {
+            SeriesVerdict::Worse { .. } => {
                 let end = self.culprits().last().map(|change| change.until.unwrap_or(change.at));
                 values.get(end.or_else(|| self.blamed()).unwrap_or(values.len() - 1))
             }
-            Verdict::Missing | Verdict::NoResult => self.absent_from.as_ref(),
+            SeriesVerdict::Missing | SeriesVerdict::NoResult => self.absent_from.as_ref(),
             _ => None,
         }
     }
 
-    fn finding(&self, verdict: Verdict) -> Option<String> {
+    fn finding(&self, verdict: SeriesVerdict) -> Option<String> {
         let Series { metric, values, .. } = &self.series;
         let (last, level) = (&values[values.len() - 1], self.levels[values.len() - 1]);
         let what = match verdict {
-            Verdict::Worse { reference } if self.predecessor.is_some() => {
+            SeriesVerdict::Worse { reference } if self.predecessor.is_some() => {
                 let predecessor = self.predecessor.as_ref()?;
                 let shift = self.series.shift_text(reference, level);
                 format!("is worse than {predecessor}, which it replaces, since {}: {shift}", values[0].name())
             }
-            Verdict::Worse { reference } => {
+            SeriesVerdict::Worse { reference } => {
                 let since = self.culprit().map(|change| {
                     let how = if change.until.is_some() { "by a drift since" } else { "since" };
                     let others = match self.culprits().len() - 1 {
@@ -110,12 +118,12 @@ impl Tracked {
                 });
                 format!("is worse{}: {}", since.unwrap_or_default(), self.shift_to_last(reference, level))
             }
-            Verdict::NoResult => format!("is worse: it has no result, and was {}", metric.text(last.value)),
-            Verdict::Suspect => {
+            SeriesVerdict::NoResult => format!("is worse: it has no result, and was {}", metric.text(last.value)),
+            SeriesVerdict::Suspect => {
                 format!("may be worse with {}: {}", last.name(), self.shift_to_last(level, last.value))
             }
-            Verdict::LowerBound => format!("may be worse with {}: it is {}", last.name(), self.last_text()),
-            Verdict::Missing => format!("is missing, although the run of {} had it", last.name()),
+            SeriesVerdict::LowerBound => format!("may be worse with {}: it is {}", last.name(), self.last_text()),
+            SeriesVerdict::Missing => format!("is missing, although the run of {} had it", last.name()),
             _ => return None,
         };
         let is_open = self.has_ended && verdict.is_worse();
@@ -133,7 +141,7 @@ impl Tracked {
     pub(crate) fn judged_change_text(&self) -> Option<String> {
         let change = self.culprit().or(self.changes.last())?;
         Some(match (self.verdict, self.levels.last()) {
-            (Some(Verdict::Worse { reference }), Some(&level))
+            (Some(SeriesVerdict::Worse { reference }), Some(&level))
                 if self.culprits().len() == 1 && change.until.is_none() =>
             {
                 self.change_between(change, [reference, level])

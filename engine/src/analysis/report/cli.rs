@@ -5,16 +5,20 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use clap::Args;
+use quorumbench_harness::results::store::check_replaceable;
 use quorumbench_harness::results::{self, RESULTS, StoredRun, latest_runs, runs_in};
 use quorumbench_harness::sorting::SharedSort;
 use quorumbench_harness::text::console::{CommandError, note, print};
+use quorumbench_harness::text::files::MAX_RECORD;
 use serde_json::json;
+use sha2::{Digest as _, Sha256};
 
-use super::{Report, choice};
+use super::{Report, choice, svg};
 use crate::analysis::compare::Metric;
 use crate::analysis::compare::cli::{metric, percent};
 use crate::analysis::compare::judgement::{AcrossSettings, Request};
 use crate::analysis::history::cli::TrackingArgs;
+use crate::analysis::lists::listed;
 
 /// The version of `report --json`.
 pub const REPORT_FILES_SCHEMA: &str = "quorumbench.report-files/1";
@@ -147,14 +151,21 @@ pub(crate) fn store(report: &Report, page: &Path) -> Result<(), CommandError> {
     report.write(page).map_err(failed(page))
 }
 
-/// Writes each chart to a file in `folder`, which is created if it is missing.
+/// Writes each chart to a file in `folder`, which is created if it is missing. Writes none if a file of the user is in the way.
 fn write_charts(report: &Report, folder: &Path) -> Result<Vec<PathBuf>, CommandError> {
     fs::create_dir_all(folder).map_err(failed(folder))?;
-    let charts = report.charts().into_iter().map(|(name, svg)| {
-        let path = folder.join(format!("{name}.svg"));
-        results::replace(&path, svg.as_bytes()).map_err(failed(&path)).map(|()| path)
-    });
-    charts.collect()
+    let charts: Vec<(PathBuf, String)> =
+        report.charts().into_iter().map(|(name, svg)| (folder.join(format!("{name}.svg")), svg)).collect();
+    for (path, _) in &charts {
+        // Earlier releases did not sign their charts.
+        let is_own = |file: &[u8]| is_signed(path, file) || str::from_utf8(file).is_ok_and(svg::is_sheet);
+        check_replaceable(path, &is_own).map_err(failed(path))?;
+    }
+    for (path, svg) in &charts {
+        let signed = svg.clone() + &signature(path, svg.as_bytes());
+        results::replace(path, signed.as_bytes()).map_err(failed(path))?;
+    }
+    Ok(charts.into_iter().map(|(path, _)| path).collect())
 }
 
 /// Removes charts of earlier reports that this one does not have, and returns their paths.
@@ -162,14 +173,26 @@ fn remove_stale(charts: &[PathBuf], folder: &Path) -> Result<Vec<PathBuf>, Comma
     let mut stale = Vec::new();
     for entry in fs::read_dir(folder).map_err(failed(folder))? {
         let path = entry.map_err(failed(folder))?.path();
-        let name = path.file_name().and_then(|name| name.to_str()?.strip_suffix(".svg"));
-        if name.is_some_and(Report::is_name_of_chart) && !charts.contains(&path) {
+        let is_image = path.extension().is_some_and(|end| end == "svg") && path.is_file() && !path.is_symlink();
+        if is_image && !charts.contains(&path) && MAX_RECORD.read(&path).is_ok_and(|file| is_signed(&path, &file)) {
             fs::remove_file(&path).map_err(failed(&path))?;
             stale.push(path);
         }
     }
     stale.shared_sort();
     Ok(stale)
+}
+
+/// Returns the last line of a chart's file. It depends on name and content, since a renamed or edited chart is the user's.
+fn signature(path: &Path, svg: &[u8]) -> String {
+    let name = path.file_name().unwrap_or_default().as_encoded_bytes();
+    let digest = Sha256::new().chain_update(name).chain_update(svg).finalize();
+    format!("<!-- quorumbench {} -->\n", listed(&digest[..8], |byte| format!("{byte:02x}"), ""))
+}
+
+fn is_signed(path: &Path, file: &[u8]) -> bool {
+    let (svg, last_line) = file.split_at(file.len().saturating_sub(signature(path, &[]).len()));
+    last_line == signature(path, svg).as_bytes()
 }
 
 fn failed(path: &Path) -> impl FnOnce(io::Error) -> CommandError + use<> {

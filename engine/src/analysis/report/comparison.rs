@@ -4,12 +4,14 @@ use quorumbench_harness::results::{SIDES, StoredRun};
 
 use super::Report;
 use super::document::{Badge, BadgeLevel, Cell, Column, ReportUnit, Section, Table, TableRow};
+use crate::analysis::answer::capitalized;
 use crate::analysis::compare::judgement::Judgement;
 use crate::analysis::compare::words::{
     axes, by_importance, commits, figures_of, needs, ratio, sentence, short_verdict, unseen,
 };
 use crate::analysis::compare::{Comparison, ComparisonRow, ComparisonVerdict};
 use crate::analysis::lists::listed;
+use crate::analysis::verdict::{Failure, Verdict};
 
 const ID: &str = "comparison";
 
@@ -20,12 +22,13 @@ impl Report {
         let document = &mut self.document;
         document.title = format!("Is the new run of {} worse than the base?", new.name());
         document.asked.clear();
-        let (word, level) = verdict(comparison);
+        let (word, level) = verdict(judgement);
         let differences = listed(judgement.difference_texts(), |text| text + ". ", "");
         document.answer.clone_from(&judgement.subjects);
         self.layout.subjects = judgement.subjects.len();
         self.layout.findings.clear();
         document.answer.push(format!("{differences}Verdict: {word}. Rows: {}.", sentence(comparison)));
+        document.answer.extend(judgement.verdict.reason().map(|reason| capitalized(reason) + "."));
         document.answer.extend(by_importance(comparison).into_iter().filter_map(change).take(MAX_CHANGES));
         let details = commits(base, new).into_iter().chain(needs(comparison)).chain(unseen(comparison));
         document.answer.extend(details.chain(comparison.notes.iter().cloned()));
@@ -41,14 +44,16 @@ impl Report {
     }
 }
 
-fn verdict(comparison: &Comparison) -> (&'static str, BadgeLevel) {
-    match () {
-        () if comparison.has_regressed() => ("worse", BadgeLevel::Bad),
-        () if comparison.rows.iter().any(|row| row.verdict() == Some(ComparisonVerdict::Better)) => {
+fn verdict(Judgement { comparison, verdict, .. }: &Judgement) -> (&'static str, BadgeLevel) {
+    match verdict {
+        Verdict::Failed(Failure::Regression, _) => ("worse", BadgeLevel::Bad),
+        Verdict::Failed(..) => (verdict.name(), BadgeLevel::Bad),
+        Verdict::Undecided(_) => (verdict.name(), BadgeLevel::Doubtful),
+        Verdict::Passed if comparison.rows.iter().any(|row| row.verdict() == Some(ComparisonVerdict::Better)) => {
             ("better", BadgeLevel::Good)
         }
-        () if comparison.is_inconclusive() => ("inconclusive", BadgeLevel::Doubtful),
-        () => ("the same", BadgeLevel::Good),
+        Verdict::Passed if comparison.is_inconclusive() => ("no regression found", BadgeLevel::Plain),
+        Verdict::Passed => ("the same", BadgeLevel::Good),
     }
 }
 

@@ -9,8 +9,9 @@ use super::document::{
 };
 use super::material::ChartCoordinate;
 use super::plot::{Charts, heading_of, label_of};
-use crate::analysis::history::{Change, RunValue, Tracked, Tracking, Verdict, percent_text};
+use crate::analysis::history::{Change, RunValue, SeriesVerdict, Tracked, Tracking, percent_text};
 use crate::analysis::lists::{distinct, grouped};
+use crate::analysis::verdict::{FailOn, Failure, Verdict};
 
 const HISTORY: &str = "history";
 
@@ -18,12 +19,15 @@ impl Report {
     pub(super) fn of_history(tracking: &Tracking) -> Self {
         let names = distinct(tracking.series.iter().map(|tracked| &tracked.series.name));
         let title = format!("Is the newest run of {} worse than those before it?", joined(&names, "and"));
-        let (text, level) = match () {
-            () if tracking.has_regressed() => ("worse", BadgeLevel::Bad),
-            () if tracking.is_inconclusive() => ("inconclusive", BadgeLevel::Doubtful),
-            () => ("steady", BadgeLevel::Good),
+        let verdict = tracking.verdict(FailOn::default());
+        let (text, level) = match verdict {
+            Verdict::Failed(Failure::Regression, _) => ("worse", BadgeLevel::Bad),
+            Verdict::Failed(..) => (verdict.name(), BadgeLevel::Bad),
+            Verdict::Undecided(_) => (verdict.name(), BadgeLevel::Doubtful),
+            Verdict::Passed if tracking.is_inconclusive() => ("no regression found", BadgeLevel::Plain),
+            Verdict::Passed => ("steady", BadgeLevel::Good),
         };
-        let badge = Badge { text: text.into(), level, why: "the verdict on the newest run".into() };
+        let badge = Badge { text: text.into(), level, why: verdict.reason().unwrap_or("the newest run passed").into() };
         let answer = [tracking.headline()].into_iter().chain(tracking.findings()).collect();
         let mut report = Self::new(title, tracking.subject(), answer, vec![badge]);
         let points = grouped(&tracking.series, |tracked| (&tracked.series.name, &tracked.series.point));
@@ -43,7 +47,7 @@ impl Report {
 fn charts(series: &[&Tracked]) -> Charts {
     let priority = |tracked: &&Tracked| match tracked.verdict {
         Some(verdict) if verdict.is_worse() => 4,
-        Some(Verdict::Suspect) => 3,
+        Some(SeriesVerdict::Suspect) => 3,
         Some(_) => 1 + u64::from(!tracked.changes.is_empty()),
         None => 0,
     };
@@ -106,11 +110,11 @@ fn short_name(run: &RunValue, all: &[RunValue]) -> String {
 }
 
 fn newest(tracking: &Tracking) -> Table {
-    let row = |(tracked, verdict): (&Tracked, Verdict)| {
+    let row = |(tracked, verdict): (&Tracked, SeriesVerdict)| {
         let (series, last) = (&tracked.series, tracked.levels.len() - 1);
-        let reference = if let Verdict::Worse { reference } = verdict { reference } else { tracked.levels[last] };
+        let reference = if let SeriesVerdict::Worse { reference } = verdict { reference } else { tracked.levels[last] };
         let value = Some(series.values[last].value)
-            .filter(|_| !tracked.has_ended && ![Verdict::NoResult, Verdict::Disturbed].contains(&verdict));
+            .filter(|_| !tracked.has_ended && ![SeriesVerdict::NoResult, SeriesVerdict::Disturbed].contains(&verdict));
         let ratio = value.map(|value| value / reference).filter(|ratio| ratio.is_finite());
         let since = tracked.blamed().map(|at| series.values[at].name());
         let cells = vec![

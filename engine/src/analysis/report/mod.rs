@@ -66,22 +66,6 @@ use tables::Precedence;
 /// Id of the charts of a search.
 pub(crate) const SEARCH: &str = "search";
 
-/// First parts of the ids of figures: the ids of sections that have figures, except those of trials.
-const FIGURES: [&str; 12] = [
-    sweep::TRADE_OFF,
-    SEARCH,
-    "history",
-    stages::STAGES,
-    BREAKDOWNS[0].id,
-    BREAKDOWNS[1].id,
-    "answer",
-    "latency",
-    "capacity",
-    "sweep",
-    "percentiles",
-    "timeline",
-];
-
 /// Report of one or several runs, as a page and as SVGs.
 #[derive(Clone, Debug)]
 pub struct Report {
@@ -189,20 +173,17 @@ impl Report {
         bars.chain(figures.flat_map(|figure| svg::plots(figure, &self.layout))).collect()
     }
 
-    /// Returns true if some report could use `name` for a chart.
-    pub(crate) fn is_name_of_chart(name: &str) -> bool {
-        let mut parts = name.split('-');
-        let figure = parts.next().is_some_and(|figure| FIGURES.contains(&figure) || trials::is_chart(figure));
-        let numbers: Vec<&str> = parts.collect();
-        let is_number = |part: &&str| part.parse::<u32>().is_ok_and(|number| number.to_string() == **part);
-        figure && (1..=2).contains(&numbers.len()) && numbers.iter().all(is_number)
-    }
-
     /// Writes the page atomically to the file at `path`; pipes and devices are written into instead.
     ///
     /// # Errors
-    /// If the page cannot be written; an existing file stays as it was.
+    /// If the page cannot be written, or `path` has another file than a report; an existing file stays as it was.
     pub fn write(&self, path: &Path) -> io::Result<()> {
+        let is_report = |page: &[u8]| {
+            let mut head = page.split(|&byte| byte == b'\n').take_while(|line| !line.starts_with(b"<title>"));
+            page.starts_with(b"<!DOCTYPE html>")
+                && head.any(|line| line.starts_with(br#"<meta name="generator" content="quorumbench "#))
+        };
+        results::store::check_replaceable(path, &is_report)?;
         results::replace(path, self.html().as_bytes())
     }
 }

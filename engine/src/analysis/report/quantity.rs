@@ -20,7 +20,10 @@ impl<'a> Quantity<'a> {
     pub(super) fn of(varied: &'a Varied) -> Option<Self> {
         let name = varied.name.as_str();
         let amounts: Vec<f64> = varied.values.iter().filter_map(|value| amount(value)).collect();
-        if amounts.len() < 2 || name.rsplit('_').next().is_some_and(|word| IDENTIFIERS.contains(&word)) {
+        if varied.is_text
+            || amounts.len() < 2
+            || name.rsplit('_').next().is_some_and(|word| IDENTIFIERS.contains(&word))
+        {
             return None;
         }
         let unit = match varied.values.iter().find(|value| amount(value).is_some())? {

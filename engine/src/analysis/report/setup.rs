@@ -3,6 +3,7 @@
 use quorumbench_harness::results::StoredRun;
 use quorumbench_harness::sorting::InsertAll;
 use quorumbench_harness::spec::Spec;
+use quorumbench_harness::systems::stored_description;
 use serde_json::Value as Json;
 
 use super::document::{Cell, Column, ReportUnit, Section, Table, TableRow};
@@ -93,10 +94,21 @@ pub(super) fn host(runs: &[StoredRun], unused: &[&str]) -> Option<Section> {
         })
     };
     let hosts = side_by_side("Host and build", runs, runs.iter().map(|run| without(&run.manifest["host"], unused)));
-    let guests = side_by_side("External protocols", runs, runs.iter().map(|run| run.manifest["protocols"].clone()));
+    let guests = side_by_side("External protocols", runs, runs.iter().map(|run| guests(&run.manifest)));
     let commands = side_by_side("Run", runs, runs.iter().map(|run| typed(&run.manifest)));
     let tables = commands.into_iter().chain(guests).chain(hosts).collect();
     Section { tables, ..Section::new("host", "Host and build", &[]) }.unless_empty()
+}
+
+/// Returns the external protocols of a manifest. An older one has whole descriptions, with their logins.
+fn guests(manifest: &Json) -> Json {
+    let mut protocols = manifest["protocols"].clone();
+    for about in protocols.as_object_mut().into_iter().flat_map(|all| all.values_mut()) {
+        if let Some(Json::String(text)) = about.pointer_mut("/description/text") {
+            *text = stored_description(text);
+        }
+    }
+    protocols
 }
 
 /// Returns the doctor's findings, and changes of the kernel's counters during the runs, except those with an `unused` prefix.

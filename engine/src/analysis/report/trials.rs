@@ -1,6 +1,5 @@
 //! Charts of trials: a share of the nodes step by step.
 
-use quorumbench_harness::figures::RESULT_KINDS;
 use serde_json::Value as Json;
 
 use super::document::{Axis, ChartSeries, Dot, ReportUnit, Section};
@@ -8,13 +7,6 @@ use super::layout::PageLayout;
 use super::material::{Direction, Panel};
 use super::plot::{Content, Plot, dots};
 use crate::analysis::points::{Group, Point};
-
-/// Returns whether some kind of result has a chart with this id.
-pub(super) fn is_chart(id: &str) -> bool {
-    let curves = RESULT_KINDS.iter().filter_map(|kind| Some(kind.curve.as_ref()?.id));
-    let growths = RESULT_KINDS.iter().filter_map(|kind| Some(kind.growth.as_ref()?.figure));
-    curves.chain(growths).any(|chart| chart == id)
-}
 
 /// Charts the share of nodes that know of an update or a crash, over time.
 pub(super) fn coverage(group: &Group, layout: &mut PageLayout) -> Option<Section> {

@@ -7,18 +7,18 @@ use std::time::{Duration, Instant, SystemTime};
 use clap::Args;
 use quorumbench_harness::host::{self, instructions};
 use quorumbench_harness::results::{Ending, StoredRun, stamped_folder};
-use quorumbench_harness::spec::{CounterName, MIN_ROUNDS, duration_ns};
-use quorumbench_harness::text::console::{CommandError, exit, note, print, stop_on_signals, typed};
+use quorumbench_harness::spec::{CounterName, MIN_ROUNDS, StoppingRule, duration_ns};
+use quorumbench_harness::text::console::{CommandError, note, print, say, stop_on_signals, typed};
 use quorumbench_harness::text::precision_line;
 use serde_json::json;
 
 use super::{ExternalError, MeasuredProgram};
 use crate::analysis::answer::Answer;
-use crate::analysis::compare::cli::{FailOn, gate, metric, percent};
+use crate::analysis::compare::cli::{gate, metric, percent};
 use crate::analysis::compare::judgement::Request;
 use crate::analysis::compare::{INTERLEAVED, Metric, SIDES};
 use crate::analysis::ratios::next_check;
-use crate::analysis::report::BadLine;
+use crate::analysis::verdict::{FailOn, Failure, Verdict};
 use crate::progress::turn_text;
 use crate::run::output::{Form, draw, places_text, store_findings, texts};
 
@@ -32,9 +32,10 @@ pub(crate) struct MeasureArgs {
     /// An older build, measured in turn with the same arguments, and compared: exit code 3 if PROGRAM is worse
     #[arg(long, value_name = "BASE_PROGRAM")]
     base: Option<PathBuf>,
-    /// Runs of each program. With --base, `auto` takes ten, and adds more until --precision or --budget is reached
-    #[arg(long, value_name = "NUMBER", default_value = "10", value_parser = repetitions)]
-    repetitions: Repetitions,
+    /// Runs of each program. With --base, `auto` takes ten, and adds more until --precision or --budget is reached [default: 10,
+    /// and with --base more for up to 10m while noise could hide a doubling]
+    #[arg(long, value_name = "NUMBER", value_parser = repetitions)]
+    repetitions: Option<Repetitions>,
     /// The precision that `--repetitions auto` wants of each ratio, at 95 % confidence [default: 5%]
     #[arg(long, value_name = "PERCENT", value_parser = percent)]
     precision: Option<f64>,
@@ -63,7 +64,7 @@ pub(crate) struct MeasureArgs {
     /// Tolerated change: a smaller one counts as neither better nor worse [default: 5%, and 1% for instructions]
     #[arg(long, value_name = "PERCENT", value_parser = percent, requires = "base")]
     threshold: Option<f64>,
-    /// Mildest result that fails: `inconclusive` also fails, with exit code 6, if anything could not be decided
+    /// With `inconclusive`, any inconclusive or doubtful row leaves the comparison undecided
     #[arg(long, value_name = "RESULT", default_value = "worse", requires = "base")]
     fail_on: FailOn,
     /// Compares what both programs print, even if PROGRAM lacks points or metrics of the older one
@@ -83,6 +84,8 @@ enum Repetitions {
 /// The defaults of `run.precision` and `run.budget`.
 const PRECISION: f64 = 0.05;
 const BUDGET: Duration = Duration::from_secs(60);
+/// The rule of a comparison without `--repetitions`. So coarse a precision adds rounds only while noise could hide a doubling.
+const UNTIL_DECIDED: StoppingRule = StoppingRule { precision: 0.4, budget: Duration::from_secs(600) };
 
 const EXAMPLES: &str = "\
 Examples:
@@ -111,13 +114,12 @@ Several lines of one point are intervals: their times and lengths add up.
 
 QUORUMBENCH_SEED has the number of the repetition.
 
-Exit codes: 0 done, 1 a program failed, 2 the programs do not compare, 3 PROGRAM
-is worse, 5 it answered nothing, 6 something is inconclusive (with --fail-on
-inconclusive)";
+Exit codes: 0 passed, 1 a program failed, 2 the programs do not compare, 3 PROGRAM
+is worse, 5 it answered nothing, 6 undecided: a metric may be twice as bad";
 
 impl MeasureArgs {
     pub(crate) fn execute(self) -> Result<u8, CommandError> {
-        let is_auto = self.repetitions == Repetitions::Auto;
+        let is_auto = self.repetitions == Some(Repetitions::Auto);
         if is_auto && self.base.is_none() {
             return Err(CommandError::usage(
                 "--repetitions auto measures until a ratio is known: add --base, or give a number",
@@ -141,21 +143,26 @@ impl MeasureArgs {
         let name = self.name.clone().unwrap_or_else(|| named_after(Path::new(&self.program[0])));
         let ending = if self.base.is_some() { "-interleaved" } else { "" };
         let out = stamped_folder(&self.out, &format!("{name}{ending}"), SystemTime::now())?;
-        let unanswered = self
+        let subjects = self
             .measure(&name, &out, counter, &interrupted)
             .map_err(|error| CommandError::failed(format!("{error}\nthe finished points are in {}", out.display())))?;
         let request = self.request();
-        let code = match &self.base {
-            Some(_) => gate(SIDES.map(|side| out.join(side)), &request, self.fail_on),
-            None => print(&text(StoredRun::read(&out)?, &self.metrics)?),
+        let new = &subjects[subjects.len() - 1];
+        let store_error = subjects.iter().find_map(|subject| subject.store_error.as_ref());
+        let verdict = match &self.base {
+            Some(_) => gate(&[subjects[0].results()?, new.results()?], &request, self.fail_on),
+            None => show(new.results()?, &self.metrics, store_error.is_none()),
         };
+        if let Some(error) = store_error {
+            return Err(CommandError::failed(format!("{error}\nthe results are printed, but not all are stored")));
+        }
         draw(&out, &request);
         print(&places_text(&out));
-        if unanswered > 0 && [0, exit::INCONCLUSIVE].contains(&code) {
-            let message = format!("invalid: {} completed no command in {unanswered} of its results", self.program[0]);
-            return Err(CommandError { code: exit::INVALID, message });
+        let verdict = verdict?;
+        if let Verdict::Failed(Failure::Invalid, reason) = &verdict {
+            say(&format!("invalid: {reason}"));
         }
-        Ok(code)
+        Ok(verdict.exit_code())
     }
 
     fn request(&self) -> Request {
@@ -174,15 +181,14 @@ impl MeasureArgs {
         names.find(|name| name.strip_prefix("--").is_some_and(|long| options.contains(&long)))
     }
 
-    /// Stores the run in `out`, or one run for each program in a subfolder of it. Returns the number of results in which the
-    /// new program completed no command.
+    /// Stores the run in `out`, or one run for each program in a subfolder of it. Returns the programs, the new one last.
     fn measure(
         &self,
         name: &str,
         out: &Path,
         counter: CounterName,
         interrupted: &AtomicBool,
-    ) -> Result<usize, ExternalError> {
+    ) -> Result<Vec<MeasuredProgram>, ExternalError> {
         let subject = |program: &Path, commit: Option<String>, folder: PathBuf| {
             let mut manifest = json!({"name": name, "commit": commit.unwrap_or_default(), "command_line": typed()});
             if self.base.is_some() {
@@ -205,8 +211,8 @@ impl MeasureArgs {
             Err(ExternalError::Interrupted) => Ending::Interrupted,
             Err(_) => Ending::Failed,
         };
-        subjects.iter_mut().try_for_each(|subject| subject.end(ending))?;
-        measured.map(|()| subjects[subjects.len() - 1].unanswered)
+        subjects.iter_mut().for_each(|subject| subject.end(ending));
+        measured.map(|()| subjects)
     }
 
     fn take_turns(
@@ -216,15 +222,11 @@ impl MeasureArgs {
         interrupted: &AtomicBool,
     ) -> Result<(), ExternalError> {
         let sides = subjects.len();
-        let least = match self.repetitions {
-            Repetitions::Fixed(count) => count.into(),
-            Repetitions::Auto => MIN_ROUNDS,
-        };
-        let budget = self.budget.map_or(BUDGET, Duration::from_nanos);
+        let (least, rule) = self.rounds();
         let began = Instant::now();
         let mut planned = least;
         let mut round = 0;
-        while round < least || round < planned && began.elapsed() < budget {
+        while round < least || round < planned && rule.is_some_and(|rule| began.elapsed() < rule.budget) {
             for turn in round * sides..(round + 1) * sides {
                 if !self.quiet && round < least {
                     turn_text(turn, least * sides, "", began).iter().for_each(|line| note(line));
@@ -236,8 +238,10 @@ impl MeasureArgs {
                     .inspect_err(|why| subject.blame(why))?;
             }
             round += 1;
-            if round == planned && self.repetitions == Repetitions::Auto {
-                planned = self.rounds_needed(subjects, round)?;
+            if round == planned
+                && let Some(rule) = rule
+            {
+                planned = self.rounds_needed(subjects, round, rule.precision)?;
             }
         }
         if round < planned {
@@ -246,25 +250,39 @@ impl MeasureArgs {
         Ok(())
     }
 
+    /// Returns the least number of rounds, and the rule for further ones.
+    fn rounds(&self) -> (usize, Option<StoppingRule>) {
+        match self.repetitions {
+            Some(Repetitions::Fixed(count)) => (count.into(), None),
+            Some(Repetitions::Auto) => {
+                let budget = self.budget.map_or(BUDGET, Duration::from_nanos);
+                (MIN_ROUNDS, Some(StoppingRule { precision: self.precision.unwrap_or(PRECISION), budget }))
+            }
+            None => (MIN_ROUNDS, self.base.as_ref().map(|_| UNTIL_DECIDED)),
+        }
+    }
+
     /// Returns the number of rounds after which to look at the ratios again; `rounds` if they are known well enough.
-    fn rounds_needed(&self, subjects: &[MeasuredProgram], rounds: usize) -> Result<usize, ExternalError> {
-        let [base, new] = [0, 1].map(|side| StoredRun::read(&subjects[side].folder));
+    fn rounds_needed(&self, subjects: &[MeasuredProgram], rounds: usize, wanted: f64) -> Result<usize, ExternalError> {
+        let [base, new] = [0, 1].map(|side| subjects[side].results());
         let worst =
             self.request().precisions(&base?, &new?).iter().map(|&(_, precision)| precision).fold(0.0, f64::max);
         if !self.quiet && worst > 0.0 {
             note(&precision_line(rounds, worst));
         }
-        let wanted = self.precision.unwrap_or(PRECISION);
         Ok(if worst > wanted { next_check(rounds, worst, wanted) } else { rounds })
     }
 }
 
-/// Formats the table of a run and its answer, of the figures that are `asked` for if there are any.
-fn text(mut run: StoredRun, asked: &[Metric]) -> Result<String, BadLine> {
+/// Prints the table of a run and its answer, of the figures that are `asked` for if there are any. Returns its verdict.
+fn show(mut run: StoredRun, asked: &[Metric], is_stored: bool) -> Result<Verdict, CommandError> {
     run.manifest["spec"]["question"]["figures"] = asked.iter().map(|figure| figure.name).collect();
     let answer = Answer::of(&run, None)?;
-    store_findings(&answer, &run);
-    Ok(texts(&run, &answer, &[], Form::Verbose)?.concat())
+    if is_stored {
+        store_findings(&answer, &run);
+    }
+    let printed = print(&texts(&run, &answer, &[], Form::Verbose)?.concat());
+    Ok(answer.findings.verdict.and_printed(printed))
 }
 
 fn repetitions(text: &str) -> Result<Repetitions, String> {

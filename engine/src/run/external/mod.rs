@@ -23,11 +23,11 @@ use quorumbench_harness::host::fingerprint::{fingerprint_hash, fingerprint_of};
 use quorumbench_harness::host::instructions::{Callgrind, HardwareCounter, Instructions};
 use quorumbench_harness::host::{self, CoreTimes, Interference, Root};
 use quorumbench_harness::results::{
-    Ending, POINT_SCHEMA, Percentiles, PointWarning, ReadError, encode_histogram, write_manifest,
+    Ending, POINT_SCHEMA, Percentiles, PointWarning, ReadError, StoreError, StoredRun, encode_histogram, write_manifest,
 };
 use quorumbench_harness::spec::CounterName;
 use quorumbench_harness::text::console::note;
-use quorumbench_harness::text::files::{MAX_OUTPUT, MAX_RECORD};
+use quorumbench_harness::text::files::{MAX_RECORD, decode};
 use quorumbench_harness::text::shortened;
 use quorumbench_node::measure::histogram;
 use quorumbench_transports::usage::children_cpu_ns;
@@ -45,7 +45,7 @@ use printed::PrintedPoint;
 /// Reason for giving up on a program.
 #[derive(Debug, thiserror::Error)]
 enum ExternalError {
-    /// The program did not start, or its results could not be stored.
+    /// The program did not start, or its folder could not be created.
     #[error("{0}: {1}")]
     File(PathBuf, io::Error),
     #[error("{0}: {1}")]
@@ -65,9 +65,13 @@ struct MeasuredProgram {
     program: PathBuf,
     folder: PathBuf,
     manifest: Json,
-    lines: usize,
-    /// Lines in which no command was answered.
-    unanswered: usize,
+    lines: Vec<Json>,
+    /// Number of the lines that are stored.
+    stored: usize,
+    /// The first error in storing. The measurement goes on, since its results can still be printed.
+    store_error: Option<StoreError>,
+    /// Standard output of the last run.
+    output: Vec<u8>,
 }
 
 impl MeasuredProgram {
@@ -83,9 +87,16 @@ impl MeasuredProgram {
         manifest["host"] = host;
         manifest["fingerprint"] = fingerprint_hash(&fingerprint_of(&manifest)).into();
         File::create_new(folder.join("points.jsonl"))?;
-        let mut subject = Self { program: program.to_owned(), folder, manifest, lines: 0, unanswered: 0 };
-        subject.write_manifest("running")?;
-        Ok(subject)
+        write_manifest(&folder, &mut manifest, "running", 0)?;
+        Ok(Self {
+            program: program.to_owned(),
+            folder,
+            manifest,
+            lines: Vec::new(),
+            stored: 0,
+            store_error: None,
+            output: Vec::new(),
+        })
     }
 
     /// Runs the program once, and once more if there is a counter, and stores its points.
@@ -113,21 +124,30 @@ impl MeasuredProgram {
             instructions,
         };
         let mut points = String::new();
-        if self.lines == 0 && printed.iter().any(|point| point.may_lack_unit) {
+        if self.lines.is_empty() && printed.iter().any(|point| point.may_lack_unit) {
             note(r#"note: the histogram is read as nanoseconds; name its unit, as by "histogram_unit": "us""#);
         }
         for printed in &printed {
-            let point = format!("{}\n", self.point(printed, repetition, &surroundings));
-            MAX_RECORD.check(point.len() as u64).map_err(|_| wrong("its axes are too long to be stored".into()))?;
-            points += &point;
-            self.unanswered += usize::from(printed.responses.is_empty());
-            self.lines += 1;
+            let line = self.point(printed, repetition, &surroundings);
+            let text = format!("{line}\n");
+            MAX_RECORD.check(text.len() as u64).map_err(|_| wrong("its axes are too long to be stored".into()))?;
+            points += &text;
+            self.lines.push(line);
         }
-        let path = self.folder.join("points.jsonl");
-        let append = || File::options().append(true).open(&path)?.write_all(points.as_bytes());
-        let stored =
-            append().and_then(|()| fs::remove_file(self.output())).and_then(|()| self.write_manifest("running"));
-        stored.map_err(|error| ExternalError::File(path, error))
+        if self.store_error.is_none() {
+            let path = self.folder.join("points.jsonl");
+            match File::options().append(true).open(&path).and_then(|mut file| file.write_all(points.as_bytes())) {
+                Ok(()) => self.stored = self.lines.len(),
+                Err(source) => self.store_error = Some(StoreError { path, source }),
+            }
+            self.write_manifest("running");
+        }
+        Ok(())
+    }
+
+    /// Returns all that was measured, stored or not.
+    fn results(&self) -> Result<StoredRun, ReadError> {
+        StoredRun::of_contents(&self.folder, self.manifest.clone(), self.lines.clone())
     }
 
     /// Runs the program under the counter, if there is one. Returns its instructions for each command of all points.
@@ -166,12 +186,10 @@ impl MeasuredProgram {
         interrupted: &AtomicBool,
     ) -> Result<(), ExternalError> {
         command.args(arguments).env(SEED, repetition.to_string()).stdin(Stdio::null()).stdout(Stdio::piped());
-        let file = File::create(self.output()).map_err(|error| ExternalError::File(self.output(), error))?;
-        let status = command.spawn().and_then(|child| output::wait_and_store(child, file, interrupted));
-        if status.is_err() {
-            let _ = fs::remove_file(self.output());
-        }
-        let status = status.map_err(|error| ExternalError::File(self.program.clone(), error))?;
+        self.output = Vec::new();
+        let ended = command.spawn().and_then(|child| output::wait_with_output(child, interrupted));
+        let (status, output) = ended.map_err(|error| ExternalError::File(self.program.clone(), error))?;
+        self.output = output;
         if interrupted.load(Ordering::Relaxed) {
             return Err(ExternalError::Interrupted);
         }
@@ -184,17 +202,18 @@ impl MeasuredProgram {
 
     /// Returns the points of the last output.
     fn printed(&self) -> Result<Vec<PrintedPoint>, ExternalError> {
-        let text =
-            MAX_OUTPUT.read(&self.output()).map(|bytes| objects::without_colours(&String::from_utf8_lossy(&bytes)));
-        let text = text.map_err(|error| ExternalError::File(self.output(), error))?;
         let wrong = |why: String| ExternalError::Output(self.program.clone(), shortened(&why));
-        let points = objects::find(&text).and_then(|found| printed::points(found.into_iter())).map_err(wrong)?;
+        let decoded = decode(&self.output);
+        let text = objects::without_colours(decoded.as_deref().unwrap_or_else(|error| &error.lossy));
+        let found = objects::find(&text).map_err(wrong)?;
+        // Other output than the points is ignored, whatever its bytes.
+        if let Err(error) = decoded
+            && (found.is_empty() || found.iter().any(|point| point.contains(char::REPLACEMENT_CHARACTER)))
+        {
+            return Err(wrong(format!("in its output, {error}")));
+        }
+        let points = printed::points(found.into_iter()).map_err(wrong)?;
         if points.is_empty() { Err(wrong("it printed no point".into())) } else { Ok(points) }
-    }
-
-    /// Returns the file with the program's last output.
-    fn output(&self) -> PathBuf {
-        self.folder.join("output.txt")
     }
 
     /// Returns a line of `points.jsonl`.
@@ -247,7 +266,8 @@ impl MeasuredProgram {
         line
     }
 
-    /// Records an error in the manifest if the program caused it, so that scripts can tell which of two builds failed.
+    /// Records an error in the manifest if the program caused it, so that scripts can tell which of two builds failed,
+    /// and keeps the output that led to it.
     fn blame(&mut self, error: &ExternalError) {
         let is_own = match error {
             ExternalError::File(path, _) => *path == self.program,
@@ -257,15 +277,24 @@ impl MeasuredProgram {
         if is_own {
             self.manifest["error"] = error.to_string().into();
         }
+        if !self.output.is_empty() {
+            let _ = File::create_new(self.folder.join("output.txt")).and_then(|mut file| file.write_all(&self.output));
+        }
     }
 
     /// Records in the manifest how the run ended.
-    fn end(&mut self, ending: Ending) -> Result<(), ExternalError> {
-        self.write_manifest(ending.name()).map_err(|error| ExternalError::File(self.folder.clone(), error))
+    fn end(&mut self, ending: Ending) {
+        let Some(error) = &self.store_error else { return self.write_manifest(ending.name()) };
+        let mut stored = self.manifest.clone();
+        stored["error"] = error.to_string().into();
+        let _ = write_manifest(&self.folder, &mut stored, Ending::Failed.name(), self.stored);
+        self.manifest["state"] = ending.name().into();
     }
 
-    fn write_manifest(&mut self, state: &str) -> io::Result<()> {
-        write_manifest(&self.folder, &mut self.manifest, state, self.lines)
+    fn write_manifest(&mut self, state: &str) {
+        if let Err(source) = write_manifest(&self.folder, &mut self.manifest, state, self.stored) {
+            self.store_error.get_or_insert(StoreError { path: self.folder.join("manifest.json"), source });
+        }
     }
 }
 

@@ -5,9 +5,9 @@ use std::ops::Range;
 use serde::de::IgnoredAny;
 use serde_json::{Deserializer, Map, Value as Json};
 
-/// Removes a byte-order mark, and a terminal's control sequences (ECMA-48), such as colours.
+/// Removes a terminal's control sequences (ECMA-48), such as colours.
 pub(crate) fn without_colours(text: &str) -> String {
-    let mut pieces = text.trim_start_matches('\u{feff}').split('\x1b');
+    let mut pieces = text.split('\x1b');
     let mut plain = pieces.next().unwrap_or_default().to_owned();
     for piece in pieces {
         let rest = match piece.strip_prefix('[') {
@@ -22,9 +22,6 @@ pub(crate) fn without_colours(text: &str) -> String {
 /// Returns the objects that are meant as points, and skips logs. A key of a point outside of an object is an error, so that no
 /// point is dropped silently. If there is no point, it returns the first object that begins a line, which may be a misspelt one.
 pub(crate) fn find(text: &str) -> Result<Vec<&str>, String> {
-    if text.contains("_\0n\0s\0\"") {
-        return Err("its output has a point in UTF-16, and must be UTF-8".into());
-    }
     let mut objects = Vec::new();
     let mut first_log = None;
     let mut last_end = 0;
@@ -108,12 +105,6 @@ mod tests {
             assert_eq!(find(&format!("{incomplete}\n{POINT}")), Ok(vec![incomplete, POINT]));
         }
         assert!(find(&format!("{POINT}\n{{\"axes\": {{")).is_err());
-    }
-
-    #[test]
-    fn a_point_in_utf_16_names_its_encoding() {
-        let text: String = POINT.chars().flat_map(|c| [c, '\0']).collect();
-        assert!(find(&text).is_err_and(|why| why.contains("UTF-16")));
     }
 
     #[test]

@@ -1,7 +1,6 @@
-//! Stores the standard output of a measured program, up to a limit.
+//! Collects the standard output of a measured program, up to a limit.
 
-use std::fs::File;
-use std::io::{self, Read as _, Write as _};
+use std::io::{self, Read as _};
 use std::process::{Child, ChildStdout, ExitStatus};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
@@ -12,38 +11,38 @@ use rustix::io::retry_on_intr;
 
 use crate::analysis::compare::wait;
 
-/// Waits for a program whose standard output is a pipe, and copies that into `file`. Beyond the limit the pipe is closed,
+/// Waits for a program whose standard output is a pipe, and returns that output too. Beyond the limit the pipe is closed,
 /// which also stops those children of the program that write to it.
-pub(super) fn wait_and_store(mut child: Child, file: File, interrupted: &AtomicBool) -> io::Result<ExitStatus> {
+pub(super) fn wait_with_output(mut child: Child, interrupted: &AtomicBool) -> io::Result<(ExitStatus, Vec<u8>)> {
     let pipe = child.stdout.take().expect("its output is piped");
     let has_ended = AtomicBool::new(false);
     thread::scope(|scope| {
-        let copier = scope.spawn(|| copy(pipe, file, &has_ended));
+        let reader = scope.spawn(|| read(pipe, &has_ended));
         let status = wait(&mut child, interrupted);
         has_ended.store(true, Ordering::Release);
-        copier.join().expect("copying does not panic").and(status)
+        let output = reader.join().expect("reading does not panic")?;
+        Ok((status?, output))
     })
 }
 
-/// Copies until the pipe is closed, or is empty after the program's end: a server that it left running may hold it open.
-fn copy(mut pipe: ChildStdout, mut file: File, has_ended: &AtomicBool) -> io::Result<()> {
+/// Reads until the pipe is closed, or is empty after the program's end: a server that it left running may hold it open.
+fn read(mut pipe: ChildStdout, has_ended: &AtomicBool) -> io::Result<Vec<u8>> {
     let mut piece = vec![0; 64 << 10];
-    let mut len = 0;
+    let mut output = Vec::new();
     loop {
         let is_last = has_ended.load(Ordering::Acquire);
         let patience = if is_last { Timespec::default() } else { PATIENCE };
         if retry_on_intr(|| poll(&mut [PollFd::new(&pipe, PollFlags::IN)], Some(&patience)))? > 0 {
             let read = pipe.read(&mut piece)?;
             if read == 0 {
-                return Ok(());
+                return Ok(output);
             }
-            len += read as u64;
-            MAX_OUTPUT.check(len)?;
-            file.write_all(&piece[..read])?;
+            MAX_OUTPUT.check((output.len() + read) as u64)?;
+            output.extend_from_slice(&piece[..read]);
         } else if is_last {
             // A closed pipe would end that server when it next writes.
             thread::spawn(move || io::copy(&mut pipe, &mut io::sink()));
-            return Ok(());
+            return Ok(output);
         }
     }
 }

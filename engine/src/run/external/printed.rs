@@ -136,7 +136,7 @@ fn add_histogram(sum: &mut Histogram<u64>, text: &str, unit_ns: u64) -> Result<(
 /// Passes the histograms of an interval log that have this tag to `add`. Returns the length of their intervals in nanoseconds.
 fn read_log(path: &Path, tag: Option<&str>, mut add: impl FnMut(&str) -> Result<(), String>) -> Result<f64, String> {
     let unfit = |why: String| format!("response_log {}: {why}", path.display());
-    let text = MAX_OUTPUT.read_any_encoding(path).map_err(|error| unfit(error.to_string()))?;
+    let text = MAX_OUTPUT.read_to_string(path).map_err(|error| unfit(error.to_string()))?;
     let (mut seconds, mut other_tag) = (0.0, None);
     for (number, line) in (1..).zip(text.lines().map(str::trim)) {
         if line.is_empty() || line.starts_with(['#', '"']) {

@@ -38,7 +38,11 @@ fn members_listen_only_on_their_ports_and_end_however_the_run_ends() {
         let script = format!(
             "$RUN --set base_port=7100 --set until_answered=0 --set run.duration=10m 2>err & run=$!
             listens() {{ on $1 ss -Hltnp | grep etcd | awk '{{print $4}}' | sort | xargs; }}
-            serves() {{ etcdctl --endpoints 10.77.0.3:7106 get --prefix --keys-only /quorumbench | grep -q .; }}
+            serves() {{
+                member=/proc/$(on n3 pgrep -x etcd)/cwd
+                on n3 etcdctl --endpoints https://10.77.0.3:7106 --cacert $member/certificate.pem \\
+                    --cert $member/certificate.pem --key $member/key.pem get --prefix --keys-only /quorumbench | grep -q .
+            }}
             await serves
             listens n2
             {how}

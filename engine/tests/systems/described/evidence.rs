@@ -56,9 +56,9 @@ fn a_store_that_hangs_for_good_fails_its_point_and_keeps_its_logs() {
 }
 
 #[test]
-fn values_of_a_wrong_length_fail_an_slo_without_a_check() {
-    let said = run(&desk(LINES, ""), &["--slo", "p50<1m"], &["flaw=truncates", "payload=200B"]);
-    assert!(said.code == Some(4) && said.out.contains("Wrong reads"), "{said:?}");
+fn values_of_a_wrong_length_fail_a_run_without_a_check() {
+    let said = run(&desk(LINES, ""), &[], &["flaw=truncates", "payload=200B"]);
+    assert!(said.code == Some(5) && said.out.contains("Wrong reads"), "{said:?}");
 }
 
 #[test]

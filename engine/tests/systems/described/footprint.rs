@@ -28,7 +28,7 @@ fn a_gate_has_one_trial_for_each_build() {
     let desk = desk(&noting_starts(), "");
     describe(&desk, "base", &noting_starts());
     let said = run(&desk, &["--base-system", "base/mock.toml"], &["replicas=1", "repetitions=3"]);
-    assert_eq!(said.code, Some(0), "{said:?}");
+    assert_eq!(said.code, Some(6), "three pairs decide nothing: {said:?}");
     assert_eq!(["base", "system"].map(|folder| tallied(&desk, folder, "start").len()), [1 + 3; 2]);
 }
 

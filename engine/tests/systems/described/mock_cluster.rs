@@ -27,6 +27,8 @@ pub(super) struct State {
     pub(super) writes: Vec<String>,
     pub(super) refusals: usize,
     pub(super) flaw: Flaw,
+    /// The values of a leader that does not know of its successor. Connections from before that election still reach it.
+    deposed: Option<BTreeMap<String, String>>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -77,6 +79,12 @@ impl MockCluster {
         state.term += 1;
     }
 
+    /// Elects a leader at the same address, as behind a balancer that leaves open connections with the old one.
+    pub(super) fn elect_unnoticed(&self) {
+        let state = &mut *self.state();
+        state.deposed = Some(state.values.clone());
+    }
+
     #[track_caller]
     pub(super) fn assert_unchanged(&self) {
         assert_eq!(self.state().values.keys().collect::<Vec<_>>(), ["own"]);
@@ -112,7 +120,15 @@ impl State {
 
 fn serve(mut stream: &TcpStream, member: usize, state: &Mutex<State>) -> io::Result<()> {
     stream.set_nodelay(true)?;
-    let handle = |verb: &str, key: &str, value: &str| state.lock().expect("no panic").handle(member, verb, key, value);
+    let is_old = state.lock().expect("no panic").deposed.is_none();
+    let handle = |verb: &str, key: &str, value: &str| {
+        let state = &mut *state.lock().expect("no panic");
+        let Some(deposed) = state.deposed.take_if(|_| is_old) else { return state.handle(member, verb, key, value) };
+        let values = std::mem::replace(&mut state.values, deposed);
+        let reply = state.handle(member, verb, key, value);
+        state.deposed = Some(std::mem::replace(&mut state.values, values));
+        reply
+    };
     let mut reader = BufReader::new(stream);
     while let Some(Ok(line)) = (&mut reader).lines().next() {
         let words: Vec<&str> = line.split(' ').chain([""]).collect();

@@ -77,6 +77,16 @@ fn a_drill_follows_a_switchover_and_leaves_no_key_over_each_wire_protocol_and_be
 }
 
 #[test]
+fn a_drill_removes_its_keys_from_a_leader_that_a_balancer_hides_from_its_driver() {
+    let (desk, cluster) = (desk(&format!("{NAME}{DRIVER}"), ""), MockCluster::start(Flaw::None));
+    let child = start(&desk, &cluster, &cluster.members[2], &[]);
+    cluster.elect_unnoticed();
+    signal(&child, Signal::INT);
+    end(child);
+    cluster.assert_unchanged();
+}
+
+#[test]
 fn each_disturbance_has_its_time_its_wait_and_its_own_lost_writes() {
     let (desk, cluster) = (desk(&http(STATUS), ""), MockCluster::start(Flaw::None));
     let child = start(&desk, &cluster, &cluster.members.join(","), &[]);

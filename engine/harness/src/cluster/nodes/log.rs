@@ -16,7 +16,8 @@ use super::footprint::LogRoom;
 use super::replica::Replica;
 use crate::cluster::reports::control::{Control, LOOK_NS};
 use crate::cluster::reports::stalls::PendingRecords;
-use crate::host;
+use crate::host::{self, scratch};
+use crate::process::foreign::Sweeper;
 use crate::spec::{self, Point};
 
 /// A replica's log. Records appended in a turn are on their way to the disk before the thread waits again, unless they
@@ -106,13 +107,21 @@ pub(crate) fn folder(point: &Point, run: u64) -> PathBuf {
 /// Folder of a run's logs, removed when the run is over, however it ends.
 #[derive(Debug)]
 pub(crate) struct LogFolder {
-    path: PathBuf,
+    pub(crate) path: PathBuf,
+    /// Removes the folder if the run is killed. `None` in a program that cannot start one.
+    _sweeper: Option<Sweeper>,
 }
 
 impl LogFolder {
-    /// Returns the folder of run `run`; `None` where nothing is written to a disk.
+    /// Creates the folder of run `run`; `None` where nothing is written to a disk, or can be. The replicas report the latter.
     pub(crate) fn of(point: &Point, run: u64) -> Option<Self> {
-        (point.storage.durability != spec::Durability::None).then(|| Self { path: folder(point, run) })
+        (point.storage.durability != spec::Durability::None).then(|| Self::create(folder(point, run)).ok())?
+    }
+
+    /// Creates a folder, whose name must be new.
+    pub(crate) fn create(path: PathBuf) -> io::Result<Self> {
+        scratch::create(&path)?;
+        Ok(Self { _sweeper: Sweeper::start(&path, 0).ok(), path })
     }
 }
 

@@ -14,7 +14,9 @@ impl Repetition<'_> {
         self.add_released();
         let mut raised: Vec<_> = found.into_iter().map(|warning| ((place_of(FOUND), 0), warning)).collect();
         for kind in warning_kinds() {
-            if let Some(text) = kind.rule.and_then(|rule| rule(&self)) {
+            // A check knows better than a rule why it has verified nothing.
+            let is_found = raised.iter().any(|(_, warning)| warning.code() == kind.code);
+            if !is_found && let Some(text) = kind.rule.and_then(|rule| rule(&self)) {
                 raised.push((self.place(kind.code), kind.warn(text)));
             }
         }

@@ -7,7 +7,7 @@ use crate::diagnosis::warnings;
 
 pub(crate) const VIOLATED: WarningKind = warning(
     warnings::VIOLATED,
-    "--check found a violation in a running cluster, or in a system that is unreplicated or unsynced, so the run is invalid",
+    "the check found a violation in an outside system, so the run is invalid",
     "read the members' logs",
 )
 .marks(WarningSeverity::Failing, "invalid")
@@ -25,8 +25,8 @@ pub(crate) const NOT_LINEARIZABLE: WarningKind = warning(
 
 pub(crate) const UNCHECKED: WarningKind = warning(
     warnings::UNCHECKED,
-    "--check found nothing that it can verify",
-    "use a protocol with a log, or a load with reads that are not stale",
+    "the check gave up, or found nothing that it can verify, so the run is undecided",
+    "use more keys, settings that promise linearizability, or reads that are not stale",
 )
 .told("Not checked: ")
 .raised_by(unchecked);

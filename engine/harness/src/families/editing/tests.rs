@@ -125,7 +125,7 @@ fn a_damaged_trace_is_refused_with_its_cause() {
     for (bytes, cause) in [
         (gzipped(TRACE)[..40].to_vec(), "gzip is damaged"),
         (TRACE[..50].into(), "it is not a trace"),
-        (TRACE.encode_utf16().flat_map(u16::to_le_bytes).collect(), "not UTF-8"),
+        (TRACE.encode_utf16().flat_map(u16::to_le_bytes).collect(), "not text in UTF-8"),
         (TRACE.replace("[2,3", "[2,4").into(), "edit 2 deletes 4 at position 2 of a text of 5 characters"),
         (TRACE.replace("hé!", "hé?").into(), "differ from character 2 on"),
         (TRACE.replace("llo", "l\u{1f600}o").into(), "U+1F600"),

@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 use serde::Deserialize;
 
 use super::edits::{Edit, PlainText};
-use crate::text::files::MAX_TRACE;
+use crate::text::files::{MAX_TRACE, decode};
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -60,8 +60,7 @@ pub(in crate::families) fn parse(bytes: &[u8]) -> Result<Vec<Edit>, String> {
     } else {
         bytes
     };
-    let json = std::str::from_utf8(json).ok().filter(|json| !json.contains('\0'));
-    let json = json.ok_or("it is not UTF-8; save it in that encoding")?.trim_start_matches('\u{feff}');
+    let json = &*decode(json).map_err(|error| error.to_string())?;
     if serde_json::from_str::<Concurrent>(json).is_ok() {
         return Err("it is a concurrent trace, and only sequential ones are replayed".into());
     }

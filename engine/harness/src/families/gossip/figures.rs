@@ -14,7 +14,6 @@ pub(super) const EPIDEMICS: ResultKind = ResultKind {
     void: |line| line.pointer("/epidemic/rounds_last/mean")?.is_null().then_some("no node was reached"),
     main: &["newcomers-told", "newcomer-wait", "residue", "time", "node-bandwidth", "rounds", "traffic"],
     progress: &["rounds", "residue", "traffic"],
-    history: &["time", "node-bandwidth", "rounds", "traffic"],
     goal: "traffic",
     delay: "rounds",
     tables: &[

@@ -22,7 +22,7 @@ pub(super) struct Epidemics;
 impl Runner for Epidemics {
     fn run(&self, mut job: Job<'_>) -> Result<(), RunError> {
         let line = job.with_enough_trials(measure)?;
-        job.dir.append_trials(&line)?;
+        job.dir.append_line(&line)?;
         job.observer.spread(&line.result.result);
         job.finished.epidemics.push(line.result.result);
         Ok(())

@@ -16,7 +16,8 @@ use crate::check::witness::WitnessViolation;
 use crate::check::{History, Op, Operation, OperationOutcome};
 use crate::cluster::Measured;
 use crate::diagnosis::doubts::{WarningKind, warning};
-use crate::diagnosis::rules::check::NOT_LINEARIZABLE;
+use crate::diagnosis::rules::check::{NOT_LINEARIZABLE, UNCHECKED};
+use crate::diagnosis::warnings::NOTHING_PROMISED;
 use crate::registry::{Findings, LinePart};
 use crate::results::PointWarning;
 use crate::spec::{Keys, OperationKind, Point};
@@ -25,14 +26,7 @@ use crate::text::{thousands, time_text};
 pub(super) const PART: LinePart =
     LinePart { key: "quorum", of: findings, schema: SchemaGenerator::subschema_for::<QuorumLine> };
 
-pub(super) const WARNING_KINDS: &[WarningKind] = &[UNDECIDED, SAMPLE_FULL];
-
-const UNDECIDED: WarningKind = warning(
-    "check_undecided",
-    "the check of nwr gave up, because too many commands overlap on one key",
-    "use more keys",
-)
-.told("");
+pub(super) const WARNING_KINDS: &[WarningKind] = &[SAMPLE_FULL];
 
 const SAMPLE_FULL: WarningKind = warning(
     "sample_full",
@@ -94,14 +88,20 @@ fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Fi
         None => None,
         Some(Verdict::Linearizable) => Some(true),
         Some(Verdict::Unknown) => {
-            warnings
-                .push(UNDECIDED.warn("the check gave up, because too many commands overlap on one key; use more keys"));
+            warnings.push(
+                UNCHECKED.warn("the search gave up, because too many commands overlap on one key; use more keys"),
+            );
             None
         }
         Some(violation) if rules.confirm != Confirm::None => {
             return Err(WitnessViolation::OfFamily { property: "linearizability", detail: violation.detail() });
         }
+        Some(_) if overlaps(point, rules) => {
+            warnings.push(only_inverted(reads)?);
+            Some(false)
+        }
         Some(_) => {
+            warnings.push(UNCHECKED.warn(NOTHING_PROMISED));
             warnings.push(NOT_LINEARIZABLE.warn(format!(
                 "of {} reads, {} missed a completed write and {} returned an older value than an \
                  earlier read; only quorum.confirm rules both out",
@@ -125,6 +125,24 @@ fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Fi
     };
     let checked_commands = linearizable.map(|_| samples.commands.len() as u64);
     Ok(Some(Findings { value: json!(line), warnings, checked_commands, ..Findings::default() }))
+}
+
+/// Returns true if each read quorum has a replica with every completed write. A fault may take that copy, since there is no log.
+fn overlaps(point: &Point, rules: NwrRules) -> bool {
+    rules.write + rules.read > point.servers() && point.faults().is_empty()
+}
+
+/// Verifies the promise of overlapping quorums in a history that is not linearizable.
+fn only_inverted(reads: ReadCounts) -> Result<PointWarning, WitnessViolation> {
+    let [all, stale, inverted] = [reads.all, reads.stale, reads.inverted].map(|count| thousands(count as f64));
+    if reads.stale > 0 {
+        let detail = format!("{stale} of {all} reads missed a completed write, although R + W > N");
+        return Err(WitnessViolation::OfFamily { property: "quorum intersection", detail });
+    }
+    Ok(NOT_LINEARIZABLE.warn(format!(
+        "{inverted} of {all} reads returned an older value than an earlier read. Without quorum.confirm, R + W > N promises \
+         only that no read misses a completed write, and the check has verified that"
+    )))
 }
 
 impl Samples {
@@ -239,4 +257,15 @@ fn stale_in_theory(point: &Point, NwrRules { write, read, .. }: NwrRules) -> Opt
         point.load.arrival.rate()? * (1.0 - point.load.reads - point.shares().of(OperationKind::Insert)) / count as f64;
     (write + read == 2 && point.is_virtual() && has_one_delay && is_even)
         .then(|| (1.0 - 1.0 / replicas as f64) * (1.0 - (-writes_per_s * usual.delay.as_secs_f64()).exp()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_stale_read_violates_overlapping_quorums_and_an_inverted_one_does_not() {
+        assert!(only_inverted(ReadCounts { all: 9, stale: 0, inverted: 1 }).is_ok());
+        assert!(only_inverted(ReadCounts { all: 9, stale: 1, inverted: 1 }).is_err());
+    }
 }

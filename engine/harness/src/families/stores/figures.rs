@@ -13,7 +13,6 @@ pub(super) const CONVERGENCES: ResultKind = ResultKind {
     void: |line| (line["convergence"]["settled"].as_f64()? == 0.0).then_some("replicas never converged"),
     main: &["resurrected", "bytes-per-update", "rounds-to-agree"],
     progress: &["rounds-to-agree", "bytes-per-update"],
-    history: &["bytes-per-update"],
     goal: "bytes-per-update",
     delay: "rounds-to-agree",
     tables: &[Table {

@@ -27,7 +27,6 @@ pub(super) const DETECTIONS: ResultKind = ResultKind {
         "messages-per-period",
     ],
     progress: &["first-detection", "all-know", "messages-per-period"],
-    history: &["all-know"],
     goal: "messages-per-second",
     delay: "all-know-time",
     tables: &[

@@ -21,7 +21,7 @@ pub(super) struct FailureDetection;
 impl Runner for FailureDetection {
     fn run(&self, mut job: Job<'_>) -> Result<(), RunError> {
         let line = job.with_enough_trials(measure)?;
-        job.dir.append_trials(&line)?;
+        job.dir.append_line(&line)?;
         let result = line.result.result;
         job.observer.detected(&result);
         job.finished.detections.push(result);

@@ -2,13 +2,13 @@
 
 use quorumbench_protocols::SettingError;
 
-use super::cluster::check_slow_disk;
+use super::cluster::{check_plaintext, check_slow_disk};
 use super::etcd;
 use crate::families::systems::adapter::SystemSettings;
 use crate::families::systems::adapter::address::WrittenEndpoint;
 use crate::families::systems::adapter::secret::user;
 use crate::families::systems::adapter::tls::{has_tls, tls_of};
-use crate::registry::SystemInfo;
+use crate::registry::{PLAINTEXT_PASSWORD, SystemInfo};
 use crate::spec::checks::conflict::Conflict;
 use crate::spec::keys::{
     COMMANDS, DURABILITY, EMULATION, INSTRUCTIONS, KEYS, MACHINE, MODE, PAYLOAD, PROTOCOL, UNTIL_STOPPED,
@@ -52,9 +52,10 @@ pub(super) fn preflight(point: &Point) -> Result<(), String> {
         Some(info) if point.is_attached() => {
             tls_of(point)?;
             match info.description.filter(|description| description.has_text_protocol()) {
-                Some(description) => description.check_password(point),
-                None => etcd::login(&point.settings).map(drop),
+                Some(description) => description.check_password(point)?,
+                None => drop(etcd::login(&point.settings)?),
             }
+            check_plaintext(point)
         }
         // Each host seeks the program itself.
         Some(_) if point.cluster.placement == Placement::Hosts => Ok(()),
@@ -151,10 +152,11 @@ fn of_members(point: &Point, info: SystemInfo) -> Result<(), SettingError> {
         .into_iter()
         .find(|name| point.system_text(name).is_some())
         .or(Some("user").filter(has_login))
+        .or(point.settings.switch(PLAINTEXT_PASSWORD).unwrap_or(false).then_some(PLAINTEXT_PASSWORD))
     {
         Some(name) => Err(SettingError::new(
             name,
-            "without `endpoints`: members that the run starts have no TLS and no authentication; leave it out",
+            "without `endpoints`: the run decides how it reaches the members that it starts; leave it out",
         )),
         None => info.adapter.accepts(&SystemSettings::of(point)),
     }
@@ -186,9 +188,6 @@ fn of_endpoints(point: &Point, info: SystemInfo) -> Result<(), SettingError> {
     match () {
         () if !point.endpoints_path().split('/').skip(1).all(is_plain) => {
             refuse("endpoints", "has a path with an empty or relative part; write HOST:PORT/NAME")
-        }
-        () if user(&point.settings).is_some_and(|user| user.contains([':', ' '])) => {
-            refuse("user", "has a colon or a space; write only the name, since results store it")
         }
         () if seen.len() != point.servers() => {
             refuse("endpoints", "must name 1 to 63 members; write HOST:PORT for each")

@@ -35,6 +35,7 @@ pub use cluster::removal::{WrittenKeys, remove_keys};
 pub use cluster::trial::{TRIALS_FILE, run_trial, start_time};
 pub use cluster::{SharedClusters, keeper, try_hosts};
 pub use described::commands::commands as described_commands;
+pub use described::stored::stored_description;
 pub use described::{check_needs, overrides as described_overrides};
 
 use crate::bundled::configs;

@@ -102,6 +102,7 @@ struct SystemCheckLine {
     lost: Vec<LostWrite>,
 }
 
+#[expect(clippy::unnecessary_wraps, reason = "a violation is stored with its point, whose failover was still measured")]
 fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Findings>, WitnessViolation> {
     let Some(report) = &measured.system else { return Ok(None) };
     let (watch, watch_violation) = (point.watchers() > 0).then(|| watch_line(point, report)).unzip();
@@ -130,13 +131,10 @@ fn findings(point: &Point, measured: &Measured, check: bool) -> Result<Option<Fi
     let is_known_unsafe = report.trial.is_unreplicated || report.trial.is_unsynced;
     if !point.observes_faults()
         && !is_known_unsafe
-        && let Some(mut violation) = violation
+        && let Some(WitnessViolation::OfFamily { detail, .. }) = &mut violation
     {
-        if let WitnessViolation::OfFamily { detail, .. } = &mut violation {
-            let folder = report.logs_folder.clone().or_else(|| logs::save(&report.logs));
-            detail.push_str(&logs::hint(folder.as_deref()));
-        }
-        return Err(violation);
+        let folder = report.logs_folder.clone().or_else(|| logs::save(&report.logs));
+        detail.push_str(&logs::hint(folder.as_deref()));
     }
     if report.lacks_last_reads {
         lost.fill(None);

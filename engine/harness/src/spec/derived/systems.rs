@@ -28,11 +28,12 @@ impl Point {
         self.settings.text(name).ok().filter(|&text| text != AUTO && self.cluster.protocol.is_system())
     }
 
-    /// Lists the axes and the texts of the system's table that differ from their defaults, each with its value.
+    /// Lists the axes, texts and switches of the system's table that differ from their defaults, each with its value.
     pub(crate) fn changed_settings(&self) -> Vec<(&'static str, String)> {
         let changed = |key: &&Key| {
             let text = || self.settings.text(key.name).ok().map(str::to_owned);
-            let value = self.coordinate(key).map(Value::to_string).or_else(text)?;
+            let switch = || self.settings.switch(key.name).ok().map(|is_on| is_on.to_string());
+            let value = self.coordinate(key).map(Value::to_string).or_else(text).or_else(switch)?;
             (value != key.default_value()?.to_string()).then_some((key.name, value))
         };
         point_keys().iter().filter(|key| key.section == self.cluster.protocol.name()).filter_map(changed).collect()

@@ -76,7 +76,13 @@ pub(crate) enum Syntax {
     Ycsb,
     /// `off` or a topology of relays.
     Relays,
+    /// Any word, which stays as it is written. It is a value of the key's kind only if that is written the same.
+    Verbatim,
 }
+
+/// The most bytes of a [`Syntax::Verbatim`] word, and its characters besides letters and digits.
+pub(in crate::spec) const MAX_WORD: usize = 128;
+pub(in crate::spec) const WORD_SIGNS: &str = "-_.+:/@";
 
 impl Key {
     /// Returns the name with its section: `batch.commands`.
@@ -122,6 +128,7 @@ impl Key {
         }
         match self.syntax {
             Syntax::Plain => {}
+            Syntax::Verbatim => return format!("a word of 1 to {MAX_WORD} letters, digits and `{WORD_SIGNS}`"),
             Syntax::SyncTimes => {
                 return format!("{}, percentiles such as `p50 1ms, p99 8ms`, or a file of fio's output", self.kind);
             }

@@ -7,9 +7,9 @@ use toml::de::DeValue;
 use crate::registry::{OwnSetting, SettingForm};
 use crate::released::Applies;
 use crate::spec::keys::conditions::WITH_COMMANDS;
-use crate::spec::keys::key::{DAY, Key, axis, count, duration, size};
+use crate::spec::keys::key::{DAY, Key, MAX_WORD, Syntax, axis, count, duration, size};
 use crate::spec::keys::value::{EXACT, Kind, Value};
-use crate::spec::parsing::scalar::scalar;
+use crate::spec::parsing::scalar::{is_verbatim_word, scalar};
 
 /// Returns the key of a protocol's setting. If its name is not free, its coordinate begins with the protocol's name.
 pub(in crate::spec) fn own_key(protocol: &'static str, setting: &OwnSetting, is_free: bool) -> Key {
@@ -20,7 +20,11 @@ pub(in crate::spec) fn own_key(protocol: &'static str, setting: &OwnSetting, is_
         }
         SettingForm::Paths | SettingForm::Path | SettingForm::Words | SettingForm::WordLists => Kind::Folder,
     };
+    // Members get a size as a number of bytes.
+    let is_verbatim = unquoted(default).is_some() && !matches!(kind, Kind::Size { .. });
+    let default = unquoted(default).unwrap_or(default);
     Key {
+        syntax: if is_verbatim { Syntax::Verbatim } else { Syntax::Plain },
         section: protocol,
         coordinate: if is_free { name } else { format!("{protocol}_{name}").leak() },
         applies: Applies::Ordered,
@@ -32,8 +36,13 @@ pub(in crate::spec) fn own_key(protocol: &'static str, setting: &OwnSetting, is_
     }
 }
 
-/// Returns the type that a default stands for; `None` if it has none that a key can take.
+/// Returns the type that a default stands for; `None` if it has none that a key can take. A default in quotes is a text,
+/// unless it is a duration or a size.
 pub fn kind_of(default: &str) -> Option<Kind> {
+    if let Some(text) = unquoted(default) {
+        let amount = kind_of(text).filter(|kind| matches!(kind, Kind::Duration { .. } | Kind::Size { .. }));
+        return amount.or(is_verbatim_word(text).then_some(Kind::Label { max: MAX_WORD }));
+    }
     let written = scalar(default);
     let kinds: &[Kind] = match written {
         DeValue::Boolean(_) => &[Kind::Switch],
@@ -43,6 +52,10 @@ pub fn kind_of(default: &str) -> Option<Kind> {
         _ => &[Kind::Label { max: 64 }],
     };
     kinds.iter().copied().find(|&kind| Value::read(&written, &axis("", kind, "")).is_ok())
+}
+
+fn unquoted(default: &str) -> Option<&str> {
+    default.strip_prefix('"')?.strip_suffix('"')
 }
 
 #[cfg(test)]

@@ -60,6 +60,8 @@ fn property(key: &Key) -> Json {
         json!({"anyOf": [{"type": ["string", "object"]}, {"const": 0}]})
     } else if key.syntax == Syntax::Relays {
         json!({"type": "string", "pattern": "^(off|chain|thrifty|regions|(tree|rotating):[0-9]+)$"})
+    } else if key.syntax == Syntax::Verbatim {
+        json!({"type": "string"})
     } else if key.syntax == Syntax::Payloads {
         json!({"anyOf": [scalar, {"type": "string", "pattern": "%"}]})
     } else {

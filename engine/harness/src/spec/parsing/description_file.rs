@@ -20,7 +20,7 @@ pub struct DescriptionFile {
 }
 
 impl DescriptionFile {
-    /// Reads a description in any usual encoding, or takes the bundled one with this name.
+    /// Reads a description, or takes the bundled one with this name.
     pub fn read(path: &Path) -> Result<Self, String> {
         let file = Self::read_file(path);
         match BundledSystem::named(path) {
@@ -42,7 +42,7 @@ impl DescriptionFile {
 
     fn read_file(path: &Path) -> Result<Self, String> {
         let unreadable = |why| format!("{}: cannot read the description: {why}", path.display());
-        let text = MAX_DESCRIPTION.read_any_encoding(path).map_err(unreadable)?;
+        let text = MAX_DESCRIPTION.read_to_string(path).map_err(unreadable)?;
         let absolute = std::path::absolute(path).map_err(unreadable)?;
         if absolute.to_str().is_none() {
             return Err(format!("{}: its path is not valid UTF-8; move the description", absolute.display()));

@@ -4,6 +4,7 @@ use crate::spec::checks::conflict::Conflict;
 use crate::spec::keys::key::Key;
 use crate::spec::keys::value::Value;
 use crate::spec::keys::{self, PROTOCOL, point_keys};
+use crate::spec::parsing::logins;
 use crate::spec::settings::names::ProtocolName;
 
 /// Replaces that word by the endpoints in the variables, and sets the other keys that they name and the config does not. So a
@@ -37,6 +38,8 @@ pub(in crate::spec) fn assume(settings: &mut [Vec<Value>], is_given: impl Fn(&Ke
         }
         for (name, text) in read().map_err(|why| refused(&why))? {
             let Some(key) = key_of(name).filter(|key| key.name == endpoints.name || !is_given(key)) else { continue };
+            logins::check(name, &text)
+                .map_err(|flaw| refused(&format!("the variable for `{name}` {flaw}; correct that variable")))?;
             settings[keys::position(key)] = vec![Value::Folder(text)];
         }
     }

@@ -7,6 +7,7 @@ use std::ops::Range;
 use quorumbench_node::settings::quoting::{WORD_CHARS, kind_of_invisible, printable};
 
 use crate::sorting::SharedSort;
+use crate::spec::parsing::logins::first_hidden;
 
 /// A mistake in a config or an override, with its place and a suggested correction.
 ///
@@ -113,37 +114,17 @@ impl Error for SpecError {}
 
 impl fmt::Display for SpecError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}:{}:{}: {}", without_passwords(&self.file), self.line, self.column, self.message)?;
+        write!(f, "{}:{}:{}: {}", self.file, self.line, self.column, self.message)?;
         if let Some(help) = &self.help {
             write!(f, "; {help}")?;
         }
         if let Some(Excerpt { line, indent, width }) = &self.details.excerpt {
-            let (number, line) = (self.line.to_string(), without_passwords(line));
+            let number = self.line.to_string();
             let gutter = " ".repeat(number.len());
             write!(f, "\n{gutter} |\n{number} | {line}\n{gutter} | {}{}", " ".repeat(*indent), "^".repeat(*width))?;
         }
         self.details.further.iter().try_for_each(|error| write!(f, "\nerror: {error}"))
     }
-}
-
-/// Replaces the password of each `USER:PASSWORD@HOST`, and of `user = USER:PASSWORD`, by as many stars.
-fn without_passwords(text: &str) -> String {
-    let text = without_password_of_user(text).unwrap_or_else(|| text.into());
-    let masked = |part: &str| {
-        let login = part.strip_suffix('@')?;
-        let start = login.rfind([' ', ',', '=', '/', '"', '\'']).map_or(0, |before| before + 1);
-        let (before, password) = login.split_at(start + login[start..].find(':')? + 1);
-        Some(format!("{before}{}@", "*".repeat(password.chars().count())))
-    };
-    text.split_inclusive('@').map(|part| masked(part).unwrap_or_else(|| part.into())).collect()
-}
-
-/// Masks all that follows the colon in the value of the key `user`; `None` if the text has no such value.
-fn without_password_of_user(text: &str) -> Option<String> {
-    let mut rests = text.match_indices("user").map(|(at, key)| &text[at + key.len()..]);
-    let value = rests.find_map(|rest| rest.trim_start().strip_prefix('='))?.trim_start_matches([' ', '"', '\'', '[']);
-    let password = value[value.find([':', '"', '\'', ','])?..].strip_prefix(':')?;
-    Some(format!("{}{}", &text[..text.len() - password.len()], "*".repeat(password.chars().count())))
 }
 
 /// An error message and a suggestion, not yet tied to a place.
@@ -171,7 +152,7 @@ pub(crate) struct Source<'a> {
 }
 
 impl Source<'_> {
-    /// Creates the error at this range of bytes.
+    /// Creates the error at this range of bytes. Its excerpt ends before a value that may hold a login.
     pub(crate) fn error(&self, at: &Range<usize>, key: Option<String>, complaint: Complaint) -> SpecError {
         let start = self.boundary(at.start);
         let end = self.boundary(at.end.max(start));
@@ -179,6 +160,13 @@ impl Source<'_> {
         let line = self.text[line_start..].lines().next().unwrap_or("");
         let before = self.text[line_start..start].chars().count();
         let width = self.text[start..end].lines().next().unwrap_or("").chars().count();
+        let excerpt = match first_hidden(self.text, &(line_start..line_start + line.len()), &(start..end)) {
+            Some(hidden) => {
+                let shown = &self.text[line_start..hidden];
+                Excerpt::new(&format!("{shown}..."), before.min(shown.chars().count()), width)
+            }
+            None => Excerpt::new(line, before, width),
+        };
         let invisible = invisible(&self.text[start..]).filter(|&(at, _)| start + at <= end);
         let invisible = invisible.map(|(_, name)| format!("there is {name}, which editors do not show: delete it"));
         SpecError {
@@ -189,7 +177,7 @@ impl Source<'_> {
             message: complaint.message,
             help: invisible.or(complaint.help),
             details: Box::new(ErrorDetails {
-                excerpt: (!self.text.is_empty()).then(|| Excerpt::new(line, before, width)),
+                excerpt: (!self.text.is_empty()).then_some(excerpt),
                 further: Vec::new(),
             }),
         }
@@ -259,7 +247,7 @@ mod tests {
     fn invisible_characters_are_named() {
         let shown = shown("rate\u{200b} = 5", 0..7);
         let help = "wrong; there is U+200B, a zero width space, which editors do not show: delete it";
-        assert_eq!(shown, format!("x:1:1: {help}\n  |\n1 | rate\u{fffd} = 5\n  | ^^^^^"));
+        assert_eq!(shown, format!("x:1:1: {help}\n  |\n1 | rate\u{fffd} = ...\n  | ^^^^^"));
     }
 
     #[test]

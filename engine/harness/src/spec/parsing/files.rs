@@ -20,7 +20,7 @@ pub(in crate::spec) fn named(text: &str, source: &Source<'_>) -> Option<PathBuf>
 
 /// Reads a file, and passes its text to `parse`, whose error completes "cannot read FILE: ".
 pub(in crate::spec) fn read<T>(path: &Path, parse: impl FnOnce(&str) -> Result<T, String>) -> Result<T, Complaint> {
-    let text = MAX_TABLE.read_any_encoding(path).map_err(|error| error.to_string());
+    let text = MAX_TABLE.read_to_string(path).map_err(|error| error.to_string());
     let name = path.file_name().unwrap_or(path.as_os_str()).to_string_lossy();
     text.and_then(|text| parse(&text)).map_err(|why| Complaint::new(format!("cannot read `{}`: {why}", brief(&name))))
 }

@@ -11,6 +11,7 @@ pub(super) mod files;
 pub(super) mod fio;
 pub(crate) mod flags;
 pub(super) mod guesses;
+pub(crate) mod logins;
 pub(super) mod matrix;
 pub(super) mod overrides;
 pub(super) mod parse;

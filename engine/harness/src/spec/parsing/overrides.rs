@@ -17,39 +17,53 @@ use crate::spec::keys::value::{AUTO, Kind, Value};
 use crate::spec::parsing::document::{keys_of, syntax, unknown_key};
 use crate::spec::parsing::error::{Complaint, Source, SpecError};
 use crate::spec::parsing::expand::has_effect;
+use crate::spec::parsing::logins::{could_be_key, may_hold_login};
 use crate::spec::parsing::scalar::scalar;
 use crate::spec::parsing::tables::Written;
 use crate::spec::{faults, keys};
 
-/// Wraps an override as a source; errors name it as it was typed.
+/// Wraps an override as a source. Errors name it as it was typed, but without a value that may hold a login.
 pub(in crate::spec) fn source(text: &str) -> Source<'_> {
-    Source { file: format!("--set {}", brief(text)), text }
+    let shown = match text.split_once('=') {
+        _ if !could_be_key(name_in(text)) => "...".into(),
+        Some((name, _)) if may_hold_login(&name.trim().split('.').collect::<Vec<_>>()) || !is_settable(name.trim()) => {
+            format!("{}=...", brief(name))
+        }
+        _ => brief(text),
+    };
+    Source { file: format!("--set {shown}"), text }
+}
+
+fn name_in(text: &str) -> &str {
+    text.split('=').next().unwrap_or_default().trim()
 }
 
 /// Returns whether the key of an override, or the one to suggest for it, depends on the other settings.
 pub(in crate::spec) fn depends_on_others(source: &Source<'_>) -> bool {
-    namesakes(source).len() > 1 || find(source.text.split('=').next().unwrap_or_default().trim(), None).is_err()
+    let name = name_in(source.text);
+    namesakes(name).len() > 1 || find(name, None).is_err()
 }
 
 /// Returns whether `--set` takes a key of this name.
 #[doc(hidden)]
 pub fn is_settable(name: &str) -> bool {
-    !namesakes(&source(name)).is_empty() || find(name, None).is_ok()
+    !namesakes(name_in(name)).is_empty() || find(name, None).is_ok()
 }
 
-/// Returns the keys of all tables that have the name which an override sets.
-fn namesakes(source: &Source<'_>) -> Vec<&'static Key> {
-    let name = source.text.split('=').next().unwrap_or_default().trim();
+/// Returns the keys of all tables that have this name.
+fn namesakes(name: &str) -> Vec<&'static Key> {
     keys::point_keys().iter().copied().filter(|key| key.name == name).collect()
 }
 
 /// Parses an override. The other `settings` choose among keys with the same name.
 pub(in crate::spec) fn read<'a>(source: &'a Source<'a>, settings: &[Vec<Value>]) -> Result<Written<'a>, SpecError> {
-    let Some((name, value)) = source.text.split_once('=') else {
+    let has_key = could_be_key(name_in(source.text));
+    let Some((name, value)) = source.text.split_once('=').filter(|_| has_key) else {
         let complaint = Complaint::new("an override must be `key=value`").help("for example `--set batch.commands=64`");
-        return Err(source.error(&(0..source.text.len()), None, complaint));
+        let shown = Source { file: source.file.clone(), text: if has_key { source.text } else { "" } };
+        return Err(shown.error(&(0..shown.text.len()), None, complaint));
     };
-    let key = match namesakes(source).into_iter().filter(|key| has_effect(key, settings)).collect::<Vec<_>>()[..] {
+    let key = match namesakes(name.trim()).into_iter().filter(|key| has_effect(key, settings)).collect::<Vec<_>>()[..] {
         [only] => Ok(only),
         _ => find(name.trim(), Some(settings)),
     };

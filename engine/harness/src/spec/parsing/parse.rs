@@ -12,6 +12,7 @@ use crate::spec::keys::value::Value;
 use crate::spec::keys::{self, point_keys};
 use crate::spec::parsing::document::{Document, read_document};
 use crate::spec::parsing::error::{Complaint, Mistakes, Source, SpecError};
+use crate::spec::parsing::logins;
 use crate::spec::parsing::question::Question;
 use crate::spec::parsing::tables::{self, Written};
 use crate::spec::parsing::ycsb::YcsbWorkload;
@@ -59,7 +60,11 @@ pub(in crate::spec) fn read(
     };
     for written in written.into_iter().map(Ok).chain(overridden) {
         mistakes.keep(|| {
-            match written? {
+            let written = written?;
+            if !is_resolved {
+                check_login(&written)?;
+            }
+            match written {
                 written if std::ptr::eq(written.key, &raw const keys::TUNE) => tuned = tune::read(written)?,
                 written if written.key.section == keys::FIGURES.section => question.read(written)?,
                 written if written.key.section == faults::LIST.name && !has_all_faults => {}
@@ -171,6 +176,24 @@ fn hidden_file(Given { source, places, .. }: &Given<'_>) -> Option<String> {
     let mut names = names.filter(|name| YcsbWorkload::built_in(name).is_some());
     let name = names.find(|name| files::named(name, source).is_some())?;
     Some(format!("\"{name}\" is the built-in workload; write \"./{name}\" for the file of that name"))
+}
+
+/// Refuses a login in a value without quoting it, even if the value is replaced or has no effect: results store the command line.
+fn check_login(written: &Written<'_>) -> Result<(), SpecError> {
+    let Written { key, source, at, items, .. } = written;
+    if !key.is_own || !logins::may_hold_login(&[key.name]) {
+        return Ok(());
+    }
+    for (item, _) in items {
+        let unfit = |_| source.error_of(key, at, Complaint::new(format!("must be {}", key.expects())));
+        let value = Value::read(item, key).map_err(unfit)?;
+        if let Err(flaw) = logins::check(key.name, &value.to_string()) {
+            let help = "write only addresses in `endpoints` and a name in `user`, and put a password into the variable \
+                        QUORUMBENCH_PASSWORD";
+            return Err(source.error_of(key, at, Complaint::new(flaw).help(help)));
+        }
+    }
+    Ok(())
 }
 
 /// Parses the overrides. Those with a name that several keys or none have come last, when it is known which keys have an effect. Also

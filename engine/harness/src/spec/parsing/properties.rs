@@ -12,7 +12,7 @@ pub(in crate::spec) struct Property {
 /// Returns the properties of a text, in order. Quotes around a value and a comment after it are dropped. A comment may
 /// also begin with `;`, as in INI files.
 pub(in crate::spec) fn parse(text: &str) -> Vec<Property> {
-    let text = text.replace("\r\n", "\n").replace('\r', "\n").replace('\u{feff}', "");
+    let text = text.replace("\r\n", "\n").replace('\r', "\n");
     let mut lines = (1..).zip(text.lines().map(str::trim));
     let mut all = Vec::new();
     while let Some((line, first)) = lines.next() {
@@ -41,7 +41,7 @@ mod tests {
 
     #[test]
     fn separators_comments_and_continued_lines_are_java_s() {
-        let text = "\u{feff}# one \\\r\n ! two\rA=1\nb : 2 \n\tc 3 # three\nd=4\\\n   5\ne='6'\nf\ng=\\";
+        let text = "# one \\\r\n ! two\rA=1\nb : 2 \n\tc 3 # three\nd=4\\\n   5\ne='6'\nf\ng=\\";
         let all: Vec<_> = parse(text).iter().map(|it| format!("{}:{}={}", it.line, it.name, it.value)).collect();
         assert_eq!(all, ["3:a=1", "4:b=2", "5:c=3", "6:d=45", "8:e=6", "9:f=", "10:g="]);
     }

@@ -14,7 +14,7 @@ use quorumbench_protocols::PeerSet;
 use quorumbench_protocols::names::Choice;
 use toml::de::{DeArray, DeValue};
 
-use crate::spec::keys::key::{Key, Syntax};
+use crate::spec::keys::key::{Key, MAX_WORD, Syntax, WORD_SIGNS};
 use crate::spec::keys::value::{AUTO, EXACT, FromValue, Kind, MAJORITY, MAX_PATH, OFF, UNLIMITED, Value};
 use crate::spec::parsing::error::{Complaint, nearest};
 use crate::spec::parsing::ycsb::YcsbWorkload;
@@ -24,7 +24,9 @@ use crate::spec::settings::regions::{EVERY_REGION, MAX_PLACES, Regions, name_of,
 impl Key {
     /// Returns the default; `None` for a required key.
     pub fn default_value(&self) -> Option<Value> {
-        Some(Value::read(&scalar(self.default?), self).expect("the table's defaults are in range"))
+        let text = self.default?;
+        let written = if self.syntax == Syntax::Verbatim { DeValue::String(text.into()) } else { scalar(text) };
+        Some(Value::read(&written, self).expect("the table's defaults are in range"))
     }
 }
 
@@ -66,6 +68,10 @@ impl Value {
                     .map_err(|problem| unfit(written, key, &problem))
             }
             (Syntax::Relays, ..) => relays(written).ok_or_else(|| refused(written, key)),
+            (Syntax::Verbatim, _, DeValue::String(text)) if is_verbatim_word(text) => {
+                let of_kind = Self::of_kind(written, key).ok().flatten().filter(|value| value.to_string() == *text);
+                Ok(of_kind.unwrap_or_else(|| Self::Label(text.to_string())))
+            }
             (Syntax::Places, ..) => places(written).ok_or_else(|| refused(written, key)),
             _ => return None,
         })
@@ -295,6 +301,10 @@ fn is_word(text: &str, word: &str) -> bool {
 fn switch(text: &str) -> Option<bool> {
     let is_any = |words: [&str; 3]| words.iter().any(|word| is_word(text, word));
     if is_any(["true", "yes", "on"]) { Some(true) } else { is_any(["false", "no", "off"]).then_some(false) }
+}
+
+pub(in crate::spec) fn is_verbatim_word(text: &str) -> bool {
+    (1..=MAX_WORD).contains(&text.len()) && text.chars().all(|c| c.is_alphanumeric() || WORD_SIGNS.contains(c))
 }
 
 fn label(text: &str, max: usize) -> Option<Value> {

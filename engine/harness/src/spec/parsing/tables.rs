@@ -63,6 +63,9 @@ impl<'a> Written<'a> {
         }
         let mut seen = HashSet::new();
         let read = |(item, at): &(DeValue<'_>, Range<usize>)| {
+            // TOML would take `3.10` for a number, and `2024-01-15` for a date.
+            let is_bare_word = key.syntax == Syntax::Verbatim && !item.is_str() && !item.is_array() && !item.is_table();
+            let item = if is_bare_word { &DeValue::String(source.text[at.clone()].into()) } else { item };
             let value = self.value(item).map_err(|complaint| error(at, complaint))?;
             if key.takes_auto && !key.lists_auto && value == Value::Auto && items.len() > 1 {
                 let complaint = Complaint::new("lists \"auto\" beside other values");
@@ -80,7 +83,7 @@ impl<'a> Written<'a> {
     /// Returns the items of a list that are single regions, percentiles or shares of a mix, and so make one value.
     fn parts_of_one_value(&self) -> Option<Vec<&str>> {
         let is_part = |text: &&str| match self.key.syntax {
-            Syntax::Plain | Syntax::Ycsb | Syntax::Relays => false,
+            Syntax::Plain | Syntax::Ycsb | Syntax::Relays | Syntax::Verbatim => false,
             Syntax::Payloads => text.matches('%').count() == 1 && !text.starts_with("100"),
             Syntax::SyncTimes => SyncTimes::is_meant(text) && !text.contains([',', ';']),
             Syntax::Places => !text.contains([',', '+']) && ![AUTO, EVERY_REGION].contains(text),

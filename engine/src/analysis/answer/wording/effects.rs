@@ -8,7 +8,7 @@ use quorumbench_harness::text::{joined, percent_text, thousands};
 
 use super::values::{best_end, name};
 use crate::analysis::answer::findings::{
-    Alternative, Axis, Best, Candidate, Findings, Metric, Obstacle, ObstacleKind, RuledOut, Span, TieBreak, Verdict,
+    Alternative, Axis, Best, Candidate, Findings, Metric, Obstacle, ObstacleKind, Relation, RuledOut, Span, TieBreak,
 };
 use crate::analysis::lines::{Entry, Role};
 use crate::analysis::lists::{bounds, grouped, listed};
@@ -169,10 +169,10 @@ fn largest_effect(span: &Span, is_measured: bool) -> String {
     };
     let otherwise = if clauses.is_empty() || !failing_at.is_empty() { "" } else { "otherwise " };
     clauses.push(match verdict {
-        Verdict::Higher | Verdict::Lower => format!("{otherwise}{contrast}"),
-        Verdict::Same => format!("{otherwise}no effect on {metric}{}", within(span.within)),
-        Verdict::TooNoisy => format!("{otherwise}too noisy to tell: {contrast}"),
-        Verdict::Unknown => format!("{otherwise}lower bounds cannot tell: {contrast}"),
+        Relation::Higher | Relation::Lower => format!("{otherwise}{contrast}"),
+        Relation::Same => format!("{otherwise}no effect on {metric}{}", within(span.within)),
+        Relation::TooNoisy => format!("{otherwise}too noisy to tell: {contrast}"),
+        Relation::Unknown => format!("{otherwise}lower bounds cannot tell: {contrast}"),
     });
     let is_without_cases = figure.combine == Combine::Sum && worst.value == 0.0 && span.failing.is_empty();
     let caution = if is_without_cases {

@@ -14,6 +14,7 @@ use crate::analysis::limits::Cause;
 use crate::analysis::lines::{Entry, Line, Role};
 use crate::analysis::lists::{grouped, listed};
 use crate::analysis::places::{MAX_NAMED, Scope, coordinate};
+use crate::analysis::verdict::Verdict;
 
 mod effects;
 mod values;
@@ -35,7 +36,11 @@ pub(super) fn lines(findings: &Findings) -> Vec<Line> {
     let label_of_others = if grave.is_empty() { "Problems" } else { "Other problems" };
     let is_decided = !findings.best.is_empty() || findings.knee.is_some();
     let mut lines: Vec<Line> = findings.drill.iter().map(Drill::disturbances_line).collect();
+    // A failure has a line of its own, which says more.
+    let undecided =
+        matches!(findings.verdict, Verdict::Undecided(_)).then(|| Entry::main(findings.verdict.to_string()));
     lines.extend([
+        Line::new("Verdict", undecided),
         Line::new("Problems", grave),
         Line::new("Best", effects::best(findings)),
         Line::new("SLO", findings.slo.iter().flat_map(|it| slo(it, findings))),
@@ -94,10 +99,11 @@ fn problems(findings: &Findings) -> [Vec<Entry>; 2] {
         if it.is_grave { &mut grave } else { &mut others }.push(entry);
     }
     if let Some(share) = findings.too_busy {
-        let simulate = if findings.basis.systems.is_empty() { ", or simulate with --set transport=sim" } else { "" };
+        let can_simulate = findings.basis.systems.is_empty() && !findings.is_of_program;
+        let simulate = if can_simulate { ", or simulate with --set transport=sim" } else { "" };
         grave.push(Entry::main(format!(
             "The machine was too busy to measure: other programs took {:.0} % of the cores. Run again when it is \
-             idle{simulate}. {IGNORE_BUSY}=1 shows the figures anyway.",
+             idle{simulate}. {IGNORE_BUSY}=1 shows the times and rates anyway.",
             100.0 * share
         )));
     }

@@ -9,4 +9,5 @@ mod stacks;
 
 pub(super) use bars::bars;
 pub(super) use panels::plots;
+pub(super) use sheet::is_sheet;
 pub(super) use stacks::stacks;

@@ -112,7 +112,7 @@ impl Sheet {
         let height = (bottom + 8.0).ceil();
         format!(
             "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{width}\" height=\"{height}\" viewBox=\"0 0 {width} {height}\" \
-             font-family=\"Helvetica, Arial, sans-serif\" stroke-linejoin=\"round\">\n\
+             {STYLE}>\n\
              <rect width=\"{width}\" height=\"{height}\" fill=\"{PAPER}\"/>\n{elements}</svg>\n"
         )
     }
@@ -128,6 +128,14 @@ impl Sheet {
         self.elements += "/>\n";
     }
 }
+
+/// Returns true for a text with the frame that a sheet has.
+pub(in crate::analysis::report) fn is_sheet(text: &str) -> bool {
+    let has_head = text.lines().next().is_some_and(|head| head.ends_with(&format!("{STYLE}>")));
+    has_head && text.ends_with("</svg>\n")
+}
+
+const STYLE: &str = r#"font-family="Helvetica, Arial, sans-serif" stroke-linejoin="round""#;
 
 impl Pen {
     pub(super) fn line(stroke: &'static str, width: f64) -> Self {

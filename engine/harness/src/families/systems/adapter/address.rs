@@ -112,9 +112,6 @@ impl WrittenEndpoint {
             Some(_) => return Err("has another scheme than http or https"),
         };
         let rest = rest.trim_end_matches('/');
-        if rest.contains('@') {
-            return Err("contains credentials, which would be stored with the results");
-        }
         if rest.contains('/') {
             return Err("has a path, which only the last may have");
         }
@@ -126,6 +123,12 @@ impl WrittenEndpoint {
         let host = host.strip_prefix('[').and_then(|inside| inside.strip_suffix(']')).unwrap_or(host);
         let host = ServerName::try_from(host.to_ascii_lowercase()).map_err(|_| "has no valid host")?;
         Ok(Self { is_secure, host, port: port.ok_or("has no valid port")? })
+    }
+
+    /// Returns whether it is on this machine for certain. Any other name may come to stand for another address.
+    pub(crate) fn is_loopback(&self) -> bool {
+        let host = self.host.to_str();
+        host == "localhost" || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
     }
 
     /// Finds the first address of the host that accepts a connection. If none does, also returns the first error.
@@ -201,7 +204,7 @@ mod tests {
     fn a_wrong_endpoint_names_its_flaw() {
         for (text, flaw) in [
             ("unix://a", "scheme"),
-            ("root:secret@db:1", "credentials"),
+            ("root:secret@db:1", "host"),
             ("db:1/chroot", "path"),
             (":2379", "host"),
             ("db:0", "port"),

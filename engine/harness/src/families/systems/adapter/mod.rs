@@ -17,11 +17,14 @@ use quorumbench_protocols::{SettingError, Settings};
 use serde::{Deserialize, Serialize};
 
 use crate::families::systems::adapter::address::WrittenEndpoint;
+use crate::families::systems::adapter::identity::Identity;
+use crate::registry::PLAINTEXT_PASSWORD;
 use crate::spec::{Durability, Point};
 
 pub(crate) mod address;
 pub(crate) mod connection;
 pub(crate) mod growth;
+pub(crate) mod identity;
 pub(crate) mod log;
 pub(crate) mod memory;
 pub(crate) mod pool;
@@ -282,6 +285,8 @@ pub struct SystemSettings {
     pub(crate) further_ports: Vec<Vec<SocketAddr>>,
     /// The value of a description's `{secret}`.
     pub(crate) secret: String,
+    /// `None` unless the members demand a certificate.
+    pub(crate) identity: Option<Identity>,
     /// The endpoints of a running cluster; empty for members that the run starts.
     pub(crate) endpoints: Vec<WrittenEndpoint>,
     /// A key of the run that is never written.
@@ -333,6 +338,7 @@ pub(crate) struct ClusterPlan {
     /// For each member, its address for clients, and two or more for its peers.
     pub(crate) addresses: Vec<Vec<SocketAddr>>,
     pub(crate) secret: String,
+    pub(crate) identity: Option<Identity>,
 }
 
 impl SystemSettings {
@@ -342,6 +348,7 @@ impl SystemSettings {
             cluster: plan.addresses.iter().map(ports).collect(),
             further_ports: plan.addresses.iter().map(|own| own[3..].to_vec()).collect(),
             secret: plan.secret.clone(),
+            identity: plan.identity.clone(),
             ..self
         }
     }
@@ -361,6 +368,7 @@ impl SystemSettings {
             cluster: Vec::new(),
             further_ports: Vec::new(),
             secret: String::new(),
+            identity: None,
             endpoints: WrittenEndpoint::all_of(point).collect(),
             absent_key: String::new(),
             drivers: Vec::new(),
@@ -371,6 +379,11 @@ impl SystemSettings {
 
     pub(crate) fn is_attached(&self) -> bool {
         !self.endpoints.is_empty()
+    }
+
+    /// Returns whether a password may go to the endpoints in plain text: if it stays on this machine, or the user has asked for that.
+    pub(crate) fn allows_plaintext_password(&self) -> bool {
+        self.own.switch(PLAINTEXT_PASSWORD).unwrap_or(false) || self.endpoints.iter().all(WrittenEndpoint::is_loopback)
     }
 
     /// Returns the keepalive of a system that has the keys for one, as gRPC applies them; `None` if it is switched off.

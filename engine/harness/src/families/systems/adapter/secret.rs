@@ -1,11 +1,13 @@
-//! The user and the password of a running cluster, and the removal of that password from whatever a server or a driver says.
+//! The logins of a run, and their removal from whatever a server or a driver says.
 
-use std::env;
 use std::sync::LazyLock;
+use std::{env, io};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD as BASE64;
+use parking_lot::RwLock;
 use quorumbench_protocols::Settings;
+use ring::rand::{SecureRandom as _, SystemRandom};
 
 use crate::registry::NO_USER;
 
@@ -23,15 +25,31 @@ pub(crate) fn password() -> Option<String> {
     (!password.is_empty()).then(|| password.into())
 }
 
-/// Returns the first `max_bytes` of a text in which the password is replaced.
+/// Returns a number that no other program can guess.
+pub(crate) fn random_number() -> io::Result<u128> {
+    let mut bytes = [0; 16];
+    SystemRandom::new().fill(&mut bytes).map_err(|_| io::Error::other("the kernel has no random numbers"))?;
+    Ok(u128::from_le_bytes(bytes))
+}
+
+/// Treats a text like the password in all later quotes.
+pub(crate) fn add_login(login: &str) {
+    if login.len() >= MIN_LOGIN_BYTES {
+        FORMS.write().extend(forms_of(login));
+    }
+}
+
+/// Returns the first `max_bytes` of a text in which each login is replaced.
 pub(crate) fn redacted(text: &[u8], max_bytes: usize) -> Vec<u8> {
-    static FORMS: LazyLock<Vec<Form>> = LazyLock::new(|| password().as_deref().map(forms_of).unwrap_or_default());
-    redact(&FORMS, text, max_bytes)
+    redact(&FORMS.read(), text, max_bytes)
 }
 
 pub(crate) fn redacted_text(text: &str) -> String {
     String::from_utf8_lossy(&redacted(text.as_bytes(), usize::MAX)).into()
 }
+
+static FORMS: LazyLock<RwLock<Vec<Form>>> =
+    LazyLock::new(|| RwLock::new(password().as_deref().map(forms_of).unwrap_or_default()));
 
 /// A text that reveals the password: the spellings of each of its characters, the longest first.
 type Form = Vec<Vec<String>>;
@@ -100,6 +118,8 @@ fn spellings(character: char) -> Vec<String> {
 /// A shorter beginning of the password may be an ordinary word.
 const MIN_PREFIX_CHARS: usize = 10;
 const MIN_BASE64_DIGITS: usize = 4;
+/// A shorter text would be found in most responses.
+const MIN_LOGIN_BYTES: usize = 4;
 
 #[cfg(test)]
 mod tests {

@@ -15,7 +15,7 @@ use rustls::{CertificateError, ClientConfig, DigitallySignedStruct, RootCertStor
 use super::address::WrittenEndpoint;
 use crate::host::at_home;
 use crate::spec::Point;
-use crate::text::files::MAX_CONFIG;
+use crate::text::files::{MAX_CONFIG, decode};
 
 /// Returns whether a point's endpoints are reached over TLS.
 pub(crate) fn has_tls(point: &Point) -> bool {
@@ -67,8 +67,8 @@ fn read_pem<T: PemObject>(point: &Point, key: &str, item: &str) -> Result<Option
     let Some(path) = point.system_text(key) else { return Ok(None) };
     let place = format!("`{}.{key}` {path}", point.cluster.protocol);
     let bytes = MAX_CONFIG.read(&at_home(Path::new(path))).map_err(|why| format!("{place}: {why}"))?;
-    let text = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&bytes);
-    let items: Vec<T> = T::pem_slice_iter(text).map_while(Result::ok).collect();
+    let text = decode(&bytes).map_err(|why| format!("{place} has no {item} in the format PEM: {why}"))?;
+    let items: Vec<T> = T::pem_slice_iter(text.as_bytes()).map_while(Result::ok).collect();
     if items.is_empty() { Err(format!("{place} has no {item} in the format PEM")) } else { Ok(Some(items)) }
 }
 

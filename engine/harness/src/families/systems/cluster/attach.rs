@@ -7,16 +7,19 @@ use parking_lot::Mutex;
 
 use super::board::{FIRST_QUESTIONS, WatchedMember};
 use super::service::Service;
+use crate::families::systems::adapter::SystemSettings;
 use crate::families::systems::adapter::address::{MemberAddress, WrittenEndpoint};
 use crate::families::systems::adapter::growth::{Growth, write_bytes};
+use crate::families::systems::adapter::secret::user;
 use crate::families::systems::adapter::tls::{has_tls, tls_of};
-use crate::registry::SystemInfo;
+use crate::registry::{PLAINTEXT_PASSWORD, SystemInfo};
 use crate::spec::{OperationKind, Point};
 use crate::text::console::note;
 use crate::text::{mib_text, thousands, three_digits};
 
 /// Finds the members that a user's `endpoints` name. Some of them may be down.
 pub(super) fn reach(point: &Point, info: SystemInfo) -> io::Result<Vec<MemberAddress>> {
+    check_plaintext(point).map_err(io::Error::other)?;
     let tls = tls_of(point).map_err(io::Error::other)?;
     let (mut addresses, mut failures) = (Vec::new(), Vec::new());
     for text in point.endpoints() {
@@ -32,6 +35,22 @@ pub(super) fn reach(point: &Point, info: SystemInfo) -> io::Result<Vec<MemberAdd
         failures.extend(error.map(failed));
     }
     if failures.len() == addresses.len() { Err(failures.swap_remove(0)) } else { Ok(addresses) }
+}
+
+/// Refuses to send a password to another machine in plain text.
+pub(in super::super) fn check_plaintext(point: &Point) -> Result<(), String> {
+    let reveals_password = match point.description().filter(|description| description.has_text_protocol()) {
+        Some(description) => description.reveals_password(point),
+        None => user(&point.settings).is_some() && point.settings.switch(PLAINTEXT_PASSWORD).is_ok(),
+    };
+    if !reveals_password || has_tls(point) || SystemSettings::of(point).allows_plaintext_password() {
+        return Ok(());
+    }
+    let system = point.cluster.protocol;
+    Err(format!(
+        "`{system}.endpoints` has no TLS, so the password would cross the network in plain text; set `{system}.ca` or write \
+         https, leave the password out if the cluster needs none, or allow it with --set {system}.{PLAINTEXT_PASSWORD}=true"
+    ))
 }
 
 /// Returns whether all endpoints were asked, and some serve. A member that knows a leader shows that a majority is up.

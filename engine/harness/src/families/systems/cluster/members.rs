@@ -7,12 +7,13 @@ use std::time::Duration;
 use quorumbench_node::measure::Window;
 use quorumbench_protocols::NodeId;
 use quorumbench_transports::Clock;
-use ring::rand::{SecureRandom as _, SystemRandom};
 
 use crate::cluster::real::endpoint::fresh_run;
 use crate::cluster::reports::node_report::NodeReport;
 use crate::cluster::reports::system::MemberLog;
 use crate::families::systems::adapter::address::MemberAddress;
+use crate::families::systems::adapter::identity::Identity;
+use crate::families::systems::adapter::secret::random_number;
 use crate::families::systems::adapter::{ClusterPlan, System};
 use crate::packets::Network;
 use crate::process::ports::{ReservedPort, reserve};
@@ -111,7 +112,10 @@ impl StartedMembers {
             }
             addresses.push(own);
         }
-        let plan = ClusterPlan { addresses, secret: random_secret()? };
+        let has_tls = hosts.is_some() && point.cluster.protocol.info().system.is_some_and(|info| info.has_mutual_tls);
+        let ips: Vec<_> = addresses.iter().map(|own| own[0].ip()).collect();
+        let identity = has_tls.then(|| Identity::generate(&ips)).transpose()?;
+        let plan = ClusterPlan { addresses, secret: format!("s{:032x}", random_number()?), identity };
         let processes: Box<dyn MemberProcesses> = match &hosts {
             Some(hosts) => Box::new(HostedMembers::new(point, hosts, &plan, filters_syncs)?),
             None => Box::new(LocalMembers::new(point, adapter, run, &plan, filters_syncs)?),
@@ -199,12 +203,16 @@ impl StartedMembers {
         self.states[id] == MemberState::Running
     }
 
-    pub(super) fn addresses(&self) -> Vec<MemberAddress> {
+    pub(super) fn addresses(&self) -> io::Result<Vec<MemberAddress>> {
+        let tls = self.plan.identity.as_ref().map(Identity::client_config).transpose().map_err(io::Error::other)?;
         let address = |id: usize| {
             let place = self.hosts.as_ref().map(|hosts| format!(" on {}", hosts.name(id))).unwrap_or_default();
-            MemberAddress::fixed(format!("member {id}{place}"), self.plan.addresses[id][0])
+            let socket = self.plan.addresses[id][0];
+            let mut address = MemberAddress::fixed(format!("member {id}{place}"), socket);
+            address.tls = tls.clone().map(|config| (config, socket.ip().into()));
+            address
         };
-        (0..self.states.len()).map(address).collect()
+        Ok((0..self.states.len()).map(address).collect())
     }
 
     /// Returns the CPU time of all incarnations of a member, in the kernel's ticks of about 10 ms.
@@ -243,11 +251,4 @@ pub fn try_hosts(points: &[Point]) -> io::Result<()> {
         }
     }
     Ok(())
-}
-
-/// Returns a password that no other program can guess.
-fn random_secret() -> io::Result<String> {
-    let mut bytes = [0; 16];
-    SystemRandom::new().fill(&mut bytes).map_err(|_| io::Error::other("the kernel has no random numbers"))?;
-    Ok(format!("s{:032x}", u128::from_le_bytes(bytes)))
 }

@@ -49,6 +49,7 @@ mod upkeep;
 mod warm_up;
 mod watchers;
 
+pub(super) use attach::check_plaintext;
 use board::SILENT;
 use gateway::Gateway;
 pub(super) use members::check_slow_disk;
@@ -160,14 +161,13 @@ impl SystemCluster {
         };
         let (mut members, mut drivers) = match origin {
             Origin::Warm(warm) => (Some(warm.members), warm.drivers),
-            Origin::Fresh(_) if point.is_attached() => (None, Drivers::of(point, &network)?),
+            Origin::Fresh(_) if point.is_attached() => (None, Drivers::of(point, info, run, &network)?),
             Origin::Fresh(_) => (
                 Some(StartedMembers::new(point, info.adapter, run, &network, filters_syncs)?),
-                Drivers::of(point, &network)?,
+                Drivers::of(point, info, run, &network)?,
             ),
         };
-        let mut addresses =
-            members.as_ref().map_or_else(|| attach::reach(point, info), |members| Ok(members.addresses()))?;
+        let mut addresses = members.as_ref().map_or_else(|| attach::reach(point, info), StartedMembers::addresses)?;
         if let Some(drivers) = &drivers {
             let route = if members.is_some() { " (through the driver)" } else { "" };
             for address in &mut addresses {

@@ -76,13 +76,41 @@ impl SystemCluster {
         if !service.point.is_attached() || !has_keys && !has_root {
             return Ok(());
         }
-        self.upkeep_after_load().and_then(|mut upkeep| upkeep.remove(has_keys, has_root)).map_err(|error| {
+        let mut removed = self.upkeep_after_load().and_then(|mut upkeep| upkeep.remove(has_keys, has_root));
+        if removed.is_ok() && has_keys && may_hide_a_leader(&service) {
+            removed = self.remove_keys_behind_balancer();
+        }
+        removed.map_err(|error| {
             let keys = keys_text(&service.point, service.layout.prefix.trim_end_matches('/'));
             let command = command(&service, service.written_keys());
             command.iter().for_each(|command| note_with_command("note: this removes the keys that are left:", command));
             io::Error::other(format!("the keys {keys} could not be removed: {error}"))
         })
     }
+
+    /// Removes the keys again over new connections, since the old ones may lead to a deposed leader, whose deletions are lost.
+    /// The balancer may send the new ones there too, which nothing shows, so this also prints the command for later.
+    fn remove_keys_behind_balancer(&mut self) -> io::Result<()> {
+        if let Some(drivers) = &mut self.drivers {
+            drivers.stop();
+            self.upkeep_after_load()?.remove_each_key(KeyPresence::Unknown)?;
+        } else {
+            self.upkeep_after_load()?.remove_remaining_keys()?;
+        }
+        if let Some(command) = command(&self.service, self.service.written_keys()) {
+            let line = "note: a load balancer can hide a new leader that still has the keys; after a failover, this removes them:";
+            note_with_command(line, &command);
+        }
+        Ok(())
+    }
+}
+
+/// Returns true for a drill whose endpoints may all be load balancers. The built-in systems acknowledge no deletion that a new leader
+/// lacks.
+fn may_hide_a_leader(service: &Service) -> bool {
+    let members = &service.board.lock().members;
+    let may_be_balanced = members.len() == 1 || members.iter().all(|member| member.status.leads || member.is_shared);
+    service.point.observes_faults() && service.point.has_text_protocol() && may_be_balanced
 }
 
 /// Prints the command that removes all keys that a point may write, since a killed run cannot do that.

@@ -229,6 +229,19 @@ impl<'a> Upkeep<'a> {
         self.for_keys(found, MAX_OPEN, |key| SystemRequest::Delete(key)).map(drop)
     }
 
+    /// Looks for a sample of the removed keys over several new connections, and removes all keys again wherever it finds one.
+    pub(super) fn remove_remaining_keys(&mut self) -> io::Result<()> {
+        let end = self.service.written_keys();
+        for _ in 0..NEW_CONNECTIONS {
+            self.connection = None;
+            let sample = (0..end).step_by(end as usize / SAMPLED_KEYS + 1);
+            if self.for_keys(sample, self.at_once(), |key| SystemRequest::Get(key))?.iter().any(Option::is_some) {
+                self.remove_each_key(KeyPresence::Likely)?;
+            }
+        }
+        Ok(())
+    }
+
     /// Frees the responses that members have cached for the removed keys below `end`, by reading empty keys in their place.
     /// Otherwise those of several runs would add up.
     fn displace_cached_reads(&mut self, end: u64) -> io::Result<()> {
@@ -417,6 +430,9 @@ const MAX_OPEN_BYTES: usize = 4 << 20;
 const MAX_KEPT_VALUE_BYTES: usize = 1 << 10;
 /// The most keys whose removal needs no note.
 const MAX_QUICK_REMOVAL: u64 = 10_000;
+/// Enough for a balancer that takes five members in turn.
+const NEW_CONNECTIONS: usize = 5;
+const SAMPLED_KEYS: usize = 16;
 const PATIENCE: Duration = Duration::from_secs(30);
 const REREAD_PAUSE: Duration = Duration::from_secs(1);
 const MAX_FOLLOWER_LAG: Duration = Duration::from_secs(10);

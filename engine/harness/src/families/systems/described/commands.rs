@@ -7,9 +7,11 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use super::description::Description;
-use super::placeholders::{HERE, MAX_PEER_PORTS, Placeholders};
+use super::lines::driver_token;
+use super::placeholders::{HERE, MAX_PEER_PORTS, Placeholders, SECRET};
 use super::programs::Programs;
 use super::template::Template;
+use crate::families::systems::adapter::secret::PASSWORD;
 use crate::families::systems::adapter::{ClusterPlan, MemberPlan, SystemSettings, find_program};
 use crate::process::foreign::Launch;
 use crate::process::user::User;
@@ -37,7 +39,11 @@ impl Description {
             for (path, content) in &self.files {
                 let path = member.folder.join(path);
                 fs::create_dir_all(path.parent().unwrap_or(member.folder))?;
-                fs::write(path, placeholders.render(content))?;
+                fs::write(&path, placeholders.render(content))?;
+                // Some servers refuse a password in a file that others could read.
+                if content.placeholders().any(|name| name == SECRET) {
+                    fs::set_permissions(path, fs::Permissions::from_mode(0o600))?;
+                }
             }
             user.map_or(Ok(()), |user| user.give(member.folder))?;
         }
@@ -55,14 +61,26 @@ impl Description {
         self.launch(&placeholders, &[command], None).map_err(io::Error::other)
     }
 
-    /// Returns the command of the driver of a client.
-    pub(crate) fn driver_launch(&self, settings: &SystemSettings, client: usize, folder: &Path) -> io::Result<Launch> {
+    /// Returns the command of the driver of a client, for keys that begin with `key_prefix`.
+    pub(crate) fn driver_launch(
+        &self,
+        settings: &SystemSettings,
+        client: usize,
+        key_prefix: &str,
+        folder: &Path,
+    ) -> io::Result<Launch> {
         self.write_bundled_files(folder)?;
         let placeholders = self.placeholders(settings, Some(folder));
         let programs = Programs::on_machine(self, placeholders.here);
         let Words { key, words } = self.driver_command(placeholders, client).expect("the description has a driver");
         let command = programs.locate(key, &words).map_err(io::Error::other)?;
-        Ok(Launch { command, variables: programs.variables(), ..Launch::default() })
+        let mut variables = programs.variables();
+        variables.push((DRIVER_TOKEN.into(), Some(driver_token().to_string().into())));
+        variables.push((KEY_PREFIX.into(), Some(key_prefix.into())));
+        if self.has_secret && !settings.is_attached() {
+            variables.push((PASSWORD.into(), Some(settings.secret.as_str().into())));
+        }
+        Ok(Launch { command, variables, inherits_logins: settings.is_attached(), ..Launch::default() })
     }
 
     /// Fails if the machine of the members lacks one of their programs, their image or their user. Returns the first program.
@@ -101,7 +119,7 @@ impl Description {
         programs.is_ok_and(|programs| programs.image.is_some_and(|image| image.engine.has_daemon()))
     }
 
-    /// Returns the command of each process of a point as a shell would take it, and one member's environment and files. Ports
+    /// Returns the command of each process of a point as a shell would take it, and one member's files and names of variables. Ports
     /// and folders are made up.
     pub(crate) fn sample_commands(&self, point: &Point) -> Vec<String> {
         let settings = sample_settings(point);
@@ -129,9 +147,7 @@ impl Description {
         let placeholders = self.placeholders(settings, folder);
         lines.extend(self.image.iter().map(|image| format!("image: {}", shell_word(&placeholders.render(image)))));
         lines.extend(self.user.iter().map(|user| format!("user, if the run is root's: {}", shell_word(user))));
-        for (name, value) in &self.variables {
-            lines.push(format!("environment of member 0: {name}={}", shell_word(&placeholders.render(value))));
-        }
+        lines.extend(self.variables.iter().map(|(name, _)| format!("environment of member 0: {name}=...")));
         for (path, content) in &self.files {
             lines.push(format!("file {} of member 0:", path.display()));
             lines.extend(placeholders.render(content).lines().map(|line| format!("  {line}")));
@@ -266,9 +282,12 @@ fn with_sample_addresses(settings: SystemSettings, members: usize) -> SystemSett
     // The first ten ports of a member are adjacent, and the others a thousand higher.
     let port = |member: usize, nth: usize| SAMPLE_PORT + 10 * member + nth % 10 + 1000 * (nth / 10);
     let addresses = |member| (0..=MAX_PEER_PORTS).map(|nth| address(port(member, nth))).collect();
-    let plan = ClusterPlan { addresses: (0..members).map(addresses).collect(), secret: "SECRET".into() };
+    let plan =
+        ClusterPlan { addresses: (0..members).map(addresses).collect(), secret: "SECRET".into(), identity: None };
     SystemSettings { drivers: vec![address(SAMPLE_PORT - 1)], ..settings.with_plan(&plan) }
 }
 
+const DRIVER_TOKEN: &str = "QUORUMBENCH_DRIVER_TOKEN";
+const KEY_PREFIX: &str = "QUORUMBENCH_KEY_PREFIX";
 const SAMPLE_PORT: usize = 7000;
 const SAMPLE_FOLDER: &str = "FOLDER";

@@ -8,7 +8,7 @@ use quorumbench_protocols::SettingError;
 
 use super::http::HttpSession;
 use super::http::api::HttpApi;
-use super::lines::LinesSession;
+use super::lines::{LinesSession, driver_token};
 use super::placeholders::{MemberList, Placeholders};
 use super::template::Template;
 use crate::families::systems::adapter::{MemberPlan, System, SystemSession, SystemSettings};
@@ -16,6 +16,7 @@ use crate::spec::{DescriptionFile, Durability, Point};
 
 /// A system as its file describes it.
 #[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a property of its own")]
 pub(crate) struct Description {
     pub(crate) file: DescriptionFile,
     pub(crate) name: String,
@@ -30,6 +31,8 @@ pub(crate) struct Description {
     pub(crate) setup: Vec<Vec<Template>>,
     /// The command of a process beside each client, which serves `lines` for all members.
     pub(crate) driver: Option<Vec<Template>>,
+    /// True if the driver sends no password in plain text, unless `{plaintext_password}` allows that.
+    pub(crate) has_challenge_response: bool,
     /// The user of the members, if the run is root's.
     pub(crate) user: Option<String>,
     /// The image in which all commands but the driver's run.
@@ -129,7 +132,10 @@ impl System for Description {
 
     fn session(&self, settings: &SystemSettings) -> Box<dyn SystemSession> {
         match &self.wire {
-            Wire::Lines => Box::new(LinesSession::new(settings.member, max_reply_bytes(settings))),
+            Wire::Lines => {
+                let token = self.driver.is_some().then(driver_token);
+                Box::new(LinesSession::new(settings.member, max_reply_bytes(settings), token))
+            }
             Wire::Http(api) => self.http_session(api, settings, None),
             Wire::Of(adapter) => adapter.session(settings),
         }

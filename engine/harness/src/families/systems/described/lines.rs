@@ -3,6 +3,7 @@
 
 use std::fmt::Write as _;
 use std::io;
+use std::sync::LazyLock;
 
 use bytes::{Buf as _, BufMut as _};
 use quorumbench_node::settings::quoting::brief;
@@ -10,14 +11,17 @@ use rustc_hash::FxHashMap;
 
 use super::encoding::{put_key, put_value, value_of};
 use super::quoting::{malformed, quote};
-use crate::families::systems::adapter::secret::redacted;
+use crate::families::systems::adapter::secret::{add_login, random_number, redacted};
 use crate::families::systems::adapter::{MemberStatus, SessionBuffers, SystemReply, SystemRequest, SystemSession};
 
 pub(super) struct LinesSession {
     /// The member whose status it asks for. A driver answers for all of them.
     member: usize,
     max_line_bytes: usize,
-    open: FxHashMap<u64, Verb>,
+    /// The id that the next request must have on the wire, if it is the first one to a driver.
+    token: Option<u64>,
+    /// The caller's id and the verb of each open request, by its id on the wire.
+    open: FxHashMap<u64, (u64, Verb)>,
     /// The bytes at the start of the input that are known to have no end of line.
     scanned: usize,
 }
@@ -32,16 +36,32 @@ enum Verb {
     Drop,
 }
 
+/// Returns the number by which a driver knows this run: the id of the first request on each connection. A driver that does not
+/// check it takes it for an id like any other.
+pub(super) fn driver_token() -> u64 {
+    static TOKEN: LazyLock<u64> = LazyLock::new(|| {
+        // A language whose numbers are doubles can echo 53 bits.
+        let token = (1 << 52) | (random_number().expect("the kernel has random numbers") as u64 >> 12);
+        add_login(&token.to_string());
+        token
+    });
+    *TOKEN
+}
+
 impl LinesSession {
-    pub(super) fn new(member: usize, max_line_bytes: usize) -> Self {
-        Self { member, max_line_bytes, open: FxHashMap::default(), scanned: 0 }
+    pub(super) fn new(member: usize, max_line_bytes: usize, token: Option<u64>) -> Self {
+        Self { member, max_line_bytes, token, open: FxHashMap::default(), scanned: 0 }
     }
 
     fn reply_of(&mut self, line: &[u8]) -> io::Result<(u64, SystemReply)> {
         let (id, rest) = split_word(line);
         let (outcome, text) = split_word(rest);
-        let id = number(id).ok_or_else(|| malformed(NO_REPLY, line))?;
-        let verb = self.open.remove(&id).ok_or_else(|| malformed("a reply with the id of no open request", line))?;
+        let wire_id = number(id).ok_or_else(|| malformed(NO_REPLY, line))?;
+        let (id, verb) =
+            self.open.remove(&wire_id).ok_or_else(|| malformed("a reply with the id of no open request", line))?;
+        // Quotes have the caller's id in place of the token.
+        let without_token = (id != wire_id).then(|| [format!("{id} ").as_bytes(), rest].concat());
+        let line = without_token.as_deref().unwrap_or(line);
         let is = |word: &str| outcome.eq_ignore_ascii_case(word.as_bytes());
         let answered = || format!("it answered `{}` with {}", verb.name(), quote(line));
         let reply = match verb {
@@ -71,9 +91,10 @@ impl SystemSession for LinesSession {
             SystemRequest::DeleteAll(prefix) => (Verb::Drop, prefix),
             _ => return buffers.replies.push((id, SystemReply::Failed(format!("`lines` has no request {request:?}")))),
         };
-        self.open.insert(id, verb);
+        let wire_id = self.token.take().unwrap_or(id);
+        self.open.insert(wire_id, (id, verb));
         let output = &mut buffers.output;
-        let _ = write!(output, "{id} {} ", verb.name());
+        let _ = write!(output, "{wire_id} {} ", verb.name());
         put_key(output, key);
         if let SystemRequest::Put(_, value) = request {
             output.put_u8(b' ');
@@ -161,7 +182,7 @@ mod tests {
 
     /// Answers the four requests with this input, in pieces of `step` bytes.
     fn exchange(input: &[u8], step: usize) -> io::Result<SessionBuffers> {
-        let mut session = LinesSession::new(2, 100);
+        let mut session = LinesSession::new(2, 100, None);
         let mut buffers = SessionBuffers::default();
         (7..).zip(REQUESTS).for_each(|(id, request)| session.request(id, request, &mut buffers));
         for piece in input.chunks(step) {
@@ -175,6 +196,16 @@ mod tests {
     fn requests_are_lines_as_the_manual_has_them() {
         let output = exchange(b"", 1).expect("no input").output;
         assert_eq!(output, "7 put q-1 01000000000000ffZZ\n8 get q-1\n9 stale q-2\n10 status 2\n");
+    }
+
+    #[test]
+    fn only_the_first_request_to_a_driver_has_the_token_as_its_id() {
+        let (mut session, mut buffers) = (LinesSession::new(0, 100, Some(99)), SessionBuffers::default());
+        (7..9).for_each(|id| session.request(id, SystemRequest::Delete("/q/1"), &mut buffers));
+        assert_eq!(buffers.output, "99 delete q-1\n8 delete q-1\n");
+        buffers.input.extend_from_slice(b"8 ok\n99 ok\n");
+        session.exchange(&mut buffers).expect("valid replies");
+        assert_eq!(buffers.replies, [(8, SystemReply::Done), (7, SystemReply::Done)]);
     }
 
     #[test]

@@ -15,6 +15,7 @@ mod reader;
 mod results;
 mod running;
 mod scope;
+pub(crate) mod stored;
 pub(crate) mod template;
 #[cfg(test)]
 mod tests;
@@ -23,6 +24,7 @@ mod warnings;
 use quorumbench_protocols::Feature;
 
 use crate::bundled::configs;
+use crate::families::systems::adapter::secret::add_login;
 use crate::families::systems::described::commands::sample_settings;
 use crate::families::systems::described::description::{CONNECTIONS, Description};
 use crate::families::systems::described::encoding::MIN_UNIQUE_VALUE_BYTES;
@@ -47,6 +49,7 @@ pub(crate) static FAMILY: Family = Family {
 /// Parses a description, and returns its `ProtocolInfo`, which lives as long as the program.
 pub(crate) fn info_of(file: &DescriptionFile) -> Result<&'static ProtocolInfo, SpecError> {
     let (description, lender) = parse::parse(file)?;
+    description.written_logins().iter().for_each(|login| add_login(login));
     Ok(Box::leak(Box::new(info(Box::leak(Box::new(description)), lender))))
 }
 

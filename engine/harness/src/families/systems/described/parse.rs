@@ -9,14 +9,15 @@ use crate::bundled::BundledConfig;
 use crate::families::systems::described::description::{CONNECTIONS, Description, Need, Wire};
 use crate::families::systems::described::placeholders::{DURABILITY, ELECTION_MS, HEARTBEAT_MS, MemberList, OF_DRIVER};
 use crate::families::systems::described::template::Template;
-use crate::registry::{self, ProtocolInfo, SYSTEM_SETTINGS};
-use crate::spec::{DescriptionFile, Durability, Source, SpecError, kind_of};
+use crate::registry::{self, PLAINTEXT_PASSWORD, ProtocolInfo, SYSTEM_SETTINGS};
+use crate::spec::parsing::logins::announces_login;
+use crate::spec::{DescriptionFile, Durability, Kind, Source, SpecError, kind_of};
 use crate::text::folded;
 
 #[rustfmt::skip]
-const KEYS: [&str; 19] = [
+const KEYS: [&str; 20] = [
     "name", "start", "first", "join", "sidecar", "setup", "driver", "user", "image", "path", "needs", "durability", "wire",
-    "settings", "lists", "files", "env", "overrides", "http",
+    "settings", "lists", "files", "env", "overrides", "http", "challenge_response",
 ];
 
 /// Returns a description, and the built-in system whose wire protocol it has.
@@ -70,6 +71,7 @@ pub(crate) fn parse(file: &DescriptionFile) -> Result<(Description, Option<&'sta
         sidecar,
         setup,
         driver,
+        has_challenge_response: challenge_response(&table)?,
         user: table.get("user").map(user).transpose()?,
         image,
         path: table.get("path").map_or(Ok(Vec::new()), texts)?,
@@ -145,7 +147,15 @@ fn setting(entry: &Entry<'_>, scope: &mut Scope) -> Result<(String, String), Spe
             entry.error("is a default, and so cannot be a list", "list its values in the config, or with --set")
         );
     }
-    let default = entry.scalar().filter(|default| kind_of(default).is_some());
+    let kind = entry.literal().as_deref().and_then(kind_of);
+    // A switch, a count or a duration may well have such a name.
+    if announces_login(entry.name) && matches!(kind, Some(Kind::Label { .. }) | None) {
+        return Err(entry.name_error(
+            "is named like a login, but results store all settings",
+            "write {secret}, which is the variable QUORUMBENCH_PASSWORD for a running cluster; or rename it",
+        ));
+    }
+    let default = kind.and(entry.literal());
     let wrong = || {
         entry.error(
             "must have the form of true, 4, 0.5, 10ms, 64KiB or one word",
@@ -238,6 +248,15 @@ fn user(entry: &Entry<'_>) -> Result<String, SpecError> {
     user.ok_or_else(|| entry.error("must be the name or the id of a user", "write it as in \"nobody\", or \"999:999\""))
 }
 
+fn challenge_response(table: &Table<'_>) -> Result<bool, SpecError> {
+    match table.get("challenge_response") {
+        Some(entry) if table.get("driver").is_none() => {
+            Err(entry.name_error("describes a driver, which is missing", "leave it out"))
+        }
+        entry => entry.map_or(Ok(false), Entry::switch),
+    }
+}
+
 /// Parses the commands that install a program, or a table with those and a check.
 fn need(entry: &Entry<'_>, scope: &mut Scope) -> Result<Need, SpecError> {
     let name = entry.name.to_owned();
@@ -325,5 +344,5 @@ fn durability(table: &Table<'_>, scope: &Scope) -> Result<Option<Durability>, Sp
 }
 
 /// Keys of the built-in systems, which shared code reads from the table of any system.
-const RESERVED: [&str; 5] = ["ca", "cert", "user", "quota", "keepalive_time"];
+const RESERVED: [&str; 6] = ["ca", "cert", "user", PLAINTEXT_PASSWORD, "quota", "keepalive_time"];
 const MAX_ITEM_BYTES: usize = 1000;

@@ -5,6 +5,7 @@ use super::scope::{Place, Scope};
 use crate::families::systems::described::http::api::{HttpApi, HttpRequest, NUMBER, OF_KEY, OF_VALUE, Patterns};
 use crate::families::systems::described::template::Template;
 use crate::spec::SpecError;
+use crate::spec::parsing::logins::announces_login;
 
 pub(super) const KEYS: [&str; 14] = [
     "put",
@@ -111,7 +112,14 @@ fn headers(entry: &Entry<'_>, scope: &mut Scope) -> Result<Vec<Template>, SpecEr
         if ["content-length", "transfer-encoding"].contains(&&*name.to_ascii_lowercase()) {
             return Err(item.error(&format!("has {name}, which the run decides"), "leave it out"));
         }
-        lines.push(scope.template(item, &line, Place::Http(&[]))?);
+        let header = scope.template(item, &line, Place::Http(&[]))?;
+        if announces_login(name) && header.placeholders().any(|used| scope.settings.iter().any(|own| own == used)) {
+            return Err(item.error(
+                &format!("has a setting in {name}, but results store all settings"),
+                "write {secret}, which is the variable QUORUMBENCH_PASSWORD for a running cluster",
+            ));
+        }
+        lines.push(header);
     }
     Ok(lines)
 }

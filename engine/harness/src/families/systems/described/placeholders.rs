@@ -10,6 +10,7 @@ use crate::families::systems::adapter::SystemSettings;
 use crate::families::systems::adapter::secret::{password, user};
 use crate::families::systems::adapter::tls::machine_bundle;
 use crate::host::at_home;
+use crate::registry::PLAINTEXT_PASSWORD;
 use crate::spec::duration_text;
 use crate::spec::keys::value::AUTO;
 
@@ -26,8 +27,8 @@ pub(crate) const HERE: &str = "here";
 /// The folder in which the process runs.
 pub(crate) const FOLDER: &str = "folder";
 pub(crate) const OF_DRIVER: [&str; 2] = ["driver", "driver_port"];
-/// Placeholders that tell a driver how to reach its cluster. The last four are the keys of the same names.
-pub(crate) const OF_ACCESS: [&str; 6] = [ENDPOINTS, "running", "user", "ca", "cert", "key"];
+/// Placeholders that tell a driver how to reach its cluster. The last five are the keys of the same names.
+pub(crate) const OF_ACCESS: [&str; 7] = [ENDPOINTS, "running", "user", "ca", "cert", "key", PLAINTEXT_PASSWORD];
 pub(crate) const ENDPOINTS: &str = "endpoints";
 /// The placeholders of a member that its endpoint gives a value.
 pub(crate) const OF_ENDPOINT: [&str; 3] = ["client", "host", "client_port"];
@@ -116,6 +117,7 @@ impl Placeholders<'_> {
                 addresses.collect::<Vec<_>>().join(",")
             }
             "running" => settings.is_attached().to_string(),
+            PLAINTEXT_PASSWORD => settings.allows_plaintext_password().to_string(),
             "user" => user(&settings.own).unwrap_or_default().into(),
             _ => match settings.own.text(name).ok()? {
                 AUTO if name == "ca" && settings.endpoints.iter().any(|it| it.is_secure == Some(true)) => {

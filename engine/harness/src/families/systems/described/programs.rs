@@ -3,16 +3,18 @@
 use std::cmp::Reverse;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
-use std::{env, fs};
+use std::process::{Child, Command, ExitStatus};
+use std::time::{Duration, Instant};
+use std::{env, fs, io, thread};
 
 use parking_lot::Mutex;
 
 use super::description::{Description, Need};
 use super::placeholders::Placeholders;
 use crate::families::systems::adapter::{find_program, find_program_in};
-use crate::host::at_home;
+use crate::host::{at_home, random_name};
 use crate::process::container::{ENGINES, Image};
+use crate::process::foreign::{Launch, Sweeper};
 use crate::sorting::SharedSort;
 use crate::text::terminal::visible;
 
@@ -84,20 +86,31 @@ impl<'a> Programs<'a> {
         };
         let needs =
             self.description.needs.iter().filter(|need| need.is_for_driver || !placeholders.settings.is_attached());
-        let missing: String = needs.filter(|need| !self.has(need, placeholders)).map(line).collect();
+        let mut missing = String::new();
+        for need in needs {
+            let failed =
+                |why| format!("{}: the check of `needs.{}` failed: {why}", self.description.name, visible(&need.name));
+            if !self.has(need, placeholders).map_err(failed)? {
+                missing += &line(need);
+            }
+        }
         if missing.is_empty() {
             return Ok(());
         }
         Err(format!("{} needs software that is not installed, or not in PATH:{missing}", self.description.name))
     }
 
-    fn has(&self, need: &Need, placeholders: &Placeholders<'_>) -> bool {
-        let Some(check) = &need.check else { return self.locate("needs", std::slice::from_ref(&need.name)).is_ok() };
+    fn has(&self, need: &Need, placeholders: &Placeholders<'_>) -> io::Result<bool> {
+        let Some(check) = &need.check else {
+            return Ok(self.locate("needs", std::slice::from_ref(&need.name)).is_ok());
+        };
         let words: Vec<String> = check.iter().map(|word| placeholders.render(word)).collect();
-        let Ok(words) = self.locate("check", &words) else { return false };
-        let mut command = Command::new(&words[0]);
-        command.args(&words[1..]).env("PATH", self.search_path()).stdin(Stdio::null());
-        command.output().is_ok_and(|output| output.status.success())
+        let Ok(words) = self.locate("check", &words) else { return Ok(false) };
+        let launch = Launch::of(Command::new(&words[0]).args(&words[1..]).env("PATH", self.search_path()));
+        // The sweeper ends the check and all that it starts, however the run ends.
+        let mut sweeper = Sweeper::start(&env::temp_dir().join(format!("quorumbench-{}", random_name())), 1)?;
+        let mut check = sweeper.launch(0, &launch, Path::new("."), Path::new("/dev/null"))?.child;
+        Ok(wait_at_most(&mut check, MAX_CHECK_TIME)?.success())
     }
 
     fn search_path(&self) -> OsString {
@@ -110,6 +123,23 @@ impl<'a> Programs<'a> {
         folders
     }
 }
+
+/// Waits for a child, and kills it at the limit.
+fn wait_at_most(child: &mut Child, limit: Duration) -> io::Result<ExitStatus> {
+    let began = Instant::now();
+    while began.elapsed() < limit {
+        if let Some(status) = child.try_wait()? {
+            return Ok(status);
+        }
+        thread::sleep(Duration::from_millis(5));
+    }
+    child.kill()?;
+    child.wait()?;
+    let why = format!("it did not end within {} s; make it a command that ends by itself", limit.as_secs());
+    Err(io::Error::new(io::ErrorKind::TimedOut, why))
+}
+
+const MAX_CHECK_TIME: Duration = Duration::from_secs(20);
 
 /// Finds an image once, since an engine takes a tenth of a second to answer.
 fn image(name: &str) -> Result<Image, String> {
@@ -141,6 +171,14 @@ fn matching(pattern: &Path) -> Vec<PathBuf> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_check_that_hangs_is_killed_at_its_limit() {
+        let mut child = Command::new("sleep").arg("600").spawn().expect("it starts");
+        let waited = wait_at_most(&mut child, Duration::from_millis(10));
+        assert_eq!(waited.map_err(|error| error.kind()), Err(io::ErrorKind::TimedOut));
+        assert!(child.try_wait().is_ok_and(|status| status.is_some()));
+    }
 
     #[test]
     fn a_star_stands_for_each_version_and_the_newest_comes_first() {

@@ -73,6 +73,11 @@ impl<'a> Entry<'a> {
         }
     }
 
+    /// Returns the same as [`scalar`](Self::scalar), but a text in its quotes.
+    pub(super) fn literal(&self) -> Option<String> {
+        self.scalar().map(|text| if self.value.is_str() { format!("\"{text}\"") } else { text })
+    }
+
     pub(super) fn switch(&self) -> Result<bool, SpecError> {
         self.value.as_bool().ok_or_else(|| self.error("must be true or false", "write it without quotes"))
     }

@@ -9,6 +9,7 @@ use super::template::Template;
 use crate::families::systems::adapter::secret::{PASSWORD, password, user};
 use crate::families::systems::adapter::tls::has_tls;
 use crate::spec::Point;
+use crate::spec::parsing::logins::announces_login;
 
 impl Description {
     /// Refuses a point that this description cannot measure, or one with a key that would have no effect.
@@ -56,6 +57,32 @@ impl Description {
             }
             _ => Ok(()),
         }
+    }
+
+    /// Returns whether a client would send a login that anyone can read on a connection without TLS.
+    pub(crate) fn reveals_password(&self, point: &Point) -> bool {
+        if self.driver.is_some() {
+            return password().is_some() && !self.has_challenge_response;
+        }
+        let is_sent = self.http().is_some() && (self.clients_use(SECRET) || user(&point.settings).is_some());
+        is_sent && password().is_some() || !self.written_logins().is_empty()
+    }
+
+    /// Lists the logins other than `{secret}` in the headers, queries and bodies of its requests, without a scheme such as `Bearer`.
+    pub(super) fn written_logins(&self) -> Vec<String> {
+        let Some(api) = self.http() else { return Vec::new() };
+        let headers = api.headers.iter().filter(|header| header.placeholders().all(|name| name != SECRET));
+        let mut fields: Vec<String> = headers.map(Template::to_text).collect();
+        let requests = [&api.put, &api.get].into_iter().chain(&api.stale_get).chain(&api.delete).chain(&api.status);
+        for template in requests.chain(&api.setup).flat_map(HttpRequest::templates) {
+            fields.extend(template.to_text().split(['?', '&', ',', '{', '}']).map(str::to_owned));
+        }
+        let login = |field: &String| {
+            let (name, value) = field.split_once([':', '='])?;
+            let last_word = value.split([' ', '"']).rfind(|word| !word.is_empty())?;
+            announces_login(name.trim_matches([' ', '"'])).then(|| last_word.to_owned())
+        };
+        fields.iter().filter_map(login).collect()
     }
 
     /// Returns whether the status tells the leader of a running cluster.

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use quorumbench_protocols::SettingError;
 
-use crate::families::systems::adapter::secret::PASSWORD;
+use crate::families::systems::adapter::identity::Identity;
 use crate::families::systems::adapter::{MemberPlan, SystemSettings, find_program};
 use crate::host::linked_folder::{self, LINK};
 use crate::spec::duration_text;
@@ -28,8 +28,9 @@ pub(super) fn program(settings: &SystemSettings) -> Result<PathBuf, String> {
 /// The folder of a `--wal-dir` in `args` must exist. Each member gets a subfolder of it, which is removed with the
 /// member's data. `args` cannot name further addresses; etcd serves `/metrics` on its port for clients.
 pub(super) fn command(settings: &SystemSettings, member: &MemberPlan<'_>) -> io::Result<Command> {
-    let peer = |id: usize| format!("http://{}", member.cluster[id].peers[0]);
-    let client = format!("http://{}", member.cluster[member.id].client);
+    let scheme = if settings.identity.is_some() { "https" } else { "http" };
+    let peer = |id: usize| format!("{scheme}://{}", member.cluster[id].peers[0]);
+    let client = format!("{scheme}://{}", member.cluster[member.id].client);
     let cluster: Vec<_> = (0..member.cluster.len()).map(|id| format!("member-{id}={}", peer(id))).collect();
     let values = [
         format!("member-{}", member.id),
@@ -56,7 +57,6 @@ pub(super) fn command(settings: &SystemSettings, member: &MemberPlan<'_>) -> io:
             command.args(flag.text.split(' '));
         }
     }
-    command.env_remove(PASSWORD);
     // Each such variable sets a flag.
     for (name, _) in env::vars_os().filter(|(name, _)| name.as_encoded_bytes().starts_with(b"ETCD_")) {
         command.env_remove(name);
@@ -64,7 +64,26 @@ pub(super) fn command(settings: &SystemSettings, member: &MemberPlan<'_>) -> io:
     if env::consts::ARCH == "aarch64" {
         command.env("ETCD_UNSUPPORTED_ARCH", "arm64");
     }
+    if let Some(identity) = &settings.identity {
+        identity.write_to(member.folder)?;
+        demand_certificate(&mut command);
+    }
     Ok(command)
+}
+
+/// Makes a member accept only clients and peers that have the certificate of its cluster.
+fn demand_certificate(command: &mut Command) {
+    for side in ["", "peer-"] {
+        command.args([
+            format!("--{side}client-cert-auth"),
+            format!("--{side}trusted-ca-file={}", Identity::CERTIFICATE_FILE),
+            format!("--{side}cert-file={}", Identity::CERTIFICATE_FILE),
+            format!("--{side}key-file={}", Identity::KEY_FILE),
+        ]);
+    }
+    // A host may dial from another address than it listens on. etcd 3.6 renamed the flag, and only an unknown variable is harmless.
+    command.env("ETCD_EXPERIMENTAL_PEER_SKIP_CLIENT_SAN_VERIFICATION", "true");
+    command.env("ETCD_PEER_SKIP_CLIENT_SAN_VERIFICATION", "true");
 }
 
 pub(super) fn accepts(settings: &SystemSettings) -> Result<(), SettingError> {

@@ -36,6 +36,7 @@ pub(super) static INFO: ProtocolInfo = ProtocolInfo {
             // A request has at most 1.5 MiB.
             max_value_bytes: 1535 << 10,
             tells_value_limit: true,
+            has_mutual_tls: true,
             has_versions: true,
             has_watches: true,
             routing: Some(Routing::RoundRobin),

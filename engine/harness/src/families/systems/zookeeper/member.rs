@@ -11,6 +11,7 @@ use std::time::Duration;
 use quorumbench_protocols::SettingError;
 
 use super::session;
+use crate::families::systems::adapter::identity::Identity;
 use crate::families::systems::adapter::{MemberPlan, SystemSettings, find_program};
 use crate::host::at_home;
 use crate::host::linked_folder::{self, LINK};
@@ -56,6 +57,10 @@ pub(super) fn command(settings: &SystemSettings, member: &MemberPlan<'_>) -> io:
         format!("maxSessionTimeout={}", session::TIMEOUT_MS),
     ];
     lines.extend(KEYS.iter().zip(values).map(|(key, value)| format!("{key}={value}")));
+    if let Some(identity) = &settings.identity {
+        identity.write_to(member.folder)?;
+        demand_certificate(&mut lines);
+    }
     let servers = member.cluster.iter().enumerate().filter(|_| count > 1);
     lines.extend(
         servers.map(|(index, ports)| format!("server.{}={}:{}", id_of(index), ports.peers[0], ports.peers[1].port())),
@@ -78,9 +83,33 @@ pub(super) fn command(settings: &SystemSettings, member: &MemberPlan<'_>) -> io:
     let mut command = Command::new(java().ok_or(io::ErrorKind::NotFound)?);
     // A JVM that is killed would leave its performance data in the folder of temporary files.
     command.args(["-Xmx1000m", "-XX:-UsePerfData", "-XX:+ExitOnOutOfMemoryError"]);
-    command.args(LOGGER_OPTIONS).args(options).arg("-cp").arg(with_logger(member.program));
+    let mut class_path = with_logger(member.program);
+    if settings.identity.is_some() {
+        class_path.extend(DEBIANS_TLS_JARS.map(|name| OsString::from(format!(":/usr/share/java/{name}.jar"))));
+    }
+    command.args(LOGGER_OPTIONS).args(options).arg("-cp").arg(class_path);
     command.args(["org.apache.zookeeper.server.quorum.QuorumPeerMain", "./zoo.cfg"]);
     Ok(command)
+}
+
+/// Changes the lines of `zoo.cfg`, so that a member accepts only clients and peers that have the certificate of its cluster.
+fn demand_certificate(lines: &mut Vec<String>) {
+    for line in &mut *lines {
+        if let Some(rest) = line.strip_prefix("clientPort") {
+            *line = format!("secureClientPort{rest}");
+        }
+    }
+    lines.push("serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory".into());
+    lines.push("sslQuorum=true".into());
+    for side in ["ssl", "ssl.quorum"] {
+        lines.extend([
+            format!("{side}.clientAuth=need"),
+            format!("{side}.trustStore.location={}", Identity::CERTIFICATE_FILE),
+            format!("{side}.keyStore.location={}", Identity::KEY_FILE),
+            // A host may dial from another address than it listens on.
+            format!("{side}.hostnameVerification=false"),
+        ]);
+    }
 }
 
 pub(super) fn accepts(settings: &SystemSettings) -> Result<(), SettingError> {
@@ -155,6 +184,8 @@ const KEYS: [&str; 6] = ["tickTime", "syncLimit", "dataDir", "clientPortAddress"
 const LOG_KEY: &str = "dataLogDir";
 const DEBIANS_JAR: &str = "/usr/share/java/zookeeper.jar";
 const DEBIANS_LOGGER: &str = "/usr/share/java/slf4j-simple.jar";
+/// The jars that TLS needs, and that Debian's does not name. Those of a release come before them.
+const DEBIANS_TLS_JARS: [&str; 3] = ["netty-codec", "netty-resolver", "netty-transport-native-unix-common"];
 /// Parts of the names of the jars through which a release logs.
 const LOGGERS: [&str; 4] = ["logback-classic", "slf4j-reload4j", "slf4j-log4j12", "slf4j-simple"];
 /// Options that make each logger print warnings and errors, in one form. At INFO, each question for the status would be a line.

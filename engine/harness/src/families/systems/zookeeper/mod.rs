@@ -31,6 +31,7 @@ pub(super) static INFO: ProtocolInfo = ProtocolInfo {
             max_value_bytes: 1023 << 10,
             needs_keys: true,
             routing: Some(Routing::Sessions),
+            has_mutual_tls: true,
             has_versions: true,
             keeps_versions: false,
             memory: &memory::MODEL,

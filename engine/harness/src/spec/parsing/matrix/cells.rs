@@ -72,7 +72,7 @@ fn split(text: &str, delimiter: u8) -> Vec<Vec<Cell>> {
 
 impl Cell {
     fn new(text: &str, line: usize, column: usize) -> Self {
-        let is_markup = |c: char| c.is_whitespace() || "*`\"'~=\u{200b}\u{feff}".contains(c);
+        let is_markup = |c: char| c.is_whitespace() || "*`\"'~=\u{200b}".contains(c);
         let text = text.trim_matches(is_markup);
         let text = without_exponent(text).unwrap_or_else(|| text.into());
         let mut cell = Self { text, kind: CellKind::Text, line, column };

@@ -13,9 +13,12 @@ use crate::cluster::nodes::log;
 use crate::cluster::real::endpoint::fresh_run;
 use crate::cluster::reports::system::MemberLog;
 use crate::families::systems::adapter::SystemSettings;
+use crate::families::systems::adapter::growth::KeyLayout;
 use crate::families::systems::described::description::Description;
+use crate::families::systems::described::encoding::key_text;
 use crate::packets::Network;
 use crate::process::ports::{ReservedPort, reserve};
+use crate::registry::SystemInfo;
 use crate::spec::{Placement, Point};
 
 /// The drivers of all clients, which take no faults. Dropping them ends their processes, and removes their files.
@@ -24,6 +27,8 @@ pub(crate) struct Drivers {
     description: &'static Description,
     /// The id of the first client. Each driver shares the network of its own.
     first_node: usize,
+    /// The start of all keys that they may touch.
+    key_prefix: String,
     supervisor: Supervisor,
     pub(crate) addresses: Vec<SocketAddr>,
     /// Empty once they are released.
@@ -40,7 +45,7 @@ pub(crate) struct DriversReading {
 
 impl Drivers {
     /// Reserves the ports of a point's drivers, but starts none; `None` if the point has none.
-    pub(crate) fn of(point: &Point, network: &Network) -> io::Result<Option<Self>> {
+    pub(crate) fn of(point: &Point, info: SystemInfo, run: u64, network: &Network) -> io::Result<Option<Self>> {
         let Some(description) = point.description().filter(|description| description.driver.is_some()) else {
             return Ok(None);
         };
@@ -52,9 +57,12 @@ impl Drivers {
             ports.push(network.at(node, || reserve(SocketAddr::new(host, 0), false))??);
         }
         let name = |client| if clients == 1 { "the driver".into() } else { format!("driver {client}") };
+        // Started members also have the keys of the trial, which are those of another id.
+        let prefix = if point.is_attached() { KeyLayout::new(point, info, run).prefix } else { point.root() + "/" };
         Ok(Some(Self {
             description,
             first_node,
+            key_prefix: key_text(&prefix),
             supervisor: Supervisor::new((0..clients).map(name).collect(), &folder_beside_clients(point))?,
             addresses: ports.iter().map(|port| port.address).collect(),
             ports,
@@ -72,10 +80,17 @@ impl Drivers {
             if self.supervisor.is_running(client)? {
                 continue;
             }
-            let launch = self.description.driver_launch(settings, client, &self.supervisor.folder(client))?;
+            self.supervisor.secret.clone_from(&settings.secret);
+            let launch =
+                self.description.driver_launch(settings, client, &self.key_prefix, &self.supervisor.folder(client))?;
             network.at(self.node(client), || self.supervisor.start(client, &launch))??;
         }
         Ok(())
+    }
+
+    /// Ends them, and so their connections.
+    pub(crate) fn stop(&mut self) {
+        (0..self.addresses.len()).for_each(|client| self.supervisor.kill(client));
     }
 
     pub(crate) fn check(&mut self) -> io::Result<()> {

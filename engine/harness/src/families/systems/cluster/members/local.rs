@@ -42,13 +42,15 @@ impl LocalMembers {
         let program = adapter.program(&settings).map_err(io::Error::other)?;
         check_slow_disk(point).map_err(io::Error::other)?;
         let names = (0..plan.addresses.len()).map(|id| format!("member {id}")).collect();
+        let mut supervisor = Supervisor::new(names, &log::folder(point, run))?;
+        supervisor.secret.clone_from(&plan.secret);
         Ok(Self {
             adapter,
             program,
             settings,
             description: point.description(),
             unfiltered: if filters_syncs { obstacle_to_filter(point) } else { Some(BlindSpot::NoFilter) },
-            supervisor: Supervisor::new(names, &log::folder(point, run))?,
+            supervisor,
         })
     }
 }
@@ -66,7 +68,11 @@ impl MemberProcesses for LocalMembers {
         };
         let launch = Launch { has_sync_delay: self.unfiltered.is_none(), ..launch };
         network.at(NodeId(id as u32), || self.supervisor.start(id, &launch))??;
-        Ok(launch.command.iter().map(|word| word.to_string_lossy().into_owned()).collect())
+        Ok(launch
+            .command
+            .iter()
+            .map(|word| word.to_string_lossy().replace(&self.settings.secret, "[secret]"))
+            .collect())
     }
 
     fn kill(&mut self, id: usize) {

@@ -35,6 +35,7 @@ impl Setup {
 
     /// Starts a command in the network of the first member, so that no emulated link delays it.
     pub(crate) fn start(&mut self, index: usize, settings: &SystemSettings, network: &Network) -> io::Result<()> {
+        self.supervisor.secret.clone_from(&settings.secret);
         let launch = self.description.setup_launch(settings, index, &self.supervisor.folder(0))?;
         network.at(NodeId(settings.first_leader as u32), || self.supervisor.start(0, &launch))?
     }

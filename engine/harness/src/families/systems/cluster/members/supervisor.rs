@@ -2,6 +2,7 @@
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read as _, Seek as _, SeekFrom, Write as _};
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitStatus;
 use std::thread;
@@ -22,6 +23,8 @@ use crate::process::tree::{ProcessTree, stat_fields};
 pub(super) struct Supervisor {
     programs: Vec<Program>,
     sweeper: Sweeper,
+    /// The password of the started cluster, which logs leave out; empty without one.
+    pub(super) secret: String,
 }
 
 #[derive(Debug, Default)]
@@ -50,7 +53,7 @@ impl Supervisor {
     pub(super) fn new(names: Vec<String>, folder: &Path) -> io::Result<Self> {
         let sweeper = Sweeper::start(folder, names.len())?;
         let programs = names.into_iter().map(|name| Program { name, ..Program::default() });
-        Ok(Self { programs: programs.collect(), sweeper })
+        Ok(Self { programs: programs.collect(), sweeper, secret: String::new() })
     }
 
     pub(super) fn folder(&self, id: usize) -> PathBuf {
@@ -183,13 +186,19 @@ impl Supervisor {
         }
     }
 
-    /// Returns the end of the output of all incarnations of a program, without the password of a running cluster.
+    /// Returns the end of the output of all incarnations of a program, without any password.
     pub(super) fn log(&self, id: usize) -> Vec<u8> {
         let mut bytes = Vec::new();
         if let Ok(mut log) = File::open(self.log_path(id)) {
             // This fails for a shorter file, which is then read from its start.
             let _ = log.seek(SeekFrom::End(-MAX_LOG_BYTES.cast_signed()));
             let _ = log.take(MAX_LOG_BYTES).read_to_end(&mut bytes);
+        }
+        if !self.secret.is_empty() {
+            let places: Vec<usize> = memchr::memmem::find_iter(&bytes, &self.secret).collect();
+            for start in places {
+                bytes[start..start + self.secret.len()].fill(b'*');
+            }
         }
         redacted(&bytes, MAX_LOG_BYTES as usize)
     }
@@ -209,7 +218,8 @@ impl Supervisor {
     /// Adds a line to a program's output, so that its reader can compare the times of faults with the program's own.
     fn log_event(&self, id: usize, event: &str) {
         let line = format!("{EVENT_PREFIX}{event} at {}\n", humantime::format_rfc3339_millis(SystemTime::now()));
-        let log = File::options().create(true).append(true).open(self.log_path(id));
+        // The first event creates the file, in which a program may print a password.
+        let log = File::options().create(true).append(true).mode(0o600).open(self.log_path(id));
         let _ = log.and_then(|mut log| log.write_all(line.as_bytes()));
     }
 
