@@ -8,12 +8,12 @@ use std::hint::black_box;
 use std::time::Duration;
 
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
-use quorumbench::client::{Client, ClientOptions, Pace};
-use quorumbench::load::batch::BatchHead;
-use quorumbench::load::request::Request;
-use quorumbench::load::{Arrivals, CommandStream, Mix, Schedule};
-use quorumbench::measure::Window;
-use quorumbench::spec::Keys;
+use quorumbench_harness::spec::Keys;
+use quorumbench_node::client::{Client, ClientOptions, Pace};
+use quorumbench_node::load::batch::BatchHead;
+use quorumbench_node::load::request::Request;
+use quorumbench_node::load::{Arrivals, CommandStream, Mix, Schedule};
+use quorumbench_node::measure::Window;
 use quorumbench_protocols::{Frame, Nanos, NodeId, Payload, Slot};
 
 /// The same allocator as in the binary, so that the figures apply to it.

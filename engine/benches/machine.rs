@@ -4,8 +4,8 @@ use std::hint::black_box;
 
 use bytes::BytesMut;
 use criterion::{BatchSize, Criterion, Throughput, criterion_group, criterion_main};
-use quorumbench::load::batch::{BatchHead, Commands, Writer};
-use quorumbench::replica::machine::{Kv, KvCommand, Machine};
+use quorumbench_node::load::batch::{BatchHead, Commands, Writer};
+use quorumbench_node::replica::machine::{Kv, KvCommand, Machine};
 use quorumbench_protocols::{Payload, Prng};
 
 /// The same allocator as in the binary, so that the figures apply to it.

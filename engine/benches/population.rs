@@ -22,8 +22,8 @@ use std::hint::black_box;
 use std::time::Duration;
 
 use criterion::{Bencher, BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
-use quorumbench::gossip::population::Population;
-use quorumbench::spec::Spec;
+use quorumbench_harness::gossip::population::Population;
+use quorumbench_harness::spec::Spec;
 use quorumbench_protocols::Prng;
 use rustix::time::{ClockId, clock_gettime};
 

@@ -8,7 +8,7 @@ use std::hint::black_box;
 
 use bytes::Bytes;
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
-use quorumbench::replica::wal::{FileError, FileWrite, FileWritten, Identity, Image, Options, Wal, read};
+use quorumbench_node::replica::wal::{FileError, FileWrite, FileWritten, Identity, Image, Options, Wal, read};
 use quorumbench_protocols::{Head, Lsn, Nanos, NodeId, Record};
 
 /// The same allocator as in the binary, so that the figures apply to it.

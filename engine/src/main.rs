@@ -2,7 +2,8 @@
 
 use std::process::ExitCode;
 
-use quorumbench::{Allocator, Program, host};
+use quorumbench::{Allocator, Program};
+use quorumbench_harness::host;
 
 #[global_allocator]
 static ALLOCATOR: Allocator = Allocator;

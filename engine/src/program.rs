@@ -10,12 +10,12 @@ use quorumbench_harness::text::program;
 use quorumbench_protocols::Protocol;
 use quorumbench_simulator::{CheckedProtocol, Simulator, checkers};
 
-use crate::cli::Cli;
+use quorumbench_cli::cli::Cli;
 
 /// A program with all of quorumbench's subcommands, which know its protocols besides the built-in ones.
 ///
 /// ```no_run
-/// # use quorumbench::protocols::raft::Raft as MyRaft;
+/// # use quorumbench_protocols::raft::Raft as MyRaft;
 /// #[global_allocator]
 /// static ALLOCATOR: quorumbench::Allocator = quorumbench::Allocator;
 ///

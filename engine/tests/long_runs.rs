@@ -6,7 +6,7 @@
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
 
-use quorumbench::measure::{INTERVAL_NS, Recorder, Window};
+use quorumbench_node::measure::{INTERVAL_NS, Recorder, Window};
 use quorumbench_protocols::{Nanos, Prng};
 
 /// Counts the bytes allocated by this thread.

@@ -2,8 +2,8 @@
 
 use std::sync::atomic::AtomicBool;
 
-use quorumbench::spec::Spec;
-use quorumbench::{cluster, host};
+use quorumbench_harness::spec::Spec;
+use quorumbench_harness::{cluster, host};
 
 /// This process has not called `cluster::set_program`, and `PATH` has no `quorumbench` of this commit.
 #[test]

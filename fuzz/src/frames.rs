@@ -4,8 +4,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::LazyLock;
 
 use bytes::Bytes;
-use quorumbench::fuzzing::feed;
-use quorumbench::spec::{Point, Spec};
+use quorumbench_cli::fuzzing::feed;
+use quorumbench_harness::spec::{Point, Spec};
 use quorumbench_protocols::{Frame, Head, NodeId};
 
 const CONFIGS: [&str; 9] = [

@@ -5,15 +5,15 @@ use std::fs;
 use std::path::Path;
 
 use bytes::BytesMut;
-use quorumbench::fuzzing::{described_session, is_history, is_printed, is_slot, is_trace};
-use quorumbench::host::doctor::{Counts, examine};
-use quorumbench::host::{Root, Tuning};
-use quorumbench::machine::{Kv, Machine};
-use quorumbench::remote::HostList;
-use quorumbench::results::decode_histogram;
-use quorumbench::session::Sessions;
-use quorumbench::spec::Spec;
-use quorumbench::tune::{Goal, Slo};
+use quorumbench_cli::fuzzing::{described_session, is_history, is_printed, is_slot, is_trace};
+use quorumbench_cli::tune::{Goal, Slo};
+use quorumbench_harness::host::doctor::{Counts, examine};
+use quorumbench_harness::host::{Root, Tuning};
+use quorumbench_harness::remote::HostList;
+use quorumbench_harness::results::decode_histogram;
+use quorumbench_harness::spec::Spec;
+use quorumbench_node::replica::machine::{Kv, Machine};
+use quorumbench_node::replica::session::Sessions;
 use quorumbench_protocols::commit::Bank;
 use quorumbench_protocols::crdt::{Encoded, LwwMap, MapOperations, OrSet, PnCounter, SetOperations};
 

@@ -2,9 +2,9 @@
 
 use std::sync::LazyLock;
 
-use quorumbench::fuzzing::sessions;
-use quorumbench::spec::{Point, Spec};
-use quorumbench::systems::{SessionBuffers, SystemRequest};
+use quorumbench_cli::fuzzing::sessions;
+use quorumbench_harness::spec::{Point, Spec};
+use quorumbench_harness::systems::{SessionBuffers, SystemRequest};
 
 const REQUESTS: [SystemRequest<'_>; 8] = [
     SystemRequest::Put("/a", b"b"),

@@ -4,7 +4,7 @@ use std::os::unix::fs::FileExt;
 use std::sync::OnceLock;
 
 use bytes::Bytes;
-use quorumbench::replica::wal::{FileError, FileWrite, FileWritten, Identity, Image, Options, Wal, read};
+use quorumbench_node::replica::wal::{FileError, FileWrite, FileWritten, Identity, Image, Options, Wal, read};
 use quorumbench_protocols::{Head, Lsn, Nanos, NodeId, Record};
 
 /// The owner of the logs.

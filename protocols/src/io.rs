@@ -204,11 +204,9 @@ pub trait Protocol: Sized {
     }
 
     /// Sets the time in which a built-in protocol counts for its [`notes`](Self::notes).
-    #[doc(hidden)]
     fn count_during(&mut self, _window: Range<Nanos>) {}
 
     /// The counts of a built-in protocol, which only its family reads.
-    #[doc(hidden)]
     fn notes(&self) -> Vec<u8> {
         Vec::new()
     }
@@ -313,9 +311,6 @@ impl Config {
     /// Limit on the slots in flight from one node to another, in windows. A transport must have room for that many,
     /// because not every protocol sends dropped frames again.
     pub const MAX_WINDOWS_BEHIND: usize = 16;
-    /// See [`Self::MAX_WINDOWS_BEHIND`].
-    #[deprecated(note = "it is called MAX_WINDOWS_BEHIND")]
-    pub const MOST_WINDOWS_BEHIND: usize = Self::MAX_WINDOWS_BEHIND;
 
     /// Returns the settings of a node in a cluster of ids `0..replicas`, with timeouts fit for one machine.
     pub fn new(id: NodeId, replicas: usize) -> Self {

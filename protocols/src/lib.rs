@@ -68,7 +68,6 @@
 
 mod burst;
 mod chains;
-#[doc(hidden)]
 pub mod chunked;
 pub mod commit;
 pub mod crdt;
@@ -82,7 +81,6 @@ pub mod io;
 mod journal;
 pub mod log;
 pub mod multipaxos;
-#[cfg_attr(not(feature = "mutants"), doc(hidden))]
 pub mod mutant;
 pub mod nakamoto;
 pub mod names;

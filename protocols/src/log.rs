@@ -104,7 +104,6 @@ impl SlotLog {
     }
 
     /// Delivers the slots after `delivered`, up to and with `upto` or as far as the log is kept.
-    #[doc(hidden)]
     pub fn deliver(&self, delivered: &mut Slot, upto: Slot, machine: &mut impl Deliver) {
         if *delivered < self.trimmed || *delivered >= upto.min(self.last()) {
             return;

@@ -85,7 +85,6 @@ impl Settings {
     }
 
     /// Sets the slots that the log keeps behind a snapshot. Without this it keeps a [window](crate::Config::window) of them.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_trailing_slots(self, slots: u64) -> Self {
         self.with(TRAILING_SLOTS, Setting::Count(slots))
@@ -96,7 +95,6 @@ impl Settings {
     }
 
     /// Sets whether followers of ZAB serve linearizable reads. Without this they do, whatever their [`Config`](crate::Config) says.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_follower_reads(self, serves: bool) -> Self {
         self.with(FOLLOWER_READS, Setting::Switch(serves))

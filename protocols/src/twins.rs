@@ -40,10 +40,8 @@ struct Second<P> {
 /// The replica that lies.
 pub const LIAR: NodeId = NodeId(0);
 /// A switch among the [`Settings`] that keeps the Byzantine replica honest.
-#[doc(hidden)]
 pub const IS_HONEST: &str = "twins.honest";
 /// A duration among the [`Settings`], after which the halves are drawn again at random.
-#[doc(hidden)]
 pub const REDRAW: &str = "twins.redraw";
 
 impl<P: Protocol> Twins<P> {

@@ -63,7 +63,6 @@ pub mod framing;
 pub mod gather;
 mod halt_polling;
 pub mod hello;
-#[doc(hidden)]
 pub mod helpers;
 pub mod idle;
 pub mod link;
@@ -76,12 +75,10 @@ pub mod sleep;
 pub mod socket;
 mod statistics;
 pub mod storage;
-#[doc(hidden)]
 pub mod tls;
 pub mod tokio_tcp;
 pub mod tun;
 pub mod uring;
-#[doc(hidden)]
 pub mod usage;
 
 /// Carries a node's frames to the others.
@@ -96,11 +93,9 @@ pub trait Transport {
     fn send(&mut self, transmits: &mut Vec<Transmit>) -> io::Result<()>;
 
     /// Dials a second connection to each peer that this node dials, for [`send_control`](Self::send_control). Call it once.
-    #[doc(hidden)]
     fn open_control_connections(&mut self) {}
 
     /// Sends small frames that overtake those which [`send`](Self::send) has queued. They keep their order among each other.
-    #[doc(hidden)]
     fn send_control(&mut self, transmits: &mut Vec<Transmit>) -> io::Result<()> {
         self.send(transmits)
     }
@@ -191,9 +186,6 @@ impl ConnectionChange {
 
 /// The number of polls after which all frames that a node sent have left.
 pub const MAX_LOOKS: u32 = 4;
-/// See [`MAX_LOOKS`].
-#[deprecated(note = "it is called MAX_LOOKS")]
-pub const MOST_LOOKS: u32 = MAX_LOOKS;
 
 /// Lets a wrapper borrow a transport instead of owning it.
 impl<T: Transport + ?Sized> Transport for &mut T {

@@ -41,9 +41,6 @@ pub enum End {
 
 /// The limit on node ids, which index the table of peers although a frame can carry any `u32`.
 pub const MAX_NODES: u32 = 1 << 20;
-/// See [`MAX_NODES`].
-#[deprecated(note = "it is called MAX_NODES")]
-pub const MOST_NODES: u32 = MAX_NODES;
 
 /// Time until the hello of a new connection must be there. Then the connection is closed, and dialled again if this
 /// node had dialled it. A stall of this node uses up at most a twentieth of it.
@@ -52,9 +49,6 @@ pub const HELLO_PATIENCE_NS: u64 = 2_000_000_000;
 /// Most accepted connections without a hello. One more closes the oldest, which is unlikely to be a peer: peers say
 /// hello as soon as they connect.
 pub const MAX_SILENT: usize = 256;
-/// See [`MAX_SILENT`].
-#[deprecated(note = "it is called MAX_SILENT")]
-pub const MOST_SILENT: usize = MAX_SILENT;
 
 /// Pause after a failed accept, for example with too many open files.
 pub const ACCEPT_PAUSE_NS: u64 = 10_000_000;

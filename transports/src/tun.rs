@@ -83,7 +83,6 @@ impl Namespace {
     }
 
     /// Returns whether this thread has the privileges to visit other namespaces, and to return.
-    #[doc(hidden)]
     pub fn may_visit() -> bool {
         Self::current().and_then(|home| home.enter()).is_ok()
     }
@@ -98,7 +97,6 @@ impl Namespace {
 ///
 /// # Errors
 /// If the system forbids user namespaces, or the process has several threads.
-#[doc(hidden)]
 pub fn enter_user_namespace() -> io::Result<()> {
     let (user, group) = (geteuid().as_raw(), getegid().as_raw());
     // SAFETY: no descriptor table is given up.
@@ -114,7 +112,6 @@ pub fn enter_user_namespace() -> io::Result<()> {
 }
 
 /// Lets programs started by this thread configure devices if the thread itself may, even for users other than root.
-#[doc(hidden)]
 pub fn pass_on_privileges() -> io::Result<()> {
     let mut sets = capabilities(None)?;
     let needed = CapabilitySet::NET_ADMIN | CapabilitySet::SYS_ADMIN;

@@ -221,7 +221,6 @@ impl FaultKind {
 
 impl FaultName {
     /// Returns the fault's row of the table.
-    #[doc(hidden)]
     #[rustfmt::skip]
     pub fn info(self) -> FaultInfo {
         use FaultEffect::{Crash, Cut, Isolation, Load, Loss, Membership, Pause, Slowdown, Split, Transfer};
@@ -261,7 +260,6 @@ impl FaultName {
 
 /// The description of a kind of fault.
 #[derive(Clone, Copy, Debug)]
-#[doc(hidden)]
 pub struct FaultInfo {
     pub effect: FaultEffect,
     pub(crate) text: FaultText,
@@ -279,7 +277,6 @@ pub struct FaultInfo {
 
 /// The effect of a fault on the cluster. It decides the fault's events, and how its recovery is measured.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum FaultEffect {
     Crash,
     Pause,

@@ -57,7 +57,6 @@ pub mod registry;
 mod released;
 
 #[cfg(feature = "fuzzing")]
-#[doc(hidden)]
 pub use families::fuzzing;
 pub use families::{simulated, systems};
 pub use released::{crdt, gossip};

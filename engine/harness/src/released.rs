@@ -72,7 +72,6 @@ macro_rules! protocol_names {
             /// The protocols that have a variant of their own. [`all`](Self::all) returns the others too.
             pub const ALL: &'static [Self] = &[$(Self::$variant),+];
 
-            #[doc(hidden)]
             pub const fn info(self) -> &'static ProtocolInfo {
                 match self {
                     $(Self::$variant => &$info,)+

@@ -3,10 +3,6 @@
 use quorumbench_harness::spec::ReadsMode;
 use quorumbench_protocols::{DeliveryKind, Feature, Frame, Head, NodeId, Payload, PeerSet, Protocol, Record, Slot};
 
-// Former name.
-#[doc(hidden)]
-pub use self::NodeView as View;
-
 /// A protocol that the simulator can check. It shows its state in terms that all ordered protocols share.
 ///
 /// The methods are only getters. Checkers trust them about *state* (a log, a commit, a role); whether that state is allowed

@@ -23,10 +23,6 @@ use quorumbench_protocols::{Frame, Nanos, NodeId, Payload, Prng, Recipients, Tra
 use super::checks::{Checks, Read, Violation};
 use super::variant::Variant;
 
-// Former names.
-#[doc(hidden)]
-pub use self::{SimClientOptions as ClientOptions, SimOperation as Operation};
-
 /// Behaviour of the clients.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SimClientOptions {
@@ -55,9 +51,6 @@ pub struct SimClientOptions {
 impl SimClientOptions {
     /// Maximum number of keys.
     pub const MAX_KEYS: u64 = 62;
-    /// See [`Self::MAX_KEYS`].
-    #[deprecated(note = "renamed to MAX_KEYS")]
-    pub const MOST_KEYS: u64 = Self::MAX_KEYS;
 }
 
 /// An operation of a client and its result, from which histories are made.

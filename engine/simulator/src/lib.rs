@@ -1,6 +1,6 @@
 //! Simulator, which checks the same code that is measured.
 //!
-//! **This crate is internal, and any release may change it.** Programs use `quorumbench::sim`, which exports the stable part.
+//! **This crate is internal, and any release may change it.** Programs use `quorumbench_simulator`, which exports the stable part.
 //!
 //! A [`World`] runs the measured [`Node`](quorumbench_node::replica::node::Node) and [`Client`](quorumbench_node::client::Client) in virtual time,
 //! under faults drawn from a seed, and checks every published safety property after each event ([`checks`]). The same seed
@@ -24,12 +24,12 @@
 //!
 //! ```
 //! # mod quorumbench { pub use {quorumbench_harness::spec, quorumbench_simulator as sim}; }
-//! use quorumbench::sim::{Wishes, protocols};
-//! use quorumbench::spec::ProtocolName;
+//! use quorumbench_simulator::{ScenarioOverrides, protocols};
+//! use quorumbench_harness::spec::ProtocolName;
 //!
-//! let outcome = protocols::run(ProtocolName::Raft, 1, &Wishes::default(), None).expect("raft is no floor");
+//! let outcome = protocols::run(ProtocolName::Raft, 1, &ScenarioOverrides::default(), None).expect("raft is no floor");
 //! assert_eq!(outcome.failure, None);
-//! assert_eq!(Some(outcome), protocols::run(ProtocolName::Raft, 1, &Wishes::default(), None));
+//! assert_eq!(Some(outcome), protocols::run(ProtocolName::Raft, 1, &ScenarioOverrides::default(), None));
 //! ```
 
 pub mod checkers;
@@ -64,35 +64,19 @@ mod trial;
 mod variant;
 mod world;
 
-pub(crate) use checked_protocol::Carried;
-#[doc(hidden)]
-#[deprecated(note = "it is called CheckedProtocol")]
-pub use checked_protocol::CheckedProtocol as Subject;
-#[doc(hidden)]
-pub use checked_protocol::View;
-pub use checked_protocol::{Abilities, CheckedProtocol, Membership, NodeView, Paper, Promised, Vote};
+pub use checked_protocol::{Abilities, Carried, CheckedProtocol, Membership, NodeView, Paper, Promised, Vote};
 pub use checks::Violation;
-#[doc(hidden)]
-pub use client::{ClientOptions, Operation};
 pub use client::{Command, SimClientOptions, SimOperation};
 pub use coverage::Coverage;
 pub use families::swim::properties as swim;
 pub(crate) use opaque::Opaque;
 pub(crate) use referee::Referee;
-#[doc(hidden)]
-pub use runner::Outcome;
 pub use runner::{Failure, Print, SeedOutcome};
 pub use simulator::Simulator;
-#[doc(hidden)]
-pub use swarm::Cluster;
-#[doc(hidden)]
-pub use swarm::ScenarioOverrides as Wishes;
 pub use swarm::{Scenario, ScenarioOverrides, SimCluster};
 pub use trial::{lacks, try_out};
 pub use world::{PerMode, Stats, World};
 
 pub use quorumbench_node::virtual_time::disk::DiskOptions;
-#[doc(hidden)]
-pub use quorumbench_node::virtual_time::fault::Fault;
 pub use quorumbench_node::virtual_time::fault::{Injected, PerFault, SimFault, Strength};
 pub use quorumbench_node::virtual_time::network::LinkOptions;

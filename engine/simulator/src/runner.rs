@@ -19,10 +19,6 @@ use super::variant::Variant;
 use super::world::{Stats, World};
 use quorumbench_harness::check::History;
 
-// Former name.
-#[doc(hidden)]
-pub use self::SeedOutcome as Outcome;
-
 /// Outcome of a seed: of its first world, unless the one with groups or bursts has failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SeedOutcome {

@@ -15,10 +15,6 @@ use quorumbench_protocols::{NodeId, Prng};
 use super::checked_protocol::Abilities;
 use super::client::SimClientOptions;
 
-// Former name.
-#[doc(hidden)]
-pub use self::SimCluster as Cluster;
-
 /// Scenario drawn from a seed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Scenario {

@@ -4,8 +4,8 @@ use crate::support;
 
 use std::fs;
 
-use quorumbench::bundled::CONFIGS;
-use quorumbench::spec::Spec;
+use quorumbench_harness::bundled::CONFIGS;
+use quorumbench_harness::spec::Spec;
 use serde_json::{Value as Json, json};
 use support::desk::{Desk, fails};
 use support::reported::answer_of;
@@ -103,7 +103,7 @@ fn a_window_that_is_left_to_the_program_is_named_on_its_axis() {
     let mut points = ran.document["points"].as_array().expect("points").iter();
     let chosen = points.find_map(|point| point["chosen"]["window"].as_f64()).expect("a choice");
     assert!(ran.cells().iter().all(|cell| cell["axes"]["window"].is_u64()), "{:?}", ran.cells());
-    ran.says(&format!("window=4: 222 us; window={}: 222 us", quorumbench::summary::thousands(chosen)));
+    ran.says(&format!("window=4: 222 us; window={}: 222 us", quorumbench_analysis::summary::thousands(chosen)));
 }
 
 #[test]

@@ -8,8 +8,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use hdrhistogram::serialization::interval_log::{IntervalLogIterator, LogEntry};
-use quorumbench::analysis::export::{Format, export, wide};
-use quorumbench::results::{StoredRun, decode_histogram};
+use quorumbench_analysis::export::{Format, export, wide};
+use quorumbench_harness::results::{StoredRun, decode_histogram};
 use quorumbench_protocols::Prng;
 use serde_json::Value as Json;
 use support::desk::{Desk, end, fails, one_server};

@@ -11,11 +11,11 @@ use std::slice::from_ref;
 use std::{env, fs};
 
 use clap::ValueEnum as _;
-use quorumbench::analysis::export::{Format, export, wide};
-use quorumbench::analysis::report::Report;
-use quorumbench::analysis::summary;
-use quorumbench::results::{PointResult, StoredRun};
-use quorumbench::spec::Spec;
+use quorumbench_analysis::export::{Format, export, wide};
+use quorumbench_analysis::report::Report;
+use quorumbench_analysis::summary;
+use quorumbench_harness::results::{PointResult, StoredRun};
+use quorumbench_harness::spec::Spec;
 use quorumbench_testing::or_skip;
 use serde_json::{Value as Json, json};
 use support::{run_spec, spec};

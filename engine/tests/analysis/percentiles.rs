@@ -1,6 +1,6 @@
 //! A percentile that no table lists, such as p95, in each place that takes a metric.
 
-use quorumbench::results::decode_histogram;
+use quorumbench_harness::results::decode_histogram;
 
 use crate::support::desk::{Desk, fails, whole};
 use crate::support::reported::{lines, report};

@@ -7,8 +7,8 @@ use std::path::Path;
 use std::process::Output;
 
 use crate::support::desk::{all_text, program};
-use quorumbench::analysis::report::Report;
-use quorumbench::analysis::report::document::{Chart, ChartGroup, LegendEntry, Section};
+use quorumbench_analysis::report::Report;
+use quorumbench_analysis::report::document::{Chart, ChartGroup, LegendEntry, Section};
 use serde_json::{Value as Json, json};
 use support::reported::{
     failover, fanouts, gossip, hostile_name, inside, lines, loops, make_hostile, reconciliation, report, sweep,
@@ -428,7 +428,7 @@ fn hostile_names_are_only_names() {
 
 /// Returns how often the plotting library contains a script tag.
 fn library_mentions() -> usize {
-    include_str!("../../src/analysis/report/assets/vendor/uPlot.iife.min.js").matches("<script").count()
+    include_str!("../../analysis/src/report/assets/vendor/uPlot.iife.min.js").matches("<script").count()
 }
 
 #[test]

@@ -9,7 +9,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use quorumbench::analysis::report::document::Chart;
+use quorumbench_analysis::report::document::Chart;
 use serde_json::{Value as Json, json};
 use support::Ran;
 use support::browser::Tab;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorumbench::report::Report;
+use quorumbench_analysis::report::Report;
 
 use crate::support::desk::{Desk, fails, whole};
 use crate::support::reported::report;

@@ -9,11 +9,11 @@ use std::io::{PipeReader, Read};
 use std::path::Path;
 use std::process::Child;
 
-use quorumbench::results::StoredRun;
-use quorumbench::tune::{
+use quorumbench_cli::tune::{
     Bench, Contender, Goal, Journal, JournalError, Observation, Plan, Settings, Slo, TrialLoad, TuneConclusion,
     TuneOutcome, TuneTrial, search,
 };
+use quorumbench_harness::results::StoredRun;
 use quorumbench_protocols::Prng;
 use quorumbench_testing::wait_until;
 use rustix::process::{Pid, Signal, WaitOptions, waitpid};

@@ -2,12 +2,12 @@
 
 use crate::support;
 
-use quorumbench::cluster::{Effort, Event, EventKind, Memory, Outcome, PacketsReport, Usage};
-use quorumbench::host::Interference;
-use quorumbench::measure::{INTERVAL_NS, Interval, Recording, Tally, histogram};
-use quorumbench::replica::node::NodeStats;
-use quorumbench::results::warnings::warnings;
-use quorumbench::spec::Point;
+use quorumbench_harness::cluster::{Effort, Event, EventKind, Memory, Outcome, PacketsReport, Usage};
+use quorumbench_harness::diagnosis::warnings::warnings;
+use quorumbench_harness::host::Interference;
+use quorumbench_harness::spec::Point;
+use quorumbench_node::measure::{INTERVAL_NS, Interval, Recording, Tally, histogram};
+use quorumbench_node::replica::node::NodeStats;
 use quorumbench_protocols::NodeId;
 use support::{measure, spec};
 

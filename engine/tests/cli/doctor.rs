@@ -7,9 +7,9 @@ use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::time::Duration;
 
-use quorumbench::host::doctor::{Counts, DOCTOR_SCHEMA, Deltas, Finding, Severity, Touches, examine};
-use quorumbench::host::{Root, Tuning};
-use quorumbench::results::StoredRun;
+use quorumbench_harness::host::doctor::{Counts, DOCTOR_SCHEMA, Deltas, Finding, Severity, Touches, examine};
+use quorumbench_harness::host::{Root, Tuning};
+use quorumbench_harness::results::StoredRun;
 use serde_json::Value as Json;
 use support::desk::{Desk, whole};
 use support::manifest;

@@ -9,8 +9,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
-use quorumbench::cluster::{self, DriveError, Extras, Outcome, Phase};
-use quorumbench::measure::live::{Gauge, Live};
+use quorumbench_harness::cluster::{self, DriveError, Extras, Outcome, Phase};
+use quorumbench_node::measure::live::{Gauge, Live};
 use quorumbench_testing::wait_until;
 use rustix::process::Signal;
 use support::desk::{Desk, ENDLESS, MANY_POINTS, PATIENCE, Said, end, fails, one_server, signal};

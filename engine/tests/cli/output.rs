@@ -10,7 +10,7 @@ use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
-use quorumbench::bundled::{BundledConfig, CONFIGS};
+use quorumbench_harness::bundled::{BundledConfig, CONFIGS};
 use quorumbench_testing::skip;
 use rustix::process::Signal;
 use serde_json::Value as Json;

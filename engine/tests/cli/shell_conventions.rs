@@ -3,8 +3,8 @@
 use std::fs;
 use std::process::Command;
 
-use quorumbench::bundled::CONFIGS;
-use quorumbench::spec::Spec;
+use quorumbench_harness::bundled::CONFIGS;
+use quorumbench_harness::spec::Spec;
 
 use crate::support::desk::{Desk, Said, fails};
 use crate::support::repository::root;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorumbench::cluster::{EventKind, Fault, FaultKind, Outcome, Target};
+use quorumbench_harness::cluster::{EventKind, Fault, FaultKind, Outcome, Target};
 
 use crate::support::desk::{Desk, fails};
 use crate::support::measure;

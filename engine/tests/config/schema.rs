@@ -5,8 +5,8 @@ use crate::support;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use quorumbench::schema::Document;
-use quorumbench::spec::Spec;
+use quorumbench_cli::schema::Document;
+use quorumbench_harness::spec::Spec;
 use serde_json::Value as Json;
 use support::desk::Desk;
 

@@ -6,9 +6,9 @@ use crate::support;
 use std::time::Duration;
 
 use crate::support::desk::program;
-use quorumbench::check::witness::{Asked, Trace};
-use quorumbench::cluster::{EventKind, Fault, FaultKind, Outcome};
-use quorumbench::spec::MachineName;
+use quorumbench_harness::check::witness::{Asked, Trace};
+use quorumbench_harness::cluster::{EventKind, Fault, FaultKind, Outcome};
+use quorumbench_harness::spec::MachineName;
 use support::checked::{CONFIG, NULL, checked};
 use support::{PATIENT, points_on_disk, set_arguments};
 
@@ -112,7 +112,7 @@ fn a_real_run_that_is_tampered_with_is_found_out() {
         only(trace);
         let last = *trace.replicas[0].applied.last().expect("some");
         let again = trace.replicas[0].applied[3];
-        trace.replicas[0].applied.push(quorumbench::check::witness::Applied { slot: last.slot + 1, ..again });
+        trace.replicas[0].applied.push(quorumbench_harness::check::witness::Applied { slot: last.slot + 1, ..again });
     };
     assert_eq!(property(&twice), "at most once");
     let lost = |trace: &mut Trace| {

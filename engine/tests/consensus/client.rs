@@ -5,12 +5,12 @@ use crate::support;
 
 use std::time::Duration;
 
-use quorumbench::client::{Client, ClientOptions, Pace};
-use quorumbench::load::batch::BatchHead;
-use quorumbench::load::request::Request;
-use quorumbench::load::{Arrivals, CommandStream, Mix, Schedule};
-use quorumbench::measure::{Recording, Window};
-use quorumbench::spec::Keys;
+use quorumbench_harness::spec::Keys;
+use quorumbench_node::client::{Client, ClientOptions, Pace};
+use quorumbench_node::load::batch::BatchHead;
+use quorumbench_node::load::request::Request;
+use quorumbench_node::load::{Arrivals, CommandStream, Mix, Schedule};
+use quorumbench_node::measure::{Recording, Window};
 use quorumbench_node::replica::trace::digest;
 use quorumbench_protocols::floors::Echo;
 use quorumbench_protocols::raft::Raft;

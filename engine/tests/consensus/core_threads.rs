@@ -7,9 +7,9 @@ use std::path::Path;
 use std::sync::atomic::AtomicBool;
 use std::thread;
 
-use quorumbench::results::PointResult;
-use quorumbench::run::{self, Experiment, NoObserver};
-use quorumbench::spec::Spec;
+use quorumbench_cli::run::{self, Experiment, NoObserver};
+use quorumbench_harness::results::PointResult;
+use quorumbench_harness::spec::Spec;
 use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity};
 use serde_json::Value as Json;
 use support::desk::{Desk, Said};

@@ -7,9 +7,9 @@ use std::path::Path;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
-use quorumbench::check::witness::{Claim, Trace};
-use quorumbench::cluster::{self, EventKind, Fault, FaultKind, Outcome, Target};
-use quorumbench::spec::{Point, Spec};
+use quorumbench_harness::check::witness::{Claim, Trace};
+use quorumbench_harness::cluster::{self, EventKind, Fault, FaultKind, Outcome, Target};
+use quorumbench_harness::spec::{Point, Spec};
 use support::desk::PROGRAM;
 use support::uring_works;
 

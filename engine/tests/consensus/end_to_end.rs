@@ -11,10 +11,10 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use hdrhistogram::serialization::interval_log::{IntervalLogIterator, LogEntry};
-use quorumbench::analysis::summary;
-use quorumbench::cluster::{self, EventKind, Fault, FaultKind, Outcome};
-use quorumbench::results::{Percentiles, PointResult, decode_histogram};
-use quorumbench::spec::Spec;
+use quorumbench_analysis::summary;
+use quorumbench_harness::cluster::{self, EventKind, Fault, FaultKind, Outcome};
+use quorumbench_harness::results::{Percentiles, PointResult, decode_histogram};
+use quorumbench_harness::spec::Spec;
 use support::alive::wait_until;
 use support::{manifest, measure, points_on_disk, run_spec, spec, uring_works};
 
@@ -50,7 +50,7 @@ fn every_protocol(transport: &str) {
     assert_eq!(points.len(), 6);
     let same = serde_json::to_value(&points).ok() == serde_json::to_value(&ran.finished.points).ok();
     assert!(same, "what is on disk is what the run said");
-    let planned: Vec<_> = spec.points().iter().map(quorumbench::spec::Point::axes).collect();
+    let planned: Vec<_> = spec.points().iter().map(quorumbench_harness::spec::Point::axes).collect();
     for point in &points {
         point_is_whole(point);
         assert!(planned.contains(&point.axes), "the full coordinates, and no others: {:?}", point.axes);

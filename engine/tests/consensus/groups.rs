@@ -7,10 +7,10 @@ use std::path::Path;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
-use quorumbench::check::witness::{Claim, Trace};
-use quorumbench::cluster::{self, EventKind, Fault, FaultKind, Outcome, Target};
-use quorumbench::run::{self, Experiment};
-use quorumbench::spec::{ProtocolName, Spec};
+use quorumbench_cli::run::{self, Experiment};
+use quorumbench_harness::check::witness::{Claim, Trace};
+use quorumbench_harness::cluster::{self, EventKind, Fault, FaultKind, Outcome, Target};
+use quorumbench_harness::spec::{ProtocolName, Spec};
 use support::desk::{Desk, PROGRAM};
 use support::{PATIENT, points_on_disk, uring_works};
 

@@ -1,6 +1,6 @@
 //! Replicas that are added, removed and replaced under load.
 
-use quorumbench::cluster::VotersUp;
+use quorumbench_harness::cluster::VotersUp;
 
 use crate::support::PATIENT;
 use crate::support::desk::{Desk, fails};

@@ -16,8 +16,8 @@ use std::sync::OnceLock;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
-use quorumbench::cluster::{self, DriveError, EventKind, Fault, FaultKind, Outcome, Target};
-use quorumbench::remote::{self, Connected, HostList};
+use quorumbench_harness::cluster::{self, DriveError, EventKind, Fault, FaultKind, Outcome, Target};
+use quorumbench_harness::remote::{self, Connected, HostList};
 use quorumbench_protocols::NodeId;
 use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 use serde_json::Value as Json;
@@ -61,7 +61,7 @@ fn placed() -> &'static str {
         return "placement=processes";
     }
     // Hosts must run the same commit, and the library may have been built at an earlier one than the program.
-    quorumbench::host::set_commit(quorumbench_commit::commit!());
+    quorumbench_harness::host::set_commit(quorumbench_commit::commit!());
     let list = HostList::parse(hosts()[1]).expect("a list");
     CONNECTED.get_or_init(|| remote::connect(&list).expect("they are here"));
     "placement=hosts"

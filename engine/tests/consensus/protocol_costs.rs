@@ -9,10 +9,10 @@ use std::sync::atomic::AtomicBool;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use quorumbench::check::witness::Asked;
-use quorumbench::cluster::{self, Fault, FaultKind};
-use quorumbench::results::PointResult;
-use quorumbench::spec::{Batch, ProtocolName, Spec};
+use quorumbench_harness::check::witness::Asked;
+use quorumbench_harness::cluster::{self, Fault, FaultKind};
+use quorumbench_harness::results::PointResult;
+use quorumbench_harness::spec::{Batch, ProtocolName, Spec};
 use quorumbench_protocols::Head;
 use support::{run_spec, spec};
 

@@ -5,9 +5,9 @@ use crate::support;
 
 use std::time::Duration;
 
-use quorumbench::check::witness::{Served, Trace};
-use quorumbench::cluster::{Fault, FaultKind, Target};
-use quorumbench::spec::{MachineName, ReadsMode};
+use quorumbench_harness::check::witness::{Served, Trace};
+use quorumbench_harness::cluster::{Fault, FaultKind, Target};
+use quorumbench_harness::spec::{MachineName, ReadsMode};
 use support::{points_on_disk, run_spec};
 
 const MEM: &[&str] = &["transport=mem", "until_answered=1000"];

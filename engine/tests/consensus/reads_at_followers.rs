@@ -4,9 +4,9 @@ use crate::support;
 
 use std::time::Duration;
 
-use quorumbench::cluster::{Fault, FaultKind, Outcome, Target};
-use quorumbench::sim::{Scenario, ScenarioOverrides, protocols};
-use quorumbench::spec::{ProtocolName, ReadsMode};
+use quorumbench_harness::cluster::{Fault, FaultKind, Outcome, Target};
+use quorumbench_harness::spec::{ProtocolName, ReadsMode};
+use quorumbench_simulator::{Scenario, ScenarioOverrides, protocols};
 use support::checked::checked;
 use support::desk::{Desk, fails};
 use support::story::Story;

@@ -1,6 +1,6 @@
 //! Protocols and clients send again only what is lost, so that no queue keeps itself alive.
 
-use quorumbench::cluster::Outcome;
+use quorumbench_harness::cluster::Outcome;
 
 use crate::support::{run_spec, spec};
 
@@ -17,7 +17,7 @@ fn measure(settings: &str, factor: u32) -> Outcome {
     let spec = spec(&format!("{}{settings}", CONFIG.replace("FACTOR", &factor.to_string())));
     let point = &spec.points()[0];
     let never = std::sync::atomic::AtomicBool::new(false);
-    quorumbench::cluster::measure(point, spec.run(), 1, point.faults(), &never, &mut |_| ()).expect("it runs")
+    quorumbench_harness::cluster::measure(point, spec.run(), 1, point.faults(), &never, &mut |_| ()).expect("it runs")
 }
 
 /// Checks that the last seconds after a burst are like those without one, and that few bytes were sent twice.

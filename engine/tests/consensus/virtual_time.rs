@@ -3,8 +3,8 @@
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
-use quorumbench::cluster::{self, Event, EventKind, Fault, FaultKind, Outcome};
-use quorumbench::spec::Spec;
+use quorumbench_harness::cluster::{self, Event, EventKind, Fault, FaultKind, Outcome};
+use quorumbench_harness::spec::Spec;
 
 use crate::support;
 

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use quorumbench::replica::wal::{
+use quorumbench_node::replica::wal::{
     FileError, FileWrite, FileWritten, Identity, Image, Options, Problem, Recovered, Wal, WalDurability, WalError,
     WalStats, read,
 };

@@ -1,6 +1,6 @@
 //! Neither the default window nor the client's spacing shows in the figures, and a window that is set adds no queue.
 
-use quorumbench::results::PointResult;
+use quorumbench_harness::results::PointResult;
 use quorumbench_protocols::Prng;
 
 use crate::support::desk::{Desk, whole};

@@ -5,11 +5,11 @@ use crate::support;
 
 use std::time::Duration;
 
-use quorumbench::client::{Client, ClientOptions, Pace};
-use quorumbench::load::{CommandStream, Mix};
-use quorumbench::measure::Window;
-use quorumbench::replica::machine::Null;
-use quorumbench::replica::node::Node;
+use quorumbench_node::client::{Client, ClientOptions, Pace};
+use quorumbench_node::load::{CommandStream, Mix};
+use quorumbench_node::measure::Window;
+use quorumbench_node::replica::machine::Null;
+use quorumbench_node::replica::node::Node;
 use quorumbench_protocols::raft::Raft;
 use quorumbench_protocols::{Config, DeliveryKind, Nanos, NodeId, Payload, Protocol, Slot};
 use quorumbench_transports::mem::{self, Mem};

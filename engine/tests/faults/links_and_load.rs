@@ -1,7 +1,7 @@
 //! Faults of links, regions and load, and faults as axes, in virtual time.
 
-use quorumbench::results::PointResult;
-use quorumbench::spec::{FaultKind, Spec};
+use quorumbench_harness::results::PointResult;
+use quorumbench_harness::spec::{FaultKind, Spec};
 
 use crate::support::story::Story;
 

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use quorumbench::check::witness::Claim;
-use quorumbench::cluster::{Fault, FaultKind, SplitReport, VotersUp};
+use quorumbench_harness::check::witness::Claim;
+use quorumbench_harness::cluster::{Fault, FaultKind, SplitReport, VotersUp};
 
 use crate::support::desk::{Desk, fails};
 use crate::support::story::Story;

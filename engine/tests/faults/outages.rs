@@ -1,6 +1,6 @@
 //! Outages in virtual time: their figures are the protocol's, and not those of the client, its timers or the model.
 
-use quorumbench::results::PointResult;
+use quorumbench_harness::results::PointResult;
 
 use crate::support::story::Story;
 

@@ -9,10 +9,10 @@ use crate::support;
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
 
-use quorumbench::analysis::summary;
-use quorumbench::results::{FaultLine, PointResult};
-use quorumbench::run::{self, Experiment};
-use quorumbench::spec::Spec;
+use quorumbench_analysis::summary;
+use quorumbench_cli::run::{self, Experiment};
+use quorumbench_harness::results::{FaultLine, PointResult};
+use quorumbench_harness::spec::Spec;
 use support::{manifest, points_on_disk, uring_works};
 
 const MS: u64 = 1_000_000;

@@ -3,9 +3,9 @@
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
-use quorumbench::cluster::{self, EventKind, Fault, FaultKind, FaultReport, Outcome, Target};
-use quorumbench::results::warnings::warnings;
-use quorumbench::spec::Spec;
+use quorumbench_harness::cluster::{self, EventKind, Fault, FaultKind, FaultReport, Outcome, Target};
+use quorumbench_harness::diagnosis::warnings::warnings;
+use quorumbench_harness::spec::Spec;
 
 /// One command per millisecond, each in its own slot, and a delay of a millisecond between replicas. Nothing else takes
 /// time.

@@ -4,9 +4,9 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
-use quorumbench::gossip::epidemic::VirtualTime;
-use quorumbench::gossip::population::{EpidemicTrial, Population};
-use quorumbench::spec::{Gossip, PartnerChoice, Spec};
+use quorumbench_harness::gossip::epidemic::VirtualTime;
+use quorumbench_harness::gossip::population::{EpidemicTrial, Population};
+use quorumbench_harness::spec::{Gossip, PartnerChoice, Spec};
 use quorumbench_protocols::Prng;
 
 use crate::support;

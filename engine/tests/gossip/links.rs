@@ -8,8 +8,8 @@ use crate::support;
 
 use std::sync::atomic::AtomicBool;
 
-use quorumbench::gossip;
-use quorumbench::results::{Epidemic, NodeLinks, Percentiles, Real, decode_histogram};
+use quorumbench_harness::gossip;
+use quorumbench_harness::results::{Epidemic, NodeLinks, Percentiles, Real, decode_histogram};
 use support::{run_spec, spec, uring_works};
 
 fn text(cluster: &str, network: &str, gossip: &str) -> String {

@@ -2,8 +2,8 @@
 
 use crate::support;
 
-use quorumbench::results::Epidemic;
-use quorumbench::spec::{Spec, SpecError};
+use quorumbench_harness::results::Epidemic;
+use quorumbench_harness::spec::{Spec, SpecError};
 use support::desk::Desk;
 use support::reported::answer_of;
 

@@ -5,9 +5,9 @@ use crate::support;
 use std::sync::atomic::AtomicBool;
 
 use crate::support::desk::program;
-use quorumbench::gossip::population::{EpidemicTrial, Population, TrialProgress, epidemic};
-use quorumbench::results::{EPIDEMIC_SCHEMA, Epidemic, EpidemicResult, Spread};
-use quorumbench::spec::{Point, Spec};
+use quorumbench_harness::gossip::population::{EpidemicTrial, Population, TrialProgress, epidemic};
+use quorumbench_harness::results::{EPIDEMIC_SCHEMA, Epidemic, EpidemicResult, Spread};
+use quorumbench_harness::spec::{Point, Spec};
 use quorumbench_protocols::Prng;
 use support::{manifest, run_spec, spec};
 

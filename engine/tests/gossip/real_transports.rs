@@ -7,10 +7,10 @@ use crate::support;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 
-use quorumbench::cluster::DriveError;
-use quorumbench::gossip;
-use quorumbench::results::{Epidemic, EpidemicResult, Real};
-use quorumbench::spec::Point;
+use quorumbench_harness::cluster::DriveError;
+use quorumbench_harness::gossip;
+use quorumbench_harness::results::{Epidemic, EpidemicResult, Real};
+use quorumbench_harness::spec::Point;
 use quorumbench_testing::{PATIENCE, wait_until};
 use support::{run_spec, spec};
 
@@ -131,7 +131,7 @@ fn a_run_stores_what_was_real() {
             (is_real, is_real, is_real)
         );
     }
-    let table = quorumbench::analysis::summary::epidemic_table(&lines, &spec).expect("a table");
+    let table = quorumbench_analysis::summary::epidemic_table(&lines, &spec).expect("a table");
     assert!(table.contains("wire bytes") && table.contains("over the") && table.contains("time p99"), "{table}");
 }
 

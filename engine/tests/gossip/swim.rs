@@ -4,8 +4,8 @@ use crate::support;
 
 use std::fs;
 
-use quorumbench::results::{Detection, DetectionResult};
-use quorumbench::spec::Spec;
+use quorumbench_harness::results::{Detection, DetectionResult};
+use quorumbench_harness::spec::Spec;
 use serde_json::{Value as Json, json};
 use support::desk::{Desk, fails};
 use support::reported::{inside, lines};

@@ -8,10 +8,10 @@ use crate::support;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
-use quorumbench::analysis::summary;
-use quorumbench::cluster::{self, EventKind, Fault, FaultKind, Outcome};
-use quorumbench::results::{Percentiles, decode_histogram};
-use quorumbench::spec::Spec;
+use quorumbench_analysis::summary;
+use quorumbench_harness::cluster::{self, EventKind, Fault, FaultKind, Outcome};
+use quorumbench_harness::results::{Percentiles, decode_histogram};
+use quorumbench_harness::spec::Spec;
 use serde_json::Value as Json;
 use support::desk::{Desk, fails, whole};
 use support::{measure, run_spec, spec, uring_works};

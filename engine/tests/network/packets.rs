@@ -11,8 +11,8 @@ use std::os::unix::fs::PermissionsExt;
 use std::process::Child;
 use std::time::Duration;
 
-use quorumbench::cluster::{EventKind, Fault, FaultKind, LinkCounts, Outcome, probe_packets};
-use quorumbench::spec::Mover;
+use quorumbench_harness::cluster::{EventKind, Fault, FaultKind, LinkCounts, Outcome, probe_packets};
+use quorumbench_harness::spec::Mover;
 use quorumbench_testing::skip;
 use rustix::io::Errno;
 use rustix::process::{Pid, Signal, kill_process};

@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 use crate::support::desk::{PROGRAM, program};
-use quorumbench::analysis::compare::{Comparison, ComparisonVerdict, Design, Metric, Terms, judge};
-use quorumbench::results::StoredRun;
+use quorumbench_analysis::compare::{Comparison, ComparisonVerdict, Design, Metric, Terms, judge};
+use quorumbench_harness::results::StoredRun;
 use quorumbench_protocols::Prng;
 use serde_json::{Value as Json, json};
 use support::{edit_manifest, edit_points};
@@ -137,7 +137,7 @@ fn changes_that_are_said_to_show_do() {
             judge(design, &[(p99(), &base, &new)], 0.05)[0]
         };
         let said: Vec<f64> = (0..40).map(|_| compare(0.0).detectable).collect();
-        let change = quorumbench::analysis::compare::statistics::median(&said);
+        let change = quorumbench_analysis::compare::statistics::median(&said);
         let seen = (0..100).filter(|_| compare(change).verdict == ComparisonVerdict::Worse).count();
         assert!(seen >= 70, "{design:?}, {repetitions} repetitions, {change}: {seen} of 100");
     }

@@ -8,25 +8,9 @@ use std::path::{Path, PathBuf};
 use std::process::Output;
 
 use crate::support::desk::{all_text, program};
-use quorumbench::analysis::history::change_points;
 use quorumbench_protocols::Prng;
 use serde_json::{Value as Json, json};
 use support::edit_manifest;
-
-/// Otava implements the same algorithm independently (Matteson and James 2014, its `--orig-edivisive`), with its own
-/// permutations.
-#[test]
-#[ignore = "long"]
-fn changes_are_those_that_otava_finds() {
-    let text = include_str!("../data/otava.json");
-    let document: Json = serde_json::from_str(text).expect("JSON");
-    let cases = document["cases"].as_array().expect("cases");
-    assert!(cases.len() >= 10);
-    for case in cases {
-        let series: Vec<f64> = case["series"].as_array().expect("a series").iter().filter_map(Json::as_f64).collect();
-        assert_eq!(json!(change_points(&series, 0.01, 1)), case["changes"], "{}", case["name"]);
-    }
-}
 
 /// Creates the folder of a run.
 fn run_folder(at: &Path, number: usize, cpu: &str, p99s: &[f64]) {

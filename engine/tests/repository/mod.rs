@@ -11,4 +11,3 @@ mod packages;
 mod released;
 mod tidy;
 mod tutorial;
-mod type_names;

@@ -3,8 +3,8 @@
 use std::fs;
 use std::path::PathBuf;
 
-use quorumbench::results::{POINT_SCHEMA, StoredRun};
 use quorumbench_harness::results::PointRecord;
+use quorumbench_harness::results::{POINT_SCHEMA, StoredRun};
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
 

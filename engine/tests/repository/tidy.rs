@@ -4,7 +4,7 @@ use crate::support;
 
 use std::process::Command;
 
-use quorumbench::spec::question;
+use quorumbench_harness::spec::question;
 use support::desk::PROGRAM;
 use support::repository::{code_of, is_rust, root, sources, tracked};
 
@@ -13,7 +13,7 @@ const MAX_LINES: usize = 600;
 const KERNEL: [&str; 11] = [
     "engine/harness/src/process/seccomp.rs",
     "engine/harness/src/process/segments.rs",
-    "engine/src/run/allocator.rs",
+    "engine/cli/src/run/allocator.rs",
     "engine/tests/systems/described/mock_store.rs",
     "transports/src/quic/receive.rs",
     "transports/src/statistics.rs",

@@ -6,13 +6,13 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
-use quorumbench::sim::runner::run_many;
-use quorumbench::sim::{ScenarioOverrides, SeedOutcome, SimCluster, SimFault, protocols, report, swim};
-use quorumbench::spec::{ProtocolName, ReadsMode};
+use quorumbench_harness::spec::{ProtocolName, ReadsMode};
 use quorumbench_protocols::commit::Scheme;
 use quorumbench_protocols::mutant::{Mutant, Switch};
 use quorumbench_protocols::quorum::Quorums;
 use quorumbench_simulator::protocols::run_with_coverage;
+use quorumbench_simulator::runner::run_many;
+use quorumbench_simulator::{ScenarioOverrides, SeedOutcome, SimCluster, SimFault, protocols, report, swim};
 
 /// Most seeds that are tried for a bug.
 const MAX_SEEDS: u64 = 5000;

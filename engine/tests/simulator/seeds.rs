@@ -6,16 +6,9 @@ use std::process::Output;
 use std::sync::{Arc, Mutex};
 
 use crate::support::desk::program;
-use quorumbench::check::History;
-use quorumbench::check::history::{Op, Operation, OperationOutcome};
-use quorumbench::sim::checks::property;
-use quorumbench::sim::history::judge;
-use quorumbench::sim::runner::{run, run_many};
-use quorumbench::sim::{
-    Abilities, CheckedProtocol, Injected, Membership, NodeView, Paper, PerMode, Print, ScenarioOverrides, SeedOutcome,
-    SimCluster, SimFault, protocols, report, shrink,
-};
-use quorumbench::spec::{ProtocolName, ReadsMode};
+use quorumbench_harness::check::History;
+use quorumbench_harness::check::history::{Op, Operation, OperationOutcome};
+use quorumbench_harness::spec::{ProtocolName, ReadsMode};
 use quorumbench_protocols::paxos::Paxos;
 use quorumbench_protocols::quorum::Quorums;
 use quorumbench_protocols::raft::Raft;
@@ -25,7 +18,14 @@ use quorumbench_protocols::{
     Record, Slot,
 };
 use quorumbench_simulator::Coverage;
+use quorumbench_simulator::checks::property;
+use quorumbench_simulator::history::judge;
 use quorumbench_simulator::protocols::run_with_coverage;
+use quorumbench_simulator::runner::{run, run_many};
+use quorumbench_simulator::{
+    Abilities, CheckedProtocol, Injected, Membership, NodeView, Paper, PerMode, Print, ScenarioOverrides, SeedOutcome,
+    SimCluster, SimFault, protocols, report, shrink,
+};
 
 /// Simulates Raft with this seed, and returns the outcome with the whole trace.
 fn traced(seed: u64) -> (SeedOutcome, String) {

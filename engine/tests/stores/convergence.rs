@@ -5,9 +5,9 @@ use crate::support;
 use std::sync::atomic::AtomicBool;
 
 use crate::support::desk::program;
-use quorumbench::crdt::converge;
-use quorumbench::results::{CONVERGENCE_SCHEMA, Convergence, ConvergenceResult};
-use quorumbench::spec::{Point, Spec};
+use quorumbench_harness::crdt::converge;
+use quorumbench_harness::results::{CONVERGENCE_SCHEMA, Convergence, ConvergenceResult};
+use quorumbench_harness::spec::{Point, Spec};
 use support::{manifest, run_spec, spec};
 
 fn run(point: &Point, seed: u64, threads: usize) -> Convergence {

@@ -5,12 +5,12 @@ use crate::support;
 use std::time::Duration;
 
 use bytes::BytesMut;
-use quorumbench::cluster::{Fault, FaultKind, Outcome, Target};
-use quorumbench::load::KvCommand;
-use quorumbench::load::batch::{BatchHead, Writer};
-use quorumbench::load::request::Request;
-use quorumbench::replica::store::Store;
-use quorumbench::spec::MachineName;
+use quorumbench_harness::cluster::{Fault, FaultKind, Outcome, Target};
+use quorumbench_harness::spec::MachineName;
+use quorumbench_node::load::KvCommand;
+use quorumbench_node::load::batch::{BatchHead, Writer};
+use quorumbench_node::load::request::Request;
+use quorumbench_node::replica::store::Store;
 use quorumbench_protocols::deltas::Propagation;
 use quorumbench_protocols::{Config, Frame, Head, LogSize, Nanos, NodeId, Payload, Prng};
 use support::desk::{Desk, fails};

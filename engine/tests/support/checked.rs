@@ -2,9 +2,9 @@
 
 use std::sync::atomic::AtomicBool;
 
-use quorumbench::check::witness::{Claim, Trace};
-use quorumbench::cluster::{self, Fault, FaultKind, Outcome};
-use quorumbench::spec::Spec;
+use quorumbench_harness::check::witness::{Claim, Trace};
+use quorumbench_harness::cluster::{self, Fault, FaultKind, Outcome};
+use quorumbench_harness::spec::Spec;
 
 use super::{PATIENT, UNTIL_ANSWERED, assert_no_hang};
 

@@ -8,10 +8,10 @@ use std::path::Path;
 use std::sync::atomic::AtomicBool;
 use std::thread;
 
-use quorumbench::cluster::{self, Event, EventKind, Fault, Outcome};
-use quorumbench::results::PointResult;
-use quorumbench::run::{self, Experiment, Finished, NoObserver};
-use quorumbench::spec::{Mover, Spec};
+use quorumbench_cli::run::{self, Experiment, Finished, NoObserver};
+use quorumbench_harness::cluster::{self, Event, EventKind, Fault, Outcome};
+use quorumbench_harness::results::PointResult;
+use quorumbench_harness::spec::{Mover, Spec};
 use quorumbench_testing::or_skip;
 use rustix::process::{Uid, getuid};
 use rustix::thread::set_thread_uid;

@@ -4,11 +4,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use quorumbench::client::{Client, ClientOptions, Pace};
-use quorumbench::load::{CommandStream, Mix};
-use quorumbench::measure::{Recording, Window};
-use quorumbench::replica::machine::Null;
-use quorumbench::replica::node::Node;
+use quorumbench_node::client::{Client, ClientOptions, Pace};
+use quorumbench_node::load::{CommandStream, Mix};
+use quorumbench_node::measure::{Recording, Window};
+use quorumbench_node::replica::machine::Null;
+use quorumbench_node::replica::node::Node;
 use quorumbench_protocols::{Config, Frame, Nanos, NodeId, Protocol, Transmit};
 
 pub const MS: u64 = 1_000_000;

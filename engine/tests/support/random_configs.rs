@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use quorumbench::spec::Spec;
+use quorumbench_harness::spec::Spec;
 use quorumbench_protocols::Prng;
 
 pub fn pick<T: Copy>(prng: &mut Prng, choices: &[T]) -> T {

@@ -3,8 +3,8 @@
 use std::fs;
 use std::path::Path;
 
-use quorumbench::analysis::report::Report;
-use quorumbench::results::StoredRun;
+use quorumbench_analysis::report::Report;
+use quorumbench_harness::results::StoredRun;
 use serde_json::Value as Json;
 
 use super::{Ran, edit_manifest, edit_points, run_spec, spec};

@@ -1,6 +1,6 @@
 //! A config, run by the program as a user runs it.
 
-use quorumbench::results::PointResult;
+use quorumbench_harness::results::PointResult;
 use serde_json::Value as Json;
 
 use super::desk::Desk;

@@ -9,7 +9,7 @@ use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::process::{Command, Stdio};
 
-use quorumbench::spec::Spec;
+use quorumbench_harness::spec::Spec;
 use quorumbench_protocols::Prng;
 use serde_json::Value as Json;
 use support::desk::{Desk, Said, fails};

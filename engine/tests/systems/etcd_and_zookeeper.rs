@@ -7,7 +7,7 @@ use crate::support;
 use std::fs;
 
 use base64::Engine as _;
-use quorumbench::spec::Spec;
+use quorumbench_harness::spec::Spec;
 use quorumbench_testing::wait_until;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
 use rustix::process::{Pid, Signal};
@@ -37,7 +37,7 @@ fn assert_ends_with(said: &Said, cause: &str) {
 fn all_points_of_a_config_with_a_system_get_the_load_that_it_needs() {
     let set = ["protocol=raft,etcd,zookeeper", "transport=uring,quic"].map(String::from);
     let points = Spec::parse("name = 'x'", "x.toml", &set).expect("a config").points();
-    let axes: Vec<_> = points.iter().map(quorumbench::spec::Point::axes).collect();
+    let axes: Vec<_> = points.iter().map(quorumbench_harness::spec::Point::axes).collect();
     assert!(axes.iter().all(|at| at["machine"] == "kv" && at["commands"] == 1 && at["durability"] == "fsync"));
     let has_transport: Vec<_> = axes.iter().map(|at| at.contains_key("transport")).collect();
     assert_eq!(has_transport, [true, true, false, false]);

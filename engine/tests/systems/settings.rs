@@ -8,10 +8,10 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use quorumbench::analysis::report::Report;
-use quorumbench::results::StoredRun;
-use quorumbench::spec::Spec;
-use quorumbench::tune::Settings;
+use quorumbench_analysis::report::Report;
+use quorumbench_cli::tune::Settings;
+use quorumbench_harness::results::StoredRun;
+use quorumbench_harness::spec::Spec;
 use quorumbench_testing::{skip, wait_until};
 use rustix::process::Signal;
 use serde_json::{Value as Json, json};

@@ -3,11 +3,11 @@
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
-use quorumbench::check::transactions;
-use quorumbench::check::witness::{Claim, WitnessViolation};
-use quorumbench::cluster::{self, Fault, FaultKind, Outcome, Target};
-use quorumbench::results::{PointResult, TransactionResult};
-use quorumbench::spec::{Point, Spec};
+use quorumbench_harness::check::transactions;
+use quorumbench_harness::check::witness::{Claim, WitnessViolation};
+use quorumbench_harness::cluster::{self, Fault, FaultKind, Outcome, Target};
+use quorumbench_harness::results::{PointResult, TransactionResult};
+use quorumbench_harness::spec::{Point, Spec};
 use quorumbench_protocols::commit::{History, Scheme};
 use quorumbench_protocols::mutant::Switch;
 use quorumbench_protocols::{NodeId, Prng};

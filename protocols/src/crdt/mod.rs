@@ -55,10 +55,6 @@ pub use or_set::{OrSet, SetUpdate};
 pub use pn_counter::PnCounter;
 pub use rga::Rga;
 
-// Former name.
-#[doc(hidden)]
-pub use self::EncodedPart as Part;
-
 /// A join-semilattice in which each state is a join of irreducible parts.
 ///
 /// [`Default`] is bottom, below all others.

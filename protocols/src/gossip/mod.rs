@@ -61,7 +61,6 @@
 //! ```
 
 mod antientropy;
-#[doc(hidden)]
 pub mod broadcast;
 mod choice;
 mod config;
@@ -90,10 +89,6 @@ pub use self::config::{
 };
 pub use self::median::Stages;
 pub use self::places::Places;
-
-// Former names.
-#[doc(hidden)]
-pub use self::{Candidates as Choice, GossipConfig as Config};
 
 /// A node that gossips.
 ///

@@ -8,10 +8,6 @@ use bytes::Bytes;
 use crate::quorum;
 use crate::wire::{NodeId, Payload, PeerSet, Slot};
 
-// Former name.
-#[doc(hidden)]
-pub use self::RaftMembers as Members;
-
 /// A membership, as stored in a CONFIG slot and at the start of a snapshot.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct RaftMembers {

@@ -58,10 +58,6 @@ use crate::wire::{Frame, Head, Malformed, Nanos, NodeId, Recipients, reject};
 pub use self::extensions::SwimExtensions;
 pub use self::message::{Status, Update};
 
-// Former name.
-#[doc(hidden)]
-pub use self::SwimConfig as Config;
-
 /// A node's id, and the rules, which are the same for all nodes of a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SwimConfig {

@@ -47,7 +47,6 @@ use ledger::Ledger;
 pub use message::BlockId;
 // The simulator reads frames with these. Users need none of them.
 use message::{Kind, Message};
-#[doc(hidden)]
 pub use message::{SignedVote, VoteKind, announced_height, certificate, own_votes};
 use stakes::Stakes;
 

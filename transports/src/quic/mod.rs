@@ -145,7 +145,6 @@ impl Quic {
     }
 
     /// Joins the run, and declares a packet lost only after so many later ones were acknowledged.
-    #[doc(hidden)]
     pub fn join_with_packet_threshold(mut mesh: Mesh, packet_threshold: u32) -> io::Result<Self> {
         mesh.options.check_chunks()?;
         let credentials = mesh.credentials.take().ok_or_else(|| {

@@ -146,7 +146,6 @@ impl LinkState {
     }
 
     /// Sends a few `bytes` past the queue, as fair queueing does for a sparse connection. Later bytes wait for their time.
-    #[doc(hidden)]
     pub fn pass_ahead(&mut self, now: Nanos, bytes: usize) -> Fate {
         // Without a queue there is nothing to pass, and a spike of jitter holds up every connection.
         let Some(line) = &mut self.line else { return self.pass(now, bytes) };

@@ -22,10 +22,6 @@ use std::io::{self, BufRead, Write};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-// Former name.
-#[doc(hidden)]
-pub use self::OperationOutcome as Outcome;
-
 /// Kind of a client operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]

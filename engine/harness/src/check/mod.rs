@@ -24,7 +24,3 @@ pub mod witness;
 pub use crate::released::check::transactions;
 pub use history::{History, HistoryError, Op, Operation, OperationOutcome};
 pub use linearizability::{Limits, LinearizabilityReport, Verdict};
-
-// Former names.
-#[doc(hidden)]
-pub use self::{LinearizabilityReport as Report, OperationOutcome as Outcome};

@@ -26,7 +26,6 @@ use crate::remote::HostsReport;
 use crate::spec::{Fault, Point};
 
 /// All results of one run of one point.
-#[doc(hidden)]
 pub struct Measured {
     pub outcome: Outcome,
     pub trace: Trace,

@@ -11,21 +11,15 @@ use crate::results::{PointWarning, Real};
 use crate::spec::{Key, Point, ProtocolName, Wait};
 use crate::text::{bytes_text, thousands, time_or_none, time_text};
 
-#[doc(hidden)]
 pub use crate::results::{CPU_QUOTA, OVERLOADED};
 
 // The codes that several files name. `doubts` has the table of all.
-#[doc(hidden)]
 pub const BUSY_MACHINE: &str = "busy_machine";
-#[doc(hidden)]
 pub const GENERATOR_LIMITED: &str = "generator_limited";
-#[doc(hidden)]
 pub const LIVELOCK: &str = "livelock";
 pub(super) const NO_MAJORITY: &str = "no_majority";
 pub(super) const UNANSWERED: &str = "unanswered";
-#[doc(hidden)]
 pub const NOT_LINEARIZABLE: &str = "not_linearizable";
-#[doc(hidden)]
 pub const UNCHECKED: &str = "unchecked";
 /// The text of [`UNCHECKED`] beside a violation that the settings allow, which is no evidence that they keep anything else.
 pub const NOTHING_PROMISED: &str = "the settings promise no property to verify";

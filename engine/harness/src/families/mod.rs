@@ -17,7 +17,6 @@ pub(crate) mod transactions;
 use crate::registry::Family;
 
 /// The parts of families that `quorumbench-simulator` runs and checks.
-#[doc(hidden)]
 pub mod simulated {
     pub use super::chains::tendermint::cryptography::Keys;
     pub use super::chains::tendermint::is_quorum;

@@ -12,7 +12,6 @@ use crate::registry::{self, flattened};
 /// The version of a line of `points.jsonl`.
 pub const POINT_SCHEMA: &str = "quorumbench.point/1";
 
-#[doc(hidden)]
 pub const COMMANDS: ResultKind = ResultKind {
     key: "completed_per_s",
     schema: POINT_SCHEMA,

@@ -23,23 +23,18 @@ pub struct Figure {
     /// Unit of the values.
     pub unit: Unit,
     /// A noun phrase that says what the figure is.
-    #[doc(hidden)]
     pub definition: &'static str,
     /// Place in a result line, as a JSON pointer (RFC 6901). `*` stands for the index of a fault.
     pub(crate) place: &'static str,
     /// A second place. The figure is the larger of both values.
     pub(crate) second_place: Option<&'static str>,
-    #[doc(hidden)]
     pub scale: Scale,
-    #[doc(hidden)]
     pub combine: Combine,
     /// Order in which narrow terminals drop the figure: the highest rank first, and never rank 0.
-    #[doc(hidden)]
     pub rank: u8,
     /// Places of the value that theory predicts. The first that a line has counts.
     theories: [Option<&'static str>; 2],
     /// Place of a number that must be above zero in some line for the terminal to show the figure.
-    #[doc(hidden)]
     pub shown_if: Option<&'static str>,
     /// Place of a flag, or of a count, that puts the figure in doubt.
     pub(crate) doubted_if: Option<&'static str>,
@@ -52,13 +47,10 @@ pub struct Figure {
     /// A setting or flag without which the figure is not measured; empty if its table's needs suffice.
     pub(super) option: &'static str,
     /// The axis that sets the length of its unit, such as a round. Values at different settings of that axis do not compare.
-    #[doc(hidden)]
     pub unit_axis: Option<&'static str>,
     /// True for a share of the trials.
-    #[doc(hidden)]
     pub is_share_of_trials: bool,
     /// For a time that some trials never come to, the name of the share of the trials that do.
-    #[doc(hidden)]
     pub finished_in: Option<&'static str>,
     /// True in a table that lists the figure of an earlier kind of results again.
     pub(super) is_repeated: bool,
@@ -77,7 +69,6 @@ pub enum Unit {
 
 /// The kind of a figure's values, which decides how they are written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Scale {
     PerSecond,
     Time,
@@ -93,7 +84,6 @@ pub enum Scale {
 
 /// The way in which the values of repetitions become one. Of several faults the worst counts, unless values add up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Combine {
     Median,
     /// For counts of losses or violations, which a median would hide.
@@ -180,10 +170,8 @@ pub const fn more(name: &'static str, place: &'static str, scale: Scale, definit
 
 impl Figure {
     /// The least share of the trials that must come to a time for it to meet a limit. See [`Self::finished_in`].
-    #[doc(hidden)]
     pub const MIN_FINISHED: f64 = 0.95;
 
-    #[doc(hidden)]
     #[must_use]
     pub const fn rank(self, rank: u8) -> Self {
         Self { rank, ..self }
@@ -258,19 +246,16 @@ impl Figure {
     }
 
     /// Returns true for a mean over trials, or over commands.
-    #[doc(hidden)]
     pub fn is_mean(self) -> bool {
         self.place.ends_with("/mean")
     }
 
     /// Returns the p99 of the trials of which this is the mean.
-    #[doc(hidden)]
     pub fn p99_of_trials(self, line: &Json) -> Option<f64> {
         line.pointer(self.place.strip_suffix("/mean")?)?["p99"].as_f64()
     }
 
     /// Returns this latency, or the errors, of the clients in one region; `None` for any other figure.
-    #[doc(hidden)]
     pub fn in_region(self, region: &str) -> Option<Self> {
         let is_by_region = self.place.starts_with("/response_ns/") || self.place == "/errors";
         (is_by_region && !folded(region).is_empty() && !region.contains('@')).then(|| Self {
@@ -283,7 +268,6 @@ impl Figure {
     }
 
     /// Returns a figure of one member of a running cluster, by the head of its column.
-    #[doc(hidden)]
     pub fn of_member(column: &str, endpoint: &str) -> Option<Self> {
         let (place, scale, combine) = match column {
             "requests" => ("response_ns/count".into(), Scale::Number, Combine::Sum),
@@ -304,7 +288,6 @@ impl Figure {
     }
 
     /// Returns the figures of all counters that any of these lines has.
-    #[doc(hidden)]
     pub fn of_counters<'a>(lines: impl IntoIterator<Item = &'a Json>) -> Vec<Self> {
         counters::names_in(lines).iter().filter_map(|name| Self::of_counter(name)).collect()
     }
@@ -313,13 +296,11 @@ impl Figure {
         self.place.starts_with(COUNTERS)
     }
 
-    #[doc(hidden)]
     pub fn region(self) -> Option<&'static str> {
         self.name.split_once('@').map(|(_, region)| region)
     }
 
     /// Returns words such as `lost (it needs --check)`, for a figure that was not measured.
-    #[doc(hidden)]
     pub fn as_absent(self) -> String {
         let label = self.label();
         if self.option.is_empty() { label.to_owned() } else { format!("{label} (it needs {})", self.option) }
@@ -331,7 +312,6 @@ impl Figure {
     }
 
     /// Returns the value for comparisons: infinity if it is missing because the repetition never came to a result.
-    #[doc(hidden)]
     pub fn rank_value(self, line: &Json) -> Option<f64> {
         if self.measured_if.is_some_and(|place| self.at(line, place) == Some(0.0)) {
             return None;
@@ -346,7 +326,6 @@ impl Figure {
     }
 
     /// Returns the value that a limit is held against.
-    #[doc(hidden)]
     pub fn limited_value(self, line: &Json) -> Option<f64> {
         let further = self.also_limited.iter().filter_map(|place| self.at(line, place)).reduce(|a, b| self.worse(a, b));
         // A running cluster whose timeline shows no fault has only the further values. Older lines lack a downtime of zero.
@@ -358,7 +337,6 @@ impl Figure {
     }
 
     /// Returns the value for comparisons after one fault of a line.
-    #[doc(hidden)]
     pub fn of_fault(self, line: &Json, fault: usize) -> Option<f64> {
         let value =
             self.places().filter_map(|place| self.at(line, &place.replace('*', &fault.to_string()))).reduce(f64::max);
@@ -369,7 +347,6 @@ impl Figure {
     }
 
     /// Returns true for a downtime that lasted from one fault of a line until the end of the run.
-    #[doc(hidden)]
     pub fn has_lasted_after(self, line: &Json, fault: usize) -> bool {
         let mut outages = self.places().filter_map(|place| place.strip_suffix("/length_ns"));
         outages
@@ -377,43 +354,36 @@ impl Figure {
     }
 
     /// Returns the same for any of its faults.
-    #[doc(hidden)]
     pub fn has_lasted(self, line: &Json) -> bool {
         (0..line["effects"].as_array().map_or(0, Vec::len)).any(|fault| self.has_lasted_after(line, fault))
     }
 
     /// Returns the value that theory predicts for a result line.
-    #[doc(hidden)]
     pub fn theory_of(self, line: &Json) -> Option<f64> {
         self.theories.into_iter().flatten().find_map(|place| line.pointer(place)?.as_f64())
     }
 
     /// Returns true if the value leaves out cases that had not ended with their trial. It then meets no limit.
-    #[doc(hidden)]
     pub fn is_unfinished(self, line: &Json) -> bool {
         self.doubted_if.and_then(|place| line.pointer(place)?.as_u64()).is_some_and(|cases| cases > 0)
     }
 
     /// Returns the worse of two values.
-    #[doc(hidden)]
     pub fn worse(self, one: f64, other: f64) -> f64 {
         if self.more_is_better { one.min(other) } else { one.max(other) }
     }
 
     /// Returns half of the 95 % interval, if the figure is a mean over trials.
-    #[doc(hidden)]
     pub fn half_interval(self, line: &Json) -> Option<f64> {
         self.places().find_map(|place| line.pointer(place.strip_suffix("/mean")?)?.get("half_interval")?.as_f64())
     }
 
     /// Returns the percentile's key in a distribution, such as `p99_9`, if the figure is a response time.
-    #[doc(hidden)]
     pub fn percentile(self) -> Option<&'static str> {
         self.place.strip_prefix("/response_ns/").filter(|key| key.starts_with('p'))
     }
 
     /// Returns the quantile, if the figure is a percentile of response times.
-    #[doc(hidden)]
     pub fn quantile(self) -> Option<f64> {
         let (times, percent) = split_place(self.place)?;
         let part = times.strip_suffix("/response_ns")?;
@@ -421,7 +391,6 @@ impl Figure {
     }
 
     /// Returns the number of commands that a response time in this line is of.
-    #[doc(hidden)]
     pub fn commands(self, line: &Json) -> Option<u64> {
         line.pointer(self.place.rsplit_once('/')?.0)?.get("count")?.as_u64()
     }
@@ -431,13 +400,11 @@ impl Figure {
         line.pointer(self.place.rsplit_once("/response_ns/")?.0)?.get("errors")?.as_u64()
     }
 
-    #[doc(hidden)]
     pub fn is_share(self) -> bool {
         matches!(self.scale, Scale::Share | Scale::Percent)
     }
 
     /// Returns true for counts of instructions, which no state of the machine changes.
-    #[doc(hidden)]
     pub fn is_counted(self) -> bool {
         self.place.starts_with("/instructions/")
     }
@@ -448,26 +415,22 @@ impl Figure {
     }
 
     /// Returns true for times that a few slow commands decide.
-    #[doc(hidden)]
     pub fn is_tail(self) -> bool {
         let last = self.place.rsplit('/').next().unwrap_or_default();
         let is_high = split_place(self.place).is_some_and(|(_, percent)| percent >= 90.0);
         self.scale == Scale::Time && (is_high || ["max", "mean", "p99_back_ns"].contains(&last))
     }
 
-    #[doc(hidden)]
     pub fn is_of_faults(self) -> bool {
         self.place.contains('*')
     }
 
     /// Returns true if this value means that a repetition has no valid result.
-    #[doc(hidden)]
     pub fn is_void(self, value: f64) -> bool {
         if self.unit == Unit::PerSecond { value == 0.0 } else { value.is_infinite() }
     }
 
     /// Returns the head of the figure's column.
-    #[doc(hidden)]
     pub fn title(self) -> String {
         if self.name == "throughput" {
             self.unit.name().to_owned()
@@ -479,7 +442,6 @@ impl Figure {
     }
 
     /// Returns the head of the figure's column above this line. The load of a stream of gossip is updates.
-    #[doc(hidden)]
     pub fn title_in(self, line: &Json) -> String {
         if self.name == "throughput" && line["axes"]["stream"] == true { "updates/s".into() } else { self.title() }
     }
@@ -495,7 +457,6 @@ impl Figure {
     }
 
     /// Formats a value for a column, whose head tells that it is a rate.
-    #[doc(hidden)]
     pub fn short_text(self, value: f64) -> String {
         match self.scale {
             _ if !value.is_finite() => NONE.to_owned(),

@@ -7,7 +7,6 @@ use crate::registry::Requirement;
 
 /// The experiments whose results have the same figures.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct ResultKind {
     /// The key that only result lines of this kind have. Where there are trials, it holds their number.
     pub key: &'static str,
@@ -58,7 +57,6 @@ pub struct Growth {
 
 /// A time, and the cost at which a shorter one comes. Both are names of figures.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct TradeOff {
     pub time: &'static str,
     pub cost: &'static str,
@@ -72,7 +70,6 @@ pub struct TradeOff {
 
 /// Figures that stand side by side.
 #[derive(Clone, Copy, Debug)]
-#[doc(hidden)]
 pub struct Table {
     /// The section of the report.
     pub section: &'static str,
@@ -85,7 +82,6 @@ pub struct Table {
 
 /// The protocol or setting that a point needs to have the figures of a table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Needs {
     Commands,
     Counting,

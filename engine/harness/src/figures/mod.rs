@@ -88,7 +88,6 @@ impl Figure {
     }
 
     /// Returns the figure with a name that the program itself has written.
-    #[doc(hidden)]
     pub fn known(name: &str) -> Self {
         Self::all()
             .find(|figure| figure.name == name)
@@ -97,18 +96,15 @@ impl Figure {
     }
 
     /// Returns the name that readers see: the field's word if there is one, and otherwise the released name.
-    #[doc(hidden)]
     pub fn label(self) -> &'static str {
         ALIASES.iter().find(|(_, own)| *own == self.name).map_or(self.name, |(alias, _)| *alias)
     }
 
-    #[doc(hidden)]
     pub fn all() -> impl Iterator<Item = Self> {
         RESULT_KINDS.iter().copied().flat_map(ResultKind::figures).filter(|figure| !figure.is_repeated)
     }
 
     /// Returns the figures, with the instructions of each role after those of all: a change in one role is small in the sum.
-    #[doc(hidden)]
     pub fn with_roles(figures: &[Self]) -> Vec<Self> {
         let mut all = figures.to_vec();
         if figures.contains(&Self::known("instructions")) {
@@ -118,7 +114,6 @@ impl Figure {
     }
 
     /// Returns the needs of each table with this figure. A point must meet one of them.
-    #[doc(hidden)]
     pub fn needs(self) -> Vec<Needs> {
         if self.region().is_some() {
             return vec![Needs::Regions];

@@ -55,27 +55,23 @@ const MIXED: &str = "/operations/mixed";
 
 impl Figure {
     /// Returns this latency of one kind of operation; `None` for any other figure.
-    #[doc(hidden)]
     pub fn of_operation(self, kind: &str) -> Option<Self> {
         Self::named(&format!("{kind}-{}", self.name)).filter(|figure| figure.operation() == Some((kind, self.name)))
     }
 
     /// Returns the kind of operation that this is a latency of, and the same latency of all operations.
-    #[doc(hidden)]
     pub fn operation(self) -> Option<(&'static str, &'static str)> {
         self.name.split_once('-').filter(|_| self.shown_if == Some(MIXED))
     }
 
     /// Returns whether this is a latency of a kind of operation that a line's load does not have.
     /// An SLO ignores a condition on such a latency.
-    #[doc(hidden)]
     pub fn is_of_absent_operation(self, line: &Json) -> bool {
         let each = &line["operations"]["each"];
         self.operation().is_some_and(|(kind, _)| each.is_object() && each[kind].is_null())
     }
 
     /// Returns whether the line has only one kind of operation, so that this figure is the same as one of `others`.
-    #[doc(hidden)]
     pub fn repeats_any(self, others: &[Self], line: &Json) -> bool {
         let is_among = |(_, overall)| others.iter().any(|other| other.name == overall);
         self.operation().is_some_and(is_among) && line.pointer(MIXED) != Some(&Json::Bool(true))

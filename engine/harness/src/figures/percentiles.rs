@@ -24,7 +24,6 @@ impl Figure {
     }
 
     /// Returns the figure that stands for this one in the tables: itself, or the p99 from which it is derived.
-    #[doc(hidden)]
     #[must_use]
     pub fn listed(self) -> Self {
         match split_place(self.place) {
@@ -36,7 +35,6 @@ impl Figure {
     }
 
     /// Returns the figures, with each derived percentile of `asked` in order among the others of the same times.
-    #[doc(hidden)]
     pub fn with_percentiles(figures: &[Self], asked: &[Self]) -> Vec<Self> {
         let mut all = figures.to_vec();
         for &figure in asked {

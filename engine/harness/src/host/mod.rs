@@ -160,7 +160,6 @@ pub(crate) fn pin_to(cpus: &[usize]) {
 }
 
 /// Raises this process's soft limit of open files as far as its hard limit allows. The usual 1,024 do not suffice for 33 replicas.
-#[doc(hidden)]
 pub fn allow_more_open_files() {
     // Linux refuses more than `fs.nr_open`, which is this by default.
     const MAX_FILES: u64 = 1 << 20;

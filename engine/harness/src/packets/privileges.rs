@@ -14,7 +14,6 @@ static REFUSAL: OnceLock<String> = OnceLock::new();
 
 /// Moves this process into a user namespace if some of these points need privileges that it lacks. It can then reach no other
 /// machine, so it stays where it is if a point does. Call it before any thread starts. A failure shows when a point begins.
-#[doc(hidden)]
 pub fn gain_privileges(points: &[Point]) {
     if !points.iter().any(|point| point.network.emulation == Emulation::Packets) || Namespace::may_visit() {
         return;

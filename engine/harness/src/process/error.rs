@@ -91,7 +91,6 @@ pub enum DriveError {
 
 impl DriveError {
     /// Returns the function that blames `node` for an error.
-    #[doc(hidden)]
     pub fn at(node: &str) -> impl Fn(io::Error) -> Self + Copy {
         move |source| Self::Transport { node: node.into(), source }
     }

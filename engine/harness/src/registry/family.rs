@@ -100,7 +100,6 @@ type NewWorkload = fn(&Point, NodeId, u64, bool) -> Option<Box<dyn Workload>>;
 type NewCoordination = fn(&Point, &Config, u64) -> Option<Box<dyn Coordination>>;
 
 /// The properties that the check of some runs has shown.
-#[doc(hidden)]
 pub struct Checked {
     pub properties: String,
     /// True if they include linearizability.
@@ -121,7 +120,6 @@ type Examine = fn(&Point, &Measured, bool) -> Result<Option<Findings>, WitnessVi
 
 /// A family's own results of a run.
 #[derive(Default)]
-#[doc(hidden)]
 pub struct Findings {
     /// The value of its part of the line.
     pub value: Json,

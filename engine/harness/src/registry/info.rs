@@ -16,7 +16,6 @@ use crate::spec::{ExperimentKind, Point, Run};
 
 /// The description of a protocol: its name, what it can do, and the functions that build it.
 #[derive(Clone, Copy, Debug)]
-#[doc(hidden)]
 #[expect(clippy::struct_excessive_bools, reason = "independent properties")]
 pub struct ProtocolInfo {
     pub name: &'static str,
@@ -67,7 +66,6 @@ pub struct ProtocolInfo {
 /// The adapter of a system, and the limits and needs of its members.
 #[derive(Clone, Copy, Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "independent properties")]
-#[doc(hidden)]
 pub struct SystemInfo {
     pub(crate) adapter: &'static dyn System,
     /// Lengthens a run for the latency that the system has shown in its trial.
@@ -171,7 +169,6 @@ pub(crate) enum Role {
 
 /// A key that a protocol declares for itself.
 #[derive(Clone, Copy, Debug)]
-#[doc(hidden)]
 pub struct OwnSetting {
     pub name: &'static str,
     pub default: &'static str,
@@ -181,7 +178,6 @@ pub struct OwnSetting {
 
 /// The values of a protocol's own key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum SettingForm {
     /// An axis, with the type of its default.
     Axis,

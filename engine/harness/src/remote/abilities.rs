@@ -8,7 +8,6 @@ use crate::spec::Point;
 
 impl Hosts {
     /// Explains why some host cannot have a ring for each of its nodes in one of these points; `None` if all can.
-    #[doc(hidden)]
     pub fn missing_rings(&self, points: &[Point]) -> Option<String> {
         let with_rings = points.iter().filter(|point| !point.cluster.protocol.info().has_clients_here);
         let points: Vec<_> = with_rings.map(|point| self.as_cluster(point)).collect();

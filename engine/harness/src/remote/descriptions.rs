@@ -18,7 +18,6 @@ const CLIENTS: &str = "clients";
 
 impl Hosts {
     /// Describes the hosts for the manifest, in their order.
-    #[doc(hidden)]
     pub fn descriptions(&self) -> Vec<Json> {
         let roles = self.roles.lock().clone();
         let describe = |&index: &usize| {
@@ -37,7 +36,6 @@ impl Hosts {
     }
 
     /// Gives the hosts the roles that a manifest of as many hosts has stored.
-    #[doc(hidden)]
     pub fn restore_roles(&self, manifest: &Json) {
         let Some(stored) = manifest["hosts"].as_array().filter(|stored| stored.len() == self.all.len()) else { return };
         let [replicas, clients] = [REPLICAS, CLIENTS].map(|role| {
@@ -49,7 +47,6 @@ impl Hosts {
 
     /// Describes all hosts as one: a property in which they differ lists each value with the number of hosts that have it.
     /// Once they have roles, it adds these, and what depends on the hosts' order, which is that of [`Roles::in_order`].
-    #[doc(hidden)]
     pub fn description(&self) -> Json {
         let each: Vec<Json> = self.all.iter().map(description).collect();
         let mut description = merged(&each);

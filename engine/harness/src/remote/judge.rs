@@ -33,13 +33,11 @@ pub struct Judgement {
 
 impl Hosts {
     /// Returns the findings of `doctor` on all hosts; those that several hosts share name all of them.
-    #[doc(hidden)]
     pub fn examine(&self, point: &Point, quick: bool) -> Vec<Finding> {
         self.examine_with(self.folder(point), quick)
     }
 
     /// Returns the findings of `doctor` on all hosts, with this folder for logs.
-    #[doc(hidden)]
     pub fn examine_with(&self, logs: PathBuf, quick: bool) -> Vec<Finding> {
         let mut findings = self.findings(&Question::Examine { logs, quick });
         // The folder in a file of hosts takes the place of `storage.path`.
@@ -50,7 +48,6 @@ impl Hosts {
     }
 
     /// Returns findings about events on the hosts since the last call.
-    #[doc(hidden)]
     pub fn watched(&self) -> Vec<Finding> {
         self.findings(&Question::Watched)
     }
@@ -82,7 +79,6 @@ impl Hosts {
     }
 
     /// Judges the clocks of all hosts, and the links that `point` would use between them.
-    #[doc(hidden)]
     pub fn judge(&self, point: &Point) -> Judgement {
         let offsets = in_parallel(&self.all, |host| host.connection.offset());
         let names: Vec<&str> = self.all.iter().map(|host| host.connection.name()).collect();

@@ -198,7 +198,6 @@ impl Hosts {
     }
 
     /// Returns the folder for a point's logs on each host.
-    #[doc(hidden)]
     pub fn folder(&self, point: &Point) -> PathBuf {
         self.list.folder.clone().or_else(|| point.storage.path.clone()).unwrap_or_else(|| FOLDER.into())
     }
@@ -220,7 +219,6 @@ impl Hosts {
     }
 
     /// Returns the value of `--hosts`.
-    #[doc(hidden)]
     pub fn typed(&self) -> &str {
         &self.list.text
     }

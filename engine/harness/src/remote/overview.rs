@@ -25,7 +25,6 @@ impl Hosts {
     ///
     /// # Errors
     /// [`HostsError`] with each link that is blocked.
-    #[doc(hidden)]
     pub fn overview(&self, points: &[Point]) -> Result<String, HostsError> {
         let points = &points.iter().map(|point| self.as_cluster(point)).collect::<Vec<_>>();
         let mut line = format!("hosts: {}", self.list.roles_text(&self.roles_for(points), points));
@@ -56,13 +55,11 @@ impl Hosts {
     }
 
     /// Returns a run whose warm-up and window last several round trips of the links that were tried.
-    #[doc(hidden)]
     pub fn fitted(&self, run: Run) -> Run {
         run.fitted(*self.commit_round_trip.lock(), true)
     }
 
     /// Returns the note for a run that is too short for the links.
-    #[doc(hidden)]
     pub fn note_on(&self, run: Run) -> Option<String> {
         let fitted = self.fitted(run);
         run.note_on(fitted, *self.commit_round_trip.lock())

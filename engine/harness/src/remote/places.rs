@@ -123,7 +123,6 @@ impl Hosts {
     }
 
     /// Gives the hosts their roles for all points that will be compared with each other.
-    #[doc(hidden)]
     pub fn assign(&self, points: &[Point]) {
         self.roles_for(points);
     }
@@ -155,7 +154,6 @@ impl Hosts {
     }
 
     /// Returns the number of hosts that replicas may run on.
-    #[doc(hidden)]
     pub fn for_replicas(&self) -> usize {
         self.list.for_trials().len().max(1)
     }
@@ -179,7 +177,6 @@ impl HostList {
     }
 
     /// Says for each of `points` which host each node runs on, without connecting. The roles are those for `all` points.
-    #[doc(hidden)]
     pub fn placement_texts(&self, points: &[Point], all: &[Point]) -> Vec<String> {
         let roles = Roles::of(&self.reserved(), all);
         let text = |point: &Point| {

@@ -32,7 +32,6 @@ pub(crate) struct PointHosts {
 
 /// Observations on the hosts of a point.
 #[derive(Clone, Debug)]
-#[doc(hidden)]
 pub struct HostsReport {
     /// Index and name of each node's host, replicas first. Several hosts may be called `here`, and so is this machine
     /// where it is [`UNLISTED`](super::UNLISTED).

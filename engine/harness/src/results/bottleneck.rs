@@ -6,7 +6,6 @@ use serde_json::Value as Json;
 
 /// The resource that limited an overloaded point or a closed loop.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
-#[doc(hidden)]
 pub struct Bottleneck {
     pub resource: Resource,
     /// A few words for it, such as `batch.window`.
@@ -20,7 +19,6 @@ pub struct Bottleneck {
 /// A kind of limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-#[doc(hidden)]
 pub enum Resource {
     /// The clients, or the packet forwarder of emulated links.
     Generator,

@@ -13,7 +13,6 @@ use crate::sorting::InsertAll;
 /// A line of `points.jsonl`: one repetition of one point.
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "PointResult")]
-#[doc(hidden)]
 pub struct PointLine<'a> {
     #[serde(flatten)]
     pub record: &'a PointRecord,
@@ -23,7 +22,6 @@ pub struct PointLine<'a> {
 
 /// The parts that families add to a line, by their keys.
 #[derive(Default, Serialize)]
-#[doc(hidden)]
 pub struct FamilyParts(Map<String, Json>);
 
 impl FamilyParts {

@@ -18,7 +18,6 @@ use crate::spec::{Emulation, FaultKind, Mover, Point, PreloadName, Value, quic_c
 
 impl PointRecord {
     /// Returns the result of a repetition, without its warnings and the reference measurements.
-    #[doc(hidden)]
     pub fn of(name: &str, point: &Point, repetition: usize, seed: u64, measured: &Measured) -> Self {
         let outcome = &measured.outcome;
         let recording = &outcome.recording;
@@ -78,7 +77,6 @@ impl PointRecord {
     }
 
     /// Records the congestion control of a point whose config leaves it open.
-    #[doc(hidden)]
     pub fn add_chosen_congestion(&mut self, point: &Point) {
         if point.coordinate(&CONGESTION).is_some() && !self.axes.contains_key(CONGESTION.coordinate) {
             let of_quic = || quic_congestion_name(point.transport_options.quic_congestion.name()).to_owned();
@@ -88,7 +86,6 @@ impl PointRecord {
     }
 
     /// Records where the point ran. The places that the program chose then stand in a table whose rows differ in them.
-    #[doc(hidden)]
     pub fn add_hosts(&mut self, point: &Point, hosts: &HostsReport) {
         let (replicas, clients) = hosts.places.split_at(point.replica_nodes());
         let client_host = match () {
@@ -110,7 +107,6 @@ impl PointRecord {
 }
 
 impl StorageStats {
-    #[doc(hidden)]
     pub fn of(point: &Point, disk: &Disk, outcome: &Outcome) -> Self {
         let counters = outcome.replicas.counters;
         let per_second = |count: u64| count as f64 * 1e9 / outcome.window_ns as f64;

@@ -37,8 +37,6 @@ pub use point::setting_of;
 pub use point::{
     CommandCost, EventLine, FaultLine, Floor, Histograms, Leaders, LinkStats, Packets, Polling, StorageStats,
 };
-#[doc(hidden)]
-pub use point::{CommandCost as Cost, LinkStats as Link, StorageStats as Storage};
 pub(crate) use point_warning::SATURATED;
 pub use point_warning::{CPU_QUOTA, OVERLOADED, PointWarning};
 pub use record::{HostsLine, PointRecord, Steps};

@@ -12,7 +12,6 @@ use crate::spec::Point;
 
 /// The operations on a key-value store.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-#[doc(hidden)]
 pub struct ByOperation {
     /// True if the load has several kinds of operation.
     mixed: bool,

@@ -182,7 +182,6 @@ impl Leaders {
 
     /// Returns the names of the leaders if figures depend on them. With faults these are the first leaders, because their
     /// successors are part of what is measured.
-    #[doc(hidden)]
     pub fn that_matter(&self, has_faults: bool) -> Option<String> {
         let end = if has_faults { &self.start } else { &self.end };
         self.uneven.then(|| Self { end: end.clone(), ..self.clone() }.names())
@@ -282,7 +281,6 @@ impl FaultLine {
     }
 
     /// Returns the effect of its kind; `None` for a fault that was only observed.
-    #[doc(hidden)]
     pub fn effect(&self) -> Option<FaultEffect> {
         FaultInfo::named(&self.kind).map(|info| info.effect)
     }

@@ -8,16 +8,13 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value as Json;
 
 // The codes by which a record tells whether its rate was sustained.
-#[doc(hidden)]
 pub const CPU_QUOTA: &str = "cpu_quota";
-#[doc(hidden)]
 pub const OVERLOADED: &str = "overloaded";
 /// The code of a resource that is too small for the offered rate.
 pub(crate) const SATURATED: &str = "saturated";
 
 /// A reason to doubt a result.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[doc(hidden)]
 pub struct PointWarning {
     /// The code of its row in the [table of warnings](crate::diagnosis::doubts::warning_kinds).
     code: Cow<'static, str>,

@@ -27,7 +27,6 @@ use crate::spec::ProtocolName;
 
 /// The result of one repetition of one point with commands.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
-#[doc(hidden)]
 pub struct PointRecord {
     /// Version of this format: [`POINT_SCHEMA`].
     pub schema: String,

@@ -13,7 +13,6 @@ use crate::text::folded;
 
 /// Response times by the region of the client.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-#[doc(hidden)]
 pub struct ByRegion {
     worst: Worst,
     /// The regions by the letters and digits of their names, in lower case.

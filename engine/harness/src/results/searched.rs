@@ -10,7 +10,6 @@ pub const SEARCHED: &str = "scouted";
 
 /// The search for the max throughput of one curve.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct SearchedCurve {
     /// The axes of its points, with the rate `auto`.
     pub axes: Map<String, Json>,
@@ -24,7 +23,6 @@ pub struct SearchedCurve {
 
 /// A short open loop without faults.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Probe {
     pub rate: f64,
     pub window_ns: u64,

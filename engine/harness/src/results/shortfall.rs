@@ -10,7 +10,6 @@ use super::record::PointRecord;
 /// The cause for which a rate did not hold. Only the first says anything about the protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[doc(hidden)]
 pub enum Shortfall {
     Cluster,
     Generator,
@@ -25,7 +24,6 @@ impl PointRecord {
     /// the cluster [does not fall behind](Self::is_behind).
     ///
     /// The warning `overloaded`, rankings, curves and `tune` all use this definition.
-    #[doc(hidden)]
     pub fn shortfall(&self) -> Option<Shortfall> {
         let is_behind = self.is_behind();
         match () {
@@ -37,14 +35,12 @@ impl PointRecord {
     }
 
     /// Returns whether a queue grew through the window.
-    #[doc(hidden)]
     pub fn is_behind(&self) -> bool {
         let lacks_answers = self.is_overloaded() || self.commands >= MANY_COMMANDS && self.missing_share() > 0.01;
         self.completed_per_s == 0.0 || self.is_warned(SATURATED) || lacks_answers && self.has_growing_queue()
     }
 
     /// Returns whether fewer commands were answered in the window than were due in it, beyond chance.
-    #[doc(hidden)]
     pub fn is_overloaded(&self) -> bool {
         // Gossip goes on sending an update after it has arrived, so a stream has more under way than its latency implies.
         self.is_warned(OVERLOADED) || !self.is_stream() && falls_behind(self)
@@ -61,7 +57,6 @@ impl PointRecord {
     }
 
     /// Returns the share by which the answers in the window fall short of the commands that were due in it.
-    #[doc(hidden)]
     pub fn missing_share(&self) -> f64 {
         1.0 - self.completed_per_s * self.window_ns as f64 / 1e9 / self.taken().max(1) as f64
     }

@@ -57,7 +57,6 @@ pub enum Ending {
 }
 
 impl Ending {
-    #[doc(hidden)]
     pub const fn name(self) -> &'static str {
         match self {
             Self::Complete => "complete",
@@ -110,7 +109,6 @@ impl RunDir {
 
     /// Reopens the folder of an unfinished run to resume it, and returns the lines of its finished points. Lines of a
     /// point that was being stored when the run ended are removed.
-    #[doc(hidden)]
     pub fn reopen(path: &Path) -> Result<(Self, Vec<Json>), ResumeError> {
         let mut points = Appended::reopen(path.join(POINTS))?;
         if let Err(TryLockError::WouldBlock) = points.file.try_lock() {
@@ -158,7 +156,6 @@ impl RunDir {
         &self.path
     }
 
-    #[doc(hidden)]
     pub const fn manifest(&self) -> &Json {
         &self.manifest
     }
@@ -169,7 +166,6 @@ impl RunDir {
     }
 
     /// Appends the line of a point with commands, and its intervals and histograms.
-    #[doc(hidden)]
     pub fn append_point(
         &mut self,
         index: usize,
@@ -230,7 +226,6 @@ impl RunDir {
     }
 
     /// Takes the last line that could not be appended, so that it can still be printed.
-    #[doc(hidden)]
     pub const fn take_unstored(&mut self) -> Option<Json> {
         self.unstored.take()
     }

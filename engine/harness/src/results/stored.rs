@@ -64,7 +64,6 @@ impl StoredRun {
     }
 
     /// Returns the run that [`read`](Self::read) finds in a folder with this manifest and these lines.
-    #[doc(hidden)]
     pub fn of_contents(path: &Path, manifest: Json, lines: Vec<Json>) -> Result<Self, ReadError> {
         let points_path = path.join("points.jsonl");
         let mut points: BTreeMap<_, Vec<Json>> = BTreeMap::new();
@@ -85,7 +84,6 @@ impl StoredRun {
     }
 
     /// Creates a run from lines in memory. Lines without coordinates are left out.
-    #[doc(hidden)]
     pub fn of_lines(path: &Path, manifest: Json, lines: impl IntoIterator<Item = Json>) -> Self {
         let mut points: BTreeMap<_, Vec<Json>> = BTreeMap::new();
         for (at, line) in lines.into_iter().filter_map(|line| Some((coordinates(&line).ok()?, line))) {
@@ -94,7 +92,6 @@ impl StoredRun {
         Self { path: path.to_owned(), manifest, points, fingerprint: BTreeMap::new(), commit: String::new() }
     }
 
-    #[doc(hidden)]
     pub fn read_all(paths: &[PathBuf]) -> Result<Vec<Self>, ReadError> {
         paths.iter().map(|path| Self::read(path)).collect()
     }
@@ -105,7 +102,6 @@ impl StoredRun {
     }
 
     /// Returns the state of a run that is not complete: `interrupted`, `failed`, or still `running` after a crash.
-    #[doc(hidden)]
     pub fn unfinished(&self) -> Option<&str> {
         self.manifest.get("state").and_then(Json::as_str).filter(|&state| state != "complete")
     }
@@ -126,28 +122,24 @@ impl StoredRun {
     }
 
     /// Returns true if all figures were simulated, and none measured on a wall clock.
-    #[doc(hidden)]
     pub fn is_simulated(&self) -> bool {
         let is_simulated = |point: &Coordinates| point.get(WORLD).is_some_and(|world| world != "real");
         !self.points.is_empty() && self.points.keys().all(is_simulated)
     }
 
     /// Returns true if both are the same run, read from different folders.
-    #[doc(hidden)]
     pub fn is_copy_of(&self, other: &Self) -> bool {
         let origin = |run: &Self| ["started", "host"].map(|key| run.manifest.get(key).cloned());
         origin(self) == origin(other) && self.points == other.points
     }
 
     /// Returns the kernel of the run's host, if it matters to the figures.
-    #[doc(hidden)]
     pub fn kernel(&self) -> Option<&str> {
         self.fingerprint.get(KERNEL).filter(|_| !self.is_simulated()).map(String::as_str)
     }
 
     /// Returns the settings that define an experiment besides its axes, with null for unset ones; `None` if the
     /// manifest has no spec. Keys that an older version did not know have their defaults.
-    #[doc(hidden)]
     pub fn conditions(&self) -> Option<BTreeMap<&'static str, Json>> {
         let stored = self.manifest.get("spec")?;
         let resolved = Spec::from_resolved(stored, "manifest.json").map(|spec| spec.resolved());

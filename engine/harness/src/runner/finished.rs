@@ -49,7 +49,6 @@ pub struct FailedPoint {
 }
 
 impl Finished {
-    #[doc(hidden)]
     pub fn new(dir: &Path, planned: usize) -> Self {
         Self { dir: dir.to_owned(), planned, ..Self::default() }
     }
@@ -60,7 +59,6 @@ impl Finished {
     }
 
     /// Returns the lines of all measured points, stored or not.
-    #[doc(hidden)]
     pub fn lines(&self) -> Vec<Json> {
         let mut lines = self.stored_lines();
         lines.extend(self.unstored.clone());
@@ -87,7 +85,6 @@ impl Finished {
     }
 
     /// Returns the reason why points are missing.
-    #[doc(hidden)]
     pub fn error(&self) -> Option<String> {
         let failure = self.failure.as_ref()?;
         Some(if failure.is_of_a_point() { self.causes().join("; ") } else { failure.to_string() })
@@ -122,7 +119,6 @@ impl Finished {
         causes.into_iter().map(text).collect()
     }
 
-    #[doc(hidden)]
     pub fn add_failed(&mut self, label: String, repetition: usize, error: String) {
         match self.failed.iter_mut().find(|failed| failed.label == label && is_same_cause(&failed.error, &error)) {
             Some(failed) => failed.repetitions.push(repetition),
@@ -131,7 +127,6 @@ impl Finished {
     }
 
     /// Returns true if a point has failed too often to be tried again, and then adds the repetition to its failures.
-    #[doc(hidden)]
     pub fn gives_up(&mut self, label: &str, repetition: usize) -> bool {
         let failures = self.failed.iter().filter(|failed| failed.label == label);
         let gives_up = failures.map(|failed| failed.repetitions.len()).sum::<usize>() >= MAX_FAILURES;
@@ -173,7 +168,6 @@ pub enum RunError {
 }
 
 impl RunError {
-    #[doc(hidden)]
     pub fn of_point(label: &str, source: DriveError) -> Self {
         match source {
             DriveError::Interrupted => Self::Interrupted,
@@ -182,13 +176,11 @@ impl RunError {
     }
 
     /// Returns true if the error concerns one point, so that other points can still be measured.
-    #[doc(hidden)]
     pub fn is_of_a_point(&self) -> bool {
         matches!(self, Self::Drive { .. } | Self::Disk { .. })
     }
 
     /// Returns the message without the point's label.
-    #[doc(hidden)]
     pub fn cause(&self) -> String {
         match self {
             Self::Drive { source, .. } => source.to_string(),

@@ -31,7 +31,6 @@ pub struct Experiment<'a> {
 
 /// Repetition of a point, with its seed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct PointRun {
     pub point: usize,
     pub repetition: usize,
@@ -39,7 +38,6 @@ pub struct PointRun {
 }
 
 /// Repetition of a point, with all that is needed to measure and store it.
-#[doc(hidden)]
 pub struct Job<'a> {
     pub experiment: &'a Experiment<'a>,
     pub point: &'a Point,

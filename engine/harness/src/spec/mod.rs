@@ -25,7 +25,7 @@
 //!
 //! ```
 //! # use quorumbench_harness as quorumbench;
-//! use quorumbench::spec::{Arrival, Spec};
+//! use quorumbench_harness::spec::{Arrival, Spec};
 //!
 //! let text = r#"
 //!     name = "loops"
@@ -48,7 +48,7 @@
 //!
 //! let error = Spec::parse("name = 'x'\n[batch]\ncomands = 1\n", "x.toml", &[]).unwrap_err();
 //! assert!(error.to_string().starts_with("x.toml:3:1: unknown key `batch.comands`; did you mean `batch.commands`?"));
-//! # Ok::<(), quorumbench::spec::SpecError>(())
+//! # Ok::<(), quorumbench_harness::spec::SpecError>(())
 //! ```
 
 pub(crate) mod checks;
@@ -150,7 +150,6 @@ impl Spec {
     }
 
     /// Returns the config of one protocol that has only these overrides.
-    #[doc(hidden)]
     pub fn of_protocol(protocol: ProtocolName, overrides: &[String]) -> Result<Self, SpecError> {
         Self::parse(&format!("name = 'defaults'\ncluster.protocol = '{protocol}'"), "the defaults", overrides)
     }
@@ -178,7 +177,6 @@ impl Spec {
     }
 
     /// Returns the rule that ends the run; `None` if the config sets a number of repetitions.
-    #[doc(hidden)]
     pub fn stopping_rule(&self) -> Option<StoppingRule> {
         StoppingRule::of([&keys::REPETITIONS, &keys::PRECISION, &keys::BUDGET].map(|key| &self.values(key)[0]))
     }
@@ -199,7 +197,6 @@ impl Spec {
     }
 
     /// Returns the config with all its points, including those that [`only`](Self::only) left out.
-    #[doc(hidden)]
     #[must_use]
     pub fn whole(&self) -> Self {
         if self.chosen.is_none() { self.clone() } else { self.expanded_anew() }
@@ -212,13 +209,11 @@ impl Spec {
     }
 
     /// Returns whether the rates of some points are still to be found.
-    #[doc(hidden)]
     pub fn has_auto_rate(&self) -> bool {
         self.points.iter().any(Point::has_auto_rate)
     }
 
     /// Returns the config with the rates of all curves as its list, and only each curve's own as points. Closed loops stay.
-    #[doc(hidden)]
     pub fn with_rates(&self, rates: &CurveRates) -> Result<Self, SpecError> {
         let mut spec = Self { chosen: None, ..self.clone() };
         spec.settings[keys::position(&keys::RATE)] = derived::auto_rate::union(rates);
@@ -258,7 +253,6 @@ impl Spec {
     }
 
     /// Returns whether the config gives this key a list, even one of a single value.
-    #[doc(hidden)]
     pub fn is_list(&self, key: &Key) -> bool {
         self.lists.contains(&key.coordinate)
     }
@@ -271,7 +265,6 @@ impl Spec {
     }
 
     /// Returns a point's coordinates on the axes that vary, such as `protocol=raft/rate=1000`.
-    #[doc(hidden)]
     pub fn label(&self, point: &Point) -> String {
         let coordinate = |axis| point.coordinates.iter().find(|(name, _)| *name == axis);
         let coordinates = self.varied().into_iter().filter_map(coordinate);
@@ -279,7 +272,6 @@ impl Spec {
     }
 
     /// Returns whether any point has what the figures of a table need.
-    #[doc(hidden)]
     pub fn has(&self, needs: Needs) -> bool {
         self.points.iter().any(|point| {
             let (kind, faults) = (point.cluster.protocol.experiment(), point.faults());
@@ -329,13 +321,11 @@ impl Spec {
     }
 
     /// Returns the full names of the keys, and the lists of tables, that the config sets and overrides have left without effect.
-    #[doc(hidden)]
     pub fn ignored(&self) -> Vec<String> {
         self.ignored.iter().flat_map(|ignored| ignored.names.clone()).collect()
     }
 
     /// Returns the conditions of the config's SLO, with commas between them; `None` if it has none.
-    #[doc(hidden)]
     pub fn slo(&self) -> Option<String> {
         self.question.slo()
     }
@@ -355,13 +345,11 @@ impl Spec {
     }
 
     /// Returns whether the config leaves the choice between `uring` and `tokio-tcp` to the program.
-    #[doc(hidden)]
     pub fn lists_tcp(&self) -> bool {
         derived::tcp::is_among(self.values(&keys::TRANSPORT))
     }
 
     /// Returns the config for other machines, with `tcp` replaced by what it is where they have rings, or lack them.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_rings(&self, has_rings: bool) -> Self {
         let here = derived::tcp::transport(&self.settings, || derived::tcp::missing(&self.settings).is_none());
@@ -388,7 +376,6 @@ impl Spec {
     }
 
     /// Returns the override that sets a key to the config's values.
-    #[doc(hidden)]
     pub fn override_of(&self, key: &Key) -> String {
         let values = self.values(key);
         let text = toml_texts(key, values).join(",");
@@ -400,7 +387,6 @@ impl Spec {
     }
 
     /// Returns whether the key has an effect at some point.
-    #[doc(hidden)]
     pub fn uses(&self, key: &Key) -> bool {
         let is_open = |point: &&Point| !derived::systems::is_decided(key, point.cluster.protocol, &self.settings);
         self.points.iter().filter(is_open).any(|point| key.applies_to(point))
@@ -429,7 +415,6 @@ impl Spec {
     }
 
     /// Returns the defaults of the keys in [`resolved`](Self::resolved), nested alike.
-    #[doc(hidden)]
     pub fn defaults(&self) -> Json {
         let mut root = Json::Null;
         for (key, default) in self.written().filter_map(|(key, _)| Some((key, key.default_value()?))) {
@@ -469,7 +454,6 @@ impl Spec {
     }
 
     /// Returns a line for each table with the keys that differ from their defaults and have an effect, and for each fault and link.
-    #[doc(hidden)]
     pub fn changes(&self) -> Vec<String> {
         let is_changed =
             |(key, values): &(&Key, &Vec<Value>)| key.default_value().is_some_and(|usual| **values != [usual]);
@@ -514,7 +498,6 @@ pub(crate) fn read_text(path: &Path) -> Result<String, SpecError> {
 }
 
 /// Returns whether the text of a config gives a key a value, even if that is its default.
-#[doc(hidden)]
 pub fn sets_key(config: &str, key: &Key) -> bool {
     let source = Source { file: String::new(), text: config };
     let document = parsing::document::read_document(&source, None, &mut parsing::error::Mistakes::default());

@@ -17,7 +17,6 @@ use super::terminal::{harmless, width, wrap};
 use super::without_middle;
 
 /// Exit codes for failures. Users' scripts depend on them.
-#[doc(hidden)]
 pub mod exit {
     pub const FAILED: u8 = 1;
     pub const USAGE: u8 = 2;
@@ -29,7 +28,6 @@ pub mod exit {
 
 /// Early end of a subcommand. `?` turns any error into one with [`exit::FAILED`].
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct CommandError {
     pub code: u8,
     pub message: String,
@@ -146,13 +144,11 @@ fn hangup_is_ignored() -> bool {
     mask >> (SIGHUP - 1) & 1 == 1
 }
 
-#[doc(hidden)]
 pub fn fail(code: u8, message: &dyn Display) -> ExitCode {
     say(message);
     code.into()
 }
 
-#[doc(hidden)]
 pub fn say(message: &dyn Display) {
     note(&format!("error: {message}"));
 }

@@ -18,7 +18,6 @@ pub fn guest() -> Option<(&'static str, &'static str)> {
     NAME_AND_VERSION.get().copied().filter(|&(name, _)| name != STOCK)
 }
 
-#[doc(hidden)]
 pub fn name() -> &'static str {
     guest().map_or(STOCK, |(name, _)| name)
 }

@@ -59,7 +59,6 @@ pub fn fill<'a>(
 
 /// A column of a table.
 #[derive(Clone, Debug)]
-#[doc(hidden)]
 pub struct Column {
     pub title: String,
     pub cells: Vec<String>,

@@ -123,7 +123,6 @@ pub const TURN_COMMANDS: usize = 1024;
 /// The number of chunks to build batches in. Chunks are held by batches in flight, up to [`BatchHead::MAX_AHEAD`], and by
 /// the replicas' logs if they run in the same process.
 const CHUNKS: usize = 16_384;
-#[doc(hidden)]
 pub const CHUNK_BYTES: usize = 64 << 10;
 
 impl Client {
@@ -164,7 +163,6 @@ impl Client {
     }
 
     /// Spaces batches for these resources as well as for the window. Call it after [`with_window`](Self::with_window).
-    #[doc(hidden)]
     #[must_use]
     pub fn with_resources(mut self, resources: Vec<Resource>) -> Self {
         self.limits = self.limits.map(|limits| limits.with(resources));
@@ -172,7 +170,6 @@ impl Client {
     }
 
     /// Lets batches for the log wait at the client while a group has so many bytes of them unanswered.
-    #[doc(hidden)]
     pub fn limit_unanswered_bytes(&mut self, max_bytes: usize) {
         self.sessions.iter_mut().for_each(|session| session.send_window = Some(Box::new(SendWindow::new(max_bytes))));
     }
@@ -186,7 +183,6 @@ impl Client {
     }
 
     /// Searches at replica 0 instead of the home, so that proposers begin to compete only under load.
-    #[doc(hidden)]
     pub fn search_at_first(&mut self) {
         self.sessions.iter_mut().for_each(|session| session.route.target = NodeId(0));
     }
@@ -200,14 +196,12 @@ impl Client {
     }
 
     /// Takes all commands from a planner, whose batches are full with `full_batch` of them.
-    #[doc(hidden)]
     pub fn plan_with(&mut self, planner: Planner, full_batch: usize) {
         self.shared.full_batch = full_batch;
         self.shared.planner = Some(Box::new(planner));
     }
 
     /// Records each kind of operation apart. Without a planner, all values have `value_bytes`.
-    #[doc(hidden)]
     pub fn record_kinds(&mut self, shares: Shares, value_bytes: usize) {
         let groups = self.shared.options.groups;
         self.operations = Some(Box::new(OperationRecording::new(shares, groups, &histogram())));
@@ -216,50 +210,42 @@ impl Client {
 
     /// Probes for a new leader when an answer takes longer than these round trips explain, whatever `resend` is.
     /// `bandwidth` is that of the client's slowest link.
-    #[doc(hidden)]
     pub fn probe_after(&mut self, round_trips: Duration, bandwidth: Option<usize>) {
         self.shared.bandwidth = bandwidth;
         self.shared.usual_wait_ns = Some(PROBE_PAUSE_NS + round_trips.as_nanos() as u64);
     }
 
     /// Prefers near replicas where any may serve a batch, by the round trip to each. Call it before [`at_home_at`](Self::at_home_at).
-    #[doc(hidden)]
     pub fn prefer_near(&mut self, distances: &[Duration]) {
         self.sessions.iter_mut().for_each(|session| session.route.prefer_near(distances));
     }
 
     /// Lets a batch fail that its leader turns away, instead of sending it again.
-    #[doc(hidden)]
     pub fn fail_when_busy(&mut self) {
         self.shared.sheds = true;
     }
 
     /// Adds the fate of each batch to the timeline.
-    #[doc(hidden)]
     pub fn keep_fates(&mut self) {
         self.shared.keeps_fates = true;
     }
 
     /// Takes all commands from a workload. The client's own commands only determine how many fit into a batch.
-    #[doc(hidden)]
     pub fn run(&mut self, workload: Box<dyn Workload>) {
         self.workload = Some(workload);
     }
 
     /// Sends a group's batches only to these replicas, and first to `leader`.
-    #[doc(hidden)]
     pub fn place(&mut self, group: u16, replicas: PeerSet, leader: NodeId) {
         self.sessions[usize::from(group)].route.place(replicas, leader);
     }
 
     /// Takes the news that the connection to a replica has opened (`up`) or closed. This may add transmits.
-    #[doc(hidden)]
     pub fn connection(&mut self, now: Nanos, peer: NodeId, up: bool) {
         self.sessions.iter_mut().for_each(|session| session.on_connection(now, peer, up, &mut self.shared));
     }
 
     /// Begins or ends a change of an open loop's rate.
-    #[doc(hidden)]
     pub fn set_surge(&mut self, surge: Surge, on: bool) {
         if let Stage::Loading { pace: Pace::Open(arrivals), .. } = &mut self.shared.stage {
             arrivals.set_surge(surge, on);
@@ -268,7 +254,6 @@ impl Client {
     }
 
     /// Begins or ends the pause of a client with a workload, or else its crash. Returns whether the client stopped or went on.
-    #[doc(hidden)]
     pub fn set_stopped(&mut self, now: Nanos, is_pause: bool, on: bool) -> bool {
         let Some(workload) = &mut self.workload else { return false };
         let health = workload.health();
@@ -380,7 +365,6 @@ impl Client {
         &mut self.shared.transmits
     }
 
-    #[doc(hidden)]
     pub fn id(&self) -> NodeId {
         self.shared.options.id
     }
@@ -391,7 +375,6 @@ impl Client {
     }
 
     /// Lets a closed loop wait up to this long after its window, for as long as responses arrive.
-    #[doc(hidden)]
     pub fn drain_for(&mut self, max: Duration) {
         self.shared.max_drain_ns = max.as_nanos() as u64;
     }
@@ -408,7 +391,6 @@ impl Client {
     }
 
     /// Ends the load earlier than [`start`](Self::start) said.
-    #[doc(hidden)]
     pub fn shorten(&mut self, shorter: Window, sooner: Nanos) {
         if let Stage::Loading { recorder, window, give_up_at, .. } = &mut self.shared.stage {
             recorder.shorten(shorter);
@@ -424,19 +406,16 @@ impl Client {
     }
 
     /// The number of batches in flight, including answered ones after the first that is not.
-    #[doc(hidden)]
     pub fn batches_in_flight(&self) -> usize {
         self.sessions.iter().map(|session| session.flights.len()).sum()
     }
 
     /// Takes the completed intervals, if any ended since the last call.
-    #[doc(hidden)]
     pub fn take_past(&mut self) -> Option<Past> {
         if let Stage::Loading { recorder, .. } = &mut self.shared.stage { recorder.take_past() } else { None }
     }
 
     /// Takes the answers in the window since the last call, if there were any.
-    #[doc(hidden)]
     pub fn take_answers(&mut self) -> Option<Answers> {
         if let Stage::Loading { recorder, .. } = &mut self.shared.stage { recorder.take_answers() } else { None }
     }
@@ -462,7 +441,6 @@ impl Client {
     }
 
     /// Ends the load and gives up all unanswered commands. Returns the recorder, if the load ever started.
-    #[doc(hidden)]
     pub fn end(mut self, now: Nanos) -> Option<Recorder> {
         if let Some(workload) = self.workload.take() {
             workload.end(now, &mut self.shared);

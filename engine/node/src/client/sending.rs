@@ -72,7 +72,6 @@ impl Client {
 
     /// Sends a batch of at most `commands` commands to the next group in turn.
     #[inline(always)]
-    #[doc(hidden)]
     pub fn send_next(&mut self, now: Nanos, commands: usize) -> bool {
         if self.shared.planner.is_some() {
             return self.plan(now, commands).is_some_and(|session| self.send_planned(now, session));
@@ -107,7 +106,6 @@ impl Client {
 
     /// Follows the batch that was just sent with as many full ones as these `commands` fill, if that is cheaper than one by one.
     #[inline(always)]
-    #[doc(hidden)]
     pub fn send_burst(&mut self, now: Nanos, commands: usize) {
         let Self { sessions, shared, pool, .. } = self;
         let per_batch = shared.options.batch_commands;

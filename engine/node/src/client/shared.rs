@@ -16,7 +16,6 @@ const MAX_GAP_GROWTH: u64 = 3;
 
 /// The state that all consensus groups share.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Shared {
     pub options: ClientOptions,
     /// Commands that fill a batch, by count or by bytes.
@@ -55,7 +54,6 @@ pub struct Shared {
 }
 
 #[derive(Debug)]
-#[doc(hidden)]
 pub enum Stage {
     Searching,
     Loading { pace: Pace, recorder: Box<Recorder>, window: Window, give_up_at: Nanos },
@@ -63,7 +61,6 @@ pub enum Stage {
 
 /// An event that delays a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Setback {
     Refused,
     Resent,

@@ -18,7 +18,6 @@ pub(super) struct Limits {
 
 /// A link, disk or CPU whose speed the config states. Its times include those of the other clients, which send as much.
 #[derive(Clone, Copy, Debug)]
-#[doc(hidden)]
 pub struct Resource {
     /// The time for a batch without its commands.
     pub batch_ns: f64,

@@ -8,7 +8,6 @@ use super::group_session::GroupSession;
 use super::shared::Shared;
 
 /// The source of all of a client's commands. It admits and measures users, and the client's sessions carry its batches.
-#[doc(hidden)]
 pub trait Workload: Debug + Send + Sync {
     /// Reads the results in these frames. Returns `false` if a fault keeps the client from its turn.
     fn receive(&mut self, now: Nanos, inbox: &mut Vec<Frame>) -> bool;
@@ -33,7 +32,6 @@ pub trait Workload: Debug + Send + Sync {
 
 /// The faults in progress on a client.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct Health {
     pub is_down: bool,
     pub(crate) is_paused: bool,

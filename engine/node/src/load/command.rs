@@ -8,7 +8,6 @@ use super::kv::{KvCommand, Swap};
 
 /// A command on a key. A value is its version followed by filler, so these few bytes determine all of the command's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct DrawnCommand {
     pub verb: Verb,
     pub key: u64,
@@ -18,7 +17,6 @@ pub struct DrawnCommand {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub enum Verb {
     Get,
     Put,
@@ -62,7 +60,6 @@ impl DrawnCommand {
 }
 
 /// Replaces the filler of a value by random bytes that follow from its version, so that it does not compress.
-#[doc(hidden)]
 pub fn randomize_filler(value: &mut [u8]) {
     let Some((version, filler)) = value.split_first_chunk_mut() else { return };
     let mut prng = Prng::new(u64::from_le_bytes(*version));

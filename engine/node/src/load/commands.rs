@@ -54,10 +54,8 @@ pub struct CommandStream {
     /// A full batch of large opaque commands with their prefixes, which all batches share; otherwise empty.
     shared: Bytes,
     /// Commands that [`write`](Self::write) gives first. A trace keeps those of a planner here, since no seed repeats them.
-    #[doc(hidden)]
     pub script: VecDeque<DrawnCommand>,
     /// The contents of the store before the first command.
-    #[doc(hidden)]
     pub preload: Option<Preload>,
 }
 
@@ -95,7 +93,6 @@ impl CommandStream {
 
     /// Fills large values with random bytes, so that a file system which compresses a log saves no work. Small ones keep their
     /// filler, which costs the client less: their log is limited by its syncs, and not by its bytes.
-    #[doc(hidden)]
     #[must_use]
     pub fn incompressible(self) -> Self {
         let (Mix::Opaque { payload } | Mix::Kv { payload, .. }) = self.mix;

@@ -6,7 +6,6 @@ use super::probe::PING;
 
 /// A frame to a client, whose batch may or may not have had an effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct ErrorReply {
     pub sequence: u64,
     /// True if the batch's commands count as errors. Otherwise it is sent again at once.

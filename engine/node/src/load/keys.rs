@@ -10,7 +10,6 @@ use crate::settings::{KeyPattern, Keys};
 
 /// The keys of a client. Like a process of YCSB, it knows only its own inserts, and only once they are answered.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct KeyChooser {
     pattern: KeyPattern,
     zipf: Option<Zipf>,

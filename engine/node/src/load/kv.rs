@@ -18,7 +18,6 @@ pub enum KvCommand<'a> {
 /// In etcd, the version is the key's `mod_revision` instead. In `ZooKeeper` it is the znode's version, and a conflict
 /// costs an additional read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct Swap<'a> {
     pub key: &'a [u8],
     pub expected: u64,
@@ -139,7 +138,6 @@ impl<'a> KvCommand<'a> {
 
     /// Returns the key in the bytes of a command, and any bytes if that is not valid.
     #[inline(always)]
-    #[doc(hidden)]
     pub fn key_in(bytes: &[u8]) -> &[u8] {
         let Some((&[_, low, high], rest)) = bytes.split_first_chunk() else { return bytes };
         rest.get(..u16::from_le_bytes([low, high]).into()).unwrap_or(rest)

@@ -7,7 +7,6 @@ use super::kv::{RESULT_OVERHEAD, Status};
 
 /// The result of a command, without the rest of its value.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct Outcome {
     pub status: Status,
     /// The first eight bytes of the value, if it has so many.

@@ -16,7 +16,6 @@ use crate::settings::{OnConflict, OperationKind, Payloads, Shares};
 /// A source of operations. They wait in a queue for each consensus group until one queue has a batch. So batches are as full as
 /// with one group, and each group gets the share of its keys.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Planner {
     mix: PlannedMix,
     keys: KeyChooser,
@@ -29,7 +28,6 @@ pub struct Planner {
 
 /// The operations of a [`Planner`], and the batches that they go into.
 #[derive(Clone, Debug)]
-#[doc(hidden)]
 pub struct PlannedMix {
     pub shares: Shares,
     pub payloads: Payloads,

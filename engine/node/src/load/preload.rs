@@ -14,7 +14,6 @@ use crate::settings::Payloads;
 /// The keys from 0 on, each with a value that follows from the key alone. So every replica, and the check, can write them
 /// without a message.
 #[derive(Clone, Debug)]
-#[doc(hidden)]
 pub struct Preload {
     pub keys: u64,
     pub payloads: Payloads,

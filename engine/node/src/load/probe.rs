@@ -13,7 +13,6 @@ pub const PING: u8 = LeaderProbe::CLAIM + 1;
 
 /// A client's question, which the claim repeats.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct LeaderProbe {
     /// Sequence of the oldest batch that waits.
     pub sequence: u64,

@@ -11,7 +11,6 @@ use serde::{Deserialize, Serialize};
 
 /// The identity of a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct BatchId {
     pub(crate) group: u16,
     pub(crate) client: u32,
@@ -20,7 +19,6 @@ pub struct BatchId {
 
 /// The samples of one node.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Samples<T> {
     pub all: Vec<(BatchId, T)>,
     pub max_hash: u32,

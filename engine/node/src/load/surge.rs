@@ -4,7 +4,6 @@ use quorumbench_protocols::Nanos;
 
 /// A time in which the rate is multiplied.
 #[derive(Clone, Copy, Debug, PartialEq)]
-#[doc(hidden)]
 pub struct Surge {
     pub from: Nanos,
     /// [`Nanos::NEVER`] while the end is unknown.

@@ -5,7 +5,6 @@ use serde::{Deserialize, Serialize};
 
 /// Commands that were answered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Answers {
     pub commands: u64,
     /// A time before which none of them was sent.

@@ -4,7 +4,6 @@ use serde::{Deserialize, Serialize};
 
 /// Commands of one client that were sent in the same millisecond, and ended alike in the same millisecond.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Fate {
     /// The client's node id.
     pub client: u8,

@@ -34,19 +34,16 @@ impl Live {
         slots.iter().fold(Snapshot::default(), |sum, slot| sum.plus(&slot.read()))
     }
 
-    #[doc(hidden)]
     pub fn begin_preloading(&self, keys: u64) {
         self.preloaded.store(0, Ordering::Relaxed);
         self.to_preload.store(keys, Ordering::Relaxed);
     }
 
-    #[doc(hidden)]
     pub fn preloaded(&self, keys: u64) {
         self.preloaded.fetch_add(keys, Ordering::Relaxed);
     }
 
     /// Returns the share of keys that are written, while any are not.
-    #[doc(hidden)]
     pub fn preloaded_share(&self) -> Option<f64> {
         let [done, all] = [&self.preloaded, &self.to_preload].map(|keys| keys.load(Ordering::Relaxed));
         (done < all).then(|| done as f64 / all as f64)

@@ -74,12 +74,9 @@ pub struct Recorder {
     /// Live counters, which also cover the time outside the window.
     slot: Option<Arc<Slot>>,
     /// Measurements of transactions, which the client adds at its end.
-    #[doc(hidden)]
     pub transactions: Option<Box<TransactionRecording>>,
-    #[doc(hidden)]
     pub samples: Samples<ClientTimes>,
     /// `None` for a load without keys.
-    #[doc(hidden)]
     pub operations: Option<Box<OperationRecording>>,
 }
 
@@ -106,7 +103,6 @@ pub struct Tally {
 
 impl Tally {
     /// Returns whether no command intended in the window was answered.
-    #[doc(hidden)]
     pub fn is_void(&self) -> bool {
         self.unanswered >= self.intended
     }
@@ -258,7 +254,6 @@ impl Recorder {
     }
 
     /// Records that commands in flight are no longer awaited.
-    #[doc(hidden)]
     pub fn abandoned(&mut self, now: Nanos, commands: u64) {
         self.account_in_flight(now);
         self.in_flight -= commands;
@@ -298,7 +293,6 @@ impl Recorder {
     }
 
     /// Records in the timeline that commands were sent again for the first time.
-    #[doc(hidden)]
     pub fn resent_commands(&mut self, now: Nanos, commands: u32) {
         if let Some(timeline) = &mut self.past.timeline {
             timeline.resent(now, commands);
@@ -313,7 +307,6 @@ impl Recorder {
     }
 
     /// Records in the timeline how a batch of `client` ended that was first sent at `sent`.
-    #[doc(hidden)]
     pub fn ended(&mut self, now: Nanos, client: NodeId, sent: Nanos, commands: u32, ending: Ending) {
         if let Some(timeline) = self.past.timeline.as_mut().filter(|_| self.window.contains(sent)) {
             let [sent_ms, ended_ms] = [sent, now].map(|at| (at.saturating_since(self.window.from) / BIN_NS) as u32);
@@ -372,7 +365,6 @@ impl Recorder {
     }
 
     /// Ends the recording. Returns the totals, and the intervals that were not taken before.
-    #[doc(hidden)]
     pub fn end(mut self) -> (Recording, Past) {
         self.account_in_flight(self.window.until);
         self.push_interval();
@@ -453,7 +445,6 @@ pub struct Recording {
 
 impl Recording {
     /// Adds the intervals and the timeline of all clients.
-    #[doc(hidden)]
     #[must_use]
     pub fn with(self, past: Past) -> Self {
         Self { intervals: past.intervals, timeline: past.timeline, ..self }

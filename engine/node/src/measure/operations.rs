@@ -8,7 +8,6 @@ use crate::settings::{OperationKind, Shares};
 
 /// The operations of one or more clients. The most frequent kind is not recorded: it is the rest of all response times.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct OperationRecording {
     shares: Shares,
     usual: OperationKind,
@@ -22,7 +21,6 @@ pub struct OperationRecording {
 
 /// The response times of one kind, including those of the `errors`, which were given up.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct KindTimes {
     pub kind: OperationKind,
     pub errors: u64,
@@ -32,7 +30,6 @@ pub struct KindTimes {
 
 /// Counts of answered commands. A read-modify-write has several.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct OutcomeCounts {
     pub reads: u64,
     pub empty_reads: u64,

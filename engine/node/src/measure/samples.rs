@@ -8,7 +8,6 @@ use crate::load::samples::{BatchId, Samples};
 
 /// The times of a batch, on the client's clock.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct ClientTimes {
     pub commands: u32,
     /// The mean time from when its commands were due until it was first sent.

@@ -15,7 +15,6 @@ pub struct Staleness {
 
 impl Staleness {
     /// Adds the samples of another replica, or of another incarnation, to `sum`.
-    #[doc(hidden)]
     pub fn add_to(&self, sum: &mut Option<Box<Self>>) {
         match sum {
             Some(sum) => {

@@ -32,17 +32,13 @@ pub struct Timeline {
     unknown: Vec<(Nanos, u32)>,
     /// Times at which a batch was first sent again, with the number of its commands.
     resent: Vec<(Nanos, u32)>,
-    #[doc(hidden)]
     pub fates: Vec<Fate>,
-    #[doc(hidden)]
     pub waits: Vec<Wait>,
     /// The service after each fault, once the timelines of all clients are merged.
     #[serde(skip)]
-    #[doc(hidden)]
     pub effects: Vec<Effect>,
     /// The outages that no fault began, likewise.
     #[serde(skip)]
-    #[doc(hidden)]
     pub other_outages: Vec<Outage>,
 }
 
@@ -199,20 +195,17 @@ impl Timeline {
     }
 
     /// Returns the commands that were due in a millisecond of the window.
-    #[doc(hidden)]
     pub fn due(&self, bin: usize) -> u32 {
         bin.checked_sub(self.first_due).and_then(|index| self.due.get(index)).copied().unwrap_or_default()
     }
 
     /// Counts the commands that ended in a slice of a whole timeline: those that took longer than `limit_ns`, and all.
-    #[doc(hidden)]
     pub fn slower_than(&self, slice: usize, limit_ns: u64) -> (u64, u64) {
         let buckets = self.slices.get(&slice).into_iter().flat_map(Buckets::iter);
         buckets.fold((0, 0), |(slow, all), (ns, count)| (slow + if ns > limit_ns { count } else { 0 }, all + count))
     }
 
     /// Returns the time from the last answer before a millisecond without any to the next, or to the edges of the window.
-    #[doc(hidden)]
     pub fn gap_around(&self, at_ns: u64) -> Range<u64> {
         let (before, after) = self.bins.split_at((at_ns / BIN_NS) as usize);
         let last = before.iter().enumerate().rfind(|(_, bin)| bin.completed > 0);

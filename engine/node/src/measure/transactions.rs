@@ -16,37 +16,27 @@ use crate::measure::{Window, add, histogram};
 /// Measurements of the transactions of one or more clients.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct TransactionRecording {
-    #[doc(hidden)]
     pub counts: TransactionCounts,
-    #[doc(hidden)]
     pub calls: CallCounts,
     /// The calls of transactions that were old enough for recovery, which `calls` leaves out.
     shared_fates: BTreeMap<TxnId, CallFates>,
-    #[doc(hidden)]
     pub backlog: Backlog,
     /// Times from a user's intended start until the last change of a balance by the last attempt.
     #[serde(with = "crate::measure::v2")]
-    #[doc(hidden)]
     pub settled: Histogram<u64>,
     /// Times from the reply with which a branch took its locks to the reply with which it released them.
     #[serde(with = "crate::measure::v2")]
-    #[doc(hidden)]
     pub held: Histogram<u64>,
     /// Transactions that another client found undecided after `recheck`, each with the highest age at which it was not settled.
-    #[doc(hidden)]
     pub in_doubt: BTreeMap<TxnId, u64>,
     /// The outcomes that recoveries saw.
-    #[doc(hidden)]
     pub recovered: BTreeMap<TxnId, Outcome>,
     /// Transactions that committed at one participant and aborted at another.
-    #[doc(hidden)]
     pub split: BTreeSet<TxnId>,
     /// Transactions that were not settled when the run ended.
-    #[doc(hidden)]
     pub unsettled: BTreeSet<TxnId>,
     /// The encoded notes for the check; empty unless the run is checked.
     #[serde(skip)]
-    #[doc(hidden)]
     pub transcript: BytesMut,
 }
 
@@ -91,7 +81,6 @@ pub struct TransactionCounts {
 /// Counts of calls, over the transactions that were to begin in the window.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, FromBytes, IntoBytes, Immutable)]
 #[repr(C)]
-#[doc(hidden)]
 pub struct CallCounts {
     pub compensated: u64,
     pub repeated: u64,
@@ -105,7 +94,6 @@ pub struct CallCounts {
 /// and the union of their sets counts each call once.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, FromBytes, IntoBytes, Immutable)]
 #[repr(C)]
-#[doc(hidden)]
 pub struct CallFates {
     pub manual: u64,
     pub given_up: u64,
@@ -117,14 +105,12 @@ pub struct CallFates {
 
 /// The change in the number of rows, in each of some equal parts of the window. Unlike their peaks, those of clients add up.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Backlog(Vec<i64>);
 
 const BACKLOG_PARTS: usize = 1024;
 
 impl TransactionRecording {
     /// Records that a transaction in doubt was not settled at this age.
-    #[doc(hidden)]
     pub fn doubted(&mut self, txn: TxnId, age_ns: u64) {
         let longest = self.in_doubt.entry(txn).or_default();
         *longest = age_ns.max(*longest);
@@ -132,7 +118,6 @@ impl TransactionRecording {
 
     /// Counts the calls of a transaction that this client is done with. Others may work on it if it `is_shared`.
     #[inline]
-    #[doc(hidden)]
     pub fn add_fates(&mut self, txn: TxnId, fates: CallFates, is_shared: bool) {
         if is_shared && fates != CallFates::default() {
             let known = self.shared_fates.entry(txn).or_default();
@@ -143,7 +128,6 @@ impl TransactionRecording {
     }
 
     /// Returns the counts of all calls.
-    #[doc(hidden)]
     pub fn call_counts(&self) -> CallCounts {
         let mut counts = self.calls;
         self.shared_fates.values().for_each(|&fates| counts.add(fates));
@@ -220,7 +204,6 @@ impl Backlog {
 
 impl TransactionCounts {
     /// The counter of attempts with this verdict.
-    #[doc(hidden)]
     pub fn of(&mut self, verdict: Verdict) -> &mut u64 {
         match verdict {
             Verdict::Committed => &mut self.committed,

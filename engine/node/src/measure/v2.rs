@@ -5,14 +5,12 @@ use hdrhistogram::{Counter, Histogram};
 use serde::de::{Deserialize, Deserializer, Error};
 use serde::ser::Serializer;
 
-#[doc(hidden)]
 pub fn serialize<C: Counter, S: Serializer>(histogram: &Histogram<C>, to: S) -> Result<S::Ok, S::Error> {
     let mut bytes = Vec::new();
     V2Serializer::new().serialize(histogram, &mut bytes).expect("writing to a Vec cannot fail");
     to.serialize_bytes(&bytes)
 }
 
-#[doc(hidden)]
 pub fn deserialize<'de, C: Counter, D: Deserializer<'de>>(from: D) -> Result<Histogram<C>, D::Error> {
     FromV2::new().deserialize(&mut <&[u8]>::deserialize(from)?).map_err(|_| D::Error::custom("not a histogram"))
 }

@@ -11,7 +11,6 @@ pub const MIN_WAIT_NS: u64 = 25_000_000;
 
 /// Identity of a stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Stream {
     /// The client's node id.
     pub client: u32,
@@ -21,7 +20,6 @@ pub struct Stream {
 
 /// A time in which a stream had batches in flight, and got no answer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Wait {
     pub stream: Stream,
     pub during: Range<Nanos>,
@@ -29,7 +27,6 @@ pub struct Wait {
 
 /// Finds the long waits of a stream. A pause in its load is no wait, however long.
 #[derive(Clone, Debug, Default)]
-#[doc(hidden)]
 pub struct WaitTimer {
     in_flight: u32,
     /// The start of the current wait. Giving up a batch does not end it.

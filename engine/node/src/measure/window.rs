@@ -38,7 +38,6 @@ impl Window {
     }
 
     /// The part of `[begin, end)` inside the window.
-    #[doc(hidden)]
     pub fn overlap_ns(self, begin: Nanos, end: Nanos) -> u64 {
         end.min(self.until).saturating_since(begin.max(self.from))
     }

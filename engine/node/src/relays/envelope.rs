@@ -49,7 +49,6 @@ impl Envelope {
     }
 
     /// Returns the bytes of the leader's payload in a body.
-    #[doc(hidden)]
     pub fn payload_bytes(&self, body: &Payload) -> usize {
         body.len().saturating_sub(Self::bytes(self.recipients.len()))
     }

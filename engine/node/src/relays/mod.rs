@@ -28,7 +28,6 @@ pub use topology::Topology;
 
 /// The relay layer of one node.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Relaying {
     options: RelayOptions,
     routes: Routes,
@@ -54,7 +53,6 @@ pub struct Relaying {
 
 /// The settings of a node's relay layer.
 #[derive(Clone, Copy, Debug)]
-#[doc(hidden)]
 pub struct RelayOptions {
     pub id: NodeId,
     pub group: u16,

@@ -6,7 +6,6 @@ use super::topology::Topology;
 
 /// A topology over the replicas of one cluster. All replicas must have the same.
 #[derive(Clone, Debug)]
-#[doc(hidden)]
 pub struct Routes {
     topology: Topology,
     quorum: usize,
@@ -20,7 +19,6 @@ pub struct Routes {
 
 /// The times of an idle link; zero where they are unknown.
 #[derive(Clone, Copy, Debug, Default)]
-#[doc(hidden)]
 pub struct LinkTimes {
     pub delay_ns: u64,
     /// The time to transmit a full batch.
@@ -29,7 +27,6 @@ pub struct LinkTimes {
 
 /// The last link on a frame's route to one recipient.
 #[derive(Clone, Copy, Debug, Default)]
-#[doc(hidden)]
 pub struct Hop {
     pub from: NodeId,
     pub to: NodeId,

@@ -67,10 +67,6 @@ use streak::Streak;
 pub use sync_waits::SyncWait;
 pub use work::TurnWork;
 
-// Former name.
-#[doc(hidden)]
-pub use self::StorageMode as Storage;
-
 /// A replica. Fill [`inbox`](Self::inbox), call [`turn`](Self::turn), send
 /// [`transmits`](Self::transmits); come back at [`deadline`](Self::deadline) at the latest.
 #[derive(Debug)]
@@ -87,22 +83,16 @@ pub struct Node<P, M> {
     /// `None` if followers redirect clients.
     forwarding: Option<Forwarding>,
     /// `None` if a leader sends directly to all followers.
-    #[doc(hidden)]
     pub relaying: Option<Box<Relaying>>,
     /// `None` if a leader takes every batch.
-    #[doc(hidden)]
     pub shedding: Option<Box<Shedding>>,
     /// `None` if each batch gets a slot of its own.
-    #[doc(hidden)]
     pub batching: Option<Box<LeaderBatching>>,
     /// `None` if the replica goes on during a sync.
-    #[doc(hidden)]
     pub blocking: Option<Box<BlockingSyncs>>,
     /// `None` if all frames take the main connections.
-    #[doc(hidden)]
     pub control: Option<Box<Control>>,
     /// `None` if the window is limited only by its slots.
-    #[doc(hidden)]
     pub byte_window: Option<Box<ByteWindow>>,
     /// The time by which the clock of the protocol and the relays is behind, because it stops during such syncs.
     clock_lag_ns: u64,
@@ -110,12 +100,10 @@ pub struct Node<P, M> {
     transfer_to: Option<NodeId>,
     /// The membership change that an operator wants.
     change: Option<Change>,
-    #[doc(hidden)]
     pub reconfiguration: Reconfiguration,
     /// The last question of each client that looks for a leader.
     probes: BTreeMap<NodeId, LeaderProbe>,
     /// A copy of the records, if the node is to restart from its memory.
-    #[doc(hidden)]
     pub memory_log: Option<MemoryLog>,
     storage: StorageMode,
     /// The last record reported durable since the last turn.
@@ -127,21 +115,17 @@ pub struct Node<P, M> {
     /// Set when a snapshot was requested.
     wants_snapshot: bool,
     /// The time from the start of a turn to the next step of a snapshot or a backlog, unless input comes sooner.
-    #[doc(hidden)]
     pub step_pause_ns: u64,
     /// The commands that a turn applies before its frames and records leave. The next turn applies the rest, while peers and the
     /// disk work too.
-    #[doc(hidden)]
     pub max_commands_before_output: Option<u64>,
     /// The slots that a turn submits at most, because sending them takes time.
-    #[doc(hidden)]
     pub max_submitted: usize,
     /// The last turn that has reached this limit.
     limited_turn: Option<u64>,
     stats: NodeStats,
     /// The time of the last turn, and the [commands handled](Self::handled) before it.
     turn_start: (Nanos, u64),
-    #[doc(hidden)]
     pub tail: UncommittedTail,
     timer: StageTimer,
     counters: OwnCounters,
@@ -215,21 +199,18 @@ impl<P: Protocol, M: Machine> Node<P, M> {
 
     /// Plants a bug.
     #[must_use]
-    #[doc(hidden)]
     pub fn with_mutant(mut self, mutant: Switch) -> Self {
         self.service.mutant = mutant;
         self
     }
 
     /// Limits the time of each turn for applying slots, and for serving reads.
-    #[doc(hidden)]
     pub fn limit_turns(&mut self, slots: TurnBudget, reads: TurnBudget) {
         self.service.budget = Some(Box::new(slots));
         self.reads.budget = Some(Box::new(reads));
     }
 
     /// Leaves slots up to `slot` out of the counters: they were counted before a restart.
-    #[doc(hidden)]
     pub fn count_from(&mut self, slot: Slot) {
         self.service.counted = slot;
     }
@@ -339,7 +320,6 @@ impl<P: Protocol, M: Machine> Node<P, M> {
     }
 
     /// Tells the protocol that the connection to a node has opened (`up`) or closed. Take a turn next.
-    #[doc(hidden)]
     pub fn connection(&mut self, now: Nanos, peer: NodeId, up: bool) {
         if let Some(relaying) = &mut self.relaying {
             relaying.connection(peer, up);
@@ -429,7 +409,6 @@ impl<P: Protocol, M: Machine> Node<P, M> {
     }
 
     /// The position up to which the log is applied, and durable on this node.
-    #[doc(hidden)]
     pub fn durable_position(&self) -> LogPosition {
         self.progress.of(self.applied_position())
     }
@@ -445,24 +424,20 @@ impl<P: Protocol, M: Machine> Node<P, M> {
     }
 
     /// The protocol, for a wrapper that records its input and output.
-    #[doc(hidden)]
     pub fn protocol_mut(&mut self) -> &mut P {
         &mut self.protocol
     }
 
     /// The state machine, to prepare it, or for a wrapper that records its input.
-    #[doc(hidden)]
     pub fn machine_mut(&mut self) -> &mut M {
         &mut self.service.machine
     }
 
     /// Drops all client sessions: a planted bug, triggered where a clock is available.
-    #[doc(hidden)]
     pub fn forget_sessions(&mut self) {
         self.service.sessions = Sessions::default();
     }
 
-    #[doc(hidden)]
     pub fn last_turn(&self) -> TurnWork {
         let (began, handled) = self.turn_start;
         let has_snapshot = self.service.last_snapshot_turn == self.stats.turns;

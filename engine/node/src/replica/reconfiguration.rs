@@ -5,7 +5,6 @@ use serde::{Deserialize, Serialize};
 
 /// The voters that a cluster is to have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct WantedVoters {
     pub voters: PeerSet,
     /// Changes all voters at once (Ongaro's thesis, section 4.3) instead of one at a time (section 4.1).
@@ -14,7 +13,6 @@ pub struct WantedVoters {
 
 /// A change of membership, as one node follows it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub enum Reconfiguration {
     #[default]
     None,

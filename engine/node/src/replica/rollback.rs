@@ -10,7 +10,6 @@ use crate::load::bundle;
 
 /// Follows the uncommitted batches of one moment until their slots are delivered.
 #[derive(Debug, Default)]
-#[doc(hidden)]
 pub struct UncommittedTail {
     batches: VecDeque<(Slot, BatchHead)>,
     pub counts: Rollback,
@@ -18,7 +17,6 @@ pub struct UncommittedTail {
 
 /// Numbers of commands in an [`UncommittedTail`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Rollback {
     pub uncommitted: u64,
     /// Commands whose slots were delivered with other contents, or in a snapshot.

@@ -26,22 +26,17 @@ pub struct Store {
     /// Frames received since the last turn, which empties the list.
     pub inbox: Vec<Frame>,
     id: NodeId,
-    #[doc(hidden)]
     pub exchange: DeltaExchange,
-    #[doc(hidden)]
     pub contents: Contents,
     /// Batches that clients sent to this replica. One that is resent to another replica is written again there.
-    #[doc(hidden)]
     pub sessions: Sessions,
     /// Size of the deltas kept for peers at which clients are told "busy".
     limit: LogSize,
-    #[doc(hidden)]
     pub outbox: Outbox,
 }
 
 /// The data of a store, and the counts of its work on them.
 #[derive(Debug, Default)]
-#[doc(hidden)]
 pub struct Contents {
     /// `None` for the null machine, whose commands all count as writes.
     pub registers: Option<Registers>,
@@ -53,7 +48,6 @@ pub struct Contents {
 }
 
 /// A family's own way for a store to handle batches and peers' frames.
-#[doc(hidden)]
 pub trait Coordination: Send {
     /// Takes a batch of writes that is not answered yet. It may be a copy of an earlier one.
     fn on_write(&mut self, store: &mut Store, now: Nanos, head: &BatchHead, body: &Payload);
@@ -114,7 +108,6 @@ impl Store {
     }
 
     /// Takes a turn in which `coordination`, if there is one, handles the batches and the peers' frames.
-    #[doc(hidden)]
     pub fn coordinated_turn(&mut self, now: Nanos, mut coordination: Option<&mut (dyn Coordination + 'static)>) {
         self.contents.stats.turns += 1;
         self.contents.work = TurnWork { began: now, ..TurnWork::default() };
@@ -159,14 +152,12 @@ impl Store {
     }
 
     /// Begins to count the writes that the merge after a split drops. `side` has the replicas that this one reaches.
-    #[doc(hidden)]
     pub fn begin_split(&mut self, now: Nanos, side: PeerSet) {
         if let Some(registers) = &mut self.contents.registers {
             registers.split = Some(SplitWrites { side, during: now.0..u64::MAX, dropped: 0 });
         }
     }
 
-    #[doc(hidden)]
     pub fn end_split(&mut self, now: Nanos) {
         if let Some(split) = self.contents.registers.as_mut().and_then(|registers| registers.split.as_mut()) {
             split.during.end = now.0;
@@ -174,12 +165,10 @@ impl Store {
     }
 
     /// Returns the number of keys whose last write on this side of the last split was dropped.
-    #[doc(hidden)]
     pub fn dropped_writes(&self) -> u64 {
         self.contents.registers.as_ref().and_then(|registers| registers.split.as_ref()).map_or(0, |split| split.dropped)
     }
 
-    #[doc(hidden)]
     pub fn answer(&mut self, batch: &BatchHead, answer: Request, results: Bytes) {
         self.outbox.transmit(Recipients::One(NodeId(batch.client)), answer.head(self.id), results.into());
     }

@@ -66,7 +66,6 @@ pub struct Skipped {
 
 impl ReplicaTrace {
     /// Returns the trace of this group in `traces`, adding an empty one if there is none.
-    #[doc(hidden)]
     pub fn of_group(traces: &mut Vec<Self>, group: u16) -> &mut Self {
         let index = traces.iter().position(|trace| trace.group == group).unwrap_or_else(|| {
             traces.push(Self { group, ..Self::default() });
@@ -76,7 +75,6 @@ impl ReplicaTrace {
     }
 
     /// Returns whether a snapshot covers this slot.
-    #[doc(hidden)]
     pub fn skips(&self, slot: u64) -> bool {
         self.skipped.iter().any(|skipped| skipped.after < slot && slot <= skipped.upto)
     }

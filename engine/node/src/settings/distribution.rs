@@ -32,7 +32,6 @@ impl Keys {
 
 /// Any distribution of keys, including those that [`Keys`], which is released, has no variant for.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub enum KeyPattern {
     Plain(Keys),
     /// Zipf's distribution over the age of keys: the last one that was inserted is the most likely.
@@ -111,7 +110,6 @@ impl fmt::Display for Keys {
 
 /// Errors in a distribution of keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[doc(hidden)]
 pub enum BadKeys {
     #[error("no such distribution")]
     Name,

@@ -28,7 +28,6 @@ names! {
 
 /// The share of each [`OperationKind`] in a load.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Shares([f64; OperationKind::ALL.len()]);
 
 impl Shares {

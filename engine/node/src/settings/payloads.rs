@@ -12,7 +12,6 @@ use super::units::{size_bytes, size_text};
 
 /// A mix of sizes, written `99% 200B + 1% 1MB`. The smallest comes first.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Payloads(Vec<Part>);
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]

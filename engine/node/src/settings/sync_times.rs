@@ -9,7 +9,6 @@ use super::units::{duration_ns, duration_text};
 
 /// The disk of one replica in virtual time.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct VirtualDisk {
     pub sync: SyncTimes,
     /// Bytes a second; `None` for unlimited.
@@ -27,7 +26,6 @@ impl VirtualDisk {
 ///
 /// The tail falls exponentially between two percentiles. No sync is faster than the first, or slower than the last.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct SyncTimes(Vec<Percentile>);
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]

@@ -40,7 +40,6 @@ pub struct DiskOptions {
 }
 
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Disk {
     options: DiskOptions,
     /// The times of a disk with group commit, which add to those of the options.
@@ -68,7 +67,6 @@ pub struct Disk {
 
 /// Consecutive records.
 #[derive(Clone, Copy, Debug, Default)]
-#[doc(hidden)]
 pub struct Written {
     /// Position of the last record.
     last: Lsn,
@@ -77,7 +75,6 @@ pub struct Written {
 
 /// A sync that has begun.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct Sync {
     /// Position of the last record that it makes durable.
     pub last: Lsn,

@@ -2,10 +2,6 @@
 
 use quorumbench_protocols::names;
 
-// Former name.
-#[doc(hidden)]
-pub use self::SimFault as Fault;
-
 /// Strength of a fault in a scenario. Zero is off; each fault defines what the other values mean.
 pub type Strength = u32;
 
@@ -54,7 +50,6 @@ impl SimFault {
     /// Number of faults.
     pub const COUNT: usize = Self::ALL.len();
     /// Faults that change the membership.
-    #[doc(hidden)]
     pub const MEMBERSHIP: [Self; 4] = [Self::AddLearner, Self::Promote, Self::Remove, Self::Replace];
 }
 

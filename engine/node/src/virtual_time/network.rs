@@ -68,7 +68,6 @@ struct Link {
 
 /// Links between all nodes.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Network {
     nodes: usize,
     /// The number of nodes, from the first one on, whose links to each other have the bandwidth of the options.

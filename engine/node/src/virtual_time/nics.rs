@@ -95,7 +95,6 @@ pub fn nic_ns(bytes: u64, bytes_per_s: usize) -> u64 {
 
 /// The indices of a NIC's two ports.
 pub const SENDING: usize = 0;
-#[doc(hidden)]
 pub const RECEIVING: usize = 1;
 /// The payload of a full packet of TCP over Ethernet.
 pub const PACKET_BYTES: u64 = 1448;

@@ -8,7 +8,6 @@ use quorumbench_protocols::Nanos;
 /// A queue of events. The heap has a single number for each event (its time, its place in the order of planning, and its
 /// index in `events`), so sifting moves 16 bytes and compares once.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Queue<E> {
     heap: BinaryHeap<Reverse<u128>>,
     events: Vec<Option<E>>,

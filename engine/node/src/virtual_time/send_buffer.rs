@@ -15,7 +15,6 @@ pub const USABLE_SHARE: f64 = 0.8;
 
 /// The unacknowledged bytes of one connection, and the items that wait for room.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct SendBuffer<T> {
     capacity: usize,
     unacknowledged: usize,
@@ -30,7 +29,6 @@ pub struct SendBuffer<T> {
 
 /// Bytes for the link, which leave no earlier than `departs`. Only the last part of an item has the item.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct BufferedWrite<T> {
     pub departs: Nanos,
     pub bytes: usize,

@@ -17,7 +17,6 @@ use super::sender::{Packet, Segment, Sender};
 
 /// A stream of items from each node to each. Call [`step`](Self::step) whenever [`next_at`](Self::next_at) has come.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Streams<T> {
     nodes: usize,
     /// The most bytes in a packet.

@@ -12,10 +12,6 @@ use super::property;
 use super::violation::Violation;
 use crate::checked_protocol::{Membership, has_majority};
 
-// Former name.
-#[doc(hidden)]
-pub use self::AppliedBatch as Applied;
-
 /// Checks "applied at most once", "nothing acknowledged is lost", "replies do not contradict", "real-time order", "client
 /// order", "linearizable reads" and "stale reads were once true".
 #[derive(Debug)]

@@ -82,10 +82,6 @@ use primary::Primaries;
 use streams::Streams;
 pub use violation::Violation;
 
-// Former name.
-#[doc(hidden)]
-pub use self::AppliedBatch as Applied;
-
 /// All checkers, with their state.
 #[derive(Debug)]
 pub struct Checks {

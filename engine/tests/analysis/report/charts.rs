@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use quorumbench::analysis::report::Report;
-use quorumbench::analysis::report::document::{Chart, ReportUnit};
+use quorumbench_analysis::report::Report;
+use quorumbench_analysis::report::document::{Chart, ReportUnit};
 use serde_json::json;
 
 use super::{drawn, names, section, sections, stored};

@@ -18,14 +18,14 @@
 //!
 //! ```
 //! # use quorumbench_harness as quorumbench;
-//! use quorumbench::check::{History, linearizability};
+//! use quorumbench_harness::check::{History, linearizability};
 //!
 //! let history = r#"{"client":0,"op":"put","key":"a","value":"x","invoke_ns":1,"return_ns":3,"result":"ok"}
 //! {"client":1,"op":"get","key":"a","value":null,"invoke_ns":2,"return_ns":4,"result":"ok"}
 //! {"client":1,"op":"get","key":"a","value":null,"invoke_ns":5,"return_ns":6,"result":"ok"}"#;
 //! let verdict = linearizability::check(&History::read(history.as_bytes())?);
 //! assert!(!verdict.is_linearizable(), "the second get is stale: {verdict}");
-//! # Ok::<(), quorumbench::check::HistoryError>(())
+//! # Ok::<(), quorumbench_harness::check::HistoryError>(())
 //! ```
 //!
 //! Existing libraries do not fit. `todc-utils` gave the right verdicts when tried, but its last release is of September
@@ -45,10 +45,6 @@ mod search;
 use prepare::Register;
 use reads::ImpossibleRead;
 use search::{Found, Search};
-
-// Former name.
-#[doc(hidden)]
-pub use self::LinearizabilityReport as Report;
 
 /// Limits of the search of one key, which gives up beyond them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -52,13 +52,6 @@ mod violation;
 pub use quorumbench_node::client::trace::{Asked, ClientTrace, Served};
 pub use quorumbench_node::replica::trace::{Applied, ReplicaTrace, Skipped, Stored, content, digest};
 pub use violation::WitnessViolation;
-#[doc(hidden)]
-#[deprecated(note = "renamed to WitnessViolation")]
-pub use violation::WitnessViolation as Breach;
-
-// Former name.
-#[doc(hidden)]
-pub use self::WitnessViolation as Violation;
 
 /// Trace of a run, to be verified.
 #[derive(Clone, Debug, Default)]

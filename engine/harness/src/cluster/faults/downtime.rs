@@ -11,7 +11,6 @@ use crate::spec::Point;
 
 /// The longest time in which commands waited and none succeeded, whether or not that counts as an outage.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize, JsonSchema)]
-#[doc(hidden)]
 pub struct LongestWait {
     /// The length within the window; 0 below 25 ms. Waits on the small side of a partition are left out.
     length_ns: u64,

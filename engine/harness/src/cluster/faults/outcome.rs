@@ -66,20 +66,17 @@ pub struct Outcome {
 
 impl Outcome {
     /// Returns the number of threads that the nodes of `point` shared; `None` if each had its own.
-    #[doc(hidden)]
     pub fn shared_threads(&self, point: &Point) -> Option<usize> {
         let had_faults = self.recording.timeline.is_some();
         (!had_faults && point.shares_threads()).then(|| self.cores.min(point.nodes()))
     }
 
     /// Returns the mean rate that an open loop offered in the window.
-    #[doc(hidden)]
     pub fn offered_per_s(&self, point: &Point) -> Option<f64> {
         Offer::of(point, &self.faults).map(|offer| offer.per_second(0..self.window_ns))
     }
 
     /// Returns the commands due in the window that a leader turned away for good. They alone have no response time.
-    #[doc(hidden)]
     pub fn shed(&self, point: &Point) -> u64 {
         if point.sheds() { self.recording.tally.intended - self.recording.response.len() } else { 0 }
     }

@@ -12,7 +12,6 @@ use crate::spec::{Pin, Point, ProtocolName};
 
 /// The CPUs of a point's pinned threads.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[doc(hidden)]
 pub struct CpuLayout {
     /// The CPU of each node, replicas first.
     pub nodes: Vec<usize>,

@@ -20,7 +20,6 @@ use crate::spec::Point;
 
 /// A [`Node`] of any protocol, or one for each consensus group. The driver calls it once a turn, so that dynamic dispatch
 /// costs about a nanosecond a batch of inputs; inside a turn all calls are static.
-#[doc(hidden)]
 pub trait Replica: Send {
     fn inbox(&mut self) -> &mut Vec<Frame>;
     fn turn(&mut self, now: Nanos);

@@ -23,7 +23,6 @@ pub(crate) struct MachineUse {
 
 /// A CPU quota that was used up in the measured window.
 #[derive(Clone, Copy, Debug)]
-#[doc(hidden)]
 pub struct QuotaUse {
     /// The quota, in cores.
     pub cores: f64,

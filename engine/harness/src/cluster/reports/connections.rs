@@ -12,7 +12,6 @@ use crate::spec::{Emulation, Placement, Point, TransportName};
 
 /// The statistics of one direction of a connection, over the measured window.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
-#[doc(hidden)]
 pub struct Connection {
     /// The id of the sending node; replicas come before clients.
     pub(crate) from: usize,
@@ -53,7 +52,6 @@ pub struct Connection {
 
 /// The connections of a point, as they are stored.
 #[derive(Debug, Serialize, Deserialize, JsonSchema)]
-#[doc(hidden)]
 pub struct Connections {
     /// The retransmits of all connections.
     retransmits: u64,

@@ -75,7 +75,6 @@ impl Orders {
 
 /// Progress of a replica, reported by itself; the sum over its consensus groups.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct ReplicaStatus {
     /// The last slot that is delivered and durable on this replica, which is also the number of such slots.
     pub(crate) delivered: u64,
@@ -122,7 +121,6 @@ pub(crate) struct PartialStats {
 /// The last slot delivered to a replica, by consensus group. A restarted replica is delivered these slots again from its
 /// log; they must not count twice, since costs are divided by the number of decided slots.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct AppliedSlots(Vec<u64>);
 
 impl AppliedSlots {

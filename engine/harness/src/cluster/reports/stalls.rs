@@ -12,7 +12,6 @@ use super::control::LOOK_NS;
 
 /// The stalls of one cause in the window: turns, or waits for the disk, of 5 ms or more.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[doc(hidden)]
 pub struct Stall {
     pub cause: StallCause,
     /// The length of the longest.

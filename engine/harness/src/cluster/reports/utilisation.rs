@@ -28,7 +28,6 @@ pub struct NodeUses {
 
 /// The utilisation of one node.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
-#[doc(hidden)]
 pub struct NodeUse {
     pub role: NodeRole,
     /// CPU time without polling, as a share of the window: of the node's thread, or of all threads of a system's member.
@@ -69,7 +68,6 @@ pub(crate) struct Unstored {
 /// The role of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-#[doc(hidden)]
 pub enum NodeRole {
     /// A replica that led a group when the window opened or closed.
     Leader,

@@ -8,7 +8,6 @@ use crate::spec::{Key, Point};
 
 /// The work of a node, in a turn or in the window.
 #[derive(Clone, Copy, Debug)]
-#[doc(hidden)]
 pub struct Work {
     pub turns: u64,
     /// Frames and bytes, received or sent.

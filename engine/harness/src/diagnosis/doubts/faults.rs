@@ -153,7 +153,6 @@ pub(super) fn stays_slow(result: &PointRecord) -> Option<Found> {
 
 /// The tail latency before the first fault of a repetition, and after the last.
 #[derive(Debug)]
-#[doc(hidden)]
 #[non_exhaustive]
 pub struct P99AcrossFaults {
     last_fault: usize,
@@ -164,7 +163,6 @@ pub struct P99AcrossFaults {
 
 impl PointRecord {
     /// Returns `None` without faults, and if the service never came back.
-    #[doc(hidden)]
     pub fn p99_across_faults(&self) -> Option<P99AcrossFaults> {
         let (last_fault, fault) = self.faults.iter().enumerate().max_by_key(|(_, fault)| fault.at_ns)?;
         let (effect, steps) = (self.effects.get(last_fault).filter(|it| !it.has_lasted())?, self.timeline.as_ref()?);

@@ -10,7 +10,6 @@ use crate::results::{FaultLine, PointRecord, PointWarning};
 use crate::text::thousands;
 
 /// A kind of warning.
-#[doc(hidden)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a property of its own")]
 pub struct WarningKind {
     /// The code of the warning, or the name of the figure that counts the loss or violation.
@@ -48,7 +47,6 @@ type Rule = fn(&Repetition<'_>) -> Option<String>;
 
 /// The place where a warning shows.
 #[derive(Clone, Copy)]
-#[doc(hidden)]
 pub enum Source {
     Warning,
     /// A warning about a stall, which is the worse the longer it was.
@@ -64,7 +62,6 @@ pub enum Source {
 
 /// The effect of a warning on a figure. Reports, `compare` and `history` mark all but the first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[doc(hidden)]
 pub enum WarningSeverity {
     Note,
     /// The figure does not win.
@@ -77,7 +74,6 @@ pub enum WarningSeverity {
 
 /// The sentence of a warning in an answer.
 #[derive(Clone, Copy, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Telling {
     Never,
     /// At the beginning, after these words.
@@ -88,7 +84,6 @@ pub enum Telling {
 
 /// A warning in one repetition.
 #[derive(Clone)]
-#[doc(hidden)]
 pub struct Found {
     /// A measure by which the worst is chosen; `None` if there is none.
     pub size: Option<f64>,
@@ -241,7 +236,6 @@ impl Found {
     }
 }
 
-#[doc(hidden)]
 pub fn stored_stall(line: &Json, cause: StallCause) -> Option<Stall> {
     Vec::<Stall>::deserialize(&line["stalls"]).ok()?.into_iter().find(|stall| stall.cause == cause)
 }

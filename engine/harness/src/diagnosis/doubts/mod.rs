@@ -22,7 +22,6 @@ pub use table::{ENDLESS, FLAGGED, LOWER_BOUNDS, POLLED, is_cut_short, named, war
 
 /// A warning that reaches a figure.
 #[derive(Clone)]
-#[doc(hidden)]
 pub struct Doubt {
     pub kind: &'static WarningKind,
     /// Its worst case.
@@ -86,26 +85,22 @@ impl PointRecord {
     }
 
     /// Returns true if the commands were verified to be linearizable. Older versions did not count them.
-    #[doc(hidden)]
     pub fn is_verified(&self) -> bool {
         self.checked && (self.checked_commands > 0 || self.completed_per_s > 0.0) && !self.is_warned(UNCHECKED)
     }
 
     /// Returns the warnings that the run's configured faults do not explain.
-    #[doc(hidden)]
     pub fn doubts(&self) -> impl Iterator<Item = &PointWarning> {
         let is_expected = |kind: &WarningKind| self.faults.iter().any(kind.follows_from);
         self.warnings.iter().filter(move |warning| !named(warning.code()).is_some_and(is_expected))
     }
 
     /// Returns true if the generator's own delay makes up most of a response time, at the percentile that `of` takes.
-    #[doc(hidden)]
     pub fn is_mostly_lag(&self, of: fn(Percentiles) -> u64) -> bool {
         self.has_lag() && is_mostly_lag(of(self.response_ns), of(self.send_lag_ns))
     }
 
     /// Returns true if the generator could send late unintentionally: commands had a schedule, and batches do not linger.
-    #[doc(hidden)]
     pub fn has_lag(&self) -> bool {
         !self.is_virtual() && self.axis("arrival") != "closed" && ["", "0s"].contains(&&*self.axis("linger"))
     }

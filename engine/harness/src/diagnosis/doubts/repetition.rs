@@ -7,7 +7,6 @@ use crate::results::PointRecord;
 use crate::spec::{Point, Run, Spec};
 
 /// A repetition of a point with commands, before it is stored.
-#[doc(hidden)]
 pub struct Repetition<'a> {
     pub spec: &'a Spec,
     pub point: &'a Point,

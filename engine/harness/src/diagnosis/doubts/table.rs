@@ -24,7 +24,6 @@ pub fn warning_kinds() -> impl Iterator<Item = &'static WarningKind> {
     SERVICE.iter().chain(registry::families().flat_map(|family| family.warning_kinds)).chain(MEASUREMENT).chain(NOTES)
 }
 
-#[doc(hidden)]
 pub fn named(code: &str) -> Option<&'static WarningKind> {
     warning_kinds().find(|kind| kind.code == code)
 }

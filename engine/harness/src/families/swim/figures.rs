@@ -154,7 +154,6 @@ const UNFINISHED: &str = "/detection/unfinished";
 
 impl Figure {
     /// Returns true for a time that is counted in SWIM's protocol periods.
-    #[doc(hidden)]
     pub fn is_in_periods(self) -> bool {
         ["first-detection", "declared-dead", "all-know", "all-know-p99"].contains(&self.name)
     }

@@ -9,7 +9,6 @@ use crate::trials::links::Passed;
 
 /// Observations of some hosts, or of all.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Observed {
     pub(super) crash_at: Nanos,
     /// Time at which a node crashed, or left because it heard of its own death.
@@ -51,7 +50,6 @@ pub(super) struct FailedProbe {
 
 /// A node that runs at the end of a trial.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Survivor {
     pub id: NodeId,
     /// Time since which it holds each crashed node to be dead, by id; [`Nanos::NEVER`] if it does not.

@@ -18,7 +18,6 @@ use crate::spec::{Key, Point};
 /// The nodes that crash have the lowest ids, and those that a split cuts off the next. Newcomers have the highest ids, and slow
 /// nodes those before.
 #[derive(Clone, Debug)]
-#[doc(hidden)]
 pub struct Scenario {
     /// The configuration of node 0.
     pub(super) rules: SwimConfig,

@@ -11,7 +11,7 @@
 //! Lower layers read a system's config and carry its report, in `spec/derived/systems.rs`, `spec/faults/systems.rs`,
 //! `spec/parsing/description_file.rs`, `cluster/reports/system.rs`, and `SystemInfo` in the registry. The rules for its
 //! bottlenecks are with all others, in `diagnosis/bottleneck/in_flight.rs`. The option `--system` is in
-//! `engine/src/run/systems.rs`, and the tests are in `engine/tests/systems/`.
+//! `engine/cli/src/run/systems.rs`, and the tests are in `engine/tests/systems/`.
 
 pub(crate) mod adapter;
 mod check;

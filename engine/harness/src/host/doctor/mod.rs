@@ -31,10 +31,6 @@ pub use finding::{Finding, Severity, Touches};
 pub use memory::available_bytes;
 pub use watch::{Watch, doubts, findings_of};
 
-// Former name.
-#[doc(hidden)]
-pub use self::Severity as Level;
-
 /// Runs the checks that only read files, in a few milliseconds. `folder` is the place for logs.
 pub fn examine(root: &Root, folder: &Path) -> Vec<Finding> {
     [

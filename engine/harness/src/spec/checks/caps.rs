@@ -10,7 +10,6 @@ use crate::spec::settings::point::{Arrival, Batch, Point};
 
 /// The value of a key from which another key is the limit.
 #[derive(Clone, Copy, Debug)]
-#[doc(hidden)]
 #[non_exhaustive]
 pub struct Cap {
     pub key: &'static Key,
@@ -28,7 +27,6 @@ impl Cap {
 
 impl Point {
     /// Returns the caps that `batch.commands` and `batch.bytes` put on each other.
-    #[doc(hidden)]
     pub fn batch_caps(&self) -> Vec<Cap> {
         if !self.has_plain_batches() {
             return Vec::new();
@@ -43,7 +41,6 @@ impl Point {
     }
 
     /// Returns the caps that the commands in flight put on batches and on the window.
-    #[doc(hidden)]
     pub fn load_caps(&self) -> Vec<Cap> {
         if !self.has_plain_batches() {
             return Vec::new();
@@ -71,7 +68,6 @@ impl Point {
     }
 
     /// Returns the other limit of a batch with the value that lets commands of the mean size reach `key`; `None` if they do.
-    #[doc(hidden)]
     pub fn room_for(&self, key: &Key) -> Option<(&'static Key, Value)> {
         if !self.has_plain_batches() {
             return None;

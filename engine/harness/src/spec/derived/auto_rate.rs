@@ -23,12 +23,10 @@ pub fn curve_id(axes: &Map<String, Json>) -> String {
 
 impl Point {
     /// Returns whether the rate is left to the run. The point then has the default rate.
-    #[doc(hidden)]
     pub fn has_auto_rate(&self) -> bool {
         self.coordinate(&RATE) == Some(&Value::Auto)
     }
 
-    #[doc(hidden)]
     pub fn curve_id(&self) -> String {
         curve_id(&self.axes())
     }

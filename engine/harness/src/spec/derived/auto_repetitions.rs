@@ -17,7 +17,6 @@ use crate::spec::keys::{BUDGET, PRECISION, REPETITIONS};
 
 /// The conditions that end a run with `run.repetitions = "auto"`.
 #[derive(Clone, Copy, Debug, PartialEq)]
-#[doc(hidden)]
 pub struct StoppingRule {
     /// The share to within which each ratio must be known.
     pub precision: f64,

@@ -16,7 +16,6 @@ pub(in crate::spec) fn of_quic(name: &str) -> Option<QuicCongestion> {
 }
 
 /// Returns Linux's name for the congestion control that QUIC has if a config gives it this name.
-#[doc(hidden)]
 pub fn quic_congestion_name(name: &str) -> &'static str {
     match of_quic(name).unwrap_or_default() {
         QuicCongestion::NewReno => RENO,

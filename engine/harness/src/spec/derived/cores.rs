@@ -16,25 +16,21 @@ use crate::spec::settings::point::Point;
 
 impl Point {
     /// Returns the number of nodes of each replica.
-    #[doc(hidden)]
     pub fn cores(&self) -> usize {
         self.cores.max(1)
     }
 
     /// Returns the number of replicas, however many cores each has. The first nodes are their first cores.
-    #[doc(hidden)]
     pub fn servers(&self) -> usize {
         self.cluster.replicas / self.cores()
     }
 
     /// Returns the number of nodes of all replicas, one for each core. The clients' ids follow theirs.
-    #[doc(hidden)]
     pub const fn replica_nodes(&self) -> usize {
         self.cluster.replicas
     }
 
     /// Returns the number of threads or processes that share the nodes of trials, in a point from [`Self::on_cores`].
-    #[doc(hidden)]
     pub const fn workers(&self) -> usize {
         self.cluster.replicas
     }
@@ -80,7 +76,6 @@ impl Point {
     }
 
     /// Names a node of a replica for a message: `replica 2`, or `core 1 of replica 2`.
-    #[doc(hidden)]
     pub fn replica_name(&self, node: usize) -> String {
         if self.cores <= 1 {
             return format!("replica {node}");

@@ -10,7 +10,6 @@ use crate::spec::settings::point::Point;
 
 impl Point {
     /// Returns a replica's disk in virtual time.
-    #[doc(hidden)]
     pub fn disk_of(&self, replica: usize) -> VirtualDisk {
         let replica = self.server_of(replica);
         self.disks.iter().find(|(id, _)| *id == replica).map_or_else(|| self.usual_disk(), |(_, disk)| disk.clone())

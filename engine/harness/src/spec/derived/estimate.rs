@@ -18,13 +18,11 @@ pub fn protocols_with_trials() -> String {
 
 impl Point {
     /// Returns whether updates of gossip begin at a rate.
-    #[doc(hidden)]
     pub fn is_stream(&self) -> bool {
         self.cluster.protocol.is_gossip() && self.get(&STREAM)
     }
 
     /// Returns whether the point measures throughput and latency under a load. Others run trials.
-    #[doc(hidden)]
     pub fn has_load(&self) -> bool {
         self.cluster.protocol.orders() || self.is_stream()
     }
@@ -42,7 +40,6 @@ impl Point {
     }
 
     /// Returns the key for the number of trials, and its value. The protocol must run trials.
-    #[doc(hidden)]
     pub fn trials(&self) -> (&'static Key, usize) {
         let key = registry::trials_of(self.cluster.protocol).expect("the protocol runs trials").count;
         (key, self.get(key))

@@ -21,7 +21,6 @@ impl Point {
     }
 
     /// Quorum sizes among the voters of a group.
-    #[doc(hidden)]
     pub fn quorums(&self) -> Quorums {
         self.quorum.of(self.copies()).unwrap_or(Quorums::majorities(self.copies()))
     }
@@ -51,7 +50,6 @@ impl Point {
     }
 
     /// Round-trip time from a leader to a quorum, if each direction takes its delay plus `jitters` times its mean jitter.
-    #[doc(hidden)]
     pub fn quorum_round_trip(&self, leader: usize, jitters: u32) -> Duration {
         let others = (0..self.voters()).filter(|&other| other != leader && self.are_connected(leader, other));
         let delays = self.route_delays(leader, jitters);
@@ -82,7 +80,6 @@ impl Point {
     }
 
     /// Returns the number of replicas over which clients are spread, where none leads.
-    #[doc(hidden)]
     pub fn homes(&self) -> usize {
         let protocol = self.cluster.protocol;
         match self.coordinate(&PROPOSERS) {
@@ -98,13 +95,11 @@ impl Point {
     }
 
     /// Returns the mode that clients ask for if they send reads in batches of their own.
-    #[doc(hidden)]
     pub fn reads_apart(&self) -> Option<ReadMode> {
         self.reads.mode.beside_the_log().or(self.cluster.protocol.is_coordinated().then_some(ReadMode::Stale))
     }
 
     /// Returns whether some client sends its batches to this replica, whichever leads.
-    #[doc(hidden)]
     pub fn is_entry(&self, replica: usize) -> bool {
         (0..self.load.clients).any(|client| self.entry_of(client).or(self.home_of(client)) == Some(replica))
     }

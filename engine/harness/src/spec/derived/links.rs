@@ -132,7 +132,6 @@ impl Point {
     }
 
     /// Returns whether the links are simulated or emulated, so that each can have its own properties.
-    #[doc(hidden)]
     pub fn has_links(&self) -> bool {
         self.cluster.protocol.orders() && (self.is_virtual() || self.network.emulation != Emulation::None)
     }

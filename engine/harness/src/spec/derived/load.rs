@@ -21,7 +21,6 @@ impl Point {
     }
 
     /// Returns the share of commands that begin with a read.
-    #[doc(hidden)]
     pub fn read_share(&self) -> f64 {
         self.load.reads + self.operations.rmw
     }
@@ -32,19 +31,16 @@ impl Point {
         self.shares().kinds().all(is_plain) && self.operations.payloads.is_none()
     }
 
-    #[doc(hidden)]
     pub fn limits_load(&self) -> bool {
         self.get::<Policy>(&POLICY) != Policy::None
     }
 
     /// Returns whether the commands fail that a leader turns away.
-    #[doc(hidden)]
     pub fn sheds(&self) -> bool {
         self.limits_load() && self.get::<OnRejection>(&ON_REJECTION) == OnRejection::Fail
     }
 
     /// Returns whether the keys are written before the load begins.
-    #[doc(hidden)]
     pub fn preloads(&self) -> bool {
         match self.operations.preload {
             PreloadName::Auto => self.read_share() + self.operations.cas > 0.0,
@@ -59,7 +55,6 @@ impl Point {
     }
 
     /// Returns the number of keys that are written before the load begins: the first ones. A system gets all, or fails.
-    #[doc(hidden)]
     pub fn preloaded_keys(&self) -> u64 {
         let fit = (self.preload_limit().unwrap_or(MAX_PRELOAD_BYTES) / self.bytes_per_preloaded_key()) as u64;
         match () {
@@ -76,7 +71,6 @@ impl Point {
     }
 
     /// Estimates the memory of a key and its value in all replicas that have it.
-    #[doc(hidden)]
     pub fn bytes_per_preloaded_key(&self) -> usize {
         self.holders() * (ENTRY_BYTES + self.payloads().mean())
     }

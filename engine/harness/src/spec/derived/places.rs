@@ -23,20 +23,17 @@ impl Point {
     }
 
     /// Returns the name of each replica's region, and then of each client's; none without regions.
-    #[doc(hidden)]
     pub fn region_names(&self) -> Vec<&str> {
         let regions = self.network.round_trips.iter();
         regions.flat_map(|regions| (0..self.nodes()).map(|node| &*regions.names()[self.region_of(node)])).collect()
     }
 
     /// Returns the number of replicas, or of nodes that gossip, after which their regions repeat.
-    #[doc(hidden)]
     pub fn places(&self) -> usize {
         self.network.round_trips.as_ref().map_or(1, |regions| regions.places()[0])
     }
 
     /// Returns the number of clients after which their regions repeat.
-    #[doc(hidden)]
     pub fn client_places(&self) -> usize {
         self.network.round_trips.as_ref().map_or(1, |regions| regions.places()[1].max(1))
     }
@@ -73,7 +70,6 @@ impl Point {
     }
 
     /// Round-trip time between two nodes; replicas are numbered before clients.
-    #[doc(hidden)]
     pub fn round_trip(&self, a: usize, b: usize, jitters: u32) -> Duration {
         [self.way(a, b), self.way(b, a)].iter().map(|way| way.delay + jitters * way.jitter).sum()
     }

@@ -30,8 +30,6 @@ impl Point {
 }
 
 /// The fewest slots between two snapshots if `cluster.snapshot_slots` is `auto`.
-#[doc(hidden)]
 pub const MIN_AUTO_SNAPSHOT_SLOTS: u64 = 1 << 20;
 /// The fewest bytes between two snapshots if `cluster.snapshot_bytes` is `auto`.
-#[doc(hidden)]
 pub const MIN_AUTO_SNAPSHOT_BYTES: u64 = 256 << 20;

@@ -67,13 +67,11 @@ impl Point {
     }
 
     /// Returns the name of the routing that `auto` stands for, unless that is the engine's own.
-    #[doc(hidden)]
     pub fn chosen_routing(&self) -> Option<&'static str> {
         (self.routing() != Routing::Leader && self.client_text("routing").is_none()).then(|| self.routing().name())
     }
 
     /// Returns the time after which a client resends an unanswered command. A system's own client waits for an error instead.
-    #[doc(hidden)]
     pub fn resend_time(&self) -> Duration {
         if self.routing() == Routing::Leader { self.load.resend } else { DAY }
     }
@@ -111,13 +109,11 @@ impl Point {
     }
 
     /// Returns the number of replicas that the run starts, and whose CPU time it therefore knows.
-    #[doc(hidden)]
     pub fn started_replicas(&self) -> usize {
         if self.is_attached() { 0 } else { self.replica_nodes() }
     }
 
     /// Returns whether faults come from the cluster's operator. The run can then neither inject nor repeat them.
-    #[doc(hidden)]
     pub fn observes_faults(&self) -> bool {
         self.is_attached()
     }
@@ -127,13 +123,11 @@ impl Point {
     }
 
     /// Returns whether Ctrl-C is the regular end of the point.
-    #[doc(hidden)]
     pub fn lasts_until_stopped(&self) -> bool {
         self.get(&keys::UNTIL_STOPPED)
     }
 
     /// Returns whether the point measures a user's own cluster.
-    #[doc(hidden)]
     pub fn is_attached(&self) -> bool {
         self.system_text(ENDPOINTS).is_some()
     }

@@ -17,7 +17,6 @@ pub(crate) const PARTIAL_BATCHES: usize = 64;
 
 impl Point {
     /// Returns the load of a closed loop if the config leaves it open.
-    #[doc(hidden)]
     pub fn chosen_outstanding(&self) -> Option<usize> {
         (self.coordinate(&OUTSTANDING) == Some(&Value::Auto)).then(|| self.max_in_flight())
     }

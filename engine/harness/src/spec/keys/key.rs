@@ -38,10 +38,8 @@ pub struct Key {
     /// The name by which messages call the key, if that is not the released one.
     pub(crate) usual_name: Option<&'static str>,
     /// True if the protocol that its section is named after has declared it.
-    #[doc(hidden)]
     pub is_own: bool,
     /// True if a list of words is one value, which has spaces between them.
-    #[doc(hidden)]
     pub takes_words: bool,
     /// True if `auto` may stand for a value, or a list of them, that the run finds.
     pub(crate) takes_auto: bool,
@@ -96,20 +94,17 @@ impl Key {
     }
 
     /// Returns that name with its section: `network.nic`.
-    #[doc(hidden)]
     pub fn full_label(&self) -> String {
         self.usual_name.map_or_else(|| self.full(), |name| format!("{}.{name}", self.section))
     }
 
     /// Returns the type of the values. Unlike the field, it has the protocols that were registered as choices.
-    #[doc(hidden)]
     pub fn values(&self) -> Kind {
         if self.kind == Kind::Choice(ProtocolName::CHOICES) { Kind::Choice(ProtocolName::choices()) } else { self.kind }
     }
 
     /// Returns true if users are given the key's value and do not choose it, so that no value is the best. That is the rule for the
     /// load, the network and the hardware.
-    #[doc(hidden)]
     pub fn is_given(&self) -> bool {
         let is_of_watches = self.is_own && ["watchers", "prefixes"].contains(&self.name);
         let is_usually_given = ["load", "network", "cost", "replication", "run"].contains(&self.section);

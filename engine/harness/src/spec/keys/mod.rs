@@ -58,7 +58,6 @@ impl Point {
     }
 
     /// Returns whether the leader puts the batches of several clients into one slot.
-    #[doc(hidden)]
     pub fn batches_at_leader(&self) -> bool {
         self.get::<FormedBy>(&FORMED_BY) == FormedBy::Leader
     }

@@ -45,7 +45,6 @@ pub fn list() -> String {
 }
 
 /// Returns the keys that a word may mean, and then those in whose name, meaning or choices `is_found` finds it.
-#[doc(hidden)]
 pub fn search(word: &str, is_found: &dyn Fn(&str) -> bool) -> Vec<&'static Key> {
     let has_choice = |key: &Key| choices(key).iter().any(|(name, purpose)| is_found(name) || is_found(purpose));
     let described =

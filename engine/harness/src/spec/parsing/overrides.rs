@@ -45,7 +45,6 @@ pub(in crate::spec) fn depends_on_others(source: &Source<'_>) -> bool {
 }
 
 /// Returns whether `--set` takes a key of this name.
-#[doc(hidden)]
 pub fn is_settable(name: &str) -> bool {
     !namesakes(name_in(name)).is_empty() || find(name, None).is_ok()
 }

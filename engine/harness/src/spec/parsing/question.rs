@@ -21,7 +21,6 @@ pub const MAX_FIGURES: usize = 3;
 
 /// The question of a config. An empty list leaves that part to the program.
 #[derive(Clone, Debug, Default, PartialEq)]
-#[doc(hidden)]
 pub struct Question {
     pub figures: Vec<Figure>,
     /// Coordinates: first those that are compared, then those that make the rows of the answer.

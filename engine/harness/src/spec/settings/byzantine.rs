@@ -17,7 +17,6 @@ quorumbench_protocols::names! {
 choices!(ByzantineName);
 
 impl Point {
-    #[doc(hidden)]
     pub fn byzantine(&self) -> ByzantineName {
         self.get(&BYZANTINE)
     }

@@ -33,7 +33,6 @@ names! {
 
 impl Point {
     /// Returns when followers hear of a commit; `None` if the protocol has no such step, or does not say.
-    #[doc(hidden)]
     pub fn commit_notice(&self) -> Option<CommitNotice> {
         self.cluster.protocol.info().commit_notice.or(self.settings.commit_notice())
     }

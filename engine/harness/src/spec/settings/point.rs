@@ -60,22 +60,18 @@ pub struct Point {
     pub replication: Replication,
     /// Answers after which the window closes and faults go on; `None` if only the clock counts.
     #[serde(default)]
-    #[doc(hidden)]
     pub until_answered: Option<u64>,
     /// Assignment of nodes to threads.
     #[serde(default = "blank")]
     pub(crate) threads: ThreadsName,
     /// Source of the counts of instructions.
     #[serde(default = "blank")]
-    #[doc(hidden)]
     pub counter: CounterName,
     /// True if the program chose `batch.window`.
     #[serde(default)]
-    #[doc(hidden)]
     pub has_auto_window: bool,
     /// Values of the protocol's own keys, and the notice of commits.
     #[serde(default)]
-    #[doc(hidden)]
     pub settings: Settings,
     /// Values of the families' keys that differ from their defaults: each key's coordinate, and the value as TOML.
     #[serde(default)]
@@ -128,7 +124,6 @@ impl Point {
     }
 
     /// Returns whether the results are simulated, and hence the same on every machine.
-    #[doc(hidden)]
     pub fn is_simulated(&self) -> bool {
         !self.cluster.transport.is_real() || self.cluster.protocol.reconciles()
     }
@@ -138,12 +133,10 @@ impl Point {
         self.cluster.machine == MachineName::Bank
     }
 
-    #[doc(hidden)]
     pub fn shares(&self) -> Shares {
         Shares::new(self.load.reads, self.operations.inserts, self.operations.cas, self.operations.rmw)
     }
 
-    #[doc(hidden)]
     pub fn payloads(&self) -> Payloads {
         self.operations.payloads.clone().unwrap_or_else(|| Payloads::constant(self.load.payload))
     }
@@ -176,7 +169,6 @@ impl Point {
 
     /// Returns a point of trials as a cluster without clients, whose replicas are the hosts that share its nodes. By default,
     /// each of so many `machines` has one for each of its `cores`.
-    #[doc(hidden)]
     #[must_use]
     pub fn on_cores(&self, machines: usize, cores: usize) -> Self {
         let most = self.cluster.nodes.min(MAX_HOSTS);
@@ -190,7 +182,6 @@ impl Point {
     }
 
     /// Returns the core that node `index` of `nodes` on a machine with these cores is pinned to, if it is.
-    #[doc(hidden)]
     pub fn pinned(&self, cores: &[usize], nodes: usize, index: usize) -> Option<usize> {
         (self.pin_on(cores.len(), nodes) == Pin::Spread).then(|| cores[index % cores.len()])
     }
@@ -204,7 +195,6 @@ impl Point {
 
     /// Returns how threads are pinned on a machine: as configured, or what [`Pin::Auto`] means there. On one machine that is
     /// the same for all points of a config.
-    #[doc(hidden)]
     pub fn pin_on(&self, cores: usize, nodes: usize) -> Pin {
         let most = if self.cluster.placement == Placement::Hosts { nodes } else { usize::MAX };
         match self.cluster.pin {

@@ -84,19 +84,16 @@ impl ProtocolName {
     }
 
     /// Returns whether the protocol's code is not this project's: a library, or that of a program.
-    #[doc(hidden)]
     pub const fn is_guest(self) -> bool {
         self.info().is_guest
     }
 
     /// Returns whether the protocol is a whole service, whose members are processes of another program.
-    #[doc(hidden)]
     pub const fn is_system(self) -> bool {
         self.info().system.is_some()
     }
 
     /// Returns the file that describes this system; `None` for a protocol that is part of the program.
-    #[doc(hidden)]
     pub fn description_file(self) -> Option<&'static DescriptionFile> {
         Some(&self.info().system?.description?.file)
     }
@@ -123,7 +120,6 @@ impl ProtocolName {
     }
 
     /// Returns whether the protocol's nodes send each other messages, over a transport or in virtual time.
-    #[doc(hidden)]
     pub const fn sends_messages(self) -> bool {
         self.orders() || self.shares_hosts()
     }
@@ -145,7 +141,6 @@ impl ProtocolName {
     }
 
     /// Returns whether this is a store that waits for other replicas before it answers.
-    #[doc(hidden)]
     pub const fn is_coordinated(self) -> bool {
         self.info().is_coordinated
     }
@@ -156,7 +151,6 @@ impl ProtocolName {
     }
 
     /// Returns whether every replica takes batches, and blocks order those of all.
-    #[doc(hidden)]
     pub const fn is_chain(self) -> bool {
         matches!(self.info().role, Role::Chain { .. })
     }
@@ -167,7 +161,6 @@ impl ProtocolName {
     }
 
     /// Returns whether one replica leads the others.
-    #[doc(hidden)]
     pub const fn has_leader(self) -> bool {
         self.orders() && !self.is_leaderless()
     }

@@ -22,13 +22,11 @@ use crate::load::kv::{RESULT_OVERHEAD, Status, Swap};
 pub struct Kv {
     table: Table,
     /// The work in one step of a snapshot, in bytes copied.
-    #[doc(hidden)]
     pub step_bytes: usize,
     /// The rest of a snapshot that is being restored: the beginning of an entry, and the pieces after it.
     partial: Vec<u8>,
     pieces: VecDeque<Bytes>,
     /// The planted bug, if any.
-    #[doc(hidden)]
     pub mutant: Switch,
 }
 

@@ -31,7 +31,6 @@ pub trait Machine: Default + Send + 'static {
     fn apply(&mut self, head: &BatchHead, commands: Commands<'_>, results: &mut BytesMut);
 
     /// Applies the commands in a batch's body, as [`apply`](Self::apply) does.
-    #[doc(hidden)]
     #[inline(always)]
     fn apply_body(&mut self, head: &BatchHead, body: &Payload, results: &mut BytesMut) {
         self.apply(head, Commands::new(head, body), results);
@@ -39,7 +38,6 @@ pub trait Machine: Default + Send + 'static {
 
     /// Applies the batches of consecutive slots in order, and writes the length that `results` has after each to `ends`. Each
     /// batch is valid and in one piece, and together they have at most 64 commands.
-    #[doc(hidden)]
     fn apply_slots(&mut self, slots: &[Entry], results: &mut BytesMut, ends: &mut [usize]) {
         for (Entry { body, .. }, end) in slots.iter().zip(ends) {
             self.apply_body(&BatchHead::read(body).expect("the batch is valid"), body, results);
@@ -49,7 +47,6 @@ pub trait Machine: Default + Send + 'static {
 
     /// Returns the counter of applied commands, if the machine has no other state. The caller may then add to it instead of
     /// calling [`apply`](Self::apply).
-    #[doc(hidden)]
     #[inline(always)]
     fn as_counter(&mut self) -> Option<&mut u64> {
         None

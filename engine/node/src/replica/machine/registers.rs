@@ -52,7 +52,6 @@ struct Header {
 
 /// A register as replicas tell each other of it: the lengths of key and value, the key, the header and the value.
 #[derive(Clone, Copy, Debug)]
-#[doc(hidden)]
 pub struct Version<'a> {
     pub key: &'a [u8],
     /// Zero for a key without a write.

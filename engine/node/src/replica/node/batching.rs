@@ -15,7 +15,6 @@ use crate::load::bundle;
 
 /// The limits of a slot, and the state of the next one.
 #[derive(Clone, Debug)]
-#[doc(hidden)]
 pub struct LeaderBatching {
     max_commands: u64,
     max_bytes: usize,

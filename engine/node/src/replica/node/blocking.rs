@@ -16,7 +16,6 @@ use quorumbench_protocols::{Lsn, Nanos, Outbox, Record, Transmit};
 
 /// The sync that a replica waits for, and the output that waits with it.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct BlockingSyncs {
     tick_ns: u64,
     sync: Option<PendingSync>,

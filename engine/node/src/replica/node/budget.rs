@@ -5,7 +5,6 @@
 
 /// The CPU time that is left in a turn. A batch that takes longer is paid for over several turns, and takes effect in the last.
 #[derive(Clone, Debug)]
-#[doc(hidden)]
 pub struct TurnBudget {
     batch_ns: u64,
     command_ns: u64,

@@ -9,7 +9,6 @@ use quorumbench_protocols::Slot;
 
 /// The sizes of a leader's slots in flight.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct ByteWindow {
     max_bytes: usize,
     /// The protocol's window.

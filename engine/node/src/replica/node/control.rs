@@ -14,7 +14,6 @@ use crate::relays::Report;
 
 /// The heartbeats of one node, and the choice of its other control frames.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Control {
     interval_ns: u64,
     check_at: Nanos,
@@ -104,7 +103,6 @@ impl Control {
 
 /// Returns whether a frame is a heartbeat of this layer.
 #[inline]
-#[doc(hidden)]
 pub fn is_heartbeat(head: &Head) -> bool {
     head.kind == HEARTBEAT
 }

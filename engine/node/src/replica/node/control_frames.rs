@@ -7,7 +7,6 @@ use crate::replica::machine::Machine;
 
 impl<P: Protocol, M: Machine> Node<P, M> {
     /// Moves the control frames of the last turn to the end of `transmits`.
-    #[doc(hidden)]
     #[inline]
     pub fn take_control_frames(&mut self, transmits: &mut Vec<Transmit>) {
         if let Some(control) = self.control.as_mut().filter(|control| !control.transmits.is_empty()) {

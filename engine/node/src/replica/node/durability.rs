@@ -20,7 +20,6 @@ pub enum StorageMode {
 
 /// A position in the applied log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct LogPosition {
     pub slot: Slot,
     /// The commands up to there, as [`NodeStats::commands`](super::NodeStats::commands) counts them.

@@ -13,7 +13,6 @@ use crate::replica::machine::Machine;
 
 impl<P: Protocol, M: Machine> Node<P, M> {
     /// Samples the batches that arrive from the window's beginning on, and reads the protocol's counters at its ends. The node is one of so many `groups` of its replica.
-    #[doc(hidden)]
     pub fn sample_during(&mut self, window: Range<Nanos>, groups: usize) {
         self.counters.count_during(window.clone());
         self.timer.window = window;
@@ -21,19 +20,16 @@ impl<P: Protocol, M: Machine> Node<P, M> {
     }
 
     /// Adds the increase of the protocol's own counters in the window.
-    #[doc(hidden)]
     pub fn add_counts(&self, counts: &mut Counts) {
         self.counters.add_to(counts, &self.protocol);
     }
 
     /// Returns whether the last turn has applied a sampled batch, and so needs [`end_turn`](Self::end_turn).
-    #[doc(hidden)]
     pub fn awaits_end(&self) -> bool {
         self.timer.answered < self.timer.applied
     }
 
     /// Notes the time at which the answers of the last turn have left.
-    #[doc(hidden)]
     pub fn end_turn(&mut self, now: Nanos) {
         let StageTimer { leading, applied, answered, .. } = &mut self.timer;
         leading.samples.all[*answered..*applied].iter_mut().for_each(|(_, times)| times.answered = now);
@@ -41,7 +37,6 @@ impl<P: Protocol, M: Machine> Node<P, M> {
     }
 
     /// Ends the measurements. Batches that still wait have done so until the last turn.
-    #[doc(hidden)]
     pub fn take_leading(&mut self) -> Leading {
         let now = self.turn_start.0;
         self.timer.set_full(now, false);

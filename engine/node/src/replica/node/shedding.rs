@@ -15,7 +15,6 @@ use crate::replica::session::Sessions;
 
 /// A leader's limit. The batch that crosses it is still taken, so that no batch is too large for good.
 #[derive(Debug)]
-#[doc(hidden)]
 pub enum Shedding {
     Queue {
         max_commands: u64,

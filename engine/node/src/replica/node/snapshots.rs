@@ -46,7 +46,6 @@ const SNAPSHOT_GROWTH: u64 = 4;
 impl<P: Protocol, M: Machine> Node<P, M> {
     /// Adds thresholds at which a snapshot is taken only if the log has also grown to four times the size of the last one.
     #[must_use]
-    #[doc(hidden)]
     pub fn with_min_snapshots(self, min_snapshots: SnapshotPolicy) -> Self {
         Self { min_snapshots, ..self }
     }

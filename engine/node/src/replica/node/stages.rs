@@ -27,7 +27,6 @@ pub struct Leading {
 
 /// The moments of a batch, on the leader's clock.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct LeaderTimes {
     /// The number of batches that leave the queue before this one.
     pub place: u64,

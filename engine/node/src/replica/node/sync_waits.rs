@@ -7,7 +7,6 @@ use serde::{Deserialize, Serialize};
 
 /// The wait of one turn's records for the disk.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct SyncWait {
     pub ns: u64,
     /// The bytes of their bodies, which stand for the commands that waited.

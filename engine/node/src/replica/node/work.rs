@@ -4,7 +4,6 @@ use quorumbench_protocols::Nanos;
 
 /// The work of a replica's last turn.
 #[derive(Clone, Copy, Debug, Default)]
-#[doc(hidden)]
 pub struct TurnWork {
     pub began: Nanos,
     /// Commands that the state machine applied or read.

@@ -62,8 +62,4 @@ pub use recovery::{Cut, Recovered, read};
 pub use stats::WalStats;
 pub use writer::Wal;
 
-// Former name.
-#[doc(hidden)]
-pub use self::WalDurability as Durability;
-
 pub use quorumbench_transports::storage::{FileError, FileWrite, FileWritten};

@@ -34,7 +34,6 @@ impl Wal {
 
     /// Creates a log as [`create`](Self::create) does. After the first segment, it fills spare ones while the disk has plenty of
     /// room and `wants_more` accepts their number.
-    #[doc(hidden)]
     pub fn create_with_spares(
         options: Options,
         identity: Identity,

@@ -269,12 +269,10 @@ impl Wal {
     }
 
     /// Returns whether a record is not durable yet.
-    #[doc(hidden)]
     pub fn has_pending(&self) -> bool {
         self.durable < self.last
     }
 
-    #[doc(hidden)]
     pub fn is_writing_snapshot(&self) -> bool {
         !self.aside.is_empty()
     }

@@ -28,9 +28,6 @@ pub struct SwimOutcome {
     pub violation: Option<Violation>,
 }
 
-#[doc(hidden)]
-pub use SwimOutcome as Outcome;
-
 /// Runs and checks the trial that `seed` draws.
 pub fn run(seed: u64, mutant: Switch) -> SwimOutcome {
     let mut prng = Prng::new(seed);

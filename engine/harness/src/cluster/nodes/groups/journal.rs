@@ -55,7 +55,6 @@ struct Share {
 
 /// A log's records, split by group.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Split {
     /// Records by group, in the group's numbers.
     pub records: Vec<Vec<Record>>,

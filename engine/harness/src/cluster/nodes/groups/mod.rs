@@ -27,7 +27,6 @@ pub use reachability::is_reachability;
 
 /// Nodes of all consensus groups of one replica.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Groups<P, M> {
     inbox: Vec<Frame>,
     transmits: Vec<Transmit>,

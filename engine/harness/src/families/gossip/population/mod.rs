@@ -7,8 +7,8 @@
 //!
 //! ```
 //! # use quorumbench_harness as quorumbench;
-//! use quorumbench::gossip::population::Population;
-//! use quorumbench::spec::Spec;
+//! use quorumbench_harness::gossip::population::Population;
+//! use quorumbench_harness::spec::Spec;
 //! use quorumbench_protocols::Prng;
 //!
 //! let config = r#"
@@ -21,7 +21,7 @@
 //! let mut population = Population::new(point.cluster.nodes, &point.gossip);
 //! let trial = population.trial(Prng::new(1), &|| true).expect("nobody stops it");
 //! assert_eq!(trial.reached(), 1000, "anti-entropy reaches everyone");
-//! # Ok::<(), quorumbench::spec::SpecError>(())
+//! # Ok::<(), quorumbench_harness::spec::SpecError>(())
 //! ```
 
 mod asynchronous;
@@ -58,14 +58,8 @@ pub(crate) use members::Members;
 pub(crate) use places::places;
 pub(crate) use timed::{Timings, TrialTimes};
 pub use trial::EpidemicTrial;
-#[doc(hidden)]
-pub use trial::EpidemicTrial as Trial;
 pub(crate) use trials::{Summary, Tally, add_each, epidemic_of, summary};
 pub use trials::{TrialProgress, epidemic};
-
-/// See [`TrialProgress`].
-#[deprecated(note = "it is called TrialProgress")]
-pub type SoFar = TrialProgress;
 
 /// Nodes that run one epidemic after the other.
 #[derive(Clone, Debug)]

@@ -8,8 +8,8 @@
 //! # use quorumbench_harness as quorumbench;
 //! use std::sync::atomic::AtomicBool;
 //!
-//! use quorumbench::crdt::converge;
-//! use quorumbench::spec::Spec;
+//! use quorumbench_harness::crdt::converge;
+//! use quorumbench_harness::spec::Spec;
 //!
 //! let config = r#"
 //!     name = "doctest"
@@ -20,7 +20,7 @@
 //! let spec = Spec::parse(config, "doctest.toml", &[])?;
 //! let convergence = converge(&spec.points()[0], 1, 1, &AtomicBool::new(false), &mut |_| ()).expect("nobody stops it");
 //! assert_eq!(convergence.rounds.expect("all agreed").max, 4.0, "half way round");
-//! # Ok::<(), quorumbench::spec::SpecError>(())
+//! # Ok::<(), quorumbench_harness::spec::SpecError>(())
 //! ```
 
 mod tally;

@@ -85,14 +85,12 @@ pub trait SystemSession {
     }
 
     /// Returns the number of open requests beyond which the member makes further ones wait, if it has told one.
-    #[doc(hidden)]
     fn max_open(&self) -> Option<usize> {
         None
     }
 
     /// Takes the time for which the member has sent nothing although requests are open, and may queue a ping. Returns whether
     /// the system's own client closes the connection now.
-    #[doc(hidden)]
     fn gives_up_after(&mut self, _silence: Duration) -> bool {
         false
     }
@@ -133,22 +131,16 @@ pub enum SystemRequest<'a> {
     /// Removes all keys with this prefix, from a cluster that the run has not started.
     DeleteAll(&'a str),
     /// Creates a key without a value.
-    #[doc(hidden)]
     Create(&'a str),
     /// Creates a key with a value.
-    #[doc(hidden)]
     Insert(&'a str, &'a [u8]),
     /// Writes a value to a key if that has this version.
-    #[doc(hidden)]
     Swap(&'a str, &'a [u8], u64),
     /// Removes a key, unless it has children.
-    #[doc(hidden)]
     Delete(&'a str),
     /// Hands leadership to the member with this id.
-    #[doc(hidden)]
     HandOver(u64),
     /// Asks for a reply to each write below this prefix: from this version on, or with 0 from now on.
-    #[doc(hidden)]
     Watch(&'a str, u64),
 }
 
@@ -170,31 +162,22 @@ pub enum SystemReply {
     Failed(String),
     /// Like `Unknown`, but no error of the system, so the request is sent again at once. The member has closed a connection that was kept
     /// open, as it may at any time, or the time that it has asked to wait is over.
-    #[doc(hidden)]
     Retry(String),
     /// The key that was to be created is there already.
-    #[doc(hidden)]
     Exists,
     /// Like `Done`, with the key's new version.
-    #[doc(hidden)]
     DoneAt(u64),
     /// Like `Value`, with the key's version.
-    #[doc(hidden)]
     ValueAt(Option<Bytes>, u64),
     /// The key of a swap has this other value and version.
-    #[doc(hidden)]
     Conflict(Option<Bytes>, u64),
     /// Like `Refused`, because the session must log in again, which it does.
-    #[doc(hidden)]
     LoginExpired,
     /// A watch has begun, when the system had this version.
-    #[doc(hidden)]
     Watching(u64),
     /// A watch has ended, because the system no longer has the versions that it asked for.
-    #[doc(hidden)]
     Compacted,
     /// A watched key was written, and has this version.
-    #[doc(hidden)]
     Changed(String, u64),
 }
 

@@ -14,7 +14,6 @@ pub use queue::CommandQueue;
 
 /// A command in a batch for a bank.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-#[doc(hidden)]
 pub enum BankCommand {
     Call(Call),
     /// Asks for the undecided transactions, or the rows, that began before this time.
@@ -25,7 +24,6 @@ pub enum BankCommand {
 
 /// The result of a [`BankCommand`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[doc(hidden)]
 pub enum BankResult {
     Reply(TxnId, Reply),
     Undecided(Vec<(TxnId, Scope)>),

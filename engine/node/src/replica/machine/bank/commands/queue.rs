@@ -9,7 +9,6 @@ use crate::load::batch::{BatchHead, Writer};
 
 /// Unsent commands to one bank, in the bytes that they have in a batch.
 #[derive(Clone, Debug, Default)]
-#[doc(hidden)]
 pub struct CommandQueue {
     bytes: BytesMut,
     len: usize,

@@ -1,0 +1,166 @@
+//! The best settings under each condition, as findings.
+
+use std::collections::BTreeSet;
+
+use quorumbench_harness::results::Coordinates;
+use quorumbench_harness::sorting::SharedSort;
+
+use super::contest::{Choice, Contest, Outcome, always_level};
+use super::findings::{Alternative, Best, Candidate, Metric, ObstacleKind, Relation, Value};
+use super::ranking::cost;
+use super::remarks::{self, passed_over};
+use crate::evidence::Evidence;
+use crate::lists::grouped;
+use crate::places::{Place, Scope};
+use crate::points::Point;
+
+impl Contest<'_> {
+    /// Returns the best points of each row, and last the one that the findings name.
+    pub(super) fn winners(&self) -> Vec<&Point> {
+        let outcomes = self.outcomes();
+        let mut winners = Vec::new();
+        let common = common_best(&outcomes);
+        for alike in grouped_by_leaders(&outcomes) {
+            let level = if common.is_empty() { always_level(&alike) } else { common.clone() };
+            let tied: BTreeSet<&Place> = level.iter().skip(1).collect();
+            for outcome in alike {
+                let ties = outcome.ranking.ranked.iter().filter(|cell| tied.contains(&self.place(cell)));
+                winners.extend(ties.map(|cell| cell.point));
+                let named = level.first().and_then(|place| self.cell_at(outcome, place));
+                winners.push(named.unwrap_or_else(|| outcome.first()).point);
+            }
+        }
+        winners
+    }
+
+    /// Returns one finding if some settings are the best under all conditions, and otherwise one for each set of leaders.
+    pub(super) fn findings(&self) -> Vec<Best> {
+        let outcomes = self.outcomes();
+        let all: Vec<&Coordinates> = outcomes.iter().map(|outcome| &outcome.ranking.row.conditions).collect();
+        let conditions = self.conditions();
+        let scope_of = |alike: &[&Outcome<'_>]| match alike {
+            [only] if all.len() > 1 => Scope::single(&only.ranking.row.conditions, all.len(), &conditions),
+            _ => Scope::of(&alike.iter().map(|it| &it.ranking.row.conditions).collect::<Vec<_>>(), &all, &conditions),
+        };
+        let mut found = Vec::new();
+        let mut groups = grouped_by_leaders(&outcomes);
+        groups.shared_sort_by_key(|alike| {
+            (alike[0].obstacle().is_some(), alike[0].has_lost_quorum(), !alike[0].has_effect())
+        });
+        for alike in groups {
+            let scope = scope_of(&alike);
+            // Each condition has its own share of the load that completes.
+            if scope.is_named() && alike[0].obstacle().is_none_or(|obstacle| obstacle.kind != ObstacleKind::Overload) {
+                found.push(finding(Choice::of(self, &alike, scope, &conditions)));
+            } else {
+                // "In 7 of 20 settings" would not tell a reader whether theirs is among them.
+                found.extend(alike.chunks(1).map(|one| finding(Choice::of(self, one, scope_of(one), &conditions))));
+            }
+        }
+        found
+    }
+}
+
+fn finding(choice: Choice<'_>) -> Best {
+    let Choice { contest, outcomes, .. } = choice;
+    let leaders = choice.leaders();
+    let mut others = outcomes.iter().flat_map(|outcome| outcome.ranking.others());
+    let only = if let [only] = outcomes { Some(*only) } else { None };
+    Best {
+        metric: Metric(contest.metrics[0].figure),
+        part: contest.metrics[0].layout.part.clone(),
+        conditions: choice.conditions.iter().map(|axis| axis.name.clone()).collect(),
+        obstacle: choice.obstacle(),
+        within: tied_within(&choice),
+        tie_break: contest.tie_break(outcomes, &leaders),
+        has_lower_bounds: others.any(|(_, it)| it.evidence == Evidence::Bounded),
+        has_brackets: outcomes.iter().any(|outcome| {
+            leaders.iter().filter_map(|place| contest.cell_at(outcome, place)).any(|cell| cell.found().is_bracket)
+        }),
+        is_only_eligible: outcomes.iter().all(|outcome| outcome.ranking.ranked.len() == 1),
+        is_only_candidate: outcomes.iter().all(|outcome| outcome.ranking.row.candidates().len() == 1),
+        is_only_supported: outcomes.iter().all(|outcome| outcome.ranking.row.cells.len() == 1),
+        has_lost_quorum: outcomes[0].has_lost_quorum(),
+        has_effect: choice.has_effect(),
+        ties_somewhere: outcomes.iter().any(|outcome| outcome.leading.len() > leaders.len()),
+        extremes: if only.is_some() { Vec::new() } else { extremes(&choice) },
+        values: only.map(|only| values(&choice, only)).unwrap_or_default(),
+        next: only.and_then(|only| runner_up(contest, only)),
+        has_passed_over: !passed_over::find(&choice).is_empty(),
+        better: only.and_then(|only| better_than_nearest(contest, only)),
+        remarks: remarks::on_best(&choice),
+        scope: choice.scope,
+        at: choice.at,
+        tied: choice.tied,
+        undecided: choice.undecided,
+    }
+}
+
+/// Returns the share within which the tied settings equal the best.
+fn tied_within(choice: &Choice<'_>) -> f64 {
+    let level: BTreeSet<&Place> = choice.tied.iter().chain([&choice.at]).collect();
+    let others = choice.outcomes.iter().flat_map(|outcome| outcome.ranking.others());
+    let tied = others.filter(|(cell, _)| level.contains(&choice.contest.place(cell)));
+    tied.map(|(_, it)| if let Evidence::Same(within) = it.evidence { within } else { 0.0 }).fold(0.0, f64::max)
+}
+
+fn extremes(choice: &Choice<'_>) -> Vec<(Metric, [Value; 2])> {
+    let cells = choice.outcomes.iter().filter_map(|outcome| choice.contest.cell_at(outcome, &choice.at));
+    choice.contest.extremes(&cells.map(|cell| cell.point).collect::<Vec<_>>())
+}
+
+fn values(Choice { contest, at, .. }: &Choice<'_>, outcome: &Outcome<'_>) -> Vec<(Metric, Value)> {
+    let point = contest.cell_at(outcome, at).unwrap_or_else(|| outcome.first()).point;
+    contest.metrics.iter().filter_map(|cells| Some((Metric(cells.figure), cells.of_point(point)?.found()))).collect()
+}
+
+fn runner_up(contest: &Contest<'_>, outcome: &Outcome<'_>) -> Option<Candidate> {
+    let (cell, difference) =
+        outcome.ranking.others().find(|(cell, _)| !outcome.leading.contains(&contest.place(cell)))?;
+    Some(Candidate {
+        at: contest.place(cell),
+        value: cell.found(),
+        ratio: Some(difference.ratio).filter(|ratio| ratio.is_normal()),
+        verdict: Relation::of(difference),
+    })
+}
+
+fn better_than_nearest(contest: &Contest<'_>, outcome: &Outcome<'_>) -> Option<Alternative> {
+    let (nearest, figure) = (outcome.obstacle()?, contest.metrics[0].figure);
+    let alike =
+        outcome.ranking.ruled_out.iter().filter(|(_, it)| it.doubt == nearest.doubt && it.missed_conditions == 0);
+    let (cell, _) = alike.min_by(|a, b| cost(figure, a.0.size()).total_cmp(&cost(figure, b.0.size())))?;
+    let at = contest.place(cell);
+    (!outcome.level.contains(&at)).then(|| Alternative {
+        at,
+        extremes: contest.extremes(&[cell.point]),
+        consequence: None,
+    })
+}
+
+/// Groups the rows that have the same leaders. If some settings are always the best, the rows with an eligible point differ only in
+/// whether the choice matters.
+fn grouped_by_leaders<'o, 'a>(outcomes: &'o [Outcome<'a>]) -> Vec<Vec<&'o Outcome<'a>>> {
+    let has_common_best = !common_best(outcomes).is_empty();
+    let key = |outcome: &&Outcome<'_>| {
+        let doubt = outcome.obstacle().map(|it| it.doubt);
+        let is_merged = has_common_best && doubt.is_none() && outcome.has_effect();
+        let is_unopposed = outcome.ranking.row.candidates().len() == 1;
+        (
+            doubt,
+            outcome.has_lost_quorum(),
+            is_unopposed,
+            if is_merged { BTreeSet::new() } else { outcome.leading.clone() },
+        )
+    };
+    grouped(outcomes, key).into_iter().map(|(_, alike)| alike).collect()
+}
+
+/// Returns the candidates that are the best, or tie with it, in all rows that have an eligible point. There are none if a further
+/// metric speaks against each of them in some row.
+fn common_best(outcomes: &[Outcome<'_>]) -> Vec<Place> {
+    let decided: Vec<&Outcome<'_>> = outcomes.iter().filter(|outcome| outcome.obstacle().is_none()).collect();
+    let common = if decided.is_empty() { Vec::new() } else { always_level(&decided) };
+    let is_beaten = |place: &Place| decided.iter().any(|outcome| outcome.beaten.contains(place));
+    if common.iter().all(is_beaten) { Vec::new() } else { common }
+}

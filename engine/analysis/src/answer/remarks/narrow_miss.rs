@@ -1,0 +1,69 @@
+//! Candidates that miss the SLO by a metric in which they are not shown to differ from the best.
+
+use quorumbench_harness::figures::Combine;
+
+use crate::answer::contest::Choice;
+use crate::answer::findings::{Metric, ObstacleKind, Remark, RuledOut};
+use crate::answer::ranking::difference;
+use crate::answer::wording::some_of;
+use crate::evidence::{Difference, Evidence};
+
+pub(super) fn remark(choice: &Choice<'_>) -> Remark {
+    let misses = find(choice);
+    Remark::new(misses.iter().map(text)).with_field("narrow_misses", misses)
+}
+
+/// Groups the candidates by that metric, which is the `doubt`.
+fn find(choice: &Choice<'_>) -> Vec<RuledOut> {
+    let mut cases = Vec::new();
+    for outcome in choice.outcomes.iter().filter(|outcome| outcome.obstacle().is_none()) {
+        for (cell, obstacle) in &outcome.ranking.ruled_out {
+            let is_only_flaw = obstacle.kind == ObstacleKind::MissesSlo && obstacle.missed_conditions == 1;
+            let (Some((Metric(figure), _)), true) = (obstacle.missed, is_only_flaw) else { continue };
+            let Some(cells) = choice.contest.metrics.iter().find(|cells| cells.figure == figure) else { continue };
+            let Some(pair) = cells.of_point(outcome.first().point).zip(cells.of_point(cell.point)) else {
+                continue;
+            };
+            let is_count = figure.is_share() || figure.combine == Combine::Sum;
+            let is_rare = pair.0.is_zero_by_chance(figure, &pair.1.compared());
+            let is_close = |it: Difference| it.evidence != Evidence::Differs && it.factor() < MAX_NARROW;
+            if is_rare || !is_count && is_close(difference(cells, pair.into())) {
+                cases.push((figure.label(), choice.contest.place(cell).to_string()));
+            }
+        }
+    }
+    // A candidate that is clearly worse under some of the conditions is not as good.
+    let ruled_out = || choice.outcomes.iter().flat_map(|outcome| &outcome.ranking.ruled_out);
+    let times_out = |name: &str| ruled_out().filter(|(cell, _)| choice.contest.place(cell).to_string() == name).count();
+    let is_always_narrow = |name: &str| cases.iter().filter(|case| case.1 == name).count() == times_out(name);
+    let cases = cases.iter().filter(|(_, name)| is_always_narrow(name));
+    RuledOut::by_doubt(cases.map(|(doubt, name)| (*doubt, name.as_str())).collect())
+}
+
+fn text(RuledOut { names, doubt }: &RuledOut) -> String {
+    let names = some_of(names);
+    format!(
+        "{names} missed the SLO, but may be as good: the difference in {doubt} is within the noise, so the best may miss it in another run too"
+    )
+}
+
+/// The factor from which a noisy miss of the SLO is not said to be as good as the best.
+const MAX_NARROW: f64 = 1.5;
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::answer::remarks::tests::{groups_of, line, on_best};
+
+    #[test]
+    fn a_miss_is_narrow_if_its_value_ties_with_the_best() {
+        let misses = |other_ms: f64| {
+            let groups = groups_of([line("raft", 9.9, json!({})), line("zab", other_ms, json!({}))]);
+            json!(on_best(&groups, "p99", Some("p99<10ms"), find))
+        };
+        assert_eq!(misses(10.1), json!([{"names": ["protocol=zab"], "doubt": "p99"}]));
+        assert_eq!(misses(30.0), json!([]));
+    }
+}

@@ -1,0 +1,73 @@
+//! Reasons to doubt a dot, such as overload. Each begins with a code, as a warning does.
+
+use std::collections::BTreeMap;
+
+use quorumbench_harness::figures::Figure;
+use quorumbench_harness::results::{Coordinates, PointRecord, PointWarning, Shortfall};
+use quorumbench_harness::sorting::InsertAll;
+
+use super::document::Dot;
+use crate::points::{Group, Point};
+pub(super) use quorumbench_harness::diagnosis::warnings::OVERLOADED;
+
+/// The points of a group that do not hold their rates.
+pub(super) struct Overloads<'a> {
+    shortfalls: BTreeMap<&'a Coordinates, Option<Shortfall>>,
+}
+
+impl<'a> Overloads<'a> {
+    pub(super) fn of(group: &'a Group) -> Self {
+        let mut shortfalls: BTreeMap<_, _> =
+            group.points.iter().map(|point| (&point.at, without_curve(point))).insert_all();
+        for step in group.curves().into_iter().flat_map(|curve| curve.steps) {
+            shortfalls.extend(step.points.iter().map(|point| (&point.at, step.shortfall)));
+        }
+        Self { shortfalls }
+    }
+
+    pub(super) fn contains(&self, point: &Point) -> bool {
+        self.shortfalls.get(&point.at).is_some_and(Option::is_some)
+    }
+
+    /// Returns the doubt about a point that does not hold its rate.
+    pub(super) fn doubt(&self, point: &Point) -> Option<PointWarning> {
+        self.shortfalls.get(&point.at)?.map(|shortfall| PointWarning::new(OVERLOADED, cause(shortfall)))
+    }
+
+    /// Returns all reasons to doubt a figure of a point.
+    pub(super) fn all_doubts(&self, point: &Point, figure: Figure) -> Vec<String> {
+        let mut doubts = Vec::from_iter(self.doubt(point));
+        // One repetition's warning does not make its point overloaded.
+        doubts.extend(point.warned(Some(figure)).into_iter().map(|doubt| {
+            if doubt.code() == OVERLOADED { PointWarning::new("fell_behind", doubt.text()) } else { doubt }
+        }));
+        if let Some([count, needed]) = point.too_few(figure) {
+            doubts.push(PointWarning::new(
+                "too_few_samples",
+                format!("{} from {count} commands; it needs {needed}", figure.name),
+            ));
+        }
+        PointWarning::to_stored(&doubts)
+    }
+}
+
+impl Dot {
+    pub(super) fn is_overloaded(&self) -> bool {
+        self.doubts.iter().any(|doubt| PointWarning::parse(doubt).code() == OVERLOADED)
+    }
+}
+
+pub(super) fn cause(shortfall: Shortfall) -> &'static str {
+    match shortfall {
+        Shortfall::Cluster => "the cluster was the bottleneck",
+        Shortfall::Generator => "the load generator was the bottleneck",
+        Shortfall::InFlightLimit => "load.in_flight_limit was the bottleneck",
+        Shortfall::Emulation => "the emulated links were the bottleneck",
+    }
+}
+
+/// Returns the shortfall of a point at the only rate, if all its repetitions fell behind without a fault.
+fn without_curve(point: &Point) -> Option<Shortfall> {
+    let of = |result: &PointRecord| result.shortfall().filter(|_| result.faults.is_empty() && result.is_overloaded());
+    point.results.iter().map(of).min()?
+}
