@@ -35,7 +35,6 @@ pub(crate) mod search;
 mod sweep;
 pub(crate) mod systems;
 
-pub use crate::progress::{NoObserver, Observer};
 pub(crate) use commands::is_virtual;
 pub(crate) use notes::{notes, search_notes};
 use order::{RunOrder, SHARED_SEEDS, SORTED_SEEDS};
@@ -43,6 +42,7 @@ pub(crate) use plan::commands_text;
 pub use quorumbench_harness::results::store::ResumeError;
 pub use quorumbench_harness::runner::finished::{FailedPoint, Finished, RunError};
 pub use quorumbench_harness::runner::job::Experiment;
+pub use quorumbench_harness::runner::observer::{NoObserver, Observer};
 pub use resume::StoppedRun;
 use sweep::{Sweep, described_points, hosts_of};
 

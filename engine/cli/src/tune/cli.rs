@@ -41,7 +41,7 @@ use quorumbench_analysis::compare::cli::percent;
 use quorumbench_analysis::lines::as_texts;
 use quorumbench_analysis::report::Report;
 use quorumbench_analysis::report::cli::{report_in, store};
-pub use quorumbench_analysis::verdict::{Failure, Verdict};
+use quorumbench_analysis::verdict::{Failure, Verdict};
 
 /// Version of `tune.json`, and of the output of `tune --json`.
 pub const TUNE_SCHEMA: &str = "quorumbench.tune/1";
