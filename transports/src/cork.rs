@@ -101,6 +101,10 @@ impl Transport for Cork {
         }
         self.inner.listen(sleep);
     }
+
+    fn datagram_bytes(&self) -> Option<u16> {
+        self.inner.datagram_bytes()
+    }
 }
 
 impl fmt::Debug for Cork {

@@ -93,12 +93,11 @@ pub trait Transport {
     fn send(&mut self, transmits: &mut Vec<Transmit>) -> io::Result<()>;
 
     /// Dials a second connection to each peer that this node dials, for [`send_control`](Self::send_control). Call it once.
-    fn open_control_connections(&mut self) {}
+    /// A transport that needs none does nothing.
+    fn open_control_connections(&mut self);
 
     /// Sends small frames that overtake those which [`send`](Self::send) has queued. They keep their order among each other.
-    fn send_control(&mut self, transmits: &mut Vec<Transmit>) -> io::Result<()> {
-        self.send(transmits)
-    }
+    fn send_control(&mut self, transmits: &mut Vec<Transmit>) -> io::Result<()>;
 
     /// Waits for a frame, a completed file write or `deadline`, then appends all frames that have arrived. With a
     /// deadline in the past it only polls. It may also return early with nothing.
@@ -126,39 +125,27 @@ pub trait Transport {
 
     /// Returns the size that datagrams have reached on the paths to all peers, in bytes; `None` for a transport without
     /// datagrams, and before any peer has answered.
-    fn datagram_bytes(&self) -> Option<u16> {
-        None
-    }
+    fn datagram_bytes(&self) -> Option<u16>;
 
     /// Appends the connections that have opened or closed since the last call, in order. Call it after
     /// [`recv`](Self::recv), which returns when a connection closes. Of a peer's changes, only the last two are kept.
-    fn connections(&mut self, _changes: &mut Vec<ConnectionChange>) {}
+    fn connections(&mut self, changes: &mut Vec<ConnectionChange>);
 
     /// Reads the state of each open connection, which may take a system call for each. These calls are not counted.
-    fn connection_stats(&self) -> Vec<ConnectionStats> {
-        Vec::new()
-    }
+    fn connection_stats(&self) -> Vec<ConnectionStats>;
 
     /// Appends the frames that have arrived by `now`, and never waits. Returns whether there was any work, be it only a part
     /// of a frame.
     ///
     /// This method and the next two replace [`recv`](Self::recv) on a thread that serves several transports, which write
-    /// no files: see [`idle::Idle`]. Without implementations of their own, that thread never sleeps.
-    fn poll(&mut self, now: Nanos, inbox: &mut Vec<Frame>) -> io::Result<bool> {
-        let before = inbox.len();
-        self.recv(now, inbox)?;
-        Ok(inbox.len() > before)
-    }
+    /// no files: see [`idle::Idle`].
+    fn poll(&mut self, now: Nanos, inbox: &mut Vec<Frame>) -> io::Result<bool>;
 
     /// Sends the frames that would otherwise leave with the next [`poll`](Self::poll).
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
-    }
+    fn flush(&mut self) -> io::Result<()>;
 
-    /// Makes `sleep` end as soon as [`poll`](Self::poll) has work.
-    fn listen<'a>(&'a mut self, sleep: &mut Sleep<'a>) {
-        sleep.end_by(Nanos::ZERO);
-    }
+    /// Makes `sleep` end as soon as [`poll`](Self::poll) has work, or at once if the transport cannot tell when that is.
+    fn listen<'a>(&'a mut self, sleep: &mut Sleep<'a>);
 }
 
 /// A connection that has opened or closed.

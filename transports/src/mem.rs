@@ -15,7 +15,7 @@ use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Payload, Transmit};
 use crate::halt_polling::HaltPolling;
 use crate::sleep::{Bell, Sleep, timeout};
 use crate::storage::{FileWrite, FileWritten, Writer};
-use crate::{Clock, ConnectionChange, Counters, Options, Transport, Wait};
+use crate::{Clock, ConnectionChange, ConnectionStats, Counters, Options, Transport, Wait};
 
 /// A node of a [`mesh`].
 #[derive(Debug)]
@@ -326,5 +326,23 @@ impl Transport for Mem {
         if !self.may_sleep() {
             sleep.end_by(Nanos::ZERO);
         }
+    }
+
+    fn open_control_connections(&mut self) {}
+
+    fn send_control(&mut self, transmits: &mut Vec<Transmit>) -> io::Result<()> {
+        self.send(transmits)
+    }
+
+    fn datagram_bytes(&self) -> Option<u16> {
+        None
+    }
+
+    fn connection_stats(&self) -> Vec<ConnectionStats> {
+        Vec::new()
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
     }
 }

@@ -507,6 +507,8 @@ impl Transport for Quic {
         sleep.end_by(self.alarm());
         sleep.watch(self.port.as_fd(), Interest { input: true, room: self.port.is_full() });
     }
+
+    fn open_control_connections(&mut self) {}
 }
 
 impl Drop for Quic {

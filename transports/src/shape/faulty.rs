@@ -7,6 +7,7 @@ use std::time::Duration;
 use quorumbench_protocols::{Frame, Nanos, NodeId, PeerSet, Recipients, Transmit};
 
 use super::Leaving;
+use crate::sleep::Sleep;
 use crate::storage::{FileWrite, FileWritten};
 use crate::{Clock, ConnectionChange, ConnectionStats, Counters, Transport};
 
@@ -198,6 +199,20 @@ impl<T: Transport> Transport for Faulty<T> {
     fn counters(&self) -> Counters {
         let inner = self.inner.counters();
         Counters { dropped_frames: inner.dropped_frames + self.dropped, ..inner }
+    }
+
+    fn poll(&mut self, now: Nanos, inbox: &mut Vec<Frame>) -> io::Result<bool> {
+        let before = inbox.len();
+        self.recv(now, inbox)?;
+        Ok(inbox.len() > before)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+
+    fn listen<'a>(&'a mut self, sleep: &mut Sleep<'a>) {
+        sleep.end_by(Nanos::ZERO);
     }
 }
 

@@ -19,6 +19,7 @@ use std::io;
 use hdrhistogram::Histogram;
 use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Recipients, Transmit};
 
+use crate::sleep::Sleep;
 use crate::storage::{FileWrite, FileWritten};
 use crate::{Clock, ConnectionChange, ConnectionStats, Counters, Transport};
 
@@ -202,6 +203,20 @@ impl<T: Transport> Transport for Shape<T> {
     fn counters(&self) -> Counters {
         let inner = self.inner.counters();
         Counters { dropped_frames: inner.dropped_frames + self.dropped_frames(), ..inner }
+    }
+
+    fn poll(&mut self, now: Nanos, inbox: &mut Vec<Frame>) -> io::Result<bool> {
+        let before = inbox.len();
+        self.recv(now, inbox)?;
+        Ok(inbox.len() > before)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+
+    fn listen<'a>(&'a mut self, sleep: &mut Sleep<'a>) {
+        sleep.end_by(Nanos::ZERO);
     }
 }
 

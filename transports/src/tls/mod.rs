@@ -262,4 +262,8 @@ impl<T: Tcp> Transport for Tls<T> {
     fn listen<'a>(&'a mut self, sleep: &mut Sleep<'a>) {
         self.inner.listen(sleep);
     }
+
+    fn datagram_bytes(&self) -> Option<u16> {
+        None
+    }
 }

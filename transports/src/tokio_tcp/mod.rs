@@ -18,6 +18,7 @@ use crate::halt_polling::HaltPolling;
 use crate::hello::Hello;
 use crate::peers::{ACCEPT_PAUSE_NS, End, MAX_SILENT, Origin, Peers, makes_room};
 use crate::pool::STARVED_NS;
+use crate::sleep::Sleep;
 use crate::storage::{FileWrite, FileWritten, Writer};
 use crate::tls::Tcp;
 use crate::{Clock, ConnectionChange, ConnectionStats, Counters, Mesh, Options, Transport, Wait, control, socket};
@@ -189,6 +190,24 @@ impl Transport for TokioTcp {
 
     fn counters(&self) -> Counters {
         self.node.writer.add_to(self.node.polling.split(self.node.counters))
+    }
+
+    fn datagram_bytes(&self) -> Option<u16> {
+        None
+    }
+
+    fn poll(&mut self, now: Nanos, inbox: &mut Vec<Frame>) -> io::Result<bool> {
+        let before = inbox.len();
+        self.recv(now, inbox)?;
+        Ok(inbox.len() > before)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+
+    fn listen<'a>(&'a mut self, sleep: &mut Sleep<'a>) {
+        sleep.end_by(Nanos::ZERO);
     }
 }
 

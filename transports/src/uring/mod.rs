@@ -449,6 +449,10 @@ impl Transport for Uring {
         }
         sleep.end_by(if self.has_work() { Nanos::ZERO } else { self.alarm });
     }
+
+    fn datagram_bytes(&self) -> Option<u16> {
+        None
+    }
 }
 
 impl Tcp for Uring {

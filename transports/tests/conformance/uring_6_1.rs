@@ -3,9 +3,10 @@
 use std::io;
 
 use quorumbench_protocols::{Frame, Nanos, Transmit};
+use quorumbench_transports::sleep::Sleep;
 use quorumbench_transports::storage::{FileWrite, FileWritten};
 use quorumbench_transports::uring::{Capabilities, Uring, probe};
-use quorumbench_transports::{Counters, Mesh, Transport};
+use quorumbench_transports::{ConnectionStats, Counters, Mesh, Transport};
 
 /// `Uring` as it is on Linux 6.1.
 pub(crate) struct Uring61(Uring);
@@ -56,5 +57,25 @@ impl Transport for Uring61 {
 
     fn counters(&self) -> Counters {
         self.0.counters()
+    }
+
+    fn datagram_bytes(&self) -> Option<u16> {
+        self.0.datagram_bytes()
+    }
+
+    fn connection_stats(&self) -> Vec<ConnectionStats> {
+        self.0.connection_stats()
+    }
+
+    fn poll(&mut self, now: Nanos, inbox: &mut Vec<Frame>) -> io::Result<bool> {
+        self.0.poll(now, inbox)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.0.flush()
+    }
+
+    fn listen<'a>(&'a mut self, sleep: &mut Sleep<'a>) {
+        self.0.listen(sleep);
     }
 }

@@ -7,8 +7,9 @@ use std::ops::Range;
 
 use quorumbench_node::virtual_time::queue::Queue;
 use quorumbench_protocols::{Frame, Head, Nanos, Recipients, Transmit};
+use quorumbench_transports::sleep::Sleep;
 use quorumbench_transports::storage::{FileWrite, FileWritten};
-use quorumbench_transports::{Counters, Transport};
+use quorumbench_transports::{ConnectionChange, ConnectionStats, Counters, Transport};
 
 use super::event_loop::HostLoop;
 use super::message::{FromHost, HostSummary, ToHost};
@@ -249,6 +250,36 @@ impl Transport for TestTransport {
 
     fn counters(&self) -> Counters {
         self.counters
+    }
+
+    fn open_control_connections(&mut self) {}
+
+    fn send_control(&mut self, transmits: &mut Vec<Transmit>) -> io::Result<()> {
+        self.send(transmits)
+    }
+
+    fn datagram_bytes(&self) -> Option<u16> {
+        None
+    }
+
+    fn connections(&mut self, _: &mut Vec<ConnectionChange>) {}
+
+    fn connection_stats(&self) -> Vec<ConnectionStats> {
+        Vec::new()
+    }
+
+    fn poll(&mut self, now: Nanos, inbox: &mut Vec<Frame>) -> io::Result<bool> {
+        let before = inbox.len();
+        self.recv(now, inbox)?;
+        Ok(inbox.len() > before)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+
+    fn listen<'a>(&'a mut self, sleep: &mut Sleep<'a>) {
+        sleep.end_by(Nanos::ZERO);
     }
 }
 

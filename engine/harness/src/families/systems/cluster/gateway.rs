@@ -9,8 +9,9 @@ use std::time::Duration;
 
 use quorumbench_node::load::preload::Preload;
 use quorumbench_protocols::{Frame, Head, Nanos, NodeId, Payload, Recipients, Transmit};
+use quorumbench_transports::sleep::Sleep;
 use quorumbench_transports::storage::{FileWrite, FileWritten};
-use quorumbench_transports::{Clock, ConnectionChange, Counters, Transport};
+use quorumbench_transports::{Clock, ConnectionChange, ConnectionStats, Counters, Transport};
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::service::{Service, is_disconnect};
@@ -467,6 +468,30 @@ impl Transport for Gateway {
             }
         }
         Ok(())
+    }
+
+    fn open_control_connections(&mut self) {}
+
+    fn send_control(&mut self, transmits: &mut Vec<Transmit>) -> io::Result<()> {
+        self.send(transmits)
+    }
+
+    fn datagram_bytes(&self) -> Option<u16> {
+        None
+    }
+
+    fn connection_stats(&self) -> Vec<ConnectionStats> {
+        Vec::new()
+    }
+
+    fn poll(&mut self, now: Nanos, inbox: &mut Vec<Frame>) -> io::Result<bool> {
+        let before = inbox.len();
+        self.recv(now, inbox)?;
+        Ok(inbox.len() > before)
+    }
+
+    fn listen<'a>(&'a mut self, sleep: &mut Sleep<'a>) {
+        sleep.end_by(Nanos::ZERO);
     }
 }
 
