@@ -4,11 +4,9 @@
 //! epidemics, from the first node to the end, and counts the arrivals of each round. `bare` is the minimum for push
 //! anti-entropy: one multiplication to draw a partner, and a byte per node for the round of arrival.
 //!
-//! Measured on one core of an idle two-core virtual machine, with a million nodes: 362 million contacts per second for
-//! `bare`, 384 million for push anti-entropy, and 126 million for rumors with counters. Drawing a partner takes three
-//! multiplications instead of one, because it uses the crate's generator and an unbiased draw. Storing bits instead of bytes
-//! makes up for that, as they fit into the second-level cache. A contact with rumors also updates the node's own state: four
-//! words read and written in node order, in its turn and at the end of the cycle.
+//! The real code takes three multiplications to draw a partner, because it uses the crate's generator and an unbiased draw.
+//! Storing bits instead of bytes makes up for that, as they fit into the second-level cache. A contact with rumors also updates
+//! the node's own state: four words read and written in node order, in its turn and at the end of the cycle.
 //!
 //! In the group `event`, for asynchronous rounds, `elem/s` means turns/s. Every node has an event on a timing wheel for each
 //! turn, even if it has nothing to tell. `bare wheel` is the minimum: the same wheel, and the work of `bare` in each turn.

@@ -1,10 +1,9 @@
 //! Simulated events per second on one core, with all properties checked after each event.
 //!
-//! The goal is a million; 3.5 million were measured (290 ns per event) on one core of a shared two-core machine. An event is
-//! one turn of a node and everything around it: the event is moved into and out of a slab, the heap is sifted by one 16-byte
-//! key, the protocol steps and flushes, and the checkers compare the ends of one log. Worlds with and without faults cost
-//! the same, so the time goes into the turn and the memory it touches. Memory is allocated for batches only, not for events:
-//! for a batch's bytes and its place in the logs.
+//! The goal is a million. An event is one turn of a node and everything around it: the event is moved into and out of a slab,
+//! the heap is sifted by one 16-byte key, the protocol steps and flushes, and the checkers compare the ends of one log. Worlds
+//! with and without faults cost the same, so the time goes into the turn and the memory it touches. Memory is allocated for
+//! batches only, not for events: for a batch's bytes and its place in the logs.
 
 use std::time::Duration;
 

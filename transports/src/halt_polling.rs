@@ -22,8 +22,8 @@ use rustix::time::{ClockId, clock_gettime};
 
 use crate::{Counters, Wait};
 
-/// The most CPU time that a node polls before it sleeps, as in KVM. It covers a peer that applies a thousand commands. With 50 us,
-/// two virtual cores of a busy host carried half as many.
+/// The most CPU time that a node polls before it sleeps, as in KVM. It covers a peer that applies a thousand commands.
+/// A much shorter time can halve the throughput of virtual cores on a busy host.
 const MAX_POLL_NS: u64 = 200_000;
 /// The longest wait that counts as short. Another program that gets the core keeps it for longer: Linux gives it 700 us at least.
 const MAX_SHORT_WAIT_NS: u64 = 650_000;

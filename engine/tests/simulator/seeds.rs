@@ -361,7 +361,7 @@ fn broken_nodes_are_caught_by_name() {
 }
 
 /// If every message were answered with another one, duplicated frames and a slow node would cause an endless exchange. This
-/// seed once had 50 million events, and has 80,000 now.
+/// seed has both, and needs about 80,000 events.
 #[test]
 #[ignore = "long"]
 fn words_do_not_multiply() {

@@ -11,29 +11,24 @@ use super::observed::ObservedFactory;
 use crate::Options;
 
 /// The settings of `quic`.
-///
-/// Pairs of figures below are the CPU time of both ends for a frame of 64 B, and for one with 1 KiB more. They are the
-/// best of several rounds, in batches of 128 over loopback, on two shared cores of an AMD EPYC, so only large
-/// differences matter. With datagrams of 16,300 B they are 142 and 1077 ns, where `uring` took 127 and 420.
 #[derive(Clone, Debug)]
 pub struct QuicOptions {
     /// The cipher of all packets.
     pub cipher: Cipher,
     /// The largest datagram that is tried, in bytes, 1200 to 65,507. What the path carries is found out (RFC 8899), from
     /// 1200 upwards, in few steps, of which each is as large as what it tries: above 9216, a path that carries less
-    /// than half is used with 1200, so set it to the route's. 1452 (an Ethernet): 200 and 2100 ns; 6500: 151 and 1451; 16,300: 142 and 1077; 32,700: 132 and 939;
-    /// 65,000: 129 and 936, but every connection of a large cluster begins with such steps.
+    /// than half is used with 1200, so set it to the route's.
+    /// Larger datagrams cost less CPU time per byte, up to about 32 KB, but every connection begins with such steps.
     pub mtu: u16,
     /// Bytes that may be under way to one peer, unacknowledged, and bytes of a peer that may wait here to be read; at
     /// most a quarter of what all chunks hold. A link carries no more than this in a round trip: 4 MiB are 10 Gb/s
-    /// over 3 ms. A smaller window stays in a core's cache, which saves little: of datagrams of 16,300 B with 1 MiB,
-    /// 127 and 1073 ns.
+    /// over 3 ms. A smaller window stays in a core's cache, which saves little.
     pub window: usize,
     /// The congestion control. Over loopback, where nothing is lost, CUBIC and `NewReno` do the same, and BBR costs a
     /// little.
     pub congestion: Congestion,
     /// The number of packets after which a peer acknowledges at once, 1 or more. It also does so after 25 ms, and with
-    /// any packet that it sends. With 30, and datagrams of 16,300 B, frames took 141 and 1228 ns.
+    /// any packet that it sends.
     pub ack_every: u32,
     /// The assignment of frames to streams.
     pub streams: Streams,
@@ -52,12 +47,8 @@ quorumbench_protocols::names! {
     #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
     #[derive(Default)]
     Cipher {
-        ///
-        /// A packet of 1452 B is sealed in 282 ns and one of 16 KiB in 1680, at best.
         #[default]
         Aes128Gcm = "aes-128-gcm": "the fastest where the processor has instructions for it",
-        ///
-        /// The same packets take 765 and 6157 ns.
         ChaCha20 = "chacha20": "ChaCha20-Poly1305, for processors that have none",
     }
 }

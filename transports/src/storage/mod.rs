@@ -7,23 +7,12 @@
 //!
 //! **One sync for many writes.** A file that is not written directly has one `fdatasync` under way at a
 //! time, and it serves every write that was in the file when it began; what is written meanwhile shares
-//! the next. Measured on ext4 over a virtual disk with a cache, a file filled with zeros, through one ring
-//! (synced writes/s at 1, 4 and 16 in flight, and what their alternatives did):
-//!
-//! | | shared syncs | a sync linked to each write | `RWF_DSYNC` |
-//! |---|---|---|---|
-//! | 4 KiB, gathered | 9.7 k, 17 k, 50 k | 9.0 k, 18 k, 37 k | 10.0 k, 10 k, 10 k |
-//! | 64 KiB, gathered | 8.0 k, 14 k, 35 k | 8.0 k, 13 k, 24 k | 8.4 k, 7 k, 9 k |
-//! | 4 KiB, `O_DIRECT` | 10.2 k, 25 k, 85 k | 10.3 k, 22 k, 61 k | 11.4 k, 27 k, 73 k |
-//! | 64 KiB, `O_DIRECT` | 8.8 k, 19 k, 46 k | 7.7 k, 19 k, 43 k | 9.0 k, 24 k, 50 k |
-//!
-//! These figures are for syncs of 0.1 ms. The disk's host throttles frequent syncs to 4 ms each, and then only their
-//! number matters. At 16 in flight a sync serves 7 writes.
+//! the next. With many writes in flight that is faster than a sync linked to each write, or than `RWF_DSYNC`. It
+//! matters most on a disk whose host throttles frequent syncs.
 //!
 //! A gathered write that syncs itself holds the file's lock until the disk has answered, so those share
 //! syncs. A direct one syncs itself: the disk's answer to the write starts the flush, without a worker of the
-//! kernel's that has to be woken for it, and without the node in between. Three replicas of Raft that shared a disk
-//! took 10 to 25 % less CPU a command for it.
+//! kernel's that has to be woken for it, and without the node in between. That saves CPU time.
 //!
 //! **A lone write** in a ring syncs itself too, if no other is under way or begins with it. It then wakes a worker of the
 //! kernel once instead of twice, and needs no turn of the node in between. Later writes share the sync after it.

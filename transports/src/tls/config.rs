@@ -77,9 +77,8 @@ pub(super) fn server_name(id: NodeId) -> ServerName<'static> {
 
 /// Returns a provider that prefers one cipher. All nodes prefer the same, so that is the one that they use.
 ///
-/// The provider is *ring*. Measured against aws-lc-rs (AES-128-GCM, the best of 40 rounds on an AMD EPYC with VAES), to seal
-/// 128 B takes 109 against 130 ns, 1452 B 282 against 291, 16 KiB 1680 against 1438; `ChaCha20` takes the same. Most
-/// packets of a protocol are short, and aws-lc-rs takes minutes to build.
+/// The provider is *ring*, because it seals short packets at least as fast as aws-lc-rs does. Most packets of a protocol
+/// are short, and aws-lc-rs takes minutes to build.
 #[allow(deprecated, reason = "ring lacks post-quantum key exchange, which changes no packet after the handshake")]
 fn provider(cipher: Cipher) -> CryptoProvider {
     let aes = cipher_suite::TLS13_AES_128_GCM_SHA256;

@@ -71,8 +71,8 @@ const FIRST_CHUNKS: usize = 2;
 /// The most bytes that one turn takes from a connection. A node that read faster than it writes would hold all of a closed
 /// loop's large values at once, and they would leave the cache before they are sent.
 const MAX_TURN_BYTES: usize = 768 << 10;
-/// The same for frames, each of which has several hundred bytes of state in the node. With 2,048, the further system calls took
-/// 6 % of the throughput on an AMD EPYC.
+/// The same for frames, each of which has several hundred bytes of state in the node. A lower limit costs throughput,
+/// because it takes more system calls.
 const MAX_TURN_FRAMES: usize = 3072;
 /// A receive that takes a whole buffer and fills less than one part in this many of it is copied.
 const SMALL_RECEIVE: usize = 8;

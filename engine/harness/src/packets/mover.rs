@@ -4,8 +4,7 @@
 //! due, and is written from there.
 //!
 //! A packet's delay starts when it is read. The mover's CPU time is not part of the CPU time per command. The devices
-//! have no segmentation offload, so the mover handles each packet: that took 5.4 us on two virtual cores of an AMD
-//! EPYC.
+//! have no segmentation offload, so the mover handles each packet, which takes some microseconds.
 
 use std::io;
 use std::net::Ipv4Addr;

@@ -8,9 +8,7 @@ use quorumbench_protocols::Nanos;
 /// The share of a Linux send buffer that holds data in flight. The kernel counts its own bookkeeping against the limit, and wakes
 /// the writer only when a third of the buffer is free.
 ///
-/// Real runs had 67 to 103 % of the buffer in flight. For `far.toml` of `docs/measure/links.md`, real TCP reached 447
-/// commands per second at 50 ms, and 143 at 150 ms. That was on two virtual cores, with `--set transport=tcp --set
-/// emulation=packets --set network.mtu=9KB`.
+/// Real connections have from two thirds to all of the buffer in flight.
 pub const USABLE_SHARE: f64 = 0.8;
 
 /// The unacknowledged bytes of one connection, and the items that wait for room.

@@ -28,9 +28,8 @@
 //! # Ok::<(), quorumbench_harness::check::HistoryError>(())
 //! ```
 //!
-//! Existing libraries do not fit. `todc-utils` gave the right verdicts when tried, but its last release is of September
-//! 2023. It has no limits, does not name the operations that violate linearizability, does not support pending operations,
-//! and keeps one byte per operation for every visited state.
+//! Existing libraries do not fit. `todc-utils` has no limits, does not name the operations that violate linearizability, does
+//! not support pending operations, and keeps one byte per operation for every visited state.
 
 use std::fmt;
 

@@ -1,7 +1,4 @@
 //! A client's connection to etcd: requests as calls of gRPC, and the meaning of their errors.
-//!
-//! On two virtual cores of an AMD EPYC, this client took 0.13 ms of CPU time per write, and `etcdctl check perf
-//! --load=m` took 0.39 ms. Both wrote 1,000 values of 1 KiB per second to one member at the same time.
 
 use std::io::{self, ErrorKind};
 use std::time::Duration;

@@ -12,15 +12,7 @@
 //! Members that the run starts, a user's systems without a driver, and points with `cluster.entry` have the routing
 //! `leader`, and so no balancer.
 //!
-//! The table compares the waits of a run with those of the real clients, in etcd 3.4.23 and `ZooKeeper` 3.8.0. The last
-//! two rows are from two virtual cores of an AMD EPYC.
-//!
-//! | fault | the run | the real client |
-//! |---|--:|---|
-//! | etcd, frozen follower | 16.0 s | `etcdctl check perf` closed its connection after 15 s |
-//! | `ZooKeeper`, frozen follower, granted timeout of 6 s | 4.4 s | 4.5 s for the Java client, in another try |
-//! | `ZooKeeper`, frozen follower | 3.02 s | 3.07 s for `zkCli.sh` |
-//! | `ZooKeeper`, killed leader | 1.92 s | 2.60 s for `zkCli.sh` |
+//! The waits after a fault follow those of the real clients of etcd 3.4 and `ZooKeeper` 3.8.
 
 use std::collections::VecDeque;
 
