@@ -12,7 +12,7 @@ use quorumbench_harness::process::foreign;
 use quorumbench_harness::spec::is_settable;
 use quorumbench_harness::text::console::{CommandError, exit, fail, note, print, shown, typed};
 use quorumbench_harness::text::terminal::width;
-use quorumbench_harness::text::{program, shell_word};
+use quorumbench_harness::text::{program, set_option};
 use quorumbench_harness::{host, remote, systems};
 use quorumbench_simulator::cli::SimArgs;
 
@@ -184,7 +184,7 @@ fn override_tip(error: &clap::Error, arguments: &[String]) -> Option<String> {
     let attached = arguments.iter().find_map(|argument| argument.strip_prefix(flag)?.strip_prefix('='));
     let next = arguments.iter().skip_while(|&argument| argument != flag).nth(1).filter(|next| !next.starts_with('-'));
     let value = attached.or(next.map(String::as_str)).unwrap_or("VALUE");
-    Some(format!("{key} is a key of the config: write --set {}", shell_word(&format!("{key}={value}"))))
+    Some(format!("{key} is a key of the config: write {}", set_option(&key, value)))
 }
 
 /// Prints help or an error of usage, and exits. The parser quotes arguments between its own colours, so an error has none if

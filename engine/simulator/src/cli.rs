@@ -12,7 +12,7 @@ use quorumbench_harness::check::History;
 use quorumbench_harness::spec::{Key, Point, ProtocolName, ReadsMode, Spec};
 use quorumbench_harness::text::console::{exit, fail, note};
 use quorumbench_harness::text::terminal::{harmless, line_width, wrap};
-use quorumbench_harness::text::{program, shell_word, thousands};
+use quorumbench_harness::text::{program, set_option, shell_word, thousands};
 use quorumbench_harness::{bundled, host};
 use quorumbench_node::virtual_time::fault::SimFault;
 use quorumbench_protocols::Settings;
@@ -351,7 +351,9 @@ impl SimArgs {
             command.push(format!("--protocol {}", pick(seed, clusters).protocol));
         }
         command.push(format!("--seed {seed}"));
-        command.extend(self.overrides.iter().map(|set| format!("--set {}", shell_word(set))));
+        command.extend(
+            self.overrides.iter().filter_map(|set| set.split_once('=')).map(|(key, value)| set_option(key, value)),
+        );
         command.extend(self.reads.map(|mode| format!("--reads {mode}")));
         command.extend(without.iter().map(|fault| format!("--without {fault}")));
         command.extend(length.map(|length| format!("--length {length}")));
@@ -444,8 +446,8 @@ mod tests {
             assert_eq!(typed.replay(seed, &typed.without, typed.length, &clusters), command);
         }
         let set = parse("quorumbench sim x.toml --seed 3 --set commands=[1,64]");
-        assert_eq!(set.replay(3, &[], None, &clusters), "quorumbench sim x.toml --seed 3 --set 'commands=[1,64]'");
-        assert_eq!((shell_word("a b.toml"), shell_word("it's")), ("'a b.toml'".into(), r"'it'\''s'".into()));
+        assert_eq!(set.replay(3, &[], None, &clusters), "quorumbench sim x.toml --seed 3 --set commands='[1,64]'");
+        assert_eq!((shell_word("a b.toml"), shell_word("it's")), ("'a b.toml'".into(), "\"it's\"".into()));
         let many = parse("quorumbench sim --seeds 1000 --jobs 2");
         let replay = many.replay(17, &[SimFault::Rot], Some(5), &clusters);
         assert_eq!(replay, "quorumbench sim --protocol raft --seed 17 --without rot --length 5");

@@ -159,7 +159,7 @@ fn tune_suggests_only_keys_that_it_takes() {
 
 #[test]
 fn recommended_arguments_can_be_pasted_into_a_shell() {
-    assert_eq!(Settings::from([("etcd.args", "--a --b".into())]).to_string(), "--set 'etcd.args=--a --b'");
+    assert_eq!(Settings::from([("etcd.args", "--a --b".into())]).to_string(), "--set etcd.args='--a --b'");
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use quorumbench_harness::figures::Combine;
 use quorumbench_harness::results::{Coordinates, StoredRun};
 use serde_json::Value as Json;
@@ -9,7 +10,7 @@ use serde_json::Value as Json;
 use crate::compare::Metric;
 use crate::defaults::open_axes;
 use crate::estimate::Estimate;
-use crate::lists::{bounds, listed};
+use crate::lists::bounds;
 
 /// File in an export format.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -69,7 +70,7 @@ impl<'a> Labels<'a> {
 
 /// Encodes the characters that `is_special` as URLs do, and `%` too, so that different texts stay different.
 pub(super) fn percent_encoded(text: &str, is_special: impl Fn(char) -> bool) -> String {
-    let encoded = |c: char| listed(c.to_string().bytes(), |byte| format!("%{byte:02X}"), "");
+    let encoded = |c: char| utf8_percent_encode(&c.to_string(), NON_ALPHANUMERIC).to_string();
     text.chars().map(|c| if c == '%' || is_special(c) { encoded(c) } else { c.to_string() }).collect()
 }
 

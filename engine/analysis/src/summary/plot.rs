@@ -35,20 +35,13 @@ pub(super) fn plot(lines: &[Line], width: usize, has_colours: bool) -> Option<St
         |line: usize, text: &str| if has_colours { [COLOURS[line], text, NO_COLOUR].concat() } else { text.to_owned() };
     let mut rows: Vec<String> = (0..ROWS).map(|row| canvas.row(row, &marks, &paint)).collect();
     rows.extend(canvas.rate_axis());
-    let mut legend: Vec<String> =
-        lines.iter().zip(&marks).map(|(line, mark)| format!("{mark}: {}", line.name)).collect();
+    let entry = |index: usize| paint(index, &format!("{}: {}", marks[index], lines[index].name));
+    let mut legend: Vec<String> = (0..lines.len()).map(entry).collect();
     if canvas.cells.iter().any(|cell| cell.marked.len() > 1) {
         legend.push(format!("{SEVERAL}: several"));
     }
     let indent = " ".repeat(LABEL_COLUMNS);
-    let mut filled = fill(legend.iter().map(String::as_str), "   ", indent.len(), width, &indent);
-    // Colours have no width, so they are added after the legend is wrapped.
-    let mut from = 0;
-    for (line, entry) in legend.iter().enumerate().take(lines.len()) {
-        let (at, painted) = (from + filled[from..].find(entry)?, paint(line, entry));
-        filled.replace_range(at..at + entry.len(), &painted);
-        from = at + painted.len();
-    }
+    let filled = fill(legend.iter().map(String::as_str), "   ", indent.len(), width, &indent);
     rows.push(indent + &filled);
     Some(rows.join("\n"))
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use quorumbench_harness::spec::Key;
+use quorumbench_harness::text::set_option;
 use serde::{Deserialize, Serialize};
 
 /// A value for each tuned key, by its full name, as `--set` takes it.
@@ -50,14 +51,8 @@ impl<const N: usize> From<[(&str, String); N]> for Settings {
 /// Formats the settings as `--set` options, to be pasted behind a command.
 impl fmt::Display for Settings {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.overrides().map(|each| format!("--set {}", for_shell(each))).collect::<Vec<_>>().join(" "))
+        f.write_str(&self.0.iter().map(|(key, value)| set_option(key, value)).collect::<Vec<_>>().join(" "))
     }
-}
-
-/// Quotes a word if a shell would split or change it.
-fn for_shell(word: String) -> String {
-    let is_plain = |c: char| c.is_alphanumeric() || "/._-=,:+%@".contains(c);
-    if word.chars().all(is_plain) { word } else { format!("'{}'", word.replace('\'', r"'\''")) }
 }
 
 /// Load of a run.

@@ -15,6 +15,7 @@ use crate::host;
 use crate::process::child;
 use crate::text::console::note;
 use crate::text::program;
+use crate::text::shell_word;
 
 /// The program that runs as an agent on other hosts.
 #[derive(Debug)]
@@ -57,8 +58,8 @@ impl Program {
         let find = match self {
             Self::Installed(path) => {
                 let (home, path) = path.strip_prefix("~/").map_or(("", path.as_str()), |path| ("\"$HOME\"/", path));
-                let path = path.replace('\'', r"'\''");
-                format!(r#"f={home}'{path}'; [ -e "$f" ] || command -v "$f" >/dev/null || quit absent; say have"#)
+                let path = shell_word(path);
+                format!(r#"f={home}{path}; [ -e "$f" ] || command -v "$f" >/dev/null || quit absent; say have"#)
             }
             // Hosts may share the folder. Each writes a file of its own, and leaves alone one that another host already runs.
             Self::Copied { bytes, digest, .. } => format!(

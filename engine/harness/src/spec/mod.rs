@@ -156,7 +156,7 @@ impl Spec {
 
     /// Reads back the output of [`resolved`](Self::resolved), from this version or an earlier one. Errors call it `file`.
     pub fn from_resolved(resolved: &Json, file: &str) -> Result<Self, SpecError> {
-        let text = parsing::resolved::to_toml(resolved);
+        let text = parsing::resolved::to_toml(resolved, file)?;
         parsing::parse::read(&Source { file: file.to_owned(), text: &text }, &[], true)
     }
 

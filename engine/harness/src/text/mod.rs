@@ -204,17 +204,27 @@ pub(crate) fn ip_address(text: &str) -> Option<String> {
 
 /// Returns a word as a shell must get it.
 pub fn shell_word(word: &str) -> String {
-    let is_plain = |c: char| c.is_ascii_alphanumeric() || "/._-=,:".contains(c);
-    if !word.is_empty() && word.chars().all(is_plain) {
-        word.into()
-    } else {
-        format!("'{}'", word.replace('\'', r"'\''"))
-    }
+    shlex::Quoter::new().allow_nul(true).quote(word).expect("only NUL can be refused").into_owned()
+}
+
+/// Returns the option that sets a key, as a shell must get it. The `=` stays outside of quotes, so that most options have none.
+pub fn set_option(key: &str, value: &str) -> String {
+    format!("--set {}={}", shell_word(key), shell_word(value))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_shell_reads_quoted_text_back_unchanged() {
+        for text in ["", "a b", "it's", "$HOME `x` $(x)", "\"'\\!^", "~", "*", "[1,2]", "{a,b}", "a;b\nc", "#", "é"] {
+            let script = format!("printf '%s|' {} {}", shell_word(text), set_option("key", text));
+            let output = std::process::Command::new("sh").args(["-c", &script]).output().expect("a shell");
+            assert_eq!(String::from_utf8_lossy(&output.stdout), format!("{text}|--set|key={text}|"));
+        }
+        assert_eq!(set_option("batch.window", "32"), "--set batch.window=32");
+    }
 
     #[test]
     fn figures_are_readable() {

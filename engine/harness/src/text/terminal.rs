@@ -5,6 +5,8 @@ use std::fmt::Write as _;
 use std::ops::Range;
 
 use comfy_table::{Cell, CellAlignment, ColumnConstraint, ContentArrangement, LineStyle, Table, TableStyle, Width};
+use textwrap::core::Word;
+use textwrap::wrap_algorithms::wrap_first_fit;
 
 /// Assumed width without a terminal, as in a CI log.
 pub const USUAL_WIDTH: usize = 80;
@@ -36,25 +38,15 @@ pub fn wrap(text: &str, width: usize, indent: &str) -> String {
 pub fn fill<'a>(
     pieces: impl IntoIterator<Item = &'a str>,
     between: &str,
-    mut used: usize,
+    used: usize,
     width: usize,
     indent: &str,
 ) -> String {
-    let mut filled = String::new();
-    for (index, piece) in pieces.into_iter().enumerate() {
-        let length = piece.chars().count();
-        if index > 0 && used + between.len() + length > width {
-            filled.push('\n');
-            filled.push_str(indent);
-            used = indent.len();
-        } else if index > 0 {
-            filled.push_str(between);
-            used += between.len();
-        }
-        filled.push_str(piece);
-        used += length;
-    }
-    filled
+    let words: Vec<Word<'_>> =
+        pieces.into_iter().map(|piece| Word { whitespace: between, ..Word::from(piece) }).collect();
+    let widths = [used, indent.len()].map(|taken| width.saturating_sub(taken) as f64);
+    let line = |words: &[Word<'_>]| words.iter().map(|word| word.word).collect::<Vec<_>>().join(between);
+    wrap_first_fit(&words, &widths).into_iter().map(line).collect::<Vec<_>>().join(&format!("\n{indent}"))
 }
 
 /// A column of a table.
@@ -104,18 +96,11 @@ impl Column {
     /// The title, wrapped after `_` and spaces if it is wider than the cells and than `least`.
     fn folded_to(&self, least: usize) -> String {
         let widest = self.cells.iter().map(|cell| cell.chars().count()).fold(least, usize::max);
-        let mut title = String::new();
-        let mut used = 0;
-        for part in visible(&self.title).split_inclusive(['_', ' ']) {
-            let length = part.trim_end().chars().count();
-            if used > 0 && used + length > widest {
-                title = format!("{}\n", title.trim_end());
-                used = 0;
-            }
-            title += part;
-            used += part.chars().count();
-        }
-        title
+        let title = visible(&self.title);
+        let parts: Vec<Word<'_>> = title.split_inclusive(['_', ' ']).map(Word::from).collect();
+        let line = |parts: &[Word<'_>]| parts.iter().flat_map(|part| [part.word, part.whitespace]).collect::<String>();
+        let lines: Vec<String> = wrap_first_fit(&parts, &[widest as f64]).into_iter().map(line).collect();
+        lines.iter().map(|line| line.trim_end()).collect::<Vec<_>>().join("\n")
     }
 }
 

@@ -7,16 +7,8 @@ use serde_json::{Deserializer, Map, Value as Json};
 
 /// Removes a terminal's control sequences (ECMA-48), such as colours.
 pub(crate) fn without_colours(text: &str) -> String {
-    let mut pieces = text.split('\x1b');
-    let mut plain = pieces.next().unwrap_or_default().to_owned();
-    for piece in pieces {
-        let rest = match piece.strip_prefix('[') {
-            Some(sequence) => sequence.trim_start_matches(|c| (' '..='?').contains(&c)),
-            None => piece.trim_start_matches(|c| (' '..='/').contains(&c)),
-        };
-        plain += rest.strip_prefix(|c: char| c.is_ascii_alphanumeric()).unwrap_or(rest);
-    }
-    plain
+    // Line by line, so that a sequence without an end cannot swallow the points after it.
+    text.split('\n').map(|line| anstream::adapter::strip_str(line).to_string()).collect::<Vec<_>>().join("\n")
 }
 
 /// Returns the objects that are meant as points, and skips logs. A key of a point outside of an object is an error, so that no
@@ -88,9 +80,17 @@ mod tests {
 
     #[test]
     fn a_point_is_found_after_any_text() {
-        for before in
-            ["", "test bench ... ", "50 %\r", "\x1b[1;32m", "\x1b(B", "é {é} {", "log {\"a\": 1} ", "\u{feff}["]
-        {
+        for before in [
+            "",
+            "test bench ... ",
+            "50 %\r",
+            "\x1b[1;32m",
+            "\x1b(B",
+            "\x1b]0;no end\n",
+            "é {é} {",
+            "log {\"a\": 1} ",
+            "\u{feff}[",
+        ] {
             let text = without_colours(&format!("{before}{} ok {POINT}", POINT.replace('9', "\x1b[0;39m9\x1b[0m")));
             assert_eq!(find(&text), Ok(vec![POINT; 2]), "{before}");
         }

@@ -198,11 +198,11 @@ impl Value {
         }
     }
 
-    /// Converts to TOML. No text needs escaping: every kind refuses quotes, backslashes and control characters.
+    /// Converts to TOML.
     pub fn to_toml(&self) -> String {
         match self {
             Self::Count(_) | Self::Number(_) | Self::Switch(_) => self.to_string(),
-            _ => format!("\"{self}\""),
+            _ => toml::Value::from(self.to_string()).to_string(),
         }
     }
 

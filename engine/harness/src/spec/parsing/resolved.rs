@@ -1,35 +1,27 @@
 //! Conversion of a resolved spec, as stored in manifests, back to a config.
 
+use std::io;
+
 use serde_json::Value as Json;
 
-/// Returns the config as TOML. Numbers, strings without control characters, and lists of these look the same in JSON and
-/// TOML.
-pub(in crate::spec) fn to_toml(resolved: &Json) -> String {
-    let (tables, values): (Vec<_>, Vec<_>) =
-        resolved.as_object().into_iter().flatten().partition(|(_, value)| !tables_of(value).is_empty());
-    let mut lines: Vec<String> = values.iter().map(|(name, value)| format!("{name} = {value}")).collect();
-    for (name, value) in tables {
-        let head = if value.is_array() { format!("[[{name}]]") } else { format!("[{name}]") };
-        for table in tables_of(value) {
-            lines.push(head.clone());
-            lines.extend(table.as_object().into_iter().flatten().map(|(key, value)| format!("{key} = {value}")));
-        }
-    }
-    lines.join("\n")
-}
+use crate::spec::parsing::error::SpecError;
 
-/// Returns the tables of a section or of a list of tables; none for a plain value.
-fn tables_of(value: &Json) -> Vec<&Json> {
-    match value {
-        Json::Object(_) => vec![value],
-        Json::Array(items) => items.iter().filter(|item| item.is_object()).collect(),
-        _ => Vec::new(),
-    }
+/// Returns the config as TOML. Errors call it `file`.
+pub(in crate::spec) fn to_toml(resolved: &Json, file: &str) -> Result<String, SpecError> {
+    toml::to_string(resolved).map_err(|why| SpecError::unreadable(file.to_owned(), &io::Error::other(why)))
 }
 
 #[cfg(test)]
 mod tests {
     use crate::spec::Spec;
+
+    #[test]
+    fn a_damaged_spec_is_an_error_that_names_its_file() {
+        for damaged in [serde_json::json!(null), serde_json::json!({ "name": "x", "load": { "rate": null } })] {
+            let error = Spec::from_resolved(&damaged, "manifest.json").expect_err("TOML has no null");
+            assert!(error.to_string().contains("manifest.json"), "{error}");
+        }
+    }
 
     #[test]
     fn a_resolved_spec_reads_back() {

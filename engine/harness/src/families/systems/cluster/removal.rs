@@ -20,7 +20,7 @@ use crate::packets::Network;
 use crate::process::error::DriveError;
 use crate::spec::Point;
 use crate::text::console::note_with_command;
-use crate::text::{program, shell_word};
+use crate::text::{program, set_option, shell_word};
 
 /// The keys that one point may have written to a described system. Its text is `RUN:COUNT`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -136,7 +136,7 @@ pub(super) fn command(service: &Service, count: u64) -> Option<String> {
     let file = shell_word(&description.file.path.display().to_string());
     let mut command = format!("{} run system-drill --system {file}", program::name());
     for (name, value) in point.changed_settings() {
-        let _ = write!(command, " --set {}", shell_word(&format!("{}.{name}={value}", description.name)));
+        let _ = write!(command, " {}", set_option(&format!("{}.{name}", description.name), &value));
     }
     Some(format!("{command} --remove-keys {}", WrittenKeys { run: layout.run, count }))
 }
